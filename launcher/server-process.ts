@@ -17,7 +17,13 @@ import { createProgramRunner } from '../redis/programs/program.ts'
 import { SharedProgramServices } from '../redis/programs/program-host.ts'
 import { LocalReplicaRedisStore } from '../redis/routing/local-store.ts'
 import { ProxyingRedisStore } from '../redis/routing/proxy-store.ts'
-import { advertisedPort, BIND_AS_ADVERTISED, type Binding, boundAddress } from '../runtime/binding.ts'
+import {
+  advertisedPort,
+  BIND_AS_ADVERTISED,
+  type Binding,
+  boundAddress,
+  replicaPortFor,
+} from '../runtime/binding.ts'
 import { answerCloneChallenges, findRunningOriginal } from '../runtime/clone-znodes.ts'
 import { createClosedConnectionLogger } from '../runtime/closed-connection-logger.ts'
 import {
@@ -50,6 +56,7 @@ import {
 } from '../server/membership/cluster-verifier.ts'
 import type { ClusterMembershipAgent } from '../server/membership/membership.ts'
 import type { SavedClusterState } from '../server/membership/saved-cluster-state.ts'
+import { attachBroadcast } from '../server/network/broadcast.ts'
 import { openDataServer } from '../server/process/open-data-server.ts'
 import { openServerHttpListener } from '../server/process/server-http.ts'
 import { MembershipWiring, openSavedClusterState } from '../server/wiring.ts'
@@ -59,6 +66,7 @@ import { checkIsNoClone, directoryCopyId, markAsClone } from '../storage/directo
 import type { DataDirectory } from '../storage/directory/directory-identity.ts'
 import { RestartWithRoom } from '../storage/directory/restart-with-room.ts'
 import { checkTransportName, openClientTransport } from '../transport/open-client.ts'
+import { isPortFree } from './free-ports.ts'
 import { leaveRoomForBuffers } from './node-args.ts'
 import { SignThread } from './signs/sign-thread.ts'
 import { openStartListener, type StartListener } from './start-listener.ts'
@@ -105,7 +113,7 @@ interface ServerProcessOptions {
   readonly redisPort?: number | null
   /**
    * The second Redis port, which serves the chains in which this server is not the head. It is opened only if
-   * there are several chains. Default: `redisPort` plus `REPLICA_PORT_OFFSET`.
+   * this is a proxy, or there are several chains. Default: `replicaPortFor(redisPort)`.
    */
   readonly redisReplicaPort?: number | null
   /** Whether the Redis listener forwards requests for keys of other servers. */
@@ -229,6 +237,7 @@ async function startParts(
     ca: () => tls?.ca ?? null,
     hasGuessableSecret: secret?.isGuessable ?? false,
     ...(options.isNode && { nodeStatus: () => ({ plainRedisLogins: redis?.plainLogins ?? 0 }) }),
+    refusedWork: () => redis?.refusedWork.byUser ?? [],
     logger,
     syncTimes,
     ...wiring.callbacks(crashOnBug, onFailure),
@@ -236,6 +245,8 @@ async function startParts(
     workSignCarrier: signs.carrier(cluster.clusterId),
   })
   programs.onWork = server.work.advance
+  programs.settings = () => savedState.options ?? {}
+  attachBroadcast(server) // a member passes published messages on, even if it has no Redis port
   await starting.close()
   const http: HttpListener = await openServerHttpListener({
     server,
@@ -274,6 +285,7 @@ async function startParts(
     },
     onOptions: ({ plainRedis }) => {
       if (plainRedis === false) redis?.closePlainConnections()
+      redis?.onSettingsChanged()
     },
     environment,
   })
@@ -376,17 +388,6 @@ async function stopAll(parts: Parts, recordCleanStop: () => void): Promise<void>
   logger.info('data server has stopped')
 }
 
-/**
- * The default distance between the first and the second Redis port. Redis Cluster uses the same offset for
- * its cluster bus, so firewalls often allow that port already.
- */
-const REPLICA_PORT_OFFSET = 10_000
-
-export const replicaPortFor = (port: number): number => {
-  if (port === 0) return 0
-  return port + REPLICA_PORT_OFFSET <= 0xffff ? port + REPLICA_PORT_OFFSET : port - REPLICA_PORT_OFFSET
-}
-
 async function openRedis(
   options: ServerProcessOptions,
   server: DataServer,
@@ -409,6 +410,11 @@ async function openRedis(
   const local = new LocalReplicaRedisStore(server)
   const { address } = server
   const replica = boundAddress(binding, { host, port: options.redisReplicaPort ?? replicaPortFor(redisPort) })
+  // Clients learn a proxy's second port from the sentinels, so it need not be the usual one.
+  const isTaken =
+    redisProxy && options.redisReplicaPort == null && !(await isPortFree(replica.port, replica.host))
+  if (isTaken)
+    logger.warn(`port ${replica.port} is taken, so Redis clients read from replicas at a free port`)
   const security = {
     ...(secret !== null && { credentials: clusterMemberCredentials(secret) }),
     ...(tls !== null && { tls: tls.dial }),
@@ -421,7 +427,7 @@ async function openRedis(
       ? new ProxyingRedisStore({ local, address, site, environment: programs.environment, dial })
       : local,
     ...boundAddress(binding, { host, port: redisPort }),
-    replicaPort: chainCount > 1 ? replica.port : null,
+    replicaPort: isTaken ? 0 : redisProxy || chainCount > 1 ? replica.port : null,
     proxies: redisProxy,
     access: createRedisAuthenticator(guard),
     tls,

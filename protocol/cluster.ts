@@ -65,6 +65,12 @@ export interface ClusterOptions {
   readonly autoCompact?: boolean
   /** Whether the Redis port of a node with TLS also takes plain connections. Default: true. */
   readonly plainRedis?: boolean
+  /** Whether Redis clients may ask the sentinels without a login. Default: false. */
+  readonly openSentinel?: boolean
+  /** Whether a Redis proxy splits an MSET whose keys are in several chains. Default: false. */
+  readonly splitMset?: boolean
+  /** The most units of work for the commands of a Redis script. Default: `SCRIPT_WORK_UNITS`. */
+  readonly scriptWork?: number
   /**
    * Which applications the ZooKeeper port of a node serves: none, those with TLS, or also those without it.
    * Default: `off`.
@@ -125,6 +131,9 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema(
   demoteSlow: optionalIfValid(v.literal(false)),
   autoCompact: optionalIfValid(v.literal(false)),
   plainRedis: optionalIfValid(v.literal(false)),
+  openSentinel: optionalIfValid(v.literal(true)),
+  splitMset: optionalIfValid(v.literal(true)),
+  scriptWork: optionalIfValid(positiveCountSchema),
   zookeeperApps: optionalIfValid(v.picklist(['tls', 'plain'])),
   unwantedChains: optionalIfValid(lenientArraySchema(v.pipe(v.string(), v.transform(asChainId)))),
   chainReplicas: optionalIfValid(v.pipe(lenientRecordSchema(positiveCountSchema), v.minEntries(1))),

@@ -22,6 +22,7 @@ export const INVARIANTS = {
   TrimUnseen: 'the background steps that finish a trim change nothing that a reader can see',
   ExactlyOnce: 'a request of a client session takes effect at most once, and a retry gets the first result',
   WriteOrder: 'writes of one client to one key take effect in the order of their calls',
+  MessageOrder: 'all servers deliver published messages in one order, and none leaves one out unnoticed',
   OneOwner: 'a slot belongs to exactly one chain, and no other chain serves it',
   HandoverOnOrder:
     'a chain gives slots up only after the manager has ordered it for a copy that has caught up',

@@ -89,3 +89,8 @@ export const CLIENT_PAYLOAD_LIST_ITEMS_MAX = 65_536
 export const PAYLOAD_BYTES_MAX = 8 * 1024 * 1024
 /** Longest JSON text of a chain's configuration. It limits the parsing work that a peer can cause. */
 export const CHAIN_CONFIG_JSON_BYTES_MAX = 512 * 1024
+
+/** The units of work for the commands of a Redis script, unless a setting raises that. */
+export const SCRIPT_WORK_UNITS = 256_000
+/** The most that this setting can allow. The head answers nobody else during a script. */
+export const SCRIPT_WORK_UNITS_MAX = 1_024_000

@@ -23,8 +23,8 @@ export interface OpaqueReplicationMessage {
 }
 
 /**
- * A message between the Redis listeners of two servers, such as what a client has sent with PUBLISH. It is
- * not replicated, and belongs to no chain.
+ * A message between the Redis listeners of two servers, which belongs to no chain. If it is sent for the first
+ * chain, it carries what clients have published (`broadcast-messages.ts`).
  */
 export interface PubSubMessage {
   readonly type: 'pubsub'
@@ -80,7 +80,7 @@ export interface WallClockReading {
   readonly trustedMs: Millis
 }
 
-/** The chain id of a message that belongs to no chain, such as `pubsub`. */
+/** The chain id of a message that belongs to no chain, such as `probe`. */
 export const NO_CHAIN_ID = asChainId('')
 
 export const isChainMessage = (message: PeerMessage): message is ChainMessage =>

@@ -243,6 +243,8 @@ export const dataServerStatusSchema = v.object({
   hasGuessableSecret: optional(flag),
   /** Absent unless the server is part of a node. It counts the logins without TLS since its start. */
   node: optional(v.object({ plainRedisLogins: number })),
+  /** The Redis requests that were too large, by user. `isRecent` means that one was in the last hour. */
+  refusedWork: optional(v.array(v.object({ user: text, count: number, isRecent: flag }))),
 
   // The server's session with the coordinators.
   /** The client addresses of the coordinators, as this server dials them. Commands find them this way. */

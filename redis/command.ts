@@ -3,6 +3,7 @@
 import { validateKey } from '../chain/commands/validation.ts'
 import { asKey, type Key } from '../protocol/ids.ts'
 import { KEY_BYTES_MAX, whyKeysExceedCommandLimit } from '../protocol/limits.ts'
+import type { EventRule } from './programs/command-events.ts'
 import type { ProgramKeyspace } from './programs/program-keyspace.ts'
 import type { ScriptCacheAndInterpreter } from './programs/script-cache.ts'
 import { ReplyError, wrongArityMessage } from './resp/reply-error.ts'
@@ -46,8 +47,17 @@ export type PausableCommandHandler = (
 /** What a read in steps returns if it has finished at once. */
 export const FINISHED_COMMAND_ITERATOR: IterableIterator<void> = [].values()
 
-/** Describes a Redis command: its name, its arguments and keys, and how a replica executes it. */
-export interface RedisCommand {
+/**
+ * Describes a Redis command: its name, its arguments and keys, and how a replica executes it. One that writes
+ * must name its keyspace events.
+ */
+export type RedisCommand = CommandFields &
+  (
+    | { readonly flags: { readonly [index: number]: Exclude<Flag, 'write'> }; readonly events?: undefined }
+    | { readonly events: EventRule }
+  )
+
+interface CommandFields {
   readonly name: string
   /** The number of arguments, including the command name. A negative value -n means at least n. */
   readonly arity: number
@@ -59,6 +69,11 @@ export interface RedisCommand {
    * can describe. EVAL is an example.
    */
   readonly keysOf?: (args: RespRequestArguments) => Key[]
+  /**
+   * Lets a proxy split the command by chain, and says how the replies of its parts become one: as a sum, as the
+   * values in the order of the keys, or as OK. The last kind needs a setting, because it promises atomicity.
+   */
+  readonly joins?: 'counts' | 'values' | 'ok'
   readonly group: string
   readonly summary: string
   readonly subcommands?: readonly string[]
@@ -84,7 +99,7 @@ export interface RedisCommand {
 }
 
 /** A command with its arguments. */
-export interface RedisRequest<Known extends RedisCommand = RedisCommand> {
+export interface RedisRequest<Known = RedisCommand> {
   readonly command: Known
   readonly args: RespRequestArguments
 }

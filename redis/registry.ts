@@ -87,6 +87,9 @@ function inOneShape(command: SessionCommand): SessionCommand {
     remember: undefined,
     complete: undefined,
     serve: undefined,
+    message: undefined,
+    events: undefined,
+    joins: undefined,
     isQueued: undefined,
   }
   return Object.assign(blank, command)

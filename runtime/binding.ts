@@ -33,3 +33,14 @@ export function checkBoundPorts({ ports }: Binding, advertised: readonly number[
       throw new Error(`--bind-ports ${port}:${bound}: another listener of this process has port ${bound}`)
   }
 }
+
+/**
+ * The default distance between the first and the second Redis port. Redis Cluster uses the same offset for
+ * its cluster bus, so firewalls often allow that port already.
+ */
+const REPLICA_PORT_OFFSET = 10_000
+
+export const replicaPortFor = (port: number): number => {
+  if (port === 0) return 0
+  return port + REPLICA_PORT_OFFSET <= 0xffff ? port + REPLICA_PORT_OFFSET : port - REPLICA_PORT_OFFSET
+}

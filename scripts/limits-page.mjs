@@ -116,7 +116,12 @@ const SECTIONS = {
     ['redis', 'PREFIXES_MAX', 'prefixes that one connection tracks'],
     ['redis', 'trackedBytesMax', 'the memory for tracked keys'],
     ['redis', 'NOTED_MAX', 'items that are removed from a list at once; more are deleted in the background'],
-    ['redis', 'WORK_UNITS_MAX', 'the units of work of one request, and again those of its scripts'],
+    ['redis', 'WORK_UNITS_MAX', 'the units of work of one request'],
+    [
+      'protocol',
+      'SCRIPT_WORK_UNITS',
+      'those of a request with a script; its Lua may do half as many again (`settings --script-work`)',
+    ],
   ],
   'The coordinators': [
     ['coordinator', 'SESSIONS_MAX', 'sessions of the ensemble'],

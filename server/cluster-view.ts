@@ -27,6 +27,8 @@ export class ClusterView {
   readonly protocol: ReplicationProtocolTraits
   /** Counts the configurations that have changed the head or the tail of a chain. */
   endChanges = 0
+  /** Called after each newer configuration. */
+  onConfig: () => void = () => {}
   readonly #clusterId: string
   readonly #savedState: DataServerEnvironment['savedState']
   readonly #chains = new Map<ChainId, ChainConfig>()
@@ -57,6 +59,7 @@ export class ClusterView {
     if (known !== undefined && endsOf(known) !== endsOf(config)) this.endChanges++
     this.#chains.set(config.chain, config)
     this.#show()
+    this.onConfig()
     return true
   }
 

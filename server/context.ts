@@ -5,6 +5,7 @@ import type { ReplicaReport } from '../protocol/cluster.ts'
 import type { HealthReport } from '../protocol/health.ts'
 import type { ChainId, Incarnation, ServerId } from '../protocol/ids.ts'
 import type { ReplicationProtocolTraits } from '../protocol/replication.ts'
+import type { DataServerStatus } from '../protocol/status.ts'
 import type { AdminTicket } from '../protocol/ticket.ts'
 import type { FsyncPolicy } from '../storage/wal/wal.ts'
 import type { DataServerEnvironment, WorkSignCarrier } from './environment.ts'
@@ -62,6 +63,8 @@ export interface ServerSettings {
   readonly hasGuessableSecret?: boolean
   /** Returns the field `node` of the status. Absent unless the server is part of a node. */
   readonly nodeStatus?: () => { readonly plainRedisLogins: number }
+  /** Returns the field `refusedWork` of the status. Default: it is absent. */
+  readonly refusedWork?: () => NonNullable<DataServerStatus['refusedWork']>
   /** Called with each report of a replica for the manager. */
   readonly onReport: (chain: ChainId, report: ReplicaReport) => void
   /**

@@ -427,6 +427,7 @@ export class DataServer {
       ...(this.options.coordinators && { coordinators: this.options.coordinators() }),
       ...(this.options.hasGuessableSecret && { hasGuessableSecret: true }),
       ...(this.options.nodeStatus && { node: this.options.nodeStatus() }),
+      ...(this.options.refusedWork && { refusedWork: this.options.refusedWork() }),
       ...this.replicas.leaseStatus,
       usersWithoutCache: this.delegations.pausedUsers,
       pendingRequests: this.native.pendingCount + this.local.count,

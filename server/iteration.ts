@@ -41,7 +41,7 @@ export interface DataServerForIteration extends ServerContext {
   readonly space: Pick<SpaceMonitor, 'look' | 'lookIfDue'>
   readonly work: WorkSigns
   readonly health: Pick<HealthMonitor, 'onTick'>
-  readonly peers: Pick<PeerRouter, 'deliverOwn' | 'onTick'>
+  readonly peers: Pick<PeerRouter, 'deliverOwn' | 'onTick' | 'broadcast'>
   readonly local: Pick<InProcessRequests, 'times' | 'onTick'>
   readonly native: Pick<NativeProtocolListener, 'times' | 'mapHolders' | 'endIteration'>
   readonly scrubs: ScrubDriver
@@ -101,6 +101,7 @@ export class ServerIterationDriver {
     for (const { config } of touched) if (config !== null) lifecycle.remember(config)
     work.nextStep()
     this.#flushReplicas(touched)
+    peers.broadcast?.flush()
     work.nextStep()
     this.#send()
     work.nextStep()
@@ -170,6 +171,7 @@ export class ServerIterationDriver {
     health.onTick(stepMs, this.#tickMs)
     this.#server.work.onTick()
     this.#server.local.onTick(stepMs)
+    this.#server.peers.broadcast?.onTick(stepMs)
     this.#server.peers.onTick(stepMs)
   }
 

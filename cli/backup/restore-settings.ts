@@ -42,6 +42,7 @@ export function planSettings(saved: SavedSettings, target: RestoreTarget): Setti
     warnings.push(`the setting ${setting} is not restored: ${why}`)
 
   take('durability', 'sessionTimeoutMs', 'silenceMs', 'aloneAfterMs', 'autoCompact')
+  take('openSentinel', 'splitMset', 'scriptWork')
   if (old.replication !== now.replication)
     leave(`replication ${old.replication}`, `this cluster was created with ${now.replication}`)
   if (countChains(old) !== countChains(now))

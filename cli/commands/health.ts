@@ -11,6 +11,7 @@ import {
   describeOngoingClusterChanges,
   describeSingleMachine,
 } from '../health/problems.ts'
+import { describeRefusedWork } from '../health/refused-work.ts'
 import { describeUnfinishedUpgrade } from '../health/upgrade-findings.ts'
 import { formatTable, printJson, printToStdout } from '../output/print.ts'
 import { coordinatorConnectionOptions } from '../target/connect-coordinators.ts'
@@ -48,6 +49,7 @@ export const healthCommand = defineCommand({
         upgrade: describeUnfinishedUpgrade(findings),
         machines: describeSingleMachine(findings),
         unencrypted: describePlainTraffic(findings),
+        refused: describeRefusedWork(findings),
         processes: rowsOf(findings),
       })
     else printToStdout(formatHealthReport(findings, problems))
@@ -115,6 +117,7 @@ export function formatHealthReport(findings: CollectedClusterState, problems: re
     ...describeRepairsAndScrubs(findings),
     ...describeSingleMachine(findings),
     ...describePlainTraffic(findings),
+    ...describeRefusedWork(findings),
     ...describeUnfinishedUpgrade(findings),
     ...problems.map((problem) => `! ${problem}`),
     problems.length === 0 ? 'all is well' : `${problems.length} to look at`,

@@ -1,5 +1,5 @@
 import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
-import { checkBoundPorts } from '../../runtime/binding.ts'
+import { checkBoundPorts, replicaPortFor } from '../../runtime/binding.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { defineCommand } from '../command.ts'
 import { bindOptions, parseBindOptions } from '../options/bind-options.ts'
@@ -52,7 +52,7 @@ export const serverCommand = defineCommand({
         'Milliseconds without contact to the coordinators after which this server leaves its chains. Default: the cluster’s setting when this server starts (catenary settings)',
       ),
       'redis-replica-port': numberOption(
-        'Second Redis port, only in a cluster of several chains: it serves reads of the chains in which this server is not the head. Default: 10000 above --redis-port',
+        'Second Redis port, at which a proxy, or a head in a cluster of several chains, appears as a replica. Default: 10000 above --redis-port',
       ),
       'delegation-time': numberOptionWithDefault(
         CHAIN_LIMITS.delegationMs,
@@ -95,9 +95,7 @@ export const serverCommand = defineCommand({
     const binding = parseBindOptions(args)
     await refuseInsecureBind(args, args.host, '--host')
     return runServerUntilSignal(args['log-level'], async (logger) => {
-      const { replicaPortFor, startDataServerInThisProcess } = await import(
-        '../../launcher/server-process.ts'
-      )
+      const { startDataServerInThisProcess } = await import('../../launcher/server-process.ts')
       const { replicationProtocolByName } = await import('../../replication/hosts.ts')
       const redis = args['redis-port']
       const redisPorts =

@@ -9,6 +9,7 @@ import {
   serverSilenceTimeoutMs,
   ZOOKEEPER_APPS,
 } from '../../protocol/cluster.ts'
+import { SCRIPT_WORK_UNITS, SCRIPT_WORK_UNITS_MAX } from '../../protocol/limits.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { placementToText } from '../../protocol/site-placement.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
@@ -65,6 +66,17 @@ export const settingsCommand = defineCommand({
       choices: ['on', 'off'] as const,
       describe: 'Whether the Redis port of a node also takes connections without TLS',
     },
+    'open-sentinel': {
+      choices: ['on', 'off'] as const,
+      describe: 'Whether Redis clients may ask the sentinels without a login',
+    },
+    'split-mset': {
+      choices: ['on', 'off'] as const,
+      describe: 'Whether MSET takes keys of several chains, although it is then not atomic',
+    },
+    'script-work': numberOption(
+      'Units of work, of about a microsecond, for the commands of one Redis script',
+    ),
     'zookeeper-apps': {
       choices: ZOOKEEPER_APPS,
       describe:
@@ -84,7 +96,7 @@ export const settingsCommand = defineCommand({
     'When a change takes effect: placement, auto-balance, demote-slow and alone-after: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
     'session-timeout: at each server from its next session, so usually from its next start. A server that was started with --session-timeout keeps its own.',
     'silence-timeout and auto-compact: at each server as soon as it learns of the change. Four round trips are added to the timeout.',
-    'plain-redis and zookeeper-apps: at once, also for open connections.',
+    'plain-redis, open-sentinel, split-mset, script-work and zookeeper-apps: at once, also for open connections.',
     'catenary scale changes the number of replicas.',
     'A change that makes acknowledged writes less safe needs --yes.',
   ].join('\n'),
@@ -92,6 +104,11 @@ export const settingsCommand = defineCommand({
     const { durability, 'session-timeout': sessionTimeoutMs, 'auto-balance': balance } = args
     const placement = args.placement === undefined ? undefined : parsePlacement(args.placement)
     const aloneAfterMs = args['alone-after'] === undefined ? undefined : parseAloneAfter(args['alone-after'])
+    const scriptWork = args['script-work']
+    if (scriptWork !== undefined && (scriptWork < SCRIPT_WORK_UNITS || scriptWork > SCRIPT_WORK_UNITS_MAX))
+      throw new UsageError(
+        `--script-work needs a number from ${SCRIPT_WORK_UNITS} to ${SCRIPT_WORK_UNITS_MAX}, not ${scriptWork}`,
+      )
     await withDiscoveredCoordinatorSession({ ...args, endless: true }, async (client, { tls }) => {
       const before = await readClusterMetadata(client)
       const hasNodes = (await client.exists(CLUSTER_ZNODE_PATHS.nodes)) !== null
@@ -105,6 +122,9 @@ export const settingsCommand = defineCommand({
         ...(args['demote-slow'] !== undefined && { demoteSlow: args['demote-slow'] === 'on' }),
         ...(args['auto-compact'] !== undefined && { autoCompact: args['auto-compact'] === 'on' }),
         ...(args['plain-redis'] !== undefined && { plainRedis: args['plain-redis'] === 'on' }),
+        ...(args['open-sentinel'] !== undefined && { openSentinel: args['open-sentinel'] === 'on' }),
+        ...(args['split-mset'] !== undefined && { splitMset: args['split-mset'] === 'on' }),
+        ...(scriptWork !== undefined && { scriptWork }),
         ...(args['zookeeper-apps'] !== undefined && { zookeeperApps: args['zookeeper-apps'] }),
       }
       if (Object.keys(change).length > 0) {
@@ -200,6 +220,9 @@ export function formatClusterSettings(metadata: ClusterMetadata, hasNodes = fals
       ],
       ['silence-timeout', `${serverSilenceTimeoutMs(metadata.options)} ms`, ''],
       ['alone-after', Number.isFinite(aloneMs) ? `${aloneMs} ms` : 'never', ''],
+      ['open-sentinel', metadata.options.openSentinel ? 'on' : 'off', ''],
+      ['split-mset', metadata.options.splitMset ? 'on' : 'off', ''],
+      ['script-work', metadata.options.scriptWork ?? SCRIPT_WORK_UNITS, ''],
       ...(hasNodes ? ofNodes : []),
     ],
   )

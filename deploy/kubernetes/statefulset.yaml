@@ -68,6 +68,7 @@ spec:
           ports:
             - { name: native, containerPort: 7001 }
             - { name: redis, containerPort: 6379 }
+            - { name: redis-replica, containerPort: 16379 }
             - { name: http, containerPort: 8001 }
             - { name: coordinator, containerPort: 2181 }
             - { name: peers, containerPort: 2881 }

@@ -8,7 +8,7 @@ import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { formatAddress } from '../../protocol/address.ts'
 import type { Address } from '../../protocol/transport.ts'
-import { type Binding, checkBoundPorts } from '../../runtime/binding.ts'
+import { type Binding, checkBoundPorts, replicaPortFor } from '../../runtime/binding.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import {
   ClusterSecret,
@@ -177,7 +177,7 @@ async function checkNewNode(
   directory.checkEmpty()
   await checkHost(options.host)
   const ports = await newPorts(options)
-  checkBoundPorts(options.binding, Object.values(ports))
+  checkBoundPorts(options.binding, allPortsOf(ports))
   return { host: options.host, ports, binding: options.binding, tls }
 }
 
@@ -318,7 +318,7 @@ export function checkSecret(
 export function portsAfterRestart(state: PersistedNodeState, options: NodeAddressOptions): NodePorts {
   const ports = { ...state.ports }
   for (const name of NODE_PORT_OPTION_NAMES) ports[name] = options.ports[name] || ports[name]
-  checkBoundPorts(options.binding, Object.values(ports))
+  checkBoundPorts(options.binding, allPortsOf(ports))
   return ports
 }
 
@@ -453,3 +453,8 @@ async function joinCluster(
   )
   return tls
 }
+
+const allPortsOf = (ports: NodePorts): number[] => [
+  ...Object.values(ports),
+  replicaPortFor(ports['redis-port']),
+]

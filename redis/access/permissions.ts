@@ -8,12 +8,13 @@ import { asKey, type Key } from '../../protocol/ids.ts'
 import { extractCommandKeys, fullCommandName, type RedisCommand } from '../command.ts'
 import {
   type RedisClientState,
+  SUBSCRIPTION_KIND_BY_COMMAND,
   SUBSCRIPTION_KINDS,
   type SubscriptionKind,
 } from '../connection/client-state.ts'
 import { DATABASE_COUNT, databaseKeyPrefix } from '../keys/databases.ts'
 import { globLiteralPrefix } from '../keys/glob.ts'
-import { isSentinelChannel, isSentinelPattern } from '../peers/sentinel-channels.ts'
+import { isOfSentinel } from '../peers/sentinel-channels.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 
 /** The reason why a command is not allowed. */
@@ -51,13 +52,11 @@ const FOR_ADMINS = new Set([
   'config|rewrite',
   'config|set',
   'debug',
-  'flushall',
-  'flushdb',
   'module|load',
   'module|unload',
   'script|flush',
 ])
-/** The commands for admins that change something. */
+/** The commands that change the server, or delete all keys. */
 const AUDITED = new Set([
   'client|kill',
   'config|resetstat',
@@ -83,6 +82,10 @@ export function findPermissionRefusal(
   if (FOR_ADMINS.has(name)) return refusedCommand(name)
   if (OVER_EVERYTHING.has(name))
     return hasRoleOnPrefix(principal, 'read', EVERYTHING) ? null : refusedCommand(name)
+  if (name === 'flushall' || name === 'flushdb')
+    return hasRoleOnPrefix(principal, 'write', name === 'flushdb' ? asKey(args.area) : EVERYTHING)
+      ? null
+      : refusedCommand(name)
   if (command.flags.includes('pubsub')) return refusalOfChannels(principal, command, args)
   const keys = extractCommandKeys(command, args)
   if (keys.length === 0) return null
@@ -114,16 +117,16 @@ function refusalOfChannels(
   const { name } = command
   if (name === 'publish' || name === 'spublish')
     return mayPublish(principal, args.text(1)) ? null : refusedChannel(args.text(1))
-  const kind = KIND_OF[name]
+  const kind = SUBSCRIPTION_KIND_BY_COMMAND[name]
   if (kind === undefined) return null
   const refused = args.texts(1).find((channel) => !maySubscribe(principal, kind, channel))
   return refused === undefined ? null : refusedChannel(refused)
 }
 
-const KIND_OF: Readonly<Record<string, SubscriptionKind>> = {
-  subscribe: 'channels',
-  psubscribe: 'patterns',
-  ssubscribe: 'shardChannels',
+/** Whether a request only asks a sentinel, or subscribes to its events. */
+export function isSentinelQuestion({ name }: RedisCommand, args: RespRequestArguments): boolean {
+  const kind = SUBSCRIPTION_KIND_BY_COMMAND[name]
+  return kind === undefined ? name === 'sentinel' : args.texts(1).every((each) => isOfSentinel(kind, each))
 }
 
 /**
@@ -141,8 +144,7 @@ export const mayPublish = (principal: Principal, channel: string): boolean =>
 export function maySubscribe(principal: Principal, kind: SubscriptionKind, channel: string): boolean {
   // Every user may subscribe to invalidations, because a client receives them only for keys that it may read.
   if (kind === 'channels' && channel === CACHE_INVALIDATION_CHANNEL) return true
-  if (kind === 'channels' ? isSentinelChannel(channel) : kind === 'patterns' && isSentinelPattern(channel))
-    return true
+  if (isOfSentinel(kind, channel)) return true
   const begins = kind === 'patterns' ? globLiteralPrefix(channel) : channel
   return hasRoleOnPrefix(principal, 'read', areaOfEvents(begins, kind === 'patterns') ?? asKey(begins))
 }

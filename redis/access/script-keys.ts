@@ -65,16 +65,15 @@ export class ScriptKeyGuard {
       )
     const refusal = validateKey(key, KEY_BYTES_MAX)
     if (refusal !== null) throw new ReplyError(`ERR ${refusal.message}`)
-    if (this.#declared.size === 0) {
-      if (!reach.undeclared.isOnlyChain)
-        throw new ReplyError('ERR a script without KEYS may use keys only in a cluster of one chain')
-    } else if (!reach.isOfProxy && !this.#isInDeclaredSlot(key))
-      throw new ReplyError('ERR Script attempted to access keys that do not hash to the same slot')
+    if (!reach.isOfProxy) this.#checkSlot(key, reach)
     reach.undeclared.use(key)
   }
 
-  #isInDeclaredSlot(key: Key): boolean {
+  #checkSlot(key: Key, { undeclared }: UndeclaredKeyPolicy): void {
     this.#slots ??= new Set([...this.#declared].map(slotOfKey))
-    return this.#slots.has(slotOfKey(key))
+    if (this.#slots.size === 0 && !undeclared.isOnlyChain)
+      throw new ReplyError('ERR a script without KEYS may use keys only in a cluster of one chain')
+    if (this.#slots.size > 0 && !this.#slots.has(slotOfKey(key)))
+      throw new ReplyError('ERR Script attempted to access keys that do not hash to the same slot')
   }
 }

@@ -1,7 +1,7 @@
 /** Logins of the cluster's users at the Redis listener. */
 import { Socket } from 'node:net'
 import type { AccessControl } from '../../runtime/security/access-control.ts'
-import { type RedisAuthenticator, UNRESTRICTED_AUTHENTICATOR } from './logins.ts'
+import { DEFAULT_USER, type RedisAuthenticator, UNRESTRICTED_AUTHENTICATOR } from './logins.ts'
 
 export function createRedisAuthenticator({
   users,
@@ -18,8 +18,12 @@ export function createRedisAuthenticator({
         return typeof who === 'string' ? null : who
       },
     }),
-    login: async (name, password, remote) =>
-      logins === null ? 'refused' : logins.check({ name, password, remote, listener: 'redis' }),
+    login: async (given, password, remote) => {
+      // Many clients cannot send a user's name, at least not to a sentinel.
+      const meansApp = given === DEFAULT_USER && !users.list().some(({ name }) => name === DEFAULT_USER)
+      const name = meansApp ? 'app' : given
+      return logins === null ? 'refused' : logins.check({ name, password, remote, listener: 'redis' })
+    },
     users: () => users.list(),
     onChange: (listener) => void users.onChange(listener),
   }

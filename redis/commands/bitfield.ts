@@ -1,4 +1,5 @@
 /** BITFIELD: integers of 1 to 64 bits at any bit offset in a value. */
+
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import {
   KEY_SPEC_FIRST_ARGUMENT,
@@ -6,6 +7,7 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
+import { changes } from '../programs/command-events.ts'
 import { EXPIRY_UNCHANGED } from '../programs/program-keyspace.ts'
 import { parseInt64Argument, parseInt64OrNull } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
@@ -137,6 +139,7 @@ export const BITFIELD_COMMANDS: readonly RedisCommand[] = [
     keys: KEY_SPEC_FIRST_ARGUMENT,
     group: 'bitmap',
     summary: 'Reads, sets and adds to integers of any size within a value.',
+    events: changes('setbit'),
     run: bitField,
   },
   {

@@ -1,4 +1,5 @@
 /** Commands on the bits of a value. The first bit is the highest of the first byte, as in Redis. */
+
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import {
   KEY_SPEC_FIRST_ARGUMENT,
@@ -6,6 +7,7 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
+import { changes, replaces } from '../programs/command-events.ts'
 import { EXPIRY_NEVER, EXPIRY_UNCHANGED } from '../programs/program-keyspace.ts'
 import { parseInt64OrNull, parseIntegerArgument } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
@@ -135,7 +137,14 @@ const READ = { group: 'bitmap', keys: KEY_SPEC_FIRST_ARGUMENT, flags: ['readonly
 const WRITE = { ...READ, flags: ['write', 'denyoom'] } as const
 
 export const BIT_COMMANDS: readonly RedisCommand[] = [
-  { ...WRITE, name: 'setbit', arity: 4, summary: 'Sets a bit and reads the one before.', run: setBit },
+  {
+    ...WRITE,
+    name: 'setbit',
+    arity: 4,
+    summary: 'Sets a bit and reads the one before.',
+    events: changes('setbit'),
+    run: setBit,
+  },
   {
     ...READ,
     flags: ['readonly', 'fast'],
@@ -156,6 +165,7 @@ export const BIT_COMMANDS: readonly RedisCommand[] = [
     arity: -4,
     keys: { first: 2, last: -1, step: 1 },
     summary: 'Combines values bit by bit.',
+    events: replaces('set'),
     run: bitOperation,
   },
 ]

@@ -16,8 +16,11 @@ import { createSubcommandDispatcher, type SubcommandTable } from './subcommands.
 /** The maximum number of command names in one request. The description of each can take some kilobytes. */
 const NAMES_MAX = 1024
 
-function describe(command: RedisCommand, reply: ReplyWriter): void {
-  const { name, arity, flags, keys, group, summary, subcommands = [] } = command
+function describe(
+  command: Pick<SessionCommand, 'name' | 'arity' | 'flags' | 'keys' | 'keysOf' | 'subcommands' | 'group'>,
+  reply: ReplyWriter,
+): void {
+  const { name, arity, flags, keys, group, subcommands = [] } = command
   reply.array(10)
   reply.text(name)
   reply.integer(arity)
@@ -32,8 +35,7 @@ function describe(command: RedisCommand, reply: ReplyWriter): void {
   reply.array(0) // tips
   reply.array(0) // key specifications
   reply.array(subcommands.length)
-  for (const each of subcommands)
-    describe({ name: `${name}|${each}`, arity: -2, flags, group, summary }, reply)
+  for (const each of subcommands) describe({ name: `${name}|${each}`, arity: -2, flags, group }, reply)
 }
 
 /**

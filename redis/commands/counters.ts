@@ -6,6 +6,7 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
+import { changes } from '../programs/command-events.ts'
 import { EXPIRY_UNCHANGED } from '../programs/program-keyspace.ts'
 import {
   addToStoredDecimal,
@@ -32,6 +33,7 @@ const counter = (
   name,
   arity,
   summary: 'Adds to a value that is an integer.',
+  events: changes('incrby'),
   run: (keyspace, args, reply) => {
     const [key, by] = [readKeyArgument(args, 1), amountOf(args)]
     const sum = addToStoredInteger(keyspace.get(key)?.value ?? null, by)
@@ -63,6 +65,7 @@ export const COUNTER_COMMANDS: readonly RedisCommand[] = [
     name: 'incrbyfloat',
     arity: 3,
     summary: 'Adds to a value that is a decimal number.',
+    events: changes('incrbyfloat'),
     run: addFloat,
   },
 ]

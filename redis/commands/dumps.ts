@@ -15,6 +15,7 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
+import { replaces } from '../programs/command-events.ts'
 import { EXPIRY_NEVER, type ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { DumpPayloadWriter, parseDumpPayload } from '../rdb/dump.ts'
 import { RdbError } from '../rdb/rdb-error.ts'
@@ -194,6 +195,7 @@ const RESTORE = {
   group: 'generic',
   keys: KEY_SPEC_FIRST_ARGUMENT,
   summary: 'Makes a key from what DUMP has returned.',
+  events: replaces('restore'),
   run: restore,
 } as const
 

@@ -1,4 +1,5 @@
 /** Commands on hashes. */
+
 import {
   type HashOrSetCollection,
   type MemberReplyContent,
@@ -14,6 +15,7 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
+import { changes } from '../programs/command-events.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import {
   addToStoredDecimal,
@@ -117,6 +119,7 @@ export const HASH_COMMANDS: readonly RedisCommand[] = [
     name: 'hset',
     arity: -4,
     summary: 'Sets fields of a hash.',
+    events: changes('hset'),
     run: (keyspace, args, reply) => reply.integer(setFields(keyspace, args, 'hset')),
   },
   {
@@ -124,18 +127,34 @@ export const HASH_COMMANDS: readonly RedisCommand[] = [
     name: 'hmset',
     arity: -4,
     summary: 'Sets fields of a hash.',
+    events: changes('hset'),
     run: (keyspace, args, reply) => {
       setFields(keyspace, args, 'hmset')
       reply.ok()
     },
   },
-  { ...WRITE, name: 'hsetnx', arity: 4, summary: 'Sets a field if there is none.', run: setIfAbsent },
-  { ...WRITE, name: 'hincrby', arity: 4, summary: 'Adds to a field that is an integer.', run: increment },
+  {
+    ...WRITE,
+    name: 'hsetnx',
+    arity: 4,
+    summary: 'Sets a field if there is none.',
+    events: changes('hset'),
+    run: setIfAbsent,
+  },
+  {
+    ...WRITE,
+    name: 'hincrby',
+    arity: 4,
+    summary: 'Adds to a field that is an integer.',
+    events: changes('hincrby'),
+    run: increment,
+  },
   {
     ...WRITE,
     name: 'hincrbyfloat',
     arity: 4,
     summary: 'Adds to a field that is a decimal number.',
+    events: changes('hincrbyfloat'),
     run: incrementFloat,
   },
   {
@@ -144,6 +163,7 @@ export const HASH_COMMANDS: readonly RedisCommand[] = [
     arity: -3,
     flags: ['write', 'fast'],
     summary: 'Deletes fields.',
+    events: changes('hdel'),
     run: removeMembersHandler('hash'),
   },
   { ...READ, name: 'hget', arity: 3, summary: 'Reads a field.', run: getField },

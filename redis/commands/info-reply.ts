@@ -8,7 +8,8 @@ import {
   reportedRedisMode,
   reportsRedisReplicaRole,
 } from '../connection/session.ts'
-import { countKeysByDatabase, KEYS_PER_SCAN_PAGE, localKeyCount } from '../keys/key-listing.ts'
+import { countKeysByDatabase } from '../keys/key-counts.ts'
+import { localKeyCount } from '../keys/key-listing.ts'
 import { REDIS_LISTENER_LIMITS, REDIS_VERSION } from '../listener/settings.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 
@@ -103,9 +104,11 @@ export function masterReplicationInfo({ topology, store, proxies }: RedisListene
 /**
  * Returns the master's address and the replication offset that this server reports as a Redis replica. They
  * are those of the first chain that it serves but is not the head of. Without such a chain, the offset is
- * null.
+ * null. A proxy names the master that the sentinels give to this client.
  */
-export function replicaReplicationInfo({ topology, store }: RedisListenerServices) {
+export function replicaReplicationInfo(session: RedisSession) {
+  const { topology, store, proxies, sentinel } = session.listener
+  if (proxies) return { host: '', port: 0, ...sentinel.masterOf(session)?.address, offset: 0 }
   const followed = topology.routes.find((route) => route.isReader && !route.isHead)
   const head = followed?.config.members[0]?.server
   const { host, port } = (head === undefined ? null : topology.addressOf(head)) ?? { host: '', port: 0 }
@@ -122,7 +125,7 @@ function replication(session: RedisSession): Fields {
       fields[`slave${i}`] = `ip=${host},port=${port},state=online,offset=${offset},lag=0`
     return { ...fields, master_replid: id, master_repl_offset: offset }
   }
-  const { host, port, offset } = replicaReplicationInfo(listener)
+  const { host, port, offset } = replicaReplicationInfo(session)
   return {
     role: 'slave',
     master_host: host,
@@ -131,7 +134,7 @@ function replication(session: RedisSession): Fields {
     master_last_io_seconds_ago: 0,
     master_sync_in_progress: 0,
     slave_repl_offset: offset ?? 0,
-    slave_read_only: 1,
+    slave_read_only: listener.proxies ? 0 : 1,
     connected_slaves: 0,
     master_replid: id,
   }
@@ -153,9 +156,9 @@ type KeyCounts = ReadonlyMap<string, number> | null
 
 /**
  * How long INFO waits for the key counts of its Keyspace section, unless the client asked for that section by
- * name. The wait is short, because many clients send INFO when they connect.
+ * name. The wait is short, because many clients send INFO when they connect. Monitors ask for `all`.
  */
-const COUNT_WAIT_MS = 200
+const COUNT_WAIT_MS = { plain: 200, all: 3000 }
 
 const mayCount = ({ principal }: RedisSession): boolean =>
   principal !== null && hasRoleOnPrefix(principal, 'read', asKey(''))
@@ -224,21 +227,23 @@ export function answerInfoAfterKeyCount(
   const isNamed = wanted.some((name) => name.toLowerCase() === 'keyspace')
   const isKnown = localKeyCount(session) !== null
   if (isKnown && !isNamed) return null
-  const counted =
-    isNamed && !isKnown ? countKeysByDatabase(session, Number.POSITIVE_INFINITY) : countSoon(session)
+  const isAll = wanted.some((name) => /^(all|everything)$/i.test(name))
+  const counted = isNamed && !isKnown ? countKeysByDatabase(session) : countSoon(session, isAll)
   return counted.then(
     (counts) => (reply) => reply.verbatim(formatInfoReply(session, wanted, counts ?? countsHere(session))),
   )
 }
 
 /**
- * Counts the keys of each database for INFO. Resolves to null if that needs a long scan, or takes longer than
- * `COUNT_WAIT_MS`.
+ * Counts the keys of each database for INFO. Resolves to null if that takes longer than `COUNT_WAIT_MS`.
  */
-function countSoon(session: RedisSession): Promise<KeyCounts> {
+function countSoon(session: RedisSession, isAll: boolean): Promise<KeyCounts> {
   return new Promise((resolve) => {
-    const timer = session.listener.environment.timers.after(COUNT_WAIT_MS, () => resolve(null))
-    countKeysByDatabase(session, KEYS_PER_SCAN_PAGE)
+    const timer = session.listener.environment.timers.after(COUNT_WAIT_MS[isAll ? 'all' : 'plain'], () =>
+      resolve(null),
+    )
+    session.listener.keyCounts
+      .get(session, isAll)
       .then(resolve, (error: unknown) =>
         error instanceof ReplyError ? resolve(null) : session.listener.onBug(error),
       )

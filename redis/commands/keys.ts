@@ -15,6 +15,7 @@ import {
   readKeyArguments,
 } from '../command.ts'
 import { databaseKeyPrefix } from '../keys/databases.ts'
+import { changes, type EventRule, replaces } from '../programs/command-events.ts'
 import { absoluteExpiryTime, EXPIRY_NEVER, type ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { ERR_NO_SUCH_KEY, ReplyError, throwSyntaxError, wrongArityMessage } from '../resp/reply-error.ts'
@@ -35,6 +36,7 @@ const count = (name: string): RedisCommand => ({
   name,
   arity: -2,
   keys: KEY_SPEC_ALL_ARGUMENTS,
+  joins: 'counts',
   summary: 'Counts the keys that exist.',
   run: (keyspace, args, reply) =>
     reply.integer(readKeyArguments(args, 1).filter((key) => keyspace.item(key) !== null).length),
@@ -75,6 +77,7 @@ const expire = (name: string, unitMs: number, relative: boolean): RedisCommand =
   arity: -3,
   keys: KEY_SPEC_FIRST_ARGUMENT,
   summary: 'Sets the time to live of a key.',
+  events: replaces('expire'),
   run: (keyspace, args, reply) => {
     const { wallMs } = keyspace
     const [key, expiry] = [
@@ -98,6 +101,11 @@ function rename(keyspace: ProgramKeyspace, args: RespRequestArguments, onlyIfFre
   keyspace.delete(from)
   return true
 }
+
+const eventsOfRename: EventRule = (_, args) => [
+  [readKeyArgument(args, 1), ['rename_from']],
+  [readKeyArgument(args, 2), ['rename_to']],
+]
 
 const copy: KeyspaceCommandHandler = (keyspace, args, reply) => {
   let replace = false
@@ -175,13 +183,24 @@ const type: KeyspaceCommandHandler = (keyspace, args, reply) => {
 const thirdIsKey = (args: RespRequestArguments): Key[] => (args.count > 2 ? [readKeyArgument(args, 2)] : [])
 
 export const KEY_COMMANDS: readonly RedisCommand[] = [
-  { ...WRITE, name: 'del', arity: -2, keys: KEY_SPEC_ALL_ARGUMENTS, summary: 'Deletes keys.', run: remove },
+  {
+    ...WRITE,
+    name: 'del',
+    arity: -2,
+    keys: KEY_SPEC_ALL_ARGUMENTS,
+    joins: 'counts',
+    summary: 'Deletes keys.',
+    events: replaces('del'),
+    run: remove,
+  },
   {
     ...WRITE,
     name: 'unlink',
     arity: -2,
     keys: KEY_SPEC_ALL_ARGUMENTS,
+    joins: 'counts',
     summary: 'Deletes keys.',
+    events: replaces('del'),
     run: remove,
   },
   count('exists'),
@@ -208,6 +227,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     arity: 2,
     keys: KEY_SPEC_FIRST_ARGUMENT,
     summary: 'Removes the time to live.',
+    events: changes('persist'),
     run: (keyspace, args, reply) => {
       const old = keyspace.item(readKeyArgument(args, 1))
       const had = old !== null && old.expiresAtWallMs !== 0
@@ -222,6 +242,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     arity: 3,
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Gives a value another key.',
+    events: eventsOfRename,
     run: (keyspace, args, reply) => {
       rename(keyspace, args, false)
       reply.ok()
@@ -233,6 +254,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     arity: 3,
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Gives a value another key, if that one is free.',
+    events: eventsOfRename,
     run: (keyspace, args, reply) => reply.integer(rename(keyspace, args, true) ? 1 : 0),
   },
   {
@@ -242,6 +264,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     arity: -3,
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Copies a value to another key.',
+    events: replaces('copy_to'),
     run: copy,
   },
   {

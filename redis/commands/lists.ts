@@ -10,6 +10,8 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
+import { changes, deletionOf, type EventRule } from '../programs/command-events.ts'
+import type { ChangedKey } from '../programs/key-changes.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { ERR_NO_SUCH_KEY, ReplyError, throwSyntaxError, wrongArityMessage } from '../resp/reply-error.ts'
@@ -31,6 +33,7 @@ const pushing = (name: string, end: ListEnd, onlyIfThere = false): RedisCommand 
   name,
   arity: -3,
   summary: 'Adds items at an end.',
+  events: changes(`${end[0]}push`),
   run: (keyspace, args, reply) => {
     const key = readKeyArgument(args, 1)
     const list = onlyIfThere ? openList(keyspace, key) : openOrCreateList(keyspace, key)
@@ -50,6 +53,7 @@ const popping = (name: string, end: ListEnd): RedisCommand => ({
   arity: -2,
   flags: ['write', 'fast'],
   summary: 'Takes items from an end.',
+  events: changes(name),
   run: (keyspace, args, reply) => {
     if (args.count > 3) throw new ReplyError(wrongArityMessage(name))
     const count = args.count === 3 ? parseCountArgument(args, 2) : null
@@ -206,6 +210,18 @@ function move(
   reply.bulkOrNull(items[0] ?? null)
 }
 
+function eventsOfMove(
+  changed: readonly ChangedKey[],
+  args: RespRequestArguments,
+  [popped, pushed]: readonly [ListEnd, ListEnd],
+): ReturnType<EventRule> {
+  const [from, to] = [readKeyArgument(args, 1), readKeyArgument(args, 2)]
+  return [
+    [to, [`${pushed[0]}push`]],
+    [from, [`${popped[0]}pop`, ...deletionOf(from, changed)]],
+  ]
+}
+
 export const LIST_COMMANDS: readonly RedisCommand[] = [
   pushing('lpush', 'left'),
   pushing('rpush', 'right'),
@@ -224,16 +240,47 @@ export const LIST_COMMANDS: readonly RedisCommand[] = [
   { ...READ, name: 'lrange', arity: 4, summary: 'Reads a range of items.', ...definePausableCommand(range) },
   { ...READ, name: 'lindex', arity: 3, summary: 'Reads the item at an index.', run: get },
   { ...READ, name: 'lpos', arity: -3, summary: 'Finds an item.', run: position },
-  { ...CHANGE, name: 'lset', arity: 4, summary: 'Replaces the item at an index.', run: set },
-  { ...CHANGE, name: 'linsert', arity: 5, summary: 'Adds an item next to another one.', run: insert },
-  { ...LIST, name: 'lrem', arity: 4, flags: ['write'], summary: 'Deletes items by value.', run: remove },
-  { ...LIST, name: 'ltrim', arity: 4, flags: ['write'], summary: 'Keeps a range of items.', run: trim },
+  {
+    ...CHANGE,
+    name: 'lset',
+    arity: 4,
+    summary: 'Replaces the item at an index.',
+    events: changes('lset'),
+    run: set,
+  },
+  {
+    ...CHANGE,
+    name: 'linsert',
+    arity: 5,
+    summary: 'Adds an item next to another one.',
+    events: changes('linsert'),
+    run: insert,
+  },
+  {
+    ...LIST,
+    name: 'lrem',
+    arity: 4,
+    flags: ['write'],
+    summary: 'Deletes items by value.',
+    events: changes('lrem'),
+    run: remove,
+  },
+  {
+    ...LIST,
+    name: 'ltrim',
+    arity: 4,
+    flags: ['write'],
+    summary: 'Keeps a range of items.',
+    events: changes('ltrim'),
+    run: trim,
+  },
   {
     ...CHANGE,
     name: 'lmove',
     arity: 5,
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Moves an item to an end of another list.',
+    events: (changed, args) => eventsOfMove(changed, args, [endAt(args, 3), endAt(args, 4)]),
     run: (keyspace, args, reply) => move(keyspace, args, reply, [endAt(args, 3), endAt(args, 4)]),
   },
   {
@@ -242,6 +289,7 @@ export const LIST_COMMANDS: readonly RedisCommand[] = [
     arity: 3,
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Moves the last item to the beginning of another list.',
+    events: (changed, args) => eventsOfMove(changed, args, ['right', 'left']),
     run: (keyspace, args, reply) => move(keyspace, args, reply, ['right', 'left']),
   },
 ]

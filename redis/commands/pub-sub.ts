@@ -2,13 +2,21 @@
 
 import { asKey } from '../../protocol/ids.ts'
 import { mayPublish, mayStaySubscribed, maySubscribe } from '../access/permissions.ts'
-import type { KeyspaceCommandHandler, RedisRequest } from '../command.ts'
-import type { RedisClientState, SubscriptionKind } from '../connection/client-state.ts'
+import type { KeyspaceCommandHandler, RedisCommand, RedisRequest } from '../command.ts'
+import {
+  type RedisClientState,
+  SUBSCRIPTION_KIND_BY_COMMAND,
+  type SubscriptionKind,
+} from '../connection/client-state.ts'
 import type { RedisListenerServices, RedisSession, SessionCommand } from '../connection/session.ts'
 import { matchesGlob, readGlobPatternArgument } from '../keys/glob.ts'
 import { type ListenerTask, serveEverywhere } from '../peers/everywhere.ts'
 import type { WorkMeter } from '../programs/work-meter.ts'
-import { canMatchKeyspaceEventChannel, encodePubSubMessageForServers } from '../pubsub/channels.ts'
+import {
+  canMatchKeyspaceEventChannel,
+  canMatchPublishedChannel,
+  encodePubSubMessageForServers,
+} from '../pubsub/channels.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
@@ -21,16 +29,22 @@ const SUBSCRIPTIONS_MAX = 10_000
  */
 const [COST_OF_NAME, COST_OF_SUBSCRIBER, COMPARISONS_PER_UNIT] = [1 / 4, 1 / 64, 256]
 
-/** Whether a request subscribes to keyspace events, so that the change feed has to begin first. */
-export function needsChangeFeed({
-  command,
-  args,
-}: {
-  readonly command: { readonly name: string }
-  readonly args: RedisRequest['args']
-}): boolean {
-  const kind = command.name === 'subscribe' ? 'channels' : command.name === 'psubscribe' ? 'patterns' : null
-  return kind !== null && args.texts(1).some((channel) => canMatchKeyspaceEventChannel(kind, channel))
+/**
+ * Resolves when the subscriptions among these requests may be confirmed: published messages arrive, and the
+ * change feed has begun if they ask for keyspace events. Returns null if there is no need to wait.
+ */
+export function untilSubscribable(
+  { changes, channels }: RedisListenerServices,
+  requests: readonly RedisRequest<Pick<RedisCommand, 'name'>>[],
+): Promise<unknown> | null {
+  const isAskedFor = (matches: typeof canMatchPublishedChannel) =>
+    requests.some(({ command, args }) => {
+      const kind = SUBSCRIPTION_KIND_BY_COMMAND[command.name]
+      return kind !== undefined && args.texts(1).some((name) => matches(kind, name))
+    })
+  const begun = isAskedFor(canMatchKeyspaceEventChannel) ? changes.untilBegun() : null
+  const current = isAskedFor(canMatchPublishedChannel) ? channels.untilCurrent() : null
+  return begun === null && current === null ? null : Promise.all([begun, current])
 }
 
 function confirm(
@@ -59,6 +73,7 @@ function subscribe(name: string, kind: SubscriptionKind): SessionCommand {
           throw new ReplyError(`ERR a connection has at most ${SUBSCRIPTIONS_MAX} subscriptions of a kind`)
         listener.channels.subscribe(session, kind, channel)
         if (isNew) added.push(channel)
+        if (canMatchPublishedChannel(kind, channel)) session.noteUseOfData()
         confirm(session, name, channel, kind, reply)
       }
     } catch (error) {
@@ -74,12 +89,9 @@ function subscribe(name: string, kind: SubscriptionKind): SessionCommand {
     flags: ['pubsub', 'noscript', 'loading', 'stale'],
     group: 'pubsub',
     summary: 'Subscribes to channels.',
-    // A subscription to keyspace events is confirmed only after the change feed has started. Otherwise a
-    // change just after the confirmation could produce no event.
     serve: (session, args, reply, mayWait) => {
       const { listener } = session
-      const begun =
-        mayWait && needsChangeFeed({ command: { name }, args }) ? listener.changes.untilBegun() : null
+      const begun = mayWait ? untilSubscribable(listener, [{ command: { name }, args }]) : null
       if (begun === null) return subscribeAll(session, args, reply)
       return begun.then(() => (later) => {
         listener.answer(later, () => subscribeAll(session, args, later))
@@ -220,14 +232,10 @@ const publishLater =
     reply.integer(0)
   }
 
-const publishing = (kind: 'channels' | 'shardChannels'): Pick<SessionCommand, 'serve' | 'run'> => ({
-  serve: ({ listener }, args, reply, mayWait) => {
-    const { channels } = listener
+const publishing = (kind: 'channels' | 'shardChannels'): Pick<SessionCommand, 'message' | 'run'> => ({
+  message: (listener, args) => {
     if (kind === 'shardChannels') checkShard(listener, args.text(1))
-    const payload = encodePubSubMessageForServers(kind, args.text(1), args.bytes(2))
-    const receivers = mayWait ? channels.publishAndDeliver(payload) : channels.publish(payload)
-    if (typeof receivers === 'number') return reply.integer(receivers)
-    return receivers.then((count) => (later: ReplyWriter) => later.integer(count))
+    return encodePubSubMessageForServers(kind, args.text(1), args.bytes(2))
   },
   run: publishLater(kind),
 })

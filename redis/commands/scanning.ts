@@ -36,6 +36,7 @@ import {
 } from '../keys/scan-cursors.ts'
 import { readScanCursor, readScanOptions } from '../keys/scan-options.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
+import { NO_KEY_EVENTS } from '../programs/command-events.ts'
 import { parseInt64OrNull } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
@@ -203,7 +204,7 @@ function countInTransaction(session: RedisSession, reply: ReplyWriter): void {
  */
 async function flush(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
   if (args.count > 2 || (args.count === 2 && !/^(a?sync)$/i.test(args.text(1)))) throwSyntaxError()
-  if (reportsRedisReplicaRole(session))
+  if (!session.listener.proxies && reportsRedisReplicaRole(session))
     throw new ReplyError("READONLY You can't write against a read only replica.")
   const keysOf = args.lower(0) === 'flushall' ? scanKeysOfAllDatabases : scanKeysOfSelectedDatabase
   const slots = slotsVisibleToSession(session)
@@ -257,7 +258,13 @@ export async function scanKeysInSlot(session: RedisSession, args: RespRequestArg
 }
 
 const SCAN = { flags: ['readonly'], group: 'generic', isQueued: () => false } as const
-const FLUSH = { flags: ['write'], group: 'server', arity: -1, isQueued: () => false } as const
+const FLUSH = {
+  flags: ['write'],
+  group: 'server',
+  arity: -1,
+  events: NO_KEY_EVENTS,
+  isQueued: () => false,
+} as const
 
 export const SCAN_COMMANDS: readonly SessionCommand[] = [
   {

@@ -1,13 +1,13 @@
 /**
- * KEYS, SCAN and DBSIZE inside a script. The script sees one chain, so they need a cluster of one chain. They
- * show the keys that the user may read, with the script's own changes, and each key counts as work.
+ * KEYS, SCAN and DBSIZE inside a script. The script sees one chain, so they need a cluster of one chain, or at
+ * a proxy a pattern that begins with a `{tag}`. They show the keys that the user may read, with the script's own changes, and each key counts as work.
  */
 import { decodeCollectionRoot } from '../../protocol/collections.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
 import { mayListKey, permittedReadPrefixesUnder } from '../access/permissions.ts'
 import type { KeyspaceCommandHandler } from '../command.ts'
 import { greatestKeyInDatabase, isOutsideDefaultDatabase } from '../keys/databases.ts'
-import { globLiteralPrefix, matchesGlob, readGlobPatternArgument } from '../keys/glob.ts'
+import { matchesGlob, readGlobPatternArgument, splitGlob } from '../keys/glob.ts'
 import { readScanCursor, readScanOptions } from '../keys/scan-options.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { sha1 } from '../programs/sha1.ts'
@@ -16,6 +16,8 @@ import { ReplyError } from '../resp/reply-error.ts'
 const PAGE_KEYS = 256
 const COST_OF_CURSOR = 2
 const CURSORS_MAX = 1024
+const NEEDS_ONE_CHAIN =
+  'ERR a script may use KEYS, SCAN and DBSIZE only in a cluster of one chain, or at a proxy with a pattern that begins with a {tag}'
 
 interface Range {
   /** The prefix of the selected database. */
@@ -29,8 +31,10 @@ interface Range {
 function* keysOf(keyspace: ProgramKeyspace, range: Range): Generator<Key, void> {
   const { area, pageKeys: limit = PAGE_KEYS } = range
   const { reach } = keyspace
-  if (!reach?.undeclared.isOnlyChain)
-    throw new ReplyError('ERR a script may use KEYS, SCAN and DBSIZE only in a cluster of one chain')
+  // All keys that begin with a whole tag are in its slot, so that beginning stands for them.
+  const [tagged] = /^[^{]*\{[^}]+\}/.exec(area + (range.prefix ?? '')) ?? []
+  if (reach?.isOfProxy && tagged !== undefined) reach.undeclared.use(asKey(tagged))
+  else if (!reach?.undeclared.isOnlyChain) throw new ReplyError(NEEDS_ONE_CHAIN)
   reach.undeclared.useAll()
   const skipsOthers = reach.isOfProxy && area === ''
   for (const prefix of permittedReadPrefixesUnder(
@@ -56,15 +60,20 @@ function* keysOf(keyspace: ProgramKeyspace, range: Range): Generator<Key, void> 
   }
 }
 
-function matches(keyspace: ProgramKeyspace, pattern: string, name: string): boolean {
-  keyspace.spendOnEachByte(pattern.length * name.length)
-  return matchesGlob(pattern, name)
+/** Matches a name that is known to begin with the pattern's prefix. */
+function matches(
+  keyspace: ProgramKeyspace,
+  { prefix, rest }: ReturnType<typeof splitGlob>,
+  name: string,
+): boolean {
+  keyspace.spendOnEachByte(rest.length * (name.length - prefix.length))
+  return matchesGlob(rest, name.slice(prefix.length))
 }
 
 export const listKeysInScript: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const { area } = args
-  const pattern = readGlobPatternArgument(args, 1)
-  const names = Array.from(keysOf(keyspace, { area, prefix: globLiteralPrefix(pattern) }), (key) =>
+  const pattern = splitGlob(readGlobPatternArgument(args, 1))
+  const names = Array.from(keysOf(keyspace, { area, prefix: pattern.prefix }), (key) =>
     key.slice(area.length),
   )
   reply.texts(names.filter((name) => matches(keyspace, pattern, name)))
@@ -101,7 +110,8 @@ export const scanInScript: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const { area } = args
   const cursor = readScanCursor(args)
   const { pattern, count, type } = readScanOptions(args)
-  const range = { area, prefix: globLiteralPrefix(pattern ?? '') }
+  const glob = splitGlob(pattern ?? '*')
+  const range = { area, prefix: glob.prefix }
   let after = positionOf(keyspace, cursor, range)
   let [next, left] = ['0', count]
   const shown: string[] = []
@@ -116,11 +126,7 @@ export const scanInScript: KeyspaceCommandHandler = (keyspace, args, reply) => {
     }
     after = key
     const name = key.slice(area.length)
-    if (
-      (pattern === null || matches(keyspace, pattern, name)) &&
-      (type === null || type === typeAt(keyspace, key))
-    )
-      shown.push(name)
+    if (matches(keyspace, glob, name) && (type === null || type === typeAt(keyspace, key))) shown.push(name)
   }
   reply.array(2)
   reply.text(next)

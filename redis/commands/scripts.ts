@@ -22,11 +22,12 @@ import {
   mayFindScriptElsewhere,
   SCRIPT_HASH_LENGTH,
 } from '../peers/shared-scripts.ts'
+import { NO_KEY_EVENTS } from '../programs/command-events.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { runCommandInProgram } from '../programs/run-command.ts'
 import type { ScriptCacheAndInterpreter } from '../programs/script-cache.ts'
 import { sha1 } from '../programs/sha1.ts'
-import { ERR_TOO_MUCH_LUA, WorkMeter } from '../programs/work-meter.ts'
+import { tooMuchLua, WorkMeter } from '../programs/work-meter.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { BatchAbortedError, ReplyError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
@@ -105,7 +106,7 @@ function run(
   }
   const words = args.texts(3)
   const script = { source, keys: words.slice(0, given.length), args: words.slice(given.length), isAllowed }
-  scripts.interpreter.run(script, call, reply, keyspace.luaMeter)
+  scripts.interpreter.run(script, call, reply, keyspace.beginScript())
 }
 
 /**
@@ -159,6 +160,7 @@ function evaluation(name: string, find: Find): RedisCommand {
     group: 'scripting',
     summary: isHash ? 'Runs a script that the server knows by its hash.' : 'Runs a script.',
     keysOf: keysDeclared,
+    events: NO_KEY_EVENTS,
     ...(!isHash && {
       remember: (args: RespRequestArguments, scripts: ScriptCacheAndInterpreter) =>
         scripts.remember(args.text(1)),
@@ -187,7 +189,7 @@ const SCRIPT: SubcommandTable = {
       const input = { source: args.text(2), owner: principal === null ? '' : sessionOwnerName(principal) }
       programServices.scripts.interpreter.load(
         input.source,
-        multi.meter ?? new WorkMeter(programServices, ERR_TOO_MUCH_LUA),
+        multi.meter ?? new WorkMeter(programServices, tooMuchLua),
       )
       const isSent =
         listener.proxies &&

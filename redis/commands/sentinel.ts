@@ -1,6 +1,6 @@
 /** The subcommands of SENTINEL with which clients find their master (`peers/sentinel.ts`). */
 import type { RedisSession, SessionCommand, SessionCommandHandler } from '../connection/session.ts'
-import { MASTER_NAME, type SentinelNode } from '../peers/sentinel.ts'
+import { MASTER_NAME, nameOfReplica, type SentinelNode } from '../peers/sentinel.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { commandWithSubcommands, type Subcommand, type SubcommandTable } from './subcommands.ts'
@@ -12,7 +12,7 @@ function masterOf(session: RedisSession): SentinelNode {
   return master
 }
 
-/** Returns the fields that masters and sentinels have. Predis reads them by their positions. */
+/** Returns the fields that masters, replicas and sentinels have. Predis reads them by their positions. */
 const fieldsOf = (
   { listener }: RedisSession,
   { server, address }: SentinelNode,
@@ -22,7 +22,7 @@ const fieldsOf = (
   name,
   ip: address.host,
   port: String(address.port),
-  runid: listener.topology.idOf(server),
+  runid: listener.topology.idOf(server, flags === 'slave'),
   flags,
 })
 
@@ -30,10 +30,23 @@ function sayMaster(session: RedisSession, reply: ReplyWriter): void {
   reply.fields({
     ...fieldsOf(session, masterOf(session), MASTER_NAME, 'master'),
     'role-reported': 'master',
-    'num-slaves': '0',
+    'num-slaves': String(session.listener.sentinel.replicas.length),
     'num-other-sentinels': String(session.listener.sentinel.others.length),
     quorum: '1',
   })
+}
+
+function sayReplicas(session: RedisSession, reply: ReplyWriter): void {
+  const [{ replicas }, master] = [session.listener.sentinel, masterOf(session).address]
+  reply.array(replicas.length)
+  for (const replica of replicas)
+    reply.fields({
+      ...fieldsOf(session, replica, nameOfReplica(replica.address), 'slave'),
+      'role-reported': 'slave',
+      'master-link-status': 'ok',
+      'master-host': master.host,
+      'master-port': String(master.port),
+    })
 }
 
 function saySentinels(session: RedisSession, reply: ReplyWriter): void {
@@ -44,19 +57,18 @@ function saySentinels(session: RedisSession, reply: ReplyWriter): void {
 }
 
 function subcommand(arity: 2 | 3, say: (session: RedisSession, reply: ReplyWriter) => void): Subcommand {
-  const serve: SessionCommandHandler = (session, args, reply) => {
+  const serve: SessionCommandHandler = (session, args, reply, mayWait) => {
     if (!session.listener.proxies)
       throw new ReplyError(
         'ERR only a server with --redis-proxy is a sentinel; use a client of Redis Cluster',
       )
     if (arity === 3 && args.text(2) !== MASTER_NAME)
       throw new ReplyError(`ERR No such master with that name; its name is '${MASTER_NAME}'`)
-    say(session, reply)
+    const informed = mayWait ? session.listener.sentinel.untilInformed() : null
+    return informed?.then(() => (later: ReplyWriter) => say(session, later)) ?? say(session, reply)
   }
   return { arity, serve }
 }
-
-const noReplicas = subcommand(3, (_, reply) => reply.array(0))
 
 const SENTINEL: SubcommandTable = {
   'get-master-addr-by-name': subcommand(3, (session, reply) => {
@@ -70,8 +82,8 @@ const SENTINEL: SubcommandTable = {
     reply.array(1)
     sayMaster(session, reply)
   }),
-  replicas: noReplicas,
-  slaves: noReplicas,
+  replicas: subcommand(3, sayReplicas),
+  slaves: subcommand(3, sayReplicas),
   sentinels: subcommand(3, saySentinels),
 }
 

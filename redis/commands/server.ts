@@ -7,6 +7,7 @@ import {
 import { matchesGlob, readGlobPatternArgument } from '../keys/glob.ts'
 import { REDIS_VERSION } from '../listener/settings.ts'
 import { type ListenerTask, serveEverywhere } from '../peers/everywhere.ts'
+import { NO_KEY_EVENTS } from '../programs/command-events.ts'
 import { normalizeKeyspaceEventFlags } from '../pubsub/keyspace-events.ts'
 import { parseFloatOrNaN } from '../resp/numbers.ts'
 import { ReplyError } from '../resp/reply-error.ts'
@@ -123,7 +124,7 @@ async function debug({ listener }: RedisSession, args: RespRequestArguments) {
 
 const role: SessionCommandHandler = (session, _, reply) => {
   if (reportsRedisReplicaRole(session)) {
-    const { host, port, offset } = replicaReplicationInfo(session.listener)
+    const { host, port, offset } = replicaReplicationInfo(session)
     reply.array(5)
     reply.text('slave')
     reply.text(host)
@@ -156,6 +157,7 @@ const blocking = (name: string): SessionCommand => ({
   arity: -3,
   flags: ['write', 'noscript'],
   group: 'list',
+  events: NO_KEY_EVENTS,
   summary: 'Is refused, because no command here waits for an item.',
   serve: () => {
     throw new ReplyError(

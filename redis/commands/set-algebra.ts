@@ -14,6 +14,7 @@ import {
   readKeyArgument,
   readKeyArguments,
 } from '../command.ts'
+import { replaces } from '../programs/command-events.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { parseIntegerArgument, parseScoreOrNaN } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
@@ -235,6 +236,7 @@ const sortedStore = (operation: Operation): RedisCommand => ({
   group: 'sorted-set',
   keysOf: (args) => [readKeyArgument(args, 1), ...keysCounted(args, 2)],
   summary: 'Combines sorted sets and stores the result.',
+  events: replaces(`z${operation}store`),
   run: (keyspace, args, reply) => {
     const allowed = operation === 'diff' ? [] : MIXED
     const { scores } = combineSorted(keyspace, args, { operation, at: 2, allowed })
@@ -277,6 +279,7 @@ const plainStore = (operation: Operation): RedisCommand => ({
   group: 'set',
   keys: KEY_SPEC_ALL_ARGUMENTS,
   summary: 'Combines sets and stores the result.',
+  events: replaces(`s${operation}store`),
   run: (keyspace, args, reply) => {
     const found = combinePlain(keyspace, operation, readKeyArguments(args, 2))
     const key = readKeyArgument(args, 1)

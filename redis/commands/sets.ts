@@ -12,6 +12,7 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
+import { changes, deletionOf, type EventRule } from '../programs/command-events.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { throwSyntaxError } from '../resp/reply-error.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
@@ -83,6 +84,14 @@ const move: KeyspaceCommandHandler = (keyspace, args, reply) => {
 
 const LOOK: CollectionTypeAdapter = { open: (keyspace, key) => openHashOrSet(keyspace, key, 'set') }
 
+const eventsOfMove: EventRule = (changed, args) => {
+  const [from, to] = [readKeyArgument(args, 1), readKeyArgument(args, 2)]
+  return [
+    [from, ['srem', ...deletionOf(from, changed)]],
+    [to, changed.some(({ key }) => key === to) ? ['sadd'] : []],
+  ]
+}
+
 export const SET_COMMANDS: readonly RedisCommand[] = [
   {
     ...READ_ALL,
@@ -91,8 +100,15 @@ export const SET_COMMANDS: readonly RedisCommand[] = [
     summary: 'Lists all members.',
     ...definePausableCommand(listAll),
   },
-  { ...ADD, name: 'sadd', arity: -3, summary: 'Adds members.', run: add },
-  { ...REMOVE, name: 'srem', arity: -3, summary: 'Deletes members.', run: removeMembersHandler('set') },
+  { ...ADD, name: 'sadd', arity: -3, summary: 'Adds members.', events: changes('sadd'), run: add },
+  {
+    ...REMOVE,
+    name: 'srem',
+    arity: -3,
+    summary: 'Deletes members.',
+    events: changes('srem'),
+    run: removeMembersHandler('set'),
+  },
   { ...READ, name: 'scard', arity: 2, summary: 'Counts the members.', run: memberCountHandler('set') },
   {
     ...READ,
@@ -102,7 +118,7 @@ export const SET_COMMANDS: readonly RedisCommand[] = [
     run: memberExistsHandler('set'),
   },
   { ...READ, name: 'smismember', arity: -3, summary: 'Tells which members a set has.', run: haveMembers },
-  { ...REMOVE, name: 'spop', arity: -2, summary: 'Takes random members.', run: pop },
+  { ...REMOVE, name: 'spop', arity: -2, summary: 'Takes random members.', events: changes('spop'), run: pop },
   {
     ...READ_ALL,
     name: 'srandmember',
@@ -123,6 +139,7 @@ export const SET_COMMANDS: readonly RedisCommand[] = [
     arity: 4,
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Moves a member to another set.',
+    events: eventsOfMove,
     run: move,
   },
 ]

@@ -14,6 +14,7 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
+import { changes, eachKey } from '../programs/command-events.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { encodeLatin1, formatDouble, parseScoreOrNaN } from '../resp/numbers.ts'
 import { ERR_NOT_FLOAT, ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
@@ -188,10 +189,25 @@ const LOOK: CollectionTypeAdapter = {
   bytes: (value) => encodeLatin1(formatDouble(parseStoredScore(value))),
 }
 
+const isIncr = (word: string, i: number, words: readonly string[]): boolean =>
+  /^incr$/i.test(word) && words.slice(0, i).every((option) => /^(nx|xx|gt|lt|ch)$/i.test(option))
+
+/** INCR is an option only in a request with one score and one member. */
+const eventsOfAdd = eachKey((_, args) => [
+  args.count <= 9 && args.texts(2).slice(0, -2).some(isIncr) ? 'zincr' : 'zadd',
+])
+
 export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
-  { ...ADD, name: 'zadd', arity: -4, summary: 'Gives members a score.', run: add() },
-  { ...ADD, name: 'zincrby', arity: 4, summary: 'Adds to the score of a member.', run: add('INCR') },
-  { ...REMOVE, name: 'zrem', arity: -3, summary: 'Deletes members.', run: remove },
+  { ...ADD, name: 'zadd', arity: -4, summary: 'Gives members a score.', events: eventsOfAdd, run: add() },
+  {
+    ...ADD,
+    name: 'zincrby',
+    arity: 4,
+    summary: 'Adds to the score of a member.',
+    events: changes('zincr'),
+    run: add('INCR'),
+  },
+  { ...REMOVE, name: 'zrem', arity: -3, summary: 'Deletes members.', events: changes('zrem'), run: remove },
   { ...READ, name: 'zcard', arity: 2, summary: 'Counts the members.', run: size },
   {
     ...READ,
@@ -208,6 +224,7 @@ export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
     name: 'zpopmin',
     arity: -2,
     summary: 'Takes the members with the least scores.',
+    events: changes('zpopmin'),
     run: pop(false),
   },
   {
@@ -215,6 +232,7 @@ export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
     name: 'zpopmax',
     arity: -2,
     summary: 'Takes the members with the greatest scores.',
+    events: changes('zpopmax'),
     run: pop(true),
   },
   {

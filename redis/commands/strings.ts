@@ -1,4 +1,5 @@
 /** Commands on string values. */
+
 import { conditionHolds } from '../../chain/commands/evaluate.ts'
 import { isCollectionRoot } from '../../protocol/collections.ts'
 import type { Expiry, VersionedValue } from '../../protocol/commands.ts'
@@ -12,6 +13,7 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
+import { changes, type EventRule, eachKey, replaces } from '../programs/command-events.ts'
 import { EXPIRY_NEVER, EXPIRY_UNCHANGED, type ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { ERR_VALUE_TOO_LONG, ReplyError, throwSyntaxError, wrongArityMessage } from '../resp/reply-error.ts'
@@ -51,11 +53,30 @@ const set: KeyspaceCommandHandler = (keyspace, args, reply) => {
 }
 
 /** Implements SETEX and PSETEX. */
+/** A value whose time has passed already is never stored. Redis stores it, and finds it expired later. */
+const eventsOfSetWithExpiry = eachKey(({ exists }) =>
+  exists ? ['set', 'expire'] : ['set', 'expire', 'expired'],
+)
+
+const eventsOfSet: EventRule = (changed, args) =>
+  (args.texts(3).some((word) => /^[EP]X(AT)?$/i.test(word)) ? eventsOfSetWithExpiry : changes('set'))(
+    changed,
+    args,
+  )
+
+const eventsOfGetEx: EventRule = (changed, args) =>
+  replaces(args.upper(2) === 'PERSIST' ? 'persist' : 'expire')(changed, args)
+
+/** A key that is named twice has two events. */
+const eventsOfSetAll: EventRule = (_, args) =>
+  Array.from({ length: (args.count - 1) / 2 }, (_, i) => [readKeyArgument(args, 1 + 2 * i), ['set']])
+
 const setWithTime = (name: string, unitMs: number): RedisCommand => ({
   ...WRITE,
   name,
   arity: 4,
   summary: 'Sets a value and its time to live.',
+  events: eventsOfSetWithExpiry,
   run: (keyspace, args, reply) => {
     const expiry = parsePositiveExpiry(args, 2, { unitMs, relative: true }, { wallMs: keyspace.wallMs, name })
     keyspace.put(readKeyArgument(args, 1), args.bytes(3), expiry)
@@ -166,13 +187,21 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
     name: 'mget',
     arity: -2,
     keys: KEY_SPEC_ALL_ARGUMENTS,
+    joins: 'values',
     summary: 'Reads values at one moment.',
     run: getAll,
   },
   { ...RANGE, name: 'getrange', run: getRange },
   { ...RANGE, name: 'substr', run: getRange },
-  { ...WRITE, name: 'set', arity: -3, summary: 'Sets a value.', run: set },
-  { ...FAST, name: 'setnx', arity: 3, summary: 'Sets a value if there is none.', run: setAllIfAbsent },
+  { ...WRITE, name: 'set', arity: -3, summary: 'Sets a value.', events: eventsOfSet, run: set },
+  {
+    ...FAST,
+    name: 'setnx',
+    arity: 3,
+    summary: 'Sets a value if there is none.',
+    events: changes('set'),
+    run: setAllIfAbsent,
+  },
   setWithTime('setex', 1000),
   setWithTime('psetex', 1),
   {
@@ -180,6 +209,7 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
     name: 'getset',
     arity: 3,
     summary: 'Sets a value and reads the one before.',
+    events: changes('set'),
     run: getAndSet,
   },
   {
@@ -187,15 +217,25 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
     name: 'getdel',
     arity: 2,
     summary: 'Reads a value and deletes it.',
+    events: replaces('del'),
     run: getAndDelete,
   },
-  { ...TAKE, name: 'getex', arity: -2, summary: 'Reads a value, sets its expiry.', run: getWithExpiry },
+  {
+    ...TAKE,
+    name: 'getex',
+    arity: -2,
+    summary: 'Reads a value, sets its expiry.',
+    events: eventsOfGetEx,
+    run: getWithExpiry,
+  },
   {
     ...WRITE,
     name: 'mset',
     arity: -3,
     keys: KEY_SPEC_KEY_VALUE_PAIRS,
+    joins: 'ok',
     summary: 'Sets several values at once.',
+    events: eventsOfSetAll,
     run: setAll,
   },
   {
@@ -204,8 +244,23 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
     arity: -3,
     keys: KEY_SPEC_KEY_VALUE_PAIRS,
     summary: 'Sets several values if none of them exists.',
+    events: eventsOfSetAll,
     run: setAllIfAbsent,
   },
-  { ...FAST, name: 'append', arity: 3, summary: 'Adds to the end of a value.', run: append },
-  { ...WRITE, name: 'setrange', arity: 4, summary: 'Overwrites a part of a value.', run: setRange },
+  {
+    ...FAST,
+    name: 'append',
+    arity: 3,
+    summary: 'Adds to the end of a value.',
+    events: changes('append'),
+    run: append,
+  },
+  {
+    ...WRITE,
+    name: 'setrange',
+    arity: 4,
+    summary: 'Overwrites a part of a value.',
+    events: changes('setrange'),
+    run: setRange,
+  },
 ]

@@ -22,14 +22,15 @@ import type {
 } from '../connection/session.ts'
 import { fetchKeyCount } from '../keys/key-listing.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
-import { ARGUMENTS_PER_UNIT, WORK_UNITS_MAX, WorkMeter } from '../programs/work-meter.ts'
+import { ARGUMENTS_PER_UNIT, WorkMeter } from '../programs/work-meter.ts'
 import { isNextReadCachedByClient } from '../pubsub/tracking.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { RespRequestArguments } from '../resp/request-reader.ts'
-import { needsChangeFeed } from './pub-sub.ts'
+import { untilSubscribable } from './pub-sub.ts'
 
-const TOO_LONG = `ERR the commands of this transaction that are not on keys have reached the limit of ${WORK_UNITS_MAX} units of work; this one was not carried out. Send it outside MULTI`
+const tooLong = (unitsMax: number) =>
+  `ERR the commands of this transaction that are not on keys have reached the limit of ${unitsMax} units of work; this one was not carried out. Send it outside MULTI`
 const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
 
 /**
@@ -112,13 +113,13 @@ export function submitReadWithAbsentKeyCheck(
 }
 
 /**
- * Some queued commands cannot wait inside the transaction, so EXEC waits for them first. A subscription to
- * keyspace events needs the change feed, as it does outside MULTI. DBSIZE counts the keys of this server's
+ * Some queued commands cannot wait inside the transaction, so EXEC waits for them first. A subscription
+ * waits as it does outside MULTI. DBSIZE counts the keys of this server's
  * replicas, and a strong read makes those commit every acknowledged write.
  */
 const execWhenReady: SessionCommandHandler = (session) => {
   const { multi, listener } = session
-  const begun = multi.calls.some(needsChangeFeed) ? listener.changes.untilBegun() : null
+  const begun = untilSubscribable(listener, multi.calls)
   const counts = !multi.isSpoilt && multi.calls.some(({ command }) => command.name === 'dbsize')
   const counted =
     counts && supportsFeature(listener.store.view.protocol, 'scan') ? fetchKeyCount(session) : null
@@ -144,34 +145,54 @@ function exec(session: RedisSession): void {
   // LOAD, but an EVALSHA in the same transaction may already need the script.
   for (const { command, args } of calls)
     if (command.serve !== undefined) command.remember?.(args, session.listener.programServices.scripts)
+  const messages: Uint8Array[] = []
+  const refusals = new Map<RedisRequest, ReplyError>()
+  for (const call of calls)
+    try {
+      if (call.command.message !== undefined) messages.push(call.command.message(session.listener, call.args))
+    } catch (error) {
+      if (!(error instanceof ReplyError)) throw error
+      refusals.set(call, error)
+    }
   session.pipeline.addTransaction({
-    requests: calls.filter(({ command }) => command.serve === undefined),
+    requests: calls.filter(({ command }) => command.serve === undefined && command.message === undefined),
     watched,
     isTracked: isNextReadCachedByClient(session) || calls.some(mayBeginTracking),
-    show: (done, reply) => showAll(session, calls, done, reply),
+    messages,
+    show: (done, reply, receivers) => showAll(session, { calls, refusals, done, receivers }, reply),
   })
+}
+
+interface ExecutedTransaction {
+  readonly calls: readonly RedisRequest<SessionCommand>[]
+  /** The messages that were not published, and why. */
+  readonly refusals: ReadonlyMap<RedisRequest, ReplyError>
+  readonly done: ExecutedBatchResult
+  readonly receivers: readonly number[]
 }
 
 const mayBeginTracking = ({ command, args }: RedisRequest): boolean =>
   ['client|tracking', 'client|caching'].includes(fullCommandName(command, args))
 
 /**
- * Writes the reply of EXEC. The queued commands on keys have already run. The other queued commands, which
- * concern the connection or the server, are executed here.
+ * Writes the reply of EXEC. The queued commands on keys have already run, and the messages are published. The
+ * other queued commands, which concern the connection or the server, are executed here.
  */
 function showAll(
   session: RedisSession,
-  calls: readonly RedisRequest<SessionCommand>[],
-  done: ExecutedBatchResult,
+  { calls, refusals, done, receivers }: ExecutedTransaction,
   reply: ReplyWriter,
 ): void {
   reply.array(calls.length)
   const begun = reply.length
-  const meter = new WorkMeter(session.listener.programServices, TOO_LONG)
+  const meter = new WorkMeter(session.listener.programServices, tooLong)
   session.multi.meter = meter
-  let shown = 0
-  for (const { command, args } of calls)
+  let [shown, published] = [0, 0]
+  for (const call of calls)
     session.listener.answer(reply, () => {
+      const { command, args } = call
+      if (refusals.has(call)) throw refusals.get(call)
+      if (command.message !== undefined) return reply.integer(receivers[published++] ?? 0)
       if (command.serve === undefined) return done.show(shown++, reply)
       if (reply.length - begun > REDIS_LISTENER_LIMITS.outputBytesMax)
         throw new ReplyError(

@@ -24,6 +24,12 @@ export const SUBSCRIPTION_KINDS = ['channels', 'patterns', 'shardChannels'] as c
 /** The kind of a subscription. */
 export type SubscriptionKind = (typeof SUBSCRIPTION_KINDS)[number]
 
+export const SUBSCRIPTION_KIND_BY_COMMAND: Readonly<Record<string, SubscriptionKind>> = {
+  subscribe: 'channels',
+  psubscribe: 'patterns',
+  ssubscribe: 'shardChannels',
+}
+
 /**
  * Holds a Redis client's settings, and sends it messages. Pub/sub and client-side caching use only this part
  * of a connection.
@@ -56,7 +62,7 @@ export abstract class RedisClientState {
   abstract readonly closed: boolean
   /**
    * True if the client is connected to this server's second Redis port. There the server appears as a Redis
-   * replica, for the chains of which it is not the head.
+   * replica: a proxy for all chains, and another server for the chains of which it is not the head.
    */
   abstract readonly follows: boolean
 

@@ -82,6 +82,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   /** The next request, while it waits for earlier requests to finish. */
   #held: RespRequestArguments | null = null
   #hasAskedForScript = false
+  #usesData = false
   #broken: string | null = null
   /** Whether the client has closed its sending side. */
   #hasSentAll = false
@@ -100,6 +101,8 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   #isOnFastPath = false
   /** The replies that wait for the listener's next burst. */
   #deferred: Buffer | null = null
+  /** The messages that wait for that burst. Either they or replies wait, and never both. */
+  #pushed: ReplyWriter | null = null
   /**
    * Which replies are sent, as set by CLIENT REPLY. CLIENT REPLY SKIP sets `none-yet`. That becomes
    * `all-but-next` for the following request, whose reply is left out.
@@ -237,7 +240,14 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     this.multi.clear()
     this.listener.inputBytes -= this.#countedInput
     this.#countedInput = 0
+    if (this.#usesData) this.listener.sentinel.countDataConnection(this, -1)
     this.listener.onClosed(this)
+  }
+
+  noteUseOfData(): void {
+    if (this.#usesData || this.follows || this.#closed) return
+    this.#usesData = true
+    this.listener.sentinel.countDataConnection(this, 1)
   }
 
   /** Handles requests and writes replies, as far as possible now. */
@@ -311,6 +321,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     if (count === 0) return false
     listener.statistics.commands += count
     this.lastCommand = 'get'
+    this.noteUseOfData()
     return true
   }
 
@@ -408,6 +419,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       this.listener.admit(this, command, args)
       checkCommandAllowedWhileSubscribed(this, command, args)
       admitted = command
+      if (command.serve === undefined) this.noteUseOfData()
       if (command.complete !== undefined && this.#waitsForScript(args)) return false
       // While the connection is not idle, such a command waits, and comes here again.
       if (command.serve !== undefined && this.#isIdle) this.listener.audit(this, command, args)
@@ -461,8 +473,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     return true
   }
 
-  /** Passes a command on keys to the pipeline. @returns false if it has to wait for earlier requests. */
+  /** Passes a message or a command on keys to the pipeline. @returns false if it has to wait for earlier requests. */
   #add(command: SessionCommand, args: RespRequestArguments, reply: ReplyWriter): boolean {
+    const { message } = command
+    if (message !== undefined) return this.pipeline.addMessage(() => message(this.listener, args))
     const absent = this.multi.watched.size === 0 ? null : watchedKeysThatWereAbsent(this, command, args)
     if (absent === null || absent.length === 0) return this.pipeline.add(command, args, reply)
     if (!this.#isIdle) return false
@@ -547,13 +561,16 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     this.listener.bursts.add(this)
   }
 
-  /** Sends the replies that wait for a burst. Whatever else is written to the socket must follow them. */
+  /** Sends the replies or messages that wait for a burst. Whatever else is written must follow them. */
   sendDeferredReplies(): void {
-    const deferred = this.#deferred
+    const pushed = this.#pushed
+    const bytes = pushed?.written ?? this.#deferred
     this.#deferred = null
-    if (deferred === null || this.#socket.destroyed) return
-    this.#socket.write(deferred)
-    if (this.#socket.writableLength > 0 && !this.#closed) this.listener.memoryLimit.look(this)
+    this.#pushed = null
+    if (bytes === null || this.#socket.destroyed) return
+    this.#socket.write(bytes)
+    if (pushed !== null && this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputBytesMax) this.kill()
+    else if (this.#socket.writableLength > 0 && !this.#closed) this.listener.memoryLimit.look(this)
   }
 
   /**
@@ -591,14 +608,20 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     // Earlier replies may still be in the shared reply buffer. Append the message there, so that it does not
     // overtake them.
     if (this.#working && !this.#isSilent) return write(this.listener.reply)
-    const reply = new ReplyWriter(256)
+    if (this.#pushed === null) this.sendDeferredReplies()
+    const reply = this.#pushed ?? new ReplyWriter(256)
+    const begun = reply.length
     reply.protocol = this.protocol
-    write(reply)
+    try {
+      write(reply)
+    } catch (error) {
+      reply.rewind(begun)
+      throw error
+    }
     if (reply.length === 0) return
-    this.sendDeferredReplies()
-    this.#socket.write(reply.written)
-    if (this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputBytesMax) this.kill()
-    else if (this.#socket.writableLength > 0) this.listener.memoryLimit.look(this)
+    this.#pushed = reply
+    if (reply.length > REDIS_LISTENER_LIMITS.flushBytes) this.sendDeferredReplies()
+    else if (begun === 0) this.listener.bursts.add(this)
   }
 
   reset(): void {

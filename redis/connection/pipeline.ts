@@ -5,11 +5,12 @@
  *
  * Requests are executed in order, but share the chain's round trips. Consecutive reads form one batch, and so
  * see one snapshot. Consecutive writes are in flight together, and small reads may be between them.
+ * Consecutive published messages are in flight together, too.
  */
 
 import type { Failure, ReadCommand, ReadResult, WriteCommand, WriteResult } from '../../protocol/commands.ts'
 import { ERRORS } from '../../protocol/errors.ts'
-import type { ChainId, Key } from '../../protocol/ids.ts'
+import { type ChainId, type Key, NO_SEQ } from '../../protocol/ids.ts'
 import { checkKeySizes, extractCommandKeys, isWriteCommand, type RedisCommand } from '../command.ts'
 import type { ReplyMemoryReservation } from '../listener/reply-memory.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
@@ -29,10 +30,11 @@ import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 import type { OrderedWriteQueue } from '../routing/redis-store.ts'
 import type { RedisChainRoute } from '../routing/topology.ts'
-import { withAdvice } from './refusal-advice.ts'
+import { isRefusalOfWork, withAdvice } from './refusal-advice.ts'
 import { type ConnectionInputOffsets, PipelinedWriteOrderGuard } from './refused-writes.ts'
 import type { ExecutedBatchResult, RedisListenerServices, RedisSession, RedisTransaction } from './session.ts'
 import { answerShortRead } from './short-reads.ts'
+import { SplitRequest } from './split-request.ts'
 import { failureToRedisError } from './store-errors.ts'
 
 interface GrowingWork extends AtomicRequestBatch {
@@ -49,6 +51,8 @@ interface Batch extends GrowingWork {
   readonly transaction: RedisTransaction | null
   isSent: boolean
   outcome: BatchOutcome | null
+  /** The number of receivers of each message of the transaction. */
+  receivers: readonly number[]
   /**
    * Accounts for the memory of a read's result until its reply is written, because that memory is limited for
    * all connections together.
@@ -59,6 +63,18 @@ interface Batch extends GrowingWork {
 }
 
 const REFUSALS_IN_ROW_MAX = 16
+const NONE = [] as const
+const NO_WORK: GrowingWork = { requests: [], keys: [], watched: null, isTracked: false }
+const NOTHING_EXECUTED: ExecutedBatchResult = {
+  type: 'done',
+  count: 0,
+  at: NO_SEQ,
+  messages: NONE,
+  read: NONE,
+  changed: NONE,
+  show: () => {},
+}
+const NO_WATCHED_KEYS: RedisTransaction['watched'] = new Map()
 
 export class CommandPipeline {
   readonly #session: RedisSession
@@ -67,12 +83,14 @@ export class CommandPipeline {
   readonly #lane: OrderedWriteQueue
   readonly #refused: PipelinedWriteOrderGuard
   /**
-   * The batches that accept no more requests, oldest first. Either they are all writes, which have already
-   * been sent, or they are all reads, which are sent one batch at a time.
+   * The batches that accept no more requests, oldest first. Either they are all writes or all messages,
+   * which have already been sent, or they are all reads, which are sent one batch at a time.
    */
   #batches: Batch[] = []
   /** The batch that further reads may join. */
   #growing: Batch | null = null
+  /** The request whose parts run now, one at a time. No other request is under way then. */
+  #split: SplitRequest | null = null
   #readKeysMax: number = REDIS_LISTENER_LIMITS.readKeysFirst
   /** The number of reads that were sent to the head since the last write. */
   #readsInRow = 0
@@ -92,9 +110,9 @@ export class CommandPipeline {
     return this.#growing === null && this.#batches.length === 0
   }
 
-  /** Whether a write waits for its outcome. */
+  /** Whether a write or a message waits for its outcome. */
   get isWriting(): boolean {
-    return this.#batches.some(({ isAtHead, outcome }) => isAtHead && outcome === null)
+    return this.#batches.some((batch) => (batch.isAtHead || batch.chain === null) && batch.outcome === null)
   }
 
   /** Whether the last request was a read that further reads may join. */
@@ -121,6 +139,7 @@ export class CommandPipeline {
     for (const { held } of this.#batches) held?.end()
     this.#batches = []
     this.#growing = null
+    this.#split = null
   }
 
   /**
@@ -133,6 +152,15 @@ export class CommandPipeline {
     const keys = extractCommandKeys(command, args)
     if (keys.length === 0)
       return this.isEmpty && this.#startAlone(this.#workOf({ command, args: args.keep(), keys }), null)
+    if (command.joins !== undefined && this.#mustSplit({ command, args, keys })) {
+      if (!this.isEmpty) return false
+      this.#split = new SplitRequest(
+        { command, args: args.keep(), keys },
+        isNextReadCachedByClient(this.#session),
+      )
+      this.#continueSplit(this.#split, reply)
+      return true
+    }
     const { chain, isWriter } = this.#route(command, keys)
     const last = this.#batches.at(-1)
     if (isWriteCommand(command)) {
@@ -159,6 +187,29 @@ export class CommandPipeline {
       return true
     }
     return this.#start(batchOf(this.#workOf({ command, args, keys }), chain, true))
+  }
+
+  /**
+   * Publishes a message, as a transaction without commands.
+   *
+   * @returns false if it has to wait for earlier requests.
+   * @throws {ReplyError} `encode` has refused it.
+   */
+  addMessage(encode: () => Uint8Array): boolean {
+    const last = this.#batches.at(-1)
+    const hasRoom =
+      this.#batches.length < REDIS_LISTENER_LIMITS.writesMax && !this.#listener.store.peers.broadcast.isBusy
+    if (this.#growing !== null || (last !== undefined && !(isMessage(last) && hasRoom))) return false
+    const batch = batchOf(NO_WORK, null, false, {
+      requests: NONE,
+      watched: NO_WATCHED_KEYS,
+      isTracked: false,
+      messages: [encode()],
+      show: showReceivers,
+    })
+    this.#batches.push(batch)
+    this.#end(batch, NOTHING_EXECUTED)
+    return true
   }
 
   /** Adds a transaction. The pipeline must be empty. @throws {ReplyError} see `add`. */
@@ -211,7 +262,9 @@ export class CommandPipeline {
     const first = batches[0]
     if (first === undefined) return true
     if (!first.isSent) this.#send(first)
-    if (first.outcome === null) return first.isAtHead && first.transaction === null
+    if (this.#split !== null)
+      return first.outcome !== null && this.#endPart(this.#split, first, first.outcome, reply)
+    if (first.outcome === null) return first.isAtHead ? first.transaction === null : isMessage(first)
     if (maySucceedApart(first, first.outcome)) {
       first.held?.end()
       const { requests, chain, isTracked } = first
@@ -228,6 +281,54 @@ export class CommandPipeline {
     if (shown > 0 && first.outcome.type === 'done' && first.outcome.count < first.requests.length)
       batches.unshift(restOf(first, first.outcome.count))
     return true
+  }
+
+  #mustSplit({ command, args, keys }: RedisRequestWithKeys): boolean {
+    const { proxies, topology, programServices } = this.#listener
+    if (!proxies || !topology.areApart(keys)) return false
+    return command.joins !== 'ok' || (programServices.settings().splitMset === true && args.count % 2 === 1)
+  }
+
+  /** Queues the next part of a split request, or writes its reply. */
+  #continueSplit(split: SplitRequest, reply: ReplyWriter): void {
+    this.#answerSplit(split, reply, () => {
+      if (split.isDone) {
+        this.#split = null
+        return split.show(reply)
+      }
+      const part = split.nextPart(this.#listener.topology)
+      const { chain } = this.#route(part.command, part.keys)
+      this.#batches.push(batchOf(this.#workOf(part, split.isTracked), chain, isWriteCommand(part.command)))
+    })
+  }
+
+  #endPart(split: SplitRequest, part: Batch, outcome: BatchOutcome, reply: ReplyWriter): true {
+    this.#batches.shift()
+    const hasMoved = outcome.type === 'failure' && /^(WRONG|CROSS)_CHAIN$/.test(outcome.code)
+    if (hasMoved && split.mayRetry()) part.held?.end()
+    else {
+      const begun = reply.length
+      this.#show(part, outcome, reply)
+      const shown = Buffer.from(reply.written.subarray(begun))
+      reply.rewind(begun)
+      this.#answerSplit(split, reply, () => split.take(shown))
+    }
+    if (this.#split !== null) this.#continueSplit(split, reply)
+    return true
+  }
+
+  /** Runs a step of a split request. An error ends the request, and is definite only if no part has written. */
+  #answerSplit(split: SplitRequest, reply: ReplyWriter, step: () => void): void {
+    try {
+      step()
+    } catch (error) {
+      if (!(error instanceof ReplyError)) throw error
+      this.#split = null
+      const hasWritten = split.hasBegun && isWriteCommand(split.command)
+      reply.error(
+        hasWritten ? `UNCERTAIN only some of the keys were changed: ${error.message}` : error.message,
+      )
+    }
   }
 
   /** @throws {ReplyError} another server has the keys, or the request must not overtake a refused write. */
@@ -359,15 +460,23 @@ export class CommandPipeline {
   }
 
   /**
-   * Does what must follow a finished batch: sends the pub/sub messages that it published, and records its
-   * writes for client-side caching. This happens even if the client has disconnected.
+   * Does what must follow a finished batch: records its writes for client-side caching, and publishes its
+   * messages, for which its reply waits. This happens even if the client has disconnected.
    */
   #end(batch: Batch, outcome: BatchOutcome): void {
-    if (outcome.type === 'done') {
-      for (const message of outcome.messages) this.#listener.channels.publish(message)
-      if (this.#session.tracking !== null)
-        this.#listener.tracking.wrote(this.#session, outcome.changed, outcome.at)
-    }
+    if (outcome.type !== 'done') return this.#settle(batch, outcome)
+    if (this.#session.tracking !== null)
+      this.#listener.tracking.wrote(this.#session, outcome.changed, outcome.at)
+    const own = batch.transaction?.messages ?? NONE
+    if (outcome.messages.length + own.length === 0) return this.#settle(batch, outcome)
+    this.#listener.channels.publish([...outcome.messages, ...own], (result) => {
+      if (!Array.isArray(result)) return this.#settle(batch, batch.isAtHead ? unpublished(result) : result)
+      batch.receivers = result.slice(outcome.messages.length)
+      this.#settle(batch, outcome)
+    })
+  }
+
+  #settle(batch: Batch, outcome: BatchOutcome): void {
     batch.outcome = outcome
     this.#answered()
   }
@@ -378,13 +487,14 @@ export class CommandPipeline {
     const listener = this.#listener
     const { requests, transaction } = batch
     const begun = reply.length
-    if (outcome.type === 'refused') listener.refuse(reply, withAdvice(outcome.reason, requests))
+    if (outcome.type === 'refused') this.#refuse(reply, outcome.reason, requests)
     else if (outcome.type === 'failure')
       for (const { keys } of transaction === null && requests.length > 1 ? requests : [batch])
         this.#showFailure(batch, keys[0] ?? null, outcome, reply)
     else if (outcome.type === 'changed') reply.nullArray()
     else {
-      if (transaction !== null) listener.answer(reply, () => transaction.show(outcome, reply))
+      if (transaction !== null)
+        listener.answer(reply, () => transaction.show(outcome, reply, batch.receivers))
       else for (let i = 0; i < outcome.count; i++) this.#showOne(batch, i, outcome, reply)
       if (batch.isTracked) this.#track(outcome)
     }
@@ -399,7 +509,12 @@ export class CommandPipeline {
   #showFailure({ requests }: Batch, key: Key | null, failure: Failure, reply: ReplyWriter): void {
     const text = failureToRedisError(failure, key, this.#listener.topology)
     if (key !== null && requests.some(({ command }) => isWriteCommand(command))) this.#refused.note(text, key)
-    this.#listener.refuse(reply, withAdvice(text, requests))
+    this.#refuse(reply, text, requests)
+  }
+
+  #refuse(reply: ReplyWriter, error: string, requests: Batch['requests']): void {
+    if (isRefusalOfWork(error)) this.#listener.refusedWork.note(this.#session.principal?.name ?? '')
+    this.#listener.refuse(reply, withAdvice(error, requests))
   }
 
   #showOne({ requests }: Batch, index: number, done: ExecutedBatchResult, reply: ReplyWriter): void {
@@ -440,10 +555,22 @@ function batchOf(
     transaction,
     isSent,
     outcome: null,
+    receivers: NONE,
     held: null,
     refusals: null,
   }
 }
+
+const showReceivers: RedisTransaction['show'] = (_, reply, [count = 0]) => reply.integer(count)
+
+const isMessage = ({ transaction }: Batch): boolean => transaction?.show === showReceivers
+
+/** The answer to a request that has written, and whose messages have failed. It must not be repeated. */
+const unpublished = ({ message }: Failure): Failure => ({
+  type: 'failure',
+  code: 'CONNECTION_LOST',
+  message: `the keys are written, but the messages are not acknowledged: ${message}`,
+})
 
 /** Creates a batch of the reads that the replica has not answered yet. */
 function restOf({ requests: all, chain, isTracked }: Batch, answered: number): Batch {

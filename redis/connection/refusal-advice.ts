@@ -2,10 +2,11 @@
 
 import { POINTER_KEY_ADVICE } from '../collections/copy-key.ts'
 import { isWriteCommand, type RedisCommand, type RedisRequest } from '../command.ts'
-import { ERR_TOO_MUCH_LUA } from '../programs/work-meter.ts'
 
 /** Matches the errors for too much work, for too large an entry, and for too long a reply. */
 const TOO_LARGE = /^ERR (.*; the limit is \d+$|.* units of work|the replies have more than)/
+
+export const isRefusalOfWork = (error: string): boolean => TOO_LARGE.test(error)
 
 /** The advice for a refused read, by command group: how much one request may read, and how to page. */
 const READS: Readonly<Record<string, string>> = {
@@ -27,14 +28,16 @@ const WRITES: Readonly<Record<string, string>> = {
  */
 export function withAdvice(error: string, requests: readonly RedisRequest[]): string {
   const [first] = requests
-  if (first === undefined || !TOO_LARGE.test(error)) return error
-  if (error === ERR_TOO_MUCH_LUA) return `${error}. Let each call calculate less, or give it less data`
+  if (first === undefined || !isRefusalOfWork(error)) return error
+  if (error.startsWith('ERR the script was stopped'))
+    return `${error}. Let each call calculate less, or give it less data`
   return `${error}. ${requests.length > 1 ? 'Split the transaction into smaller ones' : adviceFor(first.command)}`
 }
 
 function adviceFor(command: RedisCommand): string {
   const { name, group } = command
-  if (group === 'scripting') return 'Let each call of the script handle fewer keys or members'
+  if (group === 'scripting')
+    return 'Let each call of the script handle fewer keys or members, or raise `catenary settings --script-work`'
   if (/^(rename|copy)/.test(name)) return POINTER_KEY_ADVICE
   if (/^(dump|restore)/.test(name)) return 'Copy the members in parts, or use catenary export and import'
   if (/^(linsert|lrem)$/.test(name)) return 'Change a long list only near its ends, or use a sorted set'

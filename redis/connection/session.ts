@@ -12,7 +12,7 @@ import type { ScanCursorTable } from '../keys/scan-cursors.ts'
 import type { RedisListenerEnvironment } from '../listener/environment.ts'
 import type { PendingReplyMemory } from '../listener/reply-memory.ts'
 import type { RedisConfigValues } from '../listener/settings.ts'
-import type { RedisInfoCounters } from '../listener/statistics.ts'
+import type { RedisInfoCounters, RefusedWork } from '../listener/statistics.ts'
 import type { PeerRequests } from '../peers/peer-requests.ts'
 import type { Sentinel } from '../peers/sentinel.ts'
 import type { SharedProgramServices } from '../programs/program-host.ts'
@@ -45,11 +45,13 @@ type Serving<Result> = (
 ) => Result
 
 /**
- * A Redis command as a connection sees it. If it has `serve`, the connection executes it itself. Otherwise it
- * is a command on keys, and is sent to a replica.
+ * A Redis command as a connection sees it. If it has `serve`, the connection executes it itself. If it has
+ * `message`, it is published. Otherwise it is a command on keys, and is sent to a replica.
  */
-export interface SessionCommand extends RedisCommand {
+export type SessionCommand = RedisCommand & {
   readonly serve?: SessionCommandHandler
+  /** Encodes the message that the request publishes. @throws {ReplyError} it is refused. */
+  readonly message?: (listener: RedisListenerServices, args: RespRequestArguments) => Uint8Array
   /** Whether it may be part of a transaction. Default: it may. */
   readonly isQueued?: (listener: RedisListenerServices) => boolean
 }
@@ -80,8 +82,14 @@ export interface RedisTransaction {
   readonly watched: WatchedKeyVersions
   /** True if the client may cache what these commands read. */
   readonly isTracked: boolean
-  /** Writes the combined reply. It is called only if the commands were executed. */
-  show(done: ExecutedBatchResult, reply: ReplyWriter): void
+  /** What is published after the commands have been executed. Default: nothing. */
+  readonly messages?: readonly Uint8Array[]
+  /**
+   * Writes the combined reply. It is called only if the commands were executed.
+   *
+   * @param receivers - the number of receivers of each of `messages`.
+   */
+  show(done: ExecutedBatchResult, reply: ReplyWriter, receivers: readonly number[]): void
 }
 
 export interface RedisSession extends RedisClientState {
@@ -99,6 +107,8 @@ export interface RedisSession extends RedisClientState {
   readonly listener: RedisListenerServices
   /** Gives this connection its share of the server's time. */
   readonly queue: WorkQueue
+  /** Tells the sentinels that this connection uses keys or channels, so that they keep its address here. */
+  noteUseOfData(): void
   /** Switches replies on or off, as CLIENT REPLY asks for. */
   setReplies(mode: 'all' | 'none' | 'skip-next'): void
   /** Returns to the state of a new connection. */
@@ -118,6 +128,11 @@ export interface RedisListenerServices {
   readonly topology: RedisClusterTopology
   readonly access: RedisAuthenticator
   readonly statistics: RedisInfoCounters
+  readonly refusedWork: RefusedWork
+  /** Counts the keys of each database (`keys/key-counts.ts`). */
+  readonly keyCounts: {
+    get(session: RedisSession, mayScan: boolean): Promise<ReadonlyMap<string, number> | null>
+  }
   plainLogins: number
   readonly settings: RedisConfigValues
   readonly version: string
@@ -165,7 +180,7 @@ export const reportsRedisReplicaRole = ({
   listener,
   follows,
 }: Pick<RedisSession, 'listener' | 'follows'>): boolean =>
-  !listener.proxies && (follows || !listener.topology.leadsAny)
+  follows || (!listener.proxies && !listener.topology.leadsAny)
 
 /**
  * Returns the mode that this server reports to clients. A proxy reports `standalone`: it answers for all

@@ -126,11 +126,17 @@ function matchClass(pattern: string, start: number, code: number): number {
   return found === negated ? ~end : end
 }
 
-/** Returns the literal prefix that every match of the pattern has. */
-export function globLiteralPrefix(pattern: string): string {
-  const special = pattern.search(/[*?[\\]/)
-  return special < 0 ? pattern : pattern.slice(0, special)
+/** Matches the elements that stand for one character each: `a`, `\\*`, and a class such as `[*]`. */
+const LITERALS = /^(?:[^*?[\\]|\\.|\[[^\\^\]]\])*/s
+
+/** Splits a pattern into the literal prefix that every match has, and the pattern for the rest of a match. */
+export function splitGlob(pattern: string): { readonly prefix: string; readonly rest: string } {
+  const [literals = ''] = LITERALS.exec(pattern) ?? []
+  return { prefix: literals.replace(/\\(.)|\[(.)\]/gs, '$1$2'), rest: pattern.slice(literals.length) }
 }
+
+/** Returns the literal prefix that every match of the pattern has. */
+export const globLiteralPrefix = (pattern: string): string => splitGlob(pattern).prefix
 
 /** Reads an argument that is a pattern. @throws {ReplyError} it is too long. */
 export function readGlobPatternArgument(args: RespRequestArguments, index: number): string {

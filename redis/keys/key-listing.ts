@@ -31,12 +31,7 @@ import {
   ownedSlotRanges,
 } from '../routing/client-adapter.ts'
 import type { RedisChainRoute } from '../routing/topology.ts'
-import {
-  greatestKeyInDatabase,
-  isOutsideDefaultDatabase,
-  NUMBERED_DATABASE_PREFIX,
-  splitDatabaseKey,
-} from './databases.ts'
+import { greatestKeyInDatabase, isOutsideDefaultDatabase, NUMBERED_DATABASE_PREFIX } from './databases.ts'
 
 export interface KeyScanRange {
   readonly slots: readonly SlotRange[]
@@ -73,7 +68,9 @@ export function chainRoutesVisibleToSession(
   )
 }
 
-export const slotsVisibleToSession = (session: RedisSession): readonly SlotRange[] =>
+export const slotsVisibleToSession = (
+  session: Pick<RedisSession, 'listener' | 'follows'>,
+): readonly SlotRange[] =>
   session.listener.proxies
     ? ALL_SLOTS
     : ownedSlotRanges(chainRoutesVisibleToSession(session).map(({ config }) => config))
@@ -110,7 +107,7 @@ export function readErrorToReplyError({ topology }: RedisListenerServices, error
 
 /** Reads the keys of all databases in byte order, under their names in the store. */
 export async function* scanKeysOfAllDatabases(
-  session: RedisSession,
+  session: Pick<RedisSession, 'listener' | 'queue' | 'closed'>,
   range: KeyScanRange,
 ): AsyncGenerator<RawChainScanItem> {
   const { listener, queue } = session
@@ -166,10 +163,16 @@ export async function* scanKeysOfSelectedDatabase(
 
 /**
  * Asks the chains for their key counts, without reading all keys. Returns null if a chain does not know its
- * count because slots are moving, or if a database other than 0 has keys.
+ * count because slots are moving.
+ *
+ * @param databases - with `only-0`, it also returns null if another database has keys.
  */
-export async function fetchKeyCount(session: RedisSession): Promise<number | null> {
+export async function fetchKeyCount(
+  session: Pick<RedisSession, 'listener' | 'follows'>,
+  databases: 'only-0' | 'all' = 'only-0',
+): Promise<number | null> {
   const { listener } = session
+  const looksForOthers = listener.proxies && databases === 'only-0'
   const countIn = async (config: ChainConfig) => {
     const pageOf = (prefix: Key, after: Key | null) => {
       const command = { type: 'scan', prefix, after, limit: 1, lastMove: lastSlotMoveNumber(config) } as const
@@ -180,9 +183,9 @@ export async function fetchKeyCount(session: RedisSession): Promise<number | nul
     }
     const [page, numbered] = await Promise.all([
       pageOf(ALL, GREATEST_KEY),
-      listener.proxies ? pageOf(NUMBERED_DATABASE_PREFIX, null) : null,
+      looksForOthers ? pageOf(NUMBERED_DATABASE_PREFIX, null) : null,
     ])
-    const hasOthers = listener.proxies && (numbered?.type !== 'page' || nextPageCursor(numbered) !== null)
+    const hasOthers = looksForOthers && (numbered?.type !== 'page' || nextPageCursor(numbered) !== null)
     return page?.type !== 'page' || hasOthers ? null : (page.keyCount ?? null)
   }
   return sumOf(await Promise.all(chainsOf(listener, { slots: slotsVisibleToSession(session) }).map(countIn)))
@@ -201,22 +204,3 @@ export function localKeyCount(session: RedisSession): number | null {
 
 const sumOf = (counts: readonly (number | null)[]): number | null =>
   counts.reduce<number | null>((sum, count) => (sum === null || count === null ? null : sum + count), 0)
-
-/**
- * Counts the keys of each database. Returns null if that would need a scan of more than `scannedMax` keys.
- */
-export async function countKeysByDatabase(
-  session: RedisSession,
-  scannedMax: number,
-): Promise<ReadonlyMap<string, number> | null> {
-  const total = await fetchKeyCount(session)
-  if (total !== null) return new Map([['0', total]])
-  const counts = new Map<string, number>()
-  let scanned = 0
-  for await (const { key } of scanKeysOfAllDatabases(session, { slots: slotsVisibleToSession(session) })) {
-    if (++scanned > scannedMax) return null
-    const database = session.listener.proxies ? splitDatabaseKey(key).database : '0'
-    counts.set(database, (counts.get(database) ?? 0) + 1)
-  }
-  return counts
-}

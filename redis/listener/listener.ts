@@ -9,10 +9,16 @@ import { SLOT_COUNT } from '../../protocol/slots.ts'
 import { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
 import { MAIN_CONNECTION_SHARE, UserQuotas } from '../../transport/user-quotas.ts'
 import { type RedisAuthenticator, UNRESTRICTED_AUTHENTICATOR } from '../access/logins.ts'
-import { auditedCommandName, findPermissionRefusal, mayStaySubscribed } from '../access/permissions.ts'
+import {
+  auditedCommandName,
+  findPermissionRefusal,
+  isSentinelQuestion,
+  mayStaySubscribed,
+} from '../access/permissions.ts'
 import { isWriteCommand, type RedisCommand } from '../command.ts'
 import { RedisClientConnection, type RedisConnectionServices } from '../connection/connection.ts'
 import { InFlightWriteCounter } from '../connection/writes-in-flight.ts'
+import { DatabaseKeyCounts } from '../keys/key-counts.ts'
 import { ScanCursorTable } from '../keys/scan-cursors.ts'
 import { runTaskHere } from '../peers/everywhere.ts'
 import { decodeListenerMessage } from '../peers/messages.ts'
@@ -33,7 +39,7 @@ import type { ClientSocket, RedisListenerEnvironment } from './environment.ts'
 import { ReplyBursts } from './reply-bursts.ts'
 import { PendingReplyMemory } from './reply-memory.ts'
 import { buildRedisConfigValues, REDIS_LISTENER_LIMITS, type RedisConfigValues } from './settings.ts'
-import { RedisInfoCounters } from './statistics.ts'
+import { RedisInfoCounters, RefusedWork } from './statistics.ts'
 import { UnauthenticatedClientLimiter, type UnauthenticatedClientLimits } from './unauthenticated-clients.ts'
 
 export interface RedisListenerCoreOptions {
@@ -85,6 +91,7 @@ export class RedisListenerCore implements RedisConnectionServices {
    * The number of passwords that were accepted without TLS. Unlike the statistics, no client can reset it.
    */
   plainLogins = 0
+  readonly refusedWork: RefusedWork
   readonly writesOnWay = new InFlightWriteCounter()
   readonly version: string
   readonly proxies: boolean
@@ -99,6 +106,7 @@ export class RedisListenerCore implements RedisConnectionServices {
   readonly #cursors = new WeakMap<Principal, ScanCursorTable>()
   readonly channels: PubSubBroker
   readonly peerRequests: PeerRequests
+  readonly keyCounts: DatabaseKeyCounts
   readonly sentinel: Sentinel
   readonly changes: KeyChangeFeedFollower
   readonly events: KeyspaceEventPublisher
@@ -120,6 +128,7 @@ export class RedisListenerCore implements RedisConnectionServices {
     this.#options = options
     this.programServices = options.programs
     this.environment = options.programs.environment
+    this.refusedWork = new RefusedWork(this.environment.timers)
     this.bursts = new ReplyBursts(this.environment)
     this.memoryLimit = new BufferMemoryLimit(options.unreadBytesMax ?? REDIS_LISTENER_LIMITS.unreadBytesMax)
     this.heldReplies = new PendingReplyMemory(
@@ -143,8 +152,9 @@ export class RedisListenerCore implements RedisConnectionServices {
     this.peerRequests = new PeerRequests(store, this.#randomStart(), (name, input) =>
       this.#runTask(name, input),
     )
-    this.sentinel = new Sentinel(store, this.channels)
+    this.sentinel = new Sentinel(store, this.channels, this.environment.timers)
     this.proxies = options.proxies ?? false
+    this.keyCounts = new DatabaseKeyCounts(this)
     this.changes = new KeyChangeFeedFollower(this)
     this.events = new KeyspaceEventPublisher(this)
     this.tracking = new ClientCacheTracking({
@@ -177,8 +187,9 @@ export class RedisListenerCore implements RedisConnectionServices {
 
   #onTold(payload: Uint8Array, from: ServerId): void {
     const message = decodeListenerMessage(payload)
-    if (message === null) this.channels.onTold(payload)
+    if (message === null) this.channels.onMessage(payload)
     else if (message.type === 'counts') this.channels.remote.onCounts(from, message)
+    else if (message.type === 'sentinel') this.sentinel.onReport(from, message)
     else if (message.type === 'request') this.peerRequests.onRequest(from, message)
     else this.peerRequests.onAnswer(from, message)
   }
@@ -264,19 +275,41 @@ export class RedisListenerCore implements RedisConnectionServices {
   admit(connection: RedisClientConnection, command: RedisCommand, args: RespRequestArguments): void {
     const { principal } = connection
     const { cutOff } = this.store
-    if (cutOff !== null && principal !== null && !command.flags.includes('no_auth')) {
-      // redis-py asks the next sentinel if a connection breaks, but not after an error.
-      if (command.name === 'sentinel') connection.kill()
+    if (cutOff !== null) {
+      // Clients ask the next sentinel if the connection breaks at its login or its question, but not after an
+      // error. Perl's client does so only at the login.
+      if (principal === null || command.name === 'sentinel') connection.kill()
       else connection.endAfterReplies()
       throw new ReplyError(`CLUSTERDOWN ${cutOff}; ask another server`)
     }
     if (principal !== null && this.#isOpen) return
-    if (principal === null) {
-      if (command.flags.includes('no_auth')) return
-      throw new ReplyError('NOAUTH Authentication required.')
-    }
+    if (principal === null) return this.#admitWithoutLogin(connection, command, args)
     const refusal = findPermissionRefusal(principal, command, args)
     if (refusal !== null) throw new ReplyError(refusal.text)
+  }
+
+  #admitWithoutLogin(
+    connection: RedisClientConnection,
+    command: RedisCommand,
+    args: RespRequestArguments,
+  ): void {
+    if (command.flags.includes('no_auth')) return
+    const isQuestion = this.proxies && isSentinelQuestion(command, args)
+    if (this.#hasOpenSentinel && isQuestion) return this.unauthenticated.stopTimer(connection)
+    if (this.#hasOpenSentinel && /^(ping|p?unsubscribe)$/.test(command.name)) return
+    const advice =
+      ' Log in, or let clients ask the sentinels without that: catenary settings --open-sentinel on'
+    throw new ReplyError(`NOAUTH Authentication required.${isQuestion ? advice : ''}`)
+  }
+
+  get #hasOpenSentinel(): boolean {
+    return this.proxies && this.programServices.settings().openSentinel === true
+  }
+
+  /** Closes the subscriptions without a login if the cluster's settings no longer allow them. */
+  onSettingsChanged(): void {
+    for (const connection of this.#hasOpenSentinel ? [] : [...this.#connections.values()])
+      if (connection.principal === null && connection.isSubscribed) connection.kill()
   }
 
   /** Logs a command of an admin that is about to change the server, or to delete all keys. */

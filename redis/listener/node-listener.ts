@@ -14,7 +14,7 @@ export interface TcpRedisListenerOptions extends RedisListenerCoreOptions {
   /** The port to listen on. 0 picks a free port. */
   readonly port: number
   /**
-   * A second port, at which a server that is the head of some chains appears as a replica of its other
+   * A second port, at which a proxy appears as a replica, and so does a head for its other
    * chains. 0 picks a free port. Default: null, which opens no such port.
    */
   readonly replicaPort?: number | null

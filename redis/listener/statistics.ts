@@ -1,3 +1,5 @@
+import type { Timers } from '../../protocol/timers.ts'
+
 /** The counters that INFO shows. */
 export class RedisInfoCounters {
   connectionsReceived = 0
@@ -22,5 +24,34 @@ export class RedisInfoCounters {
 
   reset(): void {
     Object.assign(this, new RedisInfoCounters())
+  }
+}
+
+/** A user is named for this long after its last refusal. */
+const REFUSAL_SHOWN_MS = 3_600_000
+
+/** Counts the requests that were refused as too large. Applications often hide that error from their users. */
+export class RefusedWork {
+  readonly #timers: Pick<Timers, 'nowMs'>
+  readonly #byUser = new Map<string, { readonly count: number; readonly lastAtMs: number }>()
+
+  constructor(timers: Pick<Timers, 'nowMs'>) {
+    this.#timers = timers
+  }
+
+  note(user: string): void {
+    this.#byUser.set(user, {
+      count: (this.#byUser.get(user)?.count ?? 0) + 1,
+      lastAtMs: this.#timers.nowMs(),
+    })
+  }
+
+  /** The counts since the start of the process. */
+  get byUser(): { user: string; count: number; isRecent: boolean }[] {
+    return Array.from(this.#byUser, ([user, { count, lastAtMs }]) => ({
+      user,
+      count,
+      isRecent: this.#timers.nowMs() - lastAtMs < REFUSAL_SHOWN_MS,
+    }))
   }
 }

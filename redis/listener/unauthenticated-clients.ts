@@ -35,6 +35,11 @@ export class UnauthenticatedClientLimiter {
     this.#waiting.set(connection, { cutOff, timer })
   }
 
+  /** Lets a connection stay without a login. It still counts, and is closed when it is the oldest of too many. */
+  stopTimer(connection: object): void {
+    this.#waiting.get(connection)?.timer.cancel()
+  }
+
   /** Stops the timer of a connection that has logged in or closed. */
   forget(connection: object): void {
     this.#waiting.get(connection)?.timer.cancel()

@@ -7,7 +7,7 @@ import {
   type RedisListenerServices,
   type RedisSession,
 } from '../connection/session.ts'
-import { ERR_TOO_MUCH_WORK, WorkMeter } from '../programs/work-meter.ts'
+import { tooMuchWork, WorkMeter } from '../programs/work-meter.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { PeersSilentError } from './peer-requests.ts'
@@ -28,7 +28,7 @@ export function runTaskHere<Input, Output>(
   input: Input,
   asker: RedisSession | null,
 ): Output {
-  const meter = asker?.multi.meter ?? new WorkMeter(listener.programServices, ERR_TOO_MUCH_WORK)
+  const meter = asker?.multi.meter ?? new WorkMeter(listener.programServices, tooMuchWork)
   try {
     return task.run(listener, input, meter, asker)
   } finally {

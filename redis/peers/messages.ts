@@ -4,7 +4,19 @@ import type { SubscriptionKind } from '../connection/client-state.ts'
 
 export type SubscriberCount = readonly [kind: SubscriptionKind, name: string, count: number]
 
+/** What a proxy tells the other sentinels (`sentinel.ts`). */
+export interface SentinelReport {
+  readonly type: 'sentinel'
+  /** For how long the sender has been ready, or null if it is not. */
+  readonly readyMs: number | null
+  /** The addresses that have data connections at the sender, and for how long they have had some. */
+  readonly addresses: readonly (readonly [host: string, ageMs: number])[]
+  /** Whether the sender lacks the reports of others. */
+  readonly wantsReport: boolean
+}
+
 export type ListenerMessage =
+  | SentinelReport
   /** `id` is repeated in the answer. 0 asks for none. */
   | { readonly type: 'request'; readonly id: number; readonly name: string; readonly input: unknown }
   /** `error` is the reply for the client if the request has failed. */

@@ -2,6 +2,7 @@
  * Lets a proxy ask the Redis listeners of all other servers, for commands such as PUBSUB. A request ends when
  * each of them has answered or has left the cluster. So a silent server makes it wait, and in the end fail.
  */
+import { toServerIds } from '../../protocol/chain-config.ts'
 import type { ServerId } from '../../protocol/ids.ts'
 import type { WorkQueue } from '../../server/scheduler.ts'
 import { ReplyError } from '../resp/reply-error.ts'
@@ -71,7 +72,7 @@ export class PeerRequests {
     if (this.#pendingBytes + payload.length > PENDING_BYTES_MAX)
       return Promise.reject(new ReplyError('TRYAGAIN too many requests wait for the other nodes'))
     this.#pendingBytes += payload.length
-    for (const server of waitsFor) this.#store.peers.tell(payload, server)
+    this.#store.peers.tell(payload, [...waitsFor])
     return new Promise((resolve, reject) =>
       this.#pending.set(id, { payload, waitsFor, outputs: [], skipsSilent, waitedMs: 0, resolve, reject }),
     )
@@ -82,7 +83,7 @@ export class PeerRequests {
     const proxies = this.#store.peers.list().filter(({ isProxy }) => isProxy)
     if (proxies.length === 0) return
     const payload = encodeListenerMessage({ type: 'request', id: 0, name, input })
-    for (const { server } of proxies) this.#store.peers.tell(payload, server)
+    this.#store.peers.tell(payload, toServerIds(proxies))
   }
 
   #awaited(skipsSilent: boolean): Set<ServerId> {
@@ -97,7 +98,7 @@ export class PeerRequests {
       const answer = newer.get(key) ?? older.get(key) ?? this.#answerTo(id, name, input)
       if (answer.length <= REMEMBERED_BYTES_MAX && newer.size < REMEMBERED_MAX)
         newer.set(key, new Uint8Array(answer))
-      this.#store.peers.tell(answer, from)
+      this.#store.peers.tell(answer, [from])
     })
   }
 
@@ -137,7 +138,7 @@ export class PeerRequests {
       pending.waitedMs += stepMs
       for (const server of waitsFor)
         if (!(pending.skipsSilent ? ready : present).has(server)) waitsFor.delete(server)
-        else if (isDue) this.#store.peers.tell(payload, server)
+        else if (isDue) this.#store.peers.tell(payload, [server])
       if (waitsFor.size === 0) this.#end(id, pending, null)
       else if (pending.waitedMs >= DEADLINE_MS || this.#store.cutOff !== null)
         this.#end(id, pending, new PeersSilentError(`no answer has come from ${[...waitsFor].join(', ')}`))

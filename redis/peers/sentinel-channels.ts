@@ -1,4 +1,5 @@
 /** The channels on which Redis Sentinel reports events, and which its clients believe. */
+import type { SubscriptionKind } from '../connection/client-state.ts'
 
 const BOTH_SIGNS = 'sdown odown tilt'
 const PLUS = `switch-master slave sentinel slave-reconf-done replica-reconf-done role-change convert-to-slave
@@ -26,3 +27,7 @@ export function isSentinelPattern(pattern: string): boolean {
   const [, name] = /^\[-\+\]([a-z-]+)$/.exec(pattern) ?? []
   return name === undefined ? CHANNELS.has(pattern) : CHANNELS.has(`+${name}`) && CHANNELS.has(`-${name}`)
 }
+
+/** Whether a subscription gets only the events of Sentinel, and nothing that clients publish. */
+export const isOfSentinel = (kind: SubscriptionKind, name: string): boolean =>
+  kind === 'channels' ? isSentinelChannel(name) : kind === 'patterns' && isSentinelPattern(name)

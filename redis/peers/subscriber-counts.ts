@@ -3,6 +3,7 @@
  * asking. A changed count is sent at once. Messages may be lost, so each second a *sweep* repeats some more
  * of the counts. At the end of a sweep, the receiver forgets the names that it has not been told again.
  */
+import { toServerIds } from '../../protocol/chain-config.ts'
 import type { ServerId } from '../../protocol/ids.ts'
 import type { EventLoop } from '../../protocol/timers.ts'
 import { SUBSCRIPTION_KINDS, type SubscriptionKind } from '../connection/client-state.ts'
@@ -80,7 +81,7 @@ export class SubscriberCountSender {
       ],
     )
     const payload = encodeListenerMessage({ type: 'counts', counts, sweep: this.#sweep, endsSweep })
-    for (const { server } of proxies) this.#peers.tell(payload, server)
+    this.#peers.tell(payload, toServerIds(proxies))
   }
 }
 

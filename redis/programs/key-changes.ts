@@ -35,7 +35,7 @@ export class PendingKeyChanges {
   readonly #byKey = new Map<Key, Change>()
   /** The undo log of the current command: the previous entry of `#byKey` for each change. */
   #before: { readonly key: Key; readonly change: Change | undefined }[] = []
-  /** The internal keys of `#byKey` in byte order. It is built when the first range is read. */
+  /** The keys of `#byKey` in byte order. It is built when the first range is read. */
   #sorted: SortedList<Key> | null = null
 
   get size(): number {
@@ -107,17 +107,15 @@ export class PendingKeyChanges {
       this.#sorted?.delete(key)
     } else {
       this.#byKey.set(key, change)
-      if (isReservedKey(key)) this.#sorted?.add(key)
+      this.#sorted?.add(key)
     }
   }
 
-  /**
-   * Yields the changed internal keys that begin with `prefix` and are greater than `after`, in byte order.
-   */
+  /** Yields the changed keys that begin with `prefix` and are greater than `after`, in byte order. */
   *keysFrom(prefix: Key, after: Key | null): Generator<Key, void> {
     if (this.#sorted === null) {
       this.#sorted = new SortedList((a, b) => a < b)
-      for (const key of this.#byKey.keys()) if (isReservedKey(key)) this.#sorted.add(key)
+      for (const key of this.#byKey.keys()) this.#sorted.add(key)
     }
     for (const key of this.#sorted.from(after ?? prefix)) {
       if (!key.startsWith(prefix)) return

@@ -1,3 +1,4 @@
+import type { ClusterOptions } from '../../protocol/cluster.ts'
 import type { Key } from '../../protocol/ids.ts'
 import type { RedisListenerEnvironment } from '../listener/environment.ts'
 import { isFatalStoreError } from '../listener/fatal-errors.ts'
@@ -15,6 +16,8 @@ export class SharedProgramServices {
   readonly scanCursors = new Map<string, Key | null>()
   /** Called as the work of a request advances, so that the server can send signs of life. */
   onWork: (units: number) => void = () => {}
+  /** Returns the cluster's settings as they are now. */
+  settings: () => Pick<ClusterOptions, 'openSentinel' | 'splitMset' | 'scriptWork'> = () => ({})
   /** A long read of a collection pauses after this many units of work, so that other clients are served. */
   readSliceUnits = 8000
   readonly #onFault: (error: unknown) => void

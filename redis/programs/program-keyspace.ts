@@ -15,14 +15,14 @@ import {
 import { type Expiry, isExpired, type Mutation, type VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, type Key, type Millis, type Seq } from '../../protocol/ids.ts'
 import type { KeyEvent } from '../../protocol/key-events.ts'
-import { MILLIS_MAX, MULTI_GET_BYTES_MAX } from '../../protocol/limits.ts'
+import { MILLIS_MAX, MULTI_GET_BYTES_MAX, SCRIPT_WORK_UNITS } from '../../protocol/limits.ts'
 import type { UndeclaredKeyPolicy } from '../access/script-keys.ts'
 import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
 import { mixBits } from '../resp/numbers.ts'
 import { BatchAbortedError, ERR_WRONG_TYPE, ReplyError } from '../resp/reply-error.ts'
 import { type ChangedKey, PendingKeyChanges } from './key-changes.ts'
 import type { SharedProgramServices } from './program-host.ts'
-import { BYTES_PER_UNIT, ERR_TOO_MUCH_LUA, ERR_TOO_MUCH_WORK, WorkMeter } from './work-meter.ts'
+import { BYTES_PER_UNIT, tooMuchLua, tooMuchWork, WorkMeter } from './work-meter.ts'
 
 const ZERO = asMillis(0)
 export const EXPIRY_NEVER = { type: 'set', atWallMs: ZERO } as const satisfies Expiry
@@ -109,7 +109,7 @@ export class ProgramKeyspace {
     this.#state = state
     this.#seed = seed
     this.user = user
-    this.#meter = new WorkMeter(programServices, ERR_TOO_MUCH_WORK, !state.isRepeated)
+    this.#meter = new WorkMeter(programServices, tooMuchWork, !state.isRepeated)
   }
 
   /**
@@ -121,9 +121,15 @@ export class ProgramKeyspace {
     return this.#programServices
   }
 
-  /** Counts what the scripts of this batch calculate. The commands that they call count like any others. */
-  get luaMeter(): WorkMeter {
-    this.#luaMeter ??= new WorkMeter(this.programServices, ERR_TOO_MUCH_LUA)
+  /**
+   * Raises the limit of this batch to that for scripts. @returns the meter for what its scripts calculate, which
+   * is half as much again. The commands that they call count like any others.
+   */
+  beginScript(): WorkMeter {
+    if (this.#luaMeter !== null) return this.#luaMeter
+    this.#meter.unitsMax = this.programServices.settings().scriptWork ?? SCRIPT_WORK_UNITS
+    this.#luaMeter = new WorkMeter(this.programServices, tooMuchLua)
+    this.#luaMeter.unitsMax = Math.floor(this.#meter.unitsMax / 2)
     return this.#luaMeter
   }
 
@@ -405,7 +411,7 @@ export class ProgramKeyspace {
     const state = this.#state
     const stored = callMarkingErrorsFatal(() => state.keysFrom?.(page))
     if (stored === undefined) throw new ReplyError('ERR a write cannot list keys with this --replication')
-    this.spend(COST_OF_PAGE + COST_OF_PASSED * (stored.passed + this.#changes.size))
+    this.spend(COST_OF_PAGE + COST_OF_PASSED * stored.passed)
     const keys: Key[] = []
     for (const item of stored.items) {
       const { key, value } = item
@@ -415,10 +421,10 @@ export class ProgramKeyspace {
       if (!isExpired(item, this.wallMs) || this.item(key) !== null) keys.push(key)
     }
     const last = stored.items.at(-1)?.key ?? null
-    for (const key of this.#changes.keys) {
-      const isInPage = (page.after === null || key > page.after) && (last === null || key <= last)
-      if (isInPage && key.startsWith(page.prefix) && !isReservedKey(key) && this.#changes.item(key))
-        keys.push(key)
+    for (const key of this.#changes.keysFrom(page.prefix, page.after)) {
+      if (last !== null && key > last) break
+      this.spend(COST_OF_PASSED)
+      if (!isReservedKey(key) && this.#changes.item(key)) keys.push(key)
     }
     return { keys: keys.sort(), last }
   }

@@ -4,7 +4,6 @@ import { extractCommandKeys, type RedisCommand, type RedisRequest } from '../com
 import { BatchAbortedError, ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
-import { addCommandEvents } from './command-events.ts'
 import type { ProgramKeyspace } from './program-keyspace.ts'
 import { ARGUMENTS_PER_UNIT } from './work-meter.ts'
 
@@ -31,7 +30,8 @@ export function runCommandInProgram(
     }
     command.run?.(keyspace, args, reply)
     if (keyspace.changedByCommand.length > 0)
-      addCommandEvents(command.name, args, keyspace.changedByCommand, keyspace.events)
+      for (const [key, names] of command.events?.(keyspace.changedByCommand, args) ?? [])
+        for (const name of names) keyspace.events.push({ key, name })
     keyspace.keep()
   } catch (error) {
     if (!(error instanceof ReplyError) || error instanceof BatchAbortedError) throw error

@@ -116,7 +116,7 @@ export function runKeylessBatch(work: AtomicRequestBatch, session: RedisSession)
     wanted.push(key)
     throw new BatchAbortedError('ERR the script needs a key')
   }
-  // Any key routes the request correctly, because there is only one chain.
+  // A script that lists keys without a tag runs only where there is one chain, so any key routes it.
   const undeclared = { isOnlyChain: listener.topology.isOneChain, use, useAll: () => use(asKey('*')) }
   const state = {
     newest: () => null,

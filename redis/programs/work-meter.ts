@@ -5,16 +5,20 @@
 import type { Timers } from '../../protocol/timers.ts'
 import { BatchAbortedError } from '../resp/reply-error.ts'
 
-/** The most units of work for the commands of one request. Its scripts may calculate as much again. */
+/** The most units of work for the commands of one request without scripts. */
 export const WORK_UNITS_MAX = 128_000
 /** Reading this many arguments counts as one unit of work. */
 export const ARGUMENTS_PER_UNIT = 4
 /** Copying this many bytes counts as one unit of work. */
 export const BYTES_PER_UNIT = 1024
 
-/** The errors for a request that has reached a limit. The listener adds advice (`refusal-advice.ts`). */
-export const ERR_TOO_MUCH_WORK = `ERR this request reads or writes too much at once: the limit is ${WORK_UNITS_MAX} units of work; no key was changed`
-export const ERR_TOO_MUCH_LUA = `ERR the script was stopped: Lua and its libraries may do ${WORK_UNITS_MAX} units of work in one request; no key was changed`
+/** Returns the error for a request that has reached a limit. The listener adds advice (`refusal-advice.ts`). */
+type Refusal = (unitsMax: number) => string
+
+export const tooMuchWork: Refusal = (unitsMax) =>
+  `ERR this request reads or writes too much at once: the limit is ${unitsMax} units of work; no key was changed`
+export const tooMuchLua: Refusal = (unitsMax) =>
+  `ERR the script was stopped: Lua and its libraries may do ${unitsMax} units of work in one request; no key was changed`
 
 /** The server is told of the progress after this many units. */
 const UNITS_PER_REPORT = 500
@@ -35,8 +39,10 @@ export interface WorkHost {
 export class WorkMeter {
   /** The work so far. */
   units = 0
+  /** The limit. It may be raised while the work is under way. */
+  unitsMax = WORK_UNITS_MAX
   readonly #host: WorkHost | null
-  readonly #refusal: string
+  readonly #refusal: Refusal
   readonly #hasLastGuard: boolean
   #reportedUnits = 0
   #nextReportUnits = UNITS_PER_REPORT
@@ -46,7 +52,7 @@ export class WorkMeter {
    * @param refusal - the error for a request that exceeds the limit.
    * @param hasLastGuard - false if other replicas run the same request, because all must get the same result.
    */
-  constructor(host: WorkHost | null, refusal = ERR_TOO_MUCH_WORK, hasLastGuard = true) {
+  constructor(host: WorkHost | null, refusal = tooMuchWork, hasLastGuard = true) {
     this.#host = host
     this.#refusal = refusal
     this.#hasLastGuard = hasLastGuard
@@ -70,8 +76,8 @@ export class WorkMeter {
   }
 
   #check(): void {
-    if (this.units > WORK_UNITS_MAX) throw new BatchAbortedError(this.#refusal)
-    this.#nextReportUnits = Math.min(this.units + UNITS_PER_REPORT, WORK_UNITS_MAX)
+    if (this.units > this.unitsMax) throw new BatchAbortedError(this.#refusal(this.unitsMax))
+    this.#nextReportUnits = Math.min(this.units + UNITS_PER_REPORT, this.unitsMax)
     this.#report()
     if (this.#host === null || !this.#hasLastGuard) return
     const nowMs = this.#host.environment.timers.nowMs()
@@ -81,7 +87,7 @@ export class WorkMeter {
 
   #report(): void {
     // Work beyond the limit was refused before it was done.
-    const units = Math.min(this.units, WORK_UNITS_MAX)
+    const units = Math.min(this.units, this.unitsMax)
     this.#host?.onWork(units - this.#reportedUnits)
     this.#reportedUnits = units
   }

@@ -1,12 +1,14 @@
 /**
- * The pub/sub subscriptions at this server. As in Redis Cluster, a published message reaches each server at
- * most once, and is not stored. Keyspace events are not forwarded between servers: each server reads them
- * from the change feed.
+ * The pub/sub subscriptions at this server. A subscriber gets every acknowledged message in the order of the
+ * first chain (`server/network/broadcast.ts`), or is disconnected. Keyspace events are not forwarded between
+ * servers: each server reads them from the change feed.
  */
 
 import { sessionOwnerName, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
+import type { Failure } from '../../protocol/commands.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import type { EventLoop } from '../../protocol/timers.ts'
+import type { BroadcastSubscribers } from '../../server/network/broadcast.ts'
 import type { ClientWorkScheduler } from '../../server/scheduler.ts'
 import { UserQuotas } from '../../transport/user-quotas.ts'
 import {
@@ -15,7 +17,7 @@ import {
   type SubscriptionKind,
 } from '../connection/client-state.ts'
 import { GLOB_PATTERN_BYTES_MAX, globLiteralPrefix, matchesGlob } from '../keys/glob.ts'
-import { isSentinelChannel, isSentinelPattern } from '../peers/sentinel-channels.ts'
+import { isOfSentinel, isSentinelChannel, isSentinelPattern } from '../peers/sentinel-channels.ts'
 import { RemoteSubscriberCounts, SubscriberCountSender } from '../peers/subscriber-counts.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
@@ -59,7 +61,11 @@ export function canMatchKeyspaceEventChannel(kind: SubscriptionKind, name: strin
   return prefix.startsWith(EVENTS) || (prefix !== name && EVENTS.startsWith(prefix))
 }
 
-export class PubSubBroker {
+/** Whether clients can publish to a subscription. Only the server itself reports on Sentinel's channels. */
+export const canMatchPublishedChannel = (kind: SubscriptionKind, name: string): boolean =>
+  !isOfSentinel(kind, name)
+
+export class PubSubBroker implements BroadcastSubscribers {
   /** The subscribers at other servers. Only a proxy is told of them. */
   readonly remote = new RemoteSubscriberCounts()
   readonly #peers: RedisPeerLinks
@@ -83,6 +89,8 @@ export class PubSubBroker {
   readonly #patternShares = new UserQuotas(PATTERNS_BYTES_MAX)
   /** Number of names and patterns that may receive keyspace events. */
   #eventNames = 0
+  /** Number of names and patterns that may receive published messages. */
+  #publishedNames = 0
   /** Called when the first subscription that may receive keyspace events is added. */
   onEventsWanted: () => void = () => {}
 
@@ -93,6 +101,7 @@ export class PubSubBroker {
     firstSweep: number,
   ) {
     this.#peers = peers
+    peers.broadcast.subscribers = this
     this.#counts = new SubscriberCountSender(this.#subscribers, peers, loop, firstSweep)
     this.#scheduler = scheduler
     this.#deliveries = new PubSubDeliveryQueue(scheduler, {
@@ -118,6 +127,7 @@ export class PubSubBroker {
     if (clients !== undefined) return void clients.add(client)
     map.set(name, new Set([client]))
     if (kind === 'patterns') this.#patternBytes += name.length
+    if (canMatchPublishedChannel(kind, name)) this.#publishedNames++
     if (canMatchKeyspaceEventChannel(kind, name) && ++this.#eventNames === 1) this.onEventsWanted()
   }
 
@@ -131,6 +141,7 @@ export class PubSubBroker {
     if (clients?.size !== 0) return
     this.#subscribers[kind].delete(name)
     if (kind === 'patterns') this.#patternBytes -= name.length
+    if (canMatchPublishedChannel(kind, name)) this.#publishedNames--
     if (canMatchKeyspaceEventChannel(kind, name)) this.#eventNames--
   }
 
@@ -155,59 +166,66 @@ export class PubSubBroker {
   }
 
   get eventSubscribers(): ReadonlySet<RedisClientState> {
+    return this.#subscribersWhere(canMatchKeyspaceEventChannel)
+  }
+
+  #subscribersWhere(matches: (kind: SubscriptionKind, name: string) => boolean): Set<RedisClientState> {
     const found = new Set<RedisClientState>()
     for (const kind of SUBSCRIPTION_KINDS)
       for (const [name, clients] of this.#subscribers[kind])
-        if (canMatchKeyspaceEventChannel(kind, name)) for (const client of clients) found.add(client)
+        if (matches(kind, name)) for (const client of clients) found.add(client)
     return found
   }
 
-  /**
-   * Sends a message encoded by `encodePubSubMessageForServers` to all servers.
-   * @returns the number of receivers at this server, and of those that other servers have reported.
-   */
-  publish(payload: Uint8Array): number {
-    const message = messageIn(payload)
-    if (message === null) return 0
-    const { kind, channel } = message
-    this.#peers.tell(payload)
-    return this.tell(kind, channel, message.payload) + this.remote.receiversOf(kind, channel)
+  get isListening(): boolean {
+    return this.#publishedNames > 0
   }
 
   /**
-   * Acts like `publish`, but gives its result only after the delivery at this server. If that must be queued,
-   * the result is a promise, which slows the publisher down (backpressure).
+   * Resolves when this server has caught up with the published messages, or has tried in vain. A new subscriber
+   * would otherwise get old messages, or be disconnected for a gap before its time. Null: it need not wait.
    */
-  publishAndDeliver(payload: Uint8Array): number | Promise<number> {
-    const message = messageIn(payload)
-    if (message === null) return 0
-    this.#peers.tell(payload)
-    const elsewhere = this.remote.receiversOf(message.kind, message.channel)
-    if (!this.#mustWait(message)) return finish(this.#deliver(message)) + elsewhere
-    return new Promise((resolve) => this.#deliveries.add(message, (count) => resolve(count + elsewhere)))
-  }
-
-  /** Handles a message from another server. @returns the number of receivers at this server. */
-  onTold(payload: Uint8Array): number {
-    const message = messageIn(payload)
-    return message === null ? 0 : this.tell(message.kind, message.channel, message.payload)
+  untilCurrent(): Promise<void> | null {
+    const { broadcast } = this.#peers
+    return broadcast.isCurrent ? null : new Promise((resolve) => broadcast.publish([], () => resolve()))
   }
 
   /**
-   * Sends a message to the subscribers at this server, either now or after the queued messages.
-   *
-   * @returns the number of receivers. Pattern subscribers are not counted if the message is queued and
-   * matching the patterns would take long.
+   * Publishes messages that `encodePubSubMessageForServers` has encoded. `done` is called after their delivery
+   * at this server, which slows a fast publisher down. It gets the number of receivers of each: those at this
+   * server, and those that other servers have reported.
    */
-  tell(kind: PublishedMessage['kind'], channel: string, payload: Uint8Array): number {
-    const message = { kind, channel, payload }
-    if (!this.#mustWait(message)) return finish(this.#deliver(message))
-    this.#deliveries.add(message)
-    let count = this.#subscribers[kind].get(channel)?.size ?? 0
-    if (kind === 'channels' && this.#scheduler.current !== null && this.#comparingUs(channel) <= QUICK_US)
-      for (const [pattern, { size }] of this.#subscribers.patterns)
-        if (matchesGlob(pattern, channel)) count += size
-    return count
+  publish(payloads: readonly Uint8Array[], done: (receivers: number[] | Failure) => void): void {
+    this.#peers.broadcast.publish(payloads, (failure) => {
+      if (failure !== null) return done(failure)
+      const receivers: number[] = []
+      let left = payloads.length
+      for (const [i, message] of payloads.map(messageIn).entries()) {
+        const onDelivered = (count: number) => {
+          receivers[i] =
+            count + (message === null ? 0 : this.remote.receiversOf(message.kind, message.channel))
+          if (--left === 0) done(receivers)
+        }
+        if (message === null) onDelivered(0)
+        else this.tell(message, onDelivered)
+      }
+    })
+  }
+
+  onMessage(payload: Uint8Array): void {
+    const message = this.isListening ? messageIn(payload) : null
+    if (message !== null) this.tell(message)
+  }
+
+  onGap(reason: string): void {
+    this.#disconnect(this.#subscribersWhere(canMatchPublishedChannel), reason)
+  }
+
+  /** Sends a message to the subscribers at this server, either now or after the queued messages. */
+  tell(message: PublishedMessage, onDelivered?: (receivers: number) => void): void {
+    if (this.#mustWait(message)) return this.#deliveries.add(message, onDelivered)
+    const receivers = finish(this.#deliver(message))
+    onDelivered?.(receivers)
   }
 
   /** Returns the clients of this server that would get a message on one of these channels. */
@@ -268,14 +286,19 @@ export class PubSubBroker {
     return count
   }
 
-  /**
-   * Disconnects each subscriber that may have missed one of these dropped messages. Redis's protocol has no
-   * other way to report lost messages.
-   */
+  /** Disconnects each subscriber that may have missed one of these dropped messages. */
   #onLost(messages: readonly PublishedMessage[]): void {
     const groups = new Set(messages.map(({ kind, channel }) => this.#subscribers[kind].get(channel)))
     const clients = [...groups, ...this.#subscribers.patterns.values()].flatMap((group) => [...(group ?? [])])
-    for (const client of new Set(clients)) client.giveUp('messages come faster than they can be delivered')
+    this.#disconnect(new Set(clients), 'messages come faster than they can be delivered')
+  }
+
+  /** Redis's protocol has no other way to report lost messages. The clients get no later message either. */
+  #disconnect(clients: ReadonlySet<RedisClientState>, reason: string): void {
+    for (const client of clients) {
+      this.forget(client)
+      client.giveUp(reason)
+    }
   }
 
   /** The subscribers of each channel or pattern at this server. */
@@ -295,10 +318,10 @@ export function encodePubSubMessageForServers(
   checkName(kind, channel)
   if (kind === 'channels' && isSentinelChannel(channel))
     throw new ReplyError(`ERR only the server publishes on '${channel}', which is a channel of Sentinel`)
-  const payload = new Uint8Array(HEAD_BYTES + channel.length + message.length)
+  const payload = Buffer.allocUnsafe(HEAD_BYTES + channel.length + message.length)
   payload[0] = PUBLISHED.indexOf(kind)
-  new DataView(payload.buffer).setUint32(1, channel.length)
-  for (let i = 0; i < channel.length; i++) payload[HEAD_BYTES + i] = channel.charCodeAt(i)
+  payload.writeUInt32BE(channel.length, 1)
+  payload.write(channel, HEAD_BYTES, 'latin1')
   payload.set(message, HEAD_BYTES + channel.length)
   return payload
 }
@@ -307,12 +330,11 @@ export function encodePubSubMessageForServers(
 function messageIn(payload: Uint8Array): PublishedMessage | null {
   const kind = PUBLISHED[payload[0] ?? -1]
   if (kind === undefined || payload.length < HEAD_BYTES) return null
-  const length = Math.min(
-    new DataView(payload.buffer, payload.byteOffset).getUint32(1),
-    payload.length - HEAD_BYTES,
-  )
-  const channel = Buffer.from(payload.buffer, payload.byteOffset + HEAD_BYTES, length).toString('latin1')
-  return { kind, channel, payload: payload.subarray(HEAD_BYTES + length) }
+  const bytes = Buffer.isBuffer(payload)
+    ? payload
+    : Buffer.from(payload.buffer, payload.byteOffset, payload.length)
+  const end = HEAD_BYTES + bytes.readUInt32BE(1)
+  return { kind, channel: bytes.toString('latin1', HEAD_BYTES, end), payload: payload.subarray(end) }
 }
 
 function finish(delivery: PubSubDelivery): number {

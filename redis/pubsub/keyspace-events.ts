@@ -209,9 +209,17 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
     const { database, name } = proxies ? splitDatabaseKey(key) : { database: '0', name: key }
     if (!this.classes.includes('A') && !this.classes.includes(CLASS_OF[event] ?? event.charAt(0))) return
     if (this.classes.includes('K'))
-      channels.tell('channels', `__keyspace@${database}__:${name}`, encodeLatin1(event))
+      channels.tell({
+        kind: 'channels',
+        channel: `__keyspace@${database}__:${name}`,
+        payload: encodeLatin1(event),
+      })
     if (this.classes.includes('E'))
-      channels.tell('channels', `__keyevent@${database}__:${event}`, encodeLatin1(name))
+      channels.tell({
+        kind: 'channels',
+        channel: `__keyevent@${database}__:${event}`,
+        payload: encodeLatin1(name),
+      })
   }
 }
 

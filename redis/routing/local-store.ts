@@ -11,6 +11,7 @@ import type {
 import type { ChainId, Key, ServerId } from '../../protocol/ids.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
 import type { DataServer } from '../../server/data-server.ts'
+import { attachBroadcast } from '../../server/network/broadcast.ts'
 import type { ClientWorkScheduler } from '../../server/scheduler.ts'
 import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
 import type {
@@ -24,9 +25,11 @@ import { LocalHeadWriteQueue } from './write-lane.ts'
 
 export class LocalReplicaRedisStore implements RedisStore {
   readonly #server: DataServer
+  readonly peers: RedisPeerLinks
 
   constructor(server: DataServer) {
     this.#server = server
+    this.peers = peerLinksOf(server)
   }
 
   get id(): ServerId {
@@ -79,24 +82,6 @@ export class LocalReplicaRedisStore implements RedisStore {
     callMarkingErrorsFatal(() => this.#server.local.changes(chain, command, done))
   }
 
-  readonly peers: RedisPeerLinks = {
-    list: () =>
-      [...this.view.redisListeners].flatMap(([server, { host, port, isProxy }]) => {
-        const presence = server === this.id ? 'gone' : this.#server.health.presenceOf(server)
-        return presence === 'gone'
-          ? []
-          : [{ server, address: { host, port }, isProxy, isReady: presence === 'ready' }]
-      }),
-    tell: (payload, to) => this.#server.peers.publish(payload, to),
-    onBusy: (listener) => {
-      this.#server.peers.onBusy = listener
-    },
-    listen: ({ onTold, onTick }) => {
-      this.#server.peers.onPublished = onTold
-      this.#server.peers.onTick = onTick
-    },
-  }
-
   get cutOff(): string | null {
     return this.#server.health.cutOff
   }
@@ -113,3 +98,22 @@ export class LocalReplicaRedisStore implements RedisStore {
     return this.#server.hosted(chain)?.store.meta.applied.seq ?? 0
   }
 }
+
+const peerLinksOf = (server: DataServer): RedisPeerLinks => ({
+  list: () =>
+    [...server.view.redisListeners].flatMap(([other, { host, port, isProxy }]) => {
+      const presence = other === server.id ? 'gone' : server.health.presenceOf(other)
+      return presence === 'gone'
+        ? []
+        : [{ server: other, address: { host, port }, isProxy, isReady: presence === 'ready' }]
+    }),
+  tell: (payload, to) => server.peers.tell(payload, to),
+  broadcast: attachBroadcast(server),
+  onBusy: (listener) => {
+    server.peers.onBusy = listener
+  },
+  listen: ({ onTold, onTick }) => {
+    server.peers.onTold = onTold
+    server.peers.onTick = onTick
+  },
+})

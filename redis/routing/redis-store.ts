@@ -16,6 +16,7 @@ import type { ChainId, Key, ServerId } from '../../protocol/ids.ts'
 import type { Address } from '../../protocol/transport.ts'
 import type { InProcessRequests } from '../../server/clients/local-calls.ts'
 import type { ClusterView } from '../../server/cluster-view.ts'
+import type { ServerBroadcast } from '../../server/network/broadcast.ts'
 import type { ClientWorkScheduler } from '../../server/scheduler.ts'
 
 export type ReadCallback = (result: ReadResult | Failure) => void
@@ -43,8 +44,10 @@ export interface RedisPeer {
 
 export interface RedisPeerLinks {
   list(): RedisPeer[]
-  /** Sends a message to one listener, or by default to all others. It arrives at most once. */
-  tell(payload: Uint8Array, to?: ServerId): void
+  /** Sends a message to these listeners. It arrives at most once. */
+  tell(payload: Uint8Array, to: readonly ServerId[]): void
+  /** The way of the messages that clients publish. */
+  readonly broadcast: Pick<ServerBroadcast, 'publish' | 'subscribers' | 'isCurrent' | 'isBusy'>
   /** Registers a function that is called when another server is in the middle of long work. */
   onBusy(listener: (server: ServerId) => void): void
   /** Registers the receiver of other listeners' messages, and of ticks. A pause counts as one tick. */

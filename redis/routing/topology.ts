@@ -116,6 +116,24 @@ export class RedisClusterTopology {
   }
 
   /**
+   * Returns the same value for keys that one request can use together. Keys that are moving are kept apart from
+   * those that stay, because the move may end before the request arrives.
+   */
+  ownerOf(key: Key): unknown {
+    const route = this.routeOfKey(key)
+    const move = route?.config.moving
+    return move !== undefined && rangesContainSlot(move.slots, slotOfKey(key)) ? move : route
+  }
+
+  /** Whether these keys need several requests. */
+  areApart(keys: readonly Key[]): boolean {
+    this.#current()
+    if (keys.length < 2 || (this.#only !== null && this.#only.config.moving === undefined)) return false
+    const owner = this.ownerOf(keys[0] as Key)
+    return keys.some((key) => this.ownerOf(key) !== owner)
+  }
+
+  /**
    * Finds the chain that has all these keys.
    *
    * @param oneSlot - whether all keys must have the same slot, as in Redis Cluster. Otherwise the same chain

@@ -6,7 +6,17 @@ import { packageVersion } from '../package-version.ts'
 import { droppedLineCount } from '../server-output.ts'
 
 /** All labels of counters and gauges. The library rejects others, and so does the type `MetricSample`. */
-const LABELS = ['chain', 'listener', 'code', 'role', 'successor', 'member', 'operation', 'peer'] as const
+const LABELS = [
+  'chain',
+  'listener',
+  'code',
+  'role',
+  'successor',
+  'member',
+  'operation',
+  'peer',
+  'user',
+] as const
 
 type Labels = Readonly<Record<string, string>>
 

@@ -1,7 +1,7 @@
 /** Routes the messages between data servers: those of replicas, probes, and what Redis clients publish. */
 
 import { type CrossChainRecipient, resolveCrossChainRecipients } from '../../protocol/chain-config.ts'
-import { asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
+import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import { NO_CHAIN_ID, type PeerMessage, type ReplicaMessage } from '../../protocol/peer-messages.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { ServerContext } from '../context.ts'
@@ -26,9 +26,17 @@ export interface DataServerForPeers extends Pick<ServerContext, 'id'> {
   readonly health: Pick<HealthMonitor, 'onProbe' | 'onProbeReply' | 'onWorkSign'>
 }
 
+/** Orders what Redis clients publish (`broadcast.ts`). */
+export interface BroadcastDriver {
+  receive(from: ServerId, payload: Uint8Array): void
+  flush(): void
+  onTick(stepMs: number): void
+}
+
 export class PeerRouter {
+  broadcast: BroadcastDriver | null = null
   /** Called with each message from the Redis listener of another server. */
-  onPublished: (payload: Uint8Array, from: ServerId) => void = () => {}
+  onTold: (payload: Uint8Array, from: ServerId) => void = () => {}
   /** Called at each tick of the server, with its interval, so that the Redis listener needs no timer. */
   onTick: (stepMs: number) => void = () => {}
   /** Called when another server says that long work keeps it from answering. */
@@ -46,7 +54,8 @@ export class PeerRouter {
   /** Handles a message from another server. A message for a chain without a replica here is dropped. */
   receive(from: ServerId, chain: ChainId, message: PeerMessage): void {
     const { health, configs, replicas } = this.#server
-    if (message.type === 'pubsub') this.onPublished(message.payload, from)
+    if (message.type === 'pubsub' && chain === NO_CHAIN_ID) this.onTold(message.payload, from)
+    else if (message.type === 'pubsub') this.broadcast?.receive(from, message.payload)
     else if (message.type === 'probe') health.onProbe(from, message)
     else if (message.type === 'probe-reply') health.onProbeReply(from, message)
     else if (message.type === 'work-sign') health.onWorkSign(message)
@@ -71,17 +80,16 @@ export class PeerRouter {
   }
 
   /**
-   * Sends a message of the Redis listener to one or all other servers, at most once, and in order while the
-   * link is up. The message is dropped if the link is congested. Otherwise a fast publisher could break the
-   * link, which the chains also use for writes.
+   * Sends a message to these servers or to all others, at most once, and in order while the link is up. It is
+   * for their broadcast if it names a chain, and otherwise for their Redis listeners. The message is dropped if
+   * the link is congested. Otherwise a fast publisher could break the link, which the chains also use.
    */
-  publish(payload: Uint8Array, to?: ServerId): void {
+  tell(payload: Uint8Array, to?: readonly ServerId[], chain = NO_CHAIN_ID): void {
     const { id, view, outgoing, iteration } = this.#server
-    for (const name of to === undefined ? Object.keys(view.map.addresses) : [to]) {
-      const server = asServerId(name)
+    for (const server of to ?? (Object.keys(view.map.addresses) as ServerId[])) {
       const waiting = outgoing.sender.waitingBytes?.(server) ?? 0
-      if (server === id || waiting > WAITING_BYTES_MAX) continue
-      outgoing.toServer(server, NO_CHAIN_ID, { type: 'pubsub', payload })
+      if (server !== id && waiting <= WAITING_BYTES_MAX)
+        outgoing.toServer(server, chain, { type: 'pubsub', payload })
     }
     iteration.schedule()
   }

@@ -48,6 +48,11 @@ const REQUESTS: readonly MetricFamily<ServerMetricsSource>[] = [
     ({ status }) =>
       status.failures.map(({ listener, code, count }): MetricSample => [{ listener, code }, count]),
   ),
+  defineCounter(
+    'catenary_redis_too_large_total',
+    'Redis requests that were refused because they would do too much work, by user',
+    ({ status }) => (status.refusedWork ?? []).map(({ user, count }): MetricSample => [{ user }, count]),
+  ),
   defineGauge(
     'catenary_requests_pending',
     'Requests that are not answered yet',

@@ -17,6 +17,33 @@ export const BREAKABLE_REDIS_RULES = {
     rule: 'a subscriber that would miss keyspace events is disconnected',
     mutant: { change: 'remove', noticed: { seed: 3, faults: 'operator', redis: true } },
   },
+  'broadcast-head-lacks-commits': {
+    rule: 'a head that may lack published messages makes all servers report a gap',
+    mutant: { change: () => false, noticed: { story: 'a new head that has missed messages' } },
+  },
+  'broadcast-no-fence': {
+    rule: 'published messages pass only between servers in one epoch',
+    mutant: { change: () => false, noticed: { story: 'a head that was replaced acknowledges no message' } },
+  },
+  'broadcast-twice': {
+    rule: 'the head appends a repeated batch of messages only once',
+    mutant: { change: () => true, noticed: { story: 'a batch that is repeated' } },
+  },
+  'broadcast-commits-early': {
+    rule: 'a published message commits only at the tail',
+    mutant: { change: () => true, noticed: { story: 'a head that was replaced acknowledges no message' } },
+  },
+  'broadcast-gap-unnoticed': {
+    rule: 'a server that has missed published messages reports a gap',
+    mutant: { change: 'remove', noticed: { story: 'a new head that has missed messages' } },
+  },
+  'broadcast-silence-unnoticed': {
+    rule: 'a server that hears no published messages closes its subscribers',
+    mutant: {
+      change: () => false,
+      noticed: { seed: 1, faults: 'server-cut,one-way,partition,coordinator-outage', redis: true },
+    },
+  },
   'second-read-hides-change': {
     rule: 'a change invalidates the oldest reply that a client may keep',
     mutant: { change: () => true, noticed: { seed: 4, redis: true } },

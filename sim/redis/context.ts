@@ -13,6 +13,14 @@ export interface ObservedCommit {
   readonly seq: number
 }
 
+/** A message that a client has sent. `ackedUs` is infinite unless it was acknowledged. */
+export interface PublishedMessageRecord {
+  readonly text: string
+  readonly beganUs: number
+  ackedUs: number
+  isRefused: boolean
+}
+
 /**
  * State that the Redis clients of a run share: their keys, and the committed data that replies are checked
  * against.
@@ -28,6 +36,8 @@ export class RedisWorkloadContext {
    * clients do their final checks.
    */
   phase: 'faults' | 'healed' | 'ending' = 'faults'
+  /** The messages of all `MessageCheckingClient`s, by their texts. */
+  readonly messages = new Map<string, PublishedMessageRecord>()
   /** Names of the commands that were sent. */
   readonly sent = new Set<string>()
   /**

@@ -30,6 +30,9 @@ export abstract class NotificationClient extends SimRedisClient {
   /** Does some work on the connection, and returns the messages that are still expected. */
   protected abstract work(connection: SimRedisClientConnection): Promise<readonly ExpectedNotification[]>
 
+  /** Called with each new connection on which the client expects notifications. */
+  protected onListening(_connection: SimRedisClientConnection): void {}
+
   override start(): void {
     this.#connection = null
     super.start()
@@ -48,7 +51,10 @@ export abstract class NotificationClient extends SimRedisClient {
    */
   async #listen(): Promise<number> {
     await this.sleep(PING_MS)
-    if (!this.#connection?.isOpen) this.#connection = this.connectionTo(this.anyAddress('any port'))
+    if (!this.#connection?.isOpen) {
+      this.#connection = this.connectionTo(this.anyAddress('any port'))
+      this.onListening(this.#connection)
+    }
     const connection = this.#connection
     if ((await connection.ask(['ping'])) === null) return 0
     const debts = await this.work(connection)

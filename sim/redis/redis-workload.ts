@@ -19,12 +19,13 @@ import { drainMicrotasks } from './drain-microtasks.ts'
 import { RandomKeyCommandClient } from './key-client.ts'
 import { LedgerClient } from './ledger-client.ts'
 import { createSimRedisServerExtension } from './listener.ts'
+import { MessageCheckingClient } from './message-client.ts'
 import { PipelinedWriteClient } from './pipelined-write-client.ts'
 import { ScanGuaranteeCheckingClient } from './scan-client.ts'
 import { KeyspaceEventCheckingSubscriber } from './subscriber.ts'
 
 /** Number of the clients that a `RedisWorkload` adds. */
-export const REDIS_CLIENT_COUNT = 12
+export const REDIS_CLIENT_COUNT = 14
 const DONE_WITHIN_S = 120
 /**
  * Extra tolerance for expiry times. It is needed because wall clocks show whole milliseconds, and a server
@@ -80,6 +81,7 @@ export class RedisWorkload {
       new ScanGuaranteeCheckingClient(context, 'scanner-2'),
       ...[1, 2].map((number) => new CacheInvalidationCheckingClient(context, `cache-${number}`)),
       ...[1, 2].map((number) => new KeyspaceEventCheckingSubscriber(context, `subscriber-${number}`)),
+      ...[1, 2].map((number) => new MessageCheckingClient(context, `messages-${number}`)),
       new LedgerClient(context, 'ledger-1'),
     ]
     cluster.furtherClients.push(...this.#clients)

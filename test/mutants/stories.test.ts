@@ -1,4 +1,5 @@
 import { test } from 'vitest'
+import { BROADCAST_STORIES } from '../chain/broadcast-stories.ts'
 import { CACHE_STORIES } from '../chain/cache-stories.ts'
 import { FAST_PATH_STORIES } from '../chain/fast-path-stories.ts'
 import { MIRROR_STORIES } from '../chain/mirror-stories.ts'
@@ -13,6 +14,7 @@ const STORIES = {
   ...CACHE_STORIES,
   ...MIRROR_STORIES,
   ...EARLY_ANSWER_STORIES,
+  ...BROADCAST_STORIES,
 }
 
 for (const [title, story] of Object.entries(STORIES)) test(title, story)

@@ -1,6 +1,7 @@
 /** Runs the story whose title begins with the argument, and prints how it has failed, as JSON. */
 
 import assert from 'node:assert/strict'
+import { BROADCAST_STORIES } from '../chain/broadcast-stories.ts'
 import { CACHE_STORIES } from '../chain/cache-stories.ts'
 import { DAMAGE_STORIES } from '../chain/damage-stories.ts'
 import { FAST_PATH_STORIES } from '../chain/fast-path-stories.ts'
@@ -60,6 +61,7 @@ const stories = [
   CACHE_STORIES,
   MIRROR_STORIES,
   EARLY_ANSWER_STORIES,
+  BROADCAST_STORIES,
   SCENARIOS,
 ].flatMap((some) => Object.entries(some))
 const story = stories.find(([one]) => one.startsWith(title))?.[1]

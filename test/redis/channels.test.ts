@@ -56,19 +56,14 @@ describe('channels', () => {
   test('what another server publishes is heard here', async () => {
     const one = await open()
     await one.ask('SUBSCRIBE', '\xffnews')
-    const told: Uint8Array[] = []
-    solo.listener.store.peers.tell = (payload) => void told.push(payload)
-    solo.listener.channels.publish(encodePubSubMessageForServers('channels', '\xffnews', Buffer.from('one')))
-    expect(words(await one.reply())).toEqual(['message', '\xffnews', 'one'])
-    for (const payload of told) solo.listener.channels.onTold(payload)
+    solo.listener.channels.onMessage(
+      encodePubSubMessageForServers('channels', '\xffnews', Buffer.from('one')),
+    )
     expect(words(await one.reply())).toEqual(['message', '\xffnews', 'one'])
     one.close()
   })
 
-  test.for([0, 20])('a push keeps its place over RESP3, if PUBLISH takes %i ms', async (busyMs) => {
-    // A slow call lets the connection's time slice end in the middle of the command.
-    solo.listener.store.peers.tell = () =>
-      void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, busyMs)
+  test('a push keeps its place over RESP3', async () => {
     const wire = await open()
     await wire.ask('HELLO', '3')
     wire.send(Buffer.from('SUBSCRIBE a\r\nPUBLISH a 1\r\nPING\r\n'))
@@ -151,7 +146,7 @@ describe('messages of scripts', () => {
     await listener.ask('SUBSCRIBE', 'told')
     const endless = `${TELL.replace('return', '')} while true do end`
     expect(await driver.ask('EVAL', endless, '1', 'k', 'stopped')).toMatch(/was stopped/)
-    const many = "for i = 1, 20000 do redis.call('PUBLISH', 'told', i) end"
+    const many = "for i = 1, 30000 do redis.call('PUBLISH', 'told', i) end"
     expect(await driver.ask('EVAL', many, '0')).toMatch(/^-ERR/)
     await driver.ask('WATCH', 'k')
     await other.ask('SET', 'k', 'changed')

@@ -36,7 +36,7 @@ afterAll(async () => {
 test('whoever publishes faster than another server hears does not break the link to it', async () => {
   const onDown = vi.spyOn(solo.server, 'onDown')
   const message = new Uint8Array(8 * 1024 * 1024)
-  for (let i = 0; i < MESSAGES; i++) solo.server.peers.publish(message)
+  for (let i = 0; i < MESSAGES; i++) solo.server.peers.tell(message)
   await new Promise((resolve) => setTimeout(resolve, 100))
   expect(onDown).not.toHaveBeenCalled()
 })

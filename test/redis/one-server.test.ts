@@ -5,7 +5,7 @@ import { SLOT_COUNT } from '../../protocol/slots.ts'
 import { isSentinelPattern } from '../../redis/peers/sentinel-channels.ts'
 import { sha1 } from '../../redis/programs/sha1.ts'
 import { MovingCluster, PATIENCE, wordsOf } from '../support/moving-cluster.ts'
-import type { RedisWire } from '../support/redis-wire.ts'
+import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
 
 const IDS = ['n1', 'n2', 'n3']
 
@@ -43,6 +43,69 @@ describe('subscribers', () => {
     await expect.poll(() => a.ask('PUBLISH', 'news', 'hello'), PATIENCE).toBe(':2\r\n')
     b.close()
     await expect.poll(() => a.ask('PUBLISH', 'news', 'hello'), PATIENCE).toBe(':1\r\n')
+  })
+
+  test('each server delivers in the order of the answers, and a new head repeats and loses nothing', async () => {
+    const subscribers = await Promise.all(IDS.slice(1).map((id) => cluster.connect(id)))
+    for (const wire of subscribers) await wire.ask('SUBSCRIBE', 'news')
+    const texts = Array.from({ length: 300 }, (_, i) => `${i}`)
+    for (const [i, text] of texts.slice(0, 100).entries())
+      await [a, b, c][i % 3]?.ask('PUBLISH', 'news', text)
+    cluster.network.break('n1', 'n2')
+    c.send(Buffer.concat(texts.slice(100).map((text) => encodeRequest(['PUBLISH', 'news', text]))))
+    cluster.dropMember('c0', 'n1')
+    for (const _ of texts.slice(100)) expect(await c.reply()).toMatch(/^:/)
+    for (const wire of subscribers)
+      for (const text of texts) expect(wordsOf(await wire.reply())).toEqual(['message', 'news', text])
+  })
+
+  test('a server that hears nothing closes its subscribers, and acknowledges nothing', async () => {
+    const [subscriber, sentinel, script, transaction] = await Promise.all(
+      [0, 1, 2, 3].map(() => cluster.connect('n3')),
+    )
+    await subscriber?.ask('SUBSCRIBE', 'news')
+    await sentinel?.ask('SUBSCRIBE', '+switch-master')
+    cluster.dropMember('c0', 'n3')
+    await c.ask('PUBLISH', 'other', 'heard')
+    const { server } = cluster.node('n3')
+    const sent = vi.spyOn(server.peers, 'tell').mockImplementation(() => {})
+    const published = vi.spyOn(cluster.node('n3').listeners.proxy.channels, 'publish')
+    for (const request of [['MULTI'], ['PUBLISH', 'news', 'queued']]) await transaction?.ask(...request)
+    const replies = [
+      c.ask('PUBLISH', 'news', 'plain'),
+      script?.ask('EVAL', "redis.call('set', KEYS[1], 1) redis.call('publish', 'news', 1)", '1', 'k'),
+      transaction?.ask('EXEC'),
+    ]
+    await vi.waitUntil(() => published.mock.calls.length === 3, PATIENCE)
+    server.peers.broadcast?.onTick(3000)
+    await subscriber?.untilClosed()
+    server.peers.broadcast?.onTick(10_000)
+    const [plain, written, queued] = await Promise.all(replies)
+    expect([plain, queued]).toEqual(Array(2).fill(expect.stringMatching(/^-(UNCERTAIN|TRYAGAIN)/)))
+    expect(written).toMatch(/^-UNCERTAIN the keys are written/)
+    sent.mockRestore()
+    expect(await sentinel?.ask('PING')).toContain('pong')
+  })
+
+  test('a message follows the writes before it, and a transaction counts its receivers', async () => {
+    await c.ask('SUBSCRIBE', 'news')
+    const pipeline = [
+      'SET k new',
+      'PUBLISH news k',
+      'MULTI',
+      'PUBLISH +sdown x',
+      'INCR n',
+      'PUBLISH none x',
+      'EXEC',
+    ]
+    const release = cluster.holdAcks('n1')
+    a.send(Buffer.concat(pipeline.map((request) => encodeRequest(request.split(' ')))))
+    await expect.poll(() => b.ask('GET', 'k'), PATIENCE).toContain('new')
+    await b.ask('PUBLISH', 'news', 'earlier')
+    release()
+    for (const text of ['earlier', 'k']) expect(wordsOf(await c.reply()).at(-1)).toBe(text)
+    for (const _ of pipeline.slice(1)) await a.reply()
+    expect(await a.reply()).toMatch(/^\*3\r\n-ERR only the server.*\r\n:1\r\n:0\r\n$/)
   })
 
   test('PUBSUB fails if a server is silent, and goes on without one that has left', async () => {
@@ -134,10 +197,8 @@ describe('sentinels', () => {
 
   test('they agree on the master of a client, and spread the clients over the servers', async () => {
     expect(new Set(await Promise.all([a, b, c].map(masterAt))).size).toBe(1)
-    const { sentinel, sessions } = cluster.node('n1').listeners.proxy
-    const [client] = sessions
-    const masterOf = (remote: string) =>
-      sentinel.masterOf(Object.create(client ?? null, { remote: { value: remote } }))?.server
+    const { sentinel } = cluster.node('n1').listeners.proxy
+    const masterOf = (remote: string) => sentinel.masterOf({ remote })?.server
     const masters = () => Array.from({ length: 300 }, (_, i) => masterOf(`10.0.${i >> 8}.${i & 255}:5000`))
     const before = masters()
     for (const id of IDS) expect(before.filter((master) => master === id).length).toBeGreaterThan(70)
@@ -154,28 +215,76 @@ describe('sentinels', () => {
     expect(['[-+]sdown', '[+-]sdown', '*'].map(isSentinelPattern)).toEqual([true, false, false])
   })
 
-  test('they list each other and no replicas, and know one name', async () => {
+  test('they list each other, and every ready server at a port that says it is a replica', async () => {
     expect(
       (await words(a, 'SENTINEL', 'SENTINELS', 'mymaster')).filter((word) => IDS.includes(word)),
     ).toEqual(['n2', 'n3'])
-    expect(await a.ask('SENTINEL', 'REPLICAS', 'mymaster')).toBe('*0\r\n')
     expect(await a.ask('SENTINEL', 'MASTER', 'other')).toContain("its name is 'mymaster'")
+    pretend('n3', 'silent')
+    const fields = await words(a, 'SENTINEL', 'REPLICAS', 'mymaster')
+    const ports = fields.filter((_, i) => fields[i - 1] === 'port').map(Number)
+    expect(ports).toEqual(['n1', 'n2'].map((id) => cluster.node(id).listeners.proxy.replicaPort))
+    const replica = await RedisWire.open(ports[1] ?? 0)
+    await a.ask('SET', 'k', 'v')
+    expect(await words(replica, 'GET', 'k')).toEqual(['v'])
+    expect(await words(replica, 'ROLE')).toEqual(expect.arrayContaining(['slave', 'connected']))
+    expect(await replica.ask('INFO', 'replication')).toMatch(/role:slave.*master_link_status:up/s)
+    replica.close()
   })
 
-  test('a subscriber is told when its own master changes, and no client can say so', async () => {
-    const master = await masterAt(a)
-    const [other = '', third = ''] = IDS.filter((id) => id !== master)
-    const subscriber = await cluster.connect(other)
-    const { sentinel, port } = cluster.node(other).listeners.proxy
-    sentinel.onTick()
+  test('an address stays where it uses data, moves only when that server fails, and does not move back', async () => {
+    const [first = '', second = '', third = ''] = [await masterAt(a), ...IDS].filter(
+      (id, i, all) => all.indexOf(id) === i,
+    )
+    const sentinels = await Promise.all(IDS.map((id) => cluster.connect(id)))
+    const masters = () => Promise.all(sentinels.map(masterAt))
+    const subscriber = await cluster.connect(first)
     await subscriber.ask('SUBSCRIBE', '+switch-master')
-    expect(await a.ask('PUBLISH', '+switch-master', 'forged')).toMatch(/^-ERR only the server/)
     expect(await a.ask('EVAL', "return redis.call('publish', '+sdown', 'forged')", '0')).toMatch(
       /^-ERR only the server/,
     )
-    pretend(master, 'silent')
-    const ports = [port, cluster.node(third).listeners.proxy.port].join('|')
-    const old = cluster.node(master).listeners.proxy.port
-    expect(await subscriber.reply()).toMatch(new RegExp(`\nmymaster 127.0.0.1 ${old} 127.0.0.1 (${ports})\r`))
+    a.close()
+    await (await cluster.connect(second)).ask('GET', 'k')
+    await expect.poll(masters, PATIENCE).toEqual([second, second, second])
+    const reports = vi.spyOn(cluster.node(first).listeners.proxy.sentinel, 'onReport')
+    await (await cluster.connect(third)).ask('GET', 'k')
+    await vi.waitUntil(
+      () => reports.mock.calls.some(([from, { addresses }]) => from === third && addresses.length > 0),
+      PATIENCE,
+    )
+    cluster.node(first).listeners.proxy.sentinel.onTick()
+    expect(await masters()).toEqual([second, second, second])
+    pretend(second, 'silent')
+    const [old, next] = [second, third].map((id) => cluster.node(id).listeners.proxy.port)
+    await expect.poll(() => masterAt(sentinels[IDS.indexOf(first)] ?? b), PATIENCE).toBe(third)
+    expect(await subscriber.reply()).toMatch(new RegExp(`\nmymaster 127.0.0.1 ${old} 127.0.0.1 ${next}\r`))
+    pretend(second, 'ready')
+    // The server that was frozen still has the old connection. The others were not paused.
+    for (let skippedMs = 0; skippedMs < 15_000; skippedMs += 1000) {
+      cluster.skip(1000)
+      for (const id of IDS) cluster.node(id).listeners.proxy.sentinel.onTick()
+      expect(await masterAt(sentinels[IDS.indexOf(first)] ?? b)).toBe(third)
+    }
+    expect(await subscriber.ask('PING')).toContain('pong')
+  })
+
+  test('a server that has returned gets new addresses only after a while', async () => {
+    const { sentinel } = cluster.node('n1').listeners.proxy
+    const masters = () =>
+      Array.from({ length: 30 }, (_, i) => sentinel.masterOf({ remote: `10.0.0.${i}:5000` })?.server)
+    const pass = (seconds: number) => {
+      for (let i = 0; i < seconds; i++) {
+        cluster.skip(1000)
+        for (const id of IDS) cluster.node(id).listeners.proxy.sentinel.onTick()
+      }
+    }
+    pass(11)
+    pretend('n2', 'gone')
+    pass(1)
+    pretend('n2', 'ready')
+    pass(1)
+    expect(masters()).not.toContain('n2')
+    pass(10)
+    expect(masters()).toContain('n2')
   })
 })

@@ -96,7 +96,7 @@ function subscribers(count: number) {
     channels.subscribe(client as RedisClientState, 'channels', 'news')
   }
   const hear = (payload: Uint8Array) =>
-    channels.onTold(encodePubSubMessageForServers('channels', 'news', payload))
+    channels.onMessage(encodePubSubMessageForServers('channels', 'news', payload))
   return { channels, hear, iterate, told, gone }
 }
 
@@ -112,9 +112,9 @@ test('messages of other servers reach many subscribers in several iterations, in
 test('subscribers are disconnected if messages for them have to be dropped', () => {
   const { channels, gone } = subscribers(3)
   const payload = encodePubSubMessageForServers('channels', 'news', new Uint8Array(8 * 1024 * 1024))
-  for (const _ of numbers(15)) channels.onTold(payload)
+  for (const _ of numbers(15)) channels.onMessage(payload)
   expect(gone).toEqual([])
-  channels.onTold(payload)
+  channels.onMessage(payload)
   expect(gone).toHaveLength(3)
 })
 

@@ -58,17 +58,17 @@ test('at a proxy it may use its chain, and a run that reaches another chain chan
   for (const key of ['a', 'b']) expect(await at.proxy.ask('EXISTS', key)).toBe(':0\r\n')
 })
 
-test('without KEYS, or with empty ones, it may use keys only in a cluster of one chain', async () => {
+test('without KEYS, or with empty ones, it may use keys only at a proxy, or with one chain', async () => {
   const two = "return redis.call('INCR', 'x') + redis.call('INCR', 'y')"
   expect(await at.one.ask('EVAL', two, '0')).toBe(':2\r\n')
   expect(await at.one.ask('EVAL', two, '2', '', '')).toBe(':4\r\n')
   expect(await at.one.ask('EVAL_RO', GET, '0', 'x')).toBe('$1\r\n2\r\n')
   for (const request of [['MULTI'], ['EVAL', two, '0']]) await at.one.ask(...request)
   expect(await at.one.ask('EXEC')).toBe('*1\r\n:6\r\n')
-  for (const wire of [at.two, at.proxy]) {
-    expect(await wire.ask('EVAL', two, '0')).toContain('only in a cluster of one chain')
-    expect(await wire.ask('EVAL', 'return 7', '0')).toBe(':7\r\n')
-  }
+  expect(await at.two.ask('EVAL', two, '0')).toContain('only in a cluster of one chain')
+  expect(await at.two.ask('EVAL', 'return 7', '0')).toBe(':7\r\n')
+  expect(await at.proxy.ask('EVAL', two, '0')).toBe(':2\r\n')
+  expect(await at.proxy.ask('EVAL', two.replace("'y'", "'b'"), '0')).toMatch(/^-CROSSSLOT/)
 })
 
 test.each([['1', 'own'], ['0']])('each key needs a grant, with KEYS %s', async (...keys) => {

@@ -189,7 +189,7 @@ describe('connect() hears at once', () => {
 
 test('replicas and listeners are heard from members only', () => {
   const heard: Uint8Array[] = []
-  solo.server.peers.onPublished = (payload) => void heard.push(payload)
+  solo.server.peers.onTold = (payload) => void heard.push(payload)
   const tell = (principal: Principal) =>
     solo.server.incoming.onBatch(
       'n1',

@@ -4,7 +4,13 @@ import type { ClientWorkScheduler } from '../../server/scheduler.ts'
 import { nodeEventLoop } from '../../transport/node-timers.ts'
 import { handScheduler } from './scheduler.ts'
 
-export const NO_PEERS: RedisPeerLinks = { list: () => [], tell: () => {}, onBusy: () => {}, listen: () => {} }
+export const NO_PEERS: RedisPeerLinks = {
+  list: () => [],
+  tell: () => {},
+  broadcast: { subscribers: null, isCurrent: true, isBusy: false, publish: (_, done) => done(null) },
+  onBusy: () => {},
+  listen: () => {},
+}
 
 /** Creates the channels of a Redis listener that has no other server beside it. */
 export const loneBroker = (scheduler: ClientWorkScheduler = handScheduler().scheduler): PubSubBroker =>

@@ -73,6 +73,7 @@ export class MovingCluster {
           port: 1,
           httpPort: 1,
           redisPort: listeners[registered].port,
+          ...(registered === 'proxy' && { redisReplicaPort: listeners.proxy.replicaPort }),
           isRedisProxy: registered === 'proxy',
           zone: '',
           dataId: id,

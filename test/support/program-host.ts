@@ -1,7 +1,7 @@
 import { nodeJsRedisListenerEnvironment } from '../../redis/listener/node-environment.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
 import { SharedProgramServices } from '../../redis/programs/program-host.ts'
-import { ERR_TOO_MUCH_LUA, WorkMeter } from '../../redis/programs/work-meter.ts'
+import { tooMuchLua, WorkMeter } from '../../redis/programs/work-meter.ts'
 
 /**
  * A shared runner of Redis commands and scripts, for tests that do not care which scripts are in its cache.
@@ -10,4 +10,4 @@ export const programServices = new SharedProgramServices(nodeJsRedisListenerEnvi
 export const runProgram = createProgramRunner(programServices)
 
 /** Creates the limit on the work of one script. */
-export const luaMeter = (): WorkMeter => new WorkMeter(null, ERR_TOO_MUCH_LUA)
+export const luaMeter = (): WorkMeter => new WorkMeter(null, tooMuchLua)

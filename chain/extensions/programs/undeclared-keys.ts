@@ -50,10 +50,15 @@ export class UndeclaredKeyCollector implements UndeclaredKeyAccess {
     this.#usesAll = true
   }
 
-  /** All keys that the run has used, or null if it has used only declared keys. */
+  /**
+   * All keys that the run has used, or null if it has used only declared keys. A scan stands for all keys of
+   * this chain, so it must not hide one of another chain.
+   */
   get all(): UsedKeysReadCommand | null {
-    if (this.#usesAll) return SCAN_OF_ALL_KEYS
-    return this.#keys === null ? null : { type: 'get', keys: [...this.#keys] }
+    if (this.#keys === null && !this.#usesAll) return null
+    const keys = [...(this.#keys ?? [])]
+    const isOwn = (key: Key) => rangesContainSlot(this.#config?.slots ?? [], slotOfKey(key))
+    return this.#usesAll && (this.isOnlyChain || keys.every(isOwn)) ? SCAN_OF_ALL_KEYS : { type: 'get', keys }
   }
 }
 

@@ -1,7 +1,7 @@
 /** A script is stopped by the count of its work, in Lua's own code and in the libraries. */
 import { expect, test } from 'vitest'
 import { LuaScriptInterpreter } from '../../../redis/lua/interpreter.ts'
-import { ERR_TOO_MUCH_LUA, WORK_UNITS_MAX, WorkMeter } from '../../../redis/programs/work-meter.ts'
+import { tooMuchLua, WORK_UNITS_MAX, WorkMeter } from '../../../redis/programs/work-meter.ts'
 import { ReplyWriter } from '../../../redis/resp/reply-writer.ts'
 import { luaMeter } from '../../support/program-host.ts'
 
@@ -35,12 +35,14 @@ test.each([
   ['a number', 'return tonumber(ARGV[1], 16) > 0', '1'.repeat(20_000)],
 ])('work is counted inside %s, which is one step of Lua or none', (_, source, argument) => {
   expect(() => run('return #ARGV[1]', nearlySpent(), [argument])).not.toThrow()
-  expect(() => run(source, nearlySpent(), [argument])).toThrow(ERR_TOO_MUCH_LUA)
+  expect(() => run(source, nearlySpent(), [argument])).toThrow(tooMuchLua(WORK_UNITS_MAX))
   expect(() => run(source, luaMeter(), [argument])).not.toThrow()
 })
 
 test('SCRIPT LOAD is stopped as well', () => {
-  expect(() => new LuaScriptInterpreter().load(LONG_SOURCE, nearlySpent())).toThrow(ERR_TOO_MUCH_LUA)
+  expect(() => new LuaScriptInterpreter().load(LONG_SOURCE, nearlySpent())).toThrow(
+    tooMuchLua(WORK_UNITS_MAX),
+  )
 })
 
 /** Creates a meter at a server on which each report of progress takes this long. */
@@ -49,7 +51,7 @@ function meterAt(msPerReport: number): WorkMeter {
   const onWork = () => {
     nowMs += msPerReport
   }
-  return new WorkMeter({ environment: { timers: { nowMs: () => nowMs } }, onWork }, ERR_TOO_MUCH_LUA)
+  return new WorkMeter({ environment: { timers: { nowMs: () => nowMs } }, onWork }, tooMuchLua)
 }
 
 test('a slow machine stops no script, and the clock is only the last guard', () => {

@@ -1,0 +1,335 @@
+/**
+ * Gives the messages that Redis clients publish one order at all servers (docs/PROTOCOL.md, "Published
+ * messages"). It is chain replication of a short log in memory, along the members of the first chain.
+ *
+ * 1. A server submits a batch to the head, which gives it the next seq.
+ * 2. The entry passes each member, and commits at the tail. Members in different epochs pass nothing on.
+ * 3. The tail tells the other members, and sends the entry to the servers outside the chain.
+ * 4. Each server delivers the committed entries in order. The sender of a batch then answers its clients.
+ *
+ * A server whose log cannot be continued reports a *gap*, and begins anew. Nothing is sent until the first
+ * batch is submitted. This core knows no client, and does not read the messages.
+ */
+import type {
+  BroadcastBatch,
+  BroadcastEntry,
+  BroadcastMessage,
+  BroadcastPosition,
+  BroadcastRoute,
+  RoutedBroadcastMessage,
+} from '../../protocol/broadcast-messages.ts'
+import type { Incarnation, ServerId } from '../../protocol/ids.ts'
+import { invariant, unreachable } from '../../protocol/invariants.ts'
+
+/** Committed entries are kept within both limits, for a server that has missed them. */
+const [KEPT_ENTRIES_MAX, KEPT_BYTES_MAX] = [4096, 16 * 1024 * 1024]
+/** An unanswered request is repeated after the first time, and then less often, up to the second. */
+const [RETRY_MS_MIN, RETRY_MS_MAX] = [250, 2000]
+
+type Message<Type> = Extract<BroadcastMessage, { type: Type }>
+
+export interface BroadcastOutbox {
+  /** Sends a message at most once. `outside` means all servers that are no members of its route. */
+  send(to: readonly ServerId[] | 'outside', message: RoutedBroadcastMessage): void
+  /** Delivers the next committed entry. `isOwn` is true for the batch that this server waits for. */
+  deliver(entry: BroadcastEntry, isOwn: boolean): void
+  /** Reports that entries may have been missed. If `hasLostOwn`, the submitted batch may be among them. */
+  gap(hasLostOwn: boolean): void
+}
+
+export class BroadcastChain {
+  readonly #server: ServerId
+  readonly #out: BroadcastOutbox
+  #incarnation: Incarnation
+  #route: BroadcastRoute | null = null
+  /** Consecutive entries. The first is committed, and only its position counts. */
+  #log: BroadcastEntry[] = []
+  #committedSeq = 0
+  #logBytes = 0
+  /** Whether anybody has needed this server's log. Until then, a new route causes no message. */
+  #isWanted = false
+  /** Whether the whole log is known to be a prefix of the head's in this epoch, with all earlier commits. */
+  #isLinked = false
+  /** Whether this server was linked as a member, and has been one since. Then it has every commit. */
+  #isComplete = false
+  /** Whether a `follow` is under way, so that further entries behind the same loss cause no second one. */
+  #hasAsked = false
+  #own: { readonly batch: BroadcastBatch; isSent: boolean } | null = null
+  #waitedMs = 0
+  #retryMs = RETRY_MS_MIN
+
+  constructor(server: ServerId, incarnation: Incarnation, out: BroadcastOutbox) {
+    this.#server = server
+    this.#incarnation = incarnation
+    this.#out = out
+  }
+
+  get isMember(): boolean {
+    return this.#rank >= 0
+  }
+
+  /** Takes this server's batch, and repeats it until it is delivered. The one before must have ended. */
+  submit(batch: BroadcastBatch): void {
+    this.#own = { batch, isSent: false }
+    this.#restartTimer()
+    if (this.#isLinked) this.#sendOwn()
+    else this.#link()
+  }
+
+  /** Stops repeating this server's batch. @returns whether it may still be delivered. */
+  giveUp(): boolean {
+    const isSent = this.#own?.isSent === true
+    this.#own = null
+    return isSent
+  }
+
+  onIncarnation(incarnation: Incarnation): void {
+    this.#incarnation = incarnation
+  }
+
+  /** Call it with every configuration of the first chain that this server obeys. */
+  onRoute(route: BroadcastRoute): void {
+    if (this.#route !== null && compareRoutes(route, this.#route) <= 0) return
+    const [wasMember, isSameChain] = [this.isMember, route.chain === this.#route?.chain]
+    this.#route = route
+    // Mutant: broadcast-head-lacks-commits
+    if (!wasMember || !this.isMember || !isSameChain) this.#isComplete = false
+    if (!isSameChain) this.#log = []
+    this.#isLinked = false
+    this.#hasAsked = false
+    this.#restartTimer()
+    if (this.#isWanted) this.#link()
+  }
+
+  onMessage(from: ServerId, { route, message }: RoutedBroadcastMessage): void {
+    this.onRoute(route)
+    // Mutant: broadcast-no-fence
+    if (compareRoutes(route, this.#route ?? route) < 0) return this.#send([from], { type: 'route' })
+    switch (message.type) {
+      case 'submit':
+        return this.#onSubmit(message)
+      case 'append':
+        return this.#onAppend(from, message)
+      case 'commit':
+        return this.#isLinked ? this.#commit(message.seq) : undefined
+      case 'follow':
+        return this.#onFollow(from, message)
+      case 'gap':
+        return this.#onGap(message)
+      case 'route':
+        return
+      default:
+        return unreachable(message)
+    }
+  }
+
+  /** Repeats what may have been lost. A repeated batch also makes each link of the chain check its log. */
+  onTick(stepMs: number): void {
+    this.#waitedMs += stepMs
+    if (this.#waitedMs < this.#retryMs) return
+    this.#waitedMs = 0
+    this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS_MAX)
+    this.#hasAsked = false
+    if (!this.#isLinked) return this.#isWanted ? this.#link() : undefined
+    // The tail sends nothing unasked to a server that it takes for dead.
+    if (this.#own !== null && !this.isMember) this.#ask()
+    this.#sendOwn()
+  }
+
+  #restartTimer(): void {
+    this.#waitedMs = 0
+    this.#retryMs = RETRY_MS_MIN
+  }
+
+  #link(): void {
+    this.#isWanted = true
+    if (this.#route === null || this.#isLinked) return
+    if (this.#rank !== 0) return this.#ask()
+    // The other servers find this position in none of their logs, so all of them report a gap.
+    if (!this.#isComplete) this.#beginAt({ epoch: this.#route.epoch, seq: 0 })
+    this.#becomeLinked()
+  }
+
+  #becomeLinked(): void {
+    this.#isLinked = true
+    this.#isComplete = this.isMember
+    this.#passOn(null)
+    this.#sendOwn()
+  }
+
+  #ask(): void {
+    const upstream = this.#upstream
+    if (this.#hasAsked || upstream === undefined || upstream === this.#server) return
+    this.#hasAsked = true
+    const [committed, last] = [this.#positionAt(this.#committedSeq), this.#positionAt(this.#lastSeq)]
+    this.#send([upstream], { type: 'follow', committed, last })
+  }
+
+  #sendOwn(): void {
+    const [head, after] = [this.#route?.members[0], this.#positionAt(this.#committedSeq)]
+    if (this.#own === null || head === undefined || after === null) return
+    this.#own.isSent = true
+    const message = { type: 'submit', batch: this.#own.batch, after } as const
+    if (head.server === this.#server) this.#onSubmit(message)
+    else this.#send([head.server], message)
+  }
+
+  #onSubmit({ batch, after }: Message<'submit'>): void {
+    if (this.#route === null || this.#rank !== 0 || !this.#isLinked) return
+    // If this log does not reach back to `after`, an earlier copy of the batch may have been forgotten.
+    // Mutant: broadcast-twice
+    const isNew = this.#has(after) && !this.#entriesAfter(after.seq).some(({ id }) => id === batch.id)
+    // This keeps the log short if the tail's commits do not arrive. `append` passes them on to the others.
+    if (this.#has(after)) this.#commit(after.seq)
+    if (!isNew) return this.#passOn(null)
+    const entry = { epoch: this.#route.epoch, seq: this.#lastSeq + 1, id: batch.id, messages: batch.messages }
+    this.#push(entry)
+    this.#passOn(entry)
+  }
+
+  #onAppend(from: ServerId, message: Message<'append'>): void {
+    const { previous, entry, lastSeq, committedSeq } = message
+    if (from !== this.#upstream) return
+    this.#isWanted = true
+    if (!this.#has(previous)) return this.#ask()
+    this.#hasAsked = false
+    const isNew = entry !== null && !this.#has(entry)
+    if (isNew) {
+      this.#dropAfter(previous.seq)
+      this.#push(entry)
+    }
+    if (this.#isLinked) {
+      this.#passOn(isNew ? entry : null)
+      this.#commit(committedSeq)
+    } else if ((entry ?? previous).seq === lastSeq) {
+      this.#dropAfter(lastSeq)
+      this.#becomeLinked()
+    }
+  }
+
+  #onFollow(from: ServerId, { committed, last }: Message<'follow'>): void {
+    // A server that becomes linked tells those below it, and they then ask again if they need to.
+    if (!this.#isLinked) return this.#link()
+    const shared = [last, committed].find((position) => position !== null && this.#has(position))
+    const at = shared ?? this.#positionAt(this.#committedSeq)
+    if (at === null) return
+    if (shared === undefined) this.#send([from], { type: 'gap', asked: committed, at })
+    const missing = this.#entriesAfter(at.seq)
+    for (const entry of missing.length === 0 ? [null] : missing) this.#send([from], this.#appendOf(entry))
+  }
+
+  #onGap({ asked, at }: Message<'gap'>): void {
+    const committed = this.#positionAt(this.#committedSeq)
+    // An answer to an earlier `follow` would set this server back, and it would deliver entries twice.
+    if (asked?.seq !== committed?.seq || asked?.epoch !== committed?.epoch || this.#has(at)) return
+    this.#isLinked = false
+    this.#isComplete = false
+    this.#beginAt(at)
+  }
+
+  #beginAt({ epoch, seq }: BroadcastPosition): void {
+    this.#log = [{ epoch, seq, id: '', messages: [] }]
+    this.#committedSeq = seq
+    this.#logBytes = 0
+    const hasLostOwn = this.#own?.isSent === true
+    if (hasLostOwn) this.#own = null
+    // Mutant: broadcast-gap-unnoticed
+    this.#out.gap(hasLostOwn)
+  }
+
+  /** Sends the newest entry, or only the end of the log, down the chain. At its end, the log commits. */
+  #passOn(entry: BroadcastEntry | null): void {
+    const members = this.#route?.members.map(({ server }) => server) ?? []
+    const rank = this.#rank
+    // Mutant: broadcast-commits-early
+    const isLast = rank < 0 || rank === members.length - 1
+    if (rank >= 0) this.#send(members.slice(rank + 1, rank + 2), this.#appendOf(entry))
+    if (!isLast) return
+    if (rank >= 0) {
+      this.#send(members.slice(0, rank), { type: 'commit', seq: this.#lastSeq })
+      this.#send('outside', this.#appendOf(entry))
+    }
+    this.#commit(this.#lastSeq)
+  }
+
+  #appendOf(entry: BroadcastEntry | null): BroadcastMessage {
+    const previous = this.#positionAt(entry === null ? this.#lastSeq : entry.seq - 1) as BroadcastPosition
+    return { type: 'append', previous, entry, lastSeq: this.#lastSeq, committedSeq: this.#committedSeq }
+  }
+
+  #commit(seq: number): void {
+    for (const entry of this.#entriesAfter(this.#committedSeq)) {
+      if (entry.seq > seq) break
+      const isOwn = entry.id === this.#own?.batch.id
+      if (isOwn) this.#own = null
+      this.#committedSeq = entry.seq
+      this.#out.deliver(entry, isOwn)
+    }
+    while (this.#firstSeq < this.#committedSeq && this.#isLogFull)
+      this.#logBytes -= bytesOf(this.#log.shift())
+  }
+
+  get #isLogFull(): boolean {
+    return this.#log.length > KEPT_ENTRIES_MAX || this.#logBytes > KEPT_BYTES_MAX
+  }
+
+  #push(entry: BroadcastEntry): void {
+    this.#log.push(entry)
+    this.#logBytes += bytesOf(entry)
+  }
+
+  #dropAfter(seq: number): void {
+    invariant(
+      'MessageOrder',
+      seq >= this.#committedSeq,
+      () => `${this.#server} has delivered ${this.#committedSeq}, and another entry follows ${seq}`,
+    )
+    while (this.#lastSeq > seq) this.#logBytes -= bytesOf(this.#log.pop())
+  }
+
+  #send(to: readonly ServerId[] | 'outside', message: BroadcastMessage): void {
+    if (this.#route !== null && to.length > 0) this.#out.send(to, { route: this.#route, message })
+  }
+
+  /** This server's index among the members, or -1. After a restart it has lost its log, and is none. */
+  get #rank(): number {
+    const isSelf = ({ server, incarnation }: BroadcastRoute['members'][number]) =>
+      server === this.#server && incarnation === this.#incarnation
+    return this.#route?.members.findIndex(isSelf) ?? -1
+  }
+
+  /** The predecessor of a member, and the tail for any other server. */
+  get #upstream(): ServerId | undefined {
+    const members = this.#route?.members ?? []
+    return (this.isMember ? members[this.#rank - 1] : members.at(-1))?.server
+  }
+
+  get #firstSeq(): number {
+    return this.#log[0]?.seq ?? 0
+  }
+
+  get #lastSeq(): number {
+    return this.#log.at(-1)?.seq ?? 0
+  }
+
+  #positionAt(seq: number): BroadcastPosition | null {
+    const entry = this.#log[seq - this.#firstSeq]
+    return entry === undefined ? null : { epoch: entry.epoch, seq }
+  }
+
+  #has({ epoch, seq }: BroadcastPosition): boolean {
+    return this.#log[seq - this.#firstSeq]?.epoch === epoch
+  }
+
+  #entriesAfter(seq: number): BroadcastEntry[] {
+    return this.#log.slice(seq + 1 - this.#firstSeq)
+  }
+}
+
+const compareRoutes = (a: BroadcastRoute, b: BroadcastRoute): number => a.chain - b.chain || a.epoch - b.epoch
+
+const bytesOf = (entry: BroadcastEntry | undefined): number => bytesOfMessages(entry?.messages ?? [])
+
+/** Estimates the memory that messages take. */
+export const bytesOfMessages = (messages: readonly Uint8Array[]): number =>
+  messages.reduce((sum, { length }) => sum + length + 100, 0)

@@ -1,0 +1,95 @@
+/** The messages with which servers pass on what Redis clients publish (`chain/extensions/broadcast.ts`). */
+import * as v from 'valibot'
+import { joinerSchema, type ServerIncarnation } from './chain-config.ts'
+import { decodePlainData, encodePlainData } from './codec/plain-data.ts'
+import { isBytes } from './is-bytes.ts'
+
+/** The members of the first chain in one epoch, head first. */
+export interface BroadcastRoute {
+  /** The number in the chain's name. It grows if the first chain is removed. */
+  readonly chain: number
+  readonly epoch: number
+  readonly members: readonly ServerIncarnation[]
+}
+
+/** Names a batch and all batches before it. `epoch` is the one in which a head has given it its `seq`. */
+export interface BroadcastPosition {
+  readonly epoch: number
+  readonly seq: number
+}
+
+/** What the clients of one server have published in a short time. A batch without messages is a probe. */
+export interface BroadcastBatch {
+  /** A name that no other batch has. */
+  readonly id: string
+  readonly messages: readonly Uint8Array[]
+}
+
+export interface BroadcastEntry extends BroadcastPosition, BroadcastBatch {}
+
+export type BroadcastMessage =
+  /** Asks the head to append a batch. The sender has delivered all up to `after`, and it is not among them. */
+  | { readonly type: 'submit'; readonly batch: BroadcastBatch; readonly after: BroadcastPosition }
+  /** Passes on the entry that follows `previous`, or none. The sender's log ends at `lastSeq`. */
+  | {
+      readonly type: 'append'
+      readonly previous: BroadcastPosition
+      readonly entry: BroadcastEntry | null
+      readonly lastSeq: number
+      readonly committedSeq: number
+    }
+  /** Tells a member that the tail has the entries up to `seq`. */
+  | { readonly type: 'commit'; readonly seq: number }
+  /** Asks for the entries that the sender lacks. Its positions are null if it has no log. */
+  | {
+      readonly type: 'follow'
+      readonly committed: BroadcastPosition | null
+      readonly last: BroadcastPosition | null
+    }
+  /** Answers a `follow` from `asked` that the sender's log cannot continue. The receiver begins anew at `at`. */
+  | { readonly type: 'gap'; readonly asked: BroadcastPosition | null; readonly at: BroadcastPosition }
+  /** Answers a message of an older route. */
+  | { readonly type: 'route' }
+
+/** Each message names its sender's route, so that a server without coordinators learns the newest one. */
+export interface RoutedBroadcastMessage {
+  readonly route: BroadcastRoute
+  readonly message: BroadcastMessage
+}
+
+const number = v.number()
+const position = v.object({ epoch: number, seq: number })
+const batch = v.object({
+  id: v.string(),
+  messages: v.custom<Uint8Array[]>((list) => Array.isArray(list) && list.every(isBytes)),
+})
+
+const routedMessage = v.object({
+  route: v.object({ chain: number, epoch: number, members: v.array(joinerSchema) }),
+  message: v.variant('type', [
+    v.object({ type: v.literal('submit'), batch, after: position }),
+    v.object({
+      type: v.literal('append'),
+      previous: position,
+      entry: v.nullable(v.object({ ...position.entries, ...batch.entries })),
+      lastSeq: number,
+      committedSeq: number,
+    }),
+    v.object({ type: v.literal('commit'), seq: number }),
+    v.object({ type: v.literal('follow'), committed: v.nullable(position), last: v.nullable(position) }),
+    v.object({ type: v.literal('gap'), asked: v.nullable(position), at: position }),
+    v.object({ type: v.literal('route') }),
+  ]),
+})
+
+export const encodeBroadcastMessage = (message: RoutedBroadcastMessage): Uint8Array =>
+  encodePlainData(message)
+
+/** Decodes a copy of the bytes, so that a kept entry holds on to no socket's buffer. Null: malformed. */
+export function decodeBroadcastMessage(payload: Uint8Array): RoutedBroadcastMessage | null {
+  try {
+    return v.parse(routedMessage, decodePlainData(new Uint8Array(payload)))
+  } catch {
+    return null
+  }
+}

@@ -1,0 +1,98 @@
+/** A client that publishes messages at any server, and checks those of all such clients as a subscriber. */
+import type { SimRedisClientConnection } from './connection.ts'
+import type { PublishedMessageRecord } from './context.ts'
+import { SIM_REDIS_PORT } from './listener.ts'
+import { type ExpectedNotification, NotificationClient } from './notification-client.ts'
+import { isErrorReply, isOutcomeUnknown, type RespReply, stringsInArrayReply } from './resp.ts'
+
+const CHANNEL = 'ordered'
+const SCRIPT = `return redis.call('publish', '${CHANNEL}', ARGV[1])`
+const ORDER = 'a message that is published after another was acknowledged arrives after it'
+
+export class MessageCheckingClient extends NotificationClient {
+  protected readonly rule = 'a subscriber that stays connected hears every acknowledged message'
+  /** The pings take longer than the 10 s after which a server that hears nothing closes its subscribers. */
+  protected readonly pingsMax = 40
+  /** When the present subscription was confirmed. */
+  #subscribedUs = Number.POSITIVE_INFINITY
+  #heard = new Set<PublishedMessageRecord>()
+  #owed = new Map<PublishedMessageRecord, ExpectedNotification>()
+  /** The message that began last, among those that were heard. */
+  #newest: PublishedMessageRecord | null = null
+  #publisher: SimRedisClientConnection | null = null
+
+  protected greet(): void {}
+
+  protected override onListening(connection: SimRedisClientConnection): void {
+    this.#subscribedUs = Number.POSITIVE_INFINITY
+    this.#heard = new Set()
+    this.#owed = new Map()
+    this.#newest = null
+    connection.onPush = (message) => this.#onMessage(stringsInArrayReply(message).at(-1) ?? '')
+    connection.send(['hello', '3'])
+    connection.send([this.rng.pick(['subscribe', 'psubscribe']), CHANNEL], (reply) => {
+      if (reply === null || isErrorReply(reply)) connection.close()
+      else this.#subscribedUs = this.context.nowUs
+    })
+  }
+
+  protected work(): Promise<readonly ExpectedNotification[]> {
+    if (this.context.phase !== 'ending' && this.rng.chance(0.5)) this.#publishSome()
+    for (const message of this.#missing(Number.POSITIVE_INFINITY))
+      if (!this.#owed.has(message)) this.#owed.set(message, { pings: 0, what: message.text })
+    return Promise.resolve([...this.#owed.values()])
+  }
+
+  protected override async lastRound(): Promise<void> {
+    for (const server of this.context.servers)
+      await this.insist(`${server}:${SIM_REDIS_PORT}`, ['publish', 'anybody', this.name])
+    await super.lastRound()
+  }
+
+  #publishSome(): void {
+    if (!this.#publisher?.isOpen || this.rng.chance(0.3))
+      this.#publisher = this.connectionTo(this.anyAddress('any port'))
+    const { messages } = this.context
+    for (let left = this.rng.between(1, 3); left > 0; left--) {
+      const text = `message ${messages.size}`
+      const message = { text, beganUs: this.context.nowUs, ackedUs: Infinity, isRefused: false }
+      messages.set(text, message)
+      const onReply = (reply: RespReply | null) => {
+        if (reply === null || isOutcomeUnknown(reply)) return
+        if (isErrorReply(reply)) message.isRefused = true
+        else message.ackedUs = this.context.nowUs
+      }
+      const publish = ['publish', CHANNEL, text]
+      const requests = this.rng.pick([
+        [publish],
+        [publish],
+        [['eval', SCRIPT, '0', text]],
+        [['multi'], publish, ['exec']],
+      ])
+      for (const words of requests)
+        this.#publisher.send(words, words === requests.at(-1) ? onReply : undefined)
+    }
+  }
+
+  /** Returns the messages that began after the subscription, were acknowledged before a time, and are unheard. */
+  #missing(beforeUs: number): PublishedMessageRecord[] {
+    return [...this.context.messages.values()].filter(
+      (each) => each.beganUs > this.#subscribedUs && each.ackedUs < beforeUs && !this.#heard.has(each),
+    )
+  }
+
+  #onMessage(text: string): void {
+    const message = this.context.messages.get(text)
+    if (message === undefined || message.isRefused)
+      return this.fail('a refused message does not arrive', text)
+    if (this.#heard.has(message))
+      return this.fail('a message arrives at most once', `${text} has arrived twice`)
+    const [missing] = this.#missing(message.beganUs)
+    if (missing !== undefined) return this.fail(ORDER, `${text} has arrived, and ${missing.text} has not`)
+    if (this.#newest !== null && message.ackedUs < this.#newest.beganUs)
+      return this.fail(ORDER, `${text} has arrived after ${this.#newest.text}`)
+    if (this.#newest === null || message.beganUs > this.#newest.beganUs) this.#newest = message
+    this.#heard.add(message)
+    this.#owed.delete(message)
+  }
+}
