@@ -28,6 +28,11 @@ const SECTIONS = {
   'Each chain': [
     ['chain', 'dirtyEntriesMax', 'uncommitted writes; further ones are answered `OVERLOADED` (backpressure)'],
     ['chain', 'dirtyBytesMax', 'the size of those writes'],
+    [
+      'chain',
+      'largeWriteBytes',
+      'the size from which writes take turns, so that small ones need not wait for them',
+    ],
     ['chain', 'batchIntervalMsMax', 'how long the head of a busy chain collects writes (group commit)'],
     ['chain', 'waitingReadsMax', 'reads that wait at one replica'],
     ['chain', 'sessionsMax', 'client sessions'],

@@ -83,6 +83,8 @@ export interface SimClusterAndWorkloadSpec {
   readonly retainedLogBytesMax?: number
   /** The rate of reads at which a chain counts as busy, so that its head collects writes. */
   readonly busyReadsPerSecond: number
+  /** Entries of this size count as large, so that heads hold them back. Default: as in production. */
+  readonly largeWriteBytes?: number
   /**
    * One event-loop iteration handles all events that arrive within this many microseconds. With 0, each event
    * is a separate iteration.

@@ -641,6 +641,7 @@ function chainLimitsFor(shape: SimClusterAndWorkloadSpec): ChainLimits {
     ...CHAIN_LIMITS,
     delegationMs: shape.delegationMs,
     valueBytesMax: SIM_VALUE_BYTES_MAX,
+    largeWriteBytes: shape.largeWriteBytes ?? CHAIN_LIMITS.largeWriteBytes,
     retainedBytesMax,
     // A snapshot of a few pages would end before any fault could meet it.
     snapshotPageBytes: Math.min(CHAIN_LIMITS.snapshotPageBytes, retainedBytesMax / 20),

@@ -291,6 +291,7 @@ function drawRedisShape(rng: Rng, options: SimulationOptions): SimClusterAndWork
     chains: options.chains ?? rng.fork('chains').pick([1, 2, 2, 2]),
     clients: options.clients ?? 2,
     thinkMs: [50, 1500],
+    ...(rng.fork('large writes').chance(0.3) && { largeWriteBytes: 24 }),
     hashes: false,
     znodeClients: 0,
     ...options.shape,

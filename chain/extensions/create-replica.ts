@@ -71,6 +71,7 @@ import {
   onExpiryQuery,
 } from './expiry/expiry-reads.ts'
 import { newBatching, readsPerSecondFromHereToTail, releaseBatchIfDue } from './group-commit/group-commit.ts'
+import { holdLargeWrite, releaseLargeWrite } from './large-writes.ts'
 import {
   beginLeavingOrStepDownIfOrdered,
   holdWriteWhileLeaving,
@@ -161,6 +162,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     slots: newSlotMoveState(),
     delegations: new CacheDelegationTable(),
     heldWrites: new HeldWriteTable(),
+    largeEntries: [],
     expiry: newExpiryState(),
     collections: newCollectionsState(),
     programRunner: options.programRunner ?? noOpProgramRunner,
@@ -219,6 +221,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       return null
     const writes = withExpiryDeletions(outcome.writes, context.hiddenKeys, replica.wallMs)
     if (holdWriteOfCachedKeys(replica, write, writes, out)) return null
+    if (holdLargeWrite(replica, write, writes, out)) return null
     const events = eventsOfWrite(replica, command, outcome, context.hiddenKeys)
     return {
       origin: entryOriginForWrite(write, result),
@@ -283,6 +286,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     flagIfLogHasDirtyCollectionParts(replica)
     replica.expiry.hasExpiringKeys = null
     replica.deletions.clear()
+    replica.largeEntries.length = 0
     replica.longReads.clear()
     restartRowRepairs(replica)
     replica.listeners.bySession.clear() // the new log may give their session ids to other users
@@ -429,6 +433,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     repairRows(replica, out)
     sendEarlyAnswers(replica, out)
     releaseHeldWrites(replica, out)
+    releaseLargeWrite(replica, out)
     answerWeakReadsAfterCatchUp(replica, out)
     endFinishedNotices(replica)
     answerChangefeedRequests(replica, out)

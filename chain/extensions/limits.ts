@@ -17,6 +17,9 @@ interface ExtensionLimits {
    */
   readonly delegationMs: number
 
+  /** An entry is large if its keys and values have this many bytes (`large-writes.ts`). */
+  readonly largeWriteBytes: number
+
   /** The size of a page of the changefeed. The entry that reaches this size is the last one in the page. */
   readonly changesPageBytes: number
   /** A changefeed request gets an empty reply after this long without a change. */
@@ -71,6 +74,7 @@ export const CHAIN_LIMITS: ChainLimits = {
   pageBytesMax: 4 * 1024 * 1024,
   delegationsMax: 100_000,
   delegationMs: 1_000,
+  largeWriteBytes: 64 * 1024,
   changesPageBytes: 1024 * 1024,
   changesWaitMsMax: 30_000,
   moveReportMs: 2_000,

@@ -44,6 +44,10 @@ export const BREAKABLE_REDIS_RULES = {
       noticed: { seed: 1, faults: 'server-cut,one-way,partition,coordinator-outage', redis: true },
     },
   },
+  'large-writes-fill-the-log': {
+    rule: 'a head holds large writes back while two are uncommitted',
+    mutant: { change: () => true, noticed: { story: 'a small write waits for at most two large ones' } },
+  },
   'second-read-hides-change': {
     rule: 'a change invalidates the oldest reply that a client may keep',
     mutant: { change: () => true, noticed: { seed: 4, redis: true } },

@@ -17,7 +17,8 @@ export class RedisHead extends LoneHead {
     const answers: Uint8Array[] = []
     super({
       chain,
-      limits,
+      // Nothing commits between two calls of `send`, so no write may be held back.
+      limits: { largeWriteBytes: Number.MAX_SAFE_INTEGER, ...limits },
       programRunner: (call, state) => {
         const outcome = runProgram(call, state)
         if (state.trimBudget === undefined) answers.push(outcome.reply)

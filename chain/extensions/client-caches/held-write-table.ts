@@ -1,6 +1,6 @@
 /**
- * Tracks the writes that wait at the head until no client caches their keys. They have no place in the log
- * yet. `held-writes.ts` has the protocol.
+ * Tracks the writes that wait at the head until no client caches their keys, or until large entries have
+ * committed. They have no place in the log yet. `held-writes.ts` has the protocol.
  */
 import type { ExactlyOnceWriteId } from '../../../protocol/client-messages.ts'
 import type { Key, RequestId, SessionId } from '../../../protocol/ids.ts'
@@ -26,6 +26,8 @@ export interface HeldWrite {
 export class HeldWriteTable {
   /** The size of the commands of all writes. */
   bytes = 0
+  /** The large writes that wait for their turn, oldest first. A released one stays until it is evaluated. */
+  readonly large = new Set<HeldWrite>()
   readonly #byRequest = new Map<RequestId, HeldWrite>()
   readonly #byKey = new Map<Key, Set<HeldWrite>>()
   /** The newest attempt of each write that has a session. */
@@ -146,6 +148,7 @@ export class HeldWriteTable {
     this.bytes -= held.bytes
     this.#byRequest.delete(request)
     this.#unpredictable.delete(held)
+    this.large.delete(held)
     if (identity !== null) {
       if (this.#byIdentity.get(nameOf(identity)) === held) this.#byIdentity.delete(nameOf(identity))
       const session = this.#sessions.get(identity.session)

@@ -23,7 +23,7 @@ import { recallForWrite } from './delegations.ts'
 import type { HeldWrite } from './held-write-table.ts'
 
 /**
- * The limits of held writes, as a share of those of dirty entries. It is below the share of waiting requests
+ * The most held writes, as a share of those of dirty entries. It is below the share of waiting requests
  * that a server allows one user, so that the user's other writes are not refused.
  */
 const HELD_SHARE = 1 / 8
@@ -46,6 +46,7 @@ export function holdWriteOfCachedKeys(
   if (cached.length === 0) return false
   const held = holdUnlessFull(replica, write, out)
   if (held === null) return true
+  replica.heldWrites.large.delete(held) // the large writes behind it need not wait for these clients
   for (const { key } of writes) if (!isReservedKey(key)) replica.heldWrites.addKey(held, key)
   replica.heldWrites.addEvaluation(held, cached)
   return true
@@ -83,17 +84,17 @@ export function holdWriteBehindHeldOnes(replica: Replica, write: ClientWrite, ou
   return true
 }
 
-function holdUnlessFull(replica: Replica, write: ClientWrite, out: ReplicaOutbox): HeldWrite | null {
+/** Holds a write. @returns null if it was refused, because too many are held. */
+export function holdUnlessFull(replica: Replica, write: ClientWrite, out: ReplicaOutbox): HeldWrite | null {
   const { heldWrites, limits, chain } = replica
   const isFull =
-    heldWrites.count >= HELD_SHARE * limits.dirtyEntriesMax ||
-    heldWrites.bytes >= HELD_SHARE * limits.dirtyBytesMax
+    heldWrites.count >= HELD_SHARE * limits.dirtyEntriesMax || heldWrites.bytes >= limits.dirtyBytesMax
   if (heldWrites.get(write.request) !== undefined) return heldWrites.hold(write)
   if (!isFull) {
     out.onWriteHeld?.(write.request)
     return heldWrites.hold(write)
   }
-  const message = `${chain}: ${heldWrites.count} writes wait for clients that cache their keys; try again later`
+  const message = `${chain}: ${heldWrites.count} writes wait for caching clients or for large writes; try again later`
   out.reply(write.request, newFailure('OVERLOADED', message))
   return null
 }
@@ -129,12 +130,18 @@ export function reviewHeldWrites(replica: Replica, out: ReplicaOutbox): void {
  */
 function release(replica: Replica, writes: Iterable<HeldWrite>, out: ReplicaOutbox): void {
   for (const held of writes) {
-    if (held.isReleased || held.cachedKeys.size > 0 || held.earlier.size > 0) continue
-    held.isReleased = true
-    const { request } = held.write
-    if (out.defer === undefined) onWriteReleased(replica, request, out)
-    else out.defer({ type: 'released-write', request })
+    const waitsForTurn = replica.heldWrites.large.has(held) && isServingHead(replica)
+    if (!waitsForTurn && held.cachedKeys.size === 0 && held.earlier.size === 0)
+      releaseWrite(replica, held, out)
   }
+}
+
+export function releaseWrite(replica: Replica, held: HeldWrite, out: ReplicaOutbox): void {
+  if (held.isReleased) return
+  held.isReleased = true
+  const { request } = held.write
+  if (out.defer === undefined) onWriteReleased(replica, request, out)
+  else out.defer({ type: 'released-write', request })
 }
 
 /** Handles a held write again, and then releases the writes behind it. */
