@@ -45,6 +45,8 @@ LONG=(
   module:limits:python3-limits
   module:dogpile.cache:python3-dogpile.cache
   module:cacheops:python3-django-cacheops
+  file:/usr/share/doc/ruby-redis:ruby-redis
+  command:ruby:ruby
   command:php:php-cli
   file:/usr/share/doc/php-redis:php-redis
   file:/usr/share/php/Symfony/Component/Cache/autoload.php:php-symfony-cache
@@ -78,7 +80,7 @@ Needs a Debian or Ubuntu system and the right to install packages (root, or sudo
   --peers     only the peers of the comparison
   --long      also what `npm run test:long` needs: PostgreSQL and Patroni, Apache Curator and a Java compiler, promtool,
               Go for the labs, podman, tini, tcpdump, HAProxy, faketime, the tools for network namespaces and disk images, and
-              applications in PHP and Python
+              applications in PHP, Python and Ruby
   --check     install nothing: name what is missing, and fail if anything is
   --help      show this
 HELP

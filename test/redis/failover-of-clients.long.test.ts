@@ -1,6 +1,6 @@
 /**
  * Runs the examples at the beginning of docs/REDIS.md. Each writes all the time, while faults hit its own
- * node, which is also the first of its list. The times are printed.
+ * node, which is also the first of its list, and while the other nodes restart. The times are printed.
  */
 import { spawn } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
@@ -15,26 +15,49 @@ import { NODE_NAMES, type NodeFault, ThreeNodes } from '../support/three-nodes.t
 useNodes()
 
 /**
- * Each loop prints when a write began, and when it ended. It prints `failed` instead if the write has failed.
+ * Each loop increments its own key, and prints when that began, when it ended, and the new number. It prints
+ * `failed` instead if the write has failed.
  */
 const JS_LOOP = `
 for (;; await new Promise((resolve) => setTimeout(resolve, 50))) {
   const began = Date.now()
-  console.log(await redis.set('key', 'value').then(() => began + ' ' + Date.now(), () => 'failed'))
+  console.log(await redis.incr('key' + process.pid).then((n) => [began, Date.now(), n].join(' '), () => 'failed'))
 }`
 const PYTHON_LOOP = `
 import time
 while True:
     began = time.time()
     try:
-        redis.set("key", "value")
-        print(began * 1000, time.time() * 1000, flush=True)
+        number = redis.incr("key%d" % os.getpid())
+        print(began * 1000, time.time() * 1000, number, flush=True)
     except Exception:
         print("failed", flush=True)
     time.sleep(0.05)`
+const DJANGO = `
+from django.conf import settings
+settings.configure(CACHES=CACHES, DJANGO_REDIS_CONNECTION_FACTORY=DJANGO_REDIS_CONNECTION_FACTORY)
+from django.core.cache import cache as redis
+redis.clear()
+redis.set("key%d" % os.getpid(), 0, None)`
+const RUBY_LOOP = `
+$stdout.sync = true
+loop do
+  began = Time.now.to_f
+  number = redis.incr("key#{Process.pid}") rescue nil
+  puts(number ? "#{began * 1000} #{Time.now.to_f * 1000} #{number}" : 'failed')
+  sleep 0.05
+end`
 
 const node = (code: string) => [process.execPath, '--input-type=module', '-e', code + JS_LOOP]
 const python = (code: string) => ['/usr/bin/python3', '-c', code + PYTHON_LOOP]
+
+const sentinelClients = (nodes: ThreeNodes, first: string) => ({
+  ioredis: node(nodes.example('**ioredis**', first)),
+  'node-redis': node(nodes.example('**node-redis**', first)),
+  'redis-py': python(nodes.example('**redis-py**', first)),
+  'redis-rb': ['ruby', '-rredis', '-e', nodes.example('**redis-rb**', first) + RUBY_LOOP],
+  Django: python(nodes.example('**Django**', first) + DJANGO),
+})
 
 /** Runs a program that resolves `catenary.test` to these addresses, in this order. */
 function withName(hosts: readonly string[], words: readonly string[]): string[] {
@@ -61,6 +84,11 @@ class Writer {
     return this.#lines.filter((line) => line === 'failed').length
   }
 
+  /** Whether every write so far has been answered, and has happened once. */
+  get isFlawless(): boolean {
+    return this.#lines.every((line, i) => line.endsWith(` ${i + 1}`))
+  }
+
   /** Waits for a write that began after this time. @returns how long after it that write has ended. */
   async worksAfter(fromMs: number): Promise<number> {
     const find = () =>
@@ -74,17 +102,16 @@ test(
   'applications go on when their own node fails',
   async () => {
     const nodes = await ThreeNodes.start()
-    const own = await nodes.master()
-    const hosts = [own, ...NODE_NAMES.filter((name) => name !== own)].map((name) => nodes.hostOf(name))
-    const sentinelClients = {
-      ioredis: node(nodes.example('**ioredis**', own)),
-      'node-redis': node(nodes.example('**node-redis**', own)),
-      'redis-py': python(nodes.example('**redis-py**', own)),
-    }
-    const byName = { 'DNS name': withName(hosts, node(nodes.example('**One DNS name', own))) }
     for (const fault of ['kill', 'freeze', 'cut', 'unplug'] satisfies NodeFault[]) {
-      await expect.poll(() => nodes.master(), { timeout: 30_000 }).toBe(own)
-      const programs = { ...sentinelClients, ...((fault === 'kill' || fault === 'unplug') && byName) }
+      // A connection that uses data keeps this address at its node.
+      const own = await nodes.master()
+      await (await nodes.connect(own)).ask('GET', 'key')
+      const hosts = [own, ...NODE_NAMES.filter((name) => name !== own)].map((name) => nodes.hostOf(name))
+      const byName = { 'DNS name': withName(hosts, node(nodes.example('**One DNS name', own))) }
+      const programs = {
+        ...sentinelClients(nodes, own),
+        ...((fault === 'kill' || fault === 'unplug') && byName),
+      }
       const writers = Object.entries(programs).map(([name, words]) => ({ name, writer: new Writer(words) }))
       for (const { writer } of writers) await writer.worksAfter(Date.now())
       await sleep(300)
@@ -95,11 +122,35 @@ test(
           `${fault}: ${name} writes again after ${await writer.worksAfter(hitAtMs)} ms; ${writer.failures} failed`,
         )
       await heal()
+      expect(await nodes.master(), 'the return of a node moves no client').not.toBe(own)
       for (const { writer } of writers) {
         await writer.worksAfter(Date.now())
         writer.stop()
       }
     }
+  },
+  STORY_TIMEOUT_MS,
+)
+
+test(
+  'restarts of the other nodes cause no error, no repeated write and no lost message',
+  async () => {
+    const nodes = await ThreeNodes.start()
+    const own = await nodes.master()
+    const [subscriber, publisher] = [await nodes.connect(own), await nodes.connect(own)]
+    await subscriber.ask('SUBSCRIBE', 'news')
+    const others = NODE_NAMES.filter((name) => name !== own)
+    const programs = Object.entries(sentinelClients(nodes, others[0] ?? ''))
+    const writers = programs.map(([name, words]) => ({ name, writer: new Writer(words) }))
+    for (const { writer } of writers) await writer.worksAfter(Date.now())
+    for (const name of [...others, ...others]) {
+      const heal = await nodes.hit(name, 'kill')
+      expect(await publisher.ask('PUBLISH', 'news', name)).toBe(':1\r\n')
+      expect(await subscriber.reply()).toMatch(new RegExp(`\n${name}\r\n$`))
+      await heal()
+    }
+    for (const { writer } of writers) await writer.worksAfter(Date.now())
+    expect(writers.filter(({ writer }) => !writer.isFlawless).map(({ name }) => name)).toEqual([])
   },
   STORY_TIMEOUT_MS,
 )
