@@ -3,7 +3,8 @@ import { createServer } from 'node:net'
 
 /**
  * The range of ports to choose from. The kernel gives outgoing connections ports from 32,768 upwards, so only
- * a listening server can occupy a port in this range. A second Redis port is 10,000 higher, and so outside it.
+ * a listening server can occupy a port in this range. A second Redis port is 10,000 higher, and so outside
+ * it.
  */
 const [FIRST, LAST] = [10_000, 19_999]
 

@@ -28,7 +28,9 @@ export interface BroadcastBatch {
 export interface BroadcastEntry extends BroadcastPosition, BroadcastBatch {}
 
 export type BroadcastMessage =
-  /** Asks the head to append a batch. The sender has delivered all up to `after`, and it is not among them. */
+  /**
+   * Asks the head to append a batch. The sender has delivered all up to `after`, and it is not among them.
+   */
   | { readonly type: 'submit'; readonly batch: BroadcastBatch; readonly after: BroadcastPosition }
   /** Passes on the entry that follows `previous`, or none. The sender's log ends at `lastSeq`. */
   | {
@@ -46,7 +48,9 @@ export type BroadcastMessage =
       readonly committed: BroadcastPosition | null
       readonly last: BroadcastPosition | null
     }
-  /** Answers a `follow` from `asked` that the sender's log cannot continue. The receiver begins anew at `at`. */
+  /**
+   * Answers a `follow` from `asked` that the sender's log cannot continue. The receiver begins anew at `at`.
+   */
   | { readonly type: 'gap'; readonly asked: BroadcastPosition | null; readonly at: BroadcastPosition }
   /** Answers a message of an older route. */
   | { readonly type: 'route' }

@@ -23,8 +23,8 @@ export interface OpaqueReplicationMessage {
 }
 
 /**
- * A message between the Redis listeners of two servers, which belongs to no chain. If it is sent for the first
- * chain, it carries what clients have published (`broadcast-messages.ts`).
+ * A message between the Redis listeners of two servers, which belongs to no chain. If it is sent for the
+ * first chain, it carries what clients have published (`broadcast-messages.ts`).
  */
 export interface PubSubMessage {
   readonly type: 'pubsub'

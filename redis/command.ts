@@ -70,8 +70,9 @@ interface CommandFields {
    */
   readonly keysOf?: (args: RespRequestArguments) => Key[]
   /**
-   * Lets a proxy split the command by chain, and says how the replies of its parts become one: as a sum, as the
-   * values in the order of the keys, or as OK. The last kind needs a setting, because it promises atomicity.
+   * Lets a proxy split the command by chain, and says how the replies of its parts become one: as a sum, as
+   * the values in the order of the keys, or as OK. The last kind needs a setting, because it promises
+   * atomicity.
    */
   readonly joins?: 'counts' | 'values' | 'ok'
   readonly group: string

@@ -25,6 +25,8 @@ import { invariant, unreachable } from '../../protocol/invariants.ts'
 const [KEPT_ENTRIES_MAX, KEPT_BYTES_MAX] = [4096, 16 * 1024 * 1024]
 /** An unanswered request is repeated after the first time, and then less often, up to the second. */
 const [RETRY_MS_MIN, RETRY_MS_MAX] = [250, 2000]
+/** A large batch gets more time before it is repeated, as if the links carried only this much. */
+const BYTES_PER_MS = 4000
 
 type Message<Type> = Extract<BroadcastMessage, { type: Type }>
 
@@ -126,7 +128,8 @@ export class BroadcastChain {
   /** Repeats what may have been lost. A repeated batch also makes each link of the chain check its log. */
   onTick(stepMs: number): void {
     this.#waitedMs += stepMs
-    if (this.#waitedMs < this.#retryMs) return
+    const sentBytes = this.#isLinked ? bytesOfMessages(this.#own?.batch.messages ?? []) : 0
+    if (this.#waitedMs < this.#retryMs + sentBytes / BYTES_PER_MS) return
     this.#waitedMs = 0
     this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS_MAX)
     this.#hasAsked = false

@@ -1,7 +1,8 @@
 /**
- * Keeps a stream of large writes from delaying small ones. Commits are a prefix of the log, so a write waits for
- * all entries before it. The head therefore lets only a few large entries be uncommitted at a time. It holds
- * further ones as it holds the writes of cached keys (`client-caches/held-writes.ts`), and small ones pass.
+ * Keeps a stream of large writes from delaying small ones. Commits are a prefix of the log, so a write waits
+ * for all entries before it. The head therefore lets only a few large entries be uncommitted at a time. It
+ * holds further ones as it holds the writes of cached keys (`client-caches/held-writes.ts`), and small ones
+ * pass.
  *
  * A write must be evaluated before its size is known: SETBIT has a few bytes, and its entry the whole value.
  */

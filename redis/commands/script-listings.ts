@@ -1,6 +1,7 @@
 /**
- * KEYS, SCAN and DBSIZE inside a script. The script sees one chain, so they need a cluster of one chain, or at
- * a proxy a pattern that begins with a `{tag}`. They show the keys that the user may read, with the script's own changes, and each key counts as work.
+ * KEYS, SCAN and DBSIZE inside a script. The script sees one chain, so they need a cluster of one chain, or
+ * at a proxy a pattern that begins with a `{tag}`. They show the keys that the user may read, with the
+ * script's own changes, and each key counts as work.
  */
 import { decodeCollectionRoot } from '../../protocol/collections.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'

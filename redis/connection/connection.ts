@@ -226,7 +226,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
 
   /** Requests may wait behind a write, for example one that the head holds. They still get their turn. */
   #closeUnlessWriting(): void {
-    const hasRequests = this.#held !== null || this.#reader.pendingBytes > 0
+    const hasRequests = this.#held !== null || this.#reader.pendingBytes > 0 || this.pipeline.isSplitting
     if (!(hasRequests && this.pipeline.isWriting)) this.#onClose()
   }
 
@@ -473,7 +473,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     return true
   }
 
-  /** Passes a message or a command on keys to the pipeline. @returns false if it has to wait for earlier requests. */
+  /**
+   * Passes a message or a command on keys to the pipeline. @returns false if it has to wait for earlier
+   * requests.
+   */
   #add(command: SessionCommand, args: RespRequestArguments, reply: ReplyWriter): boolean {
     const { message } = command
     if (message !== undefined) return this.pipeline.addMessage(() => message(this.listener, args))

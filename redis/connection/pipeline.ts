@@ -115,6 +115,11 @@ export class CommandPipeline {
     return this.#batches.some((batch) => (batch.isAtHead || batch.chain === null) && batch.outcome === null)
   }
 
+  /** Whether a split request is under way, whose further parts would be lost if the connection closed now. */
+  get isSplitting(): boolean {
+    return this.#split !== null
+  }
+
   /** Whether the last request was a read that further reads may join. */
   get isGathering(): boolean {
     return this.#growing !== null
@@ -317,7 +322,9 @@ export class CommandPipeline {
     return true
   }
 
-  /** Runs a step of a split request. An error ends the request, and is definite only if no part has written. */
+  /**
+   * Runs a step of a split request. An error ends the request, and is definite only if no part has written.
+   */
   #answerSplit(split: SplitRequest, reply: ReplyWriter, step: () => void): void {
     try {
       step()

@@ -131,7 +131,7 @@ const LITERALS = /^(?:[^*?[\\]|\\.|\[[^\\^\]]\])*/s
 
 /** Splits a pattern into the literal prefix that every match has, and the pattern for the rest of a match. */
 export function splitGlob(pattern: string): { readonly prefix: string; readonly rest: string } {
-  const [literals = ''] = LITERALS.exec(pattern) ?? []
+  const [literals = ''] = LITERALS.exec(pattern.slice(0, GLOB_PATTERN_BYTES_MAX)) ?? []
   return { prefix: literals.replace(/\\(.)|\[(.)\]/gs, '$1$2'), rest: pattern.slice(literals.length) }
 }
 

@@ -41,7 +41,9 @@ export async function countKeysByDatabase(
   return total === null ? counts : counts.set('0', (counts.get('0') ?? 0) + total - scanned)
 }
 
-/** The counts that the clients of a proxy share, so that a monitor's INFO does not scan all keys each time. */
+/**
+ * The counts that the clients of a proxy share, so that a monitor's INFO does not scan all keys each time.
+ */
 export class DatabaseKeyCounts {
   readonly #listener: RedisListenerServices
   /** The result of the last long count. */

@@ -312,7 +312,7 @@ export class RedisListenerCore implements RedisConnectionServices {
       if (connection.principal === null && connection.isSubscribed) connection.kill()
   }
 
-  /** Logs a command of an admin that is about to change the server, or to delete all keys. */
+  /** Logs a command that is about to change the server, or to delete all keys. */
   audit(
     { principal, remote }: RedisClientConnection,
     command: RedisCommand,

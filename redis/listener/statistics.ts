@@ -30,7 +30,9 @@ export class RedisInfoCounters {
 /** A user is named for this long after its last refusal. */
 const REFUSAL_SHOWN_MS = 3_600_000
 
-/** Counts the requests that were refused as too large. Applications often hide that error from their users. */
+/**
+ * Counts the requests that were refused as too large. Applications often hide that error from their users.
+ */
 export class RefusedWork {
   readonly #timers: Pick<Timers, 'nowMs'>
   readonly #byUser = new Map<string, { readonly count: number; readonly lastAtMs: number }>()

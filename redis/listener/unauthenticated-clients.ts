@@ -35,7 +35,9 @@ export class UnauthenticatedClientLimiter {
     this.#waiting.set(connection, { cutOff, timer })
   }
 
-  /** Lets a connection stay without a login. It still counts, and is closed when it is the oldest of too many. */
+  /**
+   * Lets a connection stay without a login. It still counts, and is closed when it is the oldest of too many.
+   */
   stopTimer(connection: object): void {
     this.#waiting.get(connection)?.timer.cancel()
   }

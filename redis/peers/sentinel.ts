@@ -1,7 +1,7 @@
 /**
- * Lets a proxy answer as a Redis Sentinel. Every proxy can serve every request, so each client address may have
- * another master. Clients close even busy connections when they are told another one. So the proxies report to
- * each other which addresses use their data, and all follow these rules:
+ * Lets a proxy answer as a Redis Sentinel. Every proxy can serve every request, so each client address may
+ * have another master. Clients close even busy connections when they are told another one. So the proxies
+ * report to each other which addresses use their data, and all follow these rules:
  *
  * 1. An address keeps the ready proxy at which it has had data connections for the longest time.
  * 2. Any other address gets a proxy that has been ready for a while, by a rendezvous hash.

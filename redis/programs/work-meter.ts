@@ -12,7 +12,9 @@ export const ARGUMENTS_PER_UNIT = 4
 /** Copying this many bytes counts as one unit of work. */
 export const BYTES_PER_UNIT = 1024
 
-/** Returns the error for a request that has reached a limit. The listener adds advice (`refusal-advice.ts`). */
+/**
+ * Returns the error for a request that has reached a limit. The listener adds advice (`refusal-advice.ts`).
+ */
 type Refusal = (unitsMax: number) => string
 
 export const tooMuchWork: Refusal = (unitsMax) =>

@@ -182,8 +182,9 @@ export class PubSubBroker implements BroadcastSubscribers {
   }
 
   /**
-   * Resolves when this server has caught up with the published messages, or has tried in vain. A new subscriber
-   * would otherwise get old messages, or be disconnected for a gap before its time. Null: it need not wait.
+   * Resolves when this server has caught up with the published messages, or has tried in vain. A new
+   * subscriber would otherwise get old messages, or be disconnected for a gap before its time. Null: it need
+   * not wait.
    */
   untilCurrent(): Promise<void> | null {
     const { broadcast } = this.#peers
@@ -191,9 +192,9 @@ export class PubSubBroker implements BroadcastSubscribers {
   }
 
   /**
-   * Publishes messages that `encodePubSubMessageForServers` has encoded. `done` is called after their delivery
-   * at this server, which slows a fast publisher down. It gets the number of receivers of each: those at this
-   * server, and those that other servers have reported.
+   * Publishes messages that `encodePubSubMessageForServers` has encoded. `done` is called after their
+   * delivery at this server, which slows a fast publisher down. It gets the number of receivers of each:
+   * those at this server, and those that other servers have reported.
    */
   publish(payloads: readonly Uint8Array[], done: (receivers: number[] | Failure) => void): void {
     this.#peers.broadcast.publish(payloads, (failure) => {

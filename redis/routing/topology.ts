@@ -116,8 +116,8 @@ export class RedisClusterTopology {
   }
 
   /**
-   * Returns the same value for keys that one request can use together. Keys that are moving are kept apart from
-   * those that stay, because the move may end before the request arrives.
+   * Returns the same value for keys that one request can use together. Keys that are moving are kept apart
+   * from those that stay, because the move may end before the request arrives.
    */
   ownerOf(key: Key): unknown {
     const route = this.routeOfKey(key)

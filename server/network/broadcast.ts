@@ -44,7 +44,9 @@ interface Request {
   readonly beganAtMs: number
 }
 
-/** Returns the broadcast of a server. It is attached from outside, so that the teaching page need not bundle it. */
+/**
+ * Returns a server's broadcast. It is attached from outside, so that the teaching page need not bundle it.
+ */
 export function attachBroadcast(server: DataServer): ServerBroadcast {
   const attached = server.peers.broadcast
   return attached instanceof ServerBroadcast ? attached : new ServerBroadcast(server)

@@ -81,8 +81,8 @@ export class PeerRouter {
 
   /**
    * Sends a message to these servers or to all others, at most once, and in order while the link is up. It is
-   * for their broadcast if it names a chain, and otherwise for their Redis listeners. The message is dropped if
-   * the link is congested. Otherwise a fast publisher could break the link, which the chains also use.
+   * for their broadcast if it names a chain, and otherwise for their Redis listeners. The message is dropped
+   * if the link is congested. Otherwise a fast publisher could break the link, which the chains also use.
    */
   tell(payload: Uint8Array, to?: readonly ServerId[], chain = NO_CHAIN_ID): void {
     const { id, view, outgoing, iteration } = this.#server

@@ -179,7 +179,7 @@ export const CHAIN_RULES_FOR_MUTANTS = {
   },
   'undeclared-keys-unchecked': {
     rule: 'a replica checks the keys that a program has used without declaring them',
-    mutant: { change: 'remove', noticed: { seed: 32, faults: 'slot-moves,scale-chains', redis: true } },
+    mutant: { change: 'remove', noticed: { seed: 38, faults: 'slot-moves,scale-chains', redis: true } },
   },
   'hashes-without-tombstones': {
     rule: 'whatever ends a hash leaves a tombstone, by which the head deletes its fields',

@@ -6,12 +6,12 @@ export const BREAKABLE_REDIS_RULES = {
     rule: 'a chain refuses a scan that knows another last move of slots',
     mutant: {
       change: () => false,
-      noticed: { seed: 8, faults: 'slot-moves', redis: true },
+      noticed: { seed: 9, faults: 'slot-moves', redis: true },
     },
   },
   'proxy-reorders': {
     rule: 'a proxy forwards the writes of one connection in one lane',
-    mutant: { change: () => [], noticed: { seed: 7, faults: 'slot-moves,reshape', redis: true } },
+    mutant: { change: () => [], noticed: { seed: 8, faults: 'slot-moves,reshape', redis: true } },
   },
   'silent-subscriber': {
     rule: 'a subscriber that would miss keyspace events is disconnected',
@@ -27,7 +27,7 @@ export const BREAKABLE_REDIS_RULES = {
   },
   'broadcast-twice': {
     rule: 'the head appends a repeated batch of messages only once',
-    mutant: { change: () => true, noticed: { story: 'a batch that is repeated' } },
+    mutant: { change: () => true, noticed: { story: 'a repeated batch whose commit was lost' } },
   },
   'broadcast-commits-early': {
     rule: 'a published message commits only at the tail',
@@ -41,7 +41,7 @@ export const BREAKABLE_REDIS_RULES = {
     rule: 'a server that hears no published messages closes its subscribers',
     mutant: {
       change: () => false,
-      noticed: { seed: 1, faults: 'server-cut,one-way,partition,coordinator-outage', redis: true },
+      noticed: { story: 'a server whose chain stays silent' },
     },
   },
   'large-writes-fill-the-log': {
@@ -74,7 +74,7 @@ export const BREAKABLE_REDIS_RULES = {
   },
   'listed-keys-unchecked': {
     rule: 'a script that lists keys passes the checks of a scan',
-    mutant: { change: 'remove', noticed: { seed: 21, faults: 'none', redis: true } },
+    mutant: { change: 'remove', noticed: { story: 'a script that lists keys waits' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 

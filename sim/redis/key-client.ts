@@ -168,7 +168,8 @@ export class RandomKeyCommandClient extends SimRedisClient {
     const count = this.rng.chance(0.12) ? this.rng.between(2, 4) : 1
     const target = this.#targetIn(group, connection, side)
     const commands = this.#drawCommands(group, target, count)
-    // A proxy may split such a command by chain, and the model knows only atomic ones. A transaction is not split.
+    // A proxy may split such a command by chain, and the model knows only atomic ones. A transaction is not
+    // split.
     const maySplit = target.tags.length > 1 && /^(mget|exists|unlink)$/.test(commands[0]?.words[0] ?? '')
     if (maySplit && count === 1) commands.push(...this.#drawCommands(group, target, 1))
     if (!this.rng.chance(0.01)) return this.#perform(connection, group, commands)

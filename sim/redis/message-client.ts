@@ -74,7 +74,9 @@ export class MessageCheckingClient extends NotificationClient {
     }
   }
 
-  /** Returns the messages that began after the subscription, were acknowledged before a time, and are unheard. */
+  /**
+   * Returns the messages that began after the subscription, were acknowledged before a time, and are unheard.
+   */
   #missing(beforeUs: number): PublishedMessageRecord[] {
     return [...this.context.messages.values()].filter(
       (each) => each.beganUs > this.#subscribedUs && each.ackedUs < beforeUs && !this.#heard.has(each),

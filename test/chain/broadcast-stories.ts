@@ -3,6 +3,8 @@ import assert from 'node:assert/strict'
 import { BroadcastChain } from '../../chain/extensions/broadcast.ts'
 import type { BroadcastRoute, RoutedBroadcastMessage } from '../../protocol/broadcast-messages.ts'
 import { asIncarnation, asServerId, type ServerId } from '../../protocol/ids.ts'
+import { attachBroadcast } from '../../server/network/broadcast.ts'
+import { startSoloServer } from '../support/solo-server.ts'
 
 const NAMES = ['a', 'b', 'c', 'd'].map(asServerId)
 const incarnation = asIncarnation(1)
@@ -52,7 +54,10 @@ class BroadcastWorld {
     this.#servers.get(at)?.submit({ id, messages: [] })
   }
 
-  /** Delivers messages until none is left. Those whose sender and receiver match `lost`, such as `ab`, are lost. */
+  /**
+   * Delivers messages until none is left. Those whose sender and receiver match `lost`, such as `ab`, are
+   * lost.
+   */
   run(lost = /^$/): void {
     for (let count = 0; count < 1000; count++) {
       const { from, to, message } = this.#letters.shift() ?? {}
@@ -79,6 +84,23 @@ export const BROADCAST_STORIES = {
     world.retry(/a/)
     assert.deepEqual(world.heard, { a: [], b: ['x'], c: ['x!'], d: ['x'] })
   }),
+
+  'a repeated batch whose commit was lost is delivered once': story((world) => {
+    world.publish('b', 'x')
+    world.run(/cb/)
+    world.retry()
+    assert.deepEqual(world.heard, { a: ['x'], b: ['x!'], c: ['x'], d: ['x'] })
+  }),
+
+  'a server whose chain stays silent closes its subscribers': async () => {
+    const solo = await startSoloServer({ head: { server: asServerId('silent'), redisPort: 1 } })
+    const gaps: string[] = []
+    const broadcast = attachBroadcast(solo.server)
+    broadcast.subscribers = { isListening: true, onMessage: () => {}, onGap: (why) => void gaps.push(why) }
+    broadcast.onTick(10_000)
+    await solo.close()
+    assert.match(gaps[0] ?? '', /has been silent/)
+  },
 
   'a head that was replaced acknowledges no message, until it has found the new chain': story((world) => {
     world.configure('bc', 'b')

@@ -50,7 +50,15 @@ function bytesOf(messages: readonly ChainMessage[]): number {
  * but does not acknowledge what it receives.
  */
 function soleMember() {
-  const replica = createReplica({ chain: asChainId('c0'), self: n1, incarnation, store: new MemoryStore() })
+  // The tests need many large entries that have not committed, so the head must not hold any back.
+  const limits = { largeWriteBytes: Number.MAX_SAFE_INTEGER }
+  const replica = createReplica({
+    chain: asChainId('c0'),
+    self: n1,
+    incarnation,
+    store: new MemoryStore(),
+    limits,
+  })
   const sent: ChainMessage[] = []
   const persisted: WriteAheadLogRecord[] = []
   const out: ReplicaOutbox = {

@@ -80,7 +80,7 @@ test('the Redis port takes plain connections until a setting forbids them, also 
   const [plain, encrypted] = [redis(), redis({ tls: caOf('a') })]
   await plain.set('key', 'value')
   expect(await encrypted.get('key')).toBe('value')
-  await expect(plain.flushall()).rejects.toThrow('NOPERM')
+  await expect(plain.client('LIST')).rejects.toThrow('NOPERM')
   expect((await command('health', ['a'])).output).toContain(
     'Redis logins without TLS since the nodes started: 1.',
   )

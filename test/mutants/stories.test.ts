@@ -2,7 +2,7 @@ import { test } from 'vitest'
 import { BROADCAST_STORIES } from '../chain/broadcast-stories.ts'
 import { CACHE_STORIES } from '../chain/cache-stories.ts'
 import { FAST_PATH_STORIES } from '../chain/fast-path-stories.ts'
-import { LARGE_WRITE_STORIES } from '../chain/large-write-stories.ts'
+import { HEAD_STORIES } from '../chain/head-stories.ts'
 import { MIRROR_STORIES } from '../chain/mirror-stories.ts'
 import { EARLY_ANSWER_STORIES } from '../client/core/early-answer-stories.ts'
 import { FAST_CLIENT_STORIES } from '../client/core/fast-path-stories.ts'
@@ -16,7 +16,7 @@ const STORIES = {
   ...MIRROR_STORIES,
   ...EARLY_ANSWER_STORIES,
   ...BROADCAST_STORIES,
-  ...LARGE_WRITE_STORIES,
+  ...HEAD_STORIES,
 }
 
 for (const [title, story] of Object.entries(STORIES)) test(title, story)

@@ -5,7 +5,7 @@ import { BROADCAST_STORIES } from '../chain/broadcast-stories.ts'
 import { CACHE_STORIES } from '../chain/cache-stories.ts'
 import { DAMAGE_STORIES } from '../chain/damage-stories.ts'
 import { FAST_PATH_STORIES } from '../chain/fast-path-stories.ts'
-import { LARGE_WRITE_STORIES } from '../chain/large-write-stories.ts'
+import { HEAD_STORIES } from '../chain/head-stories.ts'
 import { MIRROR_STORIES } from '../chain/mirror-stories.ts'
 import { EARLY_ANSWER_STORIES } from '../client/core/early-answer-stories.ts'
 import { FAST_CLIENT_STORIES } from '../client/core/fast-path-stories.ts'
@@ -63,7 +63,7 @@ const stories = [
   MIRROR_STORIES,
   EARLY_ANSWER_STORIES,
   BROADCAST_STORIES,
-  LARGE_WRITE_STORIES,
+  HEAD_STORIES,
   SCENARIOS,
 ].flatMap((some) => Object.entries(some))
 const story = stories.find(([one]) => one.startsWith(title))?.[1]

@@ -171,7 +171,7 @@ describe('messages of scripts', () => {
       return runProgram({ type, keys, payload }, state).reply
     }
     const message = encodePubSubMessageForServers('channels', 'told', Buffer.from('news'))
-    expect(decodeProgramSideEffects(run(UNRESTRICTED_PRINCIPAL)).messages).toEqual([message])
+    expect(decodeProgramSideEffects(run(UNRESTRICTED_PRINCIPAL)).messages).toEqual([Uint8Array.from(message)])
     // A native client has no channels, so its script gets an error.
     expect(decodeProgramSideEffects(run(null)).messages).toEqual([])
     expect(Buffer.from(run(null)).toString()).toContain('only a client of Redis can publish')

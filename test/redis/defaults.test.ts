@@ -1,4 +1,6 @@
-/** What an application may do with the defaults: log in without a name, flush its database, ask a sentinel. */
+/**
+ * What an application may do with the defaults: log in without a name, flush its database, ask a sentinel.
+ */
 import { afterEach, expect, test, vi } from 'vitest'
 import { type AccessGrant, grantFromText, type Principal } from '../../protocol/access.ts'
 import { UNRESTRICTED_AUTHENTICATOR } from '../../redis/access/logins.ts'

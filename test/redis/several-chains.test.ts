@@ -1,4 +1,5 @@
 /** A proxy lets an application that knows only one Redis use two chains. */
+import { connect } from 'node:net'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { SCRIPT_WORK_UNITS } from '../../protocol/limits.ts'
 import { MovingCluster, PATIENCE, wordsOf } from '../support/moving-cluster.ts'
@@ -78,6 +79,20 @@ test('an error of a later part is not definite', async () => {
   expect(await other.ask('MSET', 'a', '1', 'b', '1')).toMatch(/^-TRYAGAIN/)
   expect(await other.ask('MSET', 'b', '2', 'a', '2')).toMatch(/^-UNCERTAIN only some of the keys/)
   expect(await other.ask('MGET', 'a', 'b')).toBe('*2\r\n$-1\r\n$1\r\n2\r\n')
+})
+
+test('all parts of a write happen, although its client hangs up at once', async () => {
+  for (const key of ['a', 'b']) await wire.ask('SET', key, 'v')
+  const release = cluster.holdAcks('n1')
+  const { proxy } = cluster.node('n1').listeners
+  const socket = connect(proxy.port, '127.0.0.1')
+  socket.write(encodeRequest(['DEL', 'b', 'a']))
+  const tail = await cluster.connect('n2')
+  await expect.poll(() => tail.ask('GET', 'b'), PATIENCE).toBe('$-1\r\n')
+  socket.resetAndDestroy()
+  await vi.waitUntil(() => [...proxy.sessions].some(({ queue }) => queue.isAbandoned), PATIENCE)
+  release()
+  await expect.poll(() => wire.ask('GET', 'a'), PATIENCE).toBe('$-1\r\n')
 })
 
 test('a caching client is told of the keys of every part', async () => {

@@ -1,6 +1,7 @@
+/** Stories of requests that must wait at a head. */
 import assert from 'node:assert/strict'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
-import { asKey, asMillis, asRequestId } from '../../protocol/ids.ts'
+import { asKey, asMillis, asRequestId, asServerId } from '../../protocol/ids.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
 function put(head: LoneHead, request: number, key: string, bytes: number): void {
@@ -17,7 +18,7 @@ function put(head: LoneHead, request: number, key: string, bytes: number): void 
 const keysOf = ({ entries }: LoneHead) =>
   entries.flatMap(({ writes }) => writes.map(({ key }) => key)).join('')
 
-export const LARGE_WRITE_STORIES = {
+export const HEAD_STORIES = {
   'a small write waits for at most two large ones, which keep their order': async () => {
     const head = new LoneHead()
     for (const [i, key] of [...'ABCD'].entries()) put(head, i, key, 1024 * 1024)
@@ -36,5 +37,23 @@ export const LARGE_WRITE_STORIES = {
     head.configure({ members: [] })
     const codes = head.replies.map((reply) => reply.type === 'failure' && reply.code)
     assert.deepEqual(codes.sort(), ['CONNECTION_LOST', 'CONNECTION_LOST', 'NOT_HEAD'])
+  },
+
+  'a script that lists keys waits while any key is dirty': async () => {
+    const head = new LoneHead({
+      programRunner: (_, { undeclared }) => {
+        undeclared?.useAll()
+        return { writes: [], reply: new Uint8Array(0) }
+      },
+    })
+    const [member] = head.replica.config?.members ?? []
+    assert.ok(member !== undefined)
+    head.configure({ members: [member, { ...member, server: asServerId('tail') }] })
+    const list = () => head.read({ type: 'call', keys: [asKey('clean')], payload: new Uint8Array(0) })
+    list()
+    assert.equal(head.replies.length, 1)
+    put(head, 2, 'dirty', 1)
+    list()
+    assert.equal(head.replies.length, 1)
   },
 }
