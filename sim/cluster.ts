@@ -163,6 +163,9 @@ const GROUPS: {
   'primary-backup-local': PrimaryBackupInvariantObserver,
 }
 
+/** The part of a wait in which copies go on with the small pages that let faults meet them. */
+export const SMALL_COPIES_S = 30
+
 /**
  * A whole cluster in virtual time: coordinators with their managers, data servers, clients, an operator, the
  * network and the disks between them. The code is the real one, the machines are simulated. An observer
@@ -205,6 +208,7 @@ export class SimCluster extends SimWorld {
   clusterId = DEFAULT_SIM_CLUSTER_ID
   readonly #options: SimClusterOptions
   readonly #limits: ChainLimits
+  #hasSmallCopies = true
   /** The committed history, against which weak reads are checked. */
   readonly #committed = new CommittedWritesByKey((chain, seq) =>
     (this.copies ?? this.observer.chains).committed(chain).at(seq),
@@ -319,10 +323,13 @@ export class SimCluster extends SimWorld {
   }
 
   /**
-   * Gives the pages of snapshots and slot moves their real size. A small page may hold a single row, so a
-   * copy over a slow network can take longer than any time limit.
+   * Waits `SMALL_COPIES_S` for a condition. If that is in vain, the pages of snapshots and slot moves get
+   * their real size, and so do the batches of the stores. Small ones hold a few rows, so a copy over a slow
+   * network or to a slow disk can take longer than any time limit.
    */
-  useRealPageSize(): void {
+  async waitWithSmallCopies(holds: () => boolean): Promise<void> {
+    if (await this.until(holds, SMALL_COPIES_S)) return
+    this.#hasSmallCopies = false
     const running = this.servers.flatMap(({ replicas }) => [...(replicas?.values() ?? [])])
     for (const limits of [this.#limits, ...running.map((replica) => replica.limits)])
       Object.assign(limits, { snapshotPageBytes: CHAIN_LIMITS.snapshotPageBytes })
@@ -347,6 +354,7 @@ export class SimCluster extends SimWorld {
       ...(this.shape.sites && { site: datacenterOfProcess(this.shape.sites, process.name) }),
       extend: this.#options.extend,
       trustsClients: this.shape.cachingClients > 0 && this.shape.trustedCaches,
+      hasSmallCopies: () => this.#hasSmallCopies,
       ...(this.copies === null ? {} : { batchDelayMs: QUORUM_BATCH_MS }),
       ...(makeHost === undefined ? {} : { makeHost }),
       settings: {

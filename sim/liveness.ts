@@ -19,7 +19,7 @@ import {
   subtractRanges,
 } from '../protocol/slots.ts'
 import { SimClient } from './client/sim-client.ts'
-import { type SimCluster, slotMoveTimeouts } from './cluster.ts'
+import { type SimCluster, SMALL_COPIES_S, slotMoveTimeouts } from './cluster.ts'
 import { advanceTimeUntilOrFail } from './finish.ts'
 import { findBetterChain, type WorkingServer } from './rules/best-chain.ts'
 
@@ -75,12 +75,9 @@ export async function checkLiveness(cluster: SimCluster): Promise<void> {
   await checkCutOffServers(cluster)
   const whyNotBest = () => cluster.chains.flatMap((chain) => whyChainCouldBeBetter(cluster, chain) ?? [])
   const what = () => `while the faults last, ${whyNotBest().join('; ')}`
-  await advanceTimeUntilOrFail(
-    cluster,
-    what,
-    2 * withinS + PROBATION_AWAITED_S,
-    () => whyNotBest().length === 0,
-  )
+  const isBest = () => whyNotBest().length === 0
+  await cluster.waitWithSmallCopies(isBest)
+  await advanceTimeUntilOrFail(cluster, what, 2 * withinS + PROBATION_AWAITED_S - SMALL_COPIES_S, isBest)
 }
 
 /**

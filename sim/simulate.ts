@@ -9,7 +9,7 @@ import {
 import type { LinearizabilityVerdict } from './checker/verdict.ts'
 import { PipelinedWriteWorkload } from './client/pipelines.ts'
 import { checkHeadsHaveRightClocks, setWallClocks } from './clocks.ts'
-import { SimCluster } from './cluster.ts'
+import { SimCluster, SMALL_COPIES_S } from './cluster.ts'
 import { createFaultInjectorClusterAccess } from './cluster-faults.ts'
 import { type SimClusterAndWorkloadSpec, SMALL_CLUSTER_SPEC } from './cluster-shape.ts'
 import { checkExpiredKeysDeleted, startExpiryWorkload } from './expiry.ts'
@@ -78,8 +78,6 @@ export interface SimulationOptions {
 const BEGIN_WITHIN_S = 120
 const WHOLE_WITHIN_S = 120
 const MOVE_WITHIN_S = 20
-/** The part of `WHOLE_WITHIN_S` in which copies go on with the small pages that let faults meet them. */
-const SMALL_PAGES_S = 30
 
 /**
  * Runs a cluster under faults, heals it, and checks the results (as FoundationDB does: Zhou et al. 2021, §4).
@@ -414,8 +412,8 @@ async function live(
   const orders = plan.actions.filter(
     ({ fault }) => fault.type === 'move-slots' || fault.type === 'scale-chains',
   )
-  const withinS = WHOLE_WITHIN_S - SMALL_PAGES_S + orders.length * MOVE_WITHIN_S
-  if (!(await cluster.until(isWhole, SMALL_PAGES_S))) cluster.useRealPageSize()
+  const withinS = WHOLE_WITHIN_S - SMALL_COPIES_S + orders.length * MOVE_WITHIN_S
+  await cluster.waitWithSmallCopies(isWhole)
   if (plan.kinds.includes('wall-jump')) {
     await advanceTimeUntilOrFail(cluster, 'the chains are whole again', withinS, isWhole)
     await checkHeadsHaveRightClocks(cluster)

@@ -95,6 +95,8 @@ interface SimDataServerOptions {
   readonly segmentBytes?: number | undefined
   /** A store's batch goes to the disk after this time. Default: as in production. */
   readonly batchDelayMs?: number
+  /** Tells whether a store's batch ends after a few rows of a snapshot. Default: always. */
+  readonly hasSmallCopies?: () => boolean
   /** Whether messages travel as encoded bytes, and not as objects. Default: false. */
   readonly codec?: boolean
   /**
@@ -445,7 +447,7 @@ export class SimDataServer {
       openStore: (chain, events) => {
         let store = this.stores.get(chain)
         if (store === undefined) {
-          store = new SimStore(this.disk, this.#options.batchDelayMs)
+          store = new SimStore(this.disk, this.#options.batchDelayMs, this.#options.hasSmallCopies)
           this.stores.set(chain, store)
         }
         const onApply = (entry: Entry) => this.#hooks.onCommitted?.(this, chain, entry)

@@ -21,6 +21,7 @@ const BATCH_SNAPSHOT_ROWS = 3
 export class SimStore extends CrashableStore implements DurableStore {
   readonly #disk: SimDisk
   readonly #batchDelayMs: number
+  readonly #hasSmallCopies: () => boolean
   #writing = false
   #timer: TimerHandle | null = null
   #failed = false
@@ -30,10 +31,12 @@ export class SimStore extends CrashableStore implements DurableStore {
   /** The number of the first batch after `startOver`, or 0. */
   #firstBatchOfNewFile = 0
 
-  constructor(disk: SimDisk, batchDelayMs = BATCH_DELAY_MS) {
+  /** @param hasSmallCopies - tells whether `BATCH_SNAPSHOT_ROWS` applies. */
+  constructor(disk: SimDisk, batchDelayMs = BATCH_DELAY_MS, hasSmallCopies = () => true) {
     super()
     this.#disk = disk
     this.#batchDelayMs = batchDelayMs
+    this.#hasSmallCopies = hasSmallCopies
   }
 
   /** Opens the store for a new incarnation of its process. */
@@ -75,7 +78,7 @@ export class SimStore extends CrashableStore implements DurableStore {
 
   override putSnapshotItem(item: StoredItem): void {
     super.putSnapshotItem(item)
-    if (++this.#snapshotRowCount % BATCH_SNAPSHOT_ROWS === 0) this.#endBatch()
+    if (++this.#snapshotRowCount % BATCH_SNAPSHOT_ROWS === 0 && this.#hasSmallCopies()) this.#endBatch()
   }
 
   #endBatch(): void {
