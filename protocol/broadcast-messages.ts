@@ -18,7 +18,7 @@ export interface BroadcastPosition {
   readonly seq: number
 }
 
-/** What the clients of one server have published in a short time. A batch without messages is a probe. */
+/** The messages that one server's clients have published in a short time. A batch without any is a probe. */
 export interface BroadcastBatch {
   /** A name that no other batch has. */
   readonly id: string

@@ -76,7 +76,7 @@ async function hello(session: RedisSession, args: RespRequestArguments): Promise
       name = clientName(args, i)
     } else throw new ReplyError(`ERR Syntax error in HELLO option '${args.text(i)}'`)
   }
-  if (session.principal === null)
+  if (session.principal === null && !session.listener.hasOpenSentinel)
     throw new ReplyError(
       'NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time',
     )

@@ -30,7 +30,7 @@ export function withAdvice(error: string, requests: readonly RedisRequest[]): st
   const [first] = requests
   if (first === undefined || !isRefusalOfWork(error)) return error
   if (error.startsWith('ERR the script was stopped'))
-    return `${error}. Let each call calculate less, or give it less data`
+    return `${error}. Let each call calculate less, or raise \`catenary settings --script-work\``
   return `${error}. ${requests.length > 1 ? 'Split the transaction into smaller ones' : adviceFor(first.command)}`
 }
 

@@ -82,7 +82,7 @@ export interface RedisTransaction {
   readonly watched: WatchedKeyVersions
   /** True if the client may cache what these commands read. */
   readonly isTracked: boolean
-  /** What is published after the commands have been executed. Default: nothing. */
+  /** The messages to publish after the commands have been executed. Default: none. */
   readonly messages?: readonly Uint8Array[]
   /**
    * Writes the combined reply. It is called only if the commands were executed.
@@ -138,6 +138,8 @@ export interface RedisListenerServices {
   readonly version: string
   /** True if the listener forwards requests for keys of other servers. */
   readonly proxies: boolean
+  /** True if clients may ask the sentinel without a login. */
+  readonly hasOpenSentinel: boolean
   readonly port: number
   readonly sessions: Iterable<RedisSession>
   readonly sessionCount: number

@@ -15,7 +15,7 @@ import {
   isSentinelQuestion,
   mayStaySubscribed,
 } from '../access/permissions.ts'
-import { isWriteCommand, type RedisCommand } from '../command.ts'
+import { fullCommandName, isWriteCommand, type RedisCommand } from '../command.ts'
 import { RedisClientConnection, type RedisConnectionServices } from '../connection/connection.ts'
 import { InFlightWriteCounter } from '../connection/writes-in-flight.ts'
 import { DatabaseKeyCounts } from '../keys/key-counts.ts'
@@ -41,6 +41,9 @@ import { PendingReplyMemory } from './reply-memory.ts'
 import { buildRedisConfigValues, REDIS_LISTENER_LIMITS, type RedisConfigValues } from './settings.ts'
 import { RedisInfoCounters, RefusedWork } from './statistics.ts'
 import { UnauthenticatedClientLimiter, type UnauthenticatedClientLimits } from './unauthenticated-clients.ts'
+
+/** Matches the other commands that clients send over a connection to a sentinel. */
+const CONNECTION_UPKEEP = /^(ping|p?unsubscribe|client\|set(name|info))$/
 
 export interface RedisListenerCoreOptions {
   readonly store: RedisStore
@@ -295,20 +298,20 @@ export class RedisListenerCore implements RedisConnectionServices {
   ): void {
     if (command.flags.includes('no_auth')) return
     const isQuestion = this.proxies && isSentinelQuestion(command, args)
-    if (this.#hasOpenSentinel && isQuestion) return this.unauthenticated.stopTimer(connection)
-    if (this.#hasOpenSentinel && /^(ping|p?unsubscribe)$/.test(command.name)) return
+    if (this.hasOpenSentinel && isQuestion) return this.unauthenticated.stopTimer(connection)
+    if (this.hasOpenSentinel && CONNECTION_UPKEEP.test(fullCommandName(command, args))) return
     const advice =
       ' Log in, or let clients ask the sentinels without that: catenary settings --open-sentinel on'
     throw new ReplyError(`NOAUTH Authentication required.${isQuestion ? advice : ''}`)
   }
 
-  get #hasOpenSentinel(): boolean {
+  get hasOpenSentinel(): boolean {
     return this.proxies && this.programServices.settings().openSentinel === true
   }
 
   /** Closes the subscriptions without a login if the cluster's settings no longer allow them. */
   onSettingsChanged(): void {
-    for (const connection of this.#hasOpenSentinel ? [] : [...this.#connections.values()])
+    for (const connection of this.hasOpenSentinel ? [] : [...this.#connections.values()])
       if (connection.principal === null && connection.isSubscribed) connection.kill()
   }
 

@@ -4,10 +4,10 @@ import type { SubscriptionKind } from '../connection/client-state.ts'
 
 export type SubscriberCount = readonly [kind: SubscriptionKind, name: string, count: number]
 
-/** What a proxy tells the other sentinels (`sentinel.ts`). */
+/** The report that a proxy sends to the other sentinels (`sentinel.ts`). */
 export interface SentinelReport {
   readonly type: 'sentinel'
-  /** For how long the sender has been ready, or null if it is not. */
+  /** The time for which the sender has been ready, or null if it is not. */
   readonly readyMs: number | null
   /** The addresses that have data connections at the sender, and for how long they have had some. */
   readonly addresses: readonly (readonly [host: string, ageMs: number])[]

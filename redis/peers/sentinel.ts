@@ -34,7 +34,7 @@ type Client = Pick<RedisClientState, 'remote'>
 
 export type SentinelNode = Pick<RedisPeer, 'server' | 'address'>
 
-/** Since when a proxy has been ready, and since when each address has had data connections there. */
+/** The times since which a proxy has been ready, and each address has had data connections there. */
 interface Tenure {
   readonly readySinceMs: number
   readonly addresses: ReadonlyMap<string, { readonly sinceMs: number }>
@@ -49,7 +49,7 @@ export class Sentinel {
   readonly #addresses = new Map<string, { sinceMs: number; connections: number }>()
   /** The last report of each other proxy. Null if it has said that it is not ready. */
   readonly #reports = new Map<ServerId, Tenure | null>()
-  /** When each proxy, this one included, was last seen to have failed. Its earlier times do not count. */
+  /** The end of the last known failure of each proxy, this one included. Its earlier times do not count. */
   readonly #failedAtMs = new Map<ServerId, number>()
   /** The ready proxies at the last tick. */
   #known: readonly ReadyNode[] = []

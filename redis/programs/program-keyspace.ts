@@ -122,8 +122,9 @@ export class ProgramKeyspace {
   }
 
   /**
-   * Raises the limit of this batch to that for scripts. @returns the meter for what its scripts calculate,
-   * which is half as much again. The commands that they call count like any others.
+   * Raises the limit of this batch to that for scripts. The commands that they call count like any others.
+   *
+   * @returns the meter for what the scripts calculate. Its limit is half of the other.
    */
   beginScript(): WorkMeter {
     if (this.#luaMeter !== null) return this.#luaMeter

@@ -53,7 +53,7 @@ export function attachBroadcast(server: DataServer): ServerBroadcast {
 }
 
 export class ServerBroadcast implements BroadcastDriver {
-  /** Null at a server without a Redis listener, which only passes messages on. */
+  /** The listener's subscribers, or null if the server has no Redis listener and only passes messages on. */
   subscribers: BroadcastSubscribers | null = null
   readonly #server: DataServer
   readonly #chain: BroadcastChain

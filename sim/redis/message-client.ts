@@ -13,7 +13,7 @@ export class MessageCheckingClient extends NotificationClient {
   protected readonly rule = 'a subscriber that stays connected hears every acknowledged message'
   /** The pings take longer than the 10 s after which a server that hears nothing closes its subscribers. */
   protected readonly pingsMax = 40
-  /** When the present subscription was confirmed. */
+  /** The time at which the present subscription was confirmed. */
   #subscribedUs = Number.POSITIVE_INFINITY
   #heard = new Set<PublishedMessageRecord>()
   #owed = new Map<PublishedMessageRecord, ExpectedNotification>()

@@ -1,5 +1,5 @@
 /**
- * What an application may do with the defaults: log in without a name, flush its database, ask a sentinel.
+ * An application may log in without a name, flush its database, ask a sentinel.
  */
 import { afterEach, expect, test, vi } from 'vitest'
 import { type AccessGrant, grantFromText, type Principal } from '../../protocol/access.ts'
@@ -63,8 +63,18 @@ test('a setting opens the questions and channels of the sentinel, and nothing el
     expect(await wire.ask(...question)).toMatch(/^-NOAUTH .*--open-sentinel on/)
   listener.programServices.settings = () => ({ openSentinel: true })
   const stopTimer = vi.spyOn(listener.unauthenticated, 'stopTimer')
+  for (const greeting of ['HELLO 2', 'CLIENT SETNAME me'])
+    expect(await wire.ask(...greeting.split(' '))).not.toMatch(/^-/)
   expect(await wire.ask('SENTINEL', 'MASTERS')).toContain('mymaster')
-  for (const request of ['GET k', 'INFO', 'PUBLISH a b', 'SUBSCRIBE +sdown news', 'PSUBSCRIBE *', 'MULTI'])
+  for (const request of [
+    'GET k',
+    'CLIENT LIST',
+    'INFO',
+    'PUBLISH a b',
+    'SUBSCRIBE +sdown news',
+    'PSUBSCRIBE *',
+    'MULTI',
+  ])
     expect(await wire.ask(...request.split(' '))).toBe('-NOAUTH Authentication required.\r\n')
   expect(await wire.ask('SUBSCRIBE', '+switch-master')).toContain('subscribe')
   expect(await wire.ask('PING')).toContain('pong')
