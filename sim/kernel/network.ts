@@ -12,6 +12,8 @@ import type { VirtualTimeScheduler } from './scheduler.ts'
 
 /** Greatest latency, however much a link is slowed down. */
 const SLOWEST_US = 5_000_000
+/** A slow message takes up to this many times the usual latency. */
+export const SLOW_MESSAGE_FACTOR_MAX = 10
 
 /**
  * All connections between processes. Cuts and delays belong to ordered pairs: messages from `a` to `b` may be
@@ -179,7 +181,7 @@ export class Network {
   #localLatencyUs(a: string, b: string): number {
     const [from, to] = this.model.latencyUs
     let us = from + this.#rng.fraction() * (to - from)
-    if (this.#rng.chance(this.model.slowShare)) us *= 1 + 9 * this.#rng.fraction()
+    if (this.#rng.chance(this.model.slowShare)) us *= 1 + (SLOW_MESSAGE_FACTOR_MAX - 1) * this.#rng.fraction()
     const extraUs = this.#extraUs.size === 0 ? 0 : (this.#extraUs.get(`${a}>${b}`) ?? 0)
     if (this.#slow.size === 0) return us + extraUs
     // Limit the latency of a slowed link. A message in flight keeps its arrival time when the link becomes
