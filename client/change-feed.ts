@@ -129,8 +129,9 @@ export class AllChainsChangeFeed {
    * Waits for the next change, and marks the earlier ones as handled. Returns null if the feed was closed.
    */
   async next(): Promise<ChangeFeedItem | null> {
-    if (!this.#closed) this.markHandled()
     while (!this.#closed) {
+      // The positions also advance while no change matches, or a later watch would find them too old.
+      this.markHandled()
       const item = this.take()
       if (item !== null) return item
       if (this.#error !== null) {

@@ -579,7 +579,11 @@ export class Client extends EventEmitter<ClientEvents> {
         runTracedOperation('scan', prefix, () =>
           this.#calls.ask(chain, { type: 'scan', prefix: from, after, limit: pageSize, lastMove }, options),
         ),
-      { timers: this.#engine.loop.timers, patienceMs: this.#calls.timeoutOf(options) },
+      {
+        timers: this.#engine.loop.timers,
+        patienceMs: this.#calls.timeoutOf(options),
+        from: options.after === undefined ? null : parseKeyArgument(options.after),
+      },
     )
     for await (const { key, value, committed } of scan) {
       throwIfAborted('scan', options.signal)

@@ -60,6 +60,7 @@ export const DELETE_OPTION_FIELDS: OptionsSchema<DeleteOptions> = {
 export const SCAN_OPTION_FIELDS: OptionsSchema<ScanOptions> = {
   ...GET_OPTION_FIELDS,
   prefix: BYTES_ALLOWED_TYPES,
+  after: BYTES_ALLOWED_TYPES,
   pageSize: ['number'],
 }
 export const SCRIPT_OPTION_FIELDS: OptionsSchema<ScriptOptions> = {

@@ -37,6 +37,8 @@ export interface DeleteOptions extends CallOptions {
 export interface ScanOptions extends GetOptions {
   /** Returns only keys that begin with this prefix. Default: all keys. */
   readonly prefix?: Bytes
+  /** Returns only keys that come after this one, so that a scan can go on later. Default: from the first. */
+  readonly after?: Bytes
   /** Maximum number of items per request to a chain. Default: 256. */
   readonly pageSize?: number
 }

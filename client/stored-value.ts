@@ -31,6 +31,7 @@ export class StoredValue {
    */
   readonly committed: boolean
   readonly #expiresAtWallMs: number
+  readonly #memberCount: number | undefined
 
   /** @internal */
   constructor({ value, version, expiresAtWallMs }: VersionedValue, committed: boolean) {
@@ -40,6 +41,12 @@ export class StoredValue {
     this.version = version
     this.committed = committed
     this.#expiresAtWallMs = expiresAtWallMs
+    this.#memberCount = root?.counts[0]
+  }
+
+  /** The number of bytes of a plain value, or the number of members of a collection. */
+  get size(): number {
+    return this.#memberCount ?? this.value.length
   }
 
   /** The bytes read as UTF-8. */

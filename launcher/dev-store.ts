@@ -148,6 +148,7 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
       redisPort: redis,
       redisReplicaPort: 0,
       redisProxy: true,
+      servesKeysOverHttp: true,
       zone: '',
       sessionTimeoutMs: null,
       coordinators: [address],

@@ -1,10 +1,12 @@
 /** Starts the parts of a data server in order, and stops them in reverse. */
 
 import type { Logger } from 'pino'
+import { connect } from '../client/connect.ts'
 import { parseCoordinatorAddresses } from '../client/coordinator/addresses.ts'
 import type { CoordinatorClient } from '../client/coordinator/api.ts'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
 import { crashOnBug } from '../client/crash-on-bug.ts'
+import { formatAddress } from '../protocol/address.ts'
 import type { ClusterOptions } from '../protocol/cluster.ts'
 import { asServerId } from '../protocol/ids.ts'
 import type { ReplicationProtocolName } from '../protocol/replication.ts'
@@ -32,6 +34,7 @@ import {
   clusterOptionsFromJson,
 } from '../runtime/cluster-znodes.ts'
 import type { ControlPlaneEnvironment } from '../runtime/control-environment.ts'
+import { KeyApi } from '../runtime/http/keys/key-api.ts'
 import type { HttpListener, RouteHandler } from '../runtime/http/listener.ts'
 import { LatencyHistogram } from '../runtime/latency.ts'
 import {
@@ -83,6 +86,11 @@ interface ServerProcessOptions {
   readonly binding?: Binding
   /** Handlers of POST requests at the http port, by path. They get every caller, also without a login. */
   readonly posts?: Readonly<Record<string, RouteHandler>>
+  /**
+   * Whether the http port serves keys. It must then need a login, or listen on loopback. Default: false,
+   * because the http port of a separate server may be open to those who only monitor it.
+   */
+  readonly servesKeysOverHttp?: boolean
   /** The answer to `/syncedz`. Default: that of a data server alone. */
   readonly unsynced?: (status: DataServerStatus) => string | null
   readonly zone: string
@@ -207,7 +215,7 @@ async function startParts(
   const incarnation = data.nextIncarnation()
   const wiring = new MembershipWiring()
   let redis: TcpRedisListener | null = null
-  const programs = new SharedProgramServices(nodeJsRedisListenerEnvironment, faultLines(logger))
+  const programs = new SharedProgramServices(nodeJsRedisListenerEnvironment, faultLines(logger, 'redis'))
   const syncTimes = new LatencyHistogram()
   const server = await openDataServer({
     id: asServerId(id),
@@ -248,12 +256,14 @@ async function startParts(
   programs.settings = () => savedState.options ?? {}
   attachBroadcast(server) // a member passes published messages on, even if it has no Redis port
   await starting.close()
+  const keys = options.servesKeysOverHttp ? createKeyApi(options, server, tls) : undefined
   const http: HttpListener = await openServerHttpListener({
     server,
     cluster,
     listen: { host: options.host, port: options.httpPort },
     binding,
     posts: options.posts,
+    keys,
     unsynced: options.unsynced,
     guard,
     tls,
@@ -299,7 +309,7 @@ async function startParts(
     status: () => server.status(),
     stop: () =>
       stopAll(
-        { server, membership, compactor, redis, http, signs, tls, data, savedState, logger },
+        { server, membership, compactor, redis, keys, http, signs, tls, data, savedState, logger },
         recordCleanStop,
       ),
   }
@@ -362,6 +372,7 @@ interface Parts {
   readonly membership: ClusterMembershipAgent | null
   readonly compactor: Compactor
   readonly redis: TcpRedisListener | null
+  readonly keys: KeyApi | undefined
   readonly http: HttpListener
   readonly signs: SignThread
   readonly tls: ProcessTlsCertificates | null
@@ -371,8 +382,9 @@ interface Parts {
 }
 
 async function stopAll(parts: Parts, recordCleanStop: () => void): Promise<void> {
-  const { server, membership, compactor, redis, http, signs, tls, data, savedState, logger } = parts
+  const { server, membership, compactor, redis, keys, http, signs, tls, data, savedState, logger } = parts
   compactor.stop()
+  await keys?.close()
   // The next head cannot begin while a client caches keys of this one. So go on serving until none does.
   await server.delegations.end()
   server.loseSession() // stop serving before the session is closed
@@ -386,6 +398,27 @@ async function stopAll(parts: Parts, recordCleanStop: () => void): Promise<void>
   tls?.close()
   data.close()
   logger.info('data server has stopped')
+}
+
+/** Its client logs in as a process of the cluster, and learns the other servers from this one. */
+function createKeyApi(
+  { transport, clusterName: cluster, secret = null, site, logger }: ServerProcessOptions,
+  server: DataServer,
+  tls: ProcessTlsCertificates | null,
+): KeyApi {
+  return new KeyApi({
+    connect: () =>
+      connect({
+        servers: [server.address === null ? server.id : formatAddress(server.address)],
+        transport,
+        cluster,
+        ...(site !== undefined && { site }),
+        ...(secret !== null && clusterMemberCredentials(secret)),
+        ...(tls !== null && { tls: tls.dial }),
+      }),
+    whyCutOff: () => server.health.cutOff,
+    onFault: faultLines(logger, 'http'),
+  })
 }
 
 async function openRedis(
@@ -443,10 +476,10 @@ async function openRedis(
  * Logs exceptions that have aborted a request. The lines are rate-limited, because a client can repeat its
  * request.
  */
-function faultLines(logger: Logger): (error: unknown) => void {
+function faultLines(logger: Logger, listener: 'redis' | 'http'): (error: unknown) => void {
   const log = createClosedConnectionLogger(
     logger,
-    'redis: a request has failed because of a bug; please report it',
+    `${listener}: a request has failed because of a bug; please report it`,
     1,
   )
   return (error) => log('a client', (error instanceof Error && error.stack) || String(error))

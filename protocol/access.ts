@@ -106,7 +106,7 @@ export const isAdmin = (principal: Principal): boolean => hasRoleOnPrefix(princi
 export function whyAccessDenied(principal: Principal, message: ClientToServerMessage): string | null {
   switch (message.type) {
     case 'read':
-      return missing(principal, 'read', areaOfRead(message.command))
+      return whyRoleMissing(principal, 'read', areaOfRead(message.command))
     case 'changes':
       return refusalOfChanges(principal, message.command)
     case 'write':
@@ -121,7 +121,8 @@ export function whyAccessDenied(principal: Principal, message: ClientToServerMes
 }
 
 function refusalOfChanges(principal: Principal, { prefix, mirror }: ChangefeedCommand): string | null {
-  if (mirror === undefined || mayCachePrefix(principal, prefix)) return missing(principal, 'read', [prefix])
+  if (mirror === undefined || mayCachePrefix(principal, prefix))
+    return whyRoleMissing(principal, 'read', [prefix])
   const grant = `read+cache:${prefix.slice(0, KEY_SHOWN)}`
   return `user ${principal.name} may not mirror these keys; that needs the grant ${JSON.stringify(grant)}, or the right to write them`
 }
@@ -138,11 +139,11 @@ function refusalOfWrite(principal: Principal, command: WriteCommand): string | n
     if (principal.grants.some(({ role }) => role !== 'read')) return null
     return `user ${principal.name} may not write anything${command.type === 'call' ? '' : ', and needs no session'}`
   }
-  if (command.type !== 'transaction') return missing(principal, 'write', keysOfCommand(command))
+  if (command.type !== 'transaction') return whyRoleMissing(principal, 'write', keysOfCommand(command))
   const read = [...command.compares.map(({ key }) => key), ...command.reads]
   return (
-    missing(principal, 'read', read) ??
-    missing(
+    whyRoleMissing(principal, 'read', read) ??
+    whyRoleMissing(
       principal,
       'write',
       command.writes.map(({ key }) => key),
@@ -153,7 +154,8 @@ function refusalOfWrite(principal: Principal, command: WriteCommand): string | n
 /** At most this many bytes of a key are quoted in an error message. */
 const KEY_SHOWN = 64
 
-function missing(principal: Principal, role: Role, areas: readonly Key[]): string | null {
+/** Returns why `principal` lacks `role` on one of these keys or prefixes, or null if it has it on all. */
+export function whyRoleMissing(principal: Principal, role: Role, areas: readonly Key[]): string | null {
   const [only] = principal.grants
   if (principal.grants.length === 1 && only?.role === 'admin' && only.prefix === '') return null
   const area = areas.find((prefix) => !hasRoleOnPrefix(principal, role, prefix))

@@ -17,6 +17,7 @@ OTHERS=(
   command:openssl:openssl
   module:kazoo:python3-kazoo
   module:redis:python3-redis
+  command:curl:curl
   module:pytest:python3-pytest
   module:mock:python3-mock
   module:objgraph:python3-objgraph
@@ -64,6 +65,7 @@ The peers of the comparison:
   zookeeper       Apache ZooKeeper, with a logger (libslf4j-java) and Java (default-jre-headless)
 and, for other tests:
   redis-tools     redis-cli, for the tests of the redis listener
+  curl            runs the examples of docs/HTTP.md
   chromium        a browser, for the tests of the pages that we write
   openssl         makes the certificates for the tests of TLS
   python3-kazoo   a ZooKeeper client, for the tests of the zookeeper listener; with python3-pytest, python3-mock and

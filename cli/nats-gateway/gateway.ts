@@ -6,11 +6,11 @@
 
 import { headers, type NatsConnection, type Service, type ServiceMsg } from 'nats'
 import type { Change, Client, Watch } from '../../client/index.ts'
-import { type ErrorCode, StoreError } from '../../protocol/errors.ts'
+import { StoreError } from '../../protocol/errors.ts'
 import { checkClusterNodeOrSiteName } from '../../protocol/transport.ts'
 import { withoutUrlLogin } from '../../protocol/url-login.ts'
+import { errorToJson, httpStatusOfError, keyChangeToJson } from '../../runtime/json-records.ts'
 import { connectNats } from '../../transport/nats-connect.ts'
-import { keyChangeToJson } from '../records/json-records.ts'
 import {
   type GatewayReply,
   NATS_GATEWAY_ENDPOINTS,
@@ -56,18 +56,6 @@ const AT_WORK_MAX = 1024
  * `AT_WORK_MAX`, to leave room for other requests.
  */
 const WAITING_MAX = AT_WORK_MAX / 2
-/** HTTP status codes, which tools show beside the message. */
-const STATUS: Partial<Record<ErrorCode, number>> = {
-  BAD_ARGUMENT: 400,
-  CROSS_CHAIN: 400,
-  FORBIDDEN: 403,
-  NOT_A_NUMBER: 400,
-  TOO_LARGE: 413,
-  POSITION_LOST: 410,
-  OVERLOADED: 429,
-  TIMEOUT: 504,
-  DISK_FULL: 507,
-}
 const FEED_RETRY_MS = 1_000
 
 /**
@@ -185,9 +173,9 @@ class Desk {
   }
 }
 
-function respondError(message: ServiceMsg, { code, message: text, outcome }: StoreError): void {
-  const body = Buffer.from(JSON.stringify({ error: { code, message: text, outcome } }))
-  message.respondError(STATUS[code] ?? 500, `${code}: ${text}`.replace(/[\r\n]+/g, ' '), body)
+function respondError(message: ServiceMsg, error: StoreError): void {
+  const summary = `${error.code}: ${error.message}`.replace(/[\r\n]+/g, ' ')
+  message.respondError(httpStatusOfError(error), summary, Buffer.from(JSON.stringify(errorToJson(error))))
 }
 
 const payloadMax = (connection: NatsConnection) => connection.info?.max_payload ?? 1024 * 1024

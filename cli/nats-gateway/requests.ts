@@ -1,8 +1,13 @@
 /** Requests of plain NATS clients and their answers, in JSON. */
 import { isUtf8 } from 'node:buffer'
-import type { Bytes, Client, ConsistencyOption, StoredValue, WriteOutcome } from '../../client/index.ts'
+import type { Bytes, Client, ConsistencyOption } from '../../client/index.ts'
 import { StoreError } from '../../protocol/errors.ts'
-import { bytesToJsonField, fromBase64, keyChangeToJson } from '../records/json-records.ts'
+import {
+  fromBase64,
+  keyChangeToJson,
+  storedValueToJson,
+  writeOutcomeToJson,
+} from '../../runtime/json-records.ts'
 
 type Json = Readonly<Record<string, unknown>>
 export type GatewayReply = Record<string, unknown>
@@ -31,9 +36,9 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
       if (Array.isArray(request['keys'])) {
         const keys = request['keys'].map((key: unknown) => text(key, 'keys'))
         const values = await client.getMany(keys, how)
-        return { values: values.map((value, i) => ({ key: keys[i], ...stored(value) })) }
+        return { values: values.map((value, i) => ({ key: keys[i], ...storedValueToJson(value) })) }
       }
-      return stored(await client.get(bytes(request, 'key'), how))
+      return storedValueToJson(await client.get(bytes(request, 'key'), how))
     },
   },
   put: {
@@ -41,7 +46,7 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
       '{key, value, ifAbsent?, ifPresent?, ifVersion?, expiresInMs?, keepExpiry?} -> {applied, version}',
     fields: [KEY, VALUE, 'ifAbsent', 'ifPresent', 'ifVersion', 'expiresInMs', 'keepExpiry', 'timeoutMs'],
     answer: async (client, request) =>
-      outcome(
+      writeOutcomeToJson(
         await client.put(bytes(request, 'key'), bytes(request, 'value'), {
           ...timeout(request),
           ...pick(request, { ifAbsent: 'boolean', ifPresent: 'boolean', ifVersion: 'number' }),
@@ -53,7 +58,7 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
     describe: '{key, ifVersion?} -> {applied, version}',
     fields: [KEY, 'ifVersion', 'timeoutMs'],
     answer: async (client, request) =>
-      outcome(
+      writeOutcomeToJson(
         await client.delete(bytes(request, 'key'), {
           ...timeout(request),
           ...pick(request, { ifVersion: 'number' }),
@@ -75,7 +80,7 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
       const version = request['expectedVersion']
       const expected = typeof version === 'number' ? version : orNull(request, 'expected')
       const how = { ...timeout(request), ...pick(request, { expiresInMs: 'number', keepExpiry: 'boolean' }) }
-      return outcome(
+      return writeOutcomeToJson(
         await client.compareAndSet(bytes(request, 'key'), expected, orNull(request, 'value'), how),
       )
     },
@@ -127,21 +132,6 @@ async function changes(client: Client, request: Json): Promise<GatewayReply> {
     watch.close()
   }
 }
-
-function stored(value: StoredValue | null): GatewayReply {
-  if (value === null) return { found: false }
-  const { version, committed, expiresAt } = value
-  return {
-    found: true,
-    ...bytesToJsonField('value', value.value),
-    version,
-    committed,
-    ...(expiresAt === null ? {} : { expiresAt: expiresAt.toISOString() }),
-  }
-}
-
-const outcome = (done: WriteOutcome): GatewayReply =>
-  done.applied ? { applied: true, version: done.version } : { applied: false, current: stored(done.current) }
 
 const view = (data: Uint8Array) => Buffer.from(data.buffer, data.byteOffset, data.byteLength)
 

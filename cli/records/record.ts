@@ -8,7 +8,7 @@
 import { isUtf8 } from 'node:buffer'
 import { COLLECTION_TYPES, type CollectionType } from '../../protocol/collections.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { bytesToJsonField, fromBase64 } from './json-records.ts'
+import { bytesToJsonField, fromBase64 } from '../../runtime/json-records.ts'
 
 interface KeyRecord {
   readonly key: Buffer

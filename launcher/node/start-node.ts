@@ -155,6 +155,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     tls: tlsFiles,
     tlsNames: options.tlsNames,
     isNode: true,
+    servesKeysOverHttp: true,
     version: packageVersion(),
     logger,
     onClone: options.onClone,

@@ -67,6 +67,8 @@ export function welcomeText(
           'To survive the loss of a node, they take all nodes as sentinels. The name of the master is `mymaster`.',
         ]
       : []),
+    'Any node also serves keys over HTTP:',
+    `  curl ${usesTls && ca ? `--cacert ${quoteForShell(ca)} ` : ''}-u app http${usesTls ? 's' : ''}://${formatAddress({ host, port: ports['http-port'] })}/kv`,
     '',
     ...forCommands,
   ].join('\n')

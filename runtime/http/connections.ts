@@ -11,6 +11,8 @@ interface Connection {
   hasAsked: boolean
   /** Whether its client has passed the login, or the listener needs none. */
   isKnown: boolean
+  /** The request that another quota counts. */
+  exempted?: IncomingMessage
 }
 
 /**
@@ -53,7 +55,7 @@ export class HttpConnectionLimiter {
   }
 
   #makeRoom({ network }: Connection): boolean {
-    const all = [...this.#open]
+    const all = [...this.#open].filter(([, { asks, exempted }]) => !exempted || !asks.has(exempted))
     const neighbours = all.filter(([, other]) => other.network === network)
     const isFull = all.length >= this.#max
     if (!isFull && neighbours.length < Math.ceil(this.#max / 2)) return true
@@ -75,6 +77,12 @@ export class HttpConnectionLimiter {
   know(socket: Socket): void {
     const connection = this.#open.get(formatRemoteAddress(socket))
     if (connection !== undefined) connection.isKnown = true
+  }
+
+  /** Leaves the connection of a request out of the count until the request is answered. */
+  exempt(request: IncomingMessage): void {
+    const connection = this.#open.get(formatRemoteAddress(request.socket))
+    if (connection !== undefined) connection.exempted = request
   }
 
   /** Counts a request until it is answered. Returns the number of unanswered requests on its connection. */

@@ -20,6 +20,8 @@ const REQUEST_MS = 10_000
 /** A connection without traffic for so long is closed. */
 const SILENCE_MS = 60_000
 const CONNECTIONS_MAX = 256
+/** The URL of a listing may hold two of the longest keys, with three characters for each byte. */
+const HEADER_BYTES_MAX = 32 * 1024
 /**
  * Maximum number of unanswered requests per connection. Responses are much larger than requests, and stay in
  * memory until the client reads them.
@@ -45,14 +47,20 @@ interface PathRules {
   readonly allowsPlain?: (path: string) => boolean
 }
 
-/**
- * Handles a request. `query` is the part after the question mark. `keep` says that the client has passed the
- * login, so that no new connection takes the place of this one before the answer is sent.
- */
+export interface RequestTarget {
+  readonly path: string
+  /** The part after the question mark. */
+  readonly query: string
+  /** Says that the client has passed the login, so that no new connection takes the place of this one. */
+  readonly keep: () => void
+  /** Says that another quota counts this request. Until it is answered, its connection keeps nobody out. */
+  readonly exempt: () => void
+}
+
 export type GuardedHandler = (
   request: IncomingMessage,
   response: ServerResponse,
-  target: { readonly path: string; readonly query: string; readonly keep: () => void },
+  target: RequestTarget,
 ) => void
 
 export interface HttpListener {
@@ -73,7 +81,8 @@ export async function openGuardedHttpServer(
     options.connectionsMax ?? unidentifiedConnectionsMax(CONNECTIONS_MAX),
   )
   let isOnLoopback = true
-  const server = createServer({ connectionsCheckingInterval: CHECK_MS }, (request, response) => {
+  const limits = { connectionsCheckingInterval: CHECK_MS, maxHeaderSize: HEADER_BYTES_MAX }
+  const server = createServer(limits, (request, response) => {
     if (connections.asked(request, response) > UNANSWERED_MAX) return void request.socket.destroy()
     // Do not use `new URL`: it throws for some paths that a client may send, such as `//`.
     const target = (request.url ?? '/').replace(/^https?:\/\/[^/]*/i, '')
@@ -84,7 +93,8 @@ export async function openGuardedHttpServer(
     if (isOnLoopback && !isProtected(path) && isForeignHost(request.headers.host, host))
       return refuse('this port serves only this machine: use the name localhost, or its address')
     const keep = () => connections.know(request.socket)
-    handle(request, response, { path, query: target.replace(/^[^?]*\??/s, ''), keep })
+    const exempt = () => connections.exempt(request)
+    handle(request, response, { path, query: target.replace(/^[^?]*\??/s, ''), keep, exempt })
   })
   server.headersTimeout = HEADERS_MS
   server.requestTimeout = REQUEST_MS

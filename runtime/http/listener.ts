@@ -1,11 +1,14 @@
-/** The http listener, which reports a process's health, status and metrics. */
+/** The http listener, which reports a process's health, status and metrics, and may serve keys. */
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { isAdmin, type Principal } from '../../protocol/access.ts'
+import { isAdmin, type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
+import { StoreError } from '../../protocol/errors.ts'
 import type { CertificateAuthenticator } from '../../transport/certificates.ts'
+import { httpStatusOfError } from '../json-records.ts'
 import { packageVersion } from '../package-version.ts'
 import type { LoginChecker } from '../security/logins.ts'
 import { type GuardedHttpOptions, type HttpListener, openGuardedHttpServer, PLAIN_TEXT } from './guard.ts'
+import { HEADERS_OF_ERRORS, type KeyApi } from './keys/key-api.ts'
 
 export type { HttpListener }
 
@@ -36,6 +39,8 @@ interface HttpListenerOptions extends GuardedHttpOptions {
   ) => void
   /** Handlers of paths for POST. They need no login, and must authenticate their callers themselves. */
   readonly posts?: Readonly<Record<string, RouteHandler>> | undefined
+  /** Serves `/kv` and `/changes`. Default: there are no such paths. */
+  readonly keys?: KeyApi | undefined
   /** Checks logins (HTTP Basic) for all paths except the three checks. Default: no login is needed. */
   readonly logins?: Pick<LoginChecker, 'check'> | null
   /** Authenticates clients by their certificates. Default: certificates are ignored. */
@@ -54,7 +59,6 @@ export type RouteHandler = (
   query: URLSearchParams,
 ) => void
 
-const REALM = { 'www-authenticate': 'Basic realm="catenary", charset="UTF-8"' }
 /** Load balancers ask these, under any name, without a login, and without TLS. */
 const CHECK_PATHS = ['/healthz', '/readyz', '/syncedz']
 
@@ -64,65 +68,77 @@ const CHECK_PATHS = ['/healthz', '/readyz', '/syncedz']
  * @throws as `listen` does, for example `EADDRINUSE`.
  */
 export function openHttpListener(options: HttpListenerOptions): Promise<HttpListener> {
-  const { logins = null, certificates = null, posts = {} } = options
+  const { logins = null, certificates = null, posts = {}, keys } = options
   const allowsPlain = (path: string) => CHECK_PATHS.includes(path)
   const isProtected = (path: string) =>
     logins !== null || certificates !== null || allowsPlain(path) || Object.hasOwn(posts, path)
-  return openGuardedHttpServer(
-    { ...options, isProtected, allowsPlain },
-    (request, response, { path, query, keep }) => {
-      if (request.method === 'POST' && Object.hasOwn(posts, path))
-        return posts[path]?.(request, response, new URLSearchParams())
-      if (request.method !== 'GET' && request.method !== 'HEAD')
-        return void response.writeHead(405).end('only GET\n')
-      if (path === '/healthz') return sayWhether(response, options.unhealthy())
-      if (path === '/readyz') return sayWhether(response, options.unhealthy() ?? options.unready())
-      if (path === '/syncedz')
-        return sayWhether(response, options.unhealthy() ?? (options.unsynced ?? options.unready)())
-      const route = Object.hasOwn(options.routes ?? {}, path) ? options.routes?.[path] : undefined
-      if (route === undefined && path !== '/metrics' && path !== '/status')
-        return void response
-          .writeHead(404, PLAIN_TEXT)
-          .end('try /healthz, /readyz, /syncedz, /metrics or /status\n')
-      const answer = (principal: Principal | null) => {
-        keep()
-        if (path === '/metrics') return void sendMetrics(response, options.metrics)
-        if (path === '/status')
-          return sendStatus(response, { version: packageVersion(), ...options.status() })
-        if (principal !== null) options.onAdminRequest?.(principal, request, { path, query })
-        route?.(request, response, new URLSearchParams(query))
-      }
-      const answerTo = (principal: Principal | string) => {
-        if (typeof principal === 'string')
-          return void response.writeHead(403, PLAIN_TEXT).end(`${principal}\n`)
-        if (route === undefined || isAdmin(principal)) return answer(principal)
-        response.writeHead(403, PLAIN_TEXT).end(`user ${principal.name} is not an admin of all keys\n`)
-      }
-      if (certificates !== null) return answerTo(certificates.principalOf(request.socket))
-      if (logins === null) return answer(null)
-      void admit(request, response, logins).then((principal) => {
-        if (principal !== null) answerTo(principal)
-      })
-    },
-  )
+  return openGuardedHttpServer({ ...options, isProtected, allowsPlain }, (request, response, target) => {
+    const { path, query, keep } = target
+    if (keys?.serves(path))
+      return void keys.answer(
+        request,
+        response,
+        target,
+        async () => (await logIn(request, options)) ?? UNRESTRICTED_PRINCIPAL,
+      )
+    if (request.method === 'POST' && Object.hasOwn(posts, path))
+      return posts[path]?.(request, response, new URLSearchParams())
+    if (request.method !== 'GET' && request.method !== 'HEAD')
+      return void response.writeHead(405).end('only GET\n')
+    if (path === '/healthz') return sayWhether(response, options.unhealthy())
+    if (path === '/readyz') return sayWhether(response, options.unhealthy() ?? options.unready())
+    if (path === '/syncedz')
+      return sayWhether(response, options.unhealthy() ?? (options.unsynced ?? options.unready)())
+    const route = Object.hasOwn(options.routes ?? {}, path) ? options.routes?.[path] : undefined
+    if (route === undefined && path !== '/metrics' && path !== '/status')
+      return void response
+        .writeHead(404, PLAIN_TEXT)
+        .end(
+          `try ${keys === undefined ? '' : '/kv, /changes, '}/healthz, /readyz, /syncedz, /metrics or /status\n`,
+        )
+    const answer = (principal: Principal | null) => {
+      if (route !== undefined && principal !== null && !isAdmin(principal))
+        return refuse(
+          response,
+          new StoreError('FORBIDDEN', `user ${principal.name} is not an admin of all keys`),
+        )
+      keep()
+      if (path === '/metrics') return void sendMetrics(response, options.metrics)
+      if (path === '/status') return sendStatus(response, { version: packageVersion(), ...options.status() })
+      if (principal !== null) options.onAdminRequest?.(principal, request, { path, query })
+      route?.(request, response, new URLSearchParams(query))
+    }
+    void logIn(request, options).then(answer, (error: StoreError) => refuse(response, error))
+  })
 }
 
-/** Authenticates a request. Returns null if it was refused; the response has then been sent. */
-async function admit(
+/**
+ * Returns who has sent a request, or null if the listener needs no login.
+ *
+ * @throws {StoreError} `UNAUTHENTICATED`, `FORBIDDEN`, or `OVERLOADED` if the login was not checked.
+ */
+async function logIn(
   request: IncomingMessage,
-  response: ServerResponse,
-  logins: Pick<LoginChecker, 'check'>,
+  { logins, certificates }: HttpListenerOptions,
 ): Promise<Principal | null> {
+  if (certificates) {
+    const principal = certificates.principalOf(request.socket)
+    if (typeof principal === 'string') throw new StoreError('FORBIDDEN', principal)
+    return principal
+  }
+  if (!logins) return null
   const said = credentialsIn(request.headers.authorization ?? '')
   const remote = request.socket.remoteAddress ?? ''
   const result = said === null ? 'refused' : await logins.check({ ...said, remote, listener: 'http' })
-  if (typeof result !== 'string') return result
   if (result === 'busy')
-    response
-      .writeHead(429, { ...PLAIN_TEXT, 'retry-after': '1' })
-      .end('this login was not checked: try again in a second\n')
-  else response.writeHead(401, { ...PLAIN_TEXT, ...REALM }).end('log in as a user of this cluster\n')
-  return null
+    throw new StoreError('OVERLOADED', 'this login was not checked: try again in a second')
+  if (result === 'refused') throw new StoreError('UNAUTHENTICATED', 'log in as a user of this cluster')
+  return result
+}
+
+function refuse(response: ServerResponse, error: StoreError): void {
+  const headers = { ...PLAIN_TEXT, ...HEADERS_OF_ERRORS[error.code] }
+  response.writeHead(httpStatusOfError(error), headers).end(`${error.message}\n`)
 }
 
 /** Reads HTTP Basic credentials (RFC 7617); null if there are none. */

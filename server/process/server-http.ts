@@ -7,6 +7,7 @@ import type { ClusterOptions } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { advertisedPort, type Binding, boundAddress } from '../../runtime/binding.ts'
+import type { KeyApi } from '../../runtime/http/keys/key-api.ts'
 import { type HttpListener, openHttpListener, type RouteHandler } from '../../runtime/http/listener.ts'
 import type { LatencyHistogram } from '../../runtime/latency.ts'
 import type { AccessControl } from '../../runtime/security/access-control.ts'
@@ -24,6 +25,7 @@ export async function openServerHttpListener(options: {
   readonly listen: Address
   readonly binding: Binding
   readonly posts?: Readonly<Record<string, RouteHandler>> | undefined
+  readonly keys?: KeyApi | undefined
   /** The answer to `/syncedz`. Default: `whyServerNotSynced`. */
   readonly unsynced?: ((status: DataServerStatus) => string | null) | undefined
   readonly guard: Pick<AccessControl, 'logins' | 'certificates'>
@@ -47,6 +49,7 @@ export async function openServerHttpListener(options: {
       certificateSeconds: tls?.secondsLeft ?? null,
     })),
     posts: options.posts,
+    keys: options.keys,
     onAdminRequest: ({ name, member }, { socket }, { path, query }) => {
       if (path !== '/backup') return
       const who = describeActor(member ? null : name, formatRemoteAddress(socket))

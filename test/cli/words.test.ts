@@ -8,7 +8,7 @@ import {
   UsageError,
 } from '../../cli/options/parse-values.ts'
 import { escapeForTerminal, escapeToOneLine, quoteForMessage } from '../../cli/output/bytes-as-text.ts'
-import { bytesToJsonField } from '../../cli/records/json-records.ts'
+import { bytesToJsonField } from '../../runtime/json-records.ts'
 
 describe('what people write', () => {
   test('durations need a unit', () => {

@@ -1,6 +1,7 @@
-/** Shows keys, values and changes in JSON, as the commands and the NATS gateway do. */
+/** Shows keys, values, changes and errors in JSON, as the commands, HTTP and the NATS gateway do. */
 import { isUtf8 } from 'node:buffer'
-import type { Change } from '../../client/index.ts'
+import type { Change, StoredValue, WriteOutcome } from '../client/index.ts'
+import { ERRORS, type ErrorCode, type StoreError } from '../protocol/errors.ts'
 
 /** `{ [name]: text }`, or `{ [name]Base64: ... }` if the bytes are not UTF-8. */
 export function bytesToJsonField(name: string, bytes: Uint8Array): Record<string, string> {
@@ -37,3 +38,44 @@ export function keyChangeToJson(change: Change, { keysOnly = false } = {}): Reco
     ...(snapshot ? { snapshot } : {}),
   }
 }
+
+export function storedValueToJson(
+  stored: StoredValue | null,
+  { keysOnly = false } = {},
+): Record<string, unknown> {
+  if (stored === null) return { found: false }
+  const { value, version, committed, expiresAt } = stored
+  return {
+    found: true,
+    ...(keysOnly ? { version } : { ...bytesToJsonField('value', value), version, committed }),
+    ...(expiresAt === null ? {} : { expiresAt: expiresAt.toISOString() }),
+  }
+}
+
+export const writeOutcomeToJson = (
+  outcome: WriteOutcome,
+  { keysOnly = false } = {},
+): Record<string, unknown> =>
+  outcome.applied
+    ? { applied: true, version: outcome.version }
+    : { applied: false, current: storedValueToJson(outcome.current, { keysOnly }) }
+
+export const errorToJson = ({ code, message, outcome }: StoreError) => ({ error: { code, message, outcome } })
+
+const HTTP_STATUS: Partial<Record<ErrorCode, number>> = {
+  BAD_ARGUMENT: 400,
+  CROSS_CHAIN: 400,
+  NOT_A_NUMBER: 400,
+  UNAUTHENTICATED: 401,
+  FORBIDDEN: 403,
+  WRONG_TYPE: 409,
+  POSITION_LOST: 410,
+  TOO_LARGE: 413,
+  OVERLOADED: 429,
+  CLOSED: 503,
+  TIMEOUT: 504,
+  DISK_FULL: 507,
+}
+
+export const httpStatusOfError = ({ code }: StoreError): number =>
+  HTTP_STATUS[code] ?? (ERRORS[code].retry === 'never' ? 500 : 503)

@@ -1,0 +1,107 @@
+/** Runs the `curl` lines of docs/HTTP.md on three nodes, and kills the one that a reader uses. */
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import type { LocalNode } from '../../launcher/local-node.ts'
+import { type LocalNodes, startLocalNodes } from '../../launcher/local-nodes.ts'
+import { builtEntry } from '../support/cluster.ts'
+import { exampleBelow, examplesOf } from '../support/examples.ts'
+
+const PAGE = 'docs/HTTP.md'
+const cwd = mkdtempSync(join(tmpdir(), 'catenary-curl-'))
+let cluster: LocalNodes
+
+beforeAll(async () => {
+  cluster = await startLocalNodes({ directory: cwd, entry: builtEntry(), count: 3 })
+  symlinkSync('n1', join(cwd, 'data'))
+  await cluster.untilWhole()
+}, 300_000)
+
+afterAll(async () => {
+  await cluster?.kill()
+  rmSync(cwd, { recursive: true, force: true, maxRetries: 5 })
+})
+
+/** Puts the page's lines for nodes before a script. */
+const at = (node: LocalNode, script: string): string =>
+  `export no_proxy='*'\n${exampleBelow('For nodes', PAGE).code.replace('10.0.0.1:8001', node.addressOf('http-port'))}${script}`
+
+const run = async (node: LocalNode, script: string): Promise<string> =>
+  (await promisify(execFile)('sh', ['-c', at(node, script)], { cwd })).stdout
+
+/** Starts a script that follows changes. Returns a promise of its end. */
+function follow(node: LocalNode, script: string): Promise<unknown> {
+  const child = spawn('sh', ['-c', at(node, script)], { cwd, stdio: 'ignore', detached: true })
+  onTestFinished(() => void (child.exitCode === null && process.kill(-(child.pid as number), 'SIGKILL')))
+  return once(child, 'close')
+}
+
+const events = () => readFileSync(join(cwd, 'events'), 'utf8')
+
+test('each line prints what its comment says, apart from the versions', async () => {
+  const examples = examplesOf(PAGE).filter(({ section }) => section !== '' && section !== 'Changes')
+  const script = examples.map(({ code }) => code).join('')
+  const promised = Array.from(script.matchAll(/ # (.*)$/gm), ([, line]) => line)
+  expect(promised.length).toBeGreaterThan(10)
+  const withoutVersions = (text: string) => text.replace(/"version":\d+|\n/g, '')
+  expect(withoutVersions(await run(cluster.node('n2'), script))).toBe(withoutVersions(promised.join('')))
+})
+
+test('each request has its own login, and a stream ends with its grant', async () => {
+  writeFileSync(join(cwd, 'ann.password'), 'a long password for ann', { mode: 0o600 })
+  const password = ['--password-file', join(cwd, 'ann.password')]
+  await cluster.command('user', 'add', 'ann', 'read:user:', ...password)
+  const node = cluster.node('n3')
+  const curl = (rest: string) => `curl -sN -u 'ann:a long password for ann' "https://\${STORE#*@}${rest}`
+  await expect.poll(() => run(node, curl('/kv/user:1"')), { timeout: 60_000 }).toBe('Ada')
+  for (const rest of [
+    '/kv/greeting"',
+    '/kv/user:1" -X DELETE',
+    '/kv/user:1" -X PUT',
+    '/kv?prefix=user"',
+    '/changes"',
+  ])
+    expect(await run(node, curl(rest))).toContain('"code":"FORBIDDEN"')
+  expect(await run(node, `curl -s https://\${STORE#*@}/kv/user:1`)).toContain('"code":"UNAUTHENTICATED"')
+  expect(await run(node, `curl -s http\${STORE#https}/kv/user:1`)).toContain('use https')
+  writeFileSync(join(cwd, 'events'), '')
+  const ended = follow(node, curl('/changes?prefix=user:" > events'))
+  await expect.poll(events, { timeout: 60_000 }).toContain('event: ready')
+  await cluster.command('user', 'remove', 'ann')
+  await ended
+  expect(events()).toContain('event: failure\ndata: {"error":{"code":"FORBIDDEN"')
+})
+
+test('a stream resumes at another node after the death of the head, and after a move of its keys', async () => {
+  const [head, middle, tail] = (await cluster.members()) as [LocalNode, LocalNode, LocalNode]
+  writeFileSync(join(cwd, 'events'), '')
+  const ended = follow(head, exampleBelow('`/changes` sends', PAGE).code)
+  await expect.poll(events, { timeout: 60_000 }).toContain('event: ready')
+  const acknowledged: string[] = []
+  const write = async (count: number) => {
+    for (let i = 0; i < count; i++) {
+      const value = `v${acknowledged.length}`
+      const put = `curl -s -X PUT -d ${value} $STORE/kv/greeting${i % 8}`
+      // On a busy machine, a failover may outlast a request.
+      await cluster.until('a write is acknowledged', async () =>
+        (await run(middle, put)).includes('"applied":true'),
+      )
+      acknowledged.push(value)
+    }
+  }
+  await write(8)
+  await Promise.all([write(16), head.kill(), ended])
+  expect(await run(tail, 'curl -s $STORE/kv/greeting7')).toBe(acknowledged.at(-1))
+  head.start()
+  await cluster.untilWhole()
+  await Promise.all([write(16), cluster.command('scale', '--chains', '2', '--wait')])
+  await write(8)
+  void follow(tail, exampleBelow('Resume at any node', PAGE).code)
+  const seen = () => [...new Set(Array.from(events().matchAll(/"value":"(v\d+)"/g), ([, value]) => value))]
+  await expect.poll(() => seen().sort(), { timeout: 60_000 }).toEqual(acknowledged.toSorted())
+  expect(events()).toContain('"chain":"c1"')
+}, 600_000)
