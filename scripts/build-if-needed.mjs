@@ -11,7 +11,7 @@ const STAMP = 'dist/.tsbuildinfo'
 /** Folders with programs that only this project's developers run. */
 const TOOL_FOLDERS = ['test/bench', 'test/explore', 'test/fuzz', 'test/mutants', 'test/torture']
 const PAGE_SOURCE = 'learn/page/index.html'
-const PAGES = ['page', 'student-page'].map((name) => `dist/${name}/index.html`)
+const PAGES = ['page', 'live-page', 'student-page'].map((name) => `dist/${name}/index.html`)
 
 const { root } = readArguments()
 const reason = whyBuild()

@@ -1,6 +1,7 @@
 import { CHAIN_LIMITS } from '../chain/extensions/limits.ts'
 import type { EarlyAnswerOptions } from '../client/core/early-answers.ts'
 import type { Durability } from '../protocol/cluster.ts'
+import type { Key } from '../protocol/ids.ts'
 import type { ReplicationProtocolName } from '../protocol/replication.ts'
 import type { SimNetworkDiskClockSettings } from './faults/plan.ts'
 import { SSD_LATENCY_MODEL } from './kernel/disk.ts'
@@ -44,6 +45,8 @@ export interface SimClusterAndWorkloadSpec {
   readonly cachingClients: number
   /** How many of the caching clients also have a mirror. */
   readonly mirroringClients: number
+  /** What they mirror. Default: the keys of the workload. */
+  readonly mirroredPrefix?: Key
   /**
    * Whether caching clients have the cluster's secret, so that servers trust them. If an untrusted client
    * misses an invalidation, servers forbid it to cache for a while. That would hide bugs in caching.

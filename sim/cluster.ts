@@ -403,7 +403,7 @@ export class SimCluster extends SimWorld {
     const rank = clients - 1 - client
     const isOffered = supportsFeature(REPLICATION_PROTOCOLS[replication], 'delegations')
     if (!isOffered || !this.#caches(client) || rank >= mirroringClients) return undefined
-    return asKey(rank === 2 ? '{1' : '{')
+    return this.shape.mirroredPrefix ?? asKey(rank === 2 ? '{1' : '{')
   }
 
   #pipelines(client: number): boolean {

@@ -31,7 +31,7 @@ export const devCommand = defineCommand({
     'redis-port': numberOption(`Port for any Redis client. Default: ${DEFAULT_DEV_PORTS['redis-port']}`),
     'page-port': numberOption(`Port of the live page. Default: ${DEFAULT_DEV_PORTS['page-port']}`),
     'http-port': numberOption(
-      `Port of /readyz, /metrics and /status. Default: ${DEFAULT_DEV_PORTS['http-port']}`,
+      `Port of /kv for curl, and of /readyz and /metrics. Default: ${DEFAULT_DEV_PORTS['http-port']}`,
     ),
     'coordinator-port': numberOption(
       `Port for ZooKeeper clients. Default: ${DEFAULT_DEV_PORTS['coordinator-port']}`,
@@ -119,6 +119,7 @@ function readyText({ replicas, ports }: DevStore, directory: string, pagePort: n
     '',
     `  client  await connect('catenary://${LOOPBACK_ADDRESS}:${ports.native}')`,
     `  Redis   redis-cli -u redis://${LOOPBACK_ADDRESS}:${ports.redis}`,
+    `  HTTP    curl http://${LOOPBACK_ADDRESS}:${ports.http}/kv`,
     `  page    http://${LOOPBACK_ADDRESS}:${pagePort}/`,
   ].join('\n')
 }

@@ -10,6 +10,7 @@ import { parseAddress, splitCommaList } from '../options/shared-options.ts'
 import { optionsOnCommandLine, refuseOptionsExcept, refuseOptionsIfGiven } from '../options/unused-options.ts'
 import { printToStderr, printToStdout } from '../output/print.ts'
 import { coordinatorConnectionOptions } from '../target/connect-coordinators.ts'
+import { connectStore } from '../target/connect-store.ts'
 import { discoverCluster, type HttpCredentials, toHttpCredentials } from '../target/discover-cluster.ts'
 import { connectionSettingsFromUrl } from '../target/settings.ts'
 import { type ClusterTarget, nativePortCredentials, resolveClusterTarget } from '../target/target.ts'
@@ -23,7 +24,7 @@ const options = {
   connect: {
     type: 'string',
     describe:
-      'Also show a running cluster. Give its URL, or the http addresses of its processes (host:port,...). Without a value, it shows the cluster that other commands use',
+      'Show a running cluster and its keys. Give its URL, or the http addresses of its processes (host:port,...). Without a value, it shows the cluster that other commands use',
   },
   export: stringOption('Folder to write the page and the guide into, as a site that any web server can host'),
   ...coordinatorConnectionOptions,
@@ -39,7 +40,7 @@ export const labCommand = defineCommand({
   options,
   examples: {
     '$0 lab': 'the page, with the real code in the browser',
-    '$0 lab --connect': 'also shows a running cluster, live',
+    '$0 lab --connect': 'the keys and the state of a running cluster, live',
     '$0 lab --export site': 'files for the web server of a course',
   },
   epilogue: 'One data server is enough: the page finds the other members, also those that join later.',
@@ -77,7 +78,7 @@ async function serve(args: Arguments): Promise<void> {
       servers: servers.length > 0 ? servers : target.servers,
       likelyCoordinators: target.coordinators,
     })
-  await serveLabPageUntilInterrupt({ port, watch, health })
+  await serveLabPageUntilInterrupt({ port, watch, health, keys: { connect: () => connectStore(given) } })
 }
 
 /** Shows the processes whose http ports or native ports are named. */
@@ -95,7 +96,13 @@ async function serveNamed(args: Arguments, addresses: readonly string[]): Promis
     : toHttpCredentials({ ...target, ticket: null, silence: null })
   const health = ({ servers, coordinators }: ClientListenerAddresses) =>
     collectHealthForLiveView({ ...target, servers, likelyCoordinators: coordinators })
-  await serveLabPageUntilInterrupt({ port: args.port, watch: watchOf(target, access, addresses), health })
+  const keys = { connect: ({ servers }: ClientListenerAddresses) => connectStore({ ...target, servers }) }
+  await serveLabPageUntilInterrupt({
+    port: args.port,
+    watch: watchOf(target, access, addresses),
+    health,
+    keys,
+  })
 }
 
 function watchOf(

@@ -7,6 +7,7 @@ import {
   startLabServer,
 } from '../../learn/page/serve/open-lab.ts'
 import { collectHealthForLiveView } from '../commands/health.ts'
+import { connectStore } from '../target/connect-store.ts'
 import { toHttpCredentials } from '../target/discover-cluster.ts'
 import { nativePortCredentials, resolveClusterTarget } from '../target/target.ts'
 
@@ -36,6 +37,7 @@ export async function serveDemoWebPage(
       ...access,
     },
     health: ({ coordinators }) => collectHealthForLiveView({ ...target, likelyCoordinators: coordinators }),
+    keys: { connect: () => connectStore(target) },
     controls: {
       busy,
       processes: () => cluster.nodes.map(({ name, pid }) => ({ name, runs: pid !== null })),

@@ -1,4 +1,5 @@
 /** The live page of `catenary dev`. It is a separate entry of the bundle, loaded at the first visit. */
+import { connect } from '../../client/connect.ts'
 import type { DevStore } from '../../launcher/dev-store.ts'
 import { LOOPBACK_ADDRESS } from '../../launcher/forwarder.ts'
 import { type RunningLabServer, startLabServer } from '../../learn/page/serve/open-lab.ts'
@@ -8,12 +9,11 @@ import { resolveClusterTarget } from '../target/target.ts'
 /** Serves the page on a free port. */
 export function serveDevWebPage({ ports, httpPorts }: DevStore): Promise<RunningLabServer> {
   const names = new Map([...httpPorts].map(([name, port]) => [`${LOOPBACK_ADDRESS}:${port}`, name]))
+  const url = `catenary://${LOOPBACK_ADDRESS}:${ports.native}`
   return startLabServer({
     port: 0,
     watch: { addresses: [...names.keys()], names },
-    health: () =>
-      collectHealthForLiveView(
-        resolveClusterTarget({ url: `catenary://${LOOPBACK_ADDRESS}:${ports.native}`, timeout: '3s' }),
-      ),
+    keys: { connect: () => connect(url), areOpen: true },
+    health: () => collectHealthForLiveView(resolveClusterTarget({ url, timeout: '3s' })),
   })
 }

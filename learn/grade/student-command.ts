@@ -56,7 +56,16 @@ function withoutTypes(path: string, directory: string): string {
     throw new NotGradableError(
       `this Node (${process.version}) reads no TypeScript. Either install it beside the file (npm install typescript), or use Node 22.18 or newer, or give a .js file`,
     )
-  const args = ['--outDir', directory, '--target', 'es2022', '--module', 'es2022', '--skipLibCheck']
+  const args = [
+    '--outDir',
+    directory,
+    '--target',
+    'es2022',
+    '--module',
+    'es2022',
+    '--skipLibCheck',
+    '--noResolve',
+  ]
   const run = (more: readonly string[]) =>
     spawnSync(process.execPath, [compiler, path, ...args, '--moduleResolution', 'bundler', ...more], {
       encoding: 'utf8',

@@ -102,16 +102,13 @@ export interface ClusterChangeLogLine {
 }
 
 /** One event of `/live/events`. */
-export type LiveStreamEvent =
-  /** The page is served without a cluster. */
-  | { readonly type: 'alone' }
-  | {
-      readonly type: 'look'
-      readonly snapshot: LiveClusterSnapshot
-      /** The new lines of the event log. The first event carries all lines that are still kept. */
-      readonly story: readonly ClusterChangeLogLine[]
-      readonly controls: LiveProcessControls | null
-    }
+export interface LiveStreamEvent {
+  readonly type: 'look'
+  readonly snapshot: LiveClusterSnapshot
+  /** The new lines of the event log. The first event carries all lines that are still kept. */
+  readonly story: readonly ClusterChangeLogLine[]
+  readonly controls: LiveProcessControls | null
+}
 
 /** Lets viewers stop and start processes, if the page's web server started the cluster itself. */
 export interface LiveProcessControls {

@@ -33,6 +33,7 @@ function oneFile(): Plugin {
 /** The pages, with the relative paths of their sources. */
 const PAGES: Readonly<Record<string, string>> = {
   page: '.',
+  'live-page': 'ui/live',
   'student-page': 'ui/student',
 }
 

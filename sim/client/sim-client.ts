@@ -154,6 +154,14 @@ export class SimClient implements FastPathOutbox<OperationCallbacks, OperationCa
     this.#step({ type: 'mirror', nowMs: this.#now(), mirror: this.#mirror, isOpen: true })
   }
 
+  /** Returns the mirror's copy of a key, and whether the mirror would answer with it now. */
+  mirrored(key: Key): { readonly value: Uint8Array; readonly isClean: boolean } | null {
+    const mirror = this.#mirror === null ? undefined : this.#state?.mirrors.get(this.#mirror)
+    const name = mirror?.items.nameOf(key) ?? ''
+    const item = mirror?.items.byName.get(name)
+    return item ? { value: item.value, isClean: mirror?.find(name, this.process.nowMs()) === item } : null
+  }
+
   /** A mirror ends only with a lasting error, such as a damaged row. The application then opens a new one. */
   onMirrorEnd(): void {
     this.#mirror = null

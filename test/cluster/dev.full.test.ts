@@ -55,11 +55,14 @@ async function count(url: string): Promise<number> {
   }
 }
 
-test('the three printed lines work, and the data outlives a kill, other ports and other replicas', async () => {
+test('the printed lines work, and the data outlives a kill, other ports and other replicas', async () => {
   const first = await dev()
   expect(first.said).toContain('1 replica, data in ./catenary-data')
   expect(await count(first.urlOf('catenary'))).toBe(1)
-  expect(await (await fetch(first.urlOf('http'))).text()).toContain('data-live')
+  const page = /page +(\S+)/.exec(first.said)?.[1]
+  expect(await (await fetch(`${page}`)).text()).toContain('Catenary: your store')
+  for (const keys of [first.urlOf('http'), `${page}kv`])
+    expect(await (await fetch(`${keys}/count`)).text()).toBe('1')
   expect((await (await dev()).end('SIGINT')).errors).toContain('is in use by process')
   await first.end('SIGKILL')
 

@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { pathToFileURL } from 'node:url'
 import { resolvePackageFilePath } from '../../../launcher/package-file.ts'
+import { NotGradableError } from '../../../learn/grade/contract.ts'
 import type { LinearizabilityVerdict } from '../../../sim/checker/verdict.ts'
 import { defineCommand } from '../../command.ts'
 import { flagOption, stringOption } from '../../options/option-kinds.ts'
@@ -13,6 +14,12 @@ export const gradeCommand = defineCommand({
   describe: 'Grade a student’s replica (docs/labs) with many runs in a simulated network',
   positionals: studentFilePositional,
   options: {
+    lab: {
+      type: 'number',
+      choices: [1, 2, 3, 4],
+      describe: 'The lab that was assigned. A file for another one gets no points',
+      defaultDescription: 'the one that the file names',
+    },
     html: stringOption('Write a page that shows the wrong answers of clients, if there are any'),
     link: flagOption('Print a link to the page that shows the first failed run step by step'),
     ...labEventTimeoutOption,
@@ -20,16 +27,22 @@ export const gradeCommand = defineCommand({
   },
   examples: {
     '$0 lab grade ./my-replica.ts': 'every property with its points, and the shortest runs that fail',
-    '$0 lab grade ./replica.py --json | jq .points': 'for a lecturer’s script',
+    '$0 lab grade ./replica.py --lab 2 --json | jq .points': 'for a lecturer’s script',
   },
   epilogue: 'Ends with status 0: passed. 1: failed. 2: the file cannot be graded.',
-  handler: ({ file, html, link, timeout, json }) =>
+  handler: ({ file, lab, html, link, timeout, json }) =>
     withStudentFileErrorReporting({ json }, async () => {
       const { loadSubmission } = await import('../../../learn/grade/load-student.ts')
       const { gradeSubmission, formatGrade, formatRecordedStepLines, violatedProperties } = await import(
         '../../../learn/grade/grade.ts'
       )
       const submission = await loadSubmission(file, parseDurationMs(timeout, '--timeout'))
+      if (lab !== undefined && submission.lab !== lab) {
+        submission.close()
+        throw new NotGradableError(
+          `${file} says that it is lab ${submission.lab}, but lab ${lab} was assigned`,
+        )
+      }
       const { grade, verdict } = await gradeSubmission(submission).finally(submission.close)
       if (json) printJson(grade)
       else printToStdout(formatGrade(grade))

@@ -1,6 +1,7 @@
 /** Creates the simulated cluster for a run of the page. */
 
 import type { ReplicaEvent } from '../../../chain/events.ts'
+import { asKey } from '../../../protocol/ids.ts'
 import { ChainHost } from '../../../server/chain-host/host.ts'
 import type { ReplicaHostOptions } from '../../../server/hosting/host-options.ts'
 import { stepWithBrokenRule } from '../../../sim/broken/broken-replica.ts'
@@ -85,6 +86,14 @@ function shapeOf(options: InteractiveSimulationOptions): Partial<SimClusterAndWo
     serversMax: servers + SPARES_MAX,
     thinkMs: [200, 1500],
     plainClients: options.exactlyOnce ? 0 : 1,
+    // A real client would begin to listen at the tail after three writes that are as slow as these.
+    listens: 'always',
+    ...(options.mirror && {
+      cachingClients: 1 / clients,
+      mirroringClients: 1,
+      mirroredPrefix: asKey('x'),
+      delegationMs: SLOW_MOTION_LEASE_MS,
+    }),
     pace: paceOf(options),
   }
 }

@@ -33,6 +33,7 @@ const OF_COORDINATORS: MessageLook = { tone: 'lease', sign: '' }
 /** The messages whose look does not depend on their content. All that are not listed are grey dots. */
 const LOOKS: Readonly<Record<string, MessageLook>> = {
   'write-reply': { tone: 'ack', sign: '✓' },
+  'early-answer': { tone: 'ack', sign: '✓' },
   read: { tone: 'read', sign: '?' },
   failed: { tone: 'bad', sign: '✕' },
   'version-query': { tone: 'query', sign: '?' },
@@ -49,6 +50,8 @@ const LOOKS: Readonly<Record<string, MessageLook>> = {
  */
 export class MessageDescriber {
   readonly #said = new Map<string, string>()
+  /** The clients whose mirrors have been sent a notice, and have not confirmed it. */
+  readonly #noticed = new Set<string>()
 
   /** Must be called once for each message, in the order of sending. */
   tell(inFlight: InFlightMessageView): MessageDescription {
@@ -72,7 +75,7 @@ export class MessageDescriber {
     }
     return joined(
       'client',
-      batch.messages.map((message) => clientWords(message)),
+      batch.messages.map((message) => this.#mirrorWords(from, to, message) ?? clientWords(message)),
     )
   }
 
@@ -80,6 +83,31 @@ export class MessageDescriber {
     if (this.#said.get(subject) === what) return false
     this.#said.set(subject, what)
     return true
+  }
+
+  /** A mirror always has a request at the head. The one that follows a notice confirms it. */
+  #mirrorWords(
+    from: string,
+    to: string,
+    message: ClientToServerMessage | ServerToClientMessage,
+  ): Words | null {
+    const { type } = message
+    if (type === 'changes') {
+      const confirms = this.#noticed.delete(from)
+      return confirms ? { ...words(type, 'confirms'), tone: 'query', sign: '✓' } : routine(type)
+    }
+    if (type !== 'changes-reply') return null
+    const change = message.result.changes.at(-1)
+    if (change)
+      return {
+        ...words(type, `change of ${change.key}`),
+        tone: 'ack',
+        sign: bytesToDisplayText(change.value) ?? '∅',
+      }
+    const [dirty] = message.result.mirror?.delegation?.dirty ?? []
+    if (dirty === undefined) return routine(type)
+    this.#noticed.add(to)
+    return { ...words(type, `notice of ${dirty}`), tone: 'query', sign: '!' }
   }
 
   #chainWords(subject: string, message: ChainMessage): Words {
@@ -154,6 +182,7 @@ export class MessageDescriber {
 type Words = Omit<MessageDescription, 'plane' | keyof MessageLook> & Partial<MessageLook>
 
 const words = (kind: string, label: string): Words => ({ kind, label, routine: false })
+const routine = (kind: string): Words => ({ kind, label: kind, routine: true })
 
 function clientWords(message: ClientToServerMessage | ServerToClientMessage): Words {
   const { type } = message
@@ -173,7 +202,8 @@ function clientWords(message: ClientToServerMessage | ServerToClientMessage): Wo
     return { ...words(type, type), tone: 'read', sign: bytesToDisplayText(found?.value ?? null) || '∅' }
   }
   if (type === 'failed') return words(type, message.failure.code)
-  return { kind: type, label: type, routine: type === 'map-request' || type === 'map-reply' }
+  if (type === 'early-answer') return words(type, 'answer of the tail')
+  return ['map-request', 'map-reply', 'listen'].includes(type) ? routine(type) : words(type, type)
 }
 
 function joined(plane: DisplayedMessagePlane, all: readonly Words[]): MessageDescription {

@@ -26,10 +26,12 @@ export const SIMULATION_OPTIONS_SCHEMA = v.strictObject({
   /** If true, clients generate requests automatically. */
   workload: v.boolean(),
   /**
-   * If true, each write carries a unique id, so that a retried write is applied only once. Each client's
-   * first write then adds an extra log entry that opens the client's session.
+   * If true, each client has a session, as a real one does. A retried write is then applied only once, and
+   * the tail answers writes. The first entries of the log open these sessions.
    */
   exactlyOnce: v.boolean(),
+  /** If true, the last client has a mirror of the key x. */
+  mirror: v.boolean(),
   /** A coordinator takes a snapshot after this many entries. */
   snapshotEntries: integerInRangeSchema(20, 100_000),
   /** The protocol rule that is switched off. */
@@ -54,6 +56,7 @@ export const DEFAULT_BOARD_OPTIONS: InteractiveSimulationOptions = {
   durability: 'sync',
   workload: false,
   exactlyOnce: false,
+  mirror: false,
   snapshotEntries: 1000,
   mutant: null,
 }

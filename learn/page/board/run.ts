@@ -156,6 +156,7 @@ export class ForwardOnlySimulationRun {
     cluster.boot()
     await this.advance(WHOLE_WITHIN_US, () => cluster.isWhole)
     for (const name of this.visitors.keys()) this.startClient(name)
+    if (this.options.exactlyOnce) for (const visitor of this.visitors.values()) visitor.openSession()
     await this.advance(scheduler.nowUs + WARM_UP_US)
     this.startUs = scheduler.nowUs
     this.startCount = scheduler.count

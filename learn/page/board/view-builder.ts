@@ -1,4 +1,5 @@
 /** Builds the data that the page displays (the view) from the present state of the simulated cluster. */
+import { asKey } from '../../../protocol/ids.ts'
 import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.ts'
 import {
   buildChainConfigViews,
@@ -12,6 +13,7 @@ import { buildMessageFieldViews } from './message-descriptions.ts'
 import type { ForwardOnlySimulationRun } from './run.ts'
 import { buildProcessView, buildServerView } from './server-view.ts'
 import { reuseUnchangedParts } from './structural-sharing.ts'
+import { bytesToDisplayText } from './value-text.ts'
 import {
   type ClientView,
   type CoordinatorView,
@@ -79,10 +81,17 @@ export class SimulatedClusterViewBuilder {
     return [...run.visitors.values()].map(({ client, operations }) => {
       const own = operations.slice(-OPERATIONS_SHOWN_MAX)
       const { process } = client
-      if (!run.options.workload) return { ...buildProcessView(process), operations: own }
+      const copy = client.mirrored(asKey('x'))
+      const view: Omit<ClientView, 'operations'> = {
+        ...buildProcessView(process),
+        ...(copy && {
+          mirror: { value: bytesToDisplayText(copy.value), state: copy.isClean ? 'clean' : 'dirty' },
+        }),
+      }
+      if (!run.options.workload) return { ...view, operations: own }
       const drawn = buildWorkloadOperationViews(run.cluster.history.events, process.name, run.startUs)
       const all = [...drawn, ...own].sort((a, b) => a.calledMs - b.calledMs)
-      return { ...buildProcessView(process), operations: all.slice(-OPERATIONS_SHOWN_MAX) }
+      return { ...view, operations: all.slice(-OPERATIONS_SHOWN_MAX) }
     })
   }
 

@@ -175,6 +175,8 @@ export interface ChainConfigView {
 export interface ClientView extends ProcessView {
   /** Operations, newest last: at most `OPERATIONS_SHOWN_MAX`. */
   readonly operations: readonly ClientOperationView[]
+  /** The value of x in its mirror, if it has one. It is dirty while the mirror may not answer with it. */
+  readonly mirror?: Pick<KeyVersionView, 'value'> & { readonly state: 'clean' | 'dirty' }
 }
 
 export interface ClientOperationView {

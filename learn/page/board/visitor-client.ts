@@ -75,6 +75,14 @@ export class VisitorControlledClient {
     })
   }
 
+  /** Deletes an absent key, so that the reader's first write does not have to open the session. */
+  openSession(): void {
+    const { command } = toCommandAndCheckerInput({ type: 'delete', key: 'x' })
+    const destination = { type: 'slot', slot: slotOfKey('x' as Key) } as const
+    const write = { type: 'write', destination, command: command as WriteCommand, bytes: 64 } as const
+    this.client.submit({ ...write, timeoutMs: TIMEOUT_MS }, { done: () => {}, failed: () => {} })
+  }
+
   /** @returns why the operation cannot be done, or null. */
   do(operation: ClientOperation): string | null {
     const { process } = this.client

@@ -9,6 +9,7 @@ import {
   operationHasState,
   pauseTutorialWhen,
   replicasHaveFields,
+  replicasHaveKeyVersions,
 } from './stop-conditions.ts'
 
 export const CHAIN_REPLICATION_CHAPTER: Chapter = {
@@ -44,7 +45,7 @@ export const CHAIN_REPLICATION_CHAPTER: Chapter = {
       title: 'A chain of three',
       watch: [
         'Both writes go to the head, which numbers them.',
-        'The entries travel down the chain, and the acknowledgements travel back.',
+        'The entries travel down the chain. The tail answers, and its acknowledgement travels back.',
         'A version is drawn as dirty until the acknowledgement has arrived.',
       ],
       outcome: 'Both writes are answered, and both readers get the same value.',
@@ -62,7 +63,7 @@ export const CHAIN_REPLICATION_CHAPTER: Chapter = {
           'Three servers form a chain. n1 is the head, n3 is the tail, and none of them has any data yet.',
           'n1 n3',
           chainHasMembers('n1 n2 n3'),
-          replicasHaveFields('n1 n2 n3', { last: 0 }),
+          replicasHaveKeyVersions('n1 n2 n3', ''),
         ),
         pauseTutorialWhen(
           'Two clients write x at the same time, and both send their write to the head.',
@@ -71,27 +72,27 @@ export const CHAIN_REPLICATION_CHAPTER: Chapter = {
           operationHasState('put x=B', 'open'),
         ),
         pauseTutorialWhen(
-          'The head has numbered the two writes in the order of their arrival. Every server will use this order.',
+          'The head has numbered the writes 5 and 6, in the order of their arrival. Lower numbers were used when the clients connected.',
           'n1 n1>n2',
-          replicasHaveFields('n1', { last: 2 }),
-          replicasHaveFields('n1', { commit: 0 }),
+          replicasHaveFields('n1', { last: 6 }),
+          replicasHaveFields('n1', { commit: 4 }),
         ),
         pauseTutorialWhen(
-          'Both writes have reached the tail, so every server has them. The tail has committed them.',
-          'n3 n3>n2',
-          replicasHaveFields('n3', { commit: 2 }),
-          replicasHaveFields('n1 n2 n3', { last: 2 }),
+          'Both writes have reached the tail, so every server has them. The tail has committed them, and answers the clients.',
+          'n3 n3>client-1 n3>client-2',
+          replicasHaveFields('n3', { commit: 6 }),
+          replicasHaveFields('n1 n2 n3', { last: 6 }),
         ),
         pauseTutorialWhen(
-          'The acknowledgements have travelled back, and the head has answered both clients.',
+          'Both clients have their answers. An acknowledgement has also travelled back, so all servers know of the commit.',
           'n1 client-1 client-2',
+          replicasHaveFields('n1 n2 n3', { commit: 6 }),
           allConditionsHold(operationHasState('put x=A', 'ok'), operationHasState('put x=B', 'ok')),
-          replicasHaveFields('n1 n2 n3', { commit: 2 }),
         ),
         pauseTutorialWhen(
-          'Both clients have read x at the tail. Both got version 2, the write that the head numbered last.',
+          'Both clients have read x at the tail. Both got version 6, the write that the head numbered last.',
           'n3 client-1 client-2',
-          ({ clients }) => clients.every(({ operations }) => operations[1]?.answer?.includes('version 2')),
+          ({ clients }) => clients.every(({ operations }) => operations[1]?.answer?.includes('version 6')),
           isLinearizable,
         ),
       ],

@@ -29,6 +29,13 @@ const START = pauseTutorialWhen(
   replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
 )
 
+const ANSWERED_LATE = pauseTutorialWhen(
+  'The shorter chain has committed the write, and client 1 has its answer.',
+  'client-1',
+  operationHasState('put x=B', 'ok'),
+  operationLatencyInRange('put x=B', [2000, 6000]),
+)
+
 const dies = (
   id: string,
   title: string,
@@ -45,7 +52,6 @@ const dies = (
       'When is the write answered?',
     ],
     outcome,
-    options: { exactlyOnce: true },
     actions: [
       timedPutAction(0, 'client-1', 'x', 'A'),
       ...fault.filter(({ atMs }) => atMs < SCENARIO_START_MS + 1000),
@@ -58,15 +64,9 @@ const dies = (
       START,
       ...stops,
       pauseTutorialWhen(
-        'The shorter chain has committed the write, and client 1 has its answer.',
-        'client-1',
-        operationHasState('put x=B', 'ok'),
-      ),
-      pauseTutorialWhen(
-        'Client 2 reads x and gets B. The failure has cost a few seconds, but no data.',
+        'Client 2 reads x and gets B. The failure has stopped the chain for a few seconds, but has cost no data.',
         'client-2',
         operationReturnedValue('get x', 'B'),
-        operationLatencyInRange('put x=B', [2000, 6000]),
         isLinearizable,
       ),
     ],
@@ -113,7 +113,6 @@ export const REPLICA_FAILURES_CHAPTER: Chapter = {
       title: 'Nobody decides',
       watch: ['n2 stays a member.', 'The write gets no answer.'],
       outcome: 'The write is never answered, and n2 stays a member.',
-      options: { exactlyOnce: true },
       actions: [
         timedPutAction(0, 'client-1', 'x', 'A'),
         ...COORDINATOR_NAMES.map((coordinator) => timedCrashAction(900, coordinator)),
@@ -182,6 +181,7 @@ export const REPLICA_FAILURES_CHAPTER: Chapter = {
           replicasHaveKeyVersions('n2', 'B dirty, A clean'),
           operationHasState('put x=B', 'open'),
         ),
+        ANSWERED_LATE,
       ],
     ),
     dies(
@@ -215,25 +215,27 @@ export const REPLICA_FAILURES_CHAPTER: Chapter = {
           replicasHaveKeyVersions('n3', 'B dirty, A clean'),
           operationHasState('put x=B', 'open'),
         ),
+        ANSWERED_LATE,
       ],
     ),
     dies(
       'tail',
       'The tail dies',
       TAIL,
-      'n3 had committed the write and shown it to a reader, and no other server knew this. n2 becomes the tail and commits the write before it answers anything. The reader gets B again.',
+      'n3 had committed the write, answered it and shown it to a reader, and no other server knew this. n2 becomes the tail and commits the write before it answers anything. The reader gets B again.',
       [
         pauseTutorialWhen(
-          'The tail has committed B. Its acknowledgement is slow, so the other servers do not know this.',
+          'The tail has committed B, and answers client 1. Its acknowledgement is slow, so the other servers do not know this.',
           'n3 n3>n2',
           replicasHaveKeyVersions('n3', 'B clean'),
           replicasHaveKeyVersions('n1 n2', 'B dirty, A clean'),
           linkHasFault('n3>n2', 'slow'),
         ),
         pauseTutorialWhen(
-          'Client 2 has read B at the tail. From now on, this value must not be lost.',
-          'client-2 n3',
+          'Client 1 has its answer, and client 2 has read B at the tail. So this value must not be lost.',
+          'client-1 client-2 n3',
           operationReturnedValue('get x at n3', 'B'),
+          operationHasState('put x=B', 'ok'),
         ),
         pauseTutorialWhen(
           'The tail dies. n1 and n2 have the write, but neither knows that it was committed.',

@@ -114,7 +114,7 @@ export const READS_AT_THE_TAIL_CHAPTER: Chapter = {
           'Client 1 has its answer. No reader saw B too early, and none will see A again.',
           'client-1',
           operationHasState('put x=B', 'ok'),
-          replicasHaveKeyVersions('n1 n2 n3', 'B clean'),
+          replicasHaveKeyVersions('n3', 'B clean'),
           isLinearizable,
         ),
       ],

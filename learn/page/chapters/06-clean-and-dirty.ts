@@ -20,7 +20,7 @@ export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
   summary:
     'Each server knows whether it may answer a read by itself. If it may not, it sends the tail one short query.',
   question: {
-    text: 'In CRAQ, every server answers reads, and asks another server only if it must. A write of x has passed the middle server and is not acknowledged yet. There is no write of y. Two reads reach the middle server, one of x and one of y. Which of them causes messages between servers?',
+    text: 'In CRAQ, every server answers reads, and asks another server only if it must. A write of x has passed the middle server, which has no acknowledgement of it yet. There is no write of y. Two reads reach the middle server, one of x and one of y. Which of them causes messages between servers?',
     choices: ['only the read of x', 'only the read of y', 'both', 'neither'],
     answer: 0,
     picturedAt: 1,
@@ -88,18 +88,18 @@ export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
       untilMs: SCENARIO_START_MS + 3000,
       stops: [
         pauseTutorialWhen(
-          'In CRAQ, every server answers reads. x and y are A, and clean everywhere. The versions v1 and v2 count the writes of all keys.',
+          'In CRAQ, every server answers reads. x and y are A, and clean everywhere. One counter gives the versions of all keys.',
           'n1 n2 n3',
           replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
           replicasHaveKeyVersions('n1 n2 n3', 'A clean', 'y'),
         ),
         pauseTutorialWhen(
-          'Client 1 writes x = B. Now n2 has two versions of x: the value B (v3) is dirty, and the value A is clean.',
+          'Client 1 writes x = B. Now n2 has two versions of x: the value B (v7) is dirty, and the value A is clean.',
           'n2',
           replicasHaveKeyVersions('n2', 'B dirty, A clean'),
         ),
         pauseTutorialWhen(
-          'The tail has committed x = B as version 3, but its acknowledgement is slow. At n2, x is still dirty.',
+          'The tail has committed x = B as version 7, and answers client 1. Its acknowledgement is slow, so x is still dirty at n2.',
           'n3 n3>n2',
           replicasHaveKeyVersions('n3', 'B clean'),
           replicasHaveKeyVersions('n2', 'B dirty, A clean'),
@@ -120,9 +120,9 @@ export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
           replicasHaveKeyVersions('n2', 'B dirty, A clean'),
         ),
         pauseTutorialWhen(
-          'The tail replies only that version 3 is committed. n2 already has its value, which is B.',
+          'The tail replies only that version 7 is committed. n2 already has its value, which is B.',
           'n3 n3>n2',
-          messageIsInFlight('n3>n2', 'version-reply 3'),
+          messageIsInFlight('n3>n2', 'version-reply 7'),
           operationHasState('get x at n2', 'open'),
         ),
         pauseTutorialWhen(

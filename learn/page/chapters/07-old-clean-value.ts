@@ -32,15 +32,16 @@ const BEGINNING = [
   pauseTutorialWhen(
     'n3 has committed B. The head does not know it yet, because the acknowledgement is on a link that is 50 times slower.',
     'n3 n2>n1',
-    messageIsInFlight('n2>n1', 'ack 2'),
+    messageIsInFlight('n2>n1', 'ack 6'),
     replicasHaveKeyVersions('n3', 'B clean'),
     replicasHaveKeyVersions('n1', 'B dirty, A clean'),
     linkHasFault('n2>n1', 'slow'),
   ),
   pauseTutorialWhen(
-    'Client 2 has read x at the tail, and got B.',
+    'The tail has answered the write. Client 2 has read x there, and got B.',
     'client-2 n3',
     operationReturnedValue('get x at n3', 'B'),
+    operationHasState('put x=B', 'ok'),
     isLinearizable,
   ),
 ]
@@ -83,10 +84,10 @@ export const OLD_CLEAN_VALUE_CHAPTER: Chapter = {
           replicasHaveKeyVersions('n1', 'B dirty, A clean'),
         ),
         pauseTutorialWhen(
-          'The head answers A. Both values were committed, but client 2 has read the old one after the new one.',
+          'The head answers A. That value was once committed, but the write of B is done, and client 2 has even seen B.',
           'client-2 n1',
           operationReturnedValue('get x at n1', 'A'),
-          checkerBlamesOperations('get x at n3', 'get x at n1'),
+          checkerBlamesOperations('put x=B', 'get x at n1'),
           replicasHaveKeyVersions('n1', 'B dirty, A clean'),
         ),
       ],
@@ -113,9 +114,9 @@ export const OLD_CLEAN_VALUE_CHAPTER: Chapter = {
           replicasHaveKeyVersions('n1', 'B dirty, A clean'),
         ),
         pauseTutorialWhen(
-          'The tail replies that version 2, which has the value B, is committed.',
+          'The tail replies that version 6, which has the value B, is committed.',
           'n3 n3>n1',
-          messageIsInFlight('n3>n1', 'version-reply 2'),
+          messageIsInFlight('n3>n1', 'version-reply 6'),
         ),
         pauseTutorialWhen(
           'The head answers B. The two reads agree, at the price of one version query to the tail.',

@@ -82,11 +82,11 @@ export const WHO_DECIDES_MEMBERSHIP_CHAPTER: Chapter = {
       title: 'A broken link inside the chain',
       watch: ['All servers are alive.', 'Which server is missing in the new epoch?'],
       outcome: 'The new epoch has one member less, and the write is answered.',
-      options: { exactlyOnce: true },
       actions: [
         timedPutAction(0, 'client-1', 'x', 'A'),
         timedLinkCutAction(900, 'n1', 'n2'),
-        timedPutAction(4000, 'client-1', 'x', 'B'),
+        // The write follows the cut at once, so it meets the broken link however quick the manager is.
+        timedPutAction(901, 'client-1', 'x', 'B'),
       ],
       untilMs: SCENARIO_START_MS + 12_000,
       stops: [
@@ -108,12 +108,13 @@ export const WHO_DECIDES_MEMBERSHIP_CHAPTER: Chapter = {
           'n1 client-1',
           replicasHaveKeyVersions('n1', 'B dirty, A clean'),
           replicasHaveKeyVersions('n2 n3', 'A clean'),
+          replicasHaveFields('n1 n2 n3', { epoch: 1 }),
         ),
         pauseTutorialWhen(
           'The broken link was reported to the manager. It removes n2, although n2 is healthy.',
           'coordinators n2',
           chainHasMembers('n1 n3'),
-          serversHaveLease('n2'),
+          negateCondition(processesAreDown('n2')),
         ),
         pauseTutorialWhen(
           'Each decision has a number, its epoch. n1 and n3 have learnt of epoch 3, in which they are neighbours.',
@@ -125,7 +126,7 @@ export const WHO_DECIDES_MEMBERSHIP_CHAPTER: Chapter = {
           'The write has passed through the shorter chain, and client 1 has its answer.',
           'client-1',
           operationHasState('put x=B', 'ok'),
-          replicasHaveKeyVersions('n1 n3', 'B clean'),
+          replicasHaveKeyVersions('n3', 'B clean'),
           isLinearizable,
         ),
       ],
@@ -139,7 +140,6 @@ export const WHO_DECIDES_MEMBERSHIP_CHAPTER: Chapter = {
       ],
       outcome:
         'For a while there are two heads, with different epochs. n2 refuses what n1 sends, the client tries n2, and n1 learns that it is no longer a member.',
-      options: { exactlyOnce: true },
       actions: oldHead,
       untilMs: SCENARIO_START_MS + 16_000,
       stops: [
@@ -206,11 +206,11 @@ export const WHO_DECIDES_MEMBERSHIP_CHAPTER: Chapter = {
           operationLatencyInRange('put x=A', [0, 200]),
         ),
         pauseTutorialWhen(
-          'Writing A took less than 0.2 seconds. Writing B took more than 0.5 seconds, because no write can skip n2.',
+          'Writing A took less than 0.2 seconds. Writing B took more than 0.3 seconds, because no write can skip n2.',
           'client-1 n2',
           operationHasState('put x=B', 'ok'),
           operationLatencyInRange('put x=A', [0, 200]),
-          operationLatencyInRange('put x=B', [500, 1500]),
+          operationLatencyInRange('put x=B', [300, 1500]),
         ),
         pauseTutorialWhen(
           'The servers measure their links with small test messages. n1 and n3 have reported that n2 answers slowly.',
@@ -237,7 +237,7 @@ export const WHO_DECIDES_MEMBERSHIP_CHAPTER: Chapter = {
           'client-1',
           operationHasState('put x=C', 'ok'),
           operationLatencyInRange('put x=C', [0, 200]),
-          replicasHaveKeyVersions('n1 n3', 'C clean'),
+          replicasHaveKeyVersions('n3', 'C clean'),
           negateCondition(replicasHaveKeyVersions('n2', 'C clean')),
           isLinearizable,
         ),

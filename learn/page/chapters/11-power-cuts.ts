@@ -20,8 +20,11 @@ import {
   violatesInvariant,
 } from './stop-conditions.ts'
 
-/** Slow disks, so that the reader can see the time before a write is durable. */
-const SLOW_DISKS = { fsyncMs: 200, sessionTimeoutMs: 2000 }
+/**
+ * Slow disks, so that the reader can see the time before a write is durable. Without sessions, the log holds
+ * only the writes of the story, and no client repeats one.
+ */
+const SLOW_DISKS = { fsyncMs: 200, sessionTimeoutMs: 2000, exactlyOnce: false }
 
 /**
  * The second write comes more than five seconds after the first, which a store has then written to its disk.
@@ -105,7 +108,7 @@ export const POWER_CUTS_CHAPTER: Chapter = {
         'What does the observer report, and when?',
       ],
       outcome: 'The observer reports a broken rule, AckAfterDurable, although no server has failed.',
-      options: { fsyncMs: 500, mutant: 'ack-before-durable' },
+      options: { fsyncMs: 500, exactlyOnce: false, mutant: 'ack-before-durable' },
       actions: [timedPutAction(0, 'client-1', 'x', 'A')],
       fromMs: SCENARIO_START_MS - 100,
       untilMs: SCENARIO_START_MS + 2000,

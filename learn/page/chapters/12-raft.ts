@@ -1,10 +1,19 @@
 import { simulateElectionPerCandidate } from '../raft-board/elections.ts'
 import {
+  FREE_ENSEMBLE,
+  LiveRaftEnsemble,
+  type LiveRaftSetup,
+  LOST_MAJORITY_ENTRY,
+  TWO_LEADERS,
+} from '../raft-board/live-ensemble.ts'
+import {
   fastLogBacktrackingScene,
   firstElectionScene,
   forgottenVoteScene,
   lateSnapshotScene,
+  leaderCrashScene,
   longestLogMustNotWinScene,
+  preVoteScene,
 } from '../raft-board/scenes.ts'
 import type { Chapter } from './chapter.ts'
 import { createSlideshowScenario } from './scene.ts'
@@ -12,6 +21,17 @@ import { createSlideshowScenario } from './scene.ts'
 const LOGS = { S1: '5 6 7', S2: '5 8', S3: '5 8' }
 
 const REFUSAL = ['What does the follower send when it refuses?', 'From which entry does the leader continue?']
+
+const liveScenario = (id: string, title: string, live: LiveRaftSetup) => ({
+  ...createSlideshowScenario(
+    id,
+    title,
+    live.challenge?.lesson ?? 'Commands are committed whenever a majority can reach each other.',
+    () => [new LiveRaftEnsemble(live).frame],
+    ['Each message carries one entry. Time stands still while a menu is open.'],
+  ),
+  live,
+})
 
 export const RAFT_CHAPTER: Chapter = {
   id: '12-raft',
@@ -35,9 +55,16 @@ export const RAFT_CHAPTER: Chapter = {
     createSlideshowScenario(
       'first-election',
       'Timers, heartbeats and a first election',
-      'S2 times out first, and leads term 1. When its heartbeats stop, S1 is elected in term 2.',
+      'S2 times out first, and leads term 1. Its heartbeats keep the others from starting an election.',
       firstElectionScene,
       ['Whose timer runs out first?', 'What sets a timer back?'],
+    ),
+    createSlideshowScenario(
+      'leader-crash',
+      'A command, and a crash',
+      'S2 commits a command. When its heartbeats stop, S1 is elected in term 2, and has that command.',
+      leaderCrashScene,
+      ['When is the command committed, and who knows it?'],
     ),
     createSlideshowScenario(
       'longest',
@@ -105,5 +132,15 @@ export const RAFT_CHAPTER: Chapter = {
       lateSnapshotScene,
       ['The slots that the snapshot replaces.'],
     ),
+    createSlideshowScenario(
+      'pre-vote',
+      'A trial round: the pre-vote',
+      'In the paper, a server that returns deposes a healthy leader. With pre-votes, it does not.',
+      preVoteScene,
+      ['The term of S3 while it is cut off.'],
+    ),
+    liveScenario('live', 'Your own ensemble', FREE_ENSEMBLE),
+    liveScenario('two-leaders', 'Challenge: two leaders', TWO_LEADERS),
+    liveScenario('figure-8', 'Challenge: lose an entry that a majority has', LOST_MAJORITY_ENTRY),
   ],
 }

@@ -15,7 +15,7 @@ const chainOf = (servers: number, id: string, title: string, outcome: string): S
   createSimulatedClusterScenario({
     id,
     title,
-    watch: ['The write travels down the chain and back, one step after another.'],
+    watch: ['The write travels down the chain, one step after another.'],
     outcome,
     options: { servers, replicationFactor: servers },
     actions: [timedPutAction(-1500, 'client-1', 'x', 'A'), timedPutAction(0, 'client-1', 'x', 'B')],
@@ -35,22 +35,22 @@ const chainOf = (servers: number, id: string, title: string, outcome: string): S
         replicasHaveKeyVersions('n2', 'A clean'),
       ),
       pauseTutorialWhen(
-        `After ${servers} messages, the tail commits. In the original paper it answers the client now, with message ${servers + 1}.`,
-        `n${servers}`,
+        `After ${servers} messages, the tail commits. It answers the client with message ${servers + 1}.`,
+        `n${servers} n${servers}>client-1`,
         replicasHaveKeyVersions(`n${servers}`, 'B clean'),
         replicasHaveKeyVersions('n1', 'B dirty, A clean'),
       ),
       pauseTutorialWhen(
-        `In CRAQ the head answers, and our client can ask the tail as well. The acknowledgement has needed ${servers - 1} more messages to reach it.`,
-        'n1 n1>client-1',
-        replicasHaveKeyVersions('n1', 'B clean'),
-        operationHasState('put x=B', 'open'),
-      ),
-      pauseTutorialWhen(
-        `Client 1 has its answer after ${2 * servers} messages in a row, or about ${40 * servers} ms.`,
+        `Client 1 has its answer after ${servers + 1} messages in a row, or about ${20 * (servers + 1)} ms. At the head, B is still dirty.`,
         'client-1',
         operationHasState('put x=B', 'ok'),
-        operationLatencyInRange('put x=B', [30 * servers, 54 * servers]),
+        operationLatencyInRange('put x=B', [15 * (servers + 1), 26 * (servers + 1)]),
+        replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+      ),
+      pauseTutorialWhen(
+        `The acknowledgement has needed ${servers - 1} messages to reach the head. It answers, too, in case the answer of the tail was lost.`,
+        'n1 n1>client-1',
+        replicasHaveKeyVersions('n1', 'B clean'),
       ),
     ],
   })
@@ -107,8 +107,8 @@ export const CHAIN_OR_QUORUM_CHAPTER: Chapter = {
           replicasHaveKeyVersions('n3', 'A clean'),
         ),
         pauseTutorialWhen(
-          'The tail has committed B. The acknowledgement must pass through the slow n2, too.',
-          'n2 n3>n2',
+          'The tail commits B only now. It had to hear from the slow n2 that B is on the disks.',
+          'n2 n3',
           replicasHaveKeyVersions('n3', 'B clean'),
           messageIsInFlight('n3>n2', 'ack'),
         ),
@@ -124,13 +124,13 @@ export const CHAIN_OR_QUORUM_CHAPTER: Chapter = {
       3,
       'three',
       'A chain of three',
-      'The write takes about 120 ms: six message delays of 20 ms, and the disks.',
+      'The write takes about 80 ms: four message delays of 20 ms, and the disks.',
     ),
     chainOf(
       5,
       'five',
       'A chain of five',
-      'The write takes about 200 ms: ten message delays of 20 ms, and the disks.',
+      'The write takes about 120 ms: six message delays of 20 ms, and the disks.',
     ),
   ],
 }

@@ -8,6 +8,7 @@
  */
 import type { TutorialRunScript } from '../board/guided-run.ts'
 import type { ProtocolRaceSettings, RaceProtocolName } from '../race/conditions.ts'
+import type { LiveRaftSetup } from '../raft-board/live-ensemble.ts'
 import type { SlideshowFrame } from '../stage/frame.ts'
 import type { OperationTimeBar } from './bars.ts'
 
@@ -81,6 +82,10 @@ export interface SlideshowScenario extends Named {
    * Raft logs that the reader can edit, after which the frames are recomputed. Only some scenarios have them.
    */
   readonly logs?: EditableRaftLogs
+  /**
+   * Raft servers that the reader drives. `frames` then has only their first picture, for the printed guide.
+   */
+  readonly live?: LiveRaftSetup
 }
 
 /** Raft logs that the reader can edit. Each server's log is a text with the terms of its entries: `5 6 7`. */

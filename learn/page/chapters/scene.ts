@@ -21,15 +21,15 @@ export const createSlideshowScenario = (
 type Usual = 'options' | 'fromMs' | 'expect'
 
 /**
- * Creates a scenario that runs in a simulated cluster. By default it uses the default options, and is
+ * Creates a scenario that runs in a simulated cluster. By default its clients have sessions, and it is
  * expected to be linearizable. By default the display also skips the first 800 ms of the scenario's actions.
  */
 export const createSimulatedClusterScenario = (
   scenario: Omit<SimulatedClusterScenario, 'kind' | Usual> & Partial<Pick<SimulatedClusterScenario, Usual>>,
 ): SimulatedClusterScenario => ({
   kind: 'board',
-  options: {},
   fromMs: SCENARIO_START_MS + 800,
   expect: { verdict: 'linearizable' },
   ...scenario,
+  options: { exactlyOnce: true, ...scenario.options },
 })

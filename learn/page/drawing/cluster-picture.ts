@@ -285,7 +285,7 @@ function raftRowsOf({ raft }: CoordinatorView): Row[] {
 
 function clientOf(client: ClientView, context: Context): Machine {
   const { layers, culprits = [], titles } = context
-  const { name, operations } = client
+  const { name, operations, mirror } = client
   const title = titles?.[name] ?? name.replace('-', ' ')
   const shown = operations.filter(
     ({ id }, i) => i >= operations.length - OPERATIONS_MAX || culprits.includes(id),
@@ -298,12 +298,15 @@ function clientOf(client: ClientView, context: Context): Machine {
   const rows = shown.map((operation) => [
     itemOf(operation, layers.logs ? operationInFull(operation) : operationInWords(operation, context)),
   ])
+  const copy: Item[] = mirror
+    ? [plainText('mirror'), { type: 'value', text: mirror.value ?? '∅', tone: mirror.state }]
+    : []
   return {
     name,
     kind: 'client',
     label: title,
     isOut: isGone(client),
-    rows: [[plainText(title)], ...rows, ...faultsOf(client)],
+    rows: [[plainText(title)], ...rowIfAny(copy), ...rows, ...faultsOf(client)],
   }
 }
 

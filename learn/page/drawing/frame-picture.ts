@@ -40,17 +40,19 @@ export function wavesOf({ waves, nodes, arrows }: SlideshowFrame): readonly Slid
 
 /**
  * @param played - how many of its waves have been played, also as a fraction. After the last one, the newest
- * message of each direction rests on its way.
+ * message of each direction rests on its way. Many clients share a coordinator's box, so there it is only the
+ * newest of each link.
  */
 export function framePicture(frame: SlideshowFrame, played = Infinity): Picture {
   const wave = wavesOf(frame)[Math.floor(played)]
   const share = wave === undefined ? 0 : played % 1
   const nodes = wave?.nodes ?? frame.nodes
+  const isTree = nodes.some(({ znodes }) => znodes !== undefined)
+  const isOnSameWay = (a: SlideshowMessageArrow, b: SlideshowMessageArrow) =>
+    haveSameEnds(a, b) && (isTree || a.from === b.from)
   const arrows =
     wave?.arrows ??
-    frame.arrows.filter(
-      (arrow) => arrow === frame.arrows.findLast(({ from, to }) => from === arrow.from && to === arrow.to),
-    )
+    frame.arrows.filter((arrow) => arrow === frame.arrows.findLast((other) => isOnSameWay(arrow, other)))
   const messages = arrows.map((arrow, i): Message => {
     const { from, to, sign, outcome, label, fields } = arrow
     const end = outcome === 'lost' ? LOST_AT : wave === undefined ? RESTS_AT : 1
@@ -64,7 +66,7 @@ export function framePicture(frame: SlideshowFrame, played = Infinity): Picture 
   const isLinked = (way: Link) => links.some((link) => haveSameEnds(link, way))
   const isRing = nodes.some(({ term }) => term !== null)
   return {
-    layout: isRing ? 'ring' : nodes.some(({ znodes }) => znodes !== undefined) ? 'tree' : 'chain',
+    layout: isRing ? 'ring' : isTree ? 'tree' : 'chain',
     machines: nodes.map((node) =>
       isRing ? raftServerOf(node, share * (wave?.ticks[node.id] ?? 0)) : machineOf(node),
     ),

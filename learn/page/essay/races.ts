@@ -52,7 +52,8 @@ export const CRAQ_VERSUS_RAFT_RACE_CHOICES: readonly EssayRaceChoice[] = [
     title: 'A few writes',
     conditions: conditionsOf('healthy', { protocols: RIVALS, rate: 30, readPercent: 0 }),
     shows: 'write',
-    verdict: 'Raft wins under a light load. Its leader sends a write to both followers at once.',
+    verdict:
+      'Raft wins narrowly. Both need four messages in a row, but its leader sends the value to both followers at once.',
   },
   {
     title: 'One slow server',

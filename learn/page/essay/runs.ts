@@ -5,7 +5,7 @@
 import type { TimedVisitorAction } from '../board/action.ts'
 import type { TutorialRunScript } from '../board/guided-run.ts'
 import type { InteractiveSimulationOptions } from '../board/options.ts'
-import type { TutorialPausePoint } from '../board/stop.ts'
+import type { TutorialPausePoint, ViewAndVerdictPredicate } from '../board/stop.ts'
 import {
   SCENARIO_START_MS,
   timedCrashAction,
@@ -15,12 +15,14 @@ import {
   timedPutAction,
 } from '../chapters/actions.ts'
 import {
+  allConditionsHold,
   chainHasMembers,
   checkerBlamesOperations,
   isLinearizable,
   messageIsInFlight,
   negateCondition,
   operationHasState,
+  operationLatencyInRange,
   operationReturnedValue,
   pauseTutorialWhen,
   processesAreDown,
@@ -63,7 +65,7 @@ function trial(
   return {
     title,
     // The essay does not speak of disks, so the servers send no messages about them.
-    options: { coordinators: 1, durability: 'memory', ...options },
+    options: { coordinators: 1, durability: 'memory', exactlyOnce: true, ...options },
     actions: [...PREPARATION, ...story],
     fromMs: SCENARIO_START_MS + STORY_MS - 1,
     untilMs: SCENARIO_START_MS + 20_000,
@@ -87,7 +89,7 @@ export const OPENING_FIGURE_SCENARIO = trial(
     pauseTutorialWhen(
       'The reader has B.',
       '',
-      (view, verdict) => WRITTEN(view, verdict) && operationReturnedValue('get x at n1', 'B')(view, verdict),
+      allConditionsHold(WRITTEN, operationReturnedValue('get x at n1', 'B')),
     ),
   ],
 )
@@ -109,11 +111,7 @@ export const PLAIN_CHAIN_REPLICATION_SCENARIOS = [
         'n3',
         replicasHaveKeyVersions('n3', 'B clean'),
       ),
-      pauseTutorialWhen(
-        'The acknowledgement has travelled back. The write is done.',
-        WRITING_CLIENT_NAME,
-        WRITTEN,
-      ),
+      pauseTutorialWhen('The tail has answered the writer. The write is done.', WRITING_CLIENT_NAME, WRITTEN),
       pauseTutorialWhen(
         'The reader asks the tail, and gets B.',
         READING_CLIENT_NAME,
@@ -168,6 +166,7 @@ export const CLEAN_AND_DIRTY_SCENARIOS = [
       pauseTutorialWhen(
         'B has reached the tail. Its acknowledgement has made B clean everywhere.',
         '',
+        replicasHaveKeyVersions('n1 n2 n3', 'B clean'),
         WRITTEN,
       ),
     ],
@@ -178,9 +177,10 @@ const SLOW_ACK = [slow('n2', 'n1', 40), WRITE, read(110, 'n3'), read(190, 'n1')]
 const SEEN_AT_TAIL = [
   begin('A is clean everywhere. The link back to the head is slow today.'),
   pauseTutorialWhen(
-    'The tail has committed B, and the reader has seen it there. The head does not know yet.',
+    'The write of B is done, and the reader has seen B at the tail. The head does not know yet.',
     `n3 ${READING_CLIENT_NAME}`,
     operationReturnedValue('get x at n3', 'B'),
+    WRITTEN,
     replicasHaveKeyVersions('n1', 'B dirty, A clean'),
   ),
 ]
@@ -214,7 +214,7 @@ export const INCORRECT_READ_SCENARIOS = [
         'Wrong: the head answers with its clean value, A. The reader has gone back in time.',
         READING_CLIENT_NAME,
         operationReturnedValue('get x at n1', 'A'),
-        checkerBlamesOperations('get x at n3', 'get x at n1'),
+        checkerBlamesOperations('put x=B', 'get x at n1'),
       ),
     ],
     { mutant: 'old-clean-value' },
@@ -257,11 +257,9 @@ function death(role: string, server: string, repair: string): EssayScenario {
       pauseTutorialWhen(
         'The write is done, and both servers have B.',
         WRITING_CLIENT_NAME,
-        WRITTEN,
-        replicasHaveKeyVersions(others, 'B clean'),
+        allConditionsHold(WRITTEN, replicasHaveKeyVersions(others, 'B clean')),
       ),
     ],
-    { exactlyOnce: true }, // lets the writer repeat a write that it has sent to a dead head
   )
 }
 
@@ -328,4 +326,67 @@ export const REMOVED_MEMBER_LEASE_SCENARIOS = [
       isLinearizable,
     ),
   ]),
+]
+
+const mirrorHas =
+  (wanted: string): ViewAndVerdictPredicate =>
+  ({ clients }) =>
+    clients.some(({ mirror }) => `${mirror?.value} ${mirror?.state}` === wanted)
+
+const readThroughMirror = (afterMs: number) => timedGetAction(STORY_MS + afterMs, READING_CLIENT_NAME, 'x')
+const MIRRORED = pauseTutorialWhen(
+  'The reader has a mirror, in which A is clean.',
+  READING_CLIENT_NAME,
+  mirrorHas('A clean'),
+)
+
+export const MIRROR_SCENARIOS = [
+  trial(
+    'Read when clean',
+    [readThroughMirror(0)],
+    [
+      MIRRORED,
+      pauseTutorialWhen(
+        'The reader has A at once. It has sent no message.',
+        READING_CLIENT_NAME,
+        operationReturnedValue('get x', 'A'),
+        operationLatencyInRange('get x', [0, 1]),
+      ),
+    ],
+    { mirror: true },
+  ),
+  trial(
+    'Write B, and read meanwhile',
+    [slow('n2', 'n3', 15), WRITE, readThroughMirror(130)],
+    [
+      MIRRORED,
+      pauseTutorialWhen(
+        'The head holds the write back, and first warns the mirror.',
+        'n1',
+        messageIsInFlight(`n1>${READING_CLIENT_NAME}`, 'notice'),
+        replicasHaveKeyVersions('n1', 'A clean'),
+      ),
+      pauseTutorialWhen(
+        'The mirror has marked its value as dirty, and confirms that. Then the write may begin.',
+        READING_CLIENT_NAME,
+        mirrorHas('A dirty'),
+        messageIsInFlight(`${READING_CLIENT_NAME}>n1`, 'confirms'),
+        replicasHaveKeyVersions('n1', 'A clean'),
+      ),
+      pauseTutorialWhen(
+        'A read finds the dirty value, so it has asked the chain. B is not committed yet, and it gets A.',
+        READING_CLIENT_NAME,
+        operationReturnedValue('get x', 'A'),
+        operationLatencyInRange('get x', [10, 500]),
+        replicasHaveKeyVersions('n3', 'A clean'),
+      ),
+      pauseTutorialWhen(
+        'The write is done, and the head has sent B to the mirror, where it is clean.',
+        READING_CLIENT_NAME,
+        mirrorHas('B clean'),
+        WRITTEN,
+      ),
+    ],
+    { mirror: true },
+  ),
 ]

@@ -71,7 +71,7 @@ export class ProtocolRunSimulator implements ProtocolPanelDataSource {
     this.#testbed = new SimulatedTestbed({
       ...raceSettingsToTestbedOptions(protocol, conditions),
       rng: new Rng(conditions.seed).fork('race'),
-      listens: 'never', // the race shows the ack on its way back to the head, as the chapters do
+      listens: 'always', // a real client would begin to after three writes, and a race may have only one
     })
     this.history = new HistoryRecorder(this.#testbed.cluster.scheduler)
   }
@@ -210,6 +210,7 @@ const CLIENT_PURPOSES: Readonly<Record<string, MessagePurpose>> = {
   'read-reply': 'read',
   write: 'write',
   'write-reply': 'write',
+  'early-answer': 'write',
 }
 
 /** Returns the purpose of each message in a batch. Between replicas, a message with a value is a write. */

@@ -67,20 +67,14 @@ export const PROTOCOL_RACE_SCENARIOS: readonly ProtocolRaceScenario[] = [
       'A leader or a primary sends the value to all other replicas at once. A head sends it only to its successor.',
     ),
     stop(
-      60,
-      'Raft and primary/backup have answered after four message delays. The acknowledgement of a chain is still on its way back.',
-      'raft-lease',
-      'primary-backup',
-    ),
-    stop(
-      82,
-      'The chains have answered after six delays. If the tail answered the client, as in the original paper, they would need four.',
+      62,
+      'All have answered after four message delays. In a chain the tail has answered, and its acknowledgement is still on the way back.',
       'chain',
       'craq',
     ),
     stop(
       RACE_BASE_DURATION_MS,
-      'With three replicas and a light load, Raft and primary/backup win: a write takes about 55 ms instead of 80. Reads take 23 ms everywhere.',
+      'With three replicas and a light load, Raft and primary/backup win narrowly: a write takes about 55 ms instead of 60. Reads take 23 ms everywhere.',
       'raft-lease',
       'primary-backup',
     ),
@@ -97,7 +91,7 @@ export const PROTOCOL_RACE_SCENARIOS: readonly ProtocolRaceScenario[] = [
     ),
     stop(
       RACE_BASE_DURATION_MS,
-      'If a follower is slow, Raft wins: its writes still take about 55 ms, and all others take nearly twice as long as before. A leader with a slow CPU slows Raft, too.',
+      'If a follower is slow, Raft wins: its writes still take about 55 ms, and all others take about twice as long as before. A leader with a slow CPU slows Raft, too.',
       'raft-lease',
     ),
   ]),
@@ -121,7 +115,7 @@ export const PROTOCOL_RACE_SCENARIOS: readonly ProtocolRaceScenario[] = [
   race('writes', writes, [
     stop(
       LOAD_START_MS,
-      'With five replicas, a single write takes more than twice as long in a chain. Who wins at 72 writes a second?',
+      'With five replicas, a single write takes half as long again in a chain. Who wins at 72 writes a second?',
     ),
     stop(
       RACE_BASE_DURATION_MS,
@@ -182,14 +176,14 @@ export const PROTOCOL_RACE_SCENARIOS: readonly ProtocolRaceScenario[] = [
       'Hermes and ABD have no leader, so any replica takes a write. Hermes waits for all replicas, and ABD for a majority. Which is faster?',
     ),
     stop(
-      60,
-      'Hermes and the primary have answered after one round. ABD needs two, because it first asks a majority for their timestamps.',
+      62,
+      'CRAQ, Hermes and the primary have answered after one round. ABD needs two, because it first asks a majority for their timestamps.',
       'primary-backup-local',
       'hermes',
     ),
     stop(
       RACE_BASE_DURATION_MS,
-      'Under a light load, Hermes and the primary read as fast as CRAQ, and write faster. A read of ABD takes twice as long, as it asks a majority.',
+      'Under a light load, Hermes and the primary read as fast as CRAQ, and write a little faster. A read of ABD takes twice as long, as it asks a majority.',
       'primary-backup-local',
       'hermes',
     ),

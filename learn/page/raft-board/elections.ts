@@ -28,13 +28,13 @@ export function simulateElectionPerCandidate(
     board.stand(id)
     const voters = board
       .deliver(2)
-      .flatMap(({ from, message }) => (message.type === 'pre-vote-reply' && message.granted ? [from] : []))
+      .flatMap(({ from, message }) => (message.type === 'vote-reply' && message.granted ? [from] : []))
     board.settle(() => board.leaders.length > 0)
     const won = board.leaders.includes(id)
     if (won) winners.push(id)
     const support =
       voters.length === 0
-        ? 'Every other log is more up to date, so nobody else would vote for it.'
+        ? 'Every other log is more up to date, so nobody else votes for it.'
         : `Its log is up to date enough for ${listOf(voters)}.`
     const result = won ? 'With its own vote, it has a majority, and is elected.' : 'It is not elected.'
     board.draw(`Suppose that ${id} times out first. ${support} ${result}`, { tone: won ? 'good' : 'plain' })

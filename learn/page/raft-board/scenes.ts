@@ -5,54 +5,105 @@
 import type { SlideshowFrame } from '../stage/frame.ts'
 import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
 
-/** Shows Raft's ordinary life: timers, a first election, heartbeats, a command, and a second election. */
+const threeEmptyServers = () =>
+  new ScriptedRaftCluster({ logs: { S1: [], S2: [], S3: [] }, timeouts: { S1: 15, S2: 12, S3: 18 } })
+
+/** Shows timers, a first election and heartbeats. Each request has a picture before that of its reply. */
 export function firstElectionScene(): readonly SlideshowFrame[] {
-  const board = new ScriptedRaftCluster({
-    logs: { S1: [], S2: [], S3: [] },
-    timeouts: { S1: 15, S2: 12, S3: 18 },
-  })
+  const board = threeEmptyServers()
   board.draw(
     'Three servers start as followers, without a leader. Each has an election timer with a random timeout, here 15, 12 and 18 ticks. It is the ring around the server.',
     { cites: 'Raft §5.2' },
   )
   board.tick(12)
-  board.deliver(2)
+  board.draw('The timer of S2 runs out first. It becomes a candidate in term 1, and votes for itself.')
+  board.deliver(1)
+  board.draw('S2 asks the others for their votes. Each has one vote in a term, and gives it to S2.')
+  board.deliver(1)
   board.draw(
-    'The timer of S2 runs out first. In a trial round, the pre-vote, the others say that they would vote for it. So S2 becomes a candidate in term 1.',
-    { cites: 'Raft thesis §9.6' },
+    'The votes arrive, and two of three make S2 the leader. It begins its log with an empty entry, shown by its term, 1.',
   )
-  board.deliver(2)
-  board.draw(
-    'S2 has voted for itself, and asks for the other votes. Each server has one vote in a term, and two of three make S2 the leader.',
-  )
-  board.deliver(2)
+  board.deliver(1)
+  board.draw('The leader sends this entry to its followers, which store it.')
+  board.deliver(1)
+  board.draw('They reply. An entry of the leader’s own term is committed once a majority has it on disk.', {
+    cites: 'Raft §5.3',
+  })
   board.settle()
-  board.draw(
-    'The leader begins its log with an empty entry, shown by its term, 1. An entry of its own term is committed once a majority has it on disk.',
-    { cites: 'Raft §5.3' },
-  )
   board.tick(2)
   board.deliver(1)
   board.draw(
     'Every 2 ticks, the leader sends a heartbeat, which starts the timers again. While heartbeats arrive, nobody starts an election.',
   )
+  return board.frames
+}
+
+/** Shows a command, the death of its leader, and a second election. */
+export function leaderCrashScene(): readonly SlideshowFrame[] {
+  const board = threeEmptyServers()
+  board.timeOut('S2')
   board.settle()
+  board.draw('')
   board.propose('S2', 'a')
-  board.deliver(2)
-  board.draw(
-    'The command of a client becomes the second entry. After one round trip, the leader commits it. The followers learn this from its next message.',
-  )
+  board.draw('S2 leads term 1. The command of a client becomes the second entry of its log.')
+  board.deliver(1)
+  board.draw('The leader sends the entry to its followers, which store it.')
+  board.deliver(1)
+  board.draw('They reply, and the leader commits the entry. The followers learn this from its next message.')
   board.settle()
   board.crash('S2')
   board.tick(14)
   board.draw('S2 crashes, and the heartbeats stop. The followers hear nothing, so their timers run on.')
   board.tick(1)
-  board.deliver(4)
+  board.deliver(1)
+  board.draw('The timer of S1 runs out first. It asks for votes in term 2.')
+  board.deliver(1)
   board.draw(
-    'The timer of S1 runs out first, and the vote of S3 makes it the leader of term 2. It has both committed entries, so nothing is lost.',
-    { tone: 'good' },
+    'The vote of S3 makes S1 the leader of term 2. It has both committed entries, so nothing is lost.',
+    {
+      tone: 'good',
+    },
   )
-  return board.frames
+  return board.frames.slice(1)
+}
+
+/** Shows a server that returns from a partition, first in the paper's Raft and then with pre-votes. */
+export function preVoteScene(): readonly SlideshowFrame[] {
+  const partition = (preVotes: boolean) => {
+    const board = new ScriptedRaftCluster({ logs: { S1: [], S2: [], S3: [] }, preVotes })
+    board.elect('S1')
+    board.settle()
+    for (const other of ['S1', 'S2']) board.cut('S3', other)
+    board.draw('')
+    return board
+  }
+  const tryOnce = (board: ScriptedRaftCluster) => {
+    board.timeOut('S3')
+    board.deliver(1)
+  }
+  const plain = partition(false)
+  plain.draw('S1 leads term 1, and S3 is cut off. S1 and S2 are a majority, so they do not need it.')
+  for (let i = 0; i < 2; i++) tryOnce(plain)
+  plain.draw('S3 times out twice, and begins a new term each time. Nobody hears it.')
+  plain.heal()
+  tryOnce(plain)
+  plain.draw('The links heal. The next request of S3 has term 4, so the healthy leader must step down.', {
+    tone: 'bad',
+  })
+  const careful = partition(true)
+  for (let i = 0; i < 2; i++) tryOnce(careful)
+  careful.draw(
+    'Our servers first hold a trial round, the pre-vote. S3 gets no answer, so it stays in term 1.',
+    {
+      cites: 'Raft thesis §9.6',
+    },
+  )
+  careful.heal()
+  tryOnce(careful)
+  careful.draw('The links heal, and S3 asks again whether the others would vote for it.')
+  careful.deliver(1)
+  careful.draw('They would not, because they have a leader. So S1 still leads term 1.', { tone: 'good' })
+  return [...plain.frames.slice(1), ...careful.frames.slice(1)]
 }
 
 /**
@@ -78,10 +129,12 @@ export function longestLogMustNotWinScene({
   board.draw('Now S2 crashes, and S1 comes back. S1 has the longest log, but it lacks the committed entry.')
   board.stand('S1')
   board.deliver(2)
-  board.draw('S1 times out while it is still in term 7. S3 refuses, and S1 learns that term 8 has begun.')
+  board.draw(
+    'S1 times out, and asks for votes in term 8. S3 refuses, because it has voted for S2 in that term.',
+  )
   board.stand('S1')
   if (longestLogWins) {
-    board.deliver(4)
+    board.deliver(2)
     board.draw(
       'S1 tries again. With the wrong rule, S3 compares only the lengths of the logs, and votes for S1. So S1 leads term 9.',
     )
@@ -94,12 +147,12 @@ export function longestLogMustNotWinScene({
   }
   board.deliver(2)
   board.draw(
-    'S1 tries again, and S3 refuses again: the last entry of S1 has term 7, and its own has term 8. The higher last term counts before the length.',
+    'S1 tries term 9, and S3 refuses again: the last entry of S1 has term 7, and its own has term 8. The higher last term counts before the length.',
     { cites: 'Raft §5.4.1' },
   )
   board.stand('S3')
-  board.deliver(4)
-  board.draw('Then S3 times out. By the same rule, S1 votes for it, and S3 leads term 9.')
+  board.deliver(2)
+  board.draw('Then S3 times out. By the same rule, S1 votes for it, and S3 leads term 10.')
   board.deliver(4)
   board.draw(
     'S1 deletes its entries of terms 6 and 7, which were never committed, and copies the log of S3. The committed entry is safe.',
@@ -162,9 +215,9 @@ export function forgottenVoteScene({
   const board = new ScriptedRaftCluster({ logs: { S1: [], S2: [], S3: [] } })
   board.cut('S1', 'S3')
   board.stand('S1')
-  board.deliver(2)
+  board.deliver(1)
   board.draw('S1 and S3 cannot reach each other, but both can reach S2. S1 becomes a candidate in term 1.')
-  board.deliver(2)
+  board.deliver(1)
   board.draw('S2 votes for S1. With its own vote, S1 has a majority, and leads term 1.')
   board.cut('S1', 'S2')
   board.crash('S2')
@@ -178,7 +231,7 @@ export function forgottenVoteScene({
   )
   board.stand('S3')
   if (forgetful) {
-    board.deliver(4)
+    board.deliver(2)
     board.draw('S3 times out, and S2 votes a second time in term 1. Now this term has two leaders.', {
       tone: 'bad',
       cites: 'Raft §5.2',
@@ -192,9 +245,9 @@ export function forgottenVoteScene({
     return board.frames
   }
   board.deliver(2)
-  board.draw('S3 times out while it is still in term 0. S2 refuses, and S3 learns that term 1 has begun.')
+  board.draw('S3 times out, and asks for votes in term 1. S2 refuses, because it has voted in that term.')
   board.stand('S3')
-  board.deliver(4)
+  board.deliver(2)
   board.draw(
     'S3 tries again, and wins term 2. S1 still believes that it leads term 1, but it cannot commit anything alone.',
   )

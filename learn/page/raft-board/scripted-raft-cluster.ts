@@ -2,6 +2,9 @@
  * A few servers that run the real Raft code step by step, for the tutorial's pictures. Nothing happens
  * automatically, and disk writes take no time. All messages in flight are delivered together (a wave). A
  * picture (a frame) shows the servers, and the waves that `deliver` has passed on since the previous one.
+ *
+ * Elections are those of the paper, unless a story asks for our pre-votes. The core always holds a pre-vote,
+ * so this class grants it at once, and lets every request for a vote through.
  */
 
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
@@ -12,8 +15,10 @@ import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
 import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { BREAKABLE_RAFT_RULES } from '../../../sim/broken/raft-rules.ts'
+import { Rng } from '../../../sim/kernel/rng.ts'
 import { EMPTY_RAFT_DISK_CONTENT, type RaftEffectRecorder, RaftNode } from '../../../sim/raft-node.ts'
 import type {
+  GoodBadOrPlainTone,
   SlideshowFrame,
   SlideshowFrameOptions,
   SlideshowLogEntry,
@@ -35,7 +40,9 @@ interface RaftBoardSetup {
    * The election timeout that each server draws, in ticks.
    * Default: the longest for all, so that the script decides which server becomes a candidate.
    */
-  readonly timeouts?: Readonly<Record<string, number>>
+  readonly timeouts?: Readonly<Record<string, number>> | 'random'
+  readonly preVotes?: boolean
+  readonly batchEntriesMax?: number
   /** Switches off the rule that a higher last term wins against a longer log (Raft §5.4.1). */
   readonly longestLogWins?: boolean
 }
@@ -58,23 +65,29 @@ export class ScriptedRaftCluster {
   #inFlight: RaftMessageInFlight[] = []
   #before = new Map<string, readonly SlideshowLogEntry[]>()
   #proposals = 0
+  readonly #hasPreVotes: boolean
   /** The steps that lead to the next picture. */
   readonly #waves: SlideshowWave[] = []
 
-  constructor({ logs, timeouts, longestLogWins = false }: RaftBoardSetup) {
+  constructor(setup: RaftBoardSetup) {
+    const { logs, timeouts, longestLogWins = false, batchEntriesMax = LIMITS.batchEntriesMax } = setup
+    this.#hasPreVotes = setup.preVotes ?? false
     const known = Math.max(0, ...Object.values(logs).flat())
     for (const [id, terms] of Object.entries(logs)) {
       const server = new RaftNode({
         id: asRaftMemberId(id),
         voters: Object.keys(logs).map(asRaftMemberId),
-        limits: LIMITS,
-        rng: drawing(timeouts?.[id]),
+        limits: { ...LIMITS, batchEntriesMax },
+        rng: timeouts === 'random' ? new Rng(1).fork(id) : drawing(timeouts?.[id]),
         disk: {
           ...EMPTY_RAFT_DISK_CONTENT,
           hardState: { term: asTerm(known), votedFor: null },
           entries: entriesOf(terms),
         },
-        send: (to, message) => this.#inFlight.push({ from: id, to, message }),
+        send: (to, message) => {
+          if (this.#hasPreVotes || message.type !== 'pre-vote-request')
+            this.#inFlight.push({ from: id, to, message })
+        },
         ...(longestLogWins ? { broken: BREAKABLE_RAFT_RULES['longest-log'].raft } : {}),
       })
       this.#servers.set(id, server)
@@ -91,6 +104,11 @@ export class ScriptedRaftCluster {
 
   raft(id: string): RaftNodeState {
     return this.#server(id).raft
+  }
+
+  /** Returns the terms of a log's entries. */
+  termsOf(id: string): readonly number[] {
+    return this.#slots(id).map(({ text }) => Number(text))
   }
 
   get leaders(): readonly string[] {
@@ -118,6 +136,10 @@ export class ScriptedRaftCluster {
     this.#cut.add(`${a} ${b}`).add(`${b} ${a}`)
   }
 
+  mend(a: string, b: string): void {
+    for (const way of [`${a} ${b}`, `${b} ${a}`]) this.#cut.delete(way)
+  }
+
   heal(): void {
     this.#cut.clear()
   }
@@ -131,10 +153,13 @@ export class ScriptedRaftCluster {
       if (other === id || !up || raft.role.type === 'leader') continue
       while (raft.electionElapsed < LIMITS.electionTicksMin) tick(other)
     }
-    for (let count = 0; count <= LIMITS.electionTicksMax; count++) {
-      tick(id)
-      if (this.raft(id).role.type !== 'follower') return
-    }
+    this.timeOut(id, tick)
+  }
+
+  /** Lets the election timer of one server run out. No time passes at the others. */
+  timeOut(id: string, tick = this.#beginTicks()): void {
+    const { electionTimeout, electionElapsed } = this.raft(id)
+    for (let ticks = electionElapsed; ticks < electionTimeout; ticks++) tick(id)
   }
 
   /** Begins a step in which time passes. @returns a function that lets one tick pass at a server. */
@@ -205,22 +230,52 @@ export class ScriptedRaftCluster {
   }
 
   draw(caption: string, { tone = 'plain', cites = null }: Omit<SlideshowFrameOptions, 'arrows'> = {}): void {
-    const waves = this.#waves.splice(0)
+    this.frames.push(this.#frame(this.#waves.splice(0), { caption, tone, cites }))
+    for (const id of this.#servers.keys()) this.#before.set(id, this.#slots(id))
+  }
+
+  /** Delivers the messages in flight, and lets one tick pass. Deleted entries are drawn until the
+   * server knows its whole log to be committed. */
+  advance(): void {
+    for (const id of this.#servers.keys())
+      if (this.#node(id).dropped.length === 0 || this.raft(id).commit === this.raft(id).log.last)
+        this.#before.set(id, this.#slots(id))
+    this.deliver(1)
+    this.tick(1)
+    this.#waves.length = 0
+  }
+
+  /** Returns the picture of this moment. Its one wave is the step that `advance` will take. */
+  present(caption: string, tone: GoodBadOrPlainTone): SlideshowFrame {
+    const arrows = this.#inFlight.map((each) => this.#arrowOf(each))
+    const ticks = Object.fromEntries([...this.#servers.keys()].map((id) => [id, 1]))
+    return this.#frame([{ nodes: this.#nodes(), arrows, ticks }], { caption, tone, cites: null })
+  }
+
+  #frame(waves: SlideshowWave[], text: Pick<SlideshowFrame, 'caption' | 'tone' | 'cites'>): SlideshowFrame {
     const arrows = waves.flatMap((wave) => wave.arrows)
     const links = [...this.#cut].flatMap((pair) => {
       const [from = '', to = ''] = pair.split(' ')
       return from < to ? [{ from, to, isCut: true }] : []
     })
-    this.frames.push({ caption, cites, nodes: this.#nodes(), arrows, links, waves, tone, operations: [] })
-    for (const id of this.#servers.keys()) this.#before.set(id, this.#slots(id))
+    return { ...text, nodes: this.#nodes(), arrows, links, waves, operations: [] }
   }
 
-  #deliver({ from, to, message }: RaftMessageInFlight): SlideshowMessageArrow {
+  #arrowOf({ from, to, message }: RaftMessageInFlight): SlideshowMessageArrow {
     const content = { label: raftMessageLabel(message), fields: raftMessageTooltipLines(message) }
-    const drawn = { from, to, ...content, ...raftMessageLook(message) }
-    if (!this.#server(to).up || this.#cut.has(`${from} ${to}`)) return { ...drawn, outcome: 'lost' }
-    this.#step(to, { type: 'message', from: asRaftMemberId(from), message })
-    return { ...drawn, outcome: isRefusal(message) ? 'refused' : 'delivered' }
+    const isLost = !this.#server(to).up || this.#cut.has(`${from} ${to}`)
+    const outcome = isLost ? 'lost' : isRefusal(message) ? 'refused' : 'delivered'
+    return { from, to, ...content, ...raftMessageLook(message), outcome }
+  }
+
+  #deliver(sent: RaftMessageInFlight): SlideshowMessageArrow {
+    const arrow = this.#arrowOf(sent)
+    // A server that hears its leader ignores a request for a vote, unless it is part of a transfer.
+    const isForced = !this.#hasPreVotes && sent.message.type === 'vote-request'
+    const message = isForced ? { ...sent.message, transfer: true } : sent.message
+    if (arrow.outcome !== 'lost')
+      this.#step(sent.to, { type: 'message', from: asRaftMemberId(sent.from), message })
+    return arrow
   }
 
   /** Passes an event to a server, followed by the completions of the disk writes that it causes. */
@@ -232,6 +287,12 @@ export class ScriptedRaftCluster {
     }
     try {
       finish(server.step(event))
+      for (const from of this.#hasPreVotes ? [] : server.raft.voters) {
+        const { role, term } = server.raft
+        const message = { type: 'pre-vote-reply', term, forTerm: term, granted: true } as const
+        if (role.type === 'pre-candidate' && from !== id)
+          finish(server.step({ type: 'message', from, message }))
+      }
     } catch (error) {
       if (!(error instanceof InvariantViolation)) throw error
       this.#violations.set(id, error.invariant)

@@ -1,15 +1,23 @@
-/** Serves the page on the loopback interface, together with the live state of a real cluster. */
+/**
+ * Serves the course on the loopback interface, and the page of a real cluster with its keys and its state.
+ */
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { crashOnBug } from '../../../client/crash-on-bug.ts'
+import type { Client } from '../../../client/index.ts'
+import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
+import { StoreError } from '../../../protocol/errors.ts'
 import { type HttpListener, openGuardedHttpServer, PLAIN_TEXT } from '../../../runtime/http/guard.ts'
+import { KeyApi } from '../../../runtime/http/keys/key-api.ts'
+import { sendFirstMembers } from '../../live/members.ts'
 import type { ClusterChangeLogLine, LiveHealthReport, LiveStreamEvent } from '../../live/snapshot.ts'
 import {
   type ClientListenerAddresses,
   ClusterStatusPoller,
   type ClusterStatusPollerOptions,
 } from '../../live/watch-cluster.ts'
-import { builtPageDirectory, type PageFileResponse, readPageFileResponse } from './page-files.ts'
+import { builtPageDirectory, readPageFileResponse } from './page-files.ts'
 
 /** Controls for the cluster processes that the page's web server has started itself. */
 interface Controls {
@@ -27,6 +35,12 @@ export interface LabServerOptions {
   readonly controls?: Controls
   /** Runs the checks of `catenary health`. It is called only while a viewer has the health page open. */
   readonly health?: (addresses: ClientListenerAddresses) => Promise<LiveHealthReport>
+  /** Lets the page read and write keys, with the grants of the client that `connect` opens. */
+  readonly keys?: {
+    readonly connect: (addresses: ClientListenerAddresses) => Promise<Client>
+    /** True if any account of this machine can use the store anyway. Otherwise the page needs a secret. */
+    readonly areOpen?: boolean
+  }
   /** Handles the requests of the board that displays a student's replicas. */
   readonly student?: (body: unknown) => Promise<unknown>
   /** The directory of the built page. Default: the build's output directory. */
@@ -60,7 +74,10 @@ export async function startLabServer(options: LabServerOptions): Promise<Running
 class LabServer implements RunningLabServer {
   readonly #options: LabServerOptions
   readonly #token = randomBytes(16).toString('hex')
+  /** It is only in `url`, after the `#`, so only those who have seen that address have it. */
+  readonly #secret: string | null
   readonly #watch: ClusterStatusPoller | null
+  readonly #keys: KeyApi | null
   #server: HttpListener | null = null
   readonly #viewers = new Set<ServerResponse>()
   readonly #closing = new AbortController()
@@ -70,13 +87,27 @@ class LabServer implements RunningLabServer {
 
   constructor(options: LabServerOptions) {
     this.#options = options
-    this.#watch = options.watch === undefined ? null : new ClusterStatusPoller(options.watch)
+    const { keys } = options
+    const watch = options.watch === undefined ? null : new ClusterStatusPoller(options.watch)
+    this.#watch = watch
+    this.#secret = keys === undefined || keys.areOpen ? null : randomBytes(16).toString('hex')
+    this.#keys =
+      keys === undefined || watch === null
+        ? null
+        : new KeyApi({
+            connect: () => keys.connect(watch.clientAddresses),
+            routes: { '/live/members': sendFirstMembers },
+            onFault: crashOnBug,
+          })
   }
 
   async open(): Promise<void> {
     this.#server = await openGuardedHttpServer(
       { host: HOST, port: this.#options.port, isProtected: () => false },
-      (request, response, { path }) => void this.#answer(request, response, path),
+      (request, response, target) =>
+        void (this.#keys?.serves(target.path)
+          ? this.#keys.answer(request, response, target, () => this.#logIn(request))
+          : this.#answer(request, response, target.path)),
     )
     if (this.#watch === null) return
     await this.#watch.attach()
@@ -88,15 +119,26 @@ class LabServer implements RunningLabServer {
   }
 
   get url(): string {
-    return `http://${HOST}:${this.port}/${this.#watch === null ? '' : '#live'}`
+    const parts = [this.#options.controls && 'cluster', this.#secret && `secret=${this.#secret}`].filter(
+      Boolean,
+    )
+    return `http://${HOST}:${this.port}/${parts.length === 0 ? '' : `#${parts.join('&')}`}`
   }
 
   async close(): Promise<void> {
     this.#closing.abort()
     for (const viewer of this.#viewers) viewer.end()
+    await this.#keys?.close()
     await this.#server?.close()
     await this.#looking
     await this.#watch?.close()
+  }
+
+  /** The servers check the grants, because the client has logged in as the user of the command. */
+  async #logIn({ headers }: IncomingMessage): Promise<Principal> {
+    if (this.#secret === null || isSame(headers.authorization ?? '', `Bearer ${this.#secret}`))
+      return UNRESTRICTED_PRINCIPAL
+    throw new StoreError('FORBIDDEN', 'to see keys, open the whole address that the command has printed')
   }
 
   async #lookOn(watch: ClusterStatusPoller): Promise<void> {
@@ -116,20 +158,17 @@ class LabServer implements RunningLabServer {
       return
     }
     const snapshot = this.#watch?.last ?? null
-    if (this.#watch !== null && snapshot === null) return
+    if (snapshot === null) return
     const { controls } = this.#options
-    const event: LiveStreamEvent =
-      snapshot === null
-        ? { type: 'alone' }
-        : {
-            type: 'look',
-            snapshot,
-            story,
-            controls:
-              controls === undefined
-                ? null
-                : { token: this.#token, processes: controls.processes(), busy: controls.busy() },
-          }
+    const event: LiveStreamEvent = {
+      type: 'look',
+      snapshot,
+      story,
+      controls:
+        controls === undefined
+          ? null
+          : { token: this.#token, processes: controls.processes(), busy: controls.busy() },
+    }
     viewer.write(`data: ${JSON.stringify(event)}\n\n`)
   }
 
@@ -138,13 +177,18 @@ class LabServer implements RunningLabServer {
     if (path === '/student') return this.#askStudent(request, response)
     if (request.method !== 'GET' && request.method !== 'HEAD')
       return void response.writeHead(405, PLAIN_TEXT).end('only GET\n')
-    if (path === '/live/events') return this.#addViewer(request, response)
+    if (path === '/live/events' && this.#watch !== null) return this.#addViewer(request, response)
     if (path === '/live/health') return this.#tellHealth(response)
-    const file = await readPageFileResponse(this.#options.pageDirectory ?? builtPageDirectory(), path)
-    const { status, headers } = file
-    const body = this.#watch === null ? file.body : markAsLive(file, path)
+    const isLivePage = path === '/' && this.#watch !== null
+    const directory = isLivePage ? builtPageDirectory('live-page') : this.#options.pageDirectory
+    const { status, headers, body } = await readPageFileResponse(
+      directory ?? builtPageDirectory(),
+      path === '/course' ? '/' : path,
+    )
     response.writeHead(status, {
       ...headers,
+      // Another site could lay this page under its own, and have its buttons pressed.
+      ...(isLivePage && { 'content-security-policy': "frame-ancestors 'none'" }),
       'x-content-type-options': 'nosniff',
       'cache-control': 'no-cache',
     })
@@ -178,7 +222,6 @@ class LabServer implements RunningLabServer {
         .end('too many watch already; close some of those pages\n')
     response.writeHead(200, { 'content-type': 'text/event-stream', 'cache-control': 'no-store' })
     if (request.method === 'HEAD') return void response.end()
-    request.socket.setTimeout(0) // without a cluster, the stream is silent
     this.#viewers.add(response)
     response.on('close', () => this.#viewers.delete(response))
     response.write('retry: 1000\n\n')
@@ -203,13 +246,6 @@ class LabServer implements RunningLabServer {
     response.writeHead(204).end()
   }
 }
-
-/**
- * Marks the page as having a real cluster. The page then opens the live view, unless its URL names something
- * else.
- */
-const markAsLive = ({ status, body }: PageFileResponse, path: string): PageFileResponse['body'] =>
-  status === 200 && path === '/' ? String(body).replace('<html', '<html data-live') : body
 
 interface Wish {
   readonly token: string

@@ -38,5 +38,6 @@ export async function readPageFileResponse(directory: string, path: string): Pro
   return { status: 200, headers: { 'content-type': type }, body: await readFile(join(directory, wanted)) }
 }
 
-/** Returns the path of the built page. */
-export const builtPageDirectory = (): string => resolvePackageFilePath('dist/page')
+/** Returns the path of the built course, or of the page that shows a real cluster. */
+export const builtPageDirectory = (name: 'page' | 'live-page' = 'page'): string =>
+  resolvePackageFilePath(`dist/${name}`)

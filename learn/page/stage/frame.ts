@@ -77,7 +77,7 @@ export interface SlideshowValue {
 
 export interface SlideshowZnode {
   readonly path: string
-  /** Null for a znode that is watched, but does not exist. */
+  /** Null for a znode that does not exist, but is watched or has just been deleted. */
   readonly value: string | null
   /** Null if the story is not about versions. */
   readonly version: number | null

@@ -4,11 +4,11 @@ import { CraqIntroEssay } from './essay/essay.tsx'
 import { isPhone } from './figure/figure.tsx'
 import { ChapterText, GuideText } from './guide/chapter-text.tsx'
 import { DraggableHistoryView } from './guide/history-view.tsx'
+import { LiveRaft } from './guide/live-raft.tsx'
 import { findChapter } from './guide/open-scenario.ts'
 import { Quiz } from './guide/quiz.tsx'
 import { RunView } from './guide/run-view.tsx'
 import { SlideshowView } from './guide/stage-view.tsx'
-import { LiveClusterDashboard } from './live/live-view.tsx'
 import { NewSimulationDialog } from './panels/setup-dialog.tsx'
 import { ShareDialog } from './panels/share-dialog.tsx'
 import { KeyboardShortcutsDialog } from './panels/shortcuts-dialog.tsx'
@@ -34,7 +34,7 @@ const FONT_SIZE_PX = 14
 
 /**
  * Returns the size of the text. In a lecture, and when the page is embedded in another site, it is the
- * largest at which a slide fits into the window. A real cluster needs more room.
+ * largest at which a slide fits into the window.
  */
 function fontSizePx({ lecture, embed, route }: PageState): number {
   if ((!lecture && !embed) || isPhone() || route.type === 'essay') return FONT_SIZE_PX
@@ -64,7 +64,6 @@ export function App({ page }: { readonly page: PageStore }) {
           {!embed && <TopBar state={page.state} />}
           <main class="page">
             <Guarded>
-              {route.type === 'live' && <LiveClusterDashboard />}
               {route.type === 'zookeeper-in-depth' && (
                 <article class="reading">
                   <h2>ZooKeeper in depth</h2>
@@ -109,6 +108,8 @@ function Middle() {
   const { scenario, quiz, chapter: id } = usePageStore().state
   const chapter = findChapter(id)
   if (quiz !== null && chapter !== null) return <Quiz chapter={chapter} />
+  if (scenario?.kind === 'stage' && scenario.live !== undefined)
+    return <LiveRaft key={scenario.id} setup={scenario.live} title={scenario.title} />
   if (scenario?.kind === 'stage') return <SlideshowView key={scenario.id} scenario={scenario} />
   if (scenario?.kind === 'race') return <ProtocolRaceView key={scenario.id} scenario={scenario} />
   if (scenario?.kind === 'history') return <DraggableHistoryView key={scenario.id} scenario={scenario} />

@@ -235,9 +235,12 @@ export class ScriptedEnsemble {
     this.#members.set(name, { name, tree, watches, queue })
   }
 
-  #znodesOf({ tree, watches }: StageMember): readonly SlideshowZnode[] {
+  /** A znode that was deleted since the last picture is still listed, as absent. */
+  #znodesOf({ name, tree, watches }: StageMember): readonly SlideshowZnode[] {
+    const before = this.frames.at(-1)?.nodes.find(({ id }) => id === name)?.znodes ?? []
+    const drawn = before.flatMap(({ path, value }) => (value === null ? [] : [path]))
     const clients = [...this.#clients.values()]
-    const paths = [...new Set([...tree.nodes.keys(), ...this.#paths])].filter(
+    const paths = [...new Set([...tree.nodes.keys(), ...this.#paths, ...drawn])].filter(
       (path) => !FOUNDED.includes(path),
     )
     return paths.sort().flatMap((path) => {
@@ -245,7 +248,7 @@ export class ScriptedEnsemble {
       const watchers = clients
         .filter(({ connection }) => watches.has(WATCHER_TYPES.data, path, connection))
         .map(({ name }) => name)
-      if (node === undefined && watchers.length === 0) return []
+      if (node === undefined && watchers.length === 0 && !drawn.includes(path)) return []
       return {
         path,
         value: node === undefined ? null : textOf(node.data),

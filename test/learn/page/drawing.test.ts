@@ -10,7 +10,7 @@ import {
   plainText,
 } from '../../../learn/page/drawing/picture.ts'
 import { textWidth, wrapText } from '../../../learn/page/drawing/rows.ts'
-import { firstElectionScene } from '../../../learn/page/raft-board/scenes.ts'
+import { leaderCrashScene } from '../../../learn/page/raft-board/scenes.ts'
 
 const several = (kind: MachineKind, count: number): Machine[] =>
   Array.from({ length: count }, (_, i) => ({
@@ -109,7 +109,7 @@ describe('messages', () => {
 })
 
 test('the timers of Raft’s followers run down while their leader is dead', () => {
-  const silence = firstElectionScene().find(({ caption }) => caption.includes('heartbeats stop'))
+  const silence = leaderCrashScene().find(({ caption }) => caption.includes('heartbeats stop'))
   if (silence === undefined) throw new Error('the story has changed')
   const ticksLeft = (played?: number) =>
     Math.round(15 * (framePicture(silence, played).machines[0]?.timer ?? 0))

@@ -22,6 +22,6 @@ test('on a phone with reduced motion, nothing moves, and the keyboard reaches a 
   await figure.getByText('link back to the head').waitFor()
   await figure.getByRole('button', { name: 'step 3' }).press('Enter')
   await figure.getByText('gone back in time').waitFor()
-  expect(await figure.locator('.client .is-bad text').allTextContents()).toEqual(['got B', 'got A'])
+  expect(await figure.locator('.client .is-bad text').allTextContents()).toEqual(['wrote B', 'got A'])
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390)
 })

@@ -33,7 +33,8 @@ const FLAWS = `({ textPx, lecture }) => {
   for (const [i, each] of parts.entries())
     if (parts.slice(i + 1).some((other) => meet(box(each), box(other)))) flaws.push('covered: ' + each.parentNode.textContent)
   const controls = all('a, button, select, input, summary, [tabindex="0"]').filter((each) => each.checkVisibility())
-  if (controls.length > 12) flaws.push(controls.length + ' controls')
+  // A live ensemble has five servers to press, and its buttons.
+  if (controls.length > (all('.live-raft').length > 0 ? 17 : 12)) flaws.push(controls.length + ' controls')
   return flaws
 }`
 

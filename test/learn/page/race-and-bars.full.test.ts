@@ -28,15 +28,12 @@ test('the checker answers while a bar is dragged, and after each key', async () 
 })
 
 test('a race plays to its next stop, and its address follows the sliders and the crash', async () => {
-  const page = await goTo('15/healthy/2')
+  const page = await goTo('15/slow')
   await recorded(page)
   await page.keyboard.press('Space')
-  await addressIs(page, '#15/healthy/3')
+  await addressIs(page, '#15/slow/2')
   await recorded(page)
-  expect(await page.locator('.lane:has(mark) h3').allTextContents()).toEqual([
-    'Raft, leader reads',
-    'Primary/backup',
-  ])
+  expect(await page.locator('.lane:has(mark) h3').allTextContents()).toEqual(['Raft, leader reads'])
   await goTo('15/healthy?protocols=craq,raft-lease', { details: true })
   await shows(page, 'your own conditions')
   await page.getByRole('button', { name: 'last replica', exact: true }).click()

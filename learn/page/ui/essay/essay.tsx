@@ -6,6 +6,7 @@ import {
   CLEAN_AND_DIRTY_SCENARIOS,
   DEAD_MEMBER_SCENARIOS,
   INCORRECT_READ_SCENARIOS,
+  MIRROR_SCENARIOS,
   PLAIN_CHAIN_REPLICATION_SCENARIOS,
   REMOVED_MEMBER_LEASE_SCENARIOS,
 } from '../../essay/runs.ts'
@@ -57,6 +58,7 @@ export const CraqIntroEssay = memo(() => {
         <Chain />
         <Reads />
         <Failures />
+        <Mirror />
         <Quorum />
         <Touch />
         <Questions />
@@ -84,8 +86,9 @@ const Chain = () => (
       <p>
         One way is to put the servers in a line. A <Write>write</Write> enters at the first one, the{' '}
         <em>head</em>, and is passed on to the last one, the <em>tail</em>. Then every server has it, and we
-        call it <em>committed</em>. An <Ack>acknowledgement</Ack> travels back to the writer. Each{' '}
-        <Read>read</Read> goes to the tail, because the tail holds only committed values.
+        call it <em>committed</em>. The tail answers the writer, and its <Ack>acknowledgement</Ack> also
+        travels back to the head. Each <Read>read</Read> goes to the tail, because the tail holds only
+        committed values.
       </p>
       <InteractiveChainFigure trials={PLAIN_CHAIN_REPLICATION_SCENARIOS} />
       <p class="aside">
@@ -174,6 +177,22 @@ const Failures = () => (
       />
     </section>
   </>
+)
+
+const Mirror = () => (
+  <section>
+    <h2>One more copy, inside the application</h2>
+    <p>
+      The same rules let the reader keep a copy in its own memory, which we call a <em>mirror</em>. It gets a{' '}
+      <Lease>lease</Lease> from the head, and answers by itself while its value is <Clean>clean</Clean>.
+      Before a write, the head <Query>warns</Query> the mirror, which marks its value as <Dirty>dirty</Dirty>.
+    </p>
+    <InteractiveChainFigure trials={MIRROR_SCENARIOS} layers={{ dirty: true }} />
+    <p>
+      So most reads need no network, and none is stale. The writer pays: it waits for every mirror, and for a
+      dead one until its lease has ended.
+    </p>
+  </section>
 )
 
 const Quorum = () => (

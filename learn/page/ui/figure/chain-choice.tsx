@@ -1,15 +1,18 @@
 import type { ChainConfigView } from '../../board/view.ts'
-import { usePageStore } from '../run/page.ts'
 
 /** Lets the visitor choose which chain is drawn. It is hidden if there is only one chain. */
-export function ChainSelector({ configs }: { readonly configs: readonly ChainConfigView[] }) {
-  const page = usePageStore()
+export function ChainSelector(props: {
+  readonly configs: readonly ChainConfigView[]
+  readonly chosen: string | null
+  readonly onChoose: (chain: string) => void
+}) {
+  const { configs, chosen, onChoose } = props
   if (configs.length < 2) return null
-  const shown = page.state.chain ?? configs[0]?.chain
+  const shown = chosen ?? configs[0]?.chain
   return (
     <div class="pills">
       {configs.map(({ chain }) => (
-        <button key={chain} type="button" aria-pressed={chain === shown} onClick={() => page.set({ chain })}>
+        <button key={chain} type="button" aria-pressed={chain === shown} onClick={() => onChoose(chain)}>
           chain {chain}
         </button>
       ))}

@@ -25,7 +25,8 @@ import { findChapter } from './open-scenario.ts'
 const TABS = { 'space-time': 'Space and time', znodes: 'Znodes and sessions', story: 'What happened' }
 
 export function RunView() {
-  const { runner, state } = usePageStore()
+  const page = usePageStore()
+  const { runner, state } = page
   const { board } = runner
   const number = state.scenario === null ? undefined : findChapter(state.chapter)?.number
   if (board === null || (runner.loading && (number !== undefined || runner.told !== null)))
@@ -33,7 +34,9 @@ export function RunView() {
   const { configs } = board.view
   return (
     <>
-      {!areChainsDisjoint(configs) && <ChainSelector configs={configs} />}
+      {!areChainsDisjoint(configs) && (
+        <ChainSelector configs={configs} chosen={state.chain} onChoose={(chain) => page.set({ chain })} />
+      )}
       {number === undefined ? (
         <>
           <TouchFigure isDetailed={state.details} />

@@ -14,6 +14,7 @@ import {
   rowIfAny,
 } from '../../drawing/picture.ts'
 import { computeLinkTraffic, replicaCounterRatePerSecond } from './flow.ts'
+import { counted } from './keys/words.ts'
 import { missingStatusReason } from './live-board.ts'
 import { formatCompactNumber } from './short-number.ts'
 
@@ -23,12 +24,13 @@ export interface LiveFacts {
   readonly before: LiveClusterSnapshot | null
   readonly chain: LiveChainConfig | null
   readonly controls: LiveProcessControls | null
+  readonly isDetailed: boolean
   act(process: string, what: 'kill' | 'restart'): void
 }
 
 export function withLiveFacts(picture: Picture, facts: LiveFacts): Picture {
-  const { snapshot, before, chain } = facts
-  const flows = chain === null ? [] : computeLinkTraffic(before, snapshot, chain)
+  const { snapshot, before, chain, isDetailed } = facts
+  const flows = chain === null || !isDetailed ? [] : computeLinkTraffic(before, snapshot, chain)
   const rate = (value: number | null) => (value === null ? '–' : `${formatCompactNumber(value)}/s`)
   const withTraffic = (link: Link): Link => {
     const flow = flows.find(({ from, to }) => from === link.from && to === link.to)
@@ -66,22 +68,23 @@ export function killOrRestart(
 const LATE = 'Its state is unknown: it has not answered in time. This is what it said before.'
 
 function rowsOf(name: string, facts: LiveFacts): Row[] {
-  const { snapshot } = facts
+  const { snapshot, isDetailed } = facts
   const server = snapshot.servers.find((each) => each.name === name)
   const coordinator = snapshot.coordinators.find((each) => each.name === name)
   const process = server ?? coordinator
   const why = missingStatusReason(snapshot, name)
   const control = killOrRestart(name, facts)
   const counts = coordinator && [
-    `${coordinator.sessions} sessions`,
-    `${coordinator.znodes} znodes`,
-    `${coordinator.watches} watches`,
+    counted(coordinator.sessions, 'session'),
+    counted(coordinator.znodes, 'znode'),
+    `${coordinator.watches} watched`,
   ]
+  const late = process?.isLate === true && plainText(isDetailed ? LATE : 'state unknown', 'bad')
   return [
-    ...rowIfAny([why !== null && plainText(why, 'bad'), process?.isLate === true && plainText(LATE, 'bad')]),
+    ...rowIfAny([isDetailed && why !== null && plainText(why, 'bad'), late]),
     ...(why === null && server ? serverRowsOf(server, facts) : []),
-    ...rowIfAny(why === null && counts ? [plainText(counts.join(', '))] : []),
-    ...rowIfAny([process !== undefined && plainText(process.address)]),
+    ...rowIfAny(isDetailed && why === null && counts ? [plainText(counts.join(', '))] : []),
+    ...rowIfAny([isDetailed && process !== undefined && plainText(process.address)]),
     ...rowIfAny([
       control !== null && {
         type: 'button',
@@ -95,19 +98,23 @@ function rowsOf(name: string, facts: LiveFacts): Row[] {
 
 function serverRowsOf(
   { name, rates, replicas, storage }: LiveServerStatus,
-  { snapshot, before, chain }: LiveFacts,
+  { snapshot, before, chain, isDetailed }: LiveFacts,
 ): Row[] {
   const total = (count: 'dirty' | 'keys') => replicas.reduce((sum, replica) => sum + replica[count], 0)
   const queries =
     chain &&
     replicaCounterRatePerSecond(before, snapshot, { server: name, chain }, (each) => each.versionQueries)
+  const keys = total('keys')
   const lines = [
     rates !== null && plainText(`${formatCompactNumber(rates.readsPerSecond)} reads/s`, 'read'),
     rates !== null && plainText(`${formatCompactNumber(rates.writesPerSecond)} writes/s`, 'write'),
-    total('dirty') > 0 && plainText(`${formatCompactNumber(total('dirty'))} dirty`, 'dirty'),
-    !!queries && plainText(`asks the tail ${formatCompactNumber(queries)}/s`, 'query'),
-    replicas.length > 0 && plainText(`${formatCompactNumber(total('keys'))} keys`),
+    isDetailed && total('dirty') > 0 && plainText(`${formatCompactNumber(total('dirty'))} dirty`, 'dirty'),
+    isDetailed && !!queries && plainText(`asks the tail ${formatCompactNumber(queries)}/s`, 'query'),
     storage !== 'ok' && plainText(`disk: ${storage}`, 'bad'),
   ]
-  return lines.flatMap((line) => rowIfAny([line]))
+  const stored: Row = [
+    { type: 'value', tone: 'clean', text: formatCompactNumber(keys) },
+    plainText(keys === 1 ? 'key' : 'keys'),
+  ]
+  return [...(replicas.length > 0 ? [stored] : []), ...lines.flatMap((line) => rowIfAny([line]))]
 }

@@ -13,8 +13,8 @@ export interface RatesAndLatenciesSample {
 }
 
 export interface LiveStreamState {
-  /** `alone` means that the page is served without a cluster. */
-  readonly status: 'connecting' | 'alone' | 'live' | 'lost'
+  /** Whether the page's web server has stopped answering. */
+  readonly isLost: boolean
   readonly snapshot: LiveClusterSnapshot | null
   /** The arrival time of the snapshot, by the browser's clock. */
   readonly cameMs: number
@@ -38,7 +38,7 @@ const POINTS_MAX = 600
 const BEFORE_MAX = 4
 
 const NOTHING: LiveStreamState = {
-  status: 'connecting',
+  isLost: false,
   snapshot: null,
   cameMs: 0,
   before: [],
@@ -48,14 +48,11 @@ const NOTHING: LiveStreamState = {
   controls: null,
 }
 
-/**
- * Subscribes to the web server's event stream while the view is displayed. The browser reconnects
- * automatically.
- */
-export function useLiveStream(): LiveStreamState {
+/** Subscribes to the web server's event stream. The browser reconnects by itself. */
+export function useLiveStream(isWanted: boolean): LiveStreamState {
   const [state, setState] = useState(NOTHING)
   useEffect(() => {
-    if (!location.protocol.startsWith('http')) return setState({ ...NOTHING, status: 'alone' })
+    if (!isWanted) return
     const source = new EventSource('/live/events')
     let fresh = true
     source.onopen = () => {
@@ -63,32 +60,21 @@ export function useLiveStream(): LiveStreamState {
     }
     source.onmessage = ({ data }: MessageEvent<string>) => {
       const event = JSON.parse(data) as LiveStreamEvent
-      if (event.type === 'alone') {
-        source.close()
-        return setState({ ...NOTHING, status: 'alone' })
-      }
       const anew = fresh
       fresh = false
       setState((old) => after(old, event, anew))
     }
-    source.onerror = () => {
-      const gone = source.readyState === EventSource.CLOSED
-      setState((old) => ({ ...old, status: gone && old.snapshot === null ? 'alone' : 'lost' }))
-    }
+    source.onerror = () => setState((old) => ({ ...old, isLost: true }))
     return () => source.close()
-  }, [])
+  }, [isWanted])
   return state
 }
 
 /** @param anew - true for the first event of a connection, which carries the whole event log. */
-function after(
-  old: LiveStreamState,
-  event: LiveStreamEvent & { type: 'look' },
-  anew: boolean,
-): LiveStreamState {
+function after(old: LiveStreamState, event: LiveStreamEvent, anew: boolean): LiveStreamState {
   const { snapshot, story, controls } = event
   return {
-    status: 'live',
+    isLost: false,
     snapshot,
     cameMs: Date.now(),
     before: old.snapshot === null ? [] : [...old.before, old.snapshot].slice(-BEFORE_MAX),

@@ -7,79 +7,42 @@ import type {
   LiveClusterSnapshot,
   LiveRatesAndLatencies,
 } from '../../../live/snapshot.ts'
-import { ALL_LAYERS, clusterPicture } from '../../drawing/cluster-picture.ts'
+import { ALL_LAYERS, clusterPicture, type Layers } from '../../drawing/cluster-picture.ts'
 import { ChainSelector } from '../figure/chain-choice.tsx'
 import { Figure } from '../figure/figure.tsx'
-import { Tabs } from '../parts/tabs.tsx'
-import { usePageStore } from '../run/page.ts'
 import { TimeSeriesChart } from './chart.tsx'
-import { HealthPage } from './health-page.tsx'
-import './live.css'
+import { counted } from './keys/words.ts'
 import { liveSnapshotToClusterView } from './live-board.ts'
 import { killOrRestart, type LiveFacts, withLiveFacts } from './live-picture.ts'
-import {
-  killOrRestartProcess,
-  type LiveStreamState,
-  type RatesAndLatenciesSample,
-  useLiveStream,
-} from './live-stream.ts'
+import { killOrRestartProcess, type LiveStreamState, type RatesAndLatenciesSample } from './live-stream.ts'
 import { HashSlotOwnershipMap } from './slot-map.tsx'
 
-const TABS = { cluster: 'Cluster', health: 'Health' }
-
-export function LiveClusterDashboard() {
-  const page = usePageStore()
-  const state = useLiveStream()
-  const [tab, setTab] = useState<keyof typeof TABS>('cluster')
-  const { status, snapshot, story, points } = state
-  if (status === 'alone') return <Alone />
-  if (snapshot === null) return <p class="loading">The cluster is asked…</p>
+export function ClusterView({ state }: { readonly state: LiveStreamState }) {
+  const [isDetailed, setIsDetailed] = useState(false)
+  const { isLost, snapshot, story, points } = state
+  if (snapshot === null && !isLost) return <p class="loading">The cluster is being asked…</p>
   return (
-    <div class="live">
-      <h2>
-        A real cluster, live
-        <span class={`live-status ${status}`} role="status">
-          {status === 'live'
-            ? 'connected'
-            : 'the server of this page does not answer; the picture below is old'}
-        </span>
-      </h2>
-      <Tabs label="pages of the live view" tabs={TABS} chosen={tab} onChoose={setTab} />
-      {tab === 'health' ? (
-        <HealthPage />
-      ) : (
-        <>
-          <LiveFigure state={state} snapshot={snapshot} />
-          <HashSlotOwnershipMap chains={snapshot.chains} />
-          <Charts key={page.state.shade} points={points} />
-        </>
+    <>
+      {isLost && (
+        <p class="notice" role="alert">
+          The server of this page does not answer, so the picture is old.
+        </p>
       )}
+      {snapshot !== null && <LiveFigure state={state} snapshot={snapshot} isDetailed={isDetailed} />}
+      <div class="pills">
+        <button type="button" aria-pressed={isDetailed} onClick={() => setIsDetailed(!isDetailed)}>
+          Details
+        </button>
+      </div>
+      {isDetailed && <HashSlotOwnershipMap chains={snapshot?.chains ?? []} />}
+      <Charts points={points} />
       <StoryList story={story} />
-    </div>
+    </>
   )
 }
 
-function Alone() {
-  return (
-    <div class="live">
-      <h2>A real cluster, live</h2>
-      <p>No cluster is connected to this page. To see one:</p>
-      <ul>
-        <li>
-          <code>npm start</code> starts one on this machine, breaks every part of it, and prints the address
-          of its page;
-        </li>
-        <li>
-          <code>catenary lab --connect 127.0.0.1:8001,127.0.0.1:8002</code> shows one that runs: name the http
-          ports of its servers and coordinators.
-        </li>
-      </ul>
-      <p>
-        <a href="#board">Back to the board</a>, which needs none.
-      </p>
-    </div>
-  )
-}
+/** The details that the essay's drawing shows. */
+const PLAIN_LAYERS: Layers = { names: true, leases: true, coordinators: 'all' }
 
 /** The figure is redrawn this often, so that each lease keeps running down between two polls. */
 const EVERY_MS = 100
@@ -87,15 +50,17 @@ const EVERY_MS = 100
 function LiveFigure({
   state,
   snapshot,
+  isDetailed,
 }: {
+  readonly isDetailed: boolean
   readonly state: LiveStreamState
   readonly snapshot: LiveClusterSnapshot
 }) {
-  const page = usePageStore()
+  const [chosen, setChosen] = useState<string | null>(null)
   const { controls, cameMs, leaseLengthMs } = state
   const [problem, setProblem] = useState<string | null>(null)
   const before = state.before[0] ?? null
-  const chain = snapshot.chains.find((each) => each.chain === page.state.chain) ?? snapshot.chains[0] ?? null
+  const chain = snapshot.chains.find((each) => each.chain === chosen) ?? snapshot.chains[0] ?? null
   const view = useMemo(
     () => liveSnapshotToClusterView(snapshot, chain?.chain ?? null, { atMs: cameMs, leaseLengthMs }),
     [snapshot, chain?.chain, cameMs, leaseLengthMs],
@@ -110,9 +75,11 @@ function LiveFigure({
     before,
     chain,
     controls,
+    isDetailed,
     act: (process, what) => void killOrRestartProcess(controls?.token ?? '', process, what).then(setProblem),
   }
-  const picture = clusterPicture(view, { nowMs, layers: ALL_LAYERS, chain: chain?.chain ?? null })
+  const layers = isDetailed ? ALL_LAYERS : PLAIN_LAYERS
+  const picture = clusterPicture(view, { nowMs, layers, chain: chain?.chain ?? null })
   return (
     <>
       {problem !== null && (
@@ -121,9 +88,9 @@ function LiveFigure({
         </p>
       )}
       {controls?.busy != null && <p class="live-busy">No buttons yet: {controls.busy}.</p>}
-      <ChainSelector configs={view.configs} />
-      {chain !== null && <ChainLine chain={chain} />}
+      <ChainSelector configs={view.configs} chosen={chosen} onChoose={setChosen} />
       <Figure picture={withLiveFacts(picture, facts)} label="The processes of the cluster" />
+      {isDetailed && chain !== null && <ChainLine chain={chain} />}
       {snapshot.unidentified.length > 0 && <Unidentified facts={facts} />}
     </>
   )
@@ -132,8 +99,8 @@ function LiveFigure({
 function ChainLine({ chain: { chain, epoch, joining, members } }: { readonly chain: LiveChainConfig }) {
   return (
     <p class="live-busy">
-      Chain <b>{chain}</b> is in epoch {epoch} and has {members.length} members. A link shows the entries (→)
-      and the commits (←) of each second
+      Chain <b>{chain}</b> is in epoch {epoch} and has {counted(members.length, 'member')}. A link shows the
+      entries (→) and the commits (←) of each second
       {joining !== null && <span class="live-joining">; {joining} is joining</span>}
     </p>
   )

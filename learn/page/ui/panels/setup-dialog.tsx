@@ -138,7 +138,7 @@ function Choices(props: {
         onChange={(workload) => change({ workload })}
       />
       <Checkbox
-        text="a retried write takes effect only once"
+        text="clients have sessions: a retried write happens once, and the tail answers it"
         on={options.exactlyOnce}
         onChange={(exactlyOnce) => change({ exactlyOnce })}
       />

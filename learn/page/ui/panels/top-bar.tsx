@@ -1,6 +1,7 @@
 import { CHAPTERS } from '../../chapters/chapters.ts'
 import { type ChapterSlide, chapterSlides, type GuidePosition, slideTitle } from '../../chapters/position.ts'
 import { currentGuidePosition, openGuidePosition } from '../guide/open-scenario.ts'
+import { Logo } from '../parts/logo.tsx'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
 import { type PageState, type PageStore, type Theme, usePageStore } from '../run/page.ts'
@@ -17,7 +18,6 @@ const CONTENTS = [
   ...CHAPTERS.map(({ number, title }) => [String(number), `${number}. ${title}`] as const),
   ['zookeeper-in-depth', 'ZooKeeper in depth'],
   ['board', 'The board'],
-  ['live', 'A real cluster'],
 ] as const
 
 export const TopBar = memo(({ state }: { readonly state: PageState }) => {
@@ -27,14 +27,7 @@ export const TopBar = memo(({ state }: { readonly state: PageState }) => {
   const position = route.type === 'board' ? currentGuidePosition(page) : null
   return (
     <header class="top-bar">
-      <h1>
-        <a href="#five-minutes" aria-label="Catenary" title="CRAQ in five minutes">
-          <svg viewBox="0 0 32 20" aria-hidden="true">
-            <path d="M2 3Q16 33 30 3" />
-          </svg>
-          <span>Catenary</span>
-        </a>
-      </h1>
+      <Logo href="#five-minutes" title="CRAQ in five minutes" />
       <Select
         name="chapter"
         value={String(position?.chapter.number ?? route.type)}

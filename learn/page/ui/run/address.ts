@@ -64,16 +64,13 @@ export function shareableUrlFragment(page: PageStore): string {
 }
 
 /**
- * Opens what the URL names: a run, the trace of a graded file, a chapter with a scenario, or the real
- * cluster. An empty address opens the real cluster if the web server has one, and otherwise the essay.
+ * Opens what the URL names: a run, the trace of a graded file, or a chapter with a scenario. An empty address
+ * opens the essay.
  */
-async function openAddress(page: PageStore, said: string): Promise<void> {
-  const isLive = 'live' in document.documentElement.dataset
-  const hash = said || (isLive ? 'live' : '')
-  const wasLive = page.state.route.type === 'live'
+async function openAddress(page: PageStore, hash: string): Promise<void> {
   const isEssay = (hash === '' && !page.state.embed) || hash === ESSAY_URL_FRAGMENT
   page.set({
-    route: { type: isEssay ? 'essay' : hash === 'live' || hash === 'zookeeper-in-depth' ? hash : 'board' },
+    route: { type: isEssay ? 'essay' : hash === 'zookeeper-in-depth' ? hash : 'board' },
   })
   if (page.state.route.type !== 'board') return page.runner.pause()
   if (hash.startsWith('trace=')) return openTrace(page, hash.slice(6))
@@ -84,11 +81,7 @@ async function openAddress(page: PageStore, said: string): Promise<void> {
     page.set({ chapter: chapter?.id ?? null })
     return openRun(page, run, chapter?.scenarios.find(({ id }) => id === wanted.get('scenario')) ?? null)
   }
-  if (hash === '' || hash === 'board') {
-    // When the visitor returns from the real cluster, the simulated run continues where it was.
-    if (!wasLive || page.runner.board === null || page.state.chapter !== null) await openChapter(page, null)
-    return
-  }
+  if (hash === '' || hash === 'board') return openChapter(page, null)
   // Links of earlier versions say `chapter=07-old-clean-value&scenario=ask`.
   const position = parseGuideUrlFragment(
     wanted.has('chapter') ? `${wanted.get('chapter')}/${wanted.get('scenario') ?? ''}` : hash,

@@ -3,7 +3,7 @@ import { useContext, useLayoutEffect, useState } from 'preact/hooks'
 import type { ChapterScenario } from '../../chapters/chapter.ts'
 import { type AnimationPainter, SimulationPlayer } from './simulation-player.ts'
 
-export type Route = { readonly type: 'essay' | 'board' | 'live' | 'zookeeper-in-depth' }
+export type Route = { readonly type: 'essay' | 'board' | 'zookeeper-in-depth' }
 
 export type Theme = 'system' | 'light' | 'dark'
 export type EffectiveTheme = 'light' | 'dark'

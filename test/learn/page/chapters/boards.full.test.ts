@@ -110,14 +110,15 @@ describe('what the chapters say that will be seen', () => {
       expect(epochs[1]).toContain(`epoch 3: ${members}`)
       expect(said('put x=B')[0]).toMatch(/^version/)
       const decided = board.history.marks.findLast(({ kind }) => kind === 'reconfiguration')?.atMs ?? 0
-      expect(1000 + SCENARIO_START_MS + (tookMs('put x=B')[0] ?? 0)).toBeGreaterThan(decided)
+      const answered = 1000 + SCENARIO_START_MS + (tookMs('put x=B')[0] ?? 0)
+      expect(answered > decided, 'only the tail answers before its death').toBe(which !== 'tail')
       expect(said('get x')[0]).toMatch(/^B /)
       if (which === 'tail') expect(said('get x at n3')[0]).toMatch(/^B /)
       const crashes = scenario.actions.findIndex(({ action }) => action.type === 'crash')
       const untilMs = (scenario.actions[crashes]?.atMs ?? 0) - 0.01
       const { view } = await play({ ...scenario, actions: scenario.actions.slice(0, crashes), untilMs })
       const replicas = view.servers.map((server) => server.replicas[0])
-      const opened = 1 // the entry that opens the client's session
+      const opened = 4 // the entries with which the two clients have opened their sessions
       expect(replicas.map((replica) => (replica?.last ?? 0) - opened)).toEqual(held)
       const committed = which === 'tail' ? [1, 1, 2] : [1, 1, 1]
       expect(replicas.map((replica) => (replica?.commit ?? 0) - opened)).toEqual(committed)
@@ -141,7 +142,7 @@ describe('what the chapters say that will be seen', () => {
     expect(craq.said('get x at n2')[0]).toMatch(/^[AB] /)
     const [clean = 0] = craq.tookMs('get y at n2')
     const [dirty = 0] = craq.tookMs('get x at n2')
-    expect(dirty).toBeGreaterThan(2 * clean)
+    expect(dirty, 'a message takes at least 10 ms').toBeGreaterThan(clean + 20)
     expect(craq.board.history.marks.filter(({ kind }) => kind === 'dirty-read')).toHaveLength(1)
   })
 
@@ -214,10 +215,10 @@ describe('what the chapters say that will be seen', () => {
     const [slow = 0] = (await run(scenarioOf(15, 'slow-member'))).tookMs('put x=B')
     const [three = 0] = (await run(scenarioOf(15, 'three'))).tookMs('put x=B')
     const [five = 0] = (await run(scenarioOf(15, 'five'))).tookMs('put x=B')
-    expect(three).toBeGreaterThan(100)
-    expect(three).toBeLessThan(170)
-    expect(five).toBeGreaterThan(160)
-    expect(five).toBeLessThan(250)
+    expect(three).toBeGreaterThan(60)
+    expect(three).toBeLessThan(110)
+    expect(five).toBeGreaterThan(100)
+    expect(five).toBeLessThan(160)
     expect(slow).toBeGreaterThan(600)
     // The slow member also spends its 40 ms on each probe that arrives meanwhile.
     expect(slow).toBeLessThan(1000)

@@ -10,26 +10,15 @@ import {
 import * as runs from '../../../../learn/page/essay/runs.ts'
 import { ProtocolRunSimulator } from '../../../../learn/page/race/lane.ts'
 import { protocolStatisticsAtTime, replicaBusyFractionsAtTime } from '../../../../learn/page/race/record.ts'
+import { lateSentences } from './late-sentences.ts'
 
-const {
-  OPENING_FIGURE_SCENARIO,
-  PLAIN_CHAIN_REPLICATION_SCENARIOS,
-  CLEAN_AND_DIRTY_SCENARIOS,
-  INCORRECT_READ_SCENARIOS,
-  DEAD_MEMBER_SCENARIOS,
-  REMOVED_MEMBER_LEASE_SCENARIOS,
-} = runs
-const TRIALS = [
-  OPENING_FIGURE_SCENARIO,
-  PLAIN_CHAIN_REPLICATION_SCENARIOS,
-  CLEAN_AND_DIRTY_SCENARIOS,
-  INCORRECT_READ_SCENARIOS,
-  DEAD_MEMBER_SCENARIOS,
-  REMOVED_MEMBER_LEASE_SCENARIOS,
-].flat()
+const TRIALS = Object.values(runs)
+  .flat()
+  .filter((one): one is runs.EssayScenario => typeof one === 'object' && 'stops' in one)
 
 test.each(TRIALS)('$title: every sentence is true at its stop', async (trial) => {
   const { board, stops } = await recordTutorialRun(trial)
+  expect(lateSentences(stops)).toEqual([])
   for (const { say, atMs, claims } of stops) {
     board.seek(atMs)
     for (const [i, claim] of claims.entries())
@@ -71,7 +60,7 @@ test('the tail keeps up with 100 reads a second but not with 500, and the others
 
 test.each([
   { load: CRAQ_VERSUS_RAFT_RACE_CHOICES[0], winner: 'CRAQ', times: 3 },
-  { load: CRAQ_VERSUS_RAFT_RACE_CHOICES[1], winner: 'Raft', times: 1.2 },
+  { load: CRAQ_VERSUS_RAFT_RACE_CHOICES[1], winner: 'Raft', times: 1.05 },
   { load: CRAQ_VERSUS_RAFT_RACE_CHOICES[2], winner: 'Raft', times: 2 },
 ])('$load.title: $winner is $times times as fast', async ({ load, winner, times }) => {
   const [craq = Number.NaN, raft = Number.NaN] = (await resultsOf(load)).map(({ ms }) => ms)

@@ -107,21 +107,20 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
     },
     'after four message delays': {
       [STARS]: { write: { median: within(40, 58) } },
-      [CHAINS]: { waiting: 1, flying: expect.arrayContaining(['other 1>0']) },
+      [CHAINS]: { write: { median: within(40, 62) }, flying: expect.arrayContaining(['other 1>0']) },
     },
-    'after six delays': { [CHAINS]: { write: { median: within(60, 82) } } },
-    'about 55 ms instead of 80. Reads take 23 ms': {
-      [STARS]: { write: median(55), read: median(23) },
-      [CHAINS]: { write: median(80), read: median(23) },
+    'about 55 ms instead of 60. Reads take 23 ms': {
+      [STARS]: { write: { median: within(50, 57) }, read: median(23) },
+      [CHAINS]: { write: { median: within(57, 63) }, read: median(23) },
     },
   },
   slow: {
     'second replica are ten times slower': { [ALL]: { conditions: { slow: 'second', slowness: 10 } } },
     'Raft has answered': { raft: { waiting: 0 }, 'chain craq backup': { waiting: 1 } },
-    'about 55 ms, and all others take nearly twice as long': {
+    'about 55 ms, and all others take about twice as long': {
       raft: { write: median(55) },
       backup: { write: median(1.9 * 55) },
-      [CHAINS]: { write: median(1.9 * 80) },
+      [CHAINS]: { write: median(2 * 60) },
     },
   },
   reads: {
@@ -134,12 +133,12 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
     },
   },
   writes: {
-    'more than twice as long in a chain. Who wins at 72 writes': {
-      [CHAINS]: { write: median(140), conditions: { replicas: 5, rate: 80, readPercent: 10 } },
+    'half as long again in a chain. Who wins at 72 writes': {
+      [CHAINS]: { write: median(90), conditions: { replicas: 5, rate: 80, readPercent: 10 } },
       [STARS]: { write: { median: within(50, 65) } },
     },
     'no time to send each value four times': {
-      [CHAINS]: { write: median(140), valuesTo: [1] },
+      [CHAINS]: { write: median(90), valuesTo: [1] },
       [STARS]: {
         write: { median: OVERLOADED },
         valuesTo: [1, 2, 3, 4],
@@ -178,7 +177,7 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
     '40 ms further away': { [ALL]: { conditions: { distanceMs: 40 } } },
     'only it takes 23 ms at both sites': {
       raft: { write: { medianAtA: about(55), medianAtB: about(130) } },
-      'chain craq backup': { write: { medianAtA: within(120, 170), medianAtB: within(200, 250) } },
+      'chain craq backup': { write: { medianAtA: within(120, 170), medianAtB: within(120, 250) } },
       craq: { read: { medianAtA: about(23), medianAtB: about(23) } },
       chain: { read: { medianAtA: about(100) } },
       [STARS]: { read: { medianAtB: about(100) } },
@@ -186,10 +185,10 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
   },
   rivals: {
     'any replica takes a write': { 'hermes abd': { write: { median: null }, members: [0, 1, 2] } },
-    'after one round. ABD needs two': { 'local hermes': { waiting: 0 }, 'craq abd': { waiting: 1 } },
-    'read as fast as CRAQ, and write faster. A read of ABD takes twice as long': {
+    'after one round. ABD needs two': { 'craq local hermes': { waiting: 0 }, abd: { waiting: 1 } },
+    'read as fast as CRAQ, and write a little faster. A read of ABD takes twice as long': {
       'local hermes': { read: median(23), write: median(55) },
-      craq: { read: median(23), write: median(80) },
+      craq: { read: median(23), write: median(60) },
       abd: { read: median(2 * 23), write: median(75) },
     },
   },
@@ -217,8 +216,8 @@ test.each(PROTOCOL_RACE_SCENARIOS)(
 )
 
 test.each([
-  ['writes', 'rate=60', 'At 60, or at 300 bytes, Raft wins', 'write', [140, 140, 78]],
-  ['writes', 'valueBytes=300', 'At 60, or at 300 bytes, Raft wins', 'write', [115, 115, 48]],
+  ['writes', 'rate=60', 'At 60, or at 300 bytes, Raft wins', 'write', [92, 92, 78]],
+  ['writes', 'valueBytes=300', 'At 60, or at 300 bytes, Raft wins', 'write', [73, 73, 48]],
   ['reads', 'valueBytes=300', 'At 300 bytes, all keep up', 'read', [21, 21, 21, 50]],
 ] as const)(
   '%s with %s has the other result that its verdict names',
@@ -303,7 +302,7 @@ test('the address holds all changes of the conditions, and nonsense in it change
 
 function encodeStills({ stops }: ProtocolRaceScenario, lanes: readonly ProtocolRunSimulator[]): string {
   // The page shows shares as percentages, and latencies in whole milliseconds.
-  const digitsOf = (name: string, value: number) => (/^(median|p99)/.test(name) ? 0 : value < 1 ? 4 : 1)
+  const digitsOf = (name: string, value: number) => (/^(median|p99)/.test(name) ? 0 : value < 1 ? 5 : 1)
   const short = (name: string, value: unknown) =>
     typeof value === 'number' ? Number(value.toFixed(digitsOf(name, value))) : value
   // A dot of the chart cannot show a difference of 5 %, and fewer distinct numbers make the page smaller.

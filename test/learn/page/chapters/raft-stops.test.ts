@@ -32,7 +32,7 @@ const BEFORE_THE_VOTE: readonly Stop[] = [
   ['Only its entry of term 5', 'S1 down 7; S1 [5 6 7]; S2 [5]; S3 [5]'],
   ['so it is committed', 'S2 leader 8; S2 [5 8]; S3>S2 have 2; S2 commit 2; S1 [5 6 7]'],
   ['lacks the committed entry', 'S2 down 8; S1 follower 7; S1 [5 6 7]; S3 [5 8]; S3 commit 2'],
-  ['learns that term 8', 'S1>S3 term: 7; S3>S1 I would not; S1 follower 8'],
+  ['has voted for S2 in that term', 'S1>S3 vote for me in 8; S3>S1 no; S3 voted for S2 in term 8'],
 ]
 
 const backup = (log: string, refusal: Stop, conclusion: string, dropped: string): readonly Stop[] => [
@@ -45,7 +45,7 @@ const backup = (log: string, refusal: Stop, conclusion: string, dropped: string)
 ]
 
 const BEFORE_THE_RESTART: readonly Stop[] = [
-  ['candidate in term 1', 'S1>S3 lost; S2>S1 I would; S1 candidate 1'],
+  ['candidate in term 1', 'S1>S3 lost; S1>S2 vote for me in 1; 2 messages; S1 candidate 1'],
   ['S2 votes for S1', 'S2 voted for S1 in term 1; S1 voted for S1 in term 1; S1 leader 1'],
   ['S3 knows nothing', 'S2 down 1; S1>S2 lost; S1>S3 lost; S2 []; S3 follower 0'],
 ]
@@ -61,13 +61,28 @@ const SECOND_READ: Stop = ['n2 and n3, without n1', 'Bob>n2 get x; n2>n3 your ta
 const STOPS: Readonly<Record<string, readonly Stop[]>> = {
   'first-election': [
     ['15, 12 and 18', 'S1 timer 0 of 15; S2 timer 0 of 12; S3 timer 0 of 18; S2 follower 0'],
-    ['S2 runs out first', 'S1 timer 12 of 15; S1>S2 I would; S3>S2 I would; S2 candidate 1'],
-    ['S2 the leader', 'S2 voted for S2 in term 1; S1>S2 yes; S3>S2 yes; S2 leader 1'],
-    ['an empty entry', 'S2 [1]; S1>S2 have 1; S3>S2 have 1; S2 commit 1'],
+    ['S2 runs out first', 'S1 timer 12 of 15; S2 candidate 1; S2 voted for S2 in term 1; 0 messages'],
+    ['asks the others', 'S2>S1 vote for me in 1; 2 messages; S1 voted for S2 in term 1; S2 candidate 1'],
+    ['S2 the leader', 'S1>S2 yes; S3>S2 yes; 2 messages; S2 leader 1; S2 [1]; S1 []'],
+    ['sends this entry', 'S2>S1 append 1; 2 messages; S1 [1]; S2 commit 0'],
+    ['They reply', 'S1>S2 have 1; S3>S2 have 1; 2 messages; S2 commit 1'],
     ['starts the timers again', 'S2>S1 heartbeat; S2>S3 heartbeat; S1 timer 0 of 15; S3 timer 0 of 18'],
-    ['the leader commits it', 'S2 [1 1]; S1>S2 have 2; 4 messages; S2 commit 2; S1 commit 1; S3 commit 1'],
+  ],
+  'leader-crash': [
+    ['second entry', 'S2 leader 1; S2 [1 1]; S1 [1]; 0 messages'],
+    ['sends the entry', 'S2>S1 append 1; 2 messages; S1 [1 1]; S2 commit 1'],
+    ['the leader commits', 'S1>S2 have 2; 2 messages; S2 commit 2; S1 commit 1; S3 commit 1'],
     ['timers run on', 'S2 down 1; 0 messages; S1 timer 14 of 15; S3 timer 14 of 18; S1 commit 2'],
-    ['leader of term 2', 'S3 voted for S1 in term 2; S1 leader 2; S1 [1 1 2]; S1 commit 2'],
+    ['asks for votes in term 2', 'S1>S3 vote for me in 2; S1>S2 lost; S1 candidate 2'],
+    ['leader of term 2', 'S3>S1 yes; S1 leader 2; S1 [1 1 2]; S1 commit 2'],
+  ],
+  'pre-vote': [
+    ['S3 is cut off', 'S1 leader 1; S3 follower 1'],
+    ['a new term each time', 'S3>S1 lost; S3 candidate 3; S1 leader 1'],
+    ['must step down', 'S3>S1 vote for me in 4; S1 follower 4'],
+    ['stays in term 1', 'S3>S1 lost; S3 pre-candidate 1; S1 leader 1'],
+    ['asks again', 'S3>S1 would you vote for me?; 2 messages'],
+    ['still leads term 1', 'S1>S3 I would not; S2>S3 I would not; S1 leader 1'],
   ],
   longest: [
     ...BEFORE_THE_VOTE,
@@ -76,15 +91,15 @@ const STOPS: Readonly<Record<string, readonly Stop[]>> = {
   ],
   'last-term': [
     ...BEFORE_THE_VOTE,
-    ['S3 refuses again', 'S1>S3 term: 8; S1>S3 lastTerm: 7; S3 [5 8]; S3>S1 I would not'],
-    ['S3 leads term 9', 'S1 voted for S3 in term 9; S3 leader 9'],
-    ['terms 6 and 7', 'S1 drops [6 7]; S1 [5 8 9]; S3 [5 8 9]'],
+    ['S3 refuses again', 'S1>S3 term: 9; S1>S3 lastTerm: 7; S3 [5 8]; S3>S1 no'],
+    ['S3 leads term 10', 'S1 voted for S3 in term 10; S3 leader 10'],
+    ['terms 6 and 7', 'S1 drops [6 7]; S1 [5 8 10]; S3 [5 8 10]'],
   ],
   'your-logs': [
     ['always from these logs', 'S1 [5 6 7]; S2 [5 8]; S3 [5 8]'],
-    ['nobody else would vote for it. It is not', 'S2>S1 I would not; S3>S1 I would not; S1 pre-candidate 8'],
-    ['for S1 and S3. With its own', 'S1>S2 I would; S3>S2 I would; S2 leader 9'],
-    ['for S1 and S2. With its own', 'S1>S3 I would; S2>S3 I would; S3 leader 9'],
+    ['nobody else votes for it. It is not', 'S2>S1 no; S3>S1 no; S1 candidate 9'],
+    ['for S1 and S3. With its own', 'S1>S2 yes; S3>S2 yes; S2 leader 9'],
+    ['for S1 and S2. With its own', 'S1>S3 yes; S2>S3 yes; S3 leader 9'],
     ['S2 and S3 can be elected', 'S1 [5 6 7]; S2 [5 8]; S3 [5 8]'],
   ],
   'backup-lacks': backup(
@@ -109,7 +124,7 @@ const STOPS: Readonly<Record<string, readonly Stop[]>> = {
   kept: [
     ...BEFORE_THE_RESTART,
     ['voted for S1 in term 1', 'S2 follower 1; S2 voted for S1 in term 1'],
-    ['learns that term 1', 'S3>S2 term: 0; S2>S3 I would not; S3 follower 1'],
+    ['has voted in that term', 'S3>S2 vote for me in 1; S2>S3 no; S3 candidate 1'],
     ['wins term 2', 'S3 leader 2; S1 leader 1; S1 commit 0'],
     ['becomes a follower', 'S3>S1 term: 2; S1 follower 2'],
   ],
@@ -138,7 +153,9 @@ const STOPS: Readonly<Record<string, readonly Stop[]>> = {
 }
 
 const runs = [...RAFT_CHAPTER.scenarios, ...LINEARIZABILITY_CHAPTER.scenarios].flatMap((run) =>
-  run.kind === 'stage' && (RAFT_CHAPTER.scenarios.includes(run) || run.id in STOPS) ? [run] : [],
+  run.kind === 'stage' && run.live === undefined && (RAFT_CHAPTER.scenarios.includes(run) || run.id in STOPS)
+    ? [run]
+    : [],
 )
 
 test.each(runs)('$id has five to eight stops, and each says what the cores do', ({ id, frames }) => {

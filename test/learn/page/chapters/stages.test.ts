@@ -93,7 +93,7 @@ describe('Raft on the board', () => {
     const dropped = frames.flatMap((frame) => nodeOf(frame, 'S1').dropped.map(({ text }) => text))
     expect(dropped).toEqual(['6', '7'])
     expect(nodeOf(last(frames), 'S3').role).toBe('leader')
-    for (const id of ['S1', 'S3']) expect(logOf(last(frames), id)).toBe('5 8 9')
+    for (const id of ['S1', 'S3']) expect(logOf(last(frames), id)).toBe('5 8 10')
   })
 
   test.each([

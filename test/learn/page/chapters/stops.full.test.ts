@@ -5,6 +5,7 @@ import {
   pauseTutorialWhen,
   replicasHaveKeyVersions,
 } from '../../../../learn/page/chapters/stop-conditions.ts'
+import { lateSentences } from './late-sentences.ts'
 
 /** The maximum length of a sentence. A longer one would need a third line on a lecture hall's screen. */
 const CHARACTERS_MAX = 130
@@ -19,6 +20,7 @@ test.each(boards)('$name: each stop says what the cores hold at that moment', as
   const { board, stops } = await recordTutorialRun(scenario)
   expect(stops.length).toBeGreaterThanOrEqual(5)
   expect(stops.length).toBeLessThanOrEqual(8)
+  expect(lateSentences(stops)).toEqual([])
   expect(board.verdict.conclusion).toBe(scenario.expect.verdict)
   // Visit the steps (stops) of the guided run from last to first. This checks that going back in time also
   // removes a verdict that belongs to a later step.

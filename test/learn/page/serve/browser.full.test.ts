@@ -69,12 +69,9 @@ test('the page shows a cluster live, a death, the story of it, and kills by its 
       if (message.type() === 'error') errors.push(message.text())
     })
     await page.addInitScript(WATCH_FOR_DOUBT)
-    // The address as a user would type it, with nothing after the port.
-    await page.goto(`http://127.0.0.1:${lab.port}/`)
-    await page.waitForFunction("performance.getEntriesByName('interactive').length > 0")
-    expect.soft(await page.evaluate('window.catenary.state.route.type')).toBe('live')
     await page.goto(lab.url)
     await page.getByRole('group', { name: 'server n2, middle' }).waitFor()
+    await page.getByRole('button', { name: 'Details' }).click()
     await page.getByRole('group', { name: 'coordinator-1, leader' }).waitFor()
     await page.getByRole('img', { name: /Requests answered: reads/ }).waitFor()
     if (process.env['SCREENSHOT'] !== undefined) await page.screenshot({ path: process.env['SCREENSHOT'] })
@@ -96,7 +93,8 @@ test('the page shows a cluster live, a death, the story of it, and kills by its 
     await page.getByText('n2 does not answer: start it').waitFor()
     await page.getByRole('row', { name: 'n1 has a lease' }).waitFor()
     await lab.close()
-    await page.getByText('the server of this page does not answer').waitFor()
+    await page.getByRole('tab', { name: 'Cluster' }).click()
+    await page.getByText('The server of this page does not answer').waitFor()
     // Ignore the browser's own network errors, which appear because the server has stopped.
     expect(errors.filter((text) => !text.includes('net::ERR_'))).toEqual([])
     await page.close()

@@ -68,7 +68,7 @@ test('the exported site has a picture without scripts for each stop, and all its
   expect(oldClean).toMatch(
     /n3 has committed (\w).*"value is-dirty".*?<text>\1<.*looked-at[^>]*data-node="n3".*"value is-clean".*?<text>\1</,
   )
-  expect(oldClean).toMatch(/"letter is-ack looked-at".*?<title>ack 2, n2 to n1/)
+  expect(oldClean).toMatch(/"letter is-ack looked-at".*?<title>ack 6, n2 to n1/)
   expect(read('site.css')).toMatch(/prefers-color-scheme: dark.*\.drawing .box/s)
   expect(/<figure>.*/.exec(oldClean)?.[0]).not.toContain('Not linearizable')
   expect(oldClean).toContain('✕ Not linearizable')

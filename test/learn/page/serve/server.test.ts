@@ -109,13 +109,6 @@ describe('the page', () => {
     })
     expect((await fetch(url)).status).toBe(200)
   })
-
-  test('without a cluster says so on the stream', async () => {
-    const { port } = await lab({})
-    const response = await fetch(`http://127.0.0.1:${port}/live/events`)
-    const { value } = (await response.body?.getReader().read()) ?? {}
-    expect(new TextDecoder().decode(value)).toContain('retry')
-  })
 })
 
 describe('a cluster', () => {

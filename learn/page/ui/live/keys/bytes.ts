@@ -1,0 +1,55 @@
+/** Shows any bytes without surprises. Keys and values are strings here, with one character for each byte. */
+
+export const toBytes = (bytes: string): Uint8Array<ArrayBuffer> =>
+  Uint8Array.from(bytes, (char) => char.charCodeAt(0))
+
+export const fromText = (text: string): string =>
+  Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join('')
+
+/** Of a longer value only the beginning is shown, and it cannot be edited. It is a multiple of three. */
+export const SHOWN_BYTES_MAX = 120_000
+
+/**
+ * Reads a field that the server has sent as text, or as base64. It may stop after `SHOWN_BYTES_MAX` bytes.
+ */
+export function fromJsonField(json: Readonly<Record<string, unknown>>, name: string): string | null {
+  const [text, base64] = [json[name], json[`${name}Base64`]]
+  if (typeof text === 'string') return fromText(text.slice(0, SHOWN_BYTES_MAX))
+  return typeof base64 === 'string' ? atob(base64.slice(0, (SHOWN_BYTES_MAX / 3) * 4)) : null
+}
+
+const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+
+/** Returns null if the bytes are not UTF-8. */
+export function toText(bytes: string): string | null {
+  try {
+    return UTF8.decode(toBytes(bytes))
+  } catch {
+    return null
+  }
+}
+
+const hexOf = (char: string): string => char.charCodeAt(0).toString(16).padStart(2, '0')
+const escaped = (bytes: string): string => Array.from(bytes, (char) => `\\x${hexOf(char)}`).join('')
+
+/** Writes bytes for one line. Invisible characters, and those that turn the text around, become `\x00`. */
+export const toLine = (bytes: string): string =>
+  toText(bytes)?.replace(/[\p{Cc}\p{Cf}]/gu, (char) => escaped(fromText(char))) ??
+  bytes.replace(/[^ -~]/g, escaped)
+
+/**
+ * Returns the text of a value if an editor would keep it exactly. A browser's editor drops carriage returns.
+ */
+export function toEditableText(bytes: string): string | null {
+  const text = toText(bytes)
+  return text === null || /(?![\n\t])\p{Cc}/u.test(text) ? null : text
+}
+
+export const toHex = (bytes: string): string => Array.from(bytes, hexOf).join(' ')
+
+/** Returns null unless the text is pairs of hexadecimal digits. */
+export function fromHex(text: string): string | null {
+  const digits = text.replace(/\s/g, '')
+  if (digits.length % 2 === 1 || /[^0-9a-f]/i.test(digits)) return null
+  return digits.replace(/../g, (pair) => String.fromCharCode(Number.parseInt(pair, 16)))
+}

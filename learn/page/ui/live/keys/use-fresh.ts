@@ -1,0 +1,95 @@
+/** Keeps what the page shows of the keys up to date, at a cost that does not grow with the rate of writes. */
+import { useEffect, useRef, useState } from 'preact/hooks'
+import { followChanges, type KeyChange } from './api.ts'
+
+/** The least time between two reads of the same thing, and between two attempts to follow the changes. */
+const [REREAD_MS, RECONNECT_MS] = [300, 1000]
+
+const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
+
+interface Fresh<Value> {
+  /** Undefined until the first answer. */
+  readonly value?: Value
+  readonly error?: string
+}
+
+/**
+ * Reads something, and reads it again after each call of the returned function. One read runs at a time.
+ *
+ * @param id - names what is read. When it changes, the old value is dropped.
+ */
+export function useFresh<Value>(id: string, read: () => Promise<Value>): [Fresh<Value>, () => void] {
+  const [state, setState] = useState<Fresh<Value> & { readonly id: string }>({ id })
+  const reread = useRef(() => {})
+  useEffect(() => {
+    let [isWanted, isReading, isOver] = [false, false, false]
+    reread.current = async () => {
+      isWanted = true
+      if (isReading) return
+      isReading = true
+      while (isWanted && !isOver) {
+        isWanted = false
+        const result = await read().then(
+          (value) => ({ value }),
+          ({ message }: Error) => ({ error: message }),
+        )
+        if (isOver) return
+        // An error keeps the old value, so that an edit in progress stays.
+        setState((old) => ({ ...(old.id === id && 'value' in old && { value: old.value }), ...result, id }))
+        isWanted ||= 'error' in result
+        await pause('error' in result ? RECONNECT_MS : REREAD_MS)
+      }
+      isReading = false
+    }
+    reread.current()
+    return () => {
+      isOver = true
+    }
+  }, [id])
+  return [state.id === id ? state : {}, () => reread.current()]
+}
+
+/**
+ * Follows the changes of a prefix while the page is visible.
+ *
+ * @param onChanges - gets null when changes may have been missed, so that everything must be read again.
+ * @returns whether the changes arrive now.
+ */
+export function useChanges(
+  prefix: string,
+  onChanges: (changes: readonly KeyChange[] | null) => void,
+): boolean {
+  const [isLive, setIsLive] = useState(false)
+  const [isHidden, setIsHidden] = useState(document.hidden)
+  const listener = useRef(onChanges)
+  listener.current = onChanges
+  useEffect(() => {
+    const look = () => setIsHidden(document.hidden)
+    document.addEventListener('visibilitychange', look)
+    return () => document.removeEventListener('visibilitychange', look)
+  }, [])
+  useEffect(() => {
+    const ending = new AbortController()
+    const follow = async () => {
+      let isFirst = true
+      for await (const changes of followChanges(prefix, ending.signal)) {
+        if (isFirst) listener.current(null)
+        isFirst = false
+        setIsLive(true)
+        if (changes.length > 0) listener.current(changes)
+      }
+    }
+    const keepFollowing = async () => {
+      while (!ending.signal.aborted) {
+        await follow().catch(() => {}) // the listing shows the reason
+        if (ending.signal.aborted) return
+        setIsLive(false)
+        listener.current(null)
+        await pause(RECONNECT_MS)
+      }
+    }
+    if (!isHidden) void keepFollowing()
+    return () => ending.abort()
+  }, [prefix, isHidden])
+  return isLive
+}
