@@ -68,7 +68,7 @@ const METHOD = inHelpGroup('Measurement:', {
   ...inHelpGroup(ADVANCED_OPTION_GROUP, {
     starts: numberOption('How often each system is restarted. Default: 3, or 2 seeds in the simulator'),
     rounds: numberOption(
-      'Measured time slices per system, point and start. Default: 1 to 5, fewer if there are many points',
+      'Measured time slices per system, point and start. Default: up to 5, or 20 if the CPU is the limit',
     ),
     seconds: numberOption(
       'Minimum length of a time slice in seconds. Default: 0.4, and longer with delays or faults',

@@ -50,8 +50,8 @@ export interface Experiment {
   readonly points: readonly MeasurementConditions[]
   /** How often every system is started anew. In the simulator, each start has another seed. */
   readonly starts: number
-  /** The number of slices of each contender at each point in one start. A point with faults gets only one. */
-  readonly rounds: number
+  /** Returns the number of slices of each contender at a point in one start. */
+  roundsAt(point: MeasurementConditions): number
   /** How long each system works after its start before it is measured. The simulator needs no warm-up. */
   readonly warmUpMs: number
   readonly seed: number
@@ -107,8 +107,12 @@ const DEFAULT_DATA_BYTES = 10e6
 /** An open loop sends no more while this many requests are in flight. They still count as late. */
 const OUTSTANDING_MAX = 1000
 const SLICE_MS = 400
-const SLICES_IN_START = 40
-const ROUNDS_MAX = 5
+const USUAL_SAMPLE = { slicesInStart: 40, roundsMax: 5 }
+/**
+ * The speed of a shared CPU changes from second to second. On ours, two slices of the same system differed by
+ * more than 10 % in two of three rounds. So where the CPU is the limit, each system gets many slices.
+ */
+const CPU_BOUND_SAMPLE = { slicesInStart: 400, msOfSystem: 8000 }
 /** A slice lasts for at least this many delays of its slowest link. */
 const SLICE_DELAYS = 25
 /** The default time for which a measurement goes on after the last fault. */
@@ -134,7 +138,10 @@ export function buildExperiment(description: ExperimentDescription): Experiment 
     cases,
     points,
     starts: description.starts ?? (isSimulated ? 2 : 3),
-    rounds: description.rounds ?? (isSimulated ? 1 : usualRounds(points.length * (contenders.length + 1))),
+    roundsAt: (point) => {
+      if (point.faults.length > 0) return 1
+      return description.rounds ?? (isSimulated ? 1 : usualRounds(point, points, contenders.length + 1))
+    },
     warmUpMs: (description.warmUp ?? 10) * 1000,
     seed: description.seed ?? 1,
     costs: isSimulated ? withDefaultHardwareCosts(description.costs) : null,
@@ -142,8 +149,15 @@ export function buildExperiment(description: ExperimentDescription): Experiment 
 }
 
 /** A small experiment gets more rounds, and a large one still ends within minutes. */
-const usualRounds = (slicesInRound: number) =>
-  Math.max(1, Math.min(ROUNDS_MAX, Math.floor(SLICES_IN_START / slicesInRound)))
+function usualRounds(point: MeasurementConditions, points: readonly MeasurementConditions[], sides: number) {
+  const [fitting, max] = isCpuBound(point)
+    ? [
+        CPU_BOUND_SAMPLE.slicesInStart / points.filter(isCpuBound).length,
+        CPU_BOUND_SAMPLE.msOfSystem / point.sliceMs,
+      ]
+    : [USUAL_SAMPLE.slicesInStart / points.length, USUAL_SAMPLE.roundsMax]
+  return Math.max(1, Math.min(Math.ceil(max), Math.floor(fitting / sides)))
+}
 
 function contendersOf(names: readonly string[]): ComparedProtocolOrStore[] {
   if (names.length === 0) throw new ExperimentError('protocols: the list is empty')

@@ -88,9 +88,6 @@ function groupedBy<Item>(items: readonly Item[], keyOf: (item: Item) => string):
   return [...groups.values()]
 }
 
-export const measurementRoundCount = ({ rounds }: Experiment, { faults }: MeasurementConditions): number =>
-  faults.length > 0 ? 1 : rounds
-
 /**
  * Returns the order of the sides in a round. It rotates, and every second round goes backwards, so that no
  * side is always the first, and none always follows the same one.

@@ -5,7 +5,7 @@
 import type { Experiment, MeasurementConditions } from '../description/experiment.ts'
 import { loadSpecForConditions } from '../load/load-of-point.ts'
 import type { ResultsRecorder } from '../results.ts'
-import { type MeasurementStage, measurementRoundCount } from './plan.ts'
+import type { MeasurementStage } from './plan.ts'
 import { levellingTurnsAt } from './warm-up.ts'
 
 export interface StepDurationEstimate {
@@ -44,7 +44,7 @@ function stepsOf(experiment: Experiment, stage: MeasurementStage): StepDurationE
     ...points.map((point) => {
       const step = estimateTimeSliceDuration(point)
       const warming = 2 * (levellingTurnsAt(point, experiment.warmUpMs)?.turnsMin ?? 0)
-      return { ...step, guessedMs: step.guessedMs * (warming + measurementRoundCount(experiment, point)) }
+      return { ...step, guessedMs: step.guessedMs * (warming + experiment.roundsAt(point)) }
     }),
   ])
   return [estimateStageStartupDuration(stage), ...ofSides]

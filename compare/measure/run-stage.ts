@@ -13,12 +13,7 @@ import type { ResultsRecorder } from '../results.ts'
 import type { SystemUnderTest } from '../systems/system.ts'
 import { BenchmarkDeployment } from './deployment.ts'
 import { measureTimeSlice, type SystemWithLoadGenerator } from './measure-time-slice.ts'
-import {
-  type MeasurementStage,
-  measurementRoundCount,
-  type PlannedSystemMeasurements,
-  systemOrderForRound,
-} from './plan.ts'
+import { type MeasurementStage, type PlannedSystemMeasurements, systemOrderForRound } from './plan.ts'
 import {
   estimateStageStartupDuration,
   estimateTimeSliceDuration,
@@ -221,7 +216,7 @@ class StageRun {
     for (const side of sides) await this.#attempt(side, () => this.#fill(side, point, point.workload))
     for (const side of sides) await this.#attempt(side, () => side.deployment.setConditions(point))
     const cold = await this.#levelAt(point, sides)
-    const rounds = measurementRoundCount(experiment, point)
+    const rounds = experiment.roundsAt(point)
     for (let round = 0; round < rounds; round++) {
       const usual = loadSpecForConditions(point, experiment.seed + start * rounds + round)
       const load = round > 0 ? usual : { ...usual, leadInMs: usual.leadInMs + FIRST_LEAD_IN_MS }

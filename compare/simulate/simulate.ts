@@ -54,7 +54,7 @@ class Simulation {
   async run(): Promise<void> {
     const { starts, points } = this.#experiment
     const contenders = this.#experiment.contenders.filter((contender) => contender.kind === 'catenary')
-    const rounds = points.reduce((sum, point) => sum + this.#roundsAt(point), 0)
+    const rounds = points.reduce((sum, point) => sum + this.#experiment.roundsAt(point), 0)
     this.#slices = starts * (contenders.length + 1) * rounds
     for (const contender of contenders) this.#options.recorder.system(this.#recordOf(contender))
     for (let start = 0; start < starts; start++)
@@ -72,7 +72,7 @@ class Simulation {
     this.#doing = `${contender.title}${isControl ? ' (control)' : ''}, start ${start + 1}`
     for (const point of group) {
       const index = this.#points.indexOf(point)
-      for (let round = 0; round < this.#roundsAt(point); round++) {
+      for (let round = 0; round < this.#experiment.roundsAt(point); round++) {
         try {
           if (run === null || !run.isReusable) {
             run = this.#newRun(entrant, point, `${index} ${round}`)
@@ -111,10 +111,6 @@ class Simulation {
         this.#yieldedMs = performance.now()
       },
     )
-  }
-
-  #roundsAt({ faults }: MeasurementConditions): number {
-    return faults.length > 0 ? 1 : this.#experiment.rounds
   }
 
   /** Whether the description sets the length of a point's slices. */
