@@ -204,11 +204,7 @@ function report(results: ExperimentResults, { name, out }: { name: string; out: 
   if (results.description.title !== undefined) printToStdout(`\n${results.description.title}`)
   for (const { title, head, rows } of tables) printToStdout(`\n${title}\n${compactTable(head, rows)}`)
   printToStdout(`\n${remarks.join('\n')}`)
-  printToStdout(
-    `\nCharts and tables: ${Object.keys(files)
-      .map((file) => join(out, file))
-      .join(' ')}`,
-  )
+  printToStdout(`\nThe report, with its charts: ${join(out, `${name}.md`)}`)
 }
 
 /** Formats a table without lines between its rows. A long cell continues in the next row. */

@@ -6,7 +6,7 @@ import type { ComparedProtocolOrStore } from '../description/contenders.ts'
 import type { ExperimentCase, MeasurementConditions } from '../description/experiment.ts'
 import { describeReplicaKillOrSlowdown } from '../description/faults.ts'
 import type { MetricName } from '../description/metrics.ts'
-import { type MedianAndRange, medianAndRange } from '../statistics.ts'
+import { medianAndRange } from '../statistics.ts'
 import type { ResultsAnalysis } from './analysis.ts'
 import { axisOf, comparedSystemLabel } from './captions.ts'
 import { predictMetricByFormula } from './formulas.ts'
@@ -19,7 +19,6 @@ import {
   SVG_CHARACTER_WIDTH_PX,
   type SvgPoint,
   svgCross,
-  svgFilledArea,
   svgLine,
   svgMarker,
   svgRect,
@@ -44,41 +43,29 @@ export interface RenderedChartPanel {
 
 const PLOT = { left: 54, top: 8, bottom: 228, marginRight: 16 }
 const HEIGHT = PLOT.bottom + 44
-const BAR = 22
-const CONTROL = { fill: DIM_TEXT_COLOUR, 'fill-opacity': 0.22 }
+const BAR = { height: 34, valueWidth: 70, winner: '#0063a6', other: '#aab3bd' }
 
 const KEYS = {
-  control: 'Grey: the spread of the control, inside which no winner is named.',
-  formula: '×: what the formula predicts.',
-  noWinner: 'A red ! marks a point at which the control fails.',
-  logarithmic: 'A vertical axis without 0 is logarithmic.',
+  formula: '×: the formula.',
+  noWinner: '!: the control fails.',
+  logarithmic: 'The vertical axis is logarithmic.',
   failed: 'Hollow mark: some requests failed.',
   published: '×: the number in the paper.',
-  overloaded: 'Hollow mark: the system did not keep up with the rate.',
+  overloaded: 'Hollow mark: overloaded.',
 }
 
 export const isBarChart = ({ one, metric }: Pick<ChartPanel, 'one' | 'metric'>): boolean =>
   one.varies === null &&
   (one.points[0]?.faults.length === 0 || METRIC_DEFINITIONS[metric].during === undefined)
 
-/** @param alike - the panels that share this one's axis of values, so that they can be compared by eye. */
-export function renderChartPanel(
-  panel: ChartPanel,
-  options: { width: number; alike: readonly ChartPanel[] },
-): RenderedChartPanel {
+export function renderChartPanel(panel: ChartPanel, width: number): RenderedChartPanel {
   const [point] = panel.one.points
   if (point === undefined) return { parts: [], height: 0, keys: [] }
-  if (isBarChart(panel)) return bars(panel, point, options)
-  return panel.one.varies === null ? timeline(panel, point, options) : sweep(panel, options)
+  if (isBarChart(panel)) return bars(panel, point, width)
+  return panel.one.varies === null ? timeline(panel, point, width) : sweep(panel, width)
 }
 
 // Lines over a parameter
-
-interface Sample {
-  readonly x: number
-  readonly figure: MedianAndRange
-  readonly hasErrors: boolean
-}
 
 const samplesOf = ({ analysis, one, metric }: ChartPanel, contender: ComparedProtocolOrStore) =>
   one.points.flatMap((point) => {
@@ -103,18 +90,13 @@ function expectationsOf(
   })
 }
 
-function sweep(
-  panel: ChartPanel,
-  { width, alike }: { width: number; alike: readonly ChartPanel[] },
-): RenderedChartPanel {
+function sweep(panel: ChartPanel, width: number): RenderedChartPanel {
   const { analysis, one, metric, lines } = panel
   const parameter = axisOf(one)
-  const values = alike.flatMap((other) =>
-    lines.flatMap(({ contender }) => [
-      ...samplesOf(other, contender).flatMap(({ figure }) => [figure.min, figure.max]),
-      ...expectationsOf(other, contender).map(([, value]) => value),
-    ]),
-  )
+  const values = lines.flatMap(({ contender }) => [
+    ...samplesOf(panel, contender).flatMap(({ figure }) => [figure.min, figure.max]),
+    ...expectationsOf(panel, contender).map(([, value]) => value),
+  ])
   const y = valueAxisScale(
     values,
     [PLOT.bottom, PLOT.top],
@@ -136,15 +118,9 @@ function sweep(
     if (expected.length > 0)
       keys.add(analysis.experiment.description.published ? KEYS.published : KEYS.formula)
     const marks = samples.flatMap(({ point, x: value, figure }) => {
-      const noise =
-        contender === analysis.experiment.contenders[0] ? analysis.noise(one, point, metric) : null
       const isOverloaded = analysis.isOverloaded(point, contender)
-      if (noise !== null) keys.add(KEYS.control)
       if (isOverloaded) keys.add(KEYS.overloaded)
-      const [middle] = at(value, 0)
-      const top = Math.max(PLOT.top, y.at(figure.median * (noise ?? 1)))
       return [
-        noise === null ? '' : svgRect([middle - 7, top], [middle + 7, y.at(figure.median / noise)], CONTROL),
         svgLine([at(value, figure.min), at(value, figure.max)], look.colour),
         svgMarker(at(value, figure.median), look, { isHollow: isOverloaded, scale }),
       ]
@@ -165,6 +141,12 @@ const controlWarning = (position: SvgPoint) =>
 
 // Lines over time
 
+interface Sample {
+  readonly x: number
+  readonly median: number
+  readonly hasErrors: boolean
+}
+
 function timelineOf({ analysis, one, metric }: ChartPanel, contender: ComparedProtocolOrStore): Sample[] {
   const intervals = one.points
     .flatMap((point) => analysis.slicesOf(point, contender))
@@ -176,31 +158,22 @@ function timelineOf({ analysis, one, metric }: ChartPanel, contender: ComparedPr
     )
     return figure === null
       ? []
-      : [{ x: atMs / 1000, figure, hasErrors: same.some(({ errors }) => errors > 0) }]
+      : [{ x: atMs / 1000, median: figure.median, hasErrors: same.some(({ errors }) => errors > 0) }]
   })
 }
 
-function timeline(
-  panel: ChartPanel,
-  point: MeasurementConditions,
-  options: { width: number; alike: readonly ChartPanel[] },
-): RenderedChartPanel {
+function timeline(panel: ChartPanel, point: MeasurementConditions, width: number): RenderedChartPanel {
   const { metric, lines } = panel
-  const { width, alike } = options
-  const values = alike
-    .flatMap((other) => lines.flatMap(({ contender }) => timelineOf(other, contender)))
-    .flatMap(({ figure }) => [figure.min, figure.max])
+  const values = lines.flatMap(({ contender }) => timelineOf(panel, contender)).map(({ median }) => median)
   const y = valueAxisScale(values, [PLOT.bottom, PLOT.top + 14])
   const x = valueAxisScale([point.sliceMs / 1000], [PLOT.left, width - PLOT.marginRight])
   const drawn = lines.flatMap(({ contender, look }, i) => {
     const samples = timelineOf(panel, contender)
     if (samples.length === 0) return []
-    const edge = (of: keyof MedianAndRange) =>
-      samples.map((one): SvgPoint => [x.at(one.x), y.at(one.figure[of])])
+    const path = samples.map((one): SvgPoint => [x.at(one.x), y.at(one.median)])
     return [
-      svgFilledArea([...edge('max'), ...edge('min').reverse()], look.colour, { 'fill-opacity': 0.1 }),
-      svgLine(edge('median'), look.colour, { 'stroke-width': 1.6, 'stroke-linejoin': 'round' }),
-      ...edge('median').flatMap((position, k) => {
+      svgLine(path, look.colour, { 'stroke-width': 1.6, 'stroke-linejoin': 'round' }),
+      ...path.flatMap((position, k) => {
         const hasErrors = samples[k]?.hasErrors === true
         return hasErrors || k % lines.length === i ? [svgMarker(position, look, { isHollow: hasErrors })] : []
       }),
@@ -272,68 +245,33 @@ const tickText = (metric: MetricName, tick: number) =>
 
 // Bars
 
-function barRowsOf({ analysis, one, metric, lines }: ChartPanel) {
-  return one.points.flatMap((point) =>
-    lines.flatMap(({ contender, look }) => {
-      const figure = analysis.figure(point, contender, metric)
-      const predicted = predictMetricByFormula(contender, point, metric)
-      return figure === null ? [] : [{ contender, look, figure, predicted }]
-    }),
-  )
-}
-
-function bars(
-  panel: ChartPanel,
-  point: MeasurementConditions,
-  { width, alike }: { width: number; alike: readonly ChartPanel[] },
-): RenderedChartPanel {
-  const { analysis, one, metric } = panel
-  const rows = barRowsOf(panel)
-  const left =
-    10 +
-    SVG_CHARACTER_WIDTH_PX *
-      Math.max(0, ...rows.map(({ contender }) => comparedSystemLabel(contender).length))
-  const right = width - 90
-  const highest =
-    Math.max(...alike.flatMap(barRowsOf).flatMap(({ figure, predicted }) => [figure.max, predicted ?? 0])) ||
-    1
-  const at = (value: number) => left + Math.min(1, value / highest) * (right - left)
-  const noise = analysis.noise(one, point, metric)
-  const parts = rows.flatMap(({ contender, look, figure, predicted }, i) => {
-    const middle = 12 + i * BAR
-    const band =
-      noise !== null && contender === analysis.experiment.contenders[0]
-        ? svgRect([at(figure.median / noise), middle - 10], [at(figure.median * noise), middle + 10], CONTROL)
-        : ''
+/** Draws a bar for each contender below its name. Only the winners have a colour. */
+function bars(panel: ChartPanel, point: MeasurementConditions, width: number): RenderedChartPanel {
+  const { analysis, one, metric, lines } = panel
+  const rows = lines.flatMap(({ contender }) => {
+    const figure = analysis.figure(point, contender, metric)
+    return figure === null ? [] : [{ contender, figure }]
+  })
+  const verdict = analysis.verdict(one, point, metric)
+  const winners = verdict === null || verdict.lead === null ? [] : verdict.leaders
+  const highest = Math.max(0, ...rows.map(({ figure }) => figure.max)) || 1
+  const at = (value: number) => (value / highest) * (width - BAR.valueWidth)
+  const parts = rows.flatMap(({ contender, figure }, i) => {
+    const middle = 27 + i * BAR.height
+    const isWinner = winners.includes(contender)
+    const font = { fill: TEXT_COLOUR, 'font-weight': isWinner ? 'bold' : 'normal' }
     return [
-      svgText([left - 6, middle + 4], comparedSystemLabel(contender), {
-        'text-anchor': 'end',
-        fill: TEXT_COLOUR,
-      }),
-      band,
-      svgRect([left, middle - 7], [at(figure.median), middle + 7], {
-        fill: look.colour,
-        'fill-opacity': 0.7,
-      }),
+      svgText([0, middle - 10], comparedSystemLabel(contender), font),
+      svgRect([0, middle - 6], [at(figure.median), middle + 6], { fill: isWinner ? BAR.winner : BAR.other }),
       svgLine(
         [
           [at(figure.min), middle],
           [at(figure.max), middle],
         ],
         TEXT_COLOUR,
-        { 'stroke-width': 1.4 },
       ),
-      predicted === null ? '' : svgCross([at(predicted), middle], TEXT_COLOUR),
-      svgText([right + 22, middle + 4], METRIC_DEFINITIONS[metric].text(figure.median), {
-        fill: TEXT_COLOUR,
-      }),
+      svgText([at(figure.max) + 6, middle + 4], METRIC_DEFINITIONS[metric].text(figure.median), font),
     ]
   })
-  const hasFormula = rows.some(({ predicted }) => predicted !== null)
-  const keys = [...(noise === null ? [] : [KEYS.control]), ...(hasFormula ? [KEYS.formula] : [])]
-  if (analysis.controlHolds(point, metric) === false) {
-    parts.push(controlWarning([width - 14, 17]))
-    keys.push(KEYS.noWinner)
-  }
-  return { parts, height: rows.length * BAR + 14, keys }
+  return { parts, height: rows.length * BAR.height + 8, keys: [] }
 }

@@ -54,11 +54,8 @@ export const svgLine = (
   attributes: Attributes = {},
 ): string => element('path', { d: pathOf(positions), fill: 'none', stroke, ...attributes })
 
-export const svgFilledArea = (
-  positions: readonly SvgPoint[],
-  fill: string,
-  attributes: Attributes = {},
-): string => element('path', { d: `${pathOf(positions)}Z`, fill, ...attributes })
+const svgFilledArea = (positions: readonly SvgPoint[], fill: string, attributes: Attributes = {}): string =>
+  element('path', { d: `${pathOf(positions)}Z`, fill, ...attributes })
 
 export const svgRect = ([left, top]: SvgPoint, [right, bottom]: SvgPoint, attributes: Attributes): string =>
   element('rect', { x: left, y: top, width: right - left, height: bottom - top, ...attributes })

@@ -113,7 +113,8 @@ function pricesOf(analysis: ResultsAnalysis, one: ExperimentCase, point: Measure
   })
 }
 
-function verdictText(
+/** Names the winners of a figure and their lead, or says why there are none. */
+export function verdictText(
   analysis: ResultsAnalysis,
   one: ExperimentCase,
   point: MeasurementConditions,

@@ -119,7 +119,7 @@ describe('the winner', () => {
       'none: the control fails',
       'CRAQ, by 10.0×',
     ])
-    expect(buildComparisonReport(results, 'x').files['x.svg']).toMatch(/>!<.*FAILS for 1 of 3/s)
+    expect(buildComparisonReport(results, 'x').files['x.svg']).toMatch(/>!<.*the control fails/s)
   })
 
   test('does not leave out a contender whose median is better than that of one that is named', () => {
@@ -144,8 +144,12 @@ describe('the winner', () => {
 
 describe('a report', () => {
   test('says in every file whether the control holds', () => {
-    const { files } = buildComparisonReport(resultsOf({}, { craq: [100, 100], control: [115, 115] }), 'x')
-    for (const file of ['x.svg', 'x.md']) expect(files[file]).toContain('THE CONTROL FAILS')
+    const { files } = buildComparisonReport(
+      resultsOf({}, { craq: [100, 100], control: [115, 115], raft: [1, 1] }),
+      'x',
+    )
+    expect(files['x.svg']).toContain('none: the control fails')
+    expect(files['x.md']).toContain('THE CONTROL FAILS')
     const held = buildComparisonReport(resultsOf({}, { craq: [100, 100], control: [108, 95] }), 'x')
     expect(held.files['x.md']).toContain('The control holds')
   })
@@ -155,9 +159,27 @@ describe('a report', () => {
       contender === 'raft' ? { writes: { count: 2, p50Us: 1, p99Us: 1, maxUs: 1 }, isCapped: true } : {},
     )
     expect(rowsOf(results, 'Raft, ReadIndex')).toEqual([['1/s', '30', '6', expect.stringMatching(/^capped/)]])
-    expect(buildComparisonReport(results, 'x').files['x.svg']).toContain(
+    expect(buildComparisonReport(results, 'x').files['x.md']).toContain(
       '30 reads and 6 to 30 writes. 1 of 2 have',
     )
+  })
+
+  test('has a picture for each figure of each case, in which only the winners are bold', () => {
+    const cases = [
+      { name: 'first', show: ['throughput', 'read-median'] },
+      { name: 'second', show: ['throughput'] },
+    ]
+    const { files } = buildComparisonReport(
+      resultsOf({ cases }, { craq: [100, 100], control: [100, 100], abd: [200, 200] }),
+      'x',
+    )
+    const boldIn = (file: string) =>
+      [...(files[file]?.matchAll(/"bold"[^>]*>([^<]*)/g) ?? [])].map(([, text]) => text)
+    expect(['x.svg', 'x-2.svg', 'x-3.svg'].map(boldIn)).toEqual([
+      ['first', 'ABD', '200/s'],
+      ['first'],
+      ['second', 'ABD', '200/s'],
+    ])
   })
 
   test('draws equal figures at the same place', () => {
@@ -180,7 +202,7 @@ describe('a report', () => {
     const lines = (file: string) => files[file]?.match(/L[^"]*" fill="none" stroke="#\w+" stroke-width="2"/g)
     // Each line is also in the legend.
     expect([lines('x.svg')?.length, lines('x-2.svg')?.length]).toEqual([12, 4])
-    expect(files['x.svg']).toMatch(/SIMULATED.*costs/)
+    expect(files['x.svg']).toContain('SIMULATED')
     expect(files['x.svg']).not.toMatch(/<style|class=|NaN|Infinity|a < b/)
   })
 
