@@ -64,10 +64,14 @@ describe('the torture', () => {
 
   test('ends cleanly when it is told to, and leaves nothing behind', async () => {
     const temporary = mkdtempSync(join(root, 'tmp-'))
-    const child = spawn(process.execPath, [program(), '--minutes', '5', '--seed', '2'], {
-      env: { ...process.env, TMPDIR: temporary },
-      stdio: ['ignore', 'pipe', 'inherit'],
-    })
+    const child = spawn(
+      process.execPath,
+      [program(), '--minutes', '5', '--seed', '2', '--faults', 'kill,pause'],
+      {
+        env: { ...process.env, TMPDIR: temporary },
+        stdio: ['ignore', 'pipe', 'inherit'],
+      },
+    )
     let text = ''
     child.stdout.on('data', (chunk) => {
       text += chunk

@@ -1,9 +1,10 @@
 /** The faults of the torture. Each function inflicts one, lets it last, and ends it. */
 
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { flipBitInStore } from '../../cli/demo/flip-bit.ts'
+import { connect } from '../../client/connect.ts'
 import { signalIfAlive } from '../../launcher/local-node.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { lastLogSegment } from '../support/torn-log.ts'
@@ -18,8 +19,8 @@ import type { Testbed } from './testbed.ts'
 export interface FaultTargets extends Pick<Testbed, 'network' | 'addresses' | 'disks' | 'bootIds'> {
   readonly cluster: Machines
   readonly backups: Backups
-  /** The program of the next release. */
-  readonly nextRelease: string
+  /** The program of this build, to which nodes are upgraded. */
+  readonly entry: string
 }
 
 export interface FaultContext extends FaultTargets {
@@ -45,6 +46,8 @@ export interface MachineFault {
   readonly hits: 'one' | 'one-or-all' | 'none'
   /** What the testbed must have. */
   readonly needs?: 'network' | 'disks'
+  /** Whether the earlier release does not recover from it by itself. It then waits for the upgrade. */
+  readonly isNew?: true
   run(context: FaultContext): Promise<void>
 }
 
@@ -54,13 +57,16 @@ const FAULTS = {
   pause: { harms: 'nothing', hits: 'one-or-all', run: pause },
   'power-cut': { harms: 'processes', hits: 'one-or-all', needs: 'disks', run: cutPower },
   'flipped-bit': { harms: 'files', hits: 'one', run: flipBit },
-  'damaged-coordinator': { harms: 'files', hits: 'one', run: damageCoordinator },
+  'damaged-coordinator': { harms: 'files', hits: 'one', isNew: true, run: damageCoordinator },
+  'emptied-coordinator': { harms: 'files', hits: 'one', isNew: true, run: emptyCoordinator },
   'disk-full': { harms: 'processes', hits: 'one', needs: 'disks', run: fillDisk },
   'forgotten-connections': { harms: 'nothing', hits: 'none', needs: 'network', run: forgetConnections },
   'dead-name': { harms: 'processes', hits: 'one', needs: 'network', run: killWithName },
   partition: { harms: 'nothing', hits: 'one', needs: 'network', run: partition },
   'slow-link': { harms: 'nothing', hits: 'one', needs: 'network', run: slowLink },
   'replaced-machine': { harms: 'files', hits: 'one', run: replace },
+  // It changes the number of members, so it must not meet `scale`.
+  'long-absence': { harms: 'files', hits: 'one', run: stayAway },
   // This may leave one copy, so no other fault may harm files meanwhile.
   scale: { harms: 'files', hits: 'none', run: scaleMembers },
   'slot-move': { harms: 'nothing', hits: 'none', run: moveSlots },
@@ -74,6 +80,10 @@ const FAULTS = {
 export type MachineFaultKind = keyof typeof FAULTS
 export const MACHINE_FAULTS: Readonly<Record<MachineFaultKind, MachineFault>> = FAULTS
 export const FAULT_KINDS = Object.keys(FAULTS) as MachineFaultKind[]
+
+/** A server keeps 64 MiB of writes in memory. On the torture's disks, its log has about 80 MiB more. */
+const MISSED_MIB = [70, 220] as const
+const MISSED_VALUES_IN_MIB = 16
 
 async function kill({ victims, last }: FaultContext): Promise<void> {
   await Promise.all(victims.map((victim) => victim.kill()))
@@ -155,6 +165,36 @@ async function damageCoordinator({ victims: [victim], rng, last }: FaultContext)
   if (victim.hasCoordinator) flipBitInFile(lastLogSegment(victim.directory.coordinatorPath), rng, 1000)
   await last()
   victim.start()
+}
+
+async function emptyCoordinator({ victims: [victim], last }: FaultContext): Promise<void> {
+  await victim.kill()
+  const { coordinatorPath } = victim.directory
+  for (const name of victim.hasCoordinator ? readdirSync(coordinatorPath) : [])
+    rmSync(join(coordinatorPath, name), { recursive: true })
+  await last()
+  victim.start()
+}
+
+/** A member misses many writes. All nodes are members meanwhile, so that no spare takes its place. */
+async function stayAway(context: FaultContext): Promise<void> {
+  const { victims, cluster, rng } = context
+  const everywhere = ['scale', '--replicas', `${cluster.nodes.length}`, '--wait']
+  await order(context, ...everywhere)
+  await victims[0].kill()
+  const client = await cluster.repeat(() => connect(cluster.connectOptions))
+  const keys = Array.from({ length: MISSED_VALUES_IN_MIB }, (_, i) => `missed:${i}`)
+  try {
+    for (let left = rng.between(...MISSED_MIB); left > 0; left--) {
+      const value = `${left}`.padEnd(1024 ** 2 / keys.length, '.')
+      await cluster.repeat(() => Promise.all(keys.map((key) => client.put(key, value))))
+    }
+  } finally {
+    await client.close()
+  }
+  victims[0].start()
+  await cluster.repeat(() => cluster.command(...everywhere))
+  await order(context, 'scale', '--replicas', '3', '--wait')
 }
 
 function flipBitInFile(file: string, rng: Rng, bytesMax = Number.POSITIVE_INFINITY): void {
@@ -263,10 +303,10 @@ async function killManagerInMove(context: FaultContext): Promise<void> {
   await Promise.all([move, killInMove()])
 }
 
-/** One step of a rolling upgrade to a release with new fields. The clients keep the old release. */
-async function upgrade({ victims: [victim], nextRelease }: FaultContext): Promise<void> {
+/** One step of the rolling upgrade to this build. */
+async function upgrade({ victims: [victim], entry }: FaultContext): Promise<void> {
   const status = await victim.stop()
   if (status !== 0) throw new Error(`${victim.label} has stopped with status ${status}`)
-  victim.entry = nextRelease
+  victim.entry = entry
   victim.start()
 }

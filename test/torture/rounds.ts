@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { HistoryRecorder } from '../../sim/client/history.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { timeUs } from './clock.ts'
+import { MIRROR_CLIENT } from './drivers.ts'
 import type { InjectedFault } from './fault-impact.ts'
 import { isRead } from './fault-impact.ts'
 import { type Machine, untilFullStrength } from './machine.ts'
@@ -33,11 +34,9 @@ const COORDINATOR_ENDED = /^.*the coordinator exited.*$/m
 
 interface RoundsOptions {
   readonly targets: FaultTargets
-  /** The faults that are drawn at random. */
-  readonly kinds: readonly MachineFaultKind[]
   readonly history: HistoryRecorder
-  /** Number of the clients that write. */
-  readonly writers: number
+  /** Returns how many clients must work after a round. */
+  clientCount(): number
   readonly rng: Rng
   readonly talk: TortureTalk
 }
@@ -57,11 +56,18 @@ export class Rounds {
   /** A machine whose node no fault may restart. */
   steady: Machine | null = null
   readonly #options: RoundsOptions
+  #kinds: readonly MachineFaultKind[] = []
   /** Every kind occurs once before any occurs twice. */
   #deck: MachineFaultKind[] = []
 
   constructor(options: RoundsOptions) {
     this.#options = options
+  }
+
+  /** Sets the faults that are drawn at random from now on. */
+  drawFrom(kinds: readonly MachineFaultKind[]): void {
+    this.#kinds = kinds
+    this.#deck = []
   }
 
   /** @throws if a fault cannot be carried out, or if the cluster or a client does not recover. */
@@ -112,7 +118,7 @@ export class Rounds {
       // The files of at most one machine are damaged or lost at a time.
       const mayJoin = (kind: MachineFaultKind) =>
         kinds.every((first) => kind !== first && !(harmsFiles(kind) && harmsFiles(first)))
-      const seconds = this.#options.kinds.filter(mayJoin)
+      const seconds = this.#kinds.filter(mayJoin)
       if (seconds.length > 0) kinds.push(rng.pick(seconds))
     }
     const taken = new Set<Machine>()
@@ -132,24 +138,24 @@ export class Rounds {
   }
 
   #drawKind(): MachineFaultKind {
-    if (this.#deck.length === 0) this.#deck = this.#options.rng.shuffled(this.#options.kinds)
+    if (this.#deck.length === 0) this.#deck = this.#options.rng.shuffled(this.#kinds)
     return this.#deck.pop() ?? 'upgrade'
   }
 
   async #untilRecovered(): Promise<void> {
-    const { targets, history, writers } = this.#options
+    const { targets, history, clientCount } = this.#options
     await untilFullStrength(targets.cluster)
     const from = history.events.length
     await targets.cluster.repeat(async () => {
-      const writing = new Map<number, string>()
+      const begun = new Map<number, string>()
       const working = new Set<string | undefined>()
       for (const event of history.events.slice(from)) {
-        if (event.type === 'invoke' && !isRead(event))
-          writing.set(event.op, event.process.replace(/\/.*/, ''))
-        if (event.type === 'ok' && writing.has(event.op)) working.add(writing.get(event.op))
+        if (event.type === 'invoke' && (!isRead(event) || event.process === MIRROR_CLIENT))
+          begun.set(event.op, event.process.replace(/\/.*/, ''))
+        if (event.type === 'ok' && begun.has(event.op)) working.add(begun.get(event.op))
       }
-      if (working.size < writers)
-        throw new Error(`only these clients write again: ${[...working].join(', ')}`)
+      if (working.size < clientCount())
+        throw new Error(`only these clients work again: ${[...working].join(', ')}`)
     })
   }
 
@@ -164,7 +170,7 @@ export class Rounds {
       const log = machine.takeLog()
       const signs = [
         BUG,
-        ...(had('damaged-coordinator') ? [] : [COORDINATOR_DAMAGE]),
+        ...(had('damaged-coordinator', 'emptied-coordinator') ? [] : [COORDINATOR_DAMAGE]),
         ...(had('flipped-bit') ? [] : [DAMAGE]),
         ...(had('disk-full', 'kill-coordinator', 'kill-manager', 'damaged-coordinator')
           ? []

@@ -1,7 +1,7 @@
 /**
- * The torture: README's cluster under faults, with clients whose history is checked (docs/TORTURE.md). After
- * a quarter of the time, a rolling upgrade begins. In the last two thirds of a long run, one node is not
- * restarted, and is measured after each round.
+ * The torture: README's cluster under faults, with clients whose history is checked (docs/TORTURE.md). It
+ * begins on the last release, and is upgraded to this build. In the last two thirds of a long run, one node
+ * is not restarted, and is measured after each round.
  */
 
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -16,10 +16,12 @@ import type { Durability } from '../../protocol/cluster.ts'
 import type { HistoryRecorder } from '../../sim/client/history.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { writeHistoryFile } from '../../sim/write-history.ts'
-import { buildNextRelease } from '../support/next-release.ts'
+import { BASE_COMMIT } from '../bench/paired/base.ts'
+import { buildOfCommit } from '../support/build-of-commit.ts'
 import { Backups } from './backups.ts'
 import { checkHistory } from './checker.ts'
 import { newHistory, timeUs } from './clock.ts'
+import { httpDriver, MIRROR_CLIENT, mirrorDriver } from './drivers.ts'
 import { ExpiringKeys } from './expiring-keys.ts'
 import { computeFaultImpact } from './fault-impact.ts'
 import { afterWarmUp, formatUsage, growingQuantities, sampleUsage, type UsageSample } from './growth.ts'
@@ -27,6 +29,7 @@ import { writeDoubtfulParts } from './history-file.ts'
 import { checkLastingKeys, writeLastingKeys } from './lasting-keys.ts'
 import { type Machines, untilFullStrength } from './machine.ts'
 import { FAULT_KINDS, type FaultTargets, MACHINE_FAULTS, type MachineFaultKind } from './machine-faults.ts'
+import { PublishedMessages } from './messages.ts'
 import { drawLongRun, type LongRunRecord } from './picture.ts'
 import {
   connectIoredisCluster,
@@ -58,6 +61,8 @@ interface TortureOptions {
 const pauseMsMaxFor = (durationMs: number) => Math.max(8, durationMs / 36_000)
 /** A group of keys is read for the last time, and deleted, when it is this old. */
 const KEYS_LIVE_MS = 180_000
+/** The share of the time after which the upgrade begins. */
+const UPGRADE_AFTER = 1 / 20
 const CALM_MS = [2000, 8000] as const
 /** Growth is checked only in a node that can run this long, of which the first half is its warm-up. */
 const STEADY_MS_MIN = 20 * 60_000
@@ -101,13 +106,14 @@ export async function runTortureTest(options: TortureOptions, talk: TortureTalk)
 }
 
 function allowedFaults(
-  { faults }: TortureOptions,
+  { faults, redis }: TortureOptions,
   { refused }: Testbed,
   talk: TortureTalk,
 ): MachineFaultKind[] {
   return [...new Set(faults ?? FAULT_KINDS)].filter((kind) => {
     const { needs } = MACHINE_FAULTS[kind]
-    const reason = needs && refused.get(needs)
+    const isTooOld = kind === 'upgrade' && redis === 'cluster'
+    const reason = isTooOld ? 'nodes of 0.3.0 serve no clients of Redis Cluster' : needs && refused.get(needs)
     if (reason !== undefined && faults !== null) throw new UsageError(`--faults ${kind}: not here: ${reason}`)
     if (reason !== undefined) talk.say(`without ${kind}: ${reason}`)
     return reason === undefined
@@ -123,7 +129,9 @@ async function onMachines(
 ) {
   const { entry, durability } = options
   const faults = allowedFaults(options, testbed, talk)
-  const nextRelease = faults.includes('upgrade') ? buildNextRelease(join(directory, 'next-release')) : entry
+  if (faults.includes('upgrade'))
+    for (const machine of testbed.machines)
+      machine.entry = join(buildOfCommit(BASE_COMMIT), 'dist/cli/main.js')
   const clusterOf = (nodes: Testbed['machines']) =>
     new LocalNodes({ directory: logDirectory, entry, nodes, signal: talk.signal })
   const cluster = clusterOf(testbed.machines)
@@ -136,12 +144,7 @@ async function onMachines(
   const backups = new Backups(cluster, directory)
   await backups.take()
   talk.say(`three nodes and a spare are up at ${new Date().toISOString()}; seed ${options.seed}`)
-  const result = await suffer(
-    { ...options, faults },
-    { ...testbed, cluster, backups, nextRelease },
-    history,
-    talk,
-  )
+  const result = await suffer({ ...options, faults }, { ...testbed, cluster, backups, entry }, history, talk)
 
   await cluster.kill()
   for (const machine of cluster.nodes) {
@@ -189,24 +192,27 @@ async function suffer(
     pauseMsMax: pauseMsMaxFor(durationMs),
   })
   const expiring = new ExpiringKeys(connectIoredis(login), rng.fork('expiring'))
-  const writers = clients + redis.size
-  const kinds = faults.filter((kind) => kind !== 'upgrade')
-  const rounds = new Rounds({ targets, kinds, history, writers, rng: rng.fork('faults'), talk })
+  const clientCount = () => load.clientCount
+  const rounds = new Rounds({ targets, history, clientCount, rng: rng.fork('faults'), talk })
+  let messages: PublishedMessages | undefined
+  const onUpgraded = async () => {
+    messages = new PublishedMessages(connectIoredis(login), login)
+    load.add('http', httpDriver(cluster))
+    load.add(MIRROR_CLIENT, await mirrorDriver(cluster))
+  }
   const [usage, problems]: [UsageSample[], string[]] = [[], []]
   const retiring = new AbortController()
   const retired = retireOldKeys(load, retiring.signal)
   const fromUs = timeUs()
   try {
-    await runRounds(rounds, cluster, { durationMs, rng, usage, upgrades: faults.includes('upgrade') }).catch(
-      (error: Error) => {
-        talk.signal.throwIfAborted()
-        problems.push(`the run has ended early: ${error.message}`)
-        talk.say(`PROBLEM: ${problems.at(-1)}`)
-      },
-    )
+    await runRounds(rounds, cluster, { durationMs, rng, usage, faults, onUpgraded }).catch((error: Error) => {
+      talk.signal.throwIfAborted()
+      problems.push(`the run has ended early: ${error.message}`)
+      talk.say(`PROBLEM: ${problems.at(-1)}`)
+    })
     const record = { events: history.events, faults: rounds.inflicted, usage, fromUs, toUs: timeUs() }
     retiring.abort()
-    await Promise.all([retired, load.stop(), expiring.stop()])
+    await Promise.all([retired, load.stop(), expiring.stop(), messages?.stop()])
     if (!(await load.readBack(talk.signal))) problems.push('not every key can be read at the end')
     await load.readBackAtServers(talk.signal)
     await checkLastingKeys(cluster.connectOptions).catch((error: Error) => problems.push(error.message))
@@ -220,6 +226,11 @@ async function suffer(
     talk.say(
       `expiring keys: ${expiring.checked.present} read before their end, ${expiring.checked.absent} after it`,
     )
+    if (messages !== undefined) {
+      const { acknowledged, checked, connections } = messages.counts
+      talk.say(`messages: ${acknowledged} acknowledged, ${checked} checked at ${connections} connections`)
+      problems.push(...messages.problems, ...(checked === 0 ? ['no message has arrived'] : []))
+    }
     if (usage[0] !== undefined) {
       const warm = afterWarmUp(usage)
       talk.say(
@@ -231,20 +242,25 @@ async function suffer(
     return { record, problems: [...problems, ...rounds.problems, ...expiring.problems] }
   } finally {
     retiring.abort()
-    await Promise.all([load.close(), expiring.stop()])
+    await Promise.all([load.close(), expiring.stop(), messages?.stop()])
   }
 }
 
-/** Runs rounds until the time is over, and a steady node has had two thirds of it. Adds to `usage`. */
+interface Schedule {
+  readonly durationMs: number
+  readonly faults: readonly MachineFaultKind[]
+  readonly rng: Rng
+  /** Gets the samples of the steady node. */
+  readonly usage: UsageSample[]
+  /** Starts the clients that the earlier release cannot serve. */
+  onUpgraded(): Promise<void>
+}
+
+/** Runs rounds until the time is over, and a steady node has had two thirds of it. */
 async function runRounds(
   rounds: Rounds,
   cluster: Machines,
-  {
-    durationMs,
-    rng,
-    usage,
-    upgrades,
-  }: { durationMs: number; rng: Rng; usage: UsageSample[]; upgrades: boolean },
+  { durationMs, faults, rng, usage, onUpgraded }: Schedule,
 ): Promise<void> {
   const runWhile = async (goesOn: () => boolean) => {
     while (goesOn()) {
@@ -254,10 +270,19 @@ async function runRounds(
     }
   }
   const beganMs = performance.now()
-  await runWhile(() => performance.now() < beganMs + durationMs / 4)
-  rounds.toUpgrade = upgrades ? [...cluster.nodes] : []
-  await runWhile(() => rounds.toUpgrade.length > 0 || performance.now() < beganMs + durationMs / 3)
-  if (upgrades) await cluster.repeat(() => cluster.command('upgrade', 'finish'))
+  const kinds = faults.filter((kind) => kind !== 'upgrade')
+  if (faults.includes('upgrade')) {
+    rounds.drawFrom(kinds.filter((kind) => !MACHINE_FAULTS[kind].isNew))
+    await runWhile(() => performance.now() < beganMs + durationMs * UPGRADE_AFTER)
+    rounds.toUpgrade = [...cluster.nodes]
+    await runWhile(() => rounds.toUpgrade.length > 0)
+    await cluster.repeat(() => cluster.command('upgrade', 'finish'))
+  }
+  await onUpgraded()
+  rounds.drawFrom(kinds)
+  // Even a short run gives the new clients a round.
+  await rounds.runOne()
+  await runWhile(() => performance.now() < beganMs + durationMs / 3)
   if ((2 * durationMs) / 3 < STEADY_MS_MIN) return runWhile(() => performance.now() < beganMs + durationMs)
   const steady = rng.pick(cluster.nodes.filter(({ hasCoordinator }) => hasCoordinator))
   const { pid } = steady

@@ -8,10 +8,11 @@ import { type WorkloadKeyGroup, WorkloadKeyGroupPool } from '../../sim/client/ke
 import { KvClientWorkload, type WorkloadClient } from '../../sim/client/workload.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { nodeTimers } from '../../transport/node-timers.ts'
+import { redisDriver } from './drivers.ts'
 import { PinnedReader } from './pinned-reader.ts'
-import { RecordingRedisClient } from './recording-redis-client.ts'
+import { type Driver, type RecordedOperation, RecordingClient } from './recording-client.ts'
 import type { RedisConnection } from './redis-connections.ts'
-import { allKeysOfGroup, collectionReads, stringsRead } from './redis-operations.ts'
+import { allKeysOfGroup, collectionReads, type RedisOperation, stringsRead } from './redis-operations.ts'
 
 /**
  * An echo is a read, by another client, of a key that is just being written. `share`: the share of writes
@@ -49,7 +50,9 @@ export class TortureWorkload {
   readonly #engines: ClientEngine[] = []
   readonly #workloads: KvClientWorkload[] = []
   readonly #pinned: PinnedReader[] = []
-  readonly #redisClients: RecordingRedisClient[]
+  readonly #redisClients: RecordingClient<RedisOperation>[]
+  /** The Redis clients, and those that were added. */
+  readonly #recording: RecordingClient[]
   /** Number of the oldest groups of keys that `retire` has deleted. */
   #retired = 0
 
@@ -62,7 +65,7 @@ export class TortureWorkload {
     try {
       for (let i = 0; i < options.clients; i++) await load.#addClient(i)
       for (const server of options.connect.servers) load.#pinned.push(await load.#pinnedAt(server))
-      for (const client of [...load.#pinned, ...load.#workloads, ...load.#redisClients]) client.start()
+      for (const client of [...load.#pinned, ...load.#workloads, ...load.#recording]) client.start()
       return load
     } catch (error) {
       await load.close()
@@ -76,8 +79,21 @@ export class TortureWorkload {
       Array.from({ length: options.chains }, (_, i) => asChainId(`c${i}`)),
     )
     this.#redisClients = [...options.redis].map(
-      ([name, redis]) => new RecordingRedisClient(name, redis, this.#optionsOf(name)),
+      ([name, redis]) => new RecordingClient(name, redisDriver(redis), this.#optionsOf(name)),
     )
+    this.#recording = [...this.#redisClients]
+  }
+
+  /** Starts a further client. The workload closes its driver. */
+  add(name: string, driver: Driver<RecordedOperation>): void {
+    const client = new RecordingClient(name, driver, this.#optionsOf(name))
+    this.#recording.push(client)
+    client.start()
+  }
+
+  /** Number of the clients, without the readers that keep to one server. */
+  get clientCount(): number {
+    return this.#workloads.length + this.#recording.length
   }
 
   async #addClient(index: number): Promise<void> {
@@ -147,7 +163,7 @@ export class TortureWorkload {
 
   async #finish(): Promise<void> {
     for (const workload of this.#workloads) workload.finish()
-    await Promise.all([...this.#pinned.splice(0), ...this.#redisClients].map((client) => client.stop()))
+    await Promise.all([...this.#pinned.splice(0), ...this.#recording].map((client) => client.stop()))
   }
 
   /** Reads every key once more, at the end of its history. @returns whether all of them could be read. */
@@ -193,7 +209,8 @@ export class TortureWorkload {
   /** Closes the clients without waiting, so pending operations fail. */
   async close(): Promise<void> {
     await this.#finish()
-    await Promise.all([...this.#options.redis.values(), ...this.#engines.splice(0)].map((one) => one.close()))
+    const drivers = this.#recording.map(({ driver }) => driver)
+    await Promise.all([...drivers, ...this.#engines.splice(0)].map((one) => one.close()))
   }
 }
 
