@@ -112,7 +112,9 @@ describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => 
 
   test('the programs of README run beside `catenary dev`, and the first one also with catenary-client alone', async () => {
     const withStore = { ...env, CATENARY_URL: await start('dev --port 0') }
-    const programs = examplesOf('README.md').filter(({ language }) => language === 'js')
+    const programs = examplesOf('README.md').filter(
+      ({ language, reasonNotRun }) => language === 'js' && reasonNotRun === null,
+    )
     expect(programs).toHaveLength(2)
     for (const example of programs) {
       writeFileSync(join(whole, fileNameOf(example)), example.code)
