@@ -45,7 +45,7 @@ export interface SimClusterAndWorkloadSpec {
   readonly cachingClients: number
   /** How many of the caching clients also have a mirror. */
   readonly mirroringClients: number
-  /** What they mirror. Default: the keys of the workload. */
+  /** The prefix that these clients mirror. Default: the keys of the workload. */
   readonly mirroredPrefix?: Key
   /**
    * Whether caching clients have the cluster's secret, so that servers trust them. If an untrusted client

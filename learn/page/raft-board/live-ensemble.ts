@@ -1,6 +1,6 @@
 /**
- * Raft servers that the reader drives, and two challenges for them. A step delivers all messages in flight, and
- * lets one tick pass. test/learn/page/raft.full.test.ts solves each challenge as its hint says.
+ * Raft servers that the reader drives, and two challenges for them. A step delivers all messages in flight,
+ * and lets one tick pass. test/learn/page/raft.full.test.ts solves each challenge as its hint says.
  */
 import type { SlideshowFrame } from '../stage/frame.ts'
 import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
@@ -29,7 +29,7 @@ export class LiveRaftEnsemble {
   #goalCount = 0
 
   constructor({ logs, prepare, challenge }: LiveRaftSetup) {
-    // As in the lecture, each message carries one entry, so that the reader can stop a leader between two.
+    // Each message carries one entry, as in the lecture, so that the reader can stop a leader between two.
     this.cluster = new ScriptedRaftCluster({ logs, timeouts: 'random', batchEntriesMax: 1 })
     this.#challenge = challenge
     prepare?.(this.cluster)

@@ -6,7 +6,7 @@ export const toBytes = (bytes: string): Uint8Array<ArrayBuffer> =>
 export const fromText = (text: string): string =>
   Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join('')
 
-/** Of a longer value only the beginning is shown, and it cannot be edited. It is a multiple of three. */
+/** The page shows only this much of a value, and cannot edit a longer one. It is a multiple of three. */
 export const SHOWN_BYTES_MAX = 120_000
 
 /**
