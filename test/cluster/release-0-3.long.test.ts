@@ -8,7 +8,7 @@ import { expect, test } from 'vitest'
 import type { Client, connect, Mirror } from '../../client/index.ts'
 import { withTemporarySession } from '../../launcher/node/sessions.ts'
 import { parseChainConfigJson } from '../../protocol/chain-config.ts'
-import { buildOfCommit } from '../support/build-of-commit.ts'
+import { buildOfCommit, RELEASE_0_3_COMMIT } from '../support/build-of-commit.ts'
 import { joinTokenIn } from '../support/join-token.ts'
 import {
   addressOf,
@@ -46,7 +46,7 @@ const versionOfChain = async () => (await configOfChain())?.protocolVersion
 
 /** Founds a cluster of three nodes of 0.3.0, and connects a client of each release. */
 async function startEarlierCluster() {
-  const release = buildOfCommit('6b98e824')
+  const release = buildOfCommit(RELEASE_0_3_COMMIT)
   const earlier = join(release, 'dist/cli/main.js')
   const runs = new Map<string, Run>()
   const start = (name: string, program: string, more = {}) => {

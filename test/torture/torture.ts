@@ -16,8 +16,7 @@ import type { Durability } from '../../protocol/cluster.ts'
 import type { HistoryRecorder } from '../../sim/client/history.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { writeHistoryFile } from '../../sim/write-history.ts'
-import { BASE_COMMIT } from '../bench/paired/base.ts'
-import { buildOfCommit } from '../support/build-of-commit.ts'
+import { buildOfCommit, RELEASE_0_3_COMMIT } from '../support/build-of-commit.ts'
 import { Backups } from './backups.ts'
 import { checkHistory } from './checker.ts'
 import { newHistory, timeUs } from './clock.ts'
@@ -131,7 +130,7 @@ async function onMachines(
   const faults = allowedFaults(options, testbed, talk)
   if (faults.includes('upgrade'))
     for (const machine of testbed.machines)
-      machine.entry = join(buildOfCommit(BASE_COMMIT), 'dist/cli/main.js')
+      machine.entry = join(buildOfCommit(RELEASE_0_3_COMMIT), 'dist/cli/main.js')
   const clusterOf = (nodes: Testbed['machines']) =>
     new LocalNodes({ directory: logDirectory, entry, nodes, signal: talk.signal })
   const cluster = clusterOf(testbed.machines)
