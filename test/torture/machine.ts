@@ -42,7 +42,7 @@ export class Machine extends LocalNode {
 /**
  * Waits until every node has caught up, and `catenary health` finds nothing wrong. Only a probation may go
  * on, which docs/OPERATIONS.md allows for up to 30 minutes if a spare has taken the member's place. If none
- * has, `health` also says that the chain lacks a member.
+ * has, `health` also says that the chain lacks a member. During the upgrade, the versions may differ.
  */
 export async function untilFullStrength(cluster: Machines): Promise<void> {
   await cluster.untilSynced()
@@ -51,7 +51,10 @@ export async function untilFullStrength(cluster: Machines): Promise<void> {
       if (!/^\d+ to look at$/m.test(error.output)) throw error
       return error.output
     })
-    const problems = report.match(/^! (?!n\d+ was demoted from ).*/gm)
-    if (problems !== null) throw new Error(`catenary health says: ${problems.join(' ')}`)
+    const isUpgrading = new Set(cluster.nodes.map(({ entry }) => entry)).size > 1
+    const problems = (report.match(/^! (?!n\d+ was demoted from ).*/gm) ?? []).filter(
+      (problem) => !(isUpgrading && problem.startsWith('! several versions are running')),
+    )
+    if (problems.length > 0) throw new Error(`catenary health says: ${problems.join(' ')}`)
   })
 }
