@@ -82,7 +82,7 @@ export async function restoreApplicationZnodes(
   )
   const { created, replaced, kept, refused } = await restoreZnodes(client, wanted, overwrite)
   const others = kept.filter((path) => path !== '/zookeeper' && path !== '/zookeeper/quota')
-  printToStderr(`restored ${created + replaced} znodes`)
+  printToStderr(`restored ${created + replaced} znodes of applications`)
   if (others.length > 0)
     warn(
       `${others.length} znodes exist already and are kept, such as ${others[0]}; --overwrite replaces them`,
@@ -157,8 +157,10 @@ export async function restoreUsers(
     printToStderr(`removed the user ${name}, whom the backup does not have`)
   }
   printToStderr(
-    ticket === null
-      ? 'every user now has the password that it had in the backup, also admin'
-      : `the user ${ticket.user} runs this command, and so keeps the present password and grants`,
+    `every user now has its password from the backup, whatever a file such as app.password says. ${
+      ticket === null
+        ? 'That includes admin'
+        : `Only ${ticket.user}, who runs this command, keeps the present password and grants`
+    }`,
   )
 }
