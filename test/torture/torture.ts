@@ -67,12 +67,15 @@ const CALM_MS = [2000, 8000] as const
 const STEADY_MS_MIN = 20 * 60_000
 
 export async function runTortureTest(options: TortureOptions, talk: TortureTalk): Promise<TortureResult> {
+  // The build needs the npm registry, so it comes before the testbed replaces the name server.
+  const isUpgraded = options.redis === 'sentinel' && (options.faults ?? FAULT_KINDS).includes('upgrade')
+  const entry = isUpgraded ? join(buildOfCommit(RELEASE_0_3_COMMIT), 'dist/cli/main.js') : options.entry
   const directory = mkdtempSync(join(tmpdir(), 'catenary-torture-'))
   const out = options.out ?? mkdtempSync(join(tmpdir(), 'catenary-torture-out-'))
   const logDirectory = join(out, 'logs')
   mkdirSync(logDirectory, { recursive: true })
   const words = ['--log-level=info', ...(options.redis === 'cluster' ? ['--no-redis-proxy'] : [])]
-  const testbed = await prepareTestbed({ directory, logDirectory, entry: options.entry, words })
+  const testbed = await prepareTestbed({ directory, logDirectory, entry, words })
   const history = newHistory()
   const { record, problems } = await onMachines(
     options,
@@ -128,9 +131,6 @@ async function onMachines(
 ) {
   const { entry, durability } = options
   const faults = allowedFaults(options, testbed, talk)
-  if (faults.includes('upgrade'))
-    for (const machine of testbed.machines)
-      machine.entry = join(buildOfCommit(RELEASE_0_3_COMMIT), 'dist/cli/main.js')
   const clusterOf = (nodes: Testbed['machines']) =>
     new LocalNodes({ directory: logDirectory, entry, nodes, signal: talk.signal })
   const cluster = clusterOf(testbed.machines)
