@@ -143,12 +143,12 @@ const TAGS = [0, 1].map((chain) => {
 const account = (tag: string, i: number) => `{${tag}}/${String(i).padStart(4, '0')}`
 
 /**
- * Moves money between the accounts of one chain in transactions. @returns a function that stops this and
- * gives the number of transfers.
+ * Moves money between the accounts of one chain in transactions, until `stop`. `versions` gets the version of
+ * each transfer.
  */
-function transfers({ client }: Running, tag: string): () => Promise<number> {
+function transfers({ client }: Running, tag: string) {
   let stopped = false
-  let count = 0
+  const versions: number[] = []
   const amount = (text: string | undefined) => Number(text?.split(' ')[0])
   const run = async (worker: number) => {
     for (let n = worker; !stopped; n += 2) {
@@ -164,15 +164,15 @@ function transfers({ client }: Running, tag: string): () => Promise<number> {
           { key: pair[1], value: `${amount(b?.text()) + moved} ${FILLER}` },
         ],
       })
-      if (outcome.applied) count++
+      if (outcome.applied) versions.push(outcome.version)
     }
   }
   const workers = [run(0), run(1)]
-  return async () => {
+  const stop = async () => {
     stopped = true
     await Promise.all(workers)
-    return count
   }
+  return { versions, stop }
 }
 
 async function itemsOf(file: string) {
@@ -190,11 +190,11 @@ async function itemsOf(file: string) {
 describe('a backup', () => {
   test('is each chain as it was at one seq while it is written, and comes back in an empty cluster', async () => {
     const file = join(path, 'whole.backup')
-    const stops = TAGS.map((tag) => transfers(from, tag))
-    await new Promise((resolve) => setTimeout(resolve, 50))
+    const loads = TAGS.map((tag) => transfers(from, tag))
+    await expect.poll(() => loads.every(({ versions }) => versions.length > 0)).toBe(true)
     const taken = await takeBackup(file, async () => from.metadata)
     const commits = from.server.status().replicas.map(({ commit }) => commit)
-    const counts = await Promise.all(stops.map((stop) => stop()))
+    await Promise.all(loads.map(({ stop }) => stop()))
 
     const { items, summary } = await itemsOf(file)
     expect(summary).toMatchObject({ end: taken.end, chains: taken.chains, bytes: taken.bytes })
@@ -205,11 +205,12 @@ describe('a backup', () => {
       expect(sum, `money in ${tag}`).toBe(100 * ACCOUNTS)
       const at = taken.chains[i]?.seq ?? 0
       expect(commits[i], 'it was written meanwhile').toBeGreaterThan(at)
+      // The entry at that seq may be a transfer whose comparison has failed, and which has written nothing.
+      const before = loads[i]?.versions.filter((version) => version <= at) ?? []
       expect(
         Math.max(...[...items].map(([key, { version }]) => (key.startsWith(`{${tag}`) ? version : 0))),
-      ).toBe(at)
+      ).toBe(Math.max(...before))
     }
-    console.log(`${counts.join(' and ')} transfers while ${taken.bytes} bytes were copied`)
 
     const to = await start('to', 'cluster-2')
     try {
