@@ -15,7 +15,6 @@ import {
   type ServerId,
 } from '../../protocol/ids.ts'
 import { splitSlotsEvenly } from '../../protocol/slots.ts'
-import { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import type { RedisAuthenticator } from '../../redis/access/logins.ts'
 import type { RedisListenerEnvironment } from '../../redis/listener/environment.ts'
@@ -110,7 +109,14 @@ export function environmentWithoutDisk(
   const logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
   let position = 0
   return {
-    clock: new SuspendDetector({ monotonicMs: () => performance.now(), wallMs: () => Date.now() }),
+    // These servers get one lease, which nobody renews. So a step of the wall clock must not end it.
+    clock: {
+      nowMs: () => performance.now(),
+      get wallMs() {
+        return Date.now()
+      },
+      wokeAtMs: Number.NEGATIVE_INFINITY,
+    },
     timers: nodeTimers,
     logger,
     atIterationEnd: setImmediate,
