@@ -181,6 +181,17 @@ export const MIRROR_STORIES = {
     assert.equal(run.local('k'), 'asks')
   },
 
+  async 'a mirror opens at an idle chain that has no lease, as while the coordinators are down'() {
+    const head = new LoneHead()
+    put(head, 'f:k', 1)
+    head.commit()
+    head.run({ type: 'lease', untilMs: asMillis(0) })
+    const run = new Mirroring(head)
+    const listed = run.list()
+    run.exchange()
+    assert.deepEqual([listed(), run.local('k')], [[1], 'asks'])
+  },
+
   async 'a mirror that is behind gets no delegation'() {
     const run = Mirroring.start({ limits: { changesPageBytes: 1 } })
     run.pass(1000)

@@ -153,7 +153,10 @@ export class ChainCopy {
     if (state.nowMs >= this.#untilMs) this.giveBack(context)
     // The ids of calls are unique, so that no `returned` message of a cached key can be taken for this round.
     const round = state.nextCall++
-    const request = this.#askChanges(context, { round, returnsBelow: this.#held?.round ?? round }, WAIT_MS)
+    // A complete snapshot waits for no news. An idle chain without a lease has none, and would never answer.
+    const isComplete = this.#snapshot !== null && (this.#position?.seq ?? 0) >= this.#changedUpTo
+    const returnsBelow = this.#held?.round ?? round
+    const request = this.#askChanges(context, { round, returnsBelow }, isComplete ? asMillis(0) : WAIT_MS)
     this.#next = { request, round, atMs: state.nowMs }
   }
 
