@@ -125,8 +125,9 @@ test(
       const { cluster } = test
       const [left, ...lost] = cluster.coordinators
       if (left === undefined) throw new Error('no coordinators')
-      const list = () =>
-        catenary(['coordinator', 'list', '--json', '--coordinator', cluster.coordinatorAddresses.join(',')])
+      // The time limit is beyond that of this test, so the command must not wait for a majority.
+      const asked = ['--coordinator', cluster.coordinatorAddresses.join(','), '--timeout', '1h']
+      const list = () => catenary(['coordinator', 'list', '--json', ...asked])
       const force = () => {
         const own = ['--id', left.name, '--data', cluster.dataDirectory(left.name)]
         return catenary(['coordinator', 'recover', '--force-new-cluster', ...own])
@@ -140,9 +141,7 @@ test(
       await Promise.all(lost.map((process) => process.kill()))
       const early = await force()
       expect([early.status, early.stderr]).toEqual([1, expect.stringContaining('in use')])
-      const begunMs = performance.now()
       const listed = await list()
-      expect(performance.now() - begunMs).toBeLessThan(10_000)
       const { majority, members } = JSON.parse(listed.stdout)
       expect([listed.status, majority]).toEqual([1, false])
       expect(members.map(({ answers }: { answers: boolean }) => answers)).toEqual([true, false, false])
