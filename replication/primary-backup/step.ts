@@ -8,24 +8,18 @@ import {
   onStorageFailed,
 } from '../../chain/configuration.ts'
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
-import { resetBackgroundStepLimits, runBackgroundWork } from '../../chain/extensions/background/background.ts'
-import {
-  advanceReadsOfExpiredKeys,
-  dropReadsOfDisconnectedClients,
-  onExpiryQuery,
-} from '../../chain/extensions/expiry/expiry-reads.ts'
-import { retryOrTimeOutParkedRequests } from '../../chain/extensions/leaving/leaving.ts'
-import { onScrubMessage, onScrubTick, runScrub } from '../../chain/extensions/scrub/scrub.ts'
+import { runBackgroundWork } from '../../chain/extensions/background/background.ts'
+import { onWriteReleased } from '../../chain/extensions/client-caches/held-writes.ts'
+import { advanceReadsOfExpiredKeys, onExpiryQuery } from '../../chain/extensions/expiry/expiry-reads.ts'
+import { releaseLargeWrite } from '../../chain/extensions/large-writes.ts'
+import { onScrubMessage, runScrub } from '../../chain/extensions/scrub/scrub.ts'
 import {
   abandonJoinWithoutSpace,
   releaseHeldWrites,
   setOwnSpaceLimit,
   withSpaceLimits,
 } from '../../chain/extensions/space/space-limits.ts'
-import {
-  answerWeakReadsAfterCatchUp,
-  timeOutWeakReads,
-} from '../../chain/extensions/weak-reads/weak-reads.ts'
+import { answerWeakReadsAfterCatchUp } from '../../chain/extensions/weak-reads/weak-reads.ts'
 import {
   advanceCommitAndRecovery,
   onAppend,
@@ -91,13 +85,14 @@ export function step(state: PrimaryBackupState, event: ReplicaEvent, out: Replic
     case 'cleared-read':
       return onClearedRead(state, event, out)
     case 'returned':
-    case 'released-write':
     case 'changes':
       return // primary/backup supports neither client caches nor the changefeed
     case 'listen':
       return // the primary commits first, so no backup could answer sooner
     case 'write':
       return onWrite(replica, event, out)
+    case 'released-write':
+      return onWriteReleased(replica, event.request, out)
     case 'message':
       onMessage(state, event.from, event.message, out)
       return repeatDropped(state, event.from, event.message, out)
@@ -280,23 +275,20 @@ function onTick(state: PrimaryBackupState, out: ReplicaOutbox): void {
   const { replica } = state
   retryUpstreamHandshake(replica, out)
   replica.log.onTick()
-  timeOutWeakReads(replica, out)
-  retryOrTimeOutParkedRequests(replica, out)
   resendBarrier(state, out)
   const { upstream, query, limits, nowMs } = replica
   if (query !== null && nowMs - query.requestedAt >= limits.retryMs) transmitPendingVersionQuery(replica, out)
   const above =
     upstream !== null && neighbourSilenceMs(replica, upstream, out) >= limits.stallMs ? upstream.server : null
   replica.suspects = stalledBackup(state, out) ?? above
-  dropReadsOfDisconnectedClients(replica, out)
-  resetBackgroundStepLimits(replica)
   runUnlessDamaged(replica, out, continueRecounts)
-  onScrubTick(replica, out)
+  replica.hooks.onTick(replica, out)
 }
 
 function flush(state: PrimaryBackupState, out: ReplicaOutbox): void {
   const { replica } = state
   releaseHeldWrites(replica, out)
+  releaseLargeWrite(replica, out)
   answerWeakReadsAfterCatchUp(replica, out)
   advanceReadsOfExpiredKeys(replica, out, (_, read) => onRead(state, read, out))
   if (isPrimary(state)) {
