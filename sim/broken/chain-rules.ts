@@ -203,7 +203,7 @@ export const CHAIN_RULES_FOR_MUTANTS = {
   },
   'session-outlives-its-server': {
     rule: 'a server whose session is over serves nothing',
-    mutant: { change: 'remove', noticed: { seed: 11 } },
+    mutant: { change: 'remove', noticed: { seed: 15 } },
   },
   'earlier-incarnation-counts': {
     rule: 'a configuration that names an earlier incarnation of a server does not count for this incarnation',

@@ -6,7 +6,7 @@ import type { BreakableRule } from './rule.ts'
 export const BREAKABLE_MIRROR_RULES = {
   'mirror-write-not-held': {
     rule: 'the head holds a write until the mirrors have confirmed its notice, or their delegations have ended',
-    mutant: { change: () => 0, noticed: { seed: 56 } },
+    mutant: { change: () => 0, noticed: { seed: 79 } },
   },
   'mirror-reads-dirty-key': {
     rule: 'a mirror does not answer for a key with an open notice',

@@ -18,6 +18,8 @@ interface SimReport {
 
 interface ExploreReport {
   readonly states: number
+  /** The number of states that were left when the search stopped. */
+  readonly frontier: number
   readonly violation: { readonly message: string } | null
 }
 
@@ -38,8 +40,8 @@ const MISFIT = /is not (defined|a function|iterable)|Cannot (read|set|destructur
  * for a failure. `cli` is the path of that build's program.
  *
  * @returns the failure, or null if none was found.
- * @throws if the program itself breaks, or the mutant no longer matches the code. Neither shows that the
- * missing rule was detected.
+ * @throws if the program itself breaks, a search is cut off, or the mutant no longer matches the code. None
+ * of these shows whether the missing rule is detected.
  */
 export async function hunt(cli: string, { name, noticed }: Mutant, seeds = SEEDS_MAX): Promise<Kill | null> {
   const kill = await ('exploring' in noticed
@@ -60,7 +62,9 @@ async function tell(cli: string, title: string): Promise<Kill | null> {
 async function explore(cli: string, options: string): Promise<Kill | null> {
   const explorer = join(dirname(cli), '..', 'test', 'explore', 'main.js')
   const words = ['move', ...options.split(' ')]
-  const { states, violation } = await reportOf<ExploreReport>(explorer, words)
+  const { states, frontier, violation } = await reportOf<ExploreReport>(explorer, words)
+  if (violation === null && frontier > 0)
+    throw new Error(`move ${options}: the search was cut off after ${states} states; is the machine busy?`)
   return (
     violation && {
       by: `${states} states`,
