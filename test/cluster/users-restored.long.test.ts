@@ -63,6 +63,7 @@ test('a restore with --overwrite does not replace the user who runs it', async (
   expect(await command(`backup take ${file}`, ['old'])).toMatchObject({ status: 0 })
   const url = `catenarys://admin:${readTrimmedFile(directory('new').passwordFile('admin'))}@${addressOf('new')}`
   const restore = new Run(['restore', file, '--tree', '--overwrite', '--url', url])
-  expect([await restore.status, restore.output]).toEqual([0, expect.stringContaining('admin runs this')])
+  expect(await restore.status, restore.output).toBe(0)
+  expect(restore.output).toContain('admin, who runs this command, keeps the present password')
   expect(await new Run(['user', 'list', '--url', url]).status).toBe(0)
 })

@@ -103,7 +103,11 @@ test(
         await during('move-head', () => operator.type(`catenary chain move-head c0 --to ${next}`))
         await writers.get(next)?.stop()
         writers.delete(next)
-        await during('a restart', () => operator.type(`systemctl restart catenary-server@${next}`))
+        await during('a restart', async () => {
+          expect(await cluster.process(next).stop(STORY_TIMEOUT_MS)).toBe(0)
+          cluster.process(next).start()
+          await cluster.untilWhole()
+        })
       } finally {
         await Promise.all([...writers.values()].map((writer) => writer.stop()))
         for (const wire of wires) wire.close()
