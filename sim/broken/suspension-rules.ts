@@ -12,6 +12,9 @@ export const BREAKABLE_MACHINE_SUSPEND_RULES = {
   },
   'cache-survives-suspension': {
     rule: 'a client empties its cache when its machine was suspended',
-    mutant: { change: 'remove', noticed: { seed: 118, faults: 'client-suspend' } },
+    mutant: {
+      change: 'remove',
+      noticed: { story: 'a mirror does not answer after its machine was suspended' },
+    },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>

@@ -5,9 +5,11 @@
 import assert from 'node:assert/strict'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ClientMirror } from '../../client/core/state.ts'
+import { readClockAndDetectSuspend } from '../../client/core/step.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { type ReadCommand, STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
 import { asChainId, asKey, asMillis, asRequestId } from '../../protocol/ids.ts'
+import { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import { Driver } from '../client/core/driver.ts'
 import { fakeChain, fakeMap } from '../support/fake-server.ts'
 import { LoneHead } from '../support/lone-head.ts'
@@ -224,7 +226,16 @@ export const MIRROR_STORIES = {
 
   async 'a mirror does not answer after its machine was suspended'() {
     const run = Mirroring.start()
-    run.client.step({ type: 'slept' })
+    const { client } = run
+    let sleptMs = 0
+    const clock = new SuspendDetector({
+      monotonicMs: () => client.nowMs,
+      wallMs: () => client.nowMs + sleptMs,
+    })
+    readClockAndDetectSuspend(client.state, clock, client)
+    assert.equal(run.local('k'), 1)
+    sleptMs = 5000
+    readClockAndDetectSuspend(client.state, clock, client)
     assert.equal(run.local('k'), 'asks')
   },
 
