@@ -48,7 +48,7 @@ export const RAFT_RULES_FOR_MUTANTS = {
   },
   'reads-without-a-round': {
     rule: 'a leader confirms that it still leads before it answers a sync (Raft §8)',
-    mutant: { change: 'remove', noticed: { seed: 19 } },
+    mutant: { change: 'remove', noticed: { story: 'a leader that is cut off from the others' } },
   },
   'emptied-member-answers': {
     rule: 'a coordinator answers no request of a member that has not admitted its directory',
@@ -96,7 +96,7 @@ export const RAFT_RULES_FOR_MUTANTS = {
   },
   'overloaded-leader-stays': {
     rule: 'a leader that gets too little CPU time hands its office over',
-    mutant: { change: 'remove', noticed: { seed: 485000344 } },
+    mutant: { change: 'remove', noticed: { story: 'a leader with too little CPU time' } },
   },
   'hung-leader-stays': {
     rule: 'a leader whose disk hangs steps down if the others can go on',

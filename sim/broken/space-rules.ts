@@ -8,7 +8,7 @@ export const BREAKABLE_SPACE_RULES = {
   },
   'full-member-keeps-silent': {
     rule: 'an ack tells the head of every full disk below it',
-    mutant: { change: withoutLimits, noticed: { seed: 6, faults: 'filling-disk' } },
+    mutant: { change: withoutLimits, noticed: { seed: 19, faults: 'filling-disk' } },
   },
   'full-member-stays': {
     rule: 'a member whose disk is nearly full leaves if two others have ample room',

@@ -7,6 +7,7 @@ import { MIRROR_STORIES } from '../chain/mirror-stories.ts'
 import { EARLY_ANSWER_STORIES } from '../client/core/early-answer-stories.ts'
 import { FAST_CLIENT_STORIES } from '../client/core/fast-path-stories.ts'
 import { SHORT_READ_STORIES } from '../redis/short-read-stories.ts'
+import { LEADER_STORIES } from '../sim/leader-stories.ts'
 
 const STORIES = {
   ...FAST_PATH_STORIES,
@@ -17,6 +18,7 @@ const STORIES = {
   ...EARLY_ANSWER_STORIES,
   ...BROADCAST_STORIES,
   ...HEAD_STORIES,
+  ...LEADER_STORIES,
 }
 
 for (const [title, story] of Object.entries(STORIES)) test(title, story)

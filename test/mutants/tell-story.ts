@@ -24,6 +24,7 @@ import { NARROW_LINK_STORIES } from '../sim/failures/narrow-link-stories.ts'
 import { NETWORK_STORIES } from '../sim/failures/network-stories.ts'
 import { restoreStories } from '../sim/failures/restore-stories.ts'
 import { SCRUB_STORIES } from '../sim/failures/scrub-stories.ts'
+import { LEADER_STORIES } from '../sim/leader-stories.ts'
 import { replayScenario, scenarioFiles } from '../support/scenario-file.ts'
 import { ScenarioWorld } from '../support/scenario-world.ts'
 
@@ -41,6 +42,7 @@ const SCENARIOS = Object.fromEntries(
 const title = process.argv[2] ?? ''
 const stories = [
   ADMISSION_STORIES,
+  LEADER_STORIES,
   LEASE_STORIES,
   CARRIER_STORIES,
   PROBATION_STORIES,
