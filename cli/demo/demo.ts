@@ -94,7 +94,7 @@ export async function runDemo(options: DemoOptions): Promise<number> {
 async function story(cluster: LocalNodes, cities: readonly CityRecord[]): Promise<DemoVerdict> {
   const members = (await cluster.members()).map(({ name }) => name)
   printToStdout(`Started 3 nodes with TLS. They form the chain ${members.join(' -> ')}, and repair it.`)
-  const open = () => connect({ ...cluster.connectOptions, timeoutMs: 20_000 })
+  const open = () => connect({ ...cluster.connectOptions, timeoutMs: 20_000, connectTimeoutMs: 60_000 })
   const clients = await Promise.all([open(), ...Array.from({ length: CLIENTS - 1 }, open)])
   try {
     await importCities(clients, cities)
