@@ -28,6 +28,8 @@ import {
 
 useNodes()
 
+const PATIENT = { timeoutMs: 60_000, connectTimeoutMs: 60_000 }
+
 const NAMES = ['a', 'b', 'c']
 const NETWORK = '127.0.49'
 const hostOf = (name: string) => ({ host: `${NETWORK}.${'abcd'.indexOf(name) + 1}` })
@@ -103,7 +105,7 @@ test.runIf(process.getuid?.() === 0).for([
     const stop = await recordTraffic()
     const [a] = await threeNodes(isPlain ? { insecure: 'true' } : {})
     await run(`login ${urlOf('admin', ['a'], scheme)}`)
-    await using client = await connect(urlOf('app', NAMES, scheme), { timeoutMs: 60_000 })
+    await using client = await connect(urlOf('app', NAMES, scheme), PATIENT)
     await client.put(KEY, VALUE)
     const redis = new Redis(directory('b').state.ports['redis-port'], hostOf('b').host, {
       username: 'app',
@@ -152,7 +154,7 @@ test('an impostor at each port of a stopped node learns nothing that it can use'
 
   await expect(connect(urlOf('app', ['a']))).rejects.toMatchObject({ code: 'UNAUTHENTICATED' })
   await b?.says('something intercepts the connection')
-  await using client = await connect(urlOf('app'), { timeoutMs: 60_000 })
+  await using client = await connect(urlOf('app'), PATIENT)
   await client.put(KEY, VALUE)
   expect(await run(`get ${KEY}`)).toContain(VALUE)
   await run('node list')

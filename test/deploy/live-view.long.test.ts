@@ -21,7 +21,7 @@ async function openLiveView(args: readonly string[]) {
   const page = await browser.newPage({ viewport: { width: 1280, height: 720 } })
   page.setDefaultTimeout(90_000)
   await expect.poll(async () => (await fetch(`http://127.0.0.1:${port}/`)).status).toBe(200)
-  await page.goto(`http://127.0.0.1:${port}/`)
+  await page.goto(`http://127.0.0.1:${port}/#cluster`)
   return page
 }
 
@@ -56,6 +56,7 @@ test.each(['tcp', 'nats'])(
       await page.getByRole('button', { name: 'chain c1' }).waitFor()
       await run('slots', 'move', '0-16000', '--to', 'c1', '--wait')
       await run('slots', 'move', '100-4000,16001-16383', '--to', 'c0', '--wait')
+      await page.getByRole('button', { name: 'Details' }).click()
       await page.getByText('c1 owns 0-99 4001-16000').waitFor()
       await page.getByText('c0 now owns slots 100-4000 16001-16383').waitFor()
 
@@ -99,6 +100,7 @@ test('idle nodes are drawn with their names, and do not lack a lease', async () 
   await a.says(REDUNDANT)
   const url = `catenary://${addressOf('a')}`
   const page = await openLiveView(['--connect', url, '--secret-file', directory('a').secretFile])
+  await page.getByRole('button', { name: 'Details' }).click()
   const count = (label: string) => () => page.getByRole('group', { name: new RegExp(`^${label}$`) }).count()
   for (const name of ['n1', 'n2', 'n3']) {
     await expect.poll(count(`server ${name}, (head|middle|tail)`)).toBe(1)
