@@ -417,6 +417,22 @@ test('a move waits at a damaged row, and goes on when that is overwritten', () =
   expect([target.store.keyCount, target.replica.slots.kept?.move]).toEqual([3, 1])
 })
 
+test('a target that meets a damaged row asks for the page again after a while, and not at once', () => {
+  const { source, target } = sourceWithKeys(3)
+  const damaged = asKey('{k}0001')
+  source.hear(target)
+  target.hear(source)
+  target.store.damageRow('item', damaged)
+  source.increment(1, damaged)
+  source.hear(target)
+  target.hear(source)
+  expect(target.told).toEqual([])
+  target.store.mend()
+  exchange(source, target)
+  expect(target.replica.slots.kept?.move).toBe(1)
+  expect(target.store.get(damaged)).toEqual(source.store.get(damaged))
+})
+
 test('a source that skips a row finds itself damaged, and never gives its slots up', () => {
   const { source, target } = sourceWithKeys(3)
   source.store.damageRow('skipped', asKey('{k}0001'))

@@ -100,7 +100,10 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
   if (page.askedIn !== config?.epoch) return
   if (slots.pageRequest?.id !== page.request || !slots.pageRequest.isOpen || move?.to !== replica.chain)
     return
+  // Read the store while the request is still open. If a row is damaged, the request is then repeated after
+  // `retryMs`. Otherwise the two heads would exchange this page without a pause until the row is repaired.
   const state = newestState(replica)
+  const growth = growthBy(replica, page)
   const broughtKeys = page.after !== (state.copy?.after ?? null)
   slots.pageRequest = { ...slots.pageRequest, isOpen: false, broughtKeys }
   if (!isServingHead(replica)) return
@@ -110,7 +113,6 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
   }
   const wholeIn = page.isLast ? page.epoch : null
   if (state.copy !== null && state.copy.wholeIn === wholeIn && wholeIn !== null) return
-  const growth = growthBy(replica, page)
   const rows = (state.copy?.rows ?? 0) + growth.rows
   if (page.rowCount !== null && page.rowCount !== rows) {
     // The source's head has just recounted its rows. So an earlier head has skipped some, or this store has.
