@@ -42,7 +42,7 @@ import {
 import type { SimReplicaHostFactory } from './replica-group-observer.ts'
 import type { RedisWorkloadResult, SimulationFailure, SimulationResult } from './result.ts'
 import { checkScrubRepairsRow } from './scrub.ts'
-import { generateDatacenterLayout } from './sites.ts'
+import { generateDatacenterLayout, hasSlowLinksInSites } from './sites.ts'
 import { addZnodeClients } from './znode-client/add-clients.ts'
 import type { SharedZnodeWorkloadState } from './znode-client/znode-workload.ts'
 
@@ -424,7 +424,7 @@ async function live(
     cluster,
     'the chains are whole again',
     withinS,
-    () => isWhole() && cluster.hasSitesInOrder,
+    () => isWhole() && (cluster.hasSitesInOrder || hasSlowLinksInSites(plan.environment)),
   )
   expiring?.finish()
   await redis?.finish()
