@@ -59,11 +59,30 @@ const sentinelClients = (nodes: ThreeNodes, first: string) => ({
   Django: python(nodes.example('**Django**', first) + DJANGO),
 })
 
+/**
+ * Makes the timeouts of an example 30 times as long. On a busy machine, a failover can take more than two
+ * seconds. A client would then hang up by itself, which looks as if the sentinels had moved it.
+ */
+const withLongTimeouts = (words: readonly string[]) =>
+  words.map((word) => word.replace(/(?<=timeout(?:=|: ))\d+/gi, (time) => `${30 * Number(time)}`))
+
 /** Runs a program that resolves `catenary.test` to these addresses, in this order. */
 function withName(hosts: readonly string[], words: readonly string[]): string[] {
   const file = join(root, 'a', 'hosts')
   writeFileSync(file, hosts.map((host) => `${host} catenary.test\n`).join(''))
   return ['unshare', '--mount', 'sh', '-c', 'mount --bind "$0" /etc/hosts && exec "$@"', file, ...words]
+}
+
+/**
+ * Opens a connection that uses data, which keeps this address at its master. The writers do not suffice for
+ * that, because they hang up if an answer takes two seconds.
+ *
+ * @returns that master.
+ */
+async function stayAtMaster(nodes: ThreeNodes, sentinel?: string): Promise<string> {
+  const master = await nodes.master(sentinel)
+  await (await nodes.connect(master)).ask('GET', 'key')
+  return master
 }
 
 class Writer {
@@ -103,10 +122,9 @@ test(
   async () => {
     const nodes = await ThreeNodes.start()
     for (const fault of ['kill', 'freeze', 'cut', 'unplug'] satisfies NodeFault[]) {
-      // A connection that uses data keeps this address at its node.
-      const own = await nodes.master()
-      await (await nodes.connect(own)).ask('GET', 'key')
-      const hosts = [own, ...NODE_NAMES.filter((name) => name !== own)].map((name) => nodes.hostOf(name))
+      const own = await stayAtMaster(nodes)
+      const others = NODE_NAMES.filter((name) => name !== own)
+      const hosts = [own, ...others].map((name) => nodes.hostOf(name))
       const byName = { 'DNS name': withName(hosts, node(nodes.example('**One DNS name', own))) }
       const programs = {
         ...sentinelClients(nodes, own),
@@ -121,8 +139,9 @@ test(
         console.log(
           `${fault}: ${name} writes again after ${await writer.worksAfter(hitAtMs)} ms; ${writer.failures} failed`,
         )
+      const next = await stayAtMaster(nodes, others[0])
       await heal()
-      expect(await nodes.master(), 'the return of a node moves no client').not.toBe(own)
+      expect(await nodes.master(), 'the return of a node moves no client').toBe(next)
       for (const { writer } of writers) {
         await writer.worksAfter(Date.now())
         writer.stop()
@@ -141,7 +160,7 @@ test(
     await subscriber.ask('SUBSCRIBE', 'news')
     const others = NODE_NAMES.filter((name) => name !== own)
     const programs = Object.entries(sentinelClients(nodes, others[0] ?? ''))
-    const writers = programs.map(([name, words]) => ({ name, writer: new Writer(words) }))
+    const writers = programs.map(([name, words]) => ({ name, writer: new Writer(withLongTimeouts(words)) }))
     for (const { writer } of writers) await writer.worksAfter(Date.now())
     for (const name of [...others, ...others]) {
       const heal = await nodes.hit(name, 'kill')

@@ -57,10 +57,10 @@ export class ThreeNodes extends LocalNodes {
     return this.#network.site(name).host
   }
 
-  /** Returns the node that the sentinels name for this process. */
-  async master(): Promise<string> {
+  /** Returns the node that a sentinel names for this process. */
+  async master(sentinel = 'a'): Promise<string> {
     return this.namedIn(
-      await (await this.connect('a')).ask('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'mymaster'),
+      await (await this.connect(sentinel)).ask('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'mymaster'),
     )
   }
 
