@@ -7,7 +7,13 @@
 import { CLIENT_TICK_MS } from '../client/core/limits.ts'
 import { SLOT_MOVE_BACKOFF_DOUBLINGS_MAX } from '../coordinator/manager/slots/move-progress.ts'
 import { isServerDraining } from '../coordinator/manager/view.ts'
-import { type ChainConfig, type Member, servingMembers, toServerIds } from '../protocol/chain-config.ts'
+import {
+  type ChainConfig,
+  hasNeverOwnedSlots,
+  type Member,
+  servingMembers,
+  toServerIds,
+} from '../protocol/chain-config.ts'
 import { desiredChainLength } from '../protocol/cluster.ts'
 import { asKey, asMillis, asServerId, type ChainId, type Key } from '../protocol/ids.ts'
 import {
@@ -190,13 +196,16 @@ async function demand(cluster: SimCluster, demanded: Demand): Promise<void> {
  * healthy, and it has healthy links to a majority of the coordinators. These are healthy, too, and have
  * healthy links to each other. All other processes and links may have any fault.
  */
-function carrierOf(cluster: SimCluster, { chain, members }: ChainConfig): string | null {
+function carrierOf(cluster: SimCluster, config: ChainConfig): string | null {
+  const { chain, members } = config
+  // A member may have died before it heard of a new chain. It then looks like one whose disk was emptied.
+  const mayLackData = ({ leaving }: Member) => leaving || hasNeverOwnedSlots(config)
   const carrier = members.find(
     (member) =>
       member.serving &&
       !cluster.atlas.isDamaged(cluster.server(member.server), chain) &&
       isHealthy(cluster.server(member.server)) &&
-      (!member.leaving || hasItsData(cluster, chain, member)) &&
+      (!mayLackData(member) || hasItsData(cluster, chain, member)) &&
       reachesCoordinators(cluster, member.server),
   )
   return carrier?.server ?? null
