@@ -34,8 +34,8 @@ export interface DataServerForDamage extends ServerContext {
 export class DamageTracker {
   readonly #server: DataServerForDamage
   readonly #marks: Map<ChainId, string>
-  /** The chains that an earlier process has marked, as long as this one has not replaced their stores. */
-  readonly #inherited: Set<ChainId>
+  /** The chains in whose present stores damage was reported. A mark may be about an earlier store. */
+  readonly #reportedStores = new Set<ChainId>()
   /** The chains whose replicas have not heard of their mark yet. */
   readonly #untold = new Set<ChainId>()
   /** The damaged rows that replicas have not heard of yet, each with its reason. */
@@ -50,7 +50,6 @@ export class DamageTracker {
   constructor(server: DataServerForDamage) {
     this.#server = server
     this.#marks = new Map(server.environment.damage?.marks())
-    this.#inherited = new Set(this.#marks.keys())
   }
 
   /** Returns why a chain's data on this server is damaged, or null if no damage is known. */
@@ -68,21 +67,21 @@ export class DamageTracker {
   /**
    * Marks a chain's data on this server as damaged, durably. It may be called at any time, also in the middle
    * of a replica's step or before the replica is open: the replica gets the event `damaged` afterwards. Only
-   * the first reason is kept, unless the store of an interrupted rebuild is damaged, too.
+   * the first report about each open store counts. The mark keeps its first reason.
    */
   report(chain: ChainId, wholeReason: string): void {
     const { environment, iteration, replicas } = this.#server
-    if (
-      this.#marks.has(chain) &&
-      !(replicas.get(chain)?.store.isReceivingSnapshot && this.#inherited.delete(chain))
-    )
-      return
+    const isMarked = this.#marks.has(chain)
+    if (isMarked && (this.#reportedStores.has(chain) || !replicas.has(chain))) return
     const reason = wholeReason.slice(0, REASON_CHARACTERS_MAX)
-    this.#marks.set(chain, reason)
     this.#foundCount++
     environment.logger.error({ event: 'damaged', chain }, `${chain} is damaged on this server: ${reason}`)
-    this.#onDisk(chain, 'store the damage mark', () => environment.damage?.mark(chain, reason))
+    if (!isMarked) {
+      this.#marks.set(chain, reason)
+      this.#onDisk(chain, 'store the damage mark', () => environment.damage?.mark(chain, reason))
+    }
     if (!replicas.has(chain)) return
+    this.#reportedStores.add(chain)
     this.#untold.add(chain)
     iteration.schedule()
   }
@@ -163,7 +162,7 @@ export class DamageTracker {
   setAside(chain: ChainId, cause: SetAsideCause, entries: readonly Entry[] = []): boolean {
     const { environment, replicas } = this.#server
     replicas.get(chain)?.store.catchUp()
-    this.#inherited.delete(chain)
+    this.#reportedStores.delete(chain)
     const path = this.#onDisk(chain, 'set the store aside', () =>
       environment.damage?.setAside(chain, cause, entries),
     )
@@ -178,7 +177,8 @@ export class DamageTracker {
   /** Clears the mark, because a checked snapshot has durably replaced the data. */
   onRepaired(chain: ChainId): void {
     const reason = this.#marks.get(chain)
-    if (reason === undefined) return
+    // The last batch of the snapshot may have met new damage, of which the replica has not heard yet.
+    if (reason === undefined || this.#untold.has(chain)) return
     const { logger, clock } = this.#server.environment
     this.forget(chain)
     this.#repairCount++

@@ -124,8 +124,8 @@ const SNAPSHOT_PAGE_BYTES = 128 * 1024
 export class LmdbStore implements DurableStore {
   readonly #options: LmdbStoreOptions
   #file: StoreFile
-  /** The overlays that are the first of a new file (see `startOver`). */
-  readonly #beginNewFile = new WeakSet<UnflushedWriteOverlay>()
+  /** The overlays that will be the first of a file that is not open yet (see `startOver`). */
+  readonly #beginNewFile = new Set<UnflushedWriteOverlay>()
   readonly #sessions = new SessionTable()
   /**
    * The sessions whose rows were damaged when the file was opened. `#sessions` has an empty record for each,
@@ -205,7 +205,8 @@ export class LmdbStore implements DurableStore {
   }
 
   readonly #onDamage = (error: DamagedRowError): void => {
-    if (!this.#closed) this.#options.onDamage?.(error.message, error) // every read of a closed file fails
+    // Every read of a closed file fails. Damage in a file that is being replaced is not the new store's.
+    if (!this.#closed && this.#beginNewFile.size === 0) this.#options.onDamage?.(error.message, error)
   }
 
   /** Reports an error if it is about damage, and returns it. */
@@ -647,6 +648,7 @@ export class LmdbStore implements DurableStore {
         if (oldest === undefined || this.#failure !== null) return
         if (this.#beginNewFile.has(oldest.overlay)) {
           await this.#file.close()
+          this.#beginNewFile.delete(oldest.overlay)
           this.#file = new StoreFile(this.#options.path, this.#onDamage)
         }
         try {
@@ -669,12 +671,14 @@ export class LmdbStore implements DurableStore {
    */
   async #skipToNewFile(damage: DamagedRowError): Promise<void> {
     const reason = `the store cannot be written: ${damage.message}`
-    this.#options.onDamage?.(reason)
+    if (this.#beginNewFile.size === 0) this.#options.onDamage?.(reason)
     for (;;) {
       if (this.#beginNewFile.has(this.#active)) this.#seal()
       const newest = this.#sealed.findIndex(({ overlay }) => this.#beginNewFile.has(overlay))
-      if (newest !== -1 && newest < this.#sealed.length - 1) {
-        this.#writtenCount += this.#sealed.splice(newest + 1).length
+      if (newest !== -1) {
+        const dropped = this.#sealed.splice(newest + 1)
+        for (const { overlay } of dropped) this.#beginNewFile.delete(overlay)
+        this.#writtenCount += dropped.length
         return
       }
       if (this.#closed) {

@@ -30,19 +30,34 @@ test.each([
   expect(damage.deleteLogs).toHaveBeenCalledTimes(Number(deletes))
 })
 
-test.each([true, false])(
-  'a replica that was marked before a restart hears of new damage if its rebuild had begun (%s)',
-  (hadBegun) => {
-    const [chain, tellDamaged] = [asChainId('c0'), vi.fn()]
-    const damage = { marks: () => [[chain, 'old']], mark: () => {} }
-    const replicas = { has: () => true, get: () => ({ store: { isReceivingSnapshot: hadBegun } }) }
-    const environment = { damage, logger: { error: () => {} } }
-    const server = { environment, replicas, tellDamaged, iteration: { schedule: () => {} } }
-    const tracker = new DamageTracker(server as unknown as DataServerForDamage)
+const C0 = asChainId('c0')
+
+/** Makes the tracker of a server with an open replica that an earlier process has marked. */
+function restartWithMark() {
+  const tellDamaged = vi.fn()
+  const damage = { marks: () => [[C0, 'old']], setAside: () => null, clear: () => {} }
+  const replicas = { has: () => true, get: () => ({ store: { catchUp: () => {} } }) }
+  const environment = { damage, clock: { wallMs: 1 }, logger: { error: () => {}, info: () => {} } }
+  const server = { environment, replicas, tellDamaged, iteration: { schedule: () => {} } }
+  return { tracker: new DamageTracker(server as unknown as DataServerForDamage), tellDamaged }
+}
+
+test('a marked replica hears once of the damage in each of its stores', () => {
+  const { tracker, tellDamaged } = restartWithMark()
+  for (const storeCount of [1, 2, 3]) {
     for (const reason of ['new', 'newer']) {
-      tracker.report(chain, reason)
+      tracker.report(C0, reason)
       tracker.tellReplicas()
     }
-    expect(tellDamaged.mock.calls).toEqual(hadBegun ? [[chain, 'new']] : [])
-  },
-)
+    expect(tellDamaged).toHaveBeenCalledTimes(storeCount)
+    tracker.setAside(C0, 'damaged')
+  }
+})
+
+test('the mark stays if the last batch of a rebuild meets damage', () => {
+  const { tracker } = restartWithMark()
+  tracker.setAside(C0, 'damaged')
+  tracker.report(C0, 'new')
+  tracker.onRepaired(C0)
+  expect(tracker.reasonFor(C0)).toBe('old')
+})

@@ -3,7 +3,7 @@
 import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { emptyEntry } from '../../protocol/entry.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { createAsideFolder, DamageFiles } from '../../storage/damage-files.ts'
@@ -32,7 +32,8 @@ async function keysIn(path: string | null): Promise<string[]> {
 async function directory({ freeBytes = 2 ** 40, isOpen = true } = {}) {
   const path = fs.mkdtempSync(join(tmpdir(), 'catenary-damage-'))
   const storePath = join(path, 'chains', C0)
-  const store = openLmdbStore({ path: storePath })
+  const onDamage = vi.fn()
+  const store = openLmdbStore({ path: storePath, onDamage })
   onTestFinished(() => store.close().then(() => fs.rmSync(path, { recursive: true })))
   store.apply(entry(1, 'old'))
   await (isOpen ? store.flush() : store.close())
@@ -45,7 +46,7 @@ async function directory({ freeBytes = 2 ** 40, isOpen = true } = {}) {
     ),
     disk: () => ({ freeBytes, reserveBytes: 0 }),
   })
-  return { path, storePath, store, files }
+  return { path, storePath, store, files, onDamage }
 }
 
 test('an open store goes on empty in a new file, and the old one has everything from before', async () => {
@@ -57,6 +58,20 @@ test('an open store goes on empty in a new file, and the old one has everything 
   await store.close()
   expect([await keysIn(storePath), await keysIn(aside)]).toEqual([['new'], ['old', 'unflushed']])
   expect(JSON.parse(fs.readFileSync(join(aside ?? '', 'entries.ndjson'), 'utf8'))).toMatchObject({ seq: 2 })
+})
+
+test('a store that is set aside reports the damage of its new file, and not that of the old one', async () => {
+  const { store, storePath, files, onDamage } = await directory()
+  const deleteFile = () => fs.rmSync(join(storePath, 'data.mdb'))
+  store.apply(entry(2, 'unflushed'))
+  files.setAside(C0, 'damaged', [])
+  deleteFile()
+  await store.flush()
+  expect(onDamage).not.toHaveBeenCalled()
+  deleteFile()
+  store.apply(entry(1, 'new'))
+  await store.flush()
+  expect(onDamage).toHaveBeenCalled()
 })
 
 test('the next start sets the store aside if the process has died before it could', async () => {

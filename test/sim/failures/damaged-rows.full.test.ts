@@ -61,6 +61,18 @@ test('a member that dies during its rebuild still knows of its damage, and begin
   await bench.check()
 })
 
+test('a rebuild begins again if the new store is damaged, too (seed 760002637)', async () => {
+  const bench = await Bench.begin({ shape: { servers: 3 } })
+  const victim = await damage(bench, 'tail')
+  await untilSeen(bench, () => victim.damage.listAside().length > 0)
+  const store = victim.stores.get(C0) ?? expect.fail('no store')
+  store.damageRow('file')
+  victim.process.run(() => expect(() => store.get(asKey('any'))).toThrow())
+  await expectWhole(bench, victim)
+  expect(victim.server?.damage.status).toMatchObject({ found: 2, repairs: 1 })
+  await bench.check()
+})
+
 test('a damaged server deletes its data if a spare has taken its place', async () => {
   const bench = await Bench.begin()
   const victim = await damage(bench, 'tail')
