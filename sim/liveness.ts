@@ -26,8 +26,8 @@ import {
 } from '../protocol/slots.ts'
 import { SimClient } from './client/sim-client.ts'
 import { type SimCluster, SMALL_COPIES_S, slotMoveTimeouts } from './cluster.ts'
+import { losesSessions } from './faults/bad-environments.ts'
 import { advanceTimeUntilOrFail } from './finish.ts'
-import { SLOW_MESSAGE_FACTOR_MAX } from './kernel/network.ts'
 import { findBetterChain, type WorkingServer } from './rules/best-chain.ts'
 
 /** The bound of the check on a quick network, in virtual seconds. It allows for the timeouts of any seed. */
@@ -216,8 +216,8 @@ const isHealthy = ({ disk }: SimCluster['coordinators' | 'servers'][number]): bo
   disk.isHealthy && disk.process.isHealthy
 
 function reachesCoordinators(cluster: SimCluster, server: string): boolean {
-  const { network, coordinators, harsh } = cluster
-  if (harsh.lose + harsh.late > 0 || losesSessions(cluster)) return false
+  const { network, coordinators, harsh, shape } = cluster
+  if (harsh.lose + harsh.late > 0 || losesSessions(network.model, shape.sessionTimeoutMs)) return false
   const hasClique = (names: readonly string[], size: number): boolean =>
     size === 0 || names.some((name, i) => hasClique(reachedBy(name, names.slice(i + 1)), size - 1))
   const reachedBy = (name: string, names: readonly string[]) =>
@@ -230,10 +230,6 @@ function reachesCoordinators(cluster: SimCluster, server: string): boolean {
   const majority = Math.floor((voters.length || coordinators.length) / 2) + 1
   return hasClique(reachedBy(server, healthy), majority)
 }
-
-/** Whether many messages are late without any fault, and a round trip may then outlast a session. */
-const losesSessions = ({ network: { model }, shape }: SimCluster): boolean =>
-  model.slowShare >= 0.1 && (2 * SLOW_MESSAGE_FACTOR_MAX * model.latencyUs[1]) / 1000 > shape.sessionTimeoutMs
 
 /** Whether a member certainly has every acknowledged write. After a restart, that needs durability `sync`. */
 function hasItsData(cluster: SimCluster, chain: ChainId, { server, incarnation }: Member): boolean {

@@ -13,6 +13,7 @@ import { SimCluster, SMALL_COPIES_S } from './cluster.ts'
 import { createFaultInjectorClusterAccess } from './cluster-faults.ts'
 import { type SimClusterAndWorkloadSpec, SMALL_CLUSTER_SPEC } from './cluster-shape.ts'
 import { checkExpiredKeysDeleted, startExpiryWorkload } from './expiry.ts'
+import { hasHangingDisks, hasSlowLinksInSites } from './faults/bad-environments.ts'
 import { generateElectionStormPlan } from './faults/election-storm.ts'
 import { PromiseSuspended } from './faults/fault-atlas.ts'
 import { generateFaultPlan } from './faults/generate-plan.ts'
@@ -42,7 +43,7 @@ import {
 import type { SimReplicaHostFactory } from './replica-group-observer.ts'
 import type { RedisWorkloadResult, SimulationFailure, SimulationResult } from './result.ts'
 import { checkScrubRepairsRow } from './scrub.ts'
-import { generateDatacenterLayout, hasSlowLinksInSites } from './sites.ts'
+import { generateDatacenterLayout } from './sites.ts'
 import { addZnodeClients } from './znode-client/add-clients.ts'
 import type { SharedZnodeWorkloadState } from './znode-client/znode-workload.ts'
 
@@ -405,6 +406,9 @@ async function live(
     await checkLiveness(cluster)
   }
   nemesis.heal()
+  // The manager would never stop replacing members whose disks hang again and again.
+  if (hasHangingDisks(cluster.diskModel))
+    for (const { disk } of cluster.servers) disk.model = { ...disk.model, slowShare: 0 }
   redis?.onHealed(plan)
   const isWhole = () => nemesis.healed && cluster.isWhole && cluster.slotsRest
   // The manager carries out slot moves one at a time. So allow extra recovery time for each move that was
@@ -424,7 +428,7 @@ async function live(
     cluster,
     'the chains are whole again',
     withinS,
-    () => isWhole() && (cluster.hasSitesInOrder || hasSlowLinksInSites(plan.environment)),
+    () => isWhole() && (cluster.hasSitesInOrder || hasSlowLinksInSites(cluster.network.model)),
   )
   expiring?.finish()
   await redis?.finish()

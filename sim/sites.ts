@@ -1,8 +1,5 @@
-/** The sites of a simulated cluster, and the distance between them. */
-import { DEFAULT_PLANNER_LIMITS } from '../coordinator/manager/limits.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { SitePlacement } from '../protocol/site-placement.ts'
-import type { FaultPlan } from './faults/plan.ts'
 import type { Rng } from './kernel/rng.ts'
 
 export interface DatacenterLayout {
@@ -36,13 +33,6 @@ export function datacenterOfProcess({ homes }: DatacenterLayout, process: string
 
 export const createDatacenterDelayFunction = (sites: DatacenterLayout) => (a: string, b: string) =>
   datacenterOfProcess(sites, a) === datacenterOfProcess(sites, b) ? 0 : sites.distanceUs
-
-/**
- * Whether the mean round trip inside a site counts as slow, without any fault. The manager avoids a slow link
- * between neighbours, even if that leaves a site in two pieces.
- */
-export const hasSlowLinksInSites = ({ latencyUs: [leastUs, mostUs] }: FaultPlan['environment']): boolean =>
-  (leastUs + mostUs) / 1000 >= DEFAULT_PLANNER_LIMITS.slowMs
 
 /** Whether each site is one piece of the chain, and the head is in the placement's first site that it has. */
 export function isChainOrderedByDatacenter(sites: DatacenterLayout, config: ChainConfig | null): boolean {

@@ -1,15 +1,12 @@
 /** The Redis part of a run: listeners and proxies on the data servers, their clients, and the last checks. */
 
-import { DEFAULT_PLANNER_LIMITS } from '../../coordinator/manager/limits.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
 import { CLOCK_DRIFT_FRACTION_MAX } from '../../protocol/timers.ts'
-import { HEALTH_SENSOR_PARAMETERS } from '../../server/health/limits.ts'
 import type { SimCluster } from '../cluster.ts'
 import type { SimProcessAndNetwork } from '../control/session-platform.ts'
+import { hasHangingDisks, hasLossyLinks } from '../faults/bad-environments.ts'
 import type { FaultPlan } from '../faults/plan.ts'
 import { advanceTimeUntilOrFail } from '../finish.ts'
-import { SLOW_SYNC_FACTOR_MAX } from '../kernel/disk.ts'
-import { SLOW_MESSAGE_FACTOR_MAX } from '../kernel/network.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { RedisWorkloadResult } from '../result.ts'
 import { describeChainConfig } from '../rules/configurations.ts'
@@ -34,17 +31,6 @@ const DONE_WITHIN_S = 120
  * reads its clock only once for several requests.
  */
 const CLOCK_STEP_US = 2_000
-
-/** Whether a sync can take so long, without any fault, that its disk counts as hung. */
-const hasHangingDisks = ({ slowSyncShare, fsyncUs }: FaultPlan['environment']): boolean =>
-  slowSyncShare > 0 && (SLOW_SYNC_FACTOR_MAX * fsyncUs[1]) / 1000 >= HEALTH_SENSOR_PARAMETERS.hungMs
-
-/**
- * Whether so many messages are so late, without any fault, that a link in use counts as slow. A late message
- * holds up those behind it, as a lost packet does, so an idle link to a spare is really the quicker one.
- */
-const hasLossyLinks = ({ slowMessageShare, latencyUs }: FaultPlan['environment']): boolean =>
-  slowMessageShare >= 0.1 && (SLOW_MESSAGE_FACTOR_MAX * latencyUs[0]) / 1000 >= DEFAULT_PLANNER_LIMITS.slowMs
 
 /** Draws which servers are proxies: all, none or some of them. */
 export function drawProxyModePredicate(rng: Rng): (server: string) => boolean {
@@ -102,12 +88,12 @@ export class RedisWorkload {
   }
 
   /** Ends the time of the faults. If there were none, long work must not have changed any chain. */
-  onHealed({ actions, environment }: FaultPlan): void {
+  onHealed({ actions }: FaultPlan): void {
     const { cluster } = this.#context
     this.#context.phase = 'healed'
     // A chain across sites changes by itself, to put them in order.
     const isCalm = actions.length === 0 && cluster.shape.sites === undefined
-    const isSound = !hasHangingDisks(environment) && !hasLossyLinks(environment)
+    const isSound = !hasHangingDisks(cluster.diskModel) && !hasLossyLinks(cluster.network.model)
     if (isCalm && isSound && this.#configs !== this.#firstConfigs)
       this.#context.fail(
         'ledger-1',
