@@ -19,6 +19,7 @@ import { createProgramRunner } from '../redis/programs/program.ts'
 import { SharedProgramServices } from '../redis/programs/program-host.ts'
 import { LocalReplicaRedisStore } from '../redis/routing/local-store.ts'
 import { ProxyingRedisStore } from '../redis/routing/proxy-store.ts'
+import { asError } from '../runtime/as-error.ts'
 import {
   advertisedPort,
   BIND_AS_ADVERTISED,
@@ -67,7 +68,8 @@ import { FSYNC_BY_DURABILITY } from '../storage/chain-log/chain-log.ts'
 import { openDataDirectory } from '../storage/directory/data-directory.ts'
 import { checkIsNoClone, directoryCopyId, markAsClone } from '../storage/directory/directory-copies.ts'
 import type { DataDirectory } from '../storage/directory/directory-identity.ts'
-import { RestartWithRoom } from '../storage/directory/restart-with-room.ts'
+import { isOutOfSpaceError } from '../storage/directory/reserve.ts'
+import { NoRoomToStartError, RestartWithRoom } from '../storage/directory/restart-with-room.ts'
 import { checkTransportName, openClientTransport } from '../transport/open-client.ts'
 import { isPortFree } from './free-ports.ts'
 import { leaveRoomForBuffers } from './node-args.ts'
@@ -208,11 +210,18 @@ async function startParts(
     source,
     tls === null ? undefined : signs.dial,
   )
-  const { cluster, savedState } = await findCluster(options, environment, data)
+  const closeAndThrow = async (cause: unknown): Promise<never> => {
+    await signs.close()
+    tls?.close()
+    data.close()
+    throw isOutOfSpaceError(cause) ? new NoRoomToStartError(asError(cause).message, { cause }) : cause
+  }
+  const { cluster, savedState, incarnation } = await beginIncarnation(options, environment, data).catch(
+    closeAndThrow,
+  )
   const { durability, replication } = cluster
   const maySetAside = options.protocolNamed(replication).rebuildsDamagedMembers === true
   const recordCleanStop = await checkStoresAfterDeaths({ dataPath: data.path, maySetAside, logger })
-  const incarnation = data.nextIncarnation()
   const wiring = new MembershipWiring()
   let redis: TcpRedisListener | null = null
   const programs = new SharedProgramServices(nodeJsRedisListenerEnvironment, faultLines(logger, 'redis'))
@@ -485,8 +494,12 @@ function faultLines(logger: Logger, listener: 'redis' | 'http'): (error: unknown
   return (error) => log('a client', (error instanceof Error && error.stack) || String(error))
 }
 
-/** @throws if the directory belongs to another cluster and remembers nothing of this one. */
-async function findCluster(
+/**
+ * Makes the first writes of a start: the cluster's options, and a new incarnation.
+ *
+ * @throws if the directory belongs to another cluster and remembers nothing of this one.
+ */
+async function beginIncarnation(
   options: ServerProcessOptions,
   environment: ControlPlaneEnvironment,
   data: DataDirectory,
@@ -496,7 +509,7 @@ async function findCluster(
   data.adoptCluster(cluster.clusterId)
   savedState.learnOptions(cluster)
   await savedState.flush()
-  return { cluster, savedState }
+  return { cluster, savedState, incarnation: data.nextIncarnation() }
 }
 
 const sessionOf = ({ coordinators, sessionTimeoutMs }: ServerProcessOptions) => ({

@@ -11,13 +11,21 @@ import { isOutOfSpaceError } from './reserve.ts'
 const LOOK_EVERY_MS = 1000
 const NO_INODES = 'the disk has too few free inodes: waiting until other files are deleted (see `df -i`)'
 
+/** A start has found the disk full, and has closed all that it had opened. So it can be tried again. */
+export class NoRoomToStartError extends Error {}
+
+function nullIfNoRoom(error: unknown): null {
+  if (error instanceof NoRoomToStartError) return null
+  throw error
+}
+
 interface RestartOptions<Running> {
   /** The data directory. */
   readonly path: string
   readonly logger: Logger
   /** @param onFailure - must be called when a write to the disk has failed. */
   readonly start: (onFailure: (error: Error) => void) => Promise<Running>
-  /** Gets the error of a restart that has failed. It must end the process. */
+  /** Gets any error of a restart but a `NoRoomToStartError`. It must end the process. */
   readonly onFatal: (error: unknown) => void
 }
 
@@ -44,7 +52,7 @@ export class RestartWithRoom<Running extends { stop(): Promise<void> }> {
 
   async stop(): Promise<void> {
     this.#isStopped = true
-    await (await this.#running).stop()
+    await this.#stopNewest()
   }
 
   async #start(): Promise<Running> {
@@ -55,16 +63,22 @@ export class RestartWithRoom<Running extends { stop(): Promise<void> }> {
   }
 
   async #restart(): Promise<void> {
-    if (lacksInodes(this.#options.path)) this.#options.logger.error(NO_INODES)
-    do await sleep(LOOK_EVERY_MS, undefined, { ref: false })
-    while (!this.#isStopped && !this.#hasRoom)
-    if (this.#isStopped) return
-    this.#options.logger.warn('the disk has room again: restarting from the files on it')
-    this.#running = this.#running.then(async (failed) => {
-      await failed.stop()
-      return this.#start()
-    })
-    await this.#running
+    const { path, logger } = this.#options
+    for (;;) {
+      if (lacksInodes(path)) logger.error(NO_INODES)
+      // Between two tries, only this timer keeps the process alive.
+      do await sleep(LOOK_EVERY_MS)
+      while (!this.#isStopped && !this.#hasRoom)
+      if (this.#isStopped) return
+      logger.warn('the disk has room again: restarting from the files on it')
+      this.#running = this.#stopNewest().then(() => this.#start())
+      if ((await this.#running.catch(nullIfNoRoom)) !== null) return
+      logger.error('the disk has filled again during the restart: waiting for room')
+    }
+  }
+
+  async #stopNewest(): Promise<void> {
+    await (await this.#running.catch(nullIfNoRoom))?.stop()
   }
 
   /** A quarter of the reserve is enough to write what the log holds into the stores. */

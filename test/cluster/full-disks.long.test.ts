@@ -158,8 +158,10 @@ test('a member with a small disk leaves without a failed write, and returns', op
 test('another program takes the last byte of all disks; with room, all returns', options, async (context) => {
   const { cluster, client, diskOf } = await startOnDisks(context, ALL_SMALL)
   await client.put('before', 'kept')
-  const fillers = Object.keys(ALL_SMALL).map((name) => join(diskOf(name), 'filler'))
-  for (const filler of fillers) expect(() => writeFileSync(filler, Buffer.alloc(100e6))).toThrow('ENOSPC')
+  const fillerOf = (name: string) => join(diskOf(name), 'filler')
+  const fill = (name: string) =>
+    expect(() => writeFileSync(fillerOf(name), Buffer.alloc(100e6))).toThrow('ENOSPC')
+  for (const name of Object.keys(ALL_SMALL)) fill(name)
   // Even a delete needs room in the log, and so does a znode.
   const hasFailed = (name: string) => cluster.process(name).output.includes('ENOSPC')
   await until(
@@ -183,7 +185,17 @@ test('another program takes the last byte of all disks; with room, all returns',
     },
     STORY_TIMEOUT_MS,
   )
-  for (const filler of fillers) rmSync(filler)
+
+  // A disk fills again during the restart, while its server waits for the frozen coordinator.
+  const victim = Object.keys(ALL_SMALL).find(hasFailed) ?? ''
+  const says = (text: string) => until(text, () => cluster.process(victim).output.includes(text))
+  cluster.process('coordinator-1').signal('SIGSTOP')
+  rmSync(fillerOf(victim))
+  await says('data server has stopped')
+  fill(victim)
+  await says('the disk has filled again')
+  for (const name of Object.keys(ALL_SMALL)) rmSync(fillerOf(name))
+  cluster.process('coordinator-1').signal('SIGCONT')
   await untilWritten(client, 'after')
   await cluster.untilWhole({ timeoutMs: STORY_TIMEOUT_MS })
   expect(Buffer.from((await client.get('before'))?.value ?? []).toString()).toBe('kept')
