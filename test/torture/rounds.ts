@@ -168,11 +168,13 @@ export class Rounds {
           ({ kind, victims }) => wanted.includes(kind) && (victims.includes(machine) || !hitsMachine(kind)),
         )
       const log = machine.takeLog()
+      const hasLostCoordinator = had('damaged-coordinator', 'emptied-coordinator')
       const signs = [
         BUG,
-        ...(had('damaged-coordinator', 'emptied-coordinator') ? [] : [COORDINATOR_DAMAGE]),
+        ...(hasLostCoordinator ? [] : [COORDINATOR_DAMAGE]),
         ...(had('flipped-bit') ? [] : [DAMAGE]),
-        ...(had('disk-full', 'kill-coordinator', 'kill-manager', 'damaged-coordinator')
+        // A coordinator that replaces a lost one exits while the others have no majority. Its node retries.
+        ...(hasLostCoordinator || had('disk-full', 'kill-coordinator', 'kill-manager')
           ? []
           : [COORDINATOR_ENDED]),
       ]
