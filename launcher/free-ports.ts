@@ -19,7 +19,7 @@ export async function findFreePorts(count: number, host = '127.0.0.1'): Promise<
   for (let tries = 0; ports.length < count; tries++) {
     if (tries > 100 * count) throw new Error(`${host} has no ${count} free ports from ${FIRST} to ${LAST}`)
     const port = FIRST + Math.floor(Math.random() * (LAST - FIRST + 1))
-    if ((await claim(port)) && (await isPortFree(port, host))) ports.push(port)
+    if ((await claimPort(port)) && (await isPortFree(port, host))) ports.push(port)
   }
   return ports
 }
@@ -27,8 +27,10 @@ export async function findFreePorts(count: number, host = '127.0.0.1'): Promise<
 /**
  * Locks a TCP port number by binding the UDP port of the same number. Only one process can hold that, and the
  * kernel releases it when the process exits.
+ *
+ * @returns false if it is locked already.
  */
-function claim(port: number): Promise<boolean> {
+export function claimPort(port: number): Promise<boolean> {
   const socket = createSocket('udp4').unref()
   return new Promise((resolve) => {
     socket.once('error', () => resolve(false))

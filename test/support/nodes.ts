@@ -8,6 +8,7 @@ import { text } from 'node:stream/consumers'
 import { pino } from 'pino'
 import { afterEach, beforeEach, expect } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
+import { claimPort } from '../../launcher/free-ports.ts'
 import { makeJoinToken } from '../../launcher/node/make-token.ts'
 import type { NodePorts } from '../../launcher/node/node-directory.ts'
 import { NODE_PORT_OPTION_NAMES, NodeDirectory, readTrimmedFile } from '../../launcher/node/node-directory.ts'
@@ -53,6 +54,18 @@ export function isCoordinatorRunning(name: string): boolean {
   }
 }
 
+/**
+ * Takes over the ports that a node has chosen. Its own claim ends with its process, and another test could get
+ * them before its next start.
+ */
+function keepPortsOf(path: string): void {
+  try {
+    for (const port of Object.values(new NodeDirectory(path).state.ports)) void claimPort(port)
+  } catch {
+    // The directory has no node, or the test has damaged it.
+  }
+}
+
 /** One run of the program. */
 export class Run {
   output = ''
@@ -69,6 +82,8 @@ export class Run {
         this.output += chunk
       })
     this.status = new Promise((resolve) => this.child.once('close', resolve))
+    const path = args.find((arg) => arg.startsWith('--data='))?.slice('--data='.length)
+    if (path !== undefined) this.child.once('exit', () => keepPortsOf(path))
     runs.push(this)
   }
 
