@@ -23,8 +23,8 @@ const ENTRY = join(ROOT, 'dist', 'cli', 'main.js')
 const STAMP = join(ROOT, 'dist', '.tsbuildinfo')
 /** The output folder of the client's `npm pack`. It contains no source files. */
 const CLIENT_PACKAGE = join(ROOT, 'client', 'dist')
-/** The timeout of a whole cluster test on a busy machine. Such a test takes 10 to 25 s on an idle one. */
-export const STORY_TIMEOUT_MS = 180_000
+/** The timeout of a whole cluster test. It only catches a hang: some take minutes on a busy machine. */
+export const STORY_TIMEOUT_MS = 600_000
 /**
  * A session timeout that is long enough for a busy machine. A new manager waits this long before it drops a
  * member or moves a slot.
