@@ -11,8 +11,9 @@ export interface DiskSpace {
 /** A start, a new segment of the log, a new store and a backup each create a few files. */
 const FREE_INODES_MIN = 32
 
-export function diskSpaceAt(path: string): DiskSpace {
-  const stats = fs.statfsSync(path)
+export const diskSpaceAt = (path: string): DiskSpace => diskSpaceIn(fs.statfsSync(path))
+
+function diskSpaceIn(stats: fs.StatsFs): DiskSpace {
   const { bavail, blocks, bsize } = stats
   const totalBytes = blocks * bsize
   // Some file systems, such as a tmpfs without a limit, state no size at all.
@@ -32,10 +33,12 @@ export const lacksInodes = (path: string): boolean => fs.existsSync(path) && has
 /** With less free space than this, a failed write is blamed on a full disk. */
 const FULL_BELOW_BYTES = 256 * 1024
 
+export const showsFullDisk = (stats: fs.StatsFs): boolean => diskSpaceIn(stats).freeBytes < FULL_BELOW_BYTES
+
 /** Whether almost no space is free. If the free space cannot be read, the disk does not count as full. */
 export function isDiskFull(path: string): boolean {
   try {
-    return diskSpaceAt(path).freeBytes < FULL_BELOW_BYTES
+    return showsFullDisk(fs.statfsSync(path))
   } catch {
     return false
   }

@@ -85,7 +85,6 @@ export async function compactFile(store: StoreCompactionHooks): Promise<void> {
     }
     await withExclusiveWriter((run) => replaceFile(store, run))
   } catch (cause) {
-    // If the disk fills up in the middle of a write, LMDB reports only a general I/O error.
     throw isDiskFull(path) ? new Error('the disk is full. Make room', { cause }) : cause
   } finally {
     await runInWriterThread(async () => ({ type: 'drop-copy', file }))

@@ -706,8 +706,7 @@ export class LmdbStore implements DurableStore {
    */
   #fail(cause: unknown): void {
     const { path } = this.#options
-    // If the disk fills up in the middle of a write, LMDB reports only a general I/O error. So check whether
-    // the disk is full.
+    // A full disk can also cause other errors outside the writer thread, for example when a file is opened.
     const why = isDiskFull(path) ? 'ENOSPC: no space left on device' : asError(cause).message
     this.#failure = new Error(`the store in ${path} cannot be written: ${why}`, { cause })
     this.#options.onFailure?.(this.#failure)

@@ -14,6 +14,7 @@ import { Worker } from 'node:worker_threads'
 import type * as Zlib from 'node:zlib'
 import type * as Lmdb from 'lmdb'
 import { DamagedRowError } from '../../chain/store/clean-store.ts'
+import { showsFullDisk } from '../files/disk-space.ts'
 import {
   beginFileCopy,
   type CopyProgress,
@@ -68,6 +69,8 @@ export type WriterJobRunner = (job: Job) => Promise<CopyProgress | null>
 interface JobFailure {
   readonly message: string
   readonly code: unknown
+  /** The file system right after the failure. Soon afterwards, the retained log may have made room. */
+  readonly disk: Fs.StatsFs | null
 }
 
 interface WorkerData {
@@ -115,7 +118,10 @@ async function handOver(job: Job): Promise<CopyProgress | null> {
   thread.postMessage(job, job.type === 'write' ? job.chunks.map(({ buffer }) => buffer) : [])
   const [result] = await once(thread, 'message').finally(() => thread.unref())
   if (result === null || !('message' in result)) return result
-  const { message, code }: JobFailure = result
+  const { message, code, disk }: JobFailure = result
+  // If the disk fills up in the middle of a write, LMDB reports only a general I/O error.
+  if (disk !== null && showsFullDisk(disk))
+    throw new Error('ENOSPC: no space left on device', { cause: new Error(message) })
   throw code === 'damaged' || isDamageErrorCode(code) ? new DamagedRowError(message) : new Error(message)
 }
 
@@ -289,6 +295,14 @@ function serveJobs(
     }
   }
 
+  function measureDisk(path: string): Fs.StatsFs | null {
+    try {
+      return fs.statfsSync(path)
+    } catch {
+      return null
+    }
+  }
+
   port.on('message', (job: Job) => {
     let result: CopyProgress | JobFailure | null
     const noter = createNoter(fs, lastKeys, job.file.path)
@@ -297,7 +311,11 @@ function serveJobs(
       result = run(job, (database, key) => noter?.write(names.length + database, key.subarray(1)))
     } catch (error) {
       const message = error instanceof Error ? error.message : String(error)
-      result = { message, code: (error as Partial<JobFailure> | null)?.code }
+      result = {
+        message,
+        code: (error as Partial<JobFailure> | null)?.code,
+        disk: measureDisk(job.file.path),
+      }
     }
     noter?.close()
     Atomics.store(busy, 0, 0)

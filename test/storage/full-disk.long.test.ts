@@ -11,6 +11,7 @@ import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { RestartWithRoom } from '../../storage/directory/restart-with-room.ts'
 import { checkFileLength } from '../../storage/lmdb/file-length.ts'
 import { openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
+import type { StoreFile } from '../../storage/lmdb/store-file.ts'
 import { builtEntry } from '../support/cluster.ts'
 
 /** Mounts a file system of this size until the test ends, or skips the test if that is not allowed. */
@@ -63,6 +64,20 @@ test('a full disk is reported once; reads stay right; what was flushed comes bac
   for (let i = 1; i <= seq; i++)
     expect(again.get(asKey(`k${i}`))?.value[0]).toBe(i <= applied ? i & 0xff : undefined)
   await again.close()
+})
+
+test('a short write is blamed on the full disk, even if room is made before the store hears of it', async (context) => {
+  const disk = mountSmallDisk('2m', context)
+  const store = openLmdbStore({ path: join(disk, 'c0') })
+  context.onTestFinished(() => store.close())
+  store.apply(entry(1))
+  await store.flush()
+  writeFileSync(join(disk, 'filler'), Buffer.alloc(1_500_000))
+  const file = store.file as StoreFile
+  const write = file.write.bind(file)
+  file.write = (...args) => write(...args).finally(() => rmSync(join(disk, 'filler')))
+  for (let seq = 2; seq < 150; seq++) store.apply(entry(seq))
+  await expect(store.flush()).rejects.toThrow('cannot be written: ENOSPC')
 })
 
 test('a store is not created on a disk that is full: LMDB would end the process by a signal', (context) => {
