@@ -55,8 +55,8 @@ export function isCoordinatorRunning(name: string): boolean {
 }
 
 /**
- * Takes over the ports that a node has chosen. Its own claim ends with its process, and another test could get
- * them before its next start.
+ * Takes over the ports that a node has chosen. Its own claim ends with its process, and another test could
+ * get them before its next start.
  */
 function keepPortsOf(path: string): void {
   try {
