@@ -1,3 +1,4 @@
+/** The sites of a simulated cluster, and the distance between them. */
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { SitePlacement } from '../protocol/site-placement.ts'
 import type { Rng } from './kernel/rng.ts'

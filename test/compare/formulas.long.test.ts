@@ -39,7 +39,7 @@ describe('with full links, every protocol has 80 to 100 % of its formula', () =>
     { replicas: 7, reads: 95, outstanding: 84 },
     { replicas: 4, reads: 100, outstanding: 32 },
     { replicas: 5, reads: 0, outstanding: 50, protocols: allBut('abd') },
-    // With ABD, the ten writes of each client end up travelling together, so 50 leave the links idle for a
+    // The ten writes of each ABD client end up travelling together, so 50 leave the links idle for a
     // quarter of the time.
     { replicas: 5, reads: 0, outstanding: 200, protocols: ['abd'] },
     { replicas: 5, chains: 5, reads: 0, outstanding: 100, records: 5000 },
