@@ -3,6 +3,7 @@
  * adds incoming connections.
  */
 
+import { randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { clearTimeout, setTimeout } from 'node:timers'
@@ -191,6 +192,12 @@ export function openTcpClientTransport(options: TcpTransportOptions): Transport 
 const isAlias = (peer: string) => peer.startsWith('@')
 
 /**
+ * Returns a new id for one connection to an alias. A server keeps one connection for each id. So the client's
+ * own id would close the connection that it may have to that server already, with the requests in flight.
+ */
+const idForAlias = () => `client-${randomBytes(8).toString('hex')}`
+
+/**
  * The outgoing connection to one peer. It dials when there is a payload to send, and queues payloads until
  * the peer's hello has arrived. When dialling fails or the connection breaks, all queued payloads are dropped
  * and `onDown` is called once. So a payload from before a break never arrives after the break.
@@ -279,7 +286,7 @@ class TcpLink {
     const peer = this.#peer
     const to = isAlias(peer) ? '' : peer
     const own: Hello = {
-      from: self,
+      from: isAlias(peer) ? idForAlias() : self,
       to,
       cluster,
       listens,

@@ -89,17 +89,20 @@ export function mergeClusterMap(state: ClientState, map: ClusterMap, out: Client
   })
 }
 
-export function onClusterMapArrived(state: ClientState, out: ClientOutbox): void {
+export function onClusterMapArrived(state: ClientState): void {
   const { refresh, nowMs, limits } = state
   state.refresh = null
   state.mapAtMs = nowMs
   state.mapFailures = 0
   // Remember the server that sent this map, because it will also send us updates. If we reached it through an
-  // address given to `connect`, remember no server, because that connection is closed below.
+  // address given to `connect`, remember no server, because that connection is about to be closed.
   state.mapFrom = state.routing.servers.find((server) => server === refresh?.peer) ?? null
   state.mapNotBeforeMs = nowMs + limits.mapPauseMs
   // A server that has just started may send a map without chains. In that case, ask again.
   state.mapWanted = !state.routing.known
-  if (refresh !== null && state.routing.known && state.bootstrap.includes(refresh.peer))
-    out.release(refresh.peer)
+}
+
+/** Closes the connection to an address given to `connect`, once it has answered, even if it was late. */
+export function releaseBootstrapPeer(state: ClientState, peer: string, out: ClientOutbox): void {
+  if (state.routing.known && state.refresh?.peer !== peer && state.bootstrap.includes(peer)) out.release(peer)
 }

@@ -46,6 +46,7 @@ import {
   onClusterMapArrived,
   onClusterMapRequestLost,
   refreshStaleClusterMap,
+  releaseBootstrapPeer,
   requestClusterMapIfDue,
   sendClusterMapRequest,
 } from './map-refresh.ts'
@@ -230,9 +231,10 @@ function onMessage(
     case 'map-reply':
       onMap(state, message.map, out)
       if (message.call === state.refresh?.call) {
-        if (state.routing.accepts(message.map)) onClusterMapArrived(state, out)
+        if (state.routing.accepts(message.map)) onClusterMapArrived(state)
         else onClusterMapRequestLost(state, out)
       }
+      releaseBootstrapPeer(state, from, out)
       if (state.routing.isLeaderless) onReached(state, from, out)
       break
     case 'failed':

@@ -202,6 +202,18 @@ describe('tcp links', () => {
     expect(ear.errors.some(({ reason }) => reason === 'is "n1", not "n2"')).toBe(true)
   })
 
+  test('a connection to an alias does not replace the one to the same server under its id', async () => {
+    const [atServer, atClient] = [new Ear(), new Ear()]
+    const n1 = await listen('n1', atServer)
+    const client = dial('client-1', atClient)
+    for (const [index, peer] of ['n1', '@seed', '@other-name'].entries()) {
+      client.setAddress(peer, n1.address)
+      client.send(peer, numbered(index))
+      await atServer.until(`${peer} is connected`, () => atServer.ups.length > index)
+    }
+    expect(atServer.downs).toEqual([])
+  })
+
   test('a server that does not answer: the dial times out, and what was queued is reported lost', async () => {
     const silent = await silentServer()
     const ear = new Ear()

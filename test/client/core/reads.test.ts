@@ -244,6 +244,16 @@ describe('the map', () => {
     expect(driver.addresses.sort()).toEqual(['n1', 'n2', 'n3'])
   })
 
+  test('an address that answers late is let go, too', () => {
+    const driver = new Driver()
+    driver.step({ type: 'start' })
+    const first = driver.takeOne()
+    driver.after(1100)
+    expect(driver.takeOne().to).toBe('@b')
+    driver.reply('@a', { type: 'map-reply', call: first.message.call, map })
+    expect(driver.released).toEqual(['@a'])
+  })
+
   test('a request that comes before the map waits for it', () => {
     const driver = new Driver()
     driver.step({ type: 'start' })
