@@ -1,5 +1,6 @@
 /** Payloads between coordinators: the messages of Raft, and those that serve clients. */
-import { Packr } from 'msgpackr'
+import { Unpackr } from 'msgpackr'
+import { encodePlainData } from '../../protocol/codec/plain-data.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import { type RaftMessage, raftMessageFromArray, raftMessageToArray } from '../raft/messages.ts'
 import { checkMsgpackShape } from './msgpack-shape.ts'
@@ -26,7 +27,7 @@ const CODES = { forward: 100, rejected: 101, heard: 102, address: 103 } as const
 
 const NO_SESSIONS = new Uint8Array(0)
 
-const packr = new Packr({ useRecords: false, int64AsType: 'number', copyBuffers: true })
+const unpackr = new Unpackr({ useRecords: false, int64AsType: 'number', copyBuffers: true })
 
 /** Encodes a message as an array: its type code, then its fields in a fixed order. */
 export function coordinatorMessageToArray(message: CoordinatorMessage): unknown[] {
@@ -73,9 +74,9 @@ export function encodeCoordinatorMessageBatch(
   arrays: readonly (readonly unknown[])[],
   directories?: PayloadDirectories,
 ): Uint8Array {
-  if (directories === undefined) return packr.pack([ensembleId, ...arrays])
+  if (directories === undefined) return encodePlainData([ensembleId, ...arrays])
   const header = [CODES.heard, NO_SESSIONS, directories.sender, directories.receiver]
-  return packr.pack([ensembleId, header, ...arrays])
+  return encodePlainData([ensembleId, header, ...arrays])
 }
 
 /** @throws {FrameError} not a payload of a coordinator. */
@@ -86,7 +87,7 @@ export function decodeCoordinatorMessageBatch(payload: Uint8Array): CoordinatorM
   checkMsgpackShape(source)
   let arrays: unknown
   try {
-    arrays = packr.unpack(source)
+    arrays = unpackr.unpack(source)
   } catch (cause) {
     throw new FrameError('not a msgpack payload', { cause })
   }

@@ -28,3 +28,15 @@ describe.each(Object.values(MESSAGES).flat())('the message $type', (message) => 
     },
   )
 })
+
+test('after a large payload, small ones keep no large buffer alive, and do not overwrite each other', () => {
+  const encode = (command: Uint8Array) =>
+    encodeCoordinatorMessageBatch('id', [coordinatorMessageToArray({ type: 'forward', command })])
+  encode(new Uint8Array(2_000_000))
+  const first = encode(Uint8Array.of(1))
+  encode(Uint8Array.of(2))
+  expect(first.buffer.byteLength).toBeLessThan(10_000)
+  expect(decodeCoordinatorMessageBatch(first).messages).toEqual([
+    { type: 'forward', command: Uint8Array.of(1) },
+  ])
+})
