@@ -194,8 +194,9 @@ const isAlias = (peer: string) => peer.startsWith('@')
 /**
  * Returns a new id for one connection to an alias. A server keeps one connection for each id. So the client's
  * own id would close the connection that it may have to that server already, with the requests in flight.
+ * The new id begins like the client's, because a prefix marks a tunnel. It has at most 64 characters.
  */
-const idForAlias = () => `client-${randomBytes(8).toString('hex')}`
+const idForAlias = (self: string) => `${self.slice(0, 55)}-${randomBytes(4).toString('hex')}`
 
 /**
  * The outgoing connection to one peer. It dials when there is a payload to send, and queues payloads until
@@ -286,7 +287,7 @@ class TcpLink {
     const peer = this.#peer
     const to = isAlias(peer) ? '' : peer
     const own: Hello = {
-      from: isAlias(peer) ? idForAlias() : self,
+      from: isAlias(peer) ? idForAlias(self) : self,
       to,
       cluster,
       listens,

@@ -10,6 +10,7 @@ import {
   type TcpServerTransportOptions,
 } from '../../transport/tcp.ts'
 import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
+import { TUNNEL_ID_PREFIX } from '../../transport/tunnel.ts'
 import { Ear, numbered, numberOf, PATIENT_HANDSHAKE } from './fabrics.ts'
 
 const open: (Transport | { close(): unknown })[] = []
@@ -212,6 +213,16 @@ describe('tcp links', () => {
       await atServer.until(`${peer} is connected`, () => atServer.ups.length > index)
     }
     expect(atServer.downs).toEqual([])
+  })
+
+  test('a connection to an alias keeps the prefix of the client’s id, even of the longest', async () => {
+    const atServer = new Ear()
+    const n1 = await listen('n1', atServer)
+    const client = dial(TUNNEL_ID_PREFIX.padEnd(64, 'x'), new Ear())
+    client.setAddress('@seed', n1.address)
+    client.send('@seed', numbered(0))
+    await atServer.until('the client is connected', () => atServer.ups.length > 0)
+    expect(atServer.ups[0]?.startsWith(TUNNEL_ID_PREFIX)).toBe(true)
   })
 
   test('a server that does not answer: the dial times out, and what was queued is reported lost', async () => {
