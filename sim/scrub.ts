@@ -51,17 +51,23 @@ export async function checkScrubRepairsRow(cluster: SimCluster): Promise<void> {
   ).filter(({ key, expiresAtWallMs }) => expiresAtWallMs === 0 && slotOfStoredKey(key) !== null)
   if (lasting.length === 0) return
   const { key } = rng.pick(lasting)
+  const versionAt = (member: SimDataServer) => member.hosted(chain)?.store.get(key)?.version
+  const rightVersion = versionAt(victim)
   // Nothing shows which of two members has a stale row.
   const how = members.length > 2 && rng.chance(0.5) ? 'stale' : 'missing'
   victim.process.note('row', () => `${JSON.stringify(key)} of ${chain} is ${how}`)
   victim.stores.get(chain)?.tamperWithRow(key, how)
-  const versionAt = (member: SimDataServer) => member.hosted(chain)?.store.get(key)?.version
   const versions = () => new Set(cluster.members(chain).map(versionAt))
-  const staleVersion = how === 'stale' ? versionAt(victim) : null
-  // If a joiner has copied the stale row, the scrub only reports it (docs/architecture/damage.md).
-  const isCopyReported = () =>
-    cluster.members(chain).some((one) => one !== victim && versionAt(one) === staleVersion) &&
-    cluster.members(chain).some((one) => one.hosted(chain)?.store.scrubProgress?.differences.length)
+  // A joiner may copy the stale row, or a member with the right one may leave. If the right row then has no
+  // majority, the scrub only reports the difference (docs/architecture/damage.md).
+  const isReportedWithoutMajority = () => {
+    const now = cluster.members(chain)
+    return (
+      how === 'stale' &&
+      2 * now.filter((one) => versionAt(one) === rightVersion).length <= now.length &&
+      now.some((one) => one.hosted(chain)?.store.scrubProgress?.differences.length)
+    )
+  }
   // While the manager reorders the chain, a scrub may meet only two members. It then reports, and cannot repair.
   for (let tries = 0; tries < SCRUBS_MAX; tries++) {
     const epoch = cluster.config(chain)?.epoch
@@ -69,5 +75,5 @@ export async function checkScrubRepairsRow(cluster: SimCluster): Promise<void> {
     if (cluster.failure !== null || versions().size === 1 || cluster.config(chain)?.epoch === epoch) break
   }
   const what = `the scrub repairs the ${how} row ${JSON.stringify(key)} of ${chain} at ${victim.name}`
-  await advanceTimeUntilOrFail(cluster, what, 10, () => versions().size === 1 || isCopyReported())
+  await advanceTimeUntilOrFail(cluster, what, 10, () => versions().size === 1 || isReportedWithoutMajority())
 }

@@ -2,6 +2,7 @@ import type { CleanStore, ClientSessionRecord, StoredItem, StoreMeta } from '../
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asKey, asSeq, asSessionId, type Key, type RowId } from '../../protocol/ids.ts'
+import { sameBytes } from '../observer/committed-log.ts'
 import { DamageableStore } from './damageable-store.ts'
 
 export type DeferredStoreWrite = (store: MemoryStore) => void
@@ -31,7 +32,7 @@ export class CrashableStore extends DamageableStore {
   /** Called for each entry that is applied. The same entry may be applied more than once. */
   onApply: (entry: Entry) => void = () => {}
 
-  /** Whether `tamperWithRow` was ever called. */
+  /** Whether a fault has ever changed a row of this store, or the store has copied a stale row. */
   wasTamperedWith = false
   #lostRowCount = 0
 
@@ -141,6 +142,7 @@ export class CrashableStore extends DamageableStore {
   }
 
   override putSnapshotItem(item: StoredItem): void {
+    this.wasTamperedWith ||= sameBytes(item.value, STALE_VALUE)
     super.putSnapshotItem(item)
     this.wrote((store) => store.putSnapshotItem(item))
   }

@@ -7,6 +7,7 @@ import { SimProcess } from '../../sim/kernel/process.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { VirtualTimeScheduler } from '../../sim/kernel/scheduler.ts'
 import { HashedEventTrace } from '../../sim/kernel/trace.ts'
+import { CrashableStore, dumpStoreContent } from '../../sim/server/crashable-store.ts'
 import { SimStore } from '../../sim/server/sim-store.ts'
 
 const C0 = asChainId('c0')
@@ -152,4 +153,18 @@ describe('the checker of weak reads', () => {
     ]
     for (const one of wrong) expect(one).toThrow(WeakReadViolation)
   })
+})
+
+test('a store that copies a stale row counts as tampered with, so a scrub may accuse it', () => {
+  const source = new CrashableStore()
+  const copyOfSource = () => {
+    const copy = new CrashableStore()
+    for (const item of dumpStoreContent(source).items) copy.putSnapshotItem(item)
+    return copy
+  }
+  source.apply(entry(1))
+  source.apply(entry(2))
+  expect(copyOfSource().wasTamperedWith).toBe(false)
+  source.tamperWithRow(KEY, 'stale')
+  expect(copyOfSource().wasTamperedWith).toBe(true)
 })
