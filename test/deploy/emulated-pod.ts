@@ -4,7 +4,7 @@
  * files are this checkout and this machine's programs.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
-import { mkdirSync, readFileSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, readlinkSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { ProcessHost } from '../../launcher/local-cluster.ts'
 import { quoteForShell } from '../../runtime/shell-word.ts'
@@ -152,7 +152,9 @@ export class EmulatedPod {
   get pid(): number | null {
     try {
       const outer = this.#child?.pid
-      return Number.parseInt(readFileSync(`/proc/${outer}/task/${outer}/children`, 'utf8'), 10) || null
+      const pid = Number.parseInt(readFileSync(`/proc/${outer}/task/${outer}/children`, 'utf8'), 10)
+      // Until it has changed its root, the process is still the shell that mounts the container's files.
+      return readlinkSync(`/proc/${pid}/root`) === '/' ? null : pid
     } catch {
       return null
     }
