@@ -3,6 +3,8 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { connect } from '../../client/index.ts'
+import { readClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
+import { withTemporarySession } from '../../launcher/node/sessions.ts'
 import { ClusterCa } from '../../runtime/security/cluster-ca.ts'
 import { ClusterSecret, formatSecretFileText, generateSecret } from '../../runtime/security/secret.ts'
 import { openImpostor } from '../support/impostor.ts'
@@ -10,12 +12,14 @@ import {
   addressOf,
   caOf,
   directory,
+  found,
   init,
   node,
   passwordOf,
   Run,
   refused,
   root,
+  sessionAt,
   tokenOf,
   useNodes,
 } from '../support/nodes.ts'
@@ -95,4 +99,19 @@ test('a removed node deletes its secret when it learns of that, and `node remove
   expect(await node('c').status).toBe(0)
   expect(existsSync(directory('c').secretFile)).toBe(false)
   expect(await outputOf('node remove n3 --yes')).toContain('n3 has deleted the secret')
+})
+
+test('`node remove` also waits for a running node that has lost its session', async () => {
+  await found('a')
+  await outputOf(`login catenarys://${addressOf('a')} --secret-file ${directory('a').secretFile}`)
+  const b = node('b', { join: await tokenOf('a') })
+  await b.says('2 of 3 copies')
+  b.child.kill('SIGSTOP')
+  const metadata = () => withTemporarySession(sessionAt('a'), readClusterMetadata)
+  await expect.poll(async () => (await metadata())?.servers.has('n2')).toBe(false)
+  const removal = run('node remove n2 --yes')
+  await removal.says('the secret')
+  b.child.kill('SIGCONT')
+  expect(await removal.status).toBe(0)
+  expect(removal.output).toContain('n2 has deleted the secret')
 })

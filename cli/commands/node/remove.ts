@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { ensembleClientAddresses } from '../../../coordinator/process/ask-members.ts'
-import { readClusterMetadata } from '../../../launcher/cluster/cluster-tree.ts'
 import { type ClusterNode, readClusterNodes } from '../../../launcher/cluster/nodes.ts'
 import { probeCoordinators } from '../../../launcher/coordinator-probe.ts'
 import { ENSEMBLE_SIZE } from '../../../launcher/node/ensemble-step.ts'
@@ -66,7 +65,10 @@ const keptSecretText = ({ name }: ClusterNode) =>
   `${name} has not confirmed that it has deleted the secret, so its directory may still open the whole cluster. ` +
   `Start ${name} once more, or destroy its disk. Otherwise the secret must be replaced: see "A disk was stolen" in docs/OPERATIONS.md.`
 
-/** How long a running node gets to confirm that it has deleted the secret. */
+/**
+ * How long a node gets to confirm that it has deleted the secret. One without a session gets as long, because
+ * it may only be slow, or have lost that session with its coordinator.
+ */
 const CONFIRM_MS = 15_000
 
 /** Returns the node, the names of those that remain, and whether the node has deleted its secret. */
@@ -80,7 +82,6 @@ async function remove(
   const remaining = nodes.flatMap((one) => (one.isRemoved || one.name === name ? [] : one.name))
   const node = nodes.find((one) => one.name === name)
   if (node === undefined) throw new Error(`there is no node ${name}: \`catenary node list\` shows the nodes`)
-  const isRunning = (await readClusterMetadata(client)).servers.has(name)
   await removeNode(client, {
     number: node.number,
     yes: removal.yes,
@@ -94,16 +95,12 @@ async function remove(
       return waitForClusterState(client, describe, halfDoneText(name))
     },
   })
-  const hasDeletedSecret = await awaitDeletedSecret(client, node, isRunning ? CONFIRM_MS : 0)
-  return { node, remaining, hasDeletedSecret }
+  return { node, remaining, hasDeletedSecret: await awaitDeletedSecret(client, node) }
 }
 
-async function awaitDeletedSecret(
-  client: CoordinatorClient,
-  node: ClusterNode,
-  waitMs: number,
-): Promise<boolean> {
-  for (const untilMs = performance.now() + waitMs; ; await sleep(100)) {
+async function awaitDeletedSecret(client: CoordinatorClient, node: ClusterNode): Promise<boolean> {
+  printToStdout(`Waiting up to ${CONFIRM_MS / 1000} s for ${node.name} to delete the secret.`)
+  for (const untilMs = performance.now() + CONFIRM_MS; ; await sleep(100)) {
     const { roster } = await readEnsembleAndRoster(client)
     if (roster.some(({ number, hasDeletedSecret }) => number === node.number && hasDeletedSecret)) return true
     if (performance.now() >= untilMs) return false
