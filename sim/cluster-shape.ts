@@ -43,7 +43,7 @@ export interface SimClusterAndWorkloadSpec {
    * permission to cache a key).
    */
   readonly cachingClients: number
-  /** How many of the caching clients also have a mirror. */
+  /** Number of clients that have a mirror, with or without a cache. */
   readonly mirroringClients: number
   /** The prefix that these clients mirror. Default: the keys of the workload. */
   readonly mirroredPrefix?: Key
@@ -97,7 +97,7 @@ export interface SimClusterAndWorkloadSpec {
   readonly pace: number
   /** Whether data servers tick less often while they have nothing to do, as real ones do. */
   readonly rests: boolean
-  /** Whether clean reads take the fast paths of servers and clients, as real ones do. */
+  /** Whether clean reads and plain puts take the fast paths of servers and clients, as real ones do. */
   readonly hasFastPath: boolean
   /** When the clients listen for early answers. Real ones do so `if-sooner`. */
   readonly listens: NonNullable<EarlyAnswerOptions['listens']>
@@ -108,7 +108,11 @@ export interface SimClusterAndWorkloadSpec {
   readonly znodeThinkMs: readonly [number, number]
 }
 
-/** One chain of three servers with a few busy clients. */
+/** Whether some clients answer reads by themselves, from a cache or a mirror. */
+export const hasCachesOrMirrors = (shape: SimClusterAndWorkloadSpec): boolean =>
+  shape.cachingClients > 0 || shape.mirroringClients > 0
+
+/** One chain of three servers with a few busy clients. Servers and clients have the settings that we ship. */
 export const SMALL_CLUSTER_SPEC: SimClusterAndWorkloadSpec = {
   coordinators: 1,
   servers: 3,
@@ -136,9 +140,9 @@ export const SMALL_CLUSTER_SPEC: SimClusterAndWorkloadSpec = {
   busyReadsPerSecond: CHAIN_LIMITS.busyReadsPerSecond,
   iterationUs: 0,
   pace: 1,
-  rests: false,
-  hasFastPath: false,
-  listens: 'never',
+  rests: true,
+  hasFastPath: true,
+  listens: 'if-sooner',
   scrubsOften: false,
   znodeClients: 0,
   znodeThinkMs: [50, 800],

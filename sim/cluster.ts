@@ -27,6 +27,7 @@ import { CommittedWritesByKey, WeakReadViolation } from './client/weak-reads.ts'
 import { KvClientWorkload } from './client/workload.ts'
 import {
   FAULT_FREE_ENVIRONMENT,
+  hasCachesOrMirrors,
   type SimClusterAndWorkloadSpec,
   SMALL_CLUSTER_SPEC,
 } from './cluster-shape.ts'
@@ -251,7 +252,7 @@ export class SimCluster extends SimWorld {
     this.history = new HistoryRecorder(this.scheduler)
     this.groups = new WorkloadKeyGroupPool(this.chains, shape)
     this.clients = Array.from({ length: clients }, (_, i) => this.#makeClient(i))
-    this.workloads = this.clients.map((client, i) => this.#makeWorkload(client, this.#caches(i)))
+    this.workloads = this.clients.map((client, i) => this.#makeWorkload(client, i))
     this.operator = new SimHumanOperator(this.addProcess('operator'), this.network, this.coordinatorNames)
   }
 
@@ -353,7 +354,7 @@ export class SimCluster extends SimWorld {
       codec,
       ...(this.shape.sites && { site: datacenterOfProcess(this.shape.sites, process.name) }),
       extend: this.#options.extend,
-      trustsClients: this.shape.cachingClients > 0 && this.shape.trustedCaches,
+      trustsClients: hasCachesOrMirrors(this.shape) && this.shape.trustedCaches,
       hasSmallCopies: () => this.#hasSmallCopies,
       ...(this.copies === null ? {} : { batchDelayMs: QUORUM_BATCH_MS }),
       ...(makeHost === undefined ? {} : { makeHost }),
@@ -402,7 +403,7 @@ export class SimCluster extends SimWorld {
     const { mirroringClients, clients, replication } = this.shape
     const rank = clients - 1 - client
     const isOffered = supportsFeature(REPLICATION_PROTOCOLS[replication], 'delegations')
-    if (!isOffered || !this.#caches(client) || rank >= mirroringClients) return undefined
+    if (!isOffered || rank >= mirroringClients) return undefined
     return this.shape.mirroredPrefix ?? asKey(rank === 2 ? '{1' : '{')
   }
 
@@ -429,7 +430,7 @@ export class SimCluster extends SimWorld {
     })
   }
 
-  #makeWorkload(client: SimClient, caches: boolean): KvClientWorkload {
+  #makeWorkload(client: SimClient, index: number): KvClientWorkload {
     const { thinkMs, echoShare, edgeShare, replication } = this.shape
     const hasOneLog = this.#options.slotsStay !== false && !isLeaderless(replication)
     return new KvClientWorkload({
@@ -443,7 +444,7 @@ export class SimCluster extends SimWorld {
       protocol: REPLICATION_PROTOCOLS[replication],
       committed: hasOneLog ? this.#committed : null,
       programs: this.#options.extend === undefined,
-      caches,
+      caches: this.#caches(index) || this.#mirroredPrefix(index) !== undefined,
     })
   }
 

@@ -19,11 +19,8 @@ export function startExpiryWorkload(cluster: SimCluster, plan: FaultPlan): Expir
   const { leasesHold, writesStay } = guaranteesUnderFaultPlan(plan)
   const rng = cluster.clients[0]?.process.rng.fork('expiring keys')
   if (rng === undefined || !leasesHold || !writesStay || !rng.chance(SHARE_OF_RUNS)) return null
-  const { cachingClients, mirroringClients, codec, replication, lostRecalls } = cluster.shape
-  const mirrors =
-    cachingClients > 0 &&
-    mirroringClients > 0 &&
-    supportsFeature(REPLICATION_PROTOCOLS[replication], 'delegations')
+  const { cachingClients, mirroringClients, codec, replication, lostRecalls, hasFastPath } = cluster.shape
+  const mirrors = mirroringClients > 0 && supportsFeature(REPLICATION_PROTOCOLS[replication], 'delegations')
   const client = new SimClient({
     network: cluster.network,
     process: cluster.addProcess('expiry-client'),
@@ -32,6 +29,7 @@ export function startExpiryWorkload(cluster: SimCluster, plan: FaultPlan): Expir
     caches: cachingClients > 0,
     mirrors: mirrors ? asKey('expiring ') : undefined,
     lostRecalls,
+    hasFastPath,
     codec,
     tickMs: CLIENT_TICK_MS,
   })

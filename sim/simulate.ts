@@ -11,7 +11,7 @@ import { PipelinedWriteWorkload } from './client/pipelines.ts'
 import { checkHeadsHaveRightClocks, setWallClocks } from './clocks.ts'
 import { SimCluster, SMALL_COPIES_S } from './cluster.ts'
 import { createFaultInjectorClusterAccess } from './cluster-faults.ts'
-import { type SimClusterAndWorkloadSpec, SMALL_CLUSTER_SPEC } from './cluster-shape.ts'
+import { hasCachesOrMirrors, type SimClusterAndWorkloadSpec, SMALL_CLUSTER_SPEC } from './cluster-shape.ts'
 import { checkExpiredKeysDeleted, startExpiryWorkload } from './expiry.ts'
 import { hasHangingDisks, hasSlowLinksInSites } from './faults/bad-environments.ts'
 import { generateElectionStormPlan } from './faults/election-storm.ts'
@@ -166,7 +166,7 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadS
     plainClients: rng.pick([0, 0.25, 1]),
     pipeliningClients: rng.fork('pipelines').pick([0, 2]),
     cachingClients: rng.fork('caches').pick([0, 0, 0, 1]),
-    mirroringClients: rng.fork('mirrors').pick([0, 1, 3, 3]),
+    mirroringClients: rng.fork('mirrors').pick([0, 0, 0, 0, 1, 3]),
     trustedCaches: rng.fork('trust').chance(0.5),
     delegationMs: rng.fork('delegations').pick([1_000, 3_000]),
     lostRecalls: rng.fork('recalls').pick([0, 0.05, 0.3]),
@@ -184,9 +184,8 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadS
     ...drawZnodeClients(rng.fork('znode clients')),
     iterationUs: rng.pick([0, 0, 0, 20, 200]),
     pace: rng.pick([1, 2, 2]),
-    rests: true,
-    hasFastPath: rng.fork('fast path').chance(0.5),
-    listens: rng.fork('early answers').pick(['always', 'always', 'if-sooner'] as const),
+    hasFastPath: rng.fork('fast path').chance(0.85),
+    listens: rng.fork('early answers').pick(['if-sooner', 'if-sooner', 'always'] as const),
     scrubsOften: rng.fork('scrubs').chance(SCRUB_SHARE),
     ...drawReplication(rng, servers, options),
     ...(isLeaderless(options.replication ?? 'craq') && drawLeaderless(rng.fork('leaderless'))),
@@ -232,6 +231,7 @@ function drawReplication(
 const drawLeaderless = (rng: Rng): Partial<SimClusterAndWorkloadSpec> => ({
   pipeliningClients: 0,
   cachingClients: 0,
+  mirroringClients: 0,
   hashes: false,
   echoShare: rng.pick([0.5, 1]),
 })
@@ -345,7 +345,7 @@ function drawPlan(
     clients: shape.clients + shape.znodeClients + furtherClients,
     chains: Array.from({ length: shape.chains }, (_, i) => `c${i}`),
     sessionTimeoutMs: shape.sessionTimeoutMs,
-    clientsCache: shape.cachingClients > 0,
+    clientsCache: hasCachesOrMirrors(shape),
     ...drawKinds(options),
   }
   const plan = (shape.servers === 0 ? generateElectionStormPlan : generateFaultPlan)(

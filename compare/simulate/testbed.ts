@@ -214,6 +214,8 @@ export class SimulatedTestbed {
       codec: false,
       caches: false,
       lostRecalls: 0,
+      // The fast path saves only CPU time, which the model of costs sets. So all protocols take the same path.
+      hasFastPath: false,
       listens: this.#options.listens,
     })
     client.boot()

@@ -1,4 +1,4 @@
-import { keyOfStrongGet } from '../../client/core/delegated-reads.ts'
+import { keyOfStrongGet, lookUpCachedValue, wantsDelegation } from '../../client/core/delegated-reads.ts'
 import type { EarlyAnswerOptions } from '../../client/core/early-answers.ts'
 import type {
   ClientStateMachineEvent,
@@ -69,7 +69,7 @@ interface SimClientOptions extends Pick<EarlyAnswerOptions, 'listens'> {
    * A prefix that the client mirrors. Its strong `get`s of such keys go through the mirror. Default: none.
    */
   readonly mirrors?: Key | undefined
-  /** Whether a plain strong read takes the fast path if it can. Default: false. */
+  /** Whether a plain strong read or put bypasses the state machine if it can. Default: true. */
   readonly hasFastPath?: boolean
 }
 
@@ -199,7 +199,8 @@ export class SimClient implements FastPathOutbox<OperationCallbacks, OperationCa
     if (this.#state === null) return false
     const id = asRequestId(this.#nextId++)
     const [submitted, callbacks] = this.#throughMirror({ ...operation, id }, caller)
-    if (!this.#beginsOnFastPath(submitted, callbacks)) {
+    if (this.#beginsOnFastPath(submitted, callbacks)) this.#deliverAnswers()
+    else {
       this.#waiters.set(id, callbacks)
       this.#step({ type: 'submit', nowMs: this.#now(), operation: submitted })
     }
@@ -235,17 +236,29 @@ export class SimClient implements FastPathOutbox<OperationCallbacks, OperationCa
     return this.#mirror !== null || this.#waiters.size + (this.#fastPath?.count ?? 0) > 0
   }
 
+  /** Tries what a real `get` or `put` tries first. @returns false if the state machine must take it. */
   #beginsOnFastPath(operation: SubmittedOperation, callbacks: OperationCallbacks): boolean {
-    const fastPath = this.#options.hasFastPath && this.#clock === null ? this.#fastPath : null
-    if (fastPath === null || operation.type === 'status' || operation.destination.type !== 'slot')
-      return false
-    fastPath.setNow(this.#now())
-    if (operation.type === 'read') {
-      const key = keyOfStrongGet(operation)
-      return key !== null && fastPath.reads.begin(key, callbacks, operation)
+    const [state, fastPath] = [this.#state, this.#fastPath]
+    if (state === null || fastPath === null || this.#options.hasFastPath === false) return false
+    if (operation.type === 'status' || operation.destination.type !== 'slot') return false
+    const nowMs = this.#now()
+    fastPath.setNow(nowMs)
+    if (operation.type === 'write') {
+      const { command, lanes, timeoutMs } = operation
+      return (
+        command.type === 'put' && lanes === undefined && fastPath.puts.begin(command, callbacks, timeoutMs)
+      )
     }
-    const { command, lanes, timeoutMs } = operation
-    return command.type === 'put' && lanes === undefined && fastPath.puts.begin(command, callbacks, timeoutMs)
+    const key = keyOfStrongGet(operation)
+    if (key === null) return false
+    const mirror = operation.mirror && state.mirrors.get(operation.mirror)
+    const found = mirror
+      ? mirror.find(mirror.items.nameOf(key), nowMs)
+      : lookUpCachedValue(state, key, nowMs, this)
+    if (found === undefined)
+      return !mirror && !wantsDelegation(state) && fastPath.reads.begin(key, callbacks, operation)
+    this.completeFastRead(callbacks, found, NO_SEQ)
+    return true
   }
 
   completeFastPut(callbacks: OperationCallbacks, result: WriteResult): void {
@@ -291,6 +304,10 @@ export class SimClient implements FastPathOutbox<OperationCallbacks, OperationCa
     if (event.type === 'down') this.#repeats.onDown(event.peer)
     if (event.type === 'message') this.#repeats.onAnswer(event.from, event.message.call)
     this.#fastPath?.step(event)
+    this.#deliverAnswers()
+  }
+
+  #deliverAnswers(): void {
     for (let tell = this.#answers.shift(); tell !== undefined; tell = this.#answers.shift()) tell()
   }
 

@@ -57,7 +57,7 @@ interface WorkloadOptions {
    * programs.
    */
   readonly programs: boolean
-  /** Whether the client has a cache. If so, the workload reads some keys repeatedly. */
+  /** Whether the client has a cache or a mirror. If so, the workload reads some keys repeatedly. */
   readonly caches: boolean
 }
 

@@ -15,7 +15,7 @@ const published = vi.spyOn(ClusterMembershipAgent.prototype, 'reportHealth')
 
 async function begin() {
   published.mockClear()
-  const shape = { coordinators: 1, servers: 4, rests: true, sessionTimeoutMs: 30_000 }
+  const shape = { coordinators: 1, servers: 4, sessionTimeoutMs: 30_000 }
   // A cut connection stays open. If it broke, each end would have to notice the silence by itself.
   const environment = { ...FAULT_FREE_ENVIRONMENT, breakAfterUs: [5e6, 5e6] } as const
   const cluster = new SimCluster({ rng: new Rng(1), environment, shape: { ...shape, thinkMs: [50, 150] } })

@@ -11,7 +11,6 @@ test('a pause of a snapshot ends on time, although reads on the fast path cause 
       servers: 4,
       chains: 1,
       clients: 4,
-      hasFastPath: true,
       thinkMs: [200, 400],
       retainedBytesMax: 100,
       retainedLogBytesMax: 0,

@@ -82,6 +82,9 @@ function shapeOf(options: InteractiveSimulationOptions): Partial<SimClusterAndWo
     steadyLeaseMs: SLOW_MOTION_LEASE_MS,
     // The page shows what keeps a removed server from answering. Its timeout for silence would hide that.
     noticesCutOff: false,
+    // The page shows each step of the cores, and can leave a rule out there. The fast path bypasses them.
+    hasFastPath: false,
+    rests: false,
     snapshotEntries,
     serversMax: servers + SPARES_MAX,
     thinkMs: [200, 1500],

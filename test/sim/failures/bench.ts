@@ -32,7 +32,6 @@ export type Position = (typeof POSITIONS)[number]
 const SHAPE: Partial<SimClusterAndWorkloadSpec> = {
   coordinators: 3,
   servers: 4,
-  rests: true,
   thinkMs: [20, 100],
 }
 /** How long the clients work before the first fault. */

@@ -105,7 +105,6 @@ test('jitter that all links share evicts nobody in 30 minutes', { timeout: 600_0
     shape: {
       coordinators: 3,
       servers: 4,
-      rests: true,
       clients: 2,
       thinkMs: [200, 600],
       sessionTimeoutMs: 4000,

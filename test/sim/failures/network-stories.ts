@@ -18,7 +18,7 @@ type Named = Pick<Server, 'name'>
 
 /** Starts a chain of three beside a spare, and lets it become idle or busy. */
 async function begin(clients: number) {
-  const shape = { coordinators: 3, servers: 4, rests: true, clients, thinkMs: [50, 200] } as const
+  const shape = { coordinators: 3, servers: 4, clients, thinkMs: [50, 200] } as const
   const cluster = new SimCluster({ rng: new Rng(1), shape })
   assert.ok(await cluster.begin())
   await cluster.seconds(4)
