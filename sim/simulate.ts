@@ -34,6 +34,7 @@ import {
 import { Rng } from './kernel/rng.ts'
 import { HashedEventTrace, type TraceLineCallback } from './kernel/trace.ts'
 import { checkLiveness } from './liveness.ts'
+import { type ProfileName, SIMULATION_PROFILES, type SimulationProfile } from './profiles.ts'
 import {
   createRedisExtensionFactory,
   drawProxyModePredicate,
@@ -49,6 +50,8 @@ import type { SharedZnodeWorkloadState } from './znode-client/znode-workload.ts'
 
 export interface SimulationOptions {
   readonly seed: number
+  /** A small simulation with one subject. It describes the cluster and its faults. Default: none. */
+  readonly profile?: ProfileName
   /** Default: drawn from the seed, 3 to 5. */
   readonly servers?: number
   /** Default: 8. */
@@ -59,6 +62,11 @@ export interface SimulationOptions {
   readonly faultSeconds?: number
   /** Kinds of faults that may be drawn. Default: all that the store promises to survive. */
   readonly faults?: readonly FaultKind[]
+  /**
+   * The mean number of faults that begin in a second, shared evenly by all kinds that may be drawn. Default:
+   * the seed turns about half of the kinds off, and draws a rate for each of the others.
+   */
+  readonly faultsPerSecond?: number
   /** The faults of this run. Default: drawn from the seed. */
   readonly plan?: FaultPlan
   readonly shape?: Partial<SimClusterAndWorkloadSpec>
@@ -93,8 +101,9 @@ const MOVE_WITHIN_S = 20
  * @example
  * const { failure } = await simulate({ seed: 42 })
  */
-export async function simulate(options: SimulationOptions): Promise<SimulationResult> {
-  const rng = new Rng(options.seed)
+export async function simulate(given: SimulationOptions): Promise<SimulationResult> {
+  const rng = new Rng(given.seed)
+  const options = withProfile(rng.fork('profile'), given)
   const usesRedis = hasRedis(rng, options)
   const draw = usesRedis ? drawRedisShape : isStorm(rng, options) ? drawStormShape : drawShape
   const shape = withSites(rng.fork('sites'), draw(rng.fork('shape'), options), options)
@@ -138,6 +147,14 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   return resultOf(cluster, plan, faults, verdicts, znodes, redis?.check(plan) ?? null)
 }
 
+function withProfile(rng: Rng, options: SimulationOptions): SimulationOptions {
+  if (options.profile === undefined) return options
+  const { variants, ...common }: SimulationProfile = SIMULATION_PROFILES[options.profile]
+  const variant = rng.pick(variants)
+  const shape = common.shape && { ...common.shape, ...variant.shape }
+  return { ...common, ...variant, ...(shape && { shape }), ...options }
+}
+
 /** Pauses of clients while the cluster recovers, which may take minutes. */
 const REST_MS = [10, 300] as const
 /**
@@ -151,7 +168,7 @@ const HASTE_IS_SHORT = 4
 const SCRUB_SHARE = 0.25
 
 function drawShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadSpec {
-  const servers = options.servers ?? rng.pick([3, 3, 4, 4, 5])
+  const servers = options.servers ?? options.shape?.servers ?? rng.pick([3, 3, 4, 4, 5])
   const edges = rng.fork('edges')
   return {
     ...SMALL_CLUSTER_SPEC,
@@ -346,6 +363,8 @@ function drawPlan(
     chains: Array.from({ length: shape.chains }, (_, i) => `c${i}`),
     sessionTimeoutMs: shape.sessionTimeoutMs,
     clientsCache: hasCachesOrMirrors(shape),
+    faultsPerSecond: options.faultsPerSecond,
+    everyKind: options.faultsPerSecond !== undefined,
     ...drawKinds(options),
   }
   const plan = (shape.servers === 0 ? generateElectionStormPlan : generateFaultPlan)(

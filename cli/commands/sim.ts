@@ -3,6 +3,7 @@ import type { InferredOptionTypes } from 'yargs'
 import { REPLICATION_PROTOCOL_NAMES } from '../../protocol/replication.ts'
 import { ALL_FAULT_KINDS, parseFaultKinds, UNTOLERATED_FAULT_KINDS } from '../../sim/faults/kinds.ts'
 import { planFromJson } from '../../sim/faults/plan-json.ts'
+import { PROFILE_NAMES } from '../../sim/profiles.ts'
 import { defineCommand } from '../command.ts'
 import { requireIntegerInRange } from '../options/number-ranges.ts'
 import { flagOption, numberOption, numberOptionWithDefault, stringOption } from '../options/option-kinds.ts'
@@ -15,6 +16,11 @@ const options = {
   seeds: numberOption('Number of seeds to run'),
   from: numberOptionWithDefault(1, 'First seed'),
   minutes: numberOption('Run seeds for this number of minutes'),
+  profile: {
+    choices: PROFILE_NAMES,
+    describe:
+      'Run small, quick seeds with this one subject. Default: large seeds, in which all features meet',
+  },
   faults: stringOption(
     `Kinds of faults, comma-separated, or none; -kind means all but this one. Known: ${ALL_FAULT_KINDS.join(', ')}`,
   ),
@@ -52,6 +58,7 @@ export const simCommand = defineCommand({
   examples: {
     '$0 sim --seed 42': 'one run, and what happened in it',
     '$0 sim --seeds 1000 --workers 2': 'many runs',
+    '$0 sim --profile mirrors --minutes 1': 'small runs that all have mirrors',
     '$0 sim --minutes 10 --faults crash,partition': 'as many as ten minutes allow',
     '$0 sim --seed 42 --trace | less': 'every event of it',
     '$0 sim --seed 42 --shrink --out failure': 'the fewest faults that still break it',
@@ -79,8 +86,14 @@ function toChoice(argv: SimArguments): SimCommandOptions {
   else refuseOptionsIfGiven(['from', 'workers', 'go-on'], 'is for many runs, and --seed runs one')
   if (argv.plan !== undefined)
     refuseOptionsIfGiven(['faults'], 'has no effect with --plan, which names the faults')
+  if (argv.profile !== undefined)
+    refuseOptionsIfGiven(
+      ['faults', 'servers', 'clients', 'chains', 'replication', 'redis'],
+      'cannot be combined with --profile, which describes the cluster and its faults',
+    )
   return {
     options: {
+      ...(argv.profile === undefined ? {} : { profile: argv.profile }),
       ...(argv.clients === undefined
         ? {}
         : { clients: requireIntegerInRange(argv.clients, '--clients', 1, 64) }),

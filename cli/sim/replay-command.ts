@@ -14,6 +14,7 @@ export function replayCommandLine(
   planFile: string | null = null,
 ): string {
   const words = [`${cliInvocationCommand(process.argv[1])} sim --seed ${seed}`]
+  if (options.profile !== undefined) words.push(`--profile ${options.profile}`)
   if (options.faults !== undefined) words.push(`--faults ${options.faults.join(',') || 'none'}`)
   if (options.servers !== undefined) words.push(`--servers ${options.servers}`)
   if (options.clients !== undefined) words.push(`--clients ${options.clients}`)

@@ -38,6 +38,8 @@ export interface FaultGeneratorOptions {
    * disables about half of the kinds in each run.
    */
   readonly everyKind?: boolean
+  /** The mean rate of faults, shared evenly by the enabled kinds. Default: each kind draws its own rate. */
+  readonly faultsPerSecond?: number | undefined
   /**
    * True if clients serve reads from their caches, so that their pauses and clocks matter too. Default:
    * false.
@@ -76,7 +78,7 @@ export function generateFaultPlan(rng: Rng, options: FaultGeneratorOptions): Fau
       : together(drawn, rng.fork('losses'), options.kinds === undefined ? LOSS_SHARE : 1)
   const environment = drawEnvironment({ ...context, rng: rng.fork('environment') }, kinds)
   const actions: ScheduledFault[] = []
-  for (const kind of kinds) actions.push(...drawKind({ ...context, rng: rng.fork(kind) }, kind))
+  for (const kind of kinds) actions.push(...drawKind({ ...context, rng: rng.fork(kind) }, kind, kinds.length))
   if (kinds.includes('crash') || kinds.includes('pause'))
     actions.push(...aftershocks({ ...context, rng: rng.fork('aftershocks') }, kinds, actions))
   if (kinds.includes('full-disk'))
@@ -164,10 +166,10 @@ const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
   'lossy-power-cut': [4_000, 20_000],
 }
 
-function drawKind(context: DrawContext, kind: FaultKind): ScheduledFault[] {
-  const { rng, durationMs } = context
-  const [often, rarely] = GAPS[kind]
-  const gapMs = rng.scale(often, rarely)
+function drawKind(context: DrawContext, kind: FaultKind, kindCount: number): ScheduledFault[] {
+  const { rng, durationMs, faultsPerSecond } = context
+  const gapMs =
+    faultsPerSecond === undefined ? rng.scale(...GAPS[kind]) : (1000 * kindCount) / faultsPerSecond
   const actions: ScheduledFault[] = []
   // In half of the runs, faults begin only after the cluster has had time to start. No faults are scheduled
   // near the end of a run, which leaves time for recovery.

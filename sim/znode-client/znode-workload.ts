@@ -52,7 +52,7 @@ interface ZnodeWorkloadOptions extends SimProcessAndNetwork {
 const BURST_MAX = 6
 const READER_SHARE = 0.4
 /** The share of clients that raise the zxid now and then, and the share of their actions that do it. */
-const RAISER_SHARE = 0.1
+const RAISER_SHARE = 0.2
 const RAISE_SHARE = 0.02
 /**
  * Range of the time for which a client may be cut off from all coordinators, as a multiple of its session
