@@ -101,7 +101,7 @@ const FREQUENT_SCRUB_LIMITS = {
   scrubRowsMax: 8,
 }
 
-interface SimClusterOptions {
+export interface SimClusterOptions {
   readonly rng: Rng
   /** Missing fields default to those of `SMALL_CLUSTER_SPEC`. */
   readonly shape?: Partial<SimClusterAndWorkloadSpec>

@@ -25,12 +25,12 @@ export const BREAKABLE_CHAIN_RULES = {
   'no-lease-check': {
     rule: 'a replica answers strong reads by itself only while its lease is valid',
     replica: { ignoresLease: 'always' },
-    mutant: { change: 'remove', noticed: { seed: 9 } },
+    mutant: { change: 'remove', noticed: { profile: 'reads' } },
   },
   'tail-without-lease': {
     rule: 'a tail answers version queries only while its lease is valid',
     replica: { ignoresLease: 'for-version-queries' },
-    mutant: { change: 'remove', noticed: { seed: 26 } },
+    mutant: { change: 'remove', noticed: { profile: 'reads' } },
   },
   'session-before-lease': {
     rule: 'a member whose session has ended is dropped only after its lease',
@@ -39,39 +39,48 @@ export const BREAKABLE_CHAIN_RULES = {
   'own-durable-only': {
     rule: 'a tail commits what is durable at every member, not only at itself',
     replica: { step: stepAssumingUpstreamDurable },
-    mutant: { change: (_real: unknown, replica: Replica) => localDurableSeq(replica), noticed: { seed: 2 } },
+    mutant: {
+      change: (_real: unknown, replica: Replica) => localDurableSeq(replica),
+      noticed: { profile: 'failover' },
+    },
   },
   'forget-upstream': {
     rule: 'a replica remembers across a reconfiguration what is durable above it',
     replica: { step: stepForgettingUpstreamDurable },
-    mutant: { change: resettingUpstreamDurable, noticed: { seed: 1 } },
+    mutant: { change: resettingUpstreamDurable, noticed: { profile: 'failover' } },
   },
   'ack-before-durable': {
     rule: 'an entry is durable once it was synced, not once it was written',
     replica: { step: stepAssumingWholeLogDurable },
-    mutant: { change: () => Number.MAX_SAFE_INTEGER, noticed: { seed: 1 } },
+    mutant: { change: () => Number.MAX_SAFE_INTEGER, noticed: { profile: 'failover' } },
   },
   'no-fence': {
     rule: 'a message of an older epoch changes nothing',
     replica: { step: stepWithoutEpochFence },
-    mutant: { change: exceptAcks, noticed: { seed: 5 } },
+    mutant: { change: exceptAcks, noticed: { profile: 'failover' } },
   },
   'handoff-to-commit': {
     rule: 'a handoff names all that the predecessor holds, not only what it calls committed',
     replica: { sends: rewriteLinkAcceptToCommitSeq },
-    mutant: { change: (_real: unknown, { log }: Replica) => log.commit.seq, noticed: { seed: 7 } },
+    mutant: {
+      change: (_real: unknown, { log }: Replica) => log.commit.seq,
+      noticed: { profile: 'failover' },
+    },
   },
   'no-handoff': {
     rule: 'a new member serves only once it durably holds what its predecessor held',
     replica: { step: stepServingBeforeCatchUp },
-    mutant: { change: () => true, noticed: { seed: 4 } },
+    mutant: { change: () => true, noticed: { profile: 'failover' } },
   },
   'joiner-serves-at-once': {
     rule: 'the manager appends a new member as one that does not serve yet',
     manager: {
       writes: ({ step, config }) => (step === 'append' ? withAllServing(config) : config),
     },
-    mutant: { change: (real: () => Member) => ({ ...real(), serving: true }), noticed: { seed: 1 } },
+    mutant: {
+      change: (real: () => Member) => ({ ...real(), serving: true }),
+      noticed: { profile: 'failover' },
+    },
   },
   'served-without-handoff': {
     rule: 'the manager marks a new member as serving only after that member has said so',
@@ -83,12 +92,12 @@ export const BREAKABLE_CHAIN_RULES = {
   'last-one-dropped': {
     rule: 'the manager never drops the last serving member',
     manager: { proposes: withoutTheDead },
-    mutant: { change: 'remove', noticed: { seed: 8 } },
+    mutant: { change: 'remove', noticed: { profile: 'failover' } },
   },
   'dirty-reads': {
     rule: 'a replica asks the tail before it answers a strong read of a dirty key',
     replica: { step: stepReadingDirtyVersion },
-    mutant: { change: 'remove', noticed: { seed: 24 } },
+    mutant: { change: 'remove', noticed: { profile: 'reads' } },
   },
   'old-clean-value': {
     rule: 'a replica does not answer a strong read of a dirty key with the newest clean version',
@@ -100,7 +109,7 @@ export const BREAKABLE_CHAIN_RULES = {
 export const CHAIN_RULES_FOR_MUTANTS = {
   'asker-does-not-look-again': {
     rule: 'a replica that asked the tail looks at its lease again when the answer comes',
-    mutant: { change: () => true, noticed: { seed: 5 } },
+    mutant: { change: () => true, noticed: { profile: 'reads' } },
   },
   'new-leader-keeps-no-clocks': {
     rule: 'a new leader of the coordinators gives every session its full time again',
@@ -108,15 +117,15 @@ export const CHAIN_RULES_FOR_MUTANTS = {
   },
   'log-stays-held': {
     rule: 'a head that has collected writes lets them go to its disk when their batch starts',
-    mutant: { change: 'remove', noticed: { seed: 12 } },
+    mutant: { change: 'remove', noticed: { profile: 'failover' } },
   },
   'new-tail-shows-first': {
     rule: 'a new tail commits all that the dead one can have committed before it answers',
-    mutant: { change: 'remove', noticed: { seed: 14 } },
+    mutant: { change: 'remove', noticed: { story: 'tail-fails:' } },
   },
   'no-truncation': {
     rule: 'a successor drops what its predecessor does not hold',
-    mutant: { change: () => true, noticed: { seed: 9 } },
+    mutant: { change: () => true, noticed: { story: 'rejoiner:' } },
   },
   'index-keeps-dropped-entries': {
     rule: 'the log on the disk never gives out an entry that was dropped',
@@ -135,67 +144,67 @@ export const CHAIN_RULES_FOR_MUTANTS = {
   },
   'heir-not-told': {
     rule: 'a new member serves only once it has heard what is durable above it',
-    mutant: { change: 'remove', noticed: { seed: 78 } },
+    mutant: { change: 'remove', noticed: { story: 'heir-of-a-dead-tail' } },
   },
   'gap-ignored': {
     rule: 'a replica links again when there is a gap in what arrives',
-    mutant: { change: 'remove', noticed: { seed: 2 } },
+    mutant: { change: 'remove', noticed: { profile: 'failover' } },
   },
   'overtaken-head-serves': {
     rule: 'a head that becomes the tail while it has dirty entries takes no part',
-    mutant: { change: () => false, noticed: { seed: 50, faults: 'reshape' } },
+    mutant: { change: () => false, noticed: { story: 'overtaken-head' } },
   },
   'rotation-without-yielding': {
     rule: 'a chain only rotates after an epoch in which its head has yielded',
-    mutant: { change: rotatingAtOnce, noticed: { seed: 3, faults: 'reshape' } },
+    mutant: { change: rotatingAtOnce, noticed: { profile: 'manager' } },
   },
   'leaving-tail-answers': {
     rule: 'a leaving tail names no commit point',
-    mutant: { change: 'remove', noticed: { seed: 42, faults: 'operator' } },
+    mutant: { change: 'remove', noticed: { profile: 'manager' } },
   },
   'share-query-in-flight': {
     rule: 'a read never joins a version query that is already on its way',
-    mutant: { change: joiningTheQuery, noticed: { seed: 1 } },
+    mutant: { change: joiningTheQuery, noticed: { profile: 'reads' } },
   },
   'acks-answer-without-lease': {
     rule: 'acks answer a waiting read only if it arrived under a lease',
-    mutant: { change: 'remove', noticed: { seed: 5 } },
+    mutant: { change: 'remove', noticed: { profile: 'reads' } },
   },
   'acks-answer-too-early': {
     rule: 'acks answer a waiting read only once the newest version of each of its keys has committed',
-    mutant: { change: 'remove', noticed: { seed: 1 } },
+    mutant: { change: 'remove', noticed: { profile: 'reads' } },
   },
   'forget-dirty-requests': {
     rule: 'a retry of a write that is not committed yet waits for that entry',
-    mutant: { change: () => null, noticed: { seed: 1 } },
+    mutant: { change: () => null, noticed: { profile: 'failover' } },
   },
   'forget-first-results': {
     rule: 'a retry of a committed write gets the result of the first try',
-    mutant: { change: () => null, noticed: { seed: 7 } },
+    mutant: { change: () => null, noticed: { profile: 'failover' } },
   },
   'programs-see-the-clean-store': {
     rule: 'a program that writes runs on the newest versions, committed or not',
-    mutant: { change: withCleanStoreForPrograms, noticed: { seed: 1 } },
+    mutant: { change: withCleanStoreForPrograms, noticed: { profile: 'failover' } },
   },
   'undeclared-keys-unchecked': {
     rule: 'a replica checks the keys that a program has used without declaring them',
-    mutant: { change: 'remove', noticed: { seed: 38, faults: 'slot-moves,scale-chains', redis: true } },
+    mutant: { change: 'remove', noticed: { story: 'a script that reads an undeclared' } },
   },
   'hashes-without-tombstones': {
     rule: 'whatever ends a hash leaves a tombstone, by which the head deletes its fields',
-    mutant: { change: () => false, noticed: { seed: 3 } },
+    mutant: { change: () => false, noticed: { profile: 'failover' } },
   },
   'trims-see-the-clean-store': {
     rule: 'the head deletes a trimmed part only if the newest root, committed or not, does not use it',
-    mutant: { change: withCleanVersions, noticed: { seed: 4 } },
+    mutant: { change: withCleanVersions, noticed: { profile: 'failover' } },
   },
   'unpacked-without-tombstone': {
     rule: 'an entry that unpacks a collection and then ends it leaves a tombstone',
-    mutant: { change: () => false, noticed: { seed: 4 } },
+    mutant: { change: () => false, noticed: { profile: 'failover' } },
   },
   'borrowed-sessions': {
     rule: 'only its owner can use a client session',
-    mutant: { change: ownedByTheSender, noticed: { seed: 2 } },
+    mutant: { change: ownedByTheSender, noticed: { profile: 'failover' } },
   },
   'sessions-outlive-heads': {
     rule: 'a new head does not begin the timeout of an idle client session anew',
@@ -203,22 +212,22 @@ export const CHAIN_RULES_FOR_MUTANTS = {
   },
   'session-outlives-its-server': {
     rule: 'a server whose session is over serves nothing',
-    mutant: { change: 'remove', noticed: { seed: 15 } },
+    mutant: { change: 'remove', noticed: { profile: 'reads' } },
   },
   'earlier-incarnation-counts': {
     rule: 'a configuration that names an earlier incarnation of a server does not count for this incarnation',
     mutant: {
       change: (_real: unknown, { config, self }: Replica) => config && findMember(config, self),
-      noticed: { seed: 5 },
+      noticed: { story: 'session-lost' },
     },
   },
   'follows-any-cluster': {
     rule: 'a server takes part only in its own cluster',
-    mutant: { change: () => true, noticed: { seed: 29, faults: 'other-coordinators' } },
+    mutant: { change: () => true, noticed: { profile: 'recovery' } },
   },
   'obeyed-before-stored': {
     rule: 'a member stores a configuration before it obeys it',
-    mutant: { change: () => true, noticed: { seed: 1 } },
+    mutant: { change: () => true, noticed: { profile: 'failover' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 

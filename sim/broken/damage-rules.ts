@@ -4,7 +4,7 @@ import type { BreakableRule } from './rule.ts'
 export const BREAKABLE_DAMAGE_RULES = {
   'damaged-rows-read': {
     rule: 'a row is checked before a read returns it or a write uses it',
-    mutant: { change: 'remove', noticed: { seed: 55, faults: 'damaged-row' } },
+    mutant: { change: 'remove', noticed: { profile: 'damage' } },
   },
   'damaged-rows-copied': {
     rule: 'a row is checked before a join or a slot move copies it',

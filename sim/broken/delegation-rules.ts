@@ -15,15 +15,15 @@ export const BREAKABLE_CLIENT_CACHE_RULES = {
   },
   'recall-ignored': {
     rule: 'a client forgets a key before it returns the delegation',
-    mutant: { change: 'remove', noticed: { seed: 8 } },
+    mutant: { change: 'remove', noticed: { profile: 'mirrors' } },
   },
   'lost-recall-forgotten': {
     rule: 'a client prolongs no delegation after a recall was lost',
-    mutant: { change: () => true, noticed: { seed: 160, faults: 'client-pause' } },
+    mutant: { change: () => true, noticed: { profile: 'mirrors' } },
   },
   'recall-inside-the-log': {
     rule: 'the head recalls a key before it appends a write of it',
-    mutant: { change: () => true, noticed: { seed: 8, faults: 'client-pause' } },
+    mutant: { change: () => true, noticed: { profile: 'mirrors' } },
   },
   'any-member-delegates': {
     rule: 'only the head delegates',

@@ -7,11 +7,11 @@ import type { BreakableRule } from './rule.ts'
 export const BREAKABLE_KEY_EXPIRY_RULES = {
   'expired-key-shown': {
     rule: 'a replica that finds a key past its time waits for the verdict of the head',
-    mutant: { change: () => true, noticed: { seed: 2 } },
+    mutant: { change: () => true, noticed: { profile: 'reads' } },
   },
   'expired-key-hidden': {
     rule: 'a replica hides no key by its own clock',
-    mutant: { change: hidingExpired, noticed: { seed: 29 } },
+    mutant: { change: hidingExpired, noticed: { story: 'expiry-clocks-differ' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 

@@ -5,7 +5,7 @@ export const BREAKABLE_FAST_PATH_RULES = {
   // The conditions of the replica's rule.
   'fast-read-without-lease': {
     rule: 'the fast path answers only under a lease',
-    mutant: { change: 'remove', noticed: { seed: 1, faults: 'long-pause,partition,cut-off' } },
+    mutant: { change: 'remove', noticed: { profile: 'reads' } },
   },
   'fast-read-before-serving': {
     rule: 'the fast path answers only at a member that serves',
@@ -37,7 +37,7 @@ export const BREAKABLE_FAST_PATH_RULES = {
   },
   'fast-read-of-dirty-key': {
     rule: 'the fast path reads a dirty key only at the tail',
-    mutant: { change: 'remove', noticed: { seed: 19, faults: 'slow-link' } },
+    mutant: { change: 'remove', noticed: { profile: 'reads' } },
   },
   'fast-read-of-expired-key': {
     rule: 'the fast path leaves a key that is past its time to the head',

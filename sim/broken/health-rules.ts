@@ -25,7 +25,7 @@ export const BREAKABLE_HEALTH_RULES = {
   },
   'slowness-below-two': {
     rule: 'a slow member leaves only if two others go on serving',
-    mutant: { change: () => [], noticed: { seed: 12, faults: 'slow-sync' } },
+    mutant: { change: () => [], noticed: { profile: 'manager' } },
   },
   'slow-members-shield-each-other': {
     rule: 'a member is compared with the quickest chain that members and spares allow',

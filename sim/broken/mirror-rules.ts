@@ -6,11 +6,11 @@ import type { BreakableRule } from './rule.ts'
 export const BREAKABLE_MIRROR_RULES = {
   'mirror-write-not-held': {
     rule: 'the head holds a write until the mirrors have confirmed its notice, or their delegations have ended',
-    mutant: { change: () => 0, noticed: { seed: 79 } },
+    mutant: { change: () => 0, noticed: { profile: 'mirrors' } },
   },
   'mirror-reads-dirty-key': {
     rule: 'a mirror does not answer for a key with an open notice',
-    mutant: { change: 'remove', noticed: { seed: 73 } },
+    mutant: { change: 'remove', noticed: { profile: 'mirrors' } },
   },
   'notice-ends-early': {
     rule: 'a notice ends only when no write of its key is held or uncommitted',

@@ -8,11 +8,11 @@ import type { BreakableRule } from './rule.ts'
 export const BREAKABLE_WRITE_ORDER_RULES = {
   'write-overtakes': {
     rule: 'the head takes a write only behind the writes that it names',
-    mutant: { change: () => null, noticed: { seed: 7 } },
+    mutant: { change: () => null, noticed: { profile: 'slots' } },
   },
   'order-ends-at-chain': {
     rule: 'a write keeps its position in its lanes when it goes to another chain',
-    mutant: { change: leavingItsLanes, noticed: { seed: 20, faults: 'slot-moves' } },
+    mutant: { change: leavingItsLanes, noticed: { profile: 'slots' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 

@@ -10,7 +10,7 @@ export const BREAKABLE_RAFT_RULES = {
   'votes-twice': {
     rule: 'a member votes for one candidate a term (Raft §5.2)',
     raft: { hears: forgettingItsVote },
-    mutant: { change: () => true, noticed: { seed: 2 } },
+    mutant: { change: () => true, noticed: { profile: 'elections' } },
   },
   'vote-forgotten': {
     rule: 'a member remembers its vote across a restart (Raft §5.1)',
@@ -19,7 +19,7 @@ export const BREAKABLE_RAFT_RULES = {
   'longest-log': {
     rule: 'a vote goes to the higher last term, not to the longer log (Raft §5.4.1)',
     raft: { hears: comparingLengths },
-    mutant: { change: 'remove', noticed: { seed: 4 } },
+    mutant: { change: 'remove', noticed: { profile: 'elections' } },
   },
   'counts-too-much': {
     rule: 'a reply counts for the entries that it names, not for the whole log (Raft §5.3)',
@@ -28,7 +28,7 @@ export const BREAKABLE_RAFT_RULES = {
   'acks-before-the-disk': {
     rule: 'a member promises only what is on its disk (Raft §5.1)',
     raft: { impatient: true },
-    mutant: { change: () => NO_DISK_WRITE, noticed: { seed: 2 } },
+    mutant: { change: () => NO_DISK_WRITE, noticed: { profile: 'elections' } },
   },
   'disk-lies': {
     rule: 'a disk reports a write only once the write would survive a power cut (Raft §5.1)',
@@ -40,11 +40,11 @@ export const BREAKABLE_RAFT_RULES = {
 export const RAFT_RULES_FOR_MUTANTS = {
   'truncates-what-matches': {
     rule: 'an old message truncates nothing that it does not contradict (Raft §5.3)',
-    mutant: { change: countingOnlyTheSnapshot, noticed: { seed: 7 } },
+    mutant: { change: countingOnlyTheSnapshot, noticed: { profile: 'elections' } },
   },
   'commits-older-terms': {
     rule: 'a leader counts replicas only for entries of its own term (Raft §5.4.2)',
-    mutant: { change: 'remove', noticed: { seed: 108, faults: 'elections' } },
+    mutant: { change: 'remove', noticed: { profile: 'elections' } },
   },
   'reads-without-a-round': {
     rule: 'a leader confirms that it still leads before it answers a sync (Raft §8)',

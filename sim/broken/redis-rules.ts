@@ -6,16 +6,16 @@ export const BREAKABLE_REDIS_RULES = {
     rule: 'a chain refuses a scan that knows another last move of slots',
     mutant: {
       change: () => false,
-      noticed: { seed: 9, faults: 'slot-moves', redis: true },
+      noticed: { story: 'a scan that has missed' },
     },
   },
   'proxy-reorders': {
     rule: 'a proxy forwards the writes of one connection in one lane',
-    mutant: { change: () => [], noticed: { seed: 8, faults: 'slot-moves,reshape', redis: true } },
+    mutant: { change: () => [], noticed: { profile: 'redis' } },
   },
   'silent-subscriber': {
     rule: 'a subscriber that would miss keyspace events is disconnected',
-    mutant: { change: 'remove', noticed: { seed: 3, faults: 'operator', redis: true } },
+    mutant: { change: 'remove', noticed: { profile: 'redis' } },
   },
   'broadcast-head-lacks-commits': {
     rule: 'a head that may lack published messages makes all servers report a gap',
@@ -50,27 +50,27 @@ export const BREAKABLE_REDIS_RULES = {
   },
   'second-read-hides-change': {
     rule: 'a change invalidates the oldest reply that a client may keep',
-    mutant: { change: () => true, noticed: { seed: 4, redis: true } },
+    mutant: { change: () => true, noticed: { profile: 'redis' } },
   },
   'multi-untracked': {
     rule: 'reads within MULTI are tracked',
-    mutant: { change: untrackedInTransaction, noticed: { seed: 1, faults: 'none', redis: true } },
+    mutant: { change: untrackedInTransaction, noticed: { profile: 'redis' } },
   },
   'work-is-silent': {
     rule: 'long work sends signs of life to the other servers',
-    mutant: { change: 'remove', noticed: { seed: 1, faults: 'none', redis: true } },
+    mutant: { change: 'remove', noticed: { story: 'work that lasts longer' } },
   },
   'session-ends-in-long-work': {
     rule: 'long work keeps the session with the coordinators alive',
-    mutant: { change: 'remove', noticed: { seed: 1, faults: 'none', redis: true } },
+    mutant: { change: 'remove', noticed: { story: 'work that lasts longer' } },
   },
   'long-read-sees-changes': {
     rule: 'a replica keeps the old values for a paused read',
-    mutant: { change: 'remove', noticed: { seed: 4, faults: 'none', redis: true } },
+    mutant: { change: 'remove', noticed: { profile: 'redis' } },
   },
   'deleted-keys-forgotten': {
     rule: 'a watched key that was created and deleted again aborts the transaction',
-    mutant: { change: () => false, noticed: { seed: 1, faults: 'none', redis: true } },
+    mutant: { change: () => false, noticed: { profile: 'redis' } },
   },
   'listed-keys-unchecked': {
     rule: 'a script that lists keys passes the checks of a scan',

@@ -8,7 +8,7 @@ import type { BreakableRule } from './rule.ts'
 export const BREAKABLE_RESTORE_RULES = {
   'first-back-restores': {
     rule: 'a chain that was down waits until two of its last members are back',
-    mutant: { change: () => true, noticed: { seed: 33, faults: 'lost-files' } },
+    mutant: { change: () => true, noticed: { story: 'a server that was dropped before' } },
   },
   'set-back-node-restores': {
     rule: 'a chain waits for all its last members if one that has returned is damaged or lacks a commit',
@@ -24,7 +24,7 @@ export const BREAKABLE_RESTORE_RULES = {
   },
   'restorer-serves-at-once': {
     rule: 'a chain that was down takes no write and commits nothing until two members serve',
-    mutant: { change: () => false, noticed: { seed: 8, faults: 'power-cut' } },
+    mutant: { change: () => false, noticed: { profile: 'failover' } },
   },
   'restorer-logs-nothing': {
     rule: 'a member that restores a chain first logs an empty entry of its epoch',

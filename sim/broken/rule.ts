@@ -5,6 +5,7 @@ import type { RaftMessage } from '../../coordinator/raft/messages.ts'
 import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import type { ProfileName } from '../profiles.ts'
 
 /**
  * A protocol rule that can be disabled, to show why it is needed and to test that our checks find the
@@ -78,22 +79,15 @@ export interface SourceMutation {
    * marked statement. For example, `() => false` makes a condition always false.
    */
   readonly change: 'remove' | ((real: never, ...given: never[]) => unknown)
-  readonly noticed: MutantKillingSimulationOptions | ByExploration | ByStory
+  readonly noticed: ByProfile | ByExploration | ByStory
 }
 
-export interface MutantKillingSimulationOptions {
-  /**
-   * The simulation seed to try first, because its run once exposed this mutant (a build without the rule).
-   * After any change of the code, another seed may be needed.
-   */
-  readonly seed: number
-  /**
-   * The kinds of faults to inject. Set it if the bug would take many more simulation runs to find with all
-   * kinds enabled. Default: all.
-   */
-  readonly faults?: string
-  /** The bug that results from removing the rule shows only in runs with Redis clients. */
-  readonly redis?: true
+/**
+ * A mutant that the seeds of a profile detect. About one seed in five should, because each change of the
+ * code gives every seed another course. A bug that is much rarer needs a story.
+ */
+interface ByProfile {
+  readonly profile: ProfileName
 }
 
 /**

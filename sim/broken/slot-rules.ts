@@ -14,9 +14,6 @@ import type { BreakableRule } from './rule.ts'
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
 
-/** The faults to inject when these rules are tested: slot moves, and the faults that can disturb a move. */
-const FAULTS = 'slot-moves,crash,pause,partition,link-break,client-crash'
-
 /** Options of the exploration of a move that give each of the two chains only one member. */
 const ALONE = '--members 1 --targets 1'
 const POWER_CUT = `${ALONE} --writes 0 --power-cuts 1`
@@ -25,7 +22,7 @@ export const BREAKABLE_SLOT_MOVE_RULES = {
   'writes-after-giving-up': {
     rule: 'a chain takes no writes in slots that it has given up',
     replica: { step: stepIgnoringSlotMove },
-    mutant: { change: orGivingUp, noticed: { seed: 54, faults: FAULTS } },
+    mutant: { change: orGivingUp, noticed: { profile: 'slots' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 
@@ -33,11 +30,11 @@ export const BREAKABLE_SLOT_MOVE_RULES = {
 export const SLOT_MOVE_RULES_FOR_MUTANTS = {
   'moved-before-whole': {
     rule: 'a chain gets slots only once all of its members hold them as they were given up',
-    mutant: { change: () => true, noticed: { seed: 5, faults: FAULTS } },
+    mutant: { change: () => true, noticed: { profile: 'slots' } },
   },
   'whole-before-given-up': {
     rule: 'a copy of slots is whole only once the old chain has given them up for good',
-    mutant: { change: () => true, noticed: { seed: 8, faults: FAULTS } },
+    mutant: { change: () => true, noticed: { profile: 'slots' } },
   },
   'deleted-before-moved': {
     rule: 'a chain deletes slots that it has given up only once they belong to another chain',
@@ -50,7 +47,7 @@ export const SLOT_MOVE_RULES_FOR_MUTANTS = {
     rule: 'versions in slots that a chain takes over are greater than all that the old chain gave',
     mutant: {
       change: (_real: unknown, replica: Replica) => newestSeqToVersionOffset(replica),
-      noticed: { seed: 5, faults: FAULTS },
+      noticed: { profile: 'slots' },
     },
   },
   'takes-early': {
@@ -105,11 +102,11 @@ export const SLOT_MOVE_RULES_FOR_MUTANTS = {
   },
   'gives-up-by-itself': {
     rule: 'a head gives slots up only when the manager orders it',
-    mutant: { change: whenCaughtUp, noticed: { seed: 5, faults: FAULTS } },
+    mutant: { change: whenCaughtUp, noticed: { profile: 'slots' } },
   },
   'handover-before-caught-up': {
     rule: 'the manager orders the handover of slots only when their copy has caught up',
-    mutant: { change: () => true, noticed: { seed: 5, faults: FAULTS } },
+    mutant: { change: () => true, noticed: { profile: 'slots' } },
   },
   'stalled-move-stays': {
     rule: 'the manager takes a move back that has stalled',

@@ -4,11 +4,11 @@ import type { BreakableRule } from './rule.ts'
 export const BREAKABLE_SPACE_RULES = {
   'full-disk-takes-writes': {
     rule: 'the head refuses a write that grows the store while the disk of a member is full',
-    mutant: { change: () => true, noticed: { seed: 2, faults: 'filling-disk' } },
+    mutant: { change: () => true, noticed: { profile: 'damage' } },
   },
   'full-member-keeps-silent': {
     rule: 'an ack tells the head of every full disk below it',
-    mutant: { change: withoutLimits, noticed: { seed: 19, faults: 'filling-disk' } },
+    mutant: { change: withoutLimits, noticed: { story: 'full-disk:' } },
   },
   'full-member-stays': {
     rule: 'a member whose disk is nearly full leaves if two others have ample room',
@@ -16,7 +16,7 @@ export const BREAKABLE_SPACE_RULES = {
   },
   'full-disk-ends-process': {
     rule: 'a server that cannot store a new incarnation takes that for a failed disk, and not for a bug',
-    mutant: { change: rethrow, noticed: { seed: 88, faults: 'full-disk,cut-off' } },
+    mutant: { change: rethrow, noticed: { story: 'a server loses its session' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 

@@ -4,11 +4,11 @@ import type { BreakableRule } from './rule.ts'
 export const BREAKABLE_MACHINE_SUSPEND_RULES = {
   'lease-survives-suspension': {
     rule: 'a server gives up its lease when its machine was suspended',
-    mutant: { change: 'remove', noticed: { seed: 16, faults: 'suspend' } },
+    mutant: { change: 'remove', noticed: { profile: 'reads' } },
   },
   'renewal-survives-suspension': {
     rule: 'a renewal that was sent before a suspension gives no lease',
-    mutant: { change: () => false, noticed: { seed: 181, faults: 'suspend' } },
+    mutant: { change: () => false, noticed: { story: 'a machine is suspended while' } },
   },
   'cache-survives-suspension': {
     rule: 'a client empties its cache when its machine was suspended',

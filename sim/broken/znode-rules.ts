@@ -4,35 +4,38 @@ import type { BreakableRule } from './rule.ts'
 export const BREAKABLE_ZNODE_RULES = {
   'session-of-a-lost-history': {
     rule: 'a session that has seen more than was ever committed is over',
-    mutant: { change: () => false, noticed: { seed: 7, faults: 'coordinators-restored' } },
+    mutant: { change: () => false, noticed: { profile: 'recovery' } },
   },
   'zxid-falls-back': {
     rule: 'entries count on from a raised zxid',
-    mutant: { change: () => 0, noticed: { seed: 25 } },
+    mutant: { change: () => 0, noticed: { profile: 'znodes' } },
   },
   'writes-overtake-syncs': {
     rule: 'a write waits for the syncs that its session sent before it',
-    mutant: { change: 'remove', noticed: { seed: 10 } },
+    mutant: { change: 'remove', noticed: { profile: 'znodes' } },
   },
   'watches-lost-on-the-way': {
     rule: 'a client sets its watches again at the next member before it asks anything',
-    mutant: { change: 'remove', noticed: { seed: 6 } },
+    mutant: { change: 'remove', noticed: { story: 'a watch still fires' } },
   },
   'missed-events-not-told': {
     rule: 'a client that sets its watches again hears what has changed meanwhile',
-    mutant: { change: () => null, noticed: { seed: 19 } },
+    mutant: { change: () => null, noticed: { profile: 'znodes' } },
   },
   'gap-of-a-session': {
     rule: 'a write of a session takes effect only after the write that was sent before it',
-    mutant: { change: 'remove', noticed: { seed: 26 } },
+    mutant: { change: 'remove', noticed: { profile: 'znodes' } },
   },
   'watch-after-reply': {
     rule: 'a watch event leaves before any reply that reflects its change',
-    mutant: { change: (real: () => void) => void Promise.resolve().then(real), noticed: { seed: 1 } },
+    mutant: {
+      change: (real: () => void) => void Promise.resolve().then(real),
+      noticed: { profile: 'znodes' },
+    },
   },
   'ephemerals-survive': {
     rule: 'ephemeral znodes are deleted with their session',
-    mutant: { change: 'remove', noticed: { seed: 2 } },
+    mutant: { change: 'remove', noticed: { profile: 'znodes' } },
   },
   'session-taken-back': {
     rule: 'a connection that has lost its session does not get it back',

@@ -1,7 +1,8 @@
-/** Stories of requests that must wait at a head. */
+/** Stories of requests that a head must hold back or refuse. */
 import assert from 'node:assert/strict'
+import type { ProgramStoreView } from '../../chain/extensions/programs/programs.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
-import { asKey, asMillis, asRequestId, asServerId } from '../../protocol/ids.ts'
+import { asChainId, asKey, asMillis, asRequestId, asServerId } from '../../protocol/ids.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
 function put(head: LoneHead, request: number, key: string, bytes: number): void {
@@ -39,21 +40,37 @@ export const HEAD_STORIES = {
     assert.deepEqual(codes.sort(), ['CONNECTION_LOST', 'CONNECTION_LOST', 'NOT_HEAD'])
   },
 
-  'a script that lists keys waits while any key is dirty': async () => {
-    const head = new LoneHead({
-      programRunner: (_, { undeclared }) => {
-        undeclared?.useAll()
-        return { writes: [], reply: new Uint8Array(0) }
-      },
-    })
-    const [member] = head.replica.config?.members ?? []
-    assert.ok(member !== undefined)
-    head.configure({ members: [member, { ...member, server: asServerId('tail') }] })
-    const list = () => head.read({ type: 'call', keys: [asKey('clean')], payload: new Uint8Array(0) })
-    list()
-    assert.equal(head.replies.length, 1)
-    put(head, 2, 'dirty', 1)
-    list()
-    assert.equal(head.replies.length, 1)
+  'a script that lists keys waits while any key is dirty': async () =>
+    assertScriptWaitsForDirtyKey(({ undeclared }) => undeclared?.useAll()),
+
+  'a script that reads an undeclared key waits while that key is dirty': async () =>
+    assertScriptWaitsForDirtyKey(({ undeclared }) => undeclared?.use(asKey('dirty'))),
+
+  'a scan that has missed a move of slots is refused': async () => {
+    const head = new LoneHead()
+    head.configure({ moved: { number: 2, with: asChainId('c1') } })
+    for (const lastMove of [1, 2])
+      head.read({ type: 'scan', prefix: asKey(''), after: null, limit: 1, lastMove })
+    const codes = head.replies.map((reply) => reply.type === 'failure' && reply.code)
+    assert.deepEqual(codes, ['WRONG_CHAIN', false])
   },
+}
+
+/** Runs a script that declares only the key `clean`, before and after a write of the key `dirty`. */
+function assertScriptWaitsForDirtyKey(script: (view: ProgramStoreView) => void): void {
+  const head = new LoneHead({
+    programRunner: (_, view) => {
+      script(view)
+      return { writes: [], reply: new Uint8Array(0) }
+    },
+  })
+  const [member] = head.replica.config?.members ?? []
+  assert.ok(member !== undefined)
+  head.configure({ members: [member, { ...member, server: asServerId('tail') }] })
+  const run = () => head.read({ type: 'call', keys: [asKey('clean')], payload: new Uint8Array(0) })
+  run()
+  assert.equal(head.replies.length, 1)
+  put(head, 2, 'dirty', 1)
+  run()
+  assert.equal(head.replies.length, 1)
 }

@@ -1,12 +1,14 @@
 import { execFile } from 'node:child_process'
 import { dirname, join } from 'node:path'
-import type { MutantKillingSimulationOptions } from '../../sim/broken/rule.ts'
+import type { ProfileName } from '../../sim/profiles.ts'
 import type { Mutant } from './mutants.ts'
 
 /** The failure that exposed a mutant (a build with one deliberate bug). */
 export interface Kill {
   /** What found the failure: the simulator's seed, or the number of states that the model checker visited. */
   readonly by: string
+  /** The simulation that failed, if a profile has killed the mutant. */
+  readonly run?: { readonly profile: ProfileName; readonly seed: number }
   readonly what: string
   /** The shell command that reproduces the failure. It works until the mutant's build is deleted. */
   readonly again: string
@@ -24,10 +26,10 @@ interface ExploreReport {
 }
 
 /**
- * The maximum number of seeds to simulate. The bugs that are hardest to find show in about one of several
- * hundred seeds.
+ * The most seeds to try. Even a mutant that only one seed in 30 kills survives them by luck less than once
+ * in ten million runs.
  */
-const SEEDS_MAX = 2_000
+const SEEDS_MAX = 500
 
 /**
  * Matches the JavaScript errors that show that a mutant (a deliberate bug) is outdated: it no longer fits the
@@ -43,12 +45,12 @@ const MISFIT = /is not (defined|a function|iterable)|Cannot (read|set|destructur
  * @throws if the program itself breaks, a search is cut off, or the mutant no longer matches the code. None
  * of these shows whether the missing rule is detected.
  */
-export async function hunt(cli: string, { name, noticed }: Mutant, seeds = SEEDS_MAX): Promise<Kill | null> {
+export async function hunt(cli: string, { name, noticed }: Mutant, firstSeed: number): Promise<Kill | null> {
   const kill = await ('exploring' in noticed
     ? explore(cli, noticed.exploring)
     : 'story' in noticed
       ? tell(cli, noticed.story)
-      : simulate(cli, noticed, seeds))
+      : simulate(cli, noticed.profile, firstSeed))
   if (kill !== null && MISFIT.test(kill.what)) throw new Error(`${name} is out of date: ${kill.what}`)
   return kill
 }
@@ -74,27 +76,33 @@ async function explore(cli: string, options: string): Promise<Kill | null> {
   )
 }
 
-async function simulate(
-  cli: string,
-  noticed: MutantKillingSimulationOptions,
-  seeds: number,
-): Promise<Kill | null> {
-  // Give the number of clients explicitly. Otherwise some seeds would simulate no data servers.
-  const clients = noticed.redis ? ['--redis'] : ['--clients', '8']
-  const chosen = [...clients, ...(noticed.faults === undefined ? [] : ['--faults', noticed.faults])]
-  const range = ['--from', `${noticed.seed}`, '--seeds', `${seeds}`]
-  const report = await reportOf<SimReport>(cli, ['sim', ...range, ...chosen])
-  const [first] = report.failures
+async function simulate(cli: string, profile: ProfileName, firstSeed: number): Promise<Kill | null> {
+  const range = ['--from', `${firstSeed}`, '--seeds', `${SEEDS_MAX}`]
+  const [first] = (await reportOf<SimReport>(cli, ['sim', '--profile', profile, ...range])).failures
   if (first === undefined) return null
   const { seed, failure } = first
-  const again = ['node', cli, 'sim', '--seed', `${seed}`, ...chosen].join(' ')
-  return { by: `seed ${seed}`, what: `${failure.kind}: ${failure.what}`, again }
+  return {
+    by: `${profile}, seed ${seed}`,
+    run: { profile, seed },
+    what: `${failure.kind}: ${failure.what}`,
+    again: `node ${cli} sim --seed ${seed} --profile ${profile}`,
+  }
 }
+
+/** Simulations create much garbage, and the other cores are busy with other mutants. */
+const GC_FLAGS = ['--max-semi-space-size=64', '--single-threaded-gc']
 
 const reportOf = <Report>(cli: string, words: readonly string[]) =>
   new Promise<Report>((resolve, reject) => {
-    execFile(process.execPath, [cli, ...words, '--json'], { maxBuffer: 2 ** 28 }, (error, out) => {
-      if ((error === null || error.code === 1) && out.startsWith('{')) resolve(JSON.parse(out))
-      else reject(error ?? new Error(`${cli} printed no report: ${out}`))
-    })
+    // Node.js would load these certificates at each start.
+    const env = { ...process.env, NODE_EXTRA_CA_CERTS: undefined }
+    execFile(
+      process.execPath,
+      [...GC_FLAGS, cli, ...words, '--json'],
+      { env, maxBuffer: 2 ** 28 },
+      (error, out) => {
+        if ((error === null || error.code === 1) && out.startsWith('{')) resolve(JSON.parse(out))
+        else reject(error ?? new Error(`${cli} printed no report: ${out}`))
+      },
+    )
   })

@@ -1,98 +1,97 @@
 /**
- * Mutation testing: builds the project without one safety rule at a time, and prints how the simulator or the
- * model checker detects the bug.
+ * Mutation testing: builds the project without one safety rule at a time, and prints how a profile, a story
+ * or the exploration detects the bug.
  */
 import { availableParallelism } from 'node:os'
-import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import Table from 'cli-table3'
+import { requireIntegerInRange } from '../../cli/options/number-ranges.ts'
+import { UsageError } from '../../cli/options/parse-values.ts'
 import { truncateLongWords } from '../../sim/checker/explain/text.ts'
+import { simulate } from '../../sim/simulate.ts'
+import { runProgram } from '../support/run-program.ts'
 import { hunt, type Kill } from './hunt.ts'
 import { MUTANTS, type Mutant } from './mutants.ts'
 import { Workshop } from './workshop.ts'
 
-const names = (key: 'seed' | 'exploring' | 'story') =>
-  MUTANTS.flatMap(({ name, noticed }) => (key in noticed ? [name] : [])).join(', ')
+const HELP = `npm run mutants -- [WORD...] [options]
 
-const HELP = `Leaves out one rule of the protocols after another, and lets the simulator or the exploration notice it.
+Leaves out one rule of the protocols after another. A profile of the simulator, a story or the exploration must
+notice that.
 
-  npm run mutants                           all rules
-  npm run mutants -- no-lease-check         those whose name has this in it
-  npm run mutants -- no-lease-check --keep  keeps the build, and prints the command that repeats the failure
+  WORD       only the rules that have this word in their name, or that this profile notices
+  --from N   the first seed of each profile. Default: 1.
+  --keep     keeps the builds, and prints the commands that repeat the failures
 
-Rules that a seed notices: ${names('seed')}
+The rules: ${MUTANTS.map(({ name }) => name).join(', ')}`
 
-Rules that a short story notices: ${names('story')}
+await runProgram(HELP, async () => {
+  const options = { from: { type: 'string', default: '1' }, keep: { type: 'boolean' } } as const
+  const { values, positionals } = parseArgs({ options, allowPositionals: true })
+  const firstSeed = requireIntegerInRange(Number(values.from), '--from', 0, 2 ** 31)
+  const chosen = positionals.length === 0 ? MUTANTS : [...new Set(positionals.flatMap(findMutants))]
 
-Rules that are left to the exploration of a move, without a seed: ${names('exploring')}`
+  const workshop = new Workshop(join(import.meta.dirname, '..', '..', '..'))
+  if (!values.keep) process.once('exit', () => workshop.close())
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
 
-const project = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..')
-const { values, positionals: words } = readCommandLine()
-if (values.help) {
-  console.log(HELP)
-  process.exit(0)
-}
-const chosen = MUTANTS.filter(({ name }) => words.length === 0 || words.some((word) => name.includes(word)))
-if (chosen.length === 0) {
-  console.error(`no rule has a name like ${words.join(' or ')}\n\n${HELP}`)
-  process.exit(2)
-}
-
-const workshop = new Workshop(project)
-process.once('exit', () => {
-  if (!values.keep) workshop.close()
-})
-for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
-
-const kills = new Map<Mutant, Kill | null>()
-const waiting = [...chosen]
-await Promise.all(Array.from({ length: Math.min(availableParallelism(), 4) }, work))
-report()
-if (values.keep) showCommands()
-
-function readCommandLine() {
-  try {
-    const options = { keep: { type: 'boolean' }, help: { type: 'boolean', short: 'h' } } as const
-    return parseArgs({ options, allowPositionals: true })
-  } catch (error) {
-    console.error(`${error instanceof Error ? error.message : error}\n\n${HELP}`)
-    process.exit(2)
+  const kills = await huntAll(workshop, chosen, firstSeed)
+  await discardFalseKills(kills)
+  if (values.keep) {
+    for (const [{ name }, { again }] of kills) console.log(`\n${name} fails again with:\n  ${again}`)
+    console.log(`\nThe builds are kept until you delete ${workshop.root}`)
   }
-}
-
-async function work(): Promise<void> {
-  for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
-    const kill = await hunt(workshop.build(mutant), mutant)
-    kills.set(mutant, kill)
-    const outcome =
-      kill === null ? 'ALIVE' : `${kill.by}: ${truncateLongWords(kill.what.split('\n')[0] ?? '')}`
-    console.error(`${kills.size}/${chosen.length} ${mutant.name}: ${outcome}`)
-  }
-}
-
-function report(): void {
-  const table = new Table({
-    head: ['left out', 'killed by', 'as'],
-    style: { head: [], border: [] },
-    colWidths: [null, null, 80],
-    wordWrap: true,
-  })
-  for (const mutant of chosen) {
-    const kill = kills.get(mutant) ?? null
-    table.push([mutant.name, kill?.by ?? 'ALIVE', kill === null ? '' : truncateLongWords(kill.what)])
-  }
-  console.log(table.toString())
-  const alive = chosen.filter((mutant) => !kills.get(mutant))
+  const alive = chosen.filter((mutant) => !kills.has(mutant))
+  for (const { name, rule } of alive) console.log(`ALIVE: ${name}, which lacks the rule that ${rule}`)
   console.log(`${chosen.length} mutants, ${alive.length} alive`)
-  if (alive.length > 0) process.exitCode = 1
+  return alive.length === 0 ? 0 : 1
+})
+
+function findMutants(word: string): Mutant[] {
+  const found = MUTANTS.filter(
+    ({ name, noticed }) => name.includes(word) || ('profile' in noticed && noticed.profile === word),
+  )
+  if (found.length === 0) throw new UsageError(`no rule has a name or a profile like ${word}`)
+  return found
 }
 
-/** Prints the commands that reproduce each failure, in the build that lacks the rule. */
-function showCommands(): void {
-  for (const mutant of chosen) {
-    const kill = kills.get(mutant)
-    if (kill) console.log(`\n${mutant.name} fails again with:\n  ${kill.again}`)
+/** Hunts several mutants at a time, and returns those that were killed. */
+async function huntAll(
+  workshop: Workshop,
+  mutants: readonly Mutant[],
+  firstSeed: number,
+): Promise<Map<Mutant, Kill>> {
+  const kills = new Map<Mutant, Kill>()
+  const waiting = [...mutants]
+  let doneCount = 0
+  const huntOne = async (mutant: Mutant) => {
+    const kill = await hunt(workshop.build(mutant), mutant, firstSeed)
+    if (kill === null) return 'ALIVE'
+    kills.set(mutant, kill)
+    return `${kill.by}: ${truncateLongWords(kill.what.split('\n')[0] ?? '')}`
   }
-  console.log(`\nThe builds are kept until you delete ${workshop.root}`)
+  const work = async () => {
+    for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
+      const beganMs = performance.now()
+      const outcome = await huntOne(mutant).catch((error) => `NO VERDICT: ${error}`)
+      const seconds = Math.round((performance.now() - beganMs) / 1000)
+      console.log(`${++doneCount}/${mutants.length} ${mutant.name} (${seconds} s): ${outcome}`)
+    }
+  }
+  await Promise.all(Array.from({ length: Math.min(availableParallelism(), 4) }, work))
+  return kills
+}
+
+/** Repeats each killing seed with all rules in place. If it fails then too, it says nothing about a mutant. */
+async function discardFalseKills(kills: Map<Mutant, Kill>): Promise<void> {
+  const passed = new Set<string>()
+  for (const [mutant, { by, run }] of kills) {
+    if (run === undefined || passed.has(by)) continue
+    const { failure } = await simulate(run)
+    if (failure === null) passed.add(by)
+    else {
+      console.log(`${by} also fails without the mutant ${mutant.name}: ${failure.what}`)
+      kills.delete(mutant)
+    }
+  }
 }

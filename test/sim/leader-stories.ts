@@ -1,6 +1,6 @@
 /**
  * Short, deterministic runs in which the leader of the coordinators is in trouble. Some mutants of
- * sim/broken/raft-rules.ts must fail them.
+ * sim/broken must fail them.
  */
 import assert from 'node:assert/strict'
 import { Ensemble } from './ensemble.ts'
@@ -15,6 +15,20 @@ export const LEADER_STORIES: Readonly<Record<string, () => Promise<void>>> = {
     assert.equal(ensemble.leader(), leader)
     await ensemble.seconds(4)
     assert.notEqual(await ensemble.elected(), leader)
+    assert.deepEqual(ensemble.bugs, [])
+  },
+
+  'a watch still fires after its client has lost the connection': async () => {
+    const ensemble = new Ensemble(1)
+    const leader = await ensemble.elected()
+    const session = ensemble.session('watcher', { at: [leader] })
+    let eventCount = 0
+    await session.ask((client) => client.exists('/watched', { watch: () => eventCount++ }))
+    ensemble.processOf(leader).crash()
+    ensemble.at(leader).start()
+    await ensemble.seconds(3)
+    await session.ask((client) => client.create('/watched', ''))
+    assert.equal(eventCount, 1, 'the watch has not fired once')
     assert.deepEqual(ensemble.bugs, [])
   },
 

@@ -8,8 +8,9 @@ import { CLIENT_TICK_MS } from '../../../client/core/limits.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { asChainId, asKey, asMillis } from '../../../protocol/ids.ts'
 import { slotOfKey } from '../../../protocol/slots.ts'
+import { leasePath } from '../../../runtime/cluster-znodes.ts'
 import { SimClient } from '../../../sim/client/sim-client.ts'
-import { SimCluster } from '../../../sim/cluster.ts'
+import { SimCluster, type SimClusterOptions } from '../../../sim/cluster.ts'
 import { createFaultInjectorClusterAccess } from '../../../sim/cluster-faults.ts'
 import { FAULT_FREE_ENVIRONMENT, type SimClusterAndWorkloadSpec } from '../../../sim/cluster-shape.ts'
 import { NemesisFaultInjector } from '../../../sim/faults/nemesis.ts'
@@ -17,14 +18,22 @@ import type { Fault } from '../../../sim/faults/plan.ts'
 import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../../sim/finish.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { checkLiveness } from '../../../sim/liveness.ts'
+import { createRedisExtensionFactory } from '../../../sim/redis/redis-workload.ts'
 
 const DAY_MS = 86_400_000
 const YEAR_MS = 365 * DAY_MS
 const KEY = asKey('session')
 
 /** Starts the chain n1 -> n2 -> n3, with a key that has 30 days to live. */
-async function begin(shape: Partial<SimClusterAndWorkloadSpec> = {}) {
-  const cluster = new SimCluster({ rng: new Rng(1), shape: { clients: 2, thinkMs: [50, 200], ...shape } })
+async function begin(
+  shape: Partial<SimClusterAndWorkloadSpec> = {},
+  options: Pick<SimClusterOptions, 'extend'> = {},
+) {
+  const cluster = new SimCluster({
+    rng: new Rng(1),
+    shape: { clients: 2, thinkMs: [50, 200], ...shape },
+    ...options,
+  })
   assert.ok(await cluster.begin())
   await putKey(cluster)
   await cluster.seconds(2)
@@ -196,6 +205,49 @@ export const HEALTH_STORIES = {
     cluster.server('n2').crash()
     await mustBecome(/^n1$/, 10)
     await cluster.seconds(5)
+    await end(cluster)
+  },
+
+  async 'a machine is suspended while the renewal of its lease is on the way back, and gets no lease from it'() {
+    const { cluster } = await begin({ thinkMs: [5, 50] })
+    const { process, server } = cluster.server('n2')
+    const renewalCount = () => cluster.observer.tree.tree.nodes.get(leasePath('n2'))?.dataVersion
+    const countBefore = renewalCount()
+    await cluster.scheduler.runUntil(cluster.scheduler.nowUs + 5e6, () => renewalCount() !== countBefore)
+    assert.notEqual(renewalCount(), countBefore)
+    process.suspend()
+    await cluster.seconds(0.4)
+    process.wake()
+    await cluster.seconds(0.000_1) // This is too short for another renewal.
+    assert.equal(server?.replicas.statuses[0]?.isLeaseValid, false, 'the old renewal has given a lease')
+    await end(cluster)
+  },
+
+  async 'a server loses its session and has no room for a new incarnation: it reports a failed disk'() {
+    // A spare has nothing else to write, which would meet the full disk first.
+    const { cluster } = await begin({ servers: 4 })
+    const spare = cluster.server('n4')
+    spare.process.pause()
+    await cluster.seconds(5)
+    spare.disk.full = true
+    spare.process.resume()
+    await cluster.seconds(5)
+    await end(cluster)
+    assert.ok(spare.server?.storageError, 'the server does not report its disk')
+  },
+
+  async 'work that lasts longer than a session gets no member dropped'() {
+    const { cluster, configs } = await begin({}, { extend: createRedisExtensionFactory(() => false) })
+    const { process, server } = cluster.server('n2')
+    // A script reports its work in this way.
+    process.run(() => {
+      for (let ms = 0; ms < 1.5 * cluster.shape.sessionTimeoutMs; ms++) {
+        process.occupy(1_000)
+        server?.work.advance(1_000)
+      }
+    })
+    await cluster.seconds(6)
+    assert.equal(configs.length, 0, 'the chain has changed')
     await end(cluster)
   },
 

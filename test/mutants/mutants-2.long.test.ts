@@ -1,3 +1,0 @@
-import { testMutants } from './killed.ts'
-
-testMutants(2)

@@ -1,4 +1,0 @@
-/** Runs random clusters under random faults. */
-import { seedsAreWell } from './seeds.ts'
-
-seedsAreWell(1, 5)
