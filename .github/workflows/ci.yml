@@ -1,4 +1,4 @@
-# Runs .ci/run: README's commands in a bare clone, the full tests, and a share of the long tests.
+# Runs .ci/run: the same checks for every commit. long.yml runs the rest.
 name: ci
 
 on:
@@ -14,7 +14,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
-    # The tests use Debian's packages. The long tests make network namespaces and mount file systems.
+    # The tests use Debian's packages. Some make network namespaces and mount file systems.
     container:
       image: node:20-bookworm
       options: --privileged --init --shm-size=2g
@@ -22,7 +22,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          # The number of commits chooses the share of the long tests.
+          # The test of an upgrade builds the last release.
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
       - run: bash .ci/run

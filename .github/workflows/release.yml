@@ -32,7 +32,10 @@ jobs:
     needs: version
     uses: ./.github/workflows/ci.yml
 
-  # ci.yml runs only a share of the long tests, so this job always runs the test of the packages.
+  long:
+    needs: version
+    uses: ./.github/workflows/long.yml
+
   pack:
     needs: version
     runs-on: ubuntu-latest
@@ -50,7 +53,6 @@ jobs:
           url="git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
           npm pkg set repository.type=git repository.url="$url" --workspaces --include-workspace-root
           npm pkg set repository.directory=client --workspace client
-      - run: npx vitest run test/deploy/packages.long.test.ts
       - run: mkdir tarballs && npm pack --workspaces --include-workspace-root --pack-destination tarballs
       - uses: actions/upload-artifact@v4
         with:
@@ -60,7 +62,7 @@ jobs:
 
   # Each package has its own job, so that a failed one can be repeated alone. No dependency's code runs here.
   npm:
-    needs: [test, pack]
+    needs: [test, long, pack]
     runs-on: ubuntu-latest
     timeout-minutes: 10
     permissions:
@@ -83,7 +85,7 @@ jobs:
           NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
 
   image:
-    needs: [test, pack]
+    needs: [test, long, pack]
     runs-on: ubuntu-latest
     timeout-minutes: 30
     permissions:

@@ -1,0 +1,81 @@
+import { execFileSync, spawnSync } from 'node:child_process'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { tree, write } from './tree.ts'
+
+const SCRIPT = join(import.meta.dirname, '../../scripts/long-checks.mjs')
+
+/** Stands in for every check. The environment says which one fails, and which one is interrupted. */
+const CHECK = `
+  const command = process.argv.join(' ')
+  if (command.includes(process.env.FAILS)) throw new Error('the reason of the failure')
+  if (command.includes(process.env.INTERRUPTS)) {
+    process.on('SIGTERM', () => process.exit(0))
+    process.kill(process.ppid, 'SIGTERM')
+    setTimeout(() => {}, 60_000)
+  }`
+
+function createProject() {
+  const cwd = tree({
+    '.gitignore': '.long-checks',
+    'package.json': '{ "type": "module" }',
+    'test/redis/a.long.test.ts': '',
+    'test/redis/in-ci.full.test.ts': '',
+    'test/storage/b.long.test.ts': '',
+    'dist/sim/profiles.js': "export const PROFILE_NAMES = ['slots']",
+    'dist/cli/main.js': CHECK,
+    'dist/test/mutants/main.js': CHECK,
+    'node_modules/vitest/vitest.mjs': CHECK,
+  })
+  const git = (words: string) => execFileSync('git', words.split(' '), { cwd, encoding: 'utf8' }).trim()
+  const commit = () => {
+    git('add --all')
+    git('-c user.name=test -c user.email=test@example.org commit --no-gpg-sign --allow-empty -m test')
+    return git('rev-parse --short=8 HEAD')
+  }
+  const run = (words: readonly string[] = [], env = {}) => {
+    const options = { cwd, env: { ...process.env, ...env }, encoding: 'utf8' } as const
+    const { status, stdout, stderr } = spawnSync(process.execPath, [SCRIPT, ...words], options)
+    return { status, output: stdout + stderr, begun: stdout.match(/^\S+(?= begins)/gm) ?? [] }
+  }
+  git('init --quiet')
+  return { cwd, firstCommit: commit(), commit, run }
+}
+
+test('a second run repeats what has failed, and goes on where the first was interrupted', () => {
+  const { run, firstCommit } = createProject()
+  const first = run([], { FAILS: 'storage/b', INTERRUPTS: '--profile slots' })
+  expect(first.status).toBe(1)
+  expect(first.output).toContain('Error: the reason of the failure')
+  expect(first.output).toContain(`passed on ${firstCommit}: redis/a, mutants\n`)
+  expect(first.output).toContain(`FAILED on ${firstCommit}: storage/b\n`)
+  expect(first.output).toContain('not run: seeds/slots, seeds/large\n')
+  const second = run()
+  expect(second).toMatchObject({ status: 0, begun: ['storage/b', 'seeds/slots', 'seeds/large'] })
+  expect(second.output).toContain(`5 of all 5 long checks have passed on ${firstCommit}.`)
+})
+
+test('a result counts only for the code on which it was found', () => {
+  const { cwd, run, commit } = createProject()
+  expect(run(['redis']).begun).toEqual(['redis/a'])
+  expect(run(['test/redis/'])).toMatchObject({ status: 0, begun: [] })
+  for (const change of [
+    () => write(cwd, 'x.ts', '1'),
+    () => write(cwd, 'x.ts', '2'),
+    commit,
+    () => write(cwd, 'x.ts', '3'),
+  ]) {
+    change()
+    expect(run(['redis']).begun).toEqual(['redis/a'])
+  }
+})
+
+test('a short search of seeds does not stand for a long one', () => {
+  const { run } = createProject()
+  run(['seeds/large', '--minutes', '10'])
+  expect(run(['seeds/large']).begun).toEqual(['seeds/large'])
+})
+
+test.each(['redis red', '--minutes 0', '--quick'])('"%s" is refused, and nothing runs', (words) => {
+  expect(createProject().run(words.split(' '))).toMatchObject({ status: 2, begun: [] })
+})
