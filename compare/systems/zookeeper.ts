@@ -2,7 +2,6 @@
 import { existsSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { delimiter } from 'node:path'
-import { retryUntilResult } from '../retry.ts'
 import { sendTcpRequest, THIRD_PARTY_SERVER_INSTALL_HINT } from './foreign-server-process.ts'
 import { createThirdPartySystemUnderTest, type ThirdPartyStoreDefinition } from './foreign-store.ts'
 import {
@@ -121,10 +120,6 @@ export const createZooKeeperStoreDefinition = (
 
 export const createZooKeeperSystemUnderTest = (reads: keyof typeof READS): SystemUnderTest =>
   createThirdPartySystemUnderTest(createZooKeeperStoreDefinition(MEASURED, reads))
-
-/** Waits until a member leads or follows. @throws where it does neither in time. */
-export const waitUntilZooKeeperServes = (clientPort: number): Promise<string> =>
-  retryUntilResult(`port ${clientPort} does not serve`, READY_MS, () => fetchZooKeeperServerRole(clientPort))
 
 /** Returns `leader`, `follower` or `standalone`, or null while the member does not serve. */
 export async function fetchZooKeeperServerRole(clientPort = 0): Promise<string | null> {

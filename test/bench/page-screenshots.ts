@@ -6,9 +6,10 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Browser } from 'playwright-core'
-import { openAt, PAGE, withBrowser } from './built-page.ts'
+import { type Browser, chromium } from 'playwright-core'
 
+/** The URL of the built page. The path is relative to dist/test/bench/. */
+const PAGE = new URL('../../page/index.html', import.meta.url)
 const DESK = { width: 1280, height: 800 }
 
 const PICTURES = [
@@ -49,10 +50,14 @@ async function recordFirstScreen(browser: Browser): Promise<void> {
   console.log('docs/page/first-screen.png shows the first screen, moving')
 }
 
-await withBrowser(async (browser) => {
+const executablePath = process.env['CHROMIUM'] ?? '/usr/bin/chromium'
+const browser = await chromium.launch({ executablePath, args: ['--disable-gpu'] })
+try {
   await recordFirstScreen(browser)
   for (const { name, address } of PICTURES) {
-    const page = await openAt(browser, address, DESK)
+    const page = await browser.newPage({ viewport: DESK })
+    await page.goto(`${PAGE.href}#${address}`)
+    await page.waitForFunction("performance.getEntriesByName('interactive').length > 0")
     await page.waitForFunction("document.querySelector('[aria-busy=true]') === null")
     await page.evaluate(
       'new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)))',
@@ -61,4 +66,6 @@ await withBrowser(async (browser) => {
     console.log(`docs/page/${name}.png shows #${address}`)
     await page.close()
   }
-})
+} finally {
+  await browser.close()
+}

@@ -93,7 +93,7 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
 }
 
 /** The first packet of a connection, which requests a new session. */
-export const encodeNewSessionRequest = (timeoutMs: number): Uint8Array =>
+const encodeNewSessionRequest = (timeoutMs: number): Uint8Array =>
   encodeConnectRequest({
     protocolVersion: 0,
     lastZxidSeen: 0,
