@@ -194,7 +194,7 @@ function withMarks(tree: CoordinatorModelState): CoordinatorModelState {
 
 /**
  * Returns a fence that is raised, with a lease that is over, for each member that answers no reads any more.
- * test/explore/lease-model.ts checks how the real manager gets to know that.
+ * The simulator checks how the real manager gets to know that.
  */
 const fencesOf = (tree: CoordinatorModelState): [ServerId, LeaseFenceView][] =>
   tree.config.members

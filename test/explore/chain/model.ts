@@ -10,7 +10,7 @@
  * - Time stands still while any step is possible without it. Then all servers retry together. `hasty` lets
  *   the clock of one server run ahead.
  * - A lease is a flag, and a session may expire only after its lease has. That order stands for the
- *   manager's fence and its wait (docs/architecture/leases.md), which test/explore/lease-model.ts checks.
+ *   manager's fence and its wait (docs/architecture/leases.md), which the simulator checks.
  * - Clients do not retry, and write without a session. A write is sent once, to a server that believes that
  *   it is the head.
  */
