@@ -1,39 +1,32 @@
-/** Runs separate coordinators and servers as child processes, for `startStore`, experiments and tests. */
+/**
+ * Runs separate coordinators and data servers as child processes, for `startStore`, experiments and tests.
+ * Unlike nodes, they can run without TLS and logins, over NATS, with another protocol or on Apache ZooKeeper.
+ */
 
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { type CoordinatorStatus, coordinatorStatusSchema } from '../coordinator/process/status.ts'
+import type { CoordinatorStatus } from '../coordinator/process/status.ts'
 import { bracketedHost, formatAddress } from '../protocol/address.ts'
-import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { Durability } from '../protocol/cluster.ts'
-import { parseJsonWithSchema, type Schema } from '../protocol/json.ts'
 import type { ReplicationProtocolName } from '../protocol/replication.ts'
-import { type DataServerStatus, dataServerStatusSchema, type ReplicaStatus } from '../protocol/status.ts'
+import type { DataServerStatus } from '../protocol/status.ts'
 import { ClusterSecret } from '../runtime/security/secret.ts'
 import { restrictToOwner } from '../storage/files/private-files.ts'
-import { buildClusterMemberAuthHeader } from '../transport/basic-authorization.ts'
-import { areAllChainsFullyReplicated, newestChainConfigs } from './chain-state.ts'
-import { findFreePorts } from './free-ports.ts'
-import { LocalProcess } from './local-process.ts'
+import { findFreeNodePorts, LocalStore, type LocalStoreOptions } from './local-store.ts'
 import { NODEJS_MEMORY_FLAGS } from './node-args.ts'
+import { type Flags, StoreProcess, type StoreProcessOptions, toFlags } from './store-process.ts'
 
 /** The host on which a process runs, as addressed by the other processes and the parent. */
 export interface ProcessHost {
   readonly host: string
-  /**
-   * A command prefix, such as `nsenter` with its arguments, that starts a program on this host (see
-   * `LocalProcess`).
-   */
+  /** A command prefix, such as `nsenter` with its arguments, that starts a program on this host. */
   readonly launcher: readonly string[]
 }
 
-export interface LocalClusterOptions {
-  /** Holds data and logs of every process. It is created if absent. */
-  readonly directory: string
-  /** The path of the `catenary` program. */
-  readonly entry: string
+export interface LocalClusterOptions extends LocalStoreOptions {
   readonly coordinators?: number
+  /** The names of further coordinators, which are not members yet. They ask the others for the ensemble. */
+  readonly joining?: readonly string[]
   /**
    * An external coordination service that is already running, such as Apache ZooKeeper. If given, no
    * coordinators are started, only a chain manager named `manager-1`.
@@ -42,8 +35,6 @@ export interface LocalClusterOptions {
   /** Puts each data server into its own zone, named after the server. Default: false. */
   readonly ownZones?: boolean
   readonly servers?: number
-  readonly chains?: number
-  readonly replication?: number
   /** The replication protocol. Default: craq. */
   readonly protocol?: ReplicationProtocolName
   readonly durability?: Durability
@@ -72,51 +63,23 @@ export interface LocalClusterOptions {
   readonly site?: (name: string) => ProcessHost
 }
 
-interface Ports {
-  readonly main: number
-  readonly http: number
-  readonly redis: number
-  /** The port on which other coordinators reach this one. */
-  readonly peer: number
+/** Where a process runs, listens and keeps its data. */
+interface Location extends ProcessHost, Pick<StoreProcessOptions, 'path' | 'ports'> {
+  readonly name: string
 }
 
+const PATIENCE_MS = 90_000
+const LOG_FOLDER = 'logs'
 const SECRET_FILE = 'cluster.secret'
 const LOOPBACK: ProcessHost = { host: '127.0.0.1', launcher: [] }
 
-export class LocalCluster {
-  readonly options: LocalClusterOptions
-  readonly coordinators: readonly LocalProcess[]
-  /** Separate manager processes, for an external ensemble. */
-  readonly managers: readonly LocalProcess[]
-  readonly servers: readonly LocalProcess[]
-  readonly coordinatorAddresses: readonly string[]
-  readonly #ports: ReadonlyMap<string, Ports>
+export class LocalCluster extends LocalStore<StoreProcess, LocalClusterOptions> {
   /** The cluster's secret, or null if it has none. */
-  readonly secret: ClusterSecret | null
-
-  constructor(
-    options: LocalClusterOptions,
-    parts: {
-      coordinators: LocalProcess[]
-      managers: LocalProcess[]
-      servers: LocalProcess[]
-      ports: Map<string, Ports>
-    },
-  ) {
-    this.options = options
-    this.coordinators = parts.coordinators
-    this.managers = parts.managers
-    this.servers = parts.servers
-    this.#ports = parts.ports
-    const { secret } = options
-    this.secret = secret === undefined ? null : new ClusterSecret(Buffer.from(secret))
-    this.coordinatorAddresses =
-      options.ensemble?.addresses ?? parts.coordinators.map(({ name }) => this.address(name))
-  }
-
-  get processes(): readonly LocalProcess[] {
-    return [...this.coordinators, ...this.managers, ...this.servers]
-  }
+  readonly secret = secretOf(this.options)
+  readonly secretFile = this.secret === null ? null : join(this.options.directory, SECRET_FILE)
+  readonly logDirectory = join(this.options.directory, LOG_FOLDER)
+  readonly coordinatorAddresses =
+    this.options.ensemble?.addresses ?? this.coordinators.map(({ name }) => this.address(name))
 
   /** The list of servers to pass to `connect`: addresses for tcp, names for nats. */
   get clientServers(): string[] {
@@ -124,129 +87,64 @@ export class LocalCluster {
     return this.servers.map(({ name }) => (tcp ? this.address(name) : name))
   }
 
-  host(name: string): string {
-    return (this.options.site?.(name) ?? LOOPBACK).host
-  }
-
-  /** Returns `host:port` for clients: a server's native port, or a coordinator's ZooKeeper port. */
-  address(name: string): string {
-    return formatAddress({ host: this.host(name), port: this.port(name) })
-  }
-
-  port(name: string): number {
-    return this.#ports.get(name)?.main ?? 0
-  }
-
-  httpPort(name: string): number {
-    return this.#ports.get(name)?.http ?? 0
-  }
-
-  redisPort(name: string): number {
-    return this.#ports.get(name)?.redis ?? 0
-  }
-
-  process(name: string): LocalProcess {
+  process(name: string): StoreProcess {
     const found = this.processes.find((process) => process.name === name)
     if (found === undefined) throw new Error(`no process is named ${name}`)
     return found
   }
 
-  peerPort(name: string): number {
-    return this.#ports.get(name)?.peer ?? 0
+  /** Returns `host:port` for clients: a server's native port, or a coordinator's ZooKeeper port. */
+  address(name: string): string {
+    return this.process(name).addressOf('port')
   }
 
-  async #status<Status>(name: string, schema: Schema<Status>): Promise<Status | null> {
-    try {
-      const response = await fetch(
-        `http://${formatAddress({ host: this.host(name), port: this.httpPort(name) })}/status`,
-        {
-          headers: this.secret === null ? {} : { authorization: buildClusterMemberAuthHeader(this.secret) },
-          signal: AbortSignal.timeout(2000),
-        },
-      )
-      return parseJsonWithSchema(schema, await response.text())
-    } catch {
-      return null
-    }
+  port(name: string): number {
+    return this.process(name).options.ports.port
+  }
+
+  httpPort(name: string): number {
+    return this.process(name).options.ports['http-port']
+  }
+
+  redisPort(name: string): number {
+    return this.process(name).options.ports['redis-port']
+  }
+
+  /** Returns the port on which other coordinators reach this one. */
+  peerPort(name: string): number {
+    return this.process(name).options.ports['peer-port']
+  }
+
+  dataDirectory(name: string): string {
+    return join(this.options.directory, name)
   }
 
   serverStatus(name: string): Promise<DataServerStatus | null> {
-    return this.#status(name, dataServerStatusSchema)
+    return this.process(name).status()
   }
 
   coordinatorStatus(name: string): Promise<CoordinatorStatus | null> {
-    return this.#status(name, coordinatorStatusSchema)
+    return this.process(name).coordinatorStatus()
   }
 
   /** Returns the name of the Raft leader; null while there is none. */
   async leader(): Promise<string | null> {
-    for (const { name, isAwake } of this.coordinators) {
-      if (!isAwake) continue
-      const status = await this.coordinatorStatus(name)
-      if (status?.role === 'leader') return name
-    }
-    return null
+    return (await this.findCoordinator(({ role }) => role === 'leader'))?.name ?? null
   }
 
-  /** Returns the name of the coordinator that runs the active manager, or null if there is none. */
-  async manager(): Promise<string | null> {
-    for (const { name, isAwake } of this.coordinators)
-      if (isAwake && (await this.coordinatorStatus(name))?.manager?.leads) return name
-    return null
+  /** Starts every process, and waits until all chains are whole. @throws as soon as a process exits. */
+  async start(): Promise<void> {
+    for (const process of this.processes) process.start()
+    const findEnded = () => this.processes.find(({ isRunning }) => !isRunning)
+    await this.until('all chains are whole', () => findEnded() !== undefined || this.isWhole())
+    const ended = findEnded()
+    if (ended !== undefined) throw new Error(`${ended.name} has exited: ${ended.output.trim().slice(-500)}`)
   }
 
-  /** Asks all running data servers for their status. It is null if a server does not answer. */
-  serverStatuses(): Promise<(DataServerStatus | null)[]> {
-    return Promise.all(
-      this.servers.filter(({ isAwake }) => isAwake).map(({ name }) => this.serverStatus(name)),
-    )
-  }
-
-  /** Returns the chains that the cluster has now, as far as running servers know them. */
-  async configurations(): Promise<ChainConfig[]> {
-    return [...newestChainConfigs(await this.serverStatuses()).values()].filter(({ removed }) => !removed)
-  }
-
-  /** Returns the status of a chain from its running member with the newest epoch. */
-  async chain(chain = 'c0'): Promise<ReplicaStatus | null> {
-    const statuses = await this.serverStatuses()
-    const views = statuses.flatMap(
-      (status) => status?.replicas.filter((replica) => replica.chain === chain) ?? [],
-    )
-    return views.reduce<ReplicaStatus | null>(
-      (best, view) => (best === null || view.epoch > best.epoch ? view : best),
-      null,
-    )
-  }
-
-  /**
-   * Whether every chain has `members` serving members, and each of them itself reports the same epoch and
-   * that it serves.
-   */
-  async isWhole(members = this.options.replication ?? 3): Promise<boolean> {
-    return areAllChainsFullyReplicated(await this.serverStatuses(), {
-      chainCount: this.options.chains ?? 1,
-      members,
-    })
-  }
-
-  async untilWhole(options: { members?: number; timeoutMs?: number } = {}): Promise<void> {
-    const { timeoutMs = 90_000 } = options
-    const deadline = Date.now() + timeoutMs
-    while (!(await this.isWhole(options.members))) {
-      if (Date.now() > deadline)
-        throw new Error(`the cluster is not complete after ${timeoutMs} ms; logs are in ${this.logDirectory}`)
-      await sleep(50)
-    }
-  }
-
-  /** The path of the secret's file, or null if the cluster has no secret. */
-  get secretFile(): string | null {
-    return this.options.secret === undefined ? null : join(this.options.directory, SECRET_FILE)
-  }
-
-  get logDirectory(): string {
-    return join(this.options.directory, 'logs')
+  /** Stops all processes gracefully. Data servers stop first, so that they can still close their sessions. */
+  async stop(): Promise<void> {
+    await Promise.all(this.servers.map((server) => server.stop()))
+    await Promise.all(this.processes.map((process) => process.stop()))
   }
 
   /** Kills a process and removes its data, as if its disk were lost. */
@@ -254,123 +152,87 @@ export class LocalCluster {
     await this.process(name).kill()
     rmSync(this.dataDirectory(name), { recursive: true, force: true })
   }
-
-  dataDirectory(name: string): string {
-    return join(this.options.directory, name)
-  }
-
-  /**
-   * Stops all processes gracefully. Data servers stop first, so that they can still close their sessions at
-   * the coordinators.
-   */
-  async stop(): Promise<void> {
-    await Promise.all(this.servers.map((server) => server.stop()))
-    await Promise.all([...this.coordinators, ...this.managers].map((process) => process.stop()))
-  }
-
-  async kill(): Promise<void> {
-    await Promise.all(this.processes.map((process) => process.kill()))
-  }
 }
 
-/** Chooses ports, directories and commands. Starts nothing yet. */
+/** Creates the directory, and chooses ports and commands. Starts nothing yet. */
 export async function prepareLocalCluster(options: LocalClusterOptions): Promise<LocalCluster> {
-  const { directory, entry, sessionTimeoutMs = 2000, logLevel = 'info' } = options
-  const names = {
-    coordinators: Array.from(
-      { length: options.ensemble ? 0 : (options.coordinators ?? 3) },
-      (_, i) => `coordinator-${i + 1}`,
-    ),
-    servers: Array.from({ length: options.servers ?? 3 }, (_, i) => `n${i + 1}`),
-  }
-  const logs = join(directory, 'logs')
+  const { directory, entry, ensemble, redis, logLevel = 'info' } = options
+  const logs = join(directory, LOG_FOLDER)
   mkdirSync(logs, { recursive: true, mode: 0o700 })
   restrictToOwner(logs)
-  const free = await findFreePorts((names.coordinators.length + names.servers.length) * 4)
-  const take = () => free.pop() ?? 0
-  const ports = new Map(
-    [...names.coordinators, ...names.servers].map((name) => [
-      name,
-      { main: take(), http: take(), redis: take(), peer: take() },
-    ]),
-  )
-  const port = (name: string) => ports.get(name)?.main ?? 0
-  const site = options.site ?? (() => LOOPBACK)
-  const ensemble = names.coordinators
-    .map((name) => `${name}=${bracketedHost(site(name).host)}:${ports.get(name)?.peer}:${port(name)}`)
-    .join(',')
-  const addresses =
-    options.ensemble?.addresses ??
-    names.coordinators.map((name) => formatAddress({ host: site(name).host, port: port(name) }))
-  const client = addresses.join(',')
-  const env = environmentOf(options)
-  const shape = shapeArguments(options, sessionTimeoutMs)
-  const make = (name: string, kind: keyof typeof NODEJS_MEMORY_FLAGS, args: string[]) =>
-    new LocalProcess({
-      name,
-      entry,
-      launcher: site(name).launcher,
-      args: [kind, ...args, '--log-level', logLevel],
+  const secret = secretOf(options)
+  const shared = { entry, env: environmentOf(options), readSecret: () => secret }
+  const create = (kind: keyof typeof NODEJS_MEMORY_FLAGS, location: Location, flags: Flags) =>
+    new StoreProcess({
+      ...shared,
+      ...location,
+      args: [kind, ...toFlags({ ...flags, 'log-level': logLevel })],
       nodeArgs: NODEJS_MEMORY_FLAGS[kind],
-      env,
-      logFile: join(logs, `${name}.log`),
+      logFile: join(logs, `${location.name}.log`),
     })
-  const coordinators = names.coordinators.map((name) =>
-    make(name, 'coordinator', [
-      '--id',
-      name,
-      '--data',
-      join(directory, name),
-      '--members',
-      ensemble,
-      '--http-port',
-      String(ports.get(name)?.http),
-      ...shape,
-    ]),
+
+  const founders = await locate(numbered('coordinator-', ensemble ? 0 : (options.coordinators ?? 3)), options)
+  const addresses = founders.map(({ host, ports }) => formatAddress({ host, port: ports.port }))
+  const coordinator = (ensemble?.addresses ?? addresses).join(',')
+  const members = founders.map(formatMember).join(',')
+  const shape = shapeFlags(options)
+  const coordinators = [
+    ...founders.map((at) => create('coordinator', at, { ...ownFlags(at), members, ...shape })),
+    ...(await locate(options.joining ?? [], options)).map((at) =>
+      create('coordinator', at, { ...ownFlags(at), members: formatMember(at), join: coordinator }),
+    ),
+  ]
+  const managers = (await locate(ensemble ? ['manager-1'] : [], options)).map((at) =>
+    create('manager', at, { name: at.name, coordinator, ...shape }),
   )
-  const managers =
-    options.ensemble === undefined
-      ? []
-      : [make('manager-1', 'manager', ['--name', 'manager-1', '--coordinator', client, ...shape])]
-  const servers = names.servers.map((name) =>
-    make(name, 'server', [
-      '--id',
-      name,
-      '--data',
-      join(directory, name),
-      '--port',
-      String(port(name)),
-      '--host',
-      site(name).host,
-      '--http-port',
-      String(ports.get(name)?.http),
-      '--coordinator',
-      client,
-      ...(options.redis === undefined ? [] : ['--redis-port', String(ports.get(name)?.redis)]),
-      // A `peer` port is reserved for every process, but data servers do not need it. So use it as the port
-      // for Redis reads at replicas.
-      ...(options.redis === undefined ? [] : ['--redis-replica-port', String(ports.get(name)?.peer)]),
-      ...(options.redis === 'proxy' ? ['--redis-proxy'] : []),
-      ...(options.ownZones ? ['--zone', name] : []),
-    ]),
+  const servers = (await locate(numbered('n', options.servers ?? 3), options)).map((at) =>
+    create('server', at, {
+      ...ownFlags(at),
+      host: at.host,
+      port: at.ports.port,
+      coordinator,
+      // A data server does not need its peer port, so that serves Redis reads at replicas.
+      ...(redis && { 'redis-port': at.ports['redis-port'], 'redis-replica-port': at.ports['peer-port'] }),
+      ...(redis === 'proxy' && { 'redis-proxy': true }),
+      ...(options.ownZones && { zone: at.name }),
+    }),
   )
-  return new LocalCluster(options, { coordinators, managers, servers, ports })
+  const processes = [...coordinators, ...managers, ...servers]
+  return new LocalCluster({ patienceMs: PATIENCE_MS, ...options }, { processes, servers, coordinators })
 }
 
-/** The arguments with which the first manager sets up a new cluster. */
-const shapeArguments = (options: LocalClusterOptions, sessionTimeoutMs: number): string[] => [
-  '--chains',
-  String(options.chains ?? 1),
-  '--replicas',
-  String(options.replication ?? 3),
-  '--replication',
-  options.protocol ?? 'craq',
-  '--durability',
-  options.durability ?? 'sync',
-  '--session-timeout',
-  String(sessionTimeoutMs),
-  ...(options.silenceMs === undefined ? [] : ['--silence-timeout', String(options.silenceMs)]),
-]
+async function locate(
+  names: readonly string[],
+  { directory, site }: LocalClusterOptions,
+): Promise<Location[]> {
+  return (await findFreeNodePorts(names.length)).map((free, i) => {
+    const name = names[i] ?? ''
+    const { host, launcher } = site?.(name) ?? LOOPBACK
+    // A separate process has one port for clients and one for http, whichever kind it is.
+    const ports = { ...free, 'coordinator-port': free.port, 'coordinator-http-port': free['http-port'] }
+    return { name, path: join(directory, name), host, launcher, ports }
+  })
+}
+
+const numbered = (prefix: string, length: number) => Array.from({ length }, (_, i) => `${prefix}${i + 1}`)
+
+const formatMember = ({ name, host, ports }: Location): string =>
+  `${name}=${bracketedHost(host)}:${ports['peer-port']}:${ports.port}`
+
+const ownFlags = (at: Location): Flags => ({ id: at.name, data: at.path, 'http-port': at.ports['http-port'] })
+
+/** The flags with which the first manager sets up a new cluster. */
+const shapeFlags = (options: LocalClusterOptions): Flags => ({
+  chains: options.chains ?? 1,
+  replicas: options.replication ?? 3,
+  replication: options.protocol ?? 'craq',
+  durability: options.durability ?? 'sync',
+  'session-timeout': options.sessionTimeoutMs ?? 2000,
+  'silence-timeout': options.silenceMs,
+})
+
+const secretOf = ({ secret }: LocalClusterOptions): ClusterSecret | null =>
+  secret === undefined ? null : new ClusterSecret(Buffer.from(secret))
 
 /**
  * Writes the secret's file, and returns the environment of all processes. Credentials go into the
@@ -394,8 +256,7 @@ function environmentOf(options: LocalClusterOptions) {
 export async function startLocalCluster(options: LocalClusterOptions): Promise<LocalCluster> {
   const cluster = await prepareLocalCluster(options)
   try {
-    for (const process of cluster.processes) process.start()
-    await cluster.untilWhole()
+    await cluster.start()
     return cluster
   } catch (error) {
     await cluster.kill()

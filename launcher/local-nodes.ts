@@ -5,25 +5,10 @@
 import { execFile } from 'node:child_process'
 import { appendFileSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
-import type { CoordinatorStatus } from '../coordinator/process/status.ts'
-import type { ChainConfig } from '../protocol/chain-config.ts'
-import { areAllChainsFullyReplicated, newestChainConfigs } from './chain-state.ts'
-import { findFreePorts } from './free-ports.ts'
 import { LocalNode } from './local-node.ts'
 import { inheritedVariables } from './local-process.ts'
-import { NODE_PORT_OPTION_NAMES, type NodePorts, readTrimmedFile } from './node/node-directory.ts'
-
-export interface LocalNodesOptions<Node extends LocalNode> {
-  /** Gets the log of the commands. */
-  readonly directory: string
-  /** The build of the operator's commands. */
-  readonly entry: string
-  readonly nodes: readonly Node[]
-  /** The time limit of each wait and of each command. Default: three minutes. */
-  readonly patienceMs?: number
-  readonly signal?: AbortSignal | undefined
-}
+import { findFreeNodePorts, LocalStore, type LocalStoreOptions, PATIENCE_MS, POLL_MS } from './local-store.ts'
+import { readTrimmedFile } from './node/node-directory.ts'
 
 export class CommandError extends Error {
   readonly output: string
@@ -34,20 +19,14 @@ export class CommandError extends Error {
   }
 }
 
-const PATIENCE_MS = 180_000
-const POLL_MS = 100
-
-export class LocalNodes<Node extends LocalNode = LocalNode> {
+export class LocalNodes<Node extends LocalNode = LocalNode> extends LocalStore<Node, LocalStoreOptions> {
   readonly nodes: readonly Node[]
-  readonly directory: string
-  readonly #options: LocalNodesOptions<Node>
   /** The first node has the passwords, and may lose its directory. */
   #logins: { readonly admin: string; readonly app: string; readonly ca: string } | null = null
 
-  constructor(options: LocalNodesOptions<Node>) {
-    this.#options = options
-    this.nodes = options.nodes
-    this.directory = options.directory
+  constructor({ nodes, ...options }: LocalStoreOptions & { readonly nodes: readonly Node[] }) {
+    super(options, { processes: nodes, servers: nodes, coordinators: nodes })
+    this.nodes = nodes
   }
 
   /**
@@ -99,13 +78,13 @@ export class LocalNodes<Node extends LocalNode = LocalNode> {
   }
 
   get #running(): Node[] {
-    return this.nodes.filter(({ pid }) => pid !== null)
+    return this.nodes.filter(({ isRunning }) => isRunning)
   }
 
   /** Runs a command of `catenary` as the admin. @returns its output. @throws unless it ends with status 0. */
   command(...words: string[]): Promise<string> {
     const servers = this.#running.map((node) => node.addressOf('port'))
-    return this.#run([], this.#options.entry, words, `catenarys://admin:${this.logins.admin}@${servers}`)
+    return this.#run([], this.options.entry, words, `catenarys://admin:${this.logins.admin}@${servers}`)
   }
 
   async newToken(at: Node): Promise<string> {
@@ -117,7 +96,7 @@ export class LocalNodes<Node extends LocalNode = LocalNode> {
   }
 
   #run(launcher: readonly string[], entry: string, words: readonly string[], url?: string): Promise<string> {
-    const { directory, signal, patienceMs: timeout = PATIENCE_MS } = this.#options
+    const { directory, signal, patienceMs: timeout = PATIENCE_MS } = this.options
     const [program = '', ...rest] = [...launcher, process.execPath, entry, ...words]
     const env = { ...inheritedVariables(), XDG_CONFIG_HOME: directory, CATENARY_URL: url }
     const line = `catenary ${words.join(' ')}`
@@ -132,77 +111,31 @@ export class LocalNodes<Node extends LocalNode = LocalNode> {
     })
   }
 
-  /** Repeats an action until it does not throw. @throws its last error, when the time is over. */
-  async repeat<Result>(action: () => Promise<Result>, everyMs = 5 * POLL_MS): Promise<Result> {
-    const { signal, patienceMs = PATIENCE_MS } = this.#options
-    for (const endMs = performance.now() + patienceMs; ; await sleep(everyMs, undefined, { signal })) {
-      try {
-        return await action()
-      } catch (error) {
-        if (performance.now() > endMs) throw error
-      }
-    }
-  }
-
-  until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-    return this.repeat(async () => {
-      if (!(await holds())) throw new Error(`waited in vain until ${what}; the logs are in ${this.directory}`)
-    }, POLL_MS)
-  }
-
   /** Waits until these nodes have caught up, as a rolling update does. */
   untilSynced(nodes: readonly Node[] = this.nodes): Promise<void> {
-    return this.repeat(async () => {
+    const check = async () => {
       for (const node of nodes) {
         const reason = await node.whyUnsynced()
         if (reason !== null)
           throw new Error(`a node has not caught up: ${reason}. See ${node.options.logFile}`)
       }
-    }, POLL_MS)
+    }
+    return this.repeat(check, { everyMs: POLL_MS })
   }
 
   /** Waits until all running nodes have caught up, and each chain has `members` members that serve. */
-  async untilWhole(members = 3): Promise<void> {
-    const isWhole = async () =>
-      areAllChainsFullyReplicated(await this.#statuses(), { chainCount: 1, members })
-    await this.until('all chains are whole', isWhole)
+  override async untilWhole(options: { members?: number; timeoutMs?: number } = {}): Promise<void> {
+    await super.untilWhole(options)
     await this.untilSynced(this.#running)
-  }
-
-  #statuses() {
-    return Promise.all(this.#running.map((node) => node.status()))
-  }
-
-  /** Returns the chains, as far as the running nodes know them. */
-  async chains(): Promise<ChainConfig[]> {
-    return [...newestChainConfigs(await this.#statuses()).values()].filter(({ removed }) => !removed)
   }
 
   /** Returns the members of the first chain, the head first. */
   async members(): Promise<Node[]> {
     return (await this.chains())[0]?.members.map(({ server }) => this.node(server)) ?? []
   }
-
-  /** Returns the node whose coordinator has such a status, or null. */
-  async findCoordinator(is: (status: CoordinatorStatus) => boolean): Promise<Node | null> {
-    const nodes = this.#running
-    const statuses = await Promise.all(nodes.map((node) => node.coordinatorStatus()))
-    return nodes[statuses.findIndex((status) => status !== null && is(status))] ?? null
-  }
-
-  async kill(): Promise<void> {
-    await Promise.all(this.nodes.map((node) => node.kill()))
-  }
 }
 
 const tokenIn = (output: string): string => /cat1_\S+/.exec(output)?.[0] ?? ''
-
-/** Returns ports that are free on loopback, for this many nodes. */
-export async function findFreeNodePorts(count: number): Promise<NodePorts[]> {
-  const free = await findFreePorts(count * NODE_PORT_OPTION_NAMES.length)
-  const take = () => Object.fromEntries(NODE_PORT_OPTION_NAMES.map((name) => [name, free.pop() ?? 0]))
-  return Array.from({ length: count }, () => take() as NodePorts)
-}
 
 /**
  * Founds a cluster on 127.0.0.1, with the directories `n1`, `n2` and so on. The caller must `kill` it.

@@ -1,53 +1,55 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, openSync, readFileSync } from 'node:fs'
 
+export interface LocalProcessOptions {
+  /** The path of the program. */
+  readonly entry: string
+  readonly args: readonly string[]
+  /** Arguments for Node.js itself. */
+  readonly nodeArgs?: readonly string[]
+  /** A command prefix, such as `nsenter` with its arguments, that runs the program given to it. */
+  readonly launcher?: readonly string[]
+  /** Extra environment variables. The child inherits the rest from this process, except for credentials. */
+  readonly env?: Readonly<Record<string, string>>
+  /**
+   * With a log file, the process appends its output there, and exits even if its parent is killed. Without
+   * one, it has only three pipes, like a command in a shell's pipeline.
+   */
+  readonly logFile?: string
+}
+
 const running = new Set<ChildProcess>()
 process.on('exit', () => {
   for (const child of running) child.kill('SIGKILL')
 })
 
-/** One process of a local cluster. It exits when its parent exits, even if the parent is killed. */
-export class LocalProcess {
-  readonly name: string
-  readonly #entry: string
-  readonly #args: readonly string[]
-  readonly #nodeArgs: readonly string[]
-  readonly #logFile: string
-  readonly #env: Readonly<Record<string, string>>
-  readonly #launcher: readonly string[]
+/** A Node.js program that runs as a child process. It can be started again after it has ended. */
+export class LocalProcess<Options extends LocalProcessOptions = LocalProcessOptions> {
+  readonly options: Options
+  /** The build that the next start runs. */
+  entry: string
   #child: ChildProcess | null = null
   #paused = false
+  #pipedOutput = ''
   #exited: Promise<number | null> = Promise.resolve(null)
 
-  /**
-   * @param options.launcher - a command that runs the program given to it, such as `nsenter`. Default: none.
-   */
-  constructor(options: {
-    name: string
-    entry: string
-    args: readonly string[]
-    /** Arguments for Node.js itself. Default: none. */
-    nodeArgs?: readonly string[]
-    logFile: string
-    launcher?: readonly string[]
-    /** Extra environment variables. The child inherits the rest from this process, except for credentials. */
-    env?: Readonly<Record<string, string>>
-  }) {
-    this.name = options.name
-    this.#entry = options.entry
-    this.#args = options.args
-    this.#nodeArgs = options.nodeArgs ?? []
-    this.#logFile = options.logFile
-    this.#env = options.env ?? {}
-    this.#launcher = options.launcher ?? []
+  constructor(options: Options) {
+    this.options = options
+    this.entry = options.entry
+  }
+
+  /** The process of the last start. */
+  get child(): ChildProcess {
+    if (this.#child === null) throw new Error(`${this.entry} has not been started`)
+    return this.#child
   }
 
   get pid(): number | null {
-    return this.#child?.pid ?? null
+    return this.isRunning ? (this.child.pid ?? null) : null
   }
 
   get isRunning(): boolean {
-    return this.#child !== null
+    return this.#child !== null && running.has(this.#child)
   }
 
   /** Whether the process can answer: it is running, and is not suspended by a signal. */
@@ -55,41 +57,45 @@ export class LocalProcess {
     return this.isRunning && !this.#paused
   }
 
+  /** What the process has printed in all its starts. */
   get output(): string {
-    return readFileSync(this.#logFile, 'utf8')
+    const { logFile } = this.options
+    return logFile === undefined ? this.#pipedOutput : readFileSync(logFile, 'utf8')
   }
 
-  /**
-   * Starts or restarts the process. Its output is appended to its log file.
-   *
-   * @param entry - another build of the program, for an upgrade.
-   */
-  start(entry = this.#entry): void {
-    if (this.#child !== null) return
-    const descriptor = openSync(this.#logFile, 'a', 0o600)
-    // The IPC channel carries no messages. The child sees it close when the parent exits.
-    const [program = process.execPath, ...words] = [
-      ...this.#launcher,
+  /** Starts the process, unless it runs. @param more - further arguments for this start only. */
+  start(...more: string[]): void {
+    if (this.isRunning) return
+    const { launcher = [], nodeArgs = [], args, env, logFile } = this.options
+    const [program = '', ...words] = [
+      ...launcher,
       process.execPath,
-      ...this.#nodeArgs,
-      entry,
-      ...this.#args,
+      ...nodeArgs,
+      this.entry,
+      ...args,
+      ...more,
     ]
+    const log = logFile === undefined ? null : openSync(logFile, 'a', 0o600)
     const child = spawn(program, words, {
-      stdio: ['ignore', descriptor, descriptor, 'ipc'],
-      env: { ...inheritedVariables(), ...this.#env },
+      // The IPC channel carries no messages. The child sees it close when the parent exits.
+      stdio: log === null ? 'pipe' : ['ignore', log, log, 'ipc'],
+      env: { ...inheritedVariables(), ...env },
     })
-    closeSync(descriptor)
+    if (log !== null) closeSync(log)
+    for (const stream of [child.stdout, child.stderr])
+      stream?.on('data', (chunk) => {
+        this.#pipedOutput += chunk
+      })
     this.#child = child
     this.#paused = false
     running.add(child)
     this.#exited = new Promise((resolve) => {
       const ended = (code: number | null) => {
         running.delete(child)
-        if (this.#child === child) this.#child = null
         resolve(code)
       }
-      child.once('exit', ended)
+      // A pipe may still hold output when the process exits.
+      child.once(log === null ? 'close' : 'exit', ended)
       child.once('error', () => ended(null))
     })
   }
@@ -102,14 +108,14 @@ export class LocalProcess {
 
   /** Ends the process by SIGKILL, as if its power were cut. */
   async kill(): Promise<void> {
-    this.#child?.kill('SIGKILL')
+    this.signal('SIGKILL')
     await this.#exited
   }
 
   /** Asks the process to stop, and kills it after a while. Resolves with its exit status. */
   async stop(graceMs = 10_000): Promise<number | null> {
-    const child = this.#child
-    if (child === null) return null
+    if (!this.isRunning) return null
+    const { child } = this
     child.kill('SIGTERM')
     const insist = setTimeout(() => child.kill('SIGKILL'), graceMs)
     const code = await this.#exited

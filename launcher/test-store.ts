@@ -5,8 +5,8 @@ import { type ChainConfig, lastMembersOf } from '../protocol/chain-config.ts'
 import { areAllChainsFullyReplicated, newestChainConfigs } from './chain-state.ts'
 import { LOOPBACK_ADDRESS, openPortForwarder } from './forwarder.ts'
 import { type LocalCluster, prepareLocalCluster } from './local-cluster.ts'
-import type { LocalProcess } from './local-process.ts'
 import { resolvePackageFilePath } from './package-file.ts'
+import type { StoreProcess } from './store-process.ts'
 import type { TestMember, TestStoreInfo, TestStoreIpcMethods } from './test-store-messages.ts'
 
 /**
@@ -22,7 +22,7 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
   readonly #directory: string
   #started: LocalCluster | null = null
   /** The processes that the test has killed. Any other process that ends has failed. */
-  readonly #killed = new Set<LocalProcess>()
+  readonly #killed = new Set<StoreProcess>()
 
   /** @param directory - an empty directory for the data and the logs. */
   constructor(directory: string) {
@@ -64,12 +64,12 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
   async members(): Promise<TestMember[]> {
     const cluster = this.#cluster
     const chain = servingIn(await this.#settledChain())
-    const roleOf = ({ name, isRunning }: LocalProcess): TestMember['role'] => {
+    const roleOf = ({ name, isRunning }: StoreProcess): TestMember['role'] => {
       if (!isRunning) return 'down'
       if (!chain.includes(name)) return 'waiting'
       return name === chain[0] ? 'head' : name === chain.at(-1) ? 'tail' : 'middle'
     }
-    const rank = ({ name }: LocalProcess) => (chain.includes(name) ? chain.indexOf(name) : chain.length)
+    const rank = ({ name }: StoreProcess) => (chain.includes(name) ? chain.indexOf(name) : chain.length)
     return cluster.servers
       .toSorted((a, b) => rank(a) - rank(b))
       .map((server) => ({
@@ -109,13 +109,13 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
     await this.#started?.kill()
   }
 
-  async #kill(server: LocalProcess): Promise<void> {
+  async #kill(server: StoreProcess): Promise<void> {
     this.#killed.add(server)
     await server.kill()
   }
 
   /** Finds a data server by its name or by its role. */
-  async #find(member: string): Promise<LocalProcess> {
+  async #find(member: string): Promise<StoreProcess> {
     const { servers } = this.#cluster
     const named = servers.find(({ name }) => name === member)
     if (named !== undefined) return named
@@ -166,5 +166,5 @@ const redisUrlOf = (port: number): string => `redis://${LOOPBACK_ADDRESS}:${port
 const servingIn = (config: ChainConfig | null): string[] =>
   config?.members.filter(({ serving }) => serving).map(({ server }) => server) ?? []
 
-const logOf = ({ name, output }: LocalProcess): string =>
+const logOf = ({ name, output }: StoreProcess): string =>
   `The log of ${name} ends with:\n${output.trimEnd().split('\n').slice(-LOG_LINES_SHOWN).join('\n')}`

@@ -34,7 +34,8 @@ const BALANCE_BYTES = 32 * 1024
 export async function* generateDemoFaults(cluster: LocalNodes, client: Client): AsyncGenerator<DemoFault> {
   const memberAt = async (position: number) => {
     const member = (await cluster.members()).at(position)
-    if (member === undefined) throw new Error(`the chain is incomplete; logs are in ${cluster.directory}`)
+    if (member === undefined)
+      throw new Error(`the chain is incomplete; logs are in ${cluster.options.directory}`)
     return member
   }
   for (const [role, position] of Object.entries({ tail: -1, head: 0 })) {
@@ -62,7 +63,7 @@ async function flipBit(cluster: LocalNodes, node: LocalNode, client: Client): Pr
   }
   const wasFlipped = await becomes(async () => flipBitInStore(store, BALANCE, BALANCE.indexOf('1')), 60_000)
   if (!wasFlipped || !(await becomes(isRepaired, REPAIRED_WITHIN_MS)))
-    throw new Error(`${node.name} was not repaired; logs are in ${cluster.directory}`)
+    throw new Error(`${node.name} was not repaired; logs are in ${cluster.options.directory}`)
   await cluster.untilWhole()
   return `Its ${BALANCE} became 9000, which nobody read. ${node.name} got that row from another node.`
 }
@@ -98,7 +99,7 @@ async function throttle(
   { slow, witness }: Record<'slow' | 'witness', LocalNode>,
 ): Promise<string> {
   const { pid, name } = slow
-  if (pid === null) throw new Error(`${name} has stopped; logs are in ${cluster.directory}`)
+  if (pid === null) throw new Error(`${name} has stopped; logs are in ${cluster.options.directory}`)
   const isOut = async () => {
     const [chain] = (await witness.status())?.configurations ?? []
     return chain?.members.every(({ server }) => server !== name) ?? false

@@ -1,9 +1,7 @@
 /** Catenary as a system to compare. All its protocols use the same logs, disks and client. */
 
-import { setTimeout as sleep } from 'node:timers/promises'
 import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
 import { startLocalNodes } from '../../launcher/local-nodes.ts'
-import { formatAddress } from '../../protocol/address.ts'
 import type { Durability } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
@@ -26,9 +24,6 @@ import type {
 } from './system.ts'
 
 const ENTRY = 'cli/main.js'
-const READY_MS = 90_000
-/** Each look costs every server CPU time, which it needs for its start. */
-const LOOK_EVERY_MS = 200
 /**
  * By default a store is written five seconds after a change. That would mostly fall into the slice of another
  * system. A batch that is full is still written at once, and so during the system's own slice.
@@ -91,7 +86,7 @@ async function startNodes(options: SystemUnderTestOptions): Promise<RunningSyste
   })
   try {
     if (chains > 1) await cluster.command('scale', '--chains', `${chains}`, '--wait')
-    await cluster.untilWhole(replicas)
+    await cluster.untilWhole({ members: replicas })
   } catch (error) {
     await cluster.kill()
     throw error
@@ -158,6 +153,7 @@ async function start(
       env,
       logLevel: 'warn',
       ownZones: true,
+      signal: options.signal,
       ...(deployed === 'redis' && { redis: 'cluster' }),
       ...(links !== null && { site: links.siteOf }),
       ...(hosts !== null && { site: siteOnHosts(hosts, env) }),
@@ -165,8 +161,7 @@ async function start(
     started = cluster
     const ports = cluster.servers.map(({ name }) => [name, [cluster.port(name), cluster.redisPort(name)]])
     await links?.open({ servers: Object.fromEntries(ports), clients: relayedClients ?? [] })
-    for (const process of cluster.processes) process.start()
-    await untilWhole(cluster, options.signal)
+    await cluster.start()
     if (isBare) await setDemoteSlow(cluster, false)
     const flags = [
       `--replication ${replication}`,
@@ -207,17 +202,6 @@ async function start(
     await stop()
     throw error
   }
-}
-
-async function untilWhole(cluster: LocalCluster, signal: AbortSignal | undefined): Promise<void> {
-  const endMs = performance.now() + READY_MS
-  do {
-    await sleep(LOOK_EVERY_MS)
-    signal?.throwIfAborted()
-    const ended = cluster.processes.find(({ isRunning }) => !isRunning)
-    if (ended !== undefined) throw new Error(`${ended.name} has exited: ${ended.output.trim().slice(-500)}`)
-    if (performance.now() > endMs) throw new Error(`the cluster is not complete after ${READY_MS / 1000} s`)
-  } while (!(await cluster.isWhole()))
 }
 
 async function setDemoteSlow(cluster: LocalCluster, isOn: boolean): Promise<void> {
@@ -283,8 +267,7 @@ export function catenaryLoadTargetSpec(
 
 function redisTarget(cluster: LocalCluster, { members, near }: LoadClientRouting) {
   const [head = '', ...others] = members
-  const addressOf = (server: string) =>
-    formatAddress({ host: cluster.host(server), port: cluster.redisPort(server) })
+  const addressOf = (server: string) => cluster.process(server).addressOf('redis-port')
   const replicas = others.filter((server) => near.includes(server)).map(addressOf)
   return { kind: 'redis', endpoint: addressOf(head), replicas, wait: 0 } as const
 }

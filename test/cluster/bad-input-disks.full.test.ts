@@ -16,7 +16,7 @@ import { coordinator } from '../../client/coordinator/client.ts'
 import type { Client } from '../../client/index.ts'
 import { connect } from '../../client/index.ts'
 import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
-import type { LocalProcess } from '../../launcher/local-process.ts'
+import type { StoreProcess } from '../../launcher/store-process.ts'
 import { serverRegistrationPath } from '../../runtime/cluster-znodes.ts'
 import { builtEntry, startTestCluster, type TestCluster, until, untilDropped } from '../support/cluster.ts'
 
@@ -33,7 +33,7 @@ function lastSegment(cluster: LocalCluster, name: string): string {
 }
 
 /** Returns the line with which a process refuses to start. A refusal has exit status 1, and a bug has 70. */
-async function refusalOf(process: LocalProcess): Promise<string> {
+async function refusalOf(process: StoreProcess): Promise<string> {
   process.start()
   expect(await process.exited).toBe(1)
   return process.output.trimEnd().split('\n').at(-1) ?? ''
@@ -165,9 +165,8 @@ describe('logs', () => {
     expect(run('coordinator', 'add', `${name}=${peer}:${address.split(':').at(-1)}`).status).toBe(0)
     await until(`${name} has what the leader has`, async () => {
       const leader = await cluster.leader()
-      const [own, others] = await Promise.all(
-        [name, leader ?? ''].map((one) => cluster.coordinatorStatus(one)),
-      )
+      if (leader === null) return false
+      const [own, others] = await Promise.all([name, leader].map((one) => cluster.coordinatorStatus(one)))
       return own?.leader === leader && own?.['znodes'] === others?.['znodes']
     })
     await checkAll()

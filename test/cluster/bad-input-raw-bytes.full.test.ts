@@ -3,7 +3,6 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
@@ -44,19 +43,13 @@ const length = (value: number) => {
   return header
 }
 
-/** Reads a coordinator's peer port from its command line, because clients are not told this port. */
-function peerPort(): number {
-  const command = readFileSync(`/proc/${world().cluster.coordinators[0]?.pid}/cmdline`, 'utf8').split('\0')
-  return Number(command[command.indexOf('--members') + 1]?.split(':')[1])
-}
-
 const ports = () => {
   const { cluster } = world()
   return {
     native: cluster.port('n2'),
     'http of a server': cluster.httpPort('n2'),
     'coordinator, clients': cluster.port('coordinator-1'),
-    'coordinator, peers': peerPort(),
+    'coordinator, peers': cluster.peerPort('coordinator-1'),
     'http of a coordinator': cluster.httpPort('coordinator-1'),
   }
 }

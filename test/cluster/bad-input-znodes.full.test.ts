@@ -2,14 +2,14 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import type { LocalProcess } from '../../launcher/local-process.ts'
+import type { StoreProcess } from '../../launcher/store-process.ts'
 import { until } from '../support/cluster.ts'
 import { besideLoad } from './bad-input-raw-client.ts'
 
 const world = besideLoad({ sessionTimeoutMs: 10_000 })
 const DEEP = '['.repeat(500_000)
 
-const saysSo = (process: LocalProcess, text: string, times = 1) =>
+const saysSo = (process: StoreProcess, text: string, times = 1) =>
   until(`${process.name} says: ${text}`, () => process.output.split(text).length > times)
 
 const registration = (wrong: object) =>

@@ -82,7 +82,7 @@ test('chains are removed: every write counts and is watched once, and their file
       (await client.getMany(COUNTERS.map((key) => `{${key}}brief`))).every((found) => found === null),
     )
     await repeatDuring(run(testing, 'scale', '--chains', '2', '--wait'), () => round(resumed))
-    expect((await cluster.configurations()).map(({ chain }) => chain).sort()).toEqual(['c0', 'c3'])
+    expect((await cluster.chains()).map(({ chain }) => chain).sort()).toEqual(['c0', 'c3'])
   }))
 
 test('slots are evened out by bytes, and backups of that time are whole', () =>

@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import type { LocalProcess } from '../../launcher/local-process.ts'
+import type { StoreProcess } from '../../launcher/store-process.ts'
 import { memberAt, membersOf, ms, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 
@@ -15,7 +15,7 @@ const isAlive = (pid: number) => {
   }
 }
 
-async function stop(process: LocalProcess): Promise<void> {
+async function stop(process: StoreProcess): Promise<void> {
   const { pid, name } = process
   if (pid === null) throw new Error(`${name} does not run`)
   const began = performance.now()

@@ -42,7 +42,8 @@ test(
       const upgrade = async (name: string) => {
         const process = cluster.process(name)
         expect(await process.stop(), `exit status of ${name}`).toBe(0)
-        process.start(nextRelease)
+        process.entry = nextRelease
+        process.start()
         await until(`${name} is ready`, () => isReady(name))
         await cluster.untilWhole()
         await load.progress()

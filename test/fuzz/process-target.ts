@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type LocalCluster, startLocalCluster } from '../../launcher/local-cluster.ts'
-import type { LocalProcess } from '../../launcher/local-process.ts'
+import type { StoreProcess } from '../../launcher/store-process.ts'
 import { clusterMemberCredentials } from '../../runtime/security/link-authentication.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 import type { PasswordCredentials } from '../../transport/node-scram.ts'
@@ -52,7 +52,7 @@ class ProcessTarget implements Target {
   readonly #cluster: LocalCluster
   readonly #logs: LogTail[]
   /** The process ids at the start. A changed id shows that a process was restarted. */
-  readonly #pids: ReadonlyMap<LocalProcess, number>
+  readonly #pids: ReadonlyMap<StoreProcess, number>
 
   constructor(cluster: LocalCluster, secret: string | null) {
     this.credentials =

@@ -11,9 +11,7 @@ import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { createNodejsSessionEnvironment } from '../../client/coordinator/node-platform.ts'
 import type { CoordinatorSessionEnvironment } from '../../client/coordinator/platform.ts'
 import { openCoordinatorClient } from '../../client/coordinator/session-client.ts'
-import { findFreePorts } from '../../launcher/free-ports.ts'
-import { LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
-import { LocalProcess } from '../../launcher/local-process.ts'
+import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
 import { builtEntry, checkLogs, until } from './cluster.ts'
 
 export interface Coordinators {
@@ -36,16 +34,15 @@ export interface LocatedClient {
 
 /**
  * @param options.joining - the names of further coordinators. They are not members yet. The story starts each
- *   of
- * them, and adds it to the ensemble.
+ *   of them, and adds it to the ensemble.
  */
 export async function withCoordinators(
   story: (coordinators: Coordinators) => Promise<void>,
   { joining = [] }: { readonly joining?: readonly string[] } = {},
 ): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-coordinators-'))
-  const founders = await prepareLocalCluster({ directory, entry: builtEntry(), servers: 0 })
-  const cluster = await withJoining(founders, joining)
+  const cluster = await prepareLocalCluster({ directory, entry: builtEntry(), servers: 0, joining })
+  const founders = cluster.coordinators.filter(({ name }) => !joining.includes(name))
   const clients: CoordinatorClient[] = []
   const nameOfPort = new Map(cluster.coordinators.map(({ name }) => [cluster.port(name), name]))
 
@@ -93,12 +90,12 @@ export async function withCoordinators(
     },
     untilServing: () =>
       until('every member serves', async () =>
-        (await Promise.all(founders.coordinators.map(({ name }) => serves(name)))).every(Boolean),
+        (await Promise.all(founders.map(({ name }) => serves(name)))).every(Boolean),
       ),
   }
   let failed = true
   try {
-    for (const process of founders.processes) process.start()
+    for (const process of founders) process.start()
     await coordinators.untilServing()
     await story(coordinators)
     checkLogs(cluster)
@@ -109,28 +106,6 @@ export async function withCoordinators(
     if (failed) console.error(`kept for a look: ${directory}`)
     else await rm(directory, { recursive: true, force: true })
   }
-}
-
-/** Returns the cluster with further coordinators, which ask the founders for the ensemble when they start. */
-async function withJoining(founders: LocalCluster, names: readonly string[]): Promise<LocalCluster> {
-  const ports = new Map(
-    founders.coordinators.map(({ name }) => [
-      name,
-      { main: founders.port(name), http: founders.httpPort(name), peer: founders.peerPort(name), redis: 0 },
-    ]),
-  )
-  const coordinators = [...founders.coordinators]
-  const free = await findFreePorts(3 * names.length)
-  for (const name of names) {
-    const [main = 0, http = 0, peer = 0] = free.splice(0, 3)
-    ports.set(name, { main, http, peer, redis: 0 })
-    const own = ['--id', name, '--data', founders.dataDirectory(name), '--http-port', String(http)]
-    const members = ['--members', `${name}=${founders.host(name)}:${peer}:${main}`]
-    const args = ['coordinator', ...own, ...members, '--join', founders.coordinatorAddresses.join(',')]
-    const logFile = join(founders.logDirectory, `${name}.log`)
-    coordinators.push(new LocalProcess({ name, entry: founders.options.entry, args, logFile }))
-  }
-  return new LocalCluster(founders.options, { coordinators, managers: [], servers: [], ports })
 }
 
 /**

@@ -54,12 +54,7 @@ export class Operator {
     const name = `job-${this.#jobs.length + 1}`
     const words = command.split(' ').slice(1)
     const args = [...words.map((word) => word.replace(/^\./, options.directory)), '--http-port', '0']
-    const job = new LocalProcess({
-      name,
-      entry: builtEntry(),
-      args,
-      logFile: join(logDirectory, `${name}.log`),
-    })
+    const job = new LocalProcess({ entry: builtEntry(), args, logFile: join(logDirectory, `${name}.log`) })
     this.#jobs.push(job)
     job.start()
   }

@@ -88,7 +88,7 @@ async function placeVictim(cluster: LocalNodes, position: number, hasLeader: boo
     await cluster.command('chain', 'move-head', 'c0', '--to', members[1]?.name ?? '')
     await cluster.untilWhole()
   }
-  throw new Error(`the leader is not in the chain; logs are in ${cluster.directory}`)
+  throw new Error(`the leader is not in the chain; logs are in ${cluster.options.directory}`)
 }
 
 /** Three members of a quorum store. Its leader stands for the head, and a follower for the middle. */

@@ -50,10 +50,6 @@ export class MeasuredNode extends LocalNode {
     this.storeFile = join(options.path, 'server/chains/c0', DATA_FILE)
   }
 
-  get isRunning(): boolean {
-    return this.pid !== null
-  }
-
   /** Whether it has ended without being told to, as when the kernel kills it for its memory. */
   get hasDied(): boolean {
     return this.#isWanted && !this.isRunning

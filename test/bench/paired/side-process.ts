@@ -41,7 +41,7 @@ const cluster = await startLocalNodes({
   ],
 })
 if (side.chains > 1) await cluster.command('scale', '--chains', `${side.chains}`, '--wait')
-await cluster.untilWhole(side.replicas)
+await cluster.untilWhole({ members: side.replicas })
 const options = { ...cluster.connectOptions, timeoutMs: 30_000, connectTimeoutMs: 30_000 }
 let clients: Client[] = []
 let filled = ''

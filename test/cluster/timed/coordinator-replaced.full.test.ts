@@ -56,7 +56,7 @@ async function replaceVoters(coordinators: Coordinators): Promise<void> {
     return stdout
   }
   const row = (name: string) =>
-    `${name}=${cluster.host(name)}:${cluster.peerPort(name)}:${cluster.port(name)}`
+    `${name}=${cluster.process(name).addressOf('peer-port')}:${cluster.port(name)}`
 
   const writes = new Writes(client)
   await expect.poll(() => writes.count).toBeGreaterThan(20)
