@@ -1,6 +1,5 @@
 /** Runs `catenary node` as real processes, on loopback and free ports. */
 
-import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,6 +8,7 @@ import { pino } from 'pino'
 import { afterEach, beforeEach, expect } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
 import { claimPort } from '../../launcher/free-ports.ts'
+import { LocalProcess } from '../../launcher/local-process.ts'
 import { makeJoinToken } from '../../launcher/node/make-token.ts'
 import type { NodePorts } from '../../launcher/node/node-directory.ts'
 import { NODE_PORT_OPTION_NAMES, NodeDirectory, readTrimmedFile } from '../../launcher/node/node-directory.ts'
@@ -32,7 +32,7 @@ export function useNodes(): void {
   })
   afterEach(async () => {
     for (const each of opened.reverse()) await each.close()
-    await Promise.all(runs.map((run) => run.end('SIGKILL')))
+    await Promise.all(runs.map((run) => run.kill()))
     // A coordinator ends when it has noticed the end of its node.
     await expect.poll(() => readdirSync(root).filter(isCoordinatorRunning)).toEqual([])
     rmSync(root, { recursive: true })
@@ -67,21 +67,15 @@ function keepPortsOf(path: string): void {
 }
 
 /** One run of the program. */
-export class Run {
-  output = ''
+export class Run extends LocalProcess {
   readonly status: Promise<number | null>
-  readonly child: ChildProcess
 
   /** @param setup - commands of a shell, which then becomes the program. */
   constructor(args: readonly string[], setup = ':', program = PROGRAM) {
-    this.child = spawn('sh', ['-c', `${setup}; exec "$@"`, 'sh', process.execPath, program, ...args], {
-      env: { ...process.env, XDG_CONFIG_HOME: root },
-    })
-    for (const stream of [this.child.stdout, this.child.stderr])
-      stream?.on('data', (chunk) => {
-        this.output += chunk
-      })
-    this.status = new Promise((resolve) => this.child.once('close', resolve))
+    const launcher = ['sh', '-c', `${setup}; exec "$@"`, 'sh']
+    super({ entry: program, args, launcher, env: { XDG_CONFIG_HOME: root } })
+    this.start()
+    this.status = this.exited
     const path = args.find((arg) => arg.startsWith('--data='))?.slice('--data='.length)
     if (path !== undefined) this.child.once('exit', () => keepPortsOf(path))
     runs.push(this)
@@ -92,7 +86,7 @@ export class Run {
   }
 
   end(signal: NodeJS.Signals): Promise<number | null> {
-    this.child.kill(signal)
+    this.signal(signal)
     return this.status
   }
 }
