@@ -1,12 +1,18 @@
 /**
- * Tests invalid and oversized commands. Some are sent through the client library, and some over a raw
- * connection that bypasses the library's checks.
+ * These tests only need a running store, so they share one. A test here must cause no fault.
+ *
+ * Most send invalid or oversized commands, through the client library or over a raw connection that bypasses
+ * the library's checks.
  */
 import { describe, expect, test } from 'vitest'
+import { connectOverTransport } from '../../client/connect.ts'
 import { type Client, StoreError } from '../../client/index.ts'
 import { asKey, asMillis, asSessionId, asSessionRequestNumber } from '../../protocol/ids.ts'
+import type { TransportEvents } from '../../protocol/transport.ts'
+import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
 import { memberAt, until } from '../support/cluster.ts'
 import { ENDLESS_COUNT, HUGE_COUNT, rawPayload } from '../support/raw-payload.ts'
+import { startTcpProxy, type TcpProxy } from '../support/tcp-proxy.ts'
 import { besideLoad, bytes, put, RawNativeClient, read, write } from './bad-input-raw-client.ts'
 
 const MIB = 1024 * 1024
@@ -236,4 +242,34 @@ describe('numbers', () => {
     expect(linesOf().length).toBe(before + 1)
     expect(linesOf().at(-1)).toMatch(/expected a count/)
   })
+})
+
+test('a client sends each value once, although its link needs four seconds for all', async () => {
+  const writeCount = 40
+  const value = new Uint8Array(25_000)
+  const servers = world().cluster.clientServers
+  const proxies = new Map<number, TcpProxy>()
+  for (const port of servers.map((server) => Number(server.split(':').at(-1))))
+    proxies.set(port, await startTcpProxy(port, (writeCount * value.length) / 4))
+  let sentBytes = 0
+  const open = (events: TransportEvents) => {
+    const transport = openTcpClientTransport({ self: 'client-1', cluster: 'catenary', events })
+    const [send, setAddress] = [transport.send.bind(transport), transport.setAddress.bind(transport)]
+    transport.send = (to, payload) => {
+      sentBytes += payload.length
+      return send(to, payload)
+    }
+    transport.setAddress = (peer, address) =>
+      setAddress(peer, address && { host: address.host, port: proxies.get(address.port)?.port ?? 0 })
+    return transport
+  }
+  const client = await connectOverTransport({ servers, timeoutMs: 60_000, connectTimeoutMs: 60_000 }, open)
+  try {
+    await client.put('narrow/first', 'opens the session')
+    await Promise.all(Array.from({ length: writeCount }, (_, i) => client.put(`narrow/${i}`, value)))
+    expect(sentBytes / (writeCount * value.length)).toBeCloseTo(1, 1)
+  } finally {
+    await client.close()
+    await Promise.all([...proxies.values()].map((proxy) => proxy.close()))
+  }
 })
