@@ -10,7 +10,10 @@ import { ClusterSecret } from '../../runtime/security/secret.ts'
 import { certificatesOfClusterCa } from '../../runtime/security/tls.ts'
 import { clusterCaFingerprint } from '../../transport/ca-fingerprint.ts'
 import { openTcpServerTransport } from '../../transport/tcp.ts'
+import { useCountedTime } from '../support/counted-time.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
+
+useCountedTime()
 
 const HOST = '127.0.0.1'
 const OURS = new ClusterSecret(Buffer.from('the secret of this cluster'))

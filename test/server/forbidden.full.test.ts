@@ -173,11 +173,10 @@ describe('connect() hears at once', () => {
   }
   for (const [what, { options, message }] of Object.entries(cases))
     test(what, async () => {
-      const begunMs = performance.now()
-      const refused = connected({ ...options, connectTimeoutMs: 60_000 })
+      // The test would time out long before `connect` does.
+      const refused = connected({ ...options, connectTimeoutMs: 1_800_000 })
       await expect(refused).rejects.toMatchObject({ code: 'UNAUTHENTICATED' })
       await expect(refused).rejects.toThrow(message)
-      expect(performance.now() - begunMs).toBeLessThan(30_000)
     })
 
   test('that a password alone says nothing', async () => {

@@ -17,7 +17,7 @@ import { type ListeningTransport, openTcpServerTransport } from '../../transport
 import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { CertificateAuthority, pemOf } from '../support/certificates.ts'
-import { Ear, numbered } from './fabrics.ts'
+import { Ear, numbered, PATIENT_HANDSHAKE } from './fabrics.ts'
 
 const [ours, theirs] = [new CertificateAuthority(), new CertificateAuthority()]
 const MEMBER = ours.sign('/OU=member/CN=n1')
@@ -50,6 +50,7 @@ const files = (more: Partial<TlsFilePaths> = {}): TlsFilePaths => ({
 async function listen(
   tls: TlsFilePaths | null,
   ear: Ear,
+  helloTimeoutMs = PATIENT_HANDSHAKE.helloTimeoutMs,
 ): Promise<ListeningTransport & { tls: ProcessTlsCertificates | null }> {
   const secure = tls === null ? null : new ProcessTlsCertificates(tls, log)
   if (secure !== null) open.push(secure)
@@ -60,6 +61,8 @@ async function listen(
     port: 0,
     events: ear,
     secure,
+    ...PATIENT_HANDSHAKE,
+    helloTimeoutMs,
   })
   open.push(transport)
   return Object.assign(transport, { tls: secure })
@@ -68,7 +71,7 @@ async function listen(
 /** Opens a client, which immediately sends a payload to n1. */
 function dial(to: ListeningTransport, tls: TlsSource | null): { transport: Transport; ear: Ear } {
   const ear = new Ear()
-  const options = { self: 'client-1', cluster: 'test', events: ear }
+  const options = { self: 'client-1', cluster: 'test', events: ear, ...PATIENT_HANDSHAKE }
   const transport = openTcpClientTransport({ ...options, ...(tls !== null && { tls }) })
   open.push(transport)
   transport.setAddress('n1', to.address)
@@ -172,14 +175,12 @@ describe('links over TLS', () => {
   })
 
   test('who says nothing does not keep a listener from closing for long', async () => {
-    const n1 = await listen(files(), ear)
+    // The test would time out long before the silent connection does.
+    const n1 = await listen(files(), ear, 3_600_000)
     const socket = connect({ ...n1.address })
     open.push({ close: () => socket.destroy() })
     await new Promise((resolve) => socket.once('connect', resolve))
-    const start = performance.now()
     await n1.close()
-    // `close` must not wait for the silent connection, which would time out only after 5 s.
-    expect(performance.now() - start).toBeLessThan(4000)
   })
 })
 
