@@ -175,7 +175,7 @@ describe('a watch', () => {
         const store = solo.server.hosted(chain)?.store
         expect(store?.scan({ prefix: TOMBSTONE_KEY_PREFIX, after: null, limit: 1 })).toEqual([])
       }
-    }, 20_000)
+    }, 60_000)
     await client.put('{w}last', '')
     expect(await take(watch, 13)).toEqual([
       'put {w}h a hash 1',

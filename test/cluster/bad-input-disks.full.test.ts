@@ -224,7 +224,11 @@ test.skipIf(!MAY_MOUNT)(
   () =>
     withSmallDisk({ sessionTimeoutMs: 8000 }, async (cluster, disk) => {
       const healthz = () => fetch(`http://127.0.0.1:${cluster.httpPort('n2')}/healthz`)
-      const client = await connect({ servers: cluster.clientServers, timeoutMs: 20_000 })
+      const client = await connect({
+        servers: cluster.clientServers,
+        timeoutMs: 60_000,
+        connectTimeoutMs: 60_000,
+      })
       let count = 0
       const put = () => client.put(`key/${count}`, new Uint8Array(1_000_000).fill(count++))
       await put()

@@ -83,7 +83,7 @@ describe('a cluster with a secret', () => {
     const listed = () => readdirSync(directory, { recursive: true, encoding: 'utf8' })
     // Wait for a store's data file. It is created when the store first flushes to disk, some seconds after
     // the first write.
-    await expect.poll(listed, { timeout: 30_000 }).toContainEqual(expect.stringMatching(/data\.mdb$/))
+    await expect.poll(listed).toContainEqual(expect.stringMatching(/data\.mdb$/))
     const names = listed()
     for (const kind of [/\.wal$/, /n1\.log$/, /all\.backup$/, /identity\.json$/])
       expect(names.some((name) => kind.test(name))).toBe(true)

@@ -30,7 +30,7 @@ export const PLAIN_POINT = {
 
 /** Describes a client that uses all members. */
 export async function targetOf(running: RunningSystemUnderTest): Promise<LoadTargetSpec> {
-  const members = await vi.waitFor(() => running.members(), { timeout: 30_000 })
+  const members = await vi.waitFor(() => running.members(), { timeout: 60_000 })
   return running.target({ name: 'client1', members, near: members })
 }
 

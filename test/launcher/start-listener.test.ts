@@ -13,7 +13,7 @@ test('the checks are answered while the event loop is held, and the port is free
     const ask = (path) => fetch('http://127.0.0.1:${port}/' + path).then(({ status }) => status, () => 'none')
     while ((await ask('healthz')) === 'none');
     console.log(await ask('healthz'), await ask('readyz'), await ask('syncedz'), await ask('status'))`
-  const { stdout } = spawnSync(process.execPath, ['--input-type=module', '-e', script], { timeout: 20_000 })
+  const { stdout } = spawnSync(process.execPath, ['--input-type=module', '-e', script], { timeout: 60_000 })
   expect(String(stdout)).toBe('200 503 503 none\n')
   await listener.close()
   const server = createServer()

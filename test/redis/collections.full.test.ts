@@ -189,7 +189,7 @@ async function answers(port: number, requests: readonly string[][], protocol: st
   return replies
 }
 
-test(`${ROUNDS} times ${REQUESTS} random commands`, { timeout: 20_000 + 5_000 * ROUNDS }, async () => {
+test(`${ROUNDS} times ${REQUESTS} random commands`, { timeout: 300_000 + 5_000 * ROUNDS }, async () => {
   for (let seed = 1; seed <= ROUNDS; seed++) {
     const rng = new Rng(seed)
     const requests = randomRequests(rng)

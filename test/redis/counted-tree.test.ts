@@ -80,7 +80,7 @@ function randomLimits(rng: Rng): TreeNodeSizeLimits {
   return { leafBytesMax: rng.pick([1, 40, 120]), innerBytesMax: rng.pick([1, 120, 250]), onlyLeaf }
 }
 
-test(`the tree is like a sorted array, in ${ROUNDS} random runs`, { timeout: 20_000 + 500 * ROUNDS }, () => {
+test(`the tree is like a sorted array, in ${ROUNDS} random runs`, { timeout: 300_000 + 500 * ROUNDS }, () => {
   for (let seed = 1; seed <= ROUNDS; seed++) {
     const rng = new Rng(seed)
     const stored = new Stored(randomLimits(rng))

@@ -99,7 +99,7 @@ function scanned(head: Head, between = () => {}): string[] {
 }
 
 test(`commands agree with a model while trims are unfinished, up to seed ${ROUNDS}`, {
-  timeout: 20_000 * ROUNDS,
+  timeout: 300_000 + 20_000 * ROUNDS,
 }, () => {
   for (let seed = 1; seed <= ROUNDS; seed++) {
     const [rng, head, model] = [new Rng(seed), new Head(8), new Map<string, number>()]

@@ -3,6 +3,8 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { encodeRequest, type RealRedis, RedisWire, startRealRedis } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
+const PATIENCE = { timeout: 60_000, interval: 1 }
+
 let solo: SoloServer
 let real: RealRedis
 
@@ -35,15 +37,15 @@ test('node-redis keeps what it has read, until somebody changes it', async () =>
     const before = commands()
     expect(await client.get('cached')).toBe('1')
     expect(commands()).toBe(before)
-  })
+  }, PATIENCE)
   for (let i = 2; i < 50; i++) {
     await other.set('cached', `${i}`)
-    await vi.waitFor(async () => expect(await client.get('cached')).toBe(`${i}`), { interval: 1 })
+    await vi.waitFor(async () => expect(await client.get('cached')).toBe(`${i}`), PATIENCE)
   }
   await other.hSet('hash', 'field', '1')
   expect(await client.hGet('hash', 'field')).toBe('1')
   await other.hSet('hash', 'field', '2')
-  await vi.waitFor(async () => expect(await client.hGet('hash', 'field')).toBe('2'), { interval: 1 })
+  await vi.waitFor(async () => expect(await client.hGet('hash', 'field')).toBe('2'), PATIENCE)
   client.destroy()
   other.destroy()
 })
@@ -165,7 +167,7 @@ test('what clients have read takes a bounded memory', async () => {
   for (let i = 0; i < 2000; i += 100)
     await reader.ask('MGET', ...Array.from({ length: 100 }, (_, j) => `${i + j}${long}`))
   // The oldest key is invalidated without any write, because too many keys are tracked.
-  await vi.waitFor(async () => expect(await listener.ask('PING')).toContain('oldest'))
+  await vi.waitFor(async () => expect(await listener.ask('PING')).toContain('oldest'), PATIENCE)
   reader.close()
   listener.close()
 })

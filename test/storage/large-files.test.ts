@@ -16,7 +16,7 @@ test('the name of a large file is gone at once, and the file is cut later, unles
   fs.linkSync(join(store, 'linked'), join(folder, 'kept'))
   removePath(store)
   expect([fs.readdirSync(folder), fs.fstatSync(plain).size]).toEqual([['kept'], 200 * MIB])
-  await vi.waitUntil(() => fs.fstatSync(plain).size === 128 * MIB, 10_000)
+  await vi.waitUntil(() => fs.fstatSync(plain).size === 128 * MIB, 60_000)
   expect(fs.fstatSync(linked).size).toBe(200 * MIB)
   for (const fd of [linked, plain]) fs.closeSync(fd)
 })

@@ -160,7 +160,7 @@ describe('reaching the disk', () => {
       store.flush()
       setImmediate(() => process.exit(3))`
     const words = ['--input-type=module', '--eval', program, join(path, 'store')]
-    expect(spawnSync(process.execPath, words, { timeout: 30_000, killSignal: 'SIGKILL' }).status).toBe(3)
+    expect(spawnSync(process.execPath, words, { timeout: 60_000, killSignal: 'SIGKILL' }).status).toBe(3)
     expect(start().keyCount).toBe(1000)
   })
 

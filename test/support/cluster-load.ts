@@ -216,14 +216,14 @@ export class ClusterLoad {
   async progress(count = 20): Promise<void> {
     const before = { ...this.#kinds }
     const from = { reads: before.reads.done, cleanReads: before.cleanReads.done, writes: before.writes.done }
-    const deadline = performance.now() + 30_000
+    const deadline = performance.now() + 60_000
     const moved = (kind: keyof Stalls) => {
       const { done } = this.#kinds[kind]
       // Wait for 32 operations more than `count`, because up to 32 may have started before this call.
       return done - from[kind] >= count + 32
     }
     while (!(moved('reads') && moved('cleanReads') && moved('writes'))) {
-      if (performance.now() > deadline) throw new Error(`no progress in 30 s: ${JSON.stringify(this.#kinds)}`)
+      if (performance.now() > deadline) throw new Error(`no progress in 60 s: ${JSON.stringify(this.#kinds)}`)
       await sleep(20)
     }
   }

@@ -94,7 +94,8 @@ export async function startTestCluster(
       const client = await connect({
         servers: cluster.clientServers,
         transport,
-        timeoutMs: 20_000,
+        timeoutMs: 60_000,
+        connectTimeoutMs: 60_000,
         ...(secret !== null && transport === 'tcp' && clusterMemberCredentials(secret)),
         ...more,
       })

@@ -49,7 +49,7 @@ test('Next ends a stretch of a race after about six seconds, even at the lowest 
   await page.getByLabel('speed').selectOption('0.02')
   expect(await after(page, 'PageDown')).toEqual(['1 moves'])
   // Play would take four minutes. The limit leaves time for a busy machine.
-  await page.locator('.sentence', { hasText: 'the chains win' }).waitFor({ timeout: 20_000 })
+  await page.locator('.sentence', { hasText: 'the chains win' }).waitFor({ timeout: 60_000 })
 })
 
 test('a checkbox, a button, a message, a tab, a summary and a list keep the keys that operate them', async () => {

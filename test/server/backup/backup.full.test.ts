@@ -522,7 +522,7 @@ test('the only copy names each damaged key that stops a backup, until all are re
   await expect(backUp()).rejects.toThrow(/the data of c0 on n1 is damaged: .* "Damaged data"/)
   expect(lines).toContain('the key "hash" cannot be read, because it is damaged')
   await client.delete('hash')
-  await expect.poll(() => server.hosted(asChainId('c0'))?.store.rowCount, { timeout: 20_000 }).toBe(1)
+  await expect.poll(() => server.hosted(asChainId('c0'))?.store.rowCount).toBe(1)
   await expect(backUp()).rejects.toThrow(/is damaged/)
   expect(lines).toContain('the key "plain" cannot be read, because it is damaged')
   await client.put('plain', 'balance=7')
