@@ -1,4 +1,4 @@
-import { basename, relative } from 'node:path'
+import { relative } from 'node:path'
 import { quoteForShell } from '../../runtime/shell-word.ts'
 import { truncateLongWords } from '../../sim/checker/explain/text.ts'
 import type { SimulationFailure } from '../../sim/result.ts'
@@ -31,7 +31,7 @@ export function replayCommandLine(
  * deliberate bug for mutation testing, must be started by its path.
  */
 export function cliInvocationCommand(script = 'catenary'): string {
-  if (basename(script) !== 'main.js') return 'npx catenary'
+  if (!script.endsWith('.js')) return 'npx catenary'
   const path = relative('', script)
   return `node ${quoteForShell(path.startsWith('..') ? script : path)}`
 }

@@ -23,6 +23,11 @@ describe('flags', () => {
     [['server', '--id', 'n1'], 2, /data/],
     [[...server, '--speed', '9'], 2, /speed/],
     [[...server, '--port', 'abc'], 2, /--port: .*0 to 65535/],
+    [
+      ['sim', '--seed', '1', '--profile', 'slots', '--chains', '1'],
+      2,
+      /--chains cannot be combined with --profile/,
+    ],
     [[...server, '--port', '70000'], 2, /--port: .*0 to 65535; not 70000/],
     [[...server, '--http-port', '-1'], 2, /--http-port: .*0 to 65535; not -1/],
     [[...server, '--session-timeout', '0'], 2, /--session-timeout: .*from 100/],

@@ -16,6 +16,8 @@ test('the command that repeats a seed starts the same program', () => {
   expect(cliInvocationCommand('/usr/lib/node_modules/.bin/catenary')).toBe('npx catenary')
   expect(cliInvocationCommand(resolve('dist/cli/main.js'))).toBe('node dist/cli/main.js')
   expect(cliInvocationCommand('/some where/cli/main.js')).toBe("node '/some where/cli/main.js'")
+  expect(replayCommandLine(7, { profile: 'slots' })).toMatch(/ sim --seed 7 --profile slots$/)
+  expect(cliInvocationCommand('/mutant/cli/bundle-entry.js')).toBe('node /mutant/cli/bundle-entry.js')
   expect(replayCommandLine(7, { faults: ['crash'], clients: 8 })).toMatch(
     / sim --seed 7 --faults crash --clients 8$/,
   )
