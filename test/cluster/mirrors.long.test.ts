@@ -52,7 +52,9 @@ test('no check is stale or fails, while instances and the head are killed', PATI
   /** The newest acknowledged change of each user. */
   const acknowledged = new Array<number>(USERS).fill(0)
   await Promise.all(acknowledged.map((_, user) => roles.put(`${user}`, { may: [], change: 0 })))
-  const instances = await Promise.all(Array.from({ length: 10 }, startInstance))
+  // Each waits for the one before. On a busy machine, ten logins at once outlast the example's timeout.
+  const instances: Instance[] = []
+  while (instances.length < 10) instances.push(await startInstance())
 
   // One more instance checks each user at the moment when a change of it is acknowledged. That read is the
   // most likely to be stale. It often finds its key still dirty, so it does not count for the share from
