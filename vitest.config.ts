@@ -2,8 +2,9 @@ import { existsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, relative, resolve } from 'node:path'
 import { defineConfig, type Plugin, type TestProjectInlineConfiguration } from 'vitest/config'
+import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
-/** The path at which `.ci/run` expects a machine-readable report. */
+/** The path at which `.ci/run` and `npm run test:long` expect a machine-readable report. */
 const report = process.env['CATENARY_TEST_REPORT']
 
 // A developer's own cluster must not be used by a test, so hide the profile and the variables that name one.
@@ -70,11 +71,20 @@ const builtModules: Plugin = {
   },
 }
 
+/** Vitest begins with the largest files. That of the seeds is small and takes longest, so it would end alone. */
+class SeedsFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rank = ({ moduleId }: TestSpecification) => (moduleId.endsWith('/seeds.full.test.ts') ? 0 : 1)
+    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b))
+  }
+}
+
 export default defineConfig({
   plugins: process.env['CATENARY_TEST_BUILT'] === undefined ? [] : [builtModules],
   test: {
     server: { deps: { external: [/\/dist\/.*\.js$/] } },
     pool: 'forks',
+    sequence: { sequencer: SeedsFirst },
     setupFiles: ['test/support/equal-bytes.ts'],
     expect: { poll: { timeout: 60_000 } },
     reporters: report ? ['default', ['json', { outputFile: report }]] : ['default'],
