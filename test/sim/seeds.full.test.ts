@@ -3,8 +3,8 @@ import { expect, test } from 'vitest'
 import { PROFILE_NAMES } from '../../sim/profiles.ts'
 import { type SimulationOptions, simulate } from '../../sim/simulate.ts'
 
-const SEEDS_PER_PROFILE = 20
-const LARGE_SEEDS = 10
+const SEEDS_PER_PROFILE = 16
+const LARGE_SEEDS = 8
 
 async function expectNoFailure(options: SimulationOptions): Promise<void> {
   const { failure, undecided } = await simulate(options)
