@@ -58,7 +58,7 @@ export const simCommand = defineCommand({
   examples: {
     '$0 sim --seed 42': 'one run, and what happened in it',
     '$0 sim --seeds 1000 --workers 2': 'many runs',
-    '$0 sim --profile mirrors --minutes 1': 'small runs that all have mirrors',
+    '$0 sim --profile mirrors --minutes 1': 'small runs with mirrors or caches',
     '$0 sim --minutes 10 --faults crash,partition': 'as many as ten minutes allow',
     '$0 sim --seed 42 --trace | less': 'every event of it',
     '$0 sim --seed 42 --shrink --out failure': 'the fewest faults that still break it',
