@@ -12,7 +12,7 @@ export interface LocalProcessOptions {
   /** Extra environment variables. The child inherits the rest from this process, except for credentials. */
   readonly env?: Readonly<Record<string, string>>
   /**
-   * With a log file, the process appends its output there, and exits even if its parent is killed. Without
+   * The file to which the process appends its output. It then exits even if its parent is killed. Without
    * one, it has only three pipes, like a command in a shell's pipeline.
    */
   readonly logFile?: string
@@ -57,7 +57,7 @@ export class LocalProcess<Options extends LocalProcessOptions = LocalProcessOpti
     return this.isRunning && !this.#paused
   }
 
-  /** What the process has printed in all its starts. */
+  /** The text that the process has printed in all its starts. */
   get output(): string {
     const { logFile } = this.options
     return logFile === undefined ? this.#pipedOutput : readFileSync(logFile, 'utf8')

@@ -48,7 +48,7 @@ const ONE_CHAIN = {
   scrubsOften: false,
 } as const
 
-/** For profiles in which the native clients of the store are not the subject. */
+/** A light load, for profiles in which the native clients of the store are not the subject. */
 const ONE_QUIET_CLIENT = { clients: 1, thinkMs: [50, 1_500] } as const
 
 const MIRRORS = { mirroringClients: 3 } as const
