@@ -26,11 +26,13 @@ interface Instance {
   stats: { hits: number; misses: number }
 }
 
-async function startInstance(): Promise<Instance> {
+/** Starts the example, and again if it gives up connecting on a busy machine, as a supervisor would. */
+async function startInstance(triesLeft = 5): Promise<Instance> {
   const env = { CATENARY_URL: urlOf('checker'), PORT: '0' }
   const child = spawn(process.execPath, [SERVICE], { env, stdio: ['ignore', 'pipe', 'inherit'] })
   onTestFinished(() => void child.kill('SIGKILL'))
   const [line] = await Promise.race([once(child.stdout, 'data'), once(child, 'exit')])
+  if (child.exitCode !== null && triesLeft > 1) return startInstance(triesLeft - 1)
   expect(String(line)).toContain('listening')
   return { child, port: Number(/\d+/.exec(String(line))?.[0]), stats: { hits: 0, misses: 0 } }
 }

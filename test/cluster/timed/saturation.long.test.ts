@@ -7,7 +7,7 @@ import { ClusterLoad } from '../../support/cluster-load.ts'
 import { followChain, SESSION_TIMEOUT_MS } from './follow-chain.ts'
 
 const PATIENCE_MS = 30_000
-const SATURATED_MS = 1000 * Number(process.env['SATURATED_SECONDS'] ?? 600)
+const SATURATED_MS = 600_000
 
 test('no healthy member leaves while all cores are saturated', { timeout: SATURATED_MS + 120_000 }, () =>
   withCluster(
