@@ -209,6 +209,8 @@ export interface ServerRegistration {
    */
   readonly clusterId?: string
   readonly incarnation: Incarnation
+  /** The latest incarnations of the same process, whose sessions have ended. Absent if there is none. */
+  readonly formerIncarnations?: readonly Incarnation[]
   readonly host: string
   readonly port: number
   readonly httpPort: number

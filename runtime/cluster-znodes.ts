@@ -174,6 +174,7 @@ const registrationSchema: Schema<ServerRegistration> = lenientObjectSchema({
   server: serverIdSchema,
   clusterId: optionalIfValid(v.string()),
   incarnation: incarnationSchema,
+  formerIncarnations: optionalIfValid(v.array(incarnationSchema)),
   // Other processes connect to this address, so reject a host or port that a socket would not accept.
   host: v.pipe(v.string(), v.nonEmpty()),
   port: portSchema,

@@ -1,7 +1,6 @@
 import {
   awaitsSecondMember,
   type ChainConfig,
-  hasNeverOwnedSlots,
   lastMembersOf,
   type Member,
   rotateHeadToTail,
@@ -17,6 +16,7 @@ import {
   isServerOfOtherCluster,
   type ManagerClusterView,
   serversDroppedBy,
+  wasNeverUsed,
 } from './view.ts'
 
 /**
@@ -154,7 +154,7 @@ function isReturn(view: ManagerClusterView, before: ChainConfig, member: Member)
     lastMembersOf(before).includes(member.server) &&
     servingMembers(before).every((other) => isOutOfService(view, before, other)) &&
     isMemberAlive(view, member) &&
-    (held === undefined ? hasNeverOwnedSlots(before) : held.epoch >= 1)
+    (held === undefined ? wasNeverUsed(view, before) : held.epoch >= 1)
   )
 }
 

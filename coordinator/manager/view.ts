@@ -1,4 +1,10 @@
-import type { ChainConfig, ServerIncarnation, SlotMove } from '../../protocol/chain-config.ts'
+import {
+  type ChainConfig,
+  hasNeverOwnedSlots,
+  type ServerIncarnation,
+  type SlotMove,
+  servingMembers,
+} from '../../protocol/chain-config.ts'
 import {
   type ClusterOptions,
   desiredChainLength,
@@ -434,4 +440,20 @@ export function once<Value extends object | number | boolean>(compute: () => Val
     value ??= compute()
     return value
   }
+}
+
+/**
+ * Whether a chain has certainly acknowledged no write. Empty disks do not prove that, because they may have
+ * been emptied. But every write passes every serving member, and a process does not forget its data. So a
+ * serving member proves it if it has no data, and has run ever since it got its place.
+ */
+export function wasNeverUsed(view: ManagerClusterView, config: ChainConfig): boolean {
+  if (hasNeverOwnedSlots(config)) return true
+  return servingMembers(config).some(({ server, incarnation }) => {
+    const registration = view.servers.get(server)
+    if (registration === undefined || registration.holds[config.chain] !== undefined) return false
+    // Mutant: emptied-members-begin-anew
+    const hasRunEverSince = registration.formerIncarnations?.includes(incarnation) === true
+    return hasRunEverSince
+  })
 }

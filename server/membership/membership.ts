@@ -38,6 +38,8 @@ import { StatusReportPublisher } from './reports.ts'
 const decoder = new TextDecoder()
 /** How often a server looks whether its registration has changed, or a report must be written again. */
 const REFRESH_MS = 500
+/** How many of its former incarnations a process names in its registration. */
+const FORMER_INCARNATIONS_MAX = 16
 
 export class ClusterMembershipAgent {
   readonly #options: MembershipOptions
@@ -46,6 +48,7 @@ export class ClusterMembershipAgent {
   readonly #logger: ControlPlaneEnvironment['logger']
   readonly #ownTree: ClusterIdentityVerifier
   #incarnation: IncarnationState | null = null
+  #formerIncarnations: Incarnation[] = []
   #closed = false
 
   constructor(options: MembershipOptions) {
@@ -150,6 +153,9 @@ export class ClusterMembershipAgent {
    */
   #onExpired(incarnation: IncarnationState, why: string): void {
     this.#endIncarnation(incarnation)
+    this.#formerIncarnations = [...this.#formerIncarnations, incarnation.number].slice(
+      -FORMER_INCARNATIONS_MAX,
+    )
     if (this.#closed || this.#server.storageError !== null) return
     this.#logger.warn(`${why}: looking for the coordinators of this cluster`)
     this.#inBackground(this.#findTree(() => this.#rejoin()))
@@ -201,6 +207,7 @@ export class ClusterMembershipAgent {
       ...this.#options.registration,
       clusterId: this.#options.clusterId,
       incarnation: incarnation.number,
+      ...(this.#formerIncarnations.length > 0 && { formerIncarnations: this.#formerIncarnations }),
       holds: this.#server.holds,
       ...(this.#server.seen !== undefined && { seen: this.#server.seen }),
       sessionTimeoutMs: incarnation.client.session.timeoutMs,

@@ -10,6 +10,10 @@ export const BREAKABLE_RESTORE_RULES = {
     rule: 'a chain that was down waits until two of its last members are back',
     mutant: { change: () => true, noticed: { story: 'a server that was dropped before' } },
   },
+  'emptied-members-begin-anew': {
+    rule: 'a chain begins anew without data only if one of its empty members has never stopped',
+    mutant: { change: () => true, noticed: { story: 'three emptied members' } },
+  },
   'set-back-node-restores': {
     rule: 'a chain waits for all its last members if one that has returned is damaged or lacks a commit',
     mutant: { change: () => null, noticed: { story: 'an empty member counts' } },

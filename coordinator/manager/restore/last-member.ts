@@ -11,7 +11,6 @@
 import {
   awaitsSecondMember,
   findMember,
-  hasNeverOwnedSlots,
   lastMembersOf,
   protocolVersionOf,
   type ServerIncarnation,
@@ -30,6 +29,7 @@ import {
   isInManagerElectionGracePeriod,
   isMemberAlive,
   longestSessionTimeoutMs,
+  wasNeverUsed,
 } from '../view.ts'
 import { lastMembersBack, whyLastMembersMayBeOld } from './set-back.ts'
 
@@ -182,13 +182,13 @@ const lastMembersAway = ({ config, view }: AssessedChain): ServerId[] =>
   lastMembersOf(config).filter((server) => !view.servers.has(server))
 
 /**
- * Handles a chain that was just added, and whose first members died before they had stored anything. The
- * chain was never used, so it can start again without data.
+ * Handles a new chain whose first members lost their sessions before they had stored anything. The chain was
+ * never used, so it can start again without data.
  */
-function newBeginning({ config }: AssessedChain, back: readonly ServerRegistration[]): Restorer | null {
+function newBeginning({ config, view }: AssessedChain, back: readonly ServerRegistration[]): Restorer | null {
   const [registration] = back
   const beginsAnew =
-    hasNeverOwnedSlots(config) &&
+    wasNeverUsed(view, config) &&
     back.length === lastMembersOf(config).length &&
     back.every(({ holds }) => holds[config.chain] === undefined)
   return beginsAnew && registration !== undefined ? { registration, basis: 'trusted' } : null

@@ -272,6 +272,32 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     await story.mustServe(tail)
   },
 
+  async 'a new chain begins although all its members lost their sessions before they heard of it'() {
+    const story = new Story(replication, 'never')
+    const { cluster } = story
+    cluster.boot()
+    // The steps are so short that no server has read the configuration when its link is cut.
+    for (let step = 0; step < 100_000 && cluster.config(C0) === null; step++) await cluster.seconds(0.0001)
+    for (const server of cluster.servers)
+      for (const coordinator of cluster.coordinators) cluster.cut(server.name, coordinator.name)
+    await cluster.seconds(8)
+    for (const server of cluster.servers) assert.ok(!server.hosted(C0), `${server.name} has heard of it`)
+    cluster.heal()
+    await story.mustServe(...cluster.servers)
+  },
+
+  async 'three emptied members do not begin the chain anew'() {
+    const { story, cluster } = await begin(replication, 6_000)
+    await story.outage()
+    const epoch = cluster.config(C0)?.epoch
+    for (const server of cluster.servers) {
+      server.wipe()
+      server.boot()
+    }
+    await cluster.seconds(10)
+    assert.equal(cluster.config(C0)?.epoch, epoch)
+  },
+
   async 'a member whose session has only expired goes on at once'() {
     const { story, cluster, head, middle, tail } = await begin(replication)
     head.process.pause()
