@@ -48,10 +48,10 @@ const record = existsSync(RECORD) ? JSON.parse(readFileSync(RECORD, 'utf8')) : {
 const revision = describeRevision()
 const running = new Set()
 let isInterrupted = false
-for (const signal of ['SIGINT', 'SIGTERM'])
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
   process.on(signal, () => {
     isInterrupted = true
-    for (const child of running) child.kill(signal)
+    for (const child of running) process.kill(-child.pid, signal)
   })
 
 const due = chosen.filter((check) => !hasPassed(check))
@@ -162,7 +162,8 @@ async function run({ name, words, minutes = 0 }) {
 async function runNode(words, { log, report }) {
   const output = openSync(log, 'w')
   const env = { ...process.env, CATENARY_TEST_BUILT: '1', CATENARY_TEST_REPORT: report }
-  const child = spawn(process.execPath, words, { env, stdio: ['ignore', output, output] })
+  // A process group of its own lets an interruption also reach the processes that the check has started.
+  const child = spawn(process.execPath, words, { env, detached: true, stdio: ['ignore', output, output] })
   closeSync(output)
   running.add(child)
   const [status] = await once(child, 'exit')
