@@ -5,7 +5,6 @@ import type { VersionedValue } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import { asKey, type Key } from '../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../protocol/limits.ts'
-import { describeWaitForUpgrade, mayGoBackToRelease03 } from '../protocol/release-0-3.ts'
 import { unsupportedFeatureMessage } from '../protocol/replication.ts'
 import { badArgumentError, parseKeyArgument, parsePrefixArgument } from './arguments.ts'
 import { type CacheStats, describeCacheRefusal } from './cache-stats.ts'
@@ -115,8 +114,6 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     if (!(bytesMax > 0)) throw badArgumentError(`mirror: bytesMax ${bytesMax}: use a positive number`)
     if (!environment.engine.hasDelegations)
       throw badArgumentError(`mirror: ${unsupportedFeatureMessage('delegations')}`)
-    if (environment.engine.configs.some((config) => !config.removed && mayGoBackToRelease03(config)))
-      throw badArgumentError(describeWaitForUpgrade('A mirror'))
     const mirror = new Mirror(prefix, bytesMax, environment)
     try {
       await mirror.#list(call)

@@ -238,7 +238,7 @@ export class View<Value> {
    *
    * @throws {StoreError} `TOO_LARGE`: the keys do not fit into `bytesMax`. `FORBIDDEN`: the user lacks the
    * grant. `TIMEOUT`: the copy was not complete in time. `BAD_ARGUMENT`: the cluster's replication protocol
-   * has no mirrors, or its upgrade from 0.3.0 is not finished.
+   * has no mirrors.
    *
    * @example
    * const flags = await client.view<{ isOn: boolean }>('flag:').mirror()

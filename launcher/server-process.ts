@@ -9,6 +9,7 @@ import { crashOnBug } from '../client/crash-on-bug.ts'
 import { formatAddress } from '../protocol/address.ts'
 import type { ClusterOptions } from '../protocol/cluster.ts'
 import { asServerId } from '../protocol/ids.ts'
+import { checkEarlierUpgradeIsFinished } from '../protocol/release-0-4.ts'
 import type { ReplicationProtocolName } from '../protocol/replication.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
 import { checkClusterNodeOrSiteName, type TransportEvents } from '../protocol/transport.ts'
@@ -506,6 +507,7 @@ async function beginIncarnation(
 ) {
   const savedState = openSavedClusterState(data)
   const cluster = await clusterOptions(options, environment, savedState.options)
+  if (savedState.options === null) checkEarlierUpgradeIsFinished(cluster)
   data.adoptCluster(cluster.clusterId)
   savedState.learnOptions(cluster)
   await savedState.flush()

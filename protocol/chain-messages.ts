@@ -37,8 +37,7 @@ export type ChainMessage =
       /**
        * Says whether the sender needs a snapshot:
        * - 0 means that its data is complete.
-       * - -1 means that it does, because it is damaged or its last one was interrupted. Release 0.3.0 may
-       * send   the number of that snapshot instead.
+       * - -1 means that it does, because it is damaged or its last one was interrupted.
        * - -2 means that the receiver's last snapshot had the wrong number of rows, and that it needs a new one.
        */
       readonly transfer: number
@@ -225,8 +224,8 @@ export type ChainMessage =
   /** Head to member: the result of the last scrub, which the member stores. */
   | { readonly type: 'scrub-ended'; readonly epoch: Epoch; readonly progress: ScrubProgress }
   /**
-   * Asks another serving member for a row whose value is damaged at the sender. It is sent only in protocol
-   * version 10 or later. A member that does not serve, or whose whole store is damaged, does not reply.
+   * Asks another serving member for a row whose value is damaged at the sender. A member that does not serve,
+   * or whose whole store is damaged, does not reply.
    */
   | { readonly type: 'row-request'; readonly epoch: Epoch; readonly row: RowId }
   /**

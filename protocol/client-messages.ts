@@ -57,7 +57,7 @@ export type ClientToServerMessage =
   | { readonly type: 'returned'; readonly call: number; readonly chain: ChainId; readonly key: Key }
   /**
    * Asks a member other than the head for an `early-answer` to each later write of a session, or ends that.
-   * It is sent only if the map has `answersEarly`, and the chain uses version 10 of the protocol. There is no
+   * It is sent only if the map has `answersEarly`. There is no
    * reply. A member ignores it unless it serves and the sender owns the session, and forgets it when it stops
    * serving or the connection breaks.
    */

@@ -197,7 +197,7 @@ export interface ChangefeedCommand {
    */
   readonly lastMove?: number
   /**
-   * Set by a mirror, and only if the chain uses version 10 of the protocol. A change of a collection then
+   * Set by a mirror. A change of a collection then
    * appears as a write of its root.
    */
   readonly mirror?: MirrorRequest

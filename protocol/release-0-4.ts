@@ -23,3 +23,18 @@ export const mayGoBackToRelease04 = (options: Pick<ClusterOptions, 'protocolVers
  */
 export const describeWaitForUpgrade = (feature: string): string =>
   `${feature} needs a format that 0.4.0 cannot read, so it waits for \`catenary upgrade finish\``
+
+/** Tells an operator what to do about a cluster that still has the formats of the release before 0.4.0. */
+export const FINISH_EARLIER_UPGRADE =
+  'The upgrade from 0.3.0 to 0.4.0 must be finished first: run 0.4.0 on all nodes, and then its `catenary upgrade finish`. ' +
+  '"Upgrading" in docs/OPERATIONS.md has the steps.'
+
+/**
+ * Checks the cluster that an empty directory is about to join. Other directories are refused by their format.
+ *
+ * @throws {Error} if a node of that cluster may still run the release before 0.4.0.
+ */
+export function checkEarlierUpgradeIsFinished(options: Pick<ClusterOptions, 'protocolVersion'>): void {
+  if (protocolVersionOf(options) < RELEASE_0_4_PROTOCOL_VERSION)
+    throw new Error(`this build cannot join the cluster. ${FINISH_EARLIER_UPGRADE}`)
+}

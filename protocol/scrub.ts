@@ -77,7 +77,7 @@ export const scrubProgressSchema = v.object({
   until: v.exactOptional(v.nullable(cursorSchema)),
   /** Number of rows that this scrub has read. */
   rows: countSchema,
-  /** The members that have taken part. Absent before the first range, and in release 0.3.0. */
+  /** The members that have taken part. Absent before the first range. */
   readers: v.exactOptional(v.array(serverIdSchema)),
   /** Each of the `readers` that has missed ranges has one span here, which encloses them. */
   gaps: v.exactOptional(

@@ -134,7 +134,7 @@ const scrubStatusSchema = v.object({
   /** The number of rows that the scrub has read, and about how much of it is done, from 0 to 1. */
   rows: number,
   share: number,
-  /** How much of the store's file it has read from the device. Release 0.3.0 reads none. */
+  /** How much of the store's file it has read from the device. */
   deviceBytes: optional(number),
   beganAtWallMs: number,
   /** When the last whole scrub ended, or 0 if none has. */

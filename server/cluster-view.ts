@@ -5,7 +5,6 @@ import type { ClusterMap, ServerAddressAndLocation, ServerRegistration } from '.
 import { keysOfCommand } from '../protocol/command-keys.ts'
 import type { ChangefeedCommand, Failure, ReadCommand, WriteCommand } from '../protocol/commands.ts'
 import type { ChainId, Key, ServerId } from '../protocol/ids.ts'
-import { mayGoBackToRelease03 } from '../protocol/release-0-3.ts'
 import {
   findUnsupportedFeature,
   type ReplicationProtocolTraits,
@@ -196,9 +195,7 @@ export class ClusterView {
   }
 
   get map(): ClusterMap {
-    // Servers of 0.3.0 name no generation, so a client that had seen one would ignore them.
-    const options = this.#savedState?.options
-    const generation = options && !mayGoBackToRelease03(options) ? options.generation : undefined
+    const generation = this.#savedState?.options?.generation
     if (this.#map?.generation !== generation) this.#map = null
     this.#map ??= {
       clusterId: this.#clusterId,

@@ -8,7 +8,6 @@
  */
 import type { Failure, VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, NO_SEQ, type RowId, type ServerId } from '../../protocol/ids.ts'
-import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import { newFailure } from '../commands/validation.ts'
 import type { ReplicaEvent, ReplicaOutbox } from '../events.ts'
 import type { Replica } from '../state.ts'
@@ -47,24 +46,8 @@ export function onDamagedRow(
     reply: null,
     pausedUntil: asMillis(0),
   })
-  if (markStoreIfRowsCannotBeRepaired(replica, out)) return
   storeDamagedRows(replica)
   out.reportRow?.(row, 'damaged')
-}
-
-/**
- * Marks the whole store for a damaged row if a member may run release 0.3.0, which supplies no single rows.
- *
- * @returns whether it has done so.
- */
-export function markStoreIfRowsCannotBeRepaired(
-  { config, damagedRows }: Replica,
-  out: ReplicaOutbox,
-): boolean {
-  const [first] = damagedRows.values()
-  if (first === undefined || config === null || !mayGoBackToRelease03(config)) return false
-  out.reportDamage?.(first.reason)
-  return true
 }
 
 export function storeDamagedRows({ store, damagedRows }: Replica): void {

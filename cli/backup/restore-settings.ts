@@ -1,7 +1,6 @@
 /** Decides which settings of a backup a cluster takes. */
 
 import type { ClusterOptions } from '../../protocol/cluster.ts'
-import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { placementMemberCount, placementToText } from '../../protocol/site-placement.ts'
 import { describeDurabilityReduction } from '../options/weaker-durability.ts'
@@ -65,8 +64,7 @@ export function planSettings(saved: SavedSettings, target: RestoreTarget): Setti
 
   const { coordinators = 3 } = old
   if (coordinators !== (now.coordinators ?? 3) && saved.hasNodes) {
-    if (target.hasNodes && target.servers.length >= coordinators && !mayGoBackToRelease03(now))
-      Object.assign(change, { coordinators })
+    if (target.hasNodes && target.servers.length >= coordinators) Object.assign(change, { coordinators })
     else leave(`coordinators ${coordinators}`, 'see `catenary scale --coordinators`')
   }
   // A cluster without nodes has no settings for their ports, so its backup says nothing about them.

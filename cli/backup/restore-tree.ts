@@ -6,7 +6,6 @@ import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import { CLUSTER_QUOTA_PATH } from '../../coordinator/manager-process/quota-guard.ts'
 import { readClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
-import { describeWaitForUpgrade, mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import { nullIfNoNode } from '../../runtime/cluster-session.ts'
 import {
   CLUSTER_ZNODE_PATHS,
@@ -43,7 +42,6 @@ const savedText = (saved: SavedTree, path: string) =>
 /** Makes later fencing tokens greater than all of the old cluster (coordinator/process/zxid-floor.ts). */
 export async function raiseFencingTokens(client: CoordinatorClient, saved: SavedTree): Promise<void> {
   const path = CLUSTER_ZNODE_PATHS.zxidFloor
-  const { options } = await repeatUntilAnswered(() => readClusterMetadata(client))
   const oldFloor = zxidFloorFromText(savedText(saved, path)) ?? 0
   let floor = 1000 * Math.max(Date.now(), Date.parse(saved.head.begunAt) || 0)
   if (floor <= oldFloor) {
@@ -56,16 +54,13 @@ export async function raiseFencingTokens(client: CoordinatorClient, saved: Saved
     if ((await client.exists(path)) === null) await client.create(path, String(floor))
     else await client.setData(path, String(floor))
   })
-  const danger = 'fencing tokens may be below those of the old cluster, and fenced writes may be refused'
-  if (mayGoBackToRelease03(options))
-    return warn(`${describeWaitForUpgrade('raising the zxid')}. Until then, ${danger}`)
   for (let polls = 0; polls < RAISE_POLLS; polls++) {
     await repeatUntilAnswered(() => client.sync(path))
     if (client.session.lastZxid >= floor) return
     await sleep(POLL_MS)
   }
   warn(
-    `the coordinators have not raised their zxid, which Apache ZooKeeper cannot do. So ${danger}. Reset the tokens that your applications have stored`,
+    'the coordinators have not raised their zxid, which Apache ZooKeeper cannot do. So fencing tokens may be below those of the old cluster, and fenced writes may be refused. Reset the tokens that your applications have stored',
   )
 }
 

@@ -2,10 +2,8 @@
 
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { readClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { type AccessGrant, grantFromText, grantToText } from '../../protocol/access.ts'
 import { escapeLine } from '../../protocol/escape-text.ts'
-import { describeWaitForUpgrade, mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import { CLUSTER_ZNODE_PATHS, userZnodePath } from '../../runtime/cluster-znodes.ts'
 import {
   GRANTS_PER_USER_MAX,
@@ -122,7 +120,7 @@ export async function listUsers(client: CoordinatorClient): Promise<readonly Lis
 export async function addUser(client: CoordinatorClient, name: string, znode: UserZnode): Promise<void> {
   await client.ensurePath(CLUSTER_ZNODE_PATHS.users)
   try {
-    await client.create(userZnodePath(name), await jsonOf(client, znode))
+    await client.create(userZnodePath(name), jsonOf(znode))
   } catch (error) {
     if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
     throw new Error(
@@ -153,7 +151,7 @@ export async function changeUser(
       )
     const next = change(znode)
     try {
-      await client.setData(userZnodePath(name), await jsonOf(client, next), stat.version)
+      await client.setData(userZnodePath(name), jsonOf(next), stat.version)
       return next
     } catch (error) {
       if (!isCoordinatorError(error, 'BAD_VERSION')) throw error
@@ -170,11 +168,7 @@ export async function removeUser(client: CoordinatorClient, name: string): Promi
 }
 
 /** @throws {UsageError} servers would not accept this user. */
-async function jsonOf(client: CoordinatorClient, znode: UserZnode): Promise<string> {
-  // A server of 0.3.0 would refuse the whole user.
-  const needsUpgrade = znode.grants.some(({ mayCache }) => mayCache)
-  if (needsUpgrade && mayGoBackToRelease03((await readClusterMetadata(client)).options))
-    throw new Error(describeWaitForUpgrade('The grant read+cache'))
+function jsonOf(znode: UserZnode): string {
   const json = userToJson(znode)
   if (userFromJson(json) !== null) return json
   throw new UsageError(

@@ -62,9 +62,7 @@ export const loginCommand = defineCommand({
       `Commands now use the store at ${settings.servers.join(',')}${who}. Saved in ${loginProfilePath()}.`,
     )
     if (fingerprint !== null)
-      printToStdout(
-        `Its CA is pinned. Clients that are newer than 0.3.0 pin it with ?fingerprint=${fingerprint} in their URL.`,
-      )
+      printToStdout(`Its CA is pinned. Clients pin it with ?fingerprint=${fingerprint} in their URL.`)
     for (const name of ['CATENARY_URL', 'CATENARY_SERVERS', 'CATENARY_COORDINATOR'])
       if (process.env[name])
         printToStderr(`catenary: ${name} is set, and overrides the profile: unset it to use the profile`)
@@ -76,7 +74,7 @@ const withPassword = async (settings: ConnectionSettings): Promise<ConnectionSet
     ? settings
     : { ...settings, password: await askPassword(settings.user) }
 
-/** Makes the paths absolute. The profile pins the CA itself, so 0.3.0 finds no fingerprint in its URL. */
+/** Makes the paths absolute. The profile pins the CA itself, so its URL needs no fingerprint. */
 const savedTlsOptions = ({ servername, fingerprint: _, ...paths }: UrlTlsOptions): UrlTlsOptions => ({
   ...Object.fromEntries(Object.entries(paths).map(([name, path]) => [name, resolve(path)])),
   ...(servername !== undefined && { servername }),

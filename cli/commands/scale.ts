@@ -10,7 +10,6 @@ import {
 import { readClusterNodes } from '../../launcher/cluster/nodes.ts'
 import { type ClusterOptions, COORDINATOR_COUNTS, desiredChainLength } from '../../protocol/cluster.ts'
 import { asChainId } from '../../protocol/ids.ts'
-import { describeWaitForUpgrade, mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { createPendingSlotMovesDescriber, requestChainCount } from '../cluster/scale-chains.ts'
 import { waitForClusterState } from '../cluster/wait-for.ts'
@@ -100,10 +99,7 @@ async function scaleCoordinators(
     throw new Error(
       '--coordinators is for `catenary node`. For separate processes, see `catenary coordinator add`',
     )
-  await changeClusterOptions(client, (now) => {
-    if (mayGoBackToRelease03(now)) throw new Error(describeWaitForUpgrade('Another number of coordinators'))
-    return change
-  })
+  await changeClusterOptions(client, () => change)
   printToStdout(`${coordinators} nodes will run a coordinator`)
   if (nodes.length < coordinators)
     printToStderr(`the cluster has ${nodes.length} of these nodes: it continues when you add more`)

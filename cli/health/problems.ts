@@ -287,8 +287,7 @@ function coordinatorProblems(
             ? `the coordinators are not redundant: that needs ${VOTERS_MIN} voting members, not ${voters}. Add a node or a coordinator`
             : `only ${voters} of ${wanted} coordinators vote: if this lasts, add a node, or run \`catenary scale --coordinators 3\``,
           ...(coordinators.length < wanted ? idle : []).map(
-            ({ name }) =>
-              `${name} runs no coordinator: it starts one unless it is drained, or waits for \`catenary upgrade finish\``,
+            ({ name }) => `${name} runs no coordinator: it starts one unless it is drained`,
           ),
         ]
       : []),

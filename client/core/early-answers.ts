@@ -8,7 +8,6 @@
  */
 import type { EarlyAnswer } from '../../protocol/client-messages.ts'
 import type { ChainId, ServerId, SessionId } from '../../protocol/ids.ts'
-import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import type { ClientOutbox } from './events.ts'
 import type { ServerHealthTracker } from './health.ts'
 import type { ClientLimits } from './limits.ts'
@@ -171,8 +170,7 @@ export class EarlyAnswers {
     const before = chain.registration?.server
     // A server that has left the chain may be dead, and has forgotten its listeners anyway.
     this.#end(chain, others.some((member) => member.server === before) ? out : null)
-    const isOffered = state.routing.answersEarly && !mayGoBackToRelease03(config)
-    if (server === undefined || !isOffered || state.health.isSuspect(server)) {
+    if (server === undefined || !state.routing.answersEarly || state.health.isSuspect(server)) {
       chain.score = 0
       return
     }

@@ -12,9 +12,7 @@ import { admittedDirectory, NO_DIRECTORY, notePeerDirectory } from '../raft/dire
 import type { RaftMemberId } from '../raft/ids.ts'
 import type { RaftMessageType } from '../raft/messages.ts'
 import type { RaftNodeState } from '../raft/state.ts'
-import type { ZnodeTree } from '../znodes/tree.ts'
 import type { CoordinatorMessage, CoordinatorMessageBatch } from './peer-messages.ts'
-import { countsAsRelease03Member } from './release-0-3.ts'
 import { type AdmissionProblem, describeAdmissionProblem } from './status.ts'
 
 /** A message without effect. It is sent for the sake of its payload's header, or to make a transport dial. */
@@ -70,17 +68,17 @@ export class AdmissionGuard {
     return this.#raft.log.last === 0 && !this.#hasMetEnsemble
   }
 
-  /** @param own - our ensemble's id (empty if unknown), our tree, and whether our log lists the sender. */
+  /** @param own - our ensemble's id (empty if unknown), and whether our log lists the sender. */
   screen(
     from: RaftMemberId,
     batch: CoordinatorMessageBatch,
-    own: { readonly ensembleId: string; readonly tree: ZnodeTree; readonly isSenderMember: boolean },
+    own: { readonly ensembleId: string; readonly isSenderMember: boolean },
   ): ScreenedBatch {
     const raft = this.#raft
     const { ensembleId, directories } = batch
     if (directories !== undefined) notePeerDirectory(raft, from, directories.sender)
     if (ensembleId !== '') this.#hasMetEnsemble = true
-    const isSenderAdmitted = this.#isAdmitted(from, batch, own.tree)
+    const isSenderAdmitted = this.#isAdmitted(from, batch)
     const isSenderNew = own.ensembleId !== '' && ensembleId === ''
     // Emptied members may be founding another ensemble, whose entries must not get into our log.
     if (isSenderNew && !(isSenderAdmitted && own.isSenderMember))
@@ -108,15 +106,11 @@ export class AdmissionGuard {
     }
   }
 
-  #isAdmitted(
-    from: RaftMemberId,
-    { ensembleId, directories }: CoordinatorMessageBatch,
-    tree: ZnodeTree,
-  ): boolean {
+  #isAdmitted(from: RaftMemberId, { directories }: CoordinatorMessageBatch): boolean {
     const admitted = admittedDirectory(this.#raft, from)
     // Mutant: emptied-member-counts
     if (admitted === null || admitted === directories?.sender) return true
-    if (directories === undefined) return countsAsRelease03Member(ensembleId, tree)
+    if (directories === undefined) return false
     if (admitted !== NO_DIRECTORY && this.#loggedDirectories.get(from) !== directories.sender) {
       this.#loggedDirectories.set(from, directories.sender)
       this.#logger.warn(

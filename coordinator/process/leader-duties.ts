@@ -13,7 +13,6 @@ import type { CoordinatorMemberEnvironment } from './member-environment.ts'
 import type { CoordinatorMemberSettings } from './options.ts'
 import type { RaftHost } from './raft-host.ts'
 import { EnsembleReconfigurer, mayChangeMembers } from './reconfigurer.ts'
-import { isUpgradeFinished } from './release-0-3.ts'
 import type { LeaderSessionExpirer } from './session-keeper.ts'
 import type { CoordinatorStateMachine } from './state-machine.ts'
 import { dueZxidFloor } from './zxid-floor.ts'
@@ -147,7 +146,7 @@ export class LeaderBackgroundTasks {
     // Until the ensemble has its id, a member of another one could not be told from a new one.
     if (machine.ensemble === null) return null
     if (namesDirectories(members)) return withNextDirectory(raftHost.raft)
-    return isUpgradeFinished(machine.tree) ? withKnownDirectories(raftHost.raft, members) : null
+    return withKnownDirectories(raftHost.raft, members)
   }
 
   /** Applies the ports that `storePorts` was given, once. */

@@ -222,11 +222,7 @@ export class CoordinatorMember {
     const isFormerMember = own !== '' && this.#settings.members.some(({ id }) => id === from)
     if (!isMember && !mayKnowMore && !isFormerMember)
       throw new FrameError('it is not a member of this ensemble')
-    const screened = this.#admission.screen(from, batch, {
-      ensembleId: own,
-      tree: this.tree,
-      isSenderMember: isMember,
-    })
+    const screened = this.#admission.screen(from, batch, { ensembleId: own, isSenderMember: isMember })
     for (const message of screened.messages)
       if (isMember || message.type === 'raft' || message.type === 'address')
         this.#onPeerMessage(from, message, screened.isRefraining)

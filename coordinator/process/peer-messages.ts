@@ -59,7 +59,7 @@ export interface CoordinatorPayloadHeader {
    * ignored.
    */
   readonly ensembleId: string
-  /** Absent if the sender runs release 0.3.0. */
+  /** A sender that leaves this out is not admitted. */
   readonly directories?: PayloadDirectories
 }
 
@@ -68,7 +68,7 @@ export interface CoordinatorMessageBatch extends CoordinatorPayloadHeader {
   readonly messages: readonly CoordinatorMessage[]
 }
 
-/** The directories are further items of a leading, empty `heard`, where an older release skips them. */
+/** The directories are further items of a leading, empty `heard`. */
 export function encodeCoordinatorMessageBatch(
   ensembleId: string,
   arrays: readonly (readonly unknown[])[],

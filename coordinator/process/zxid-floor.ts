@@ -11,7 +11,6 @@
  */
 import { CLUSTER_ZNODE_PATHS, zxidFloorFromText } from '../../runtime/cluster-znodes.ts'
 import type { ZnodeTree } from '../znodes/tree.ts'
-import { isUpgradeFinished } from './release-0-3.ts'
 
 const TEXT = new TextDecoder()
 
@@ -19,5 +18,5 @@ const TEXT = new TextDecoder()
 export function dueZxidFloor(tree: ZnodeTree): number | null {
   const data = tree.nodes.get(CLUSTER_ZNODE_PATHS.zxidFloor)?.data
   const floor = zxidFloorFromText(TEXT.decode(data ?? undefined))
-  return floor !== null && floor > tree.zxid && isUpgradeFinished(tree) ? floor : null
+  return floor !== null && floor > tree.zxid ? floor : null
 }

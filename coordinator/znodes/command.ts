@@ -62,7 +62,7 @@ export type ZnodeCommandOp =
    * are reachable.
    */
   | { readonly type: 'abandon-reconfig' }
-  /** The entry gets at least the zxid `floor`, and later entries count on from it. Needs protocol version 10. */
+  /** The entry gets at least the zxid `floor`, and later entries count on from it. */
   | ({ readonly type: 'raise-zxid' } & RecordOfLayout<typeof FLOOR>)
   | { readonly type: 'noop' }
 

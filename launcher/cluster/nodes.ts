@@ -10,7 +10,7 @@ export interface ClusterNode {
   readonly name: string
   readonly number: number
   readonly host: string
-  /** Absent if release 0.3.0 has written the roster. */
+  /** The client port. An old record of the roster may lack it. */
   readonly port?: number | undefined
   /** The client address of its coordinator, or null if it runs none. */
   readonly coordinator: string | null

@@ -18,7 +18,6 @@ import {
 import { ENSEMBLE_CONFIG_PATH } from '../../coordinator/znodes/reconfig.ts'
 import { bracketedHost } from '../../protocol/address.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
@@ -155,11 +154,7 @@ export class EnsembleReconciler {
     return step === null
   }
 
-  async #take(
-    step: EnsembleReconcileAction,
-    { rows, options }: EnsembleView,
-    version: number,
-  ): Promise<void> {
+  async #take(step: EnsembleReconcileAction, { rows }: EnsembleView, version: number): Promise<void> {
     const { client, directory, child, say } = this.#parts
     switch (step.type) {
       case 'add':
@@ -190,7 +185,7 @@ export class EnsembleReconciler {
       case 'retire': {
         await child.stop()
         const aside = directory.setCoordinatorAside()
-        directory.update({ coordinator: mayGoBackToRelease03(options) ? 'removed' : 'none' })
+        directory.update({ coordinator: 'none' })
         if (aside !== null)
           say(
             `This node's coordinator was removed from the ensemble, and has stopped. Its files are in ${aside}.`,

@@ -6,7 +6,6 @@ import type { EnsembleMember } from '../../coordinator/process/options.ts'
 import type { EnsembleConfigLine } from '../../coordinator/znodes/ensemble-rows.ts'
 import { unbracketedHost } from '../../protocol/address.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
-import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import type { PersistedNodeState } from './node-directory.ts'
 import { coordinatorIdForNode, type NodeRoster, serverIdForNode } from './roster.ts'
 
@@ -39,7 +38,7 @@ export type LocalNodeInfo = Pick<PersistedNodeState, 'host' | 'ports' | 'coordin
 export interface EnsembleView {
   readonly rows: readonly EnsembleConfigLine[]
   readonly roster: NodeRoster
-  readonly options: Pick<ClusterOptions, 'coordinators' | 'protocolVersion'>
+  readonly options: Pick<ClusterOptions, 'coordinators'>
   /** The names of the data servers that have a session, and of those that an operator has drained. */
   readonly registered: readonly string[]
   readonly drained: readonly string[]
@@ -54,10 +53,7 @@ export function chooseEnsembleReconcileAction(
   const own = rows.find(
     (row) => row.number === node.number && (hasMoved || hasPortConflictWithNode(node, row)),
   )
-  // A node's next coordinator differs from the former one only in the id of its directory
-  // (raft/directories.ts).
-  const mayRenew = !mayGoBackToRelease03(options)
-  if (node.coordinator === 'removed') return mayRenew && own === undefined ? { type: 'retire' } : null
+  if (node.coordinator === 'removed') return own === undefined ? { type: 'retire' } : null
   // An observer that an operator has added belongs to no node. It is neither counted nor promoted.
   const members = rows.filter((row) => row.role === 'participant' || isCoordinatorInRoster(row, roster))
   const wanted = options.coordinators ?? ENSEMBLE_SIZE
@@ -72,7 +68,7 @@ export function chooseEnsembleReconcileAction(
   if (hasMoved && !isSameCoordinator(configLineToEnsembleMember(own), coordinatorOfNode(node)))
     return { type: 'move', role: own.role }
   if (node.coordinator === 'none') return { type: 'start' }
-  if (node.hasLostCoordinator) return mayRenew ? { type: 'remove', number: node.number } : null
+  if (node.hasLostCoordinator) return { type: 'remove', number: node.number }
   if (members.length > wanted && options.coordinators !== undefined) return removeSurplus(view, members)
   // Two voters would stop if either of them failed, which is worse than one. So the second waits for the
   // third, and the fourth for the fifth.

@@ -38,7 +38,7 @@ export type JoinDecision = SchemaOutput<typeof verdictSchema>
 const verdictSchema = v.union([
   v.object({
     secret: v.string(),
-    /** The name of the cluster in its tokens. Release 0.3.0 does not send it. */
+    /** The name of the cluster in its tokens. */
     cluster: v.exactOptional(v.string()),
     clusterId: v.nullable(v.string()),
     coordinators: coordinatorListSchema,

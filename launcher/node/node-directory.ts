@@ -85,7 +85,7 @@ const stateSchema = v.object({
   secretHash: v.optional(v.string()),
   /**
    * `founding`: the coordinator creates the ensemble. `member`: the ensemble has had this node's coordinator
-   * in its configuration. `removed`: it was removed, and the next one waits for the end of an upgrade.
+   * in its configuration. `removed`: it was removed from the ensemble.
    */
   coordinator: v.picklist(['none', 'founding', 'member', 'removed']),
   /** The ensemble, as last seen. A restart needs no other address. */

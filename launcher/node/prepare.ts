@@ -6,7 +6,9 @@
 import { randomBytes, randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { readClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import { formatAddress } from '../../protocol/address.ts'
+import { checkEarlierUpgradeIsFinished } from '../../protocol/release-0-4.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { type Binding, checkBoundPorts, replicaPortFor } from '../../runtime/binding.ts'
 import type { Logger } from '../../runtime/logger.ts'
@@ -426,12 +428,16 @@ async function joinCluster(
   const access = { ...deriveZnodeAuthAndAcl(secret), ...(tls && { tls: tls.dial }) }
   const cluster = await withTemporarySession(
     { members: coordinators, clusterId, access, timeoutMs: COORDINATORS_MS },
-    readEnsembleAndRoster,
+    async (client) => ({
+      ...(await readEnsembleAndRoster(client)),
+      options: (await readClusterOptions(client))?.options,
+    }),
   )
   if (cluster === null)
     throw new JoinTargetUnreachableError(
       `the coordinators ${coordinatorClientAddresses(coordinators).join(', ')} have not answered in ${COORDINATORS_MS / 1000} s. A majority of them must run, and this machine must reach them`,
     )
+  if (cluster.options) checkEarlierUpgradeIsFinished(cluster.options)
   const holder = cluster.config.rows.find((row) => hasPortConflictWithNode(listening, row))
   if (holder !== undefined) {
     const id = serverIdForNode(holder.number)

@@ -52,7 +52,7 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
       const { host, ports, isNew } = directory.state
       const role = isMember(status) ? '' : ', as a spare'
       say(`Node ${status.server} is ready at ${formatAddress({ host, port: ports.port })}${role}.`)
-      if (isNew) say(welcomeText(parts, status))
+      if (isNew) say(welcomeText(parts))
       try {
         directory.update({ isNew: false })
       } catch {

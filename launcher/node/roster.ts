@@ -22,7 +22,7 @@ const rosterSchema = v.array(
     number: positiveCountSchema,
     id: v.string(),
     host: v.string(),
-    /** The client port, which tells the nodes of one machine apart. Release 0.3.0 does not keep it. */
+    /** The client port, which tells the nodes of one machine apart. An old record may lack it. */
     port: v.optional(portSchema),
     isRemoved: v.optional(v.boolean()),
     /** Whether the removed node has confirmed that its directory no longer has the secret. */

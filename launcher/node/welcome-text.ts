@@ -2,8 +2,6 @@
 
 import { formatStoreUrl } from '../../client/url.ts'
 import { formatAddress } from '../../protocol/address.ts'
-import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
-import type { DataServerStatus } from '../../protocol/status.ts'
 import { quoteForShell } from '../../runtime/shell-word.ts'
 import { type NodeDirectory, readTrimmedFile } from './node-directory.ts'
 import { hasExpired } from './token.ts'
@@ -21,13 +19,15 @@ export interface WelcomeOptions {
 }
 
 /** Only the first node has the passwords, and shows one only here. */
-export function welcomeText(
-  { directory, isLoopback, hasPeers, isRedisProxy, showsToken }: WelcomeOptions,
-  { cluster }: DataServerStatus,
-): string {
+export function welcomeText({
+  directory,
+  isLoopback,
+  hasPeers,
+  isRedisProxy,
+  showsToken,
+}: WelcomeOptions): string {
   const { host, ports, number, usesTls, tlsFiles, firstTokens } = directory.state
-  // The clients of 0.3.0 refuse a URL with a fingerprint.
-  const fingerprint = cluster === null || mayGoBackToRelease03(cluster) ? null : directory.caFingerprint
+  const fingerprint = directory.caFingerprint
   const files = {
     ...(fingerprint !== null && { fingerprint }),
     ...(tlsFiles?.ca && { ca: tlsFiles.ca }),

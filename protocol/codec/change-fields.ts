@@ -13,7 +13,7 @@ import { readKeyField, readLogPosition, writeKeyField, writeLogPositions } from 
 import type { FieldWriter } from './field-writer.ts'
 import type { FieldReader } from './fields.ts'
 
-/** Follows a request for changes. A server of 0.3.0 would send the wrong changes, so it is required. */
+/** Follows a request for changes. A server that skipped it would send the wrong changes, so it is required. */
 export const MIRROR_REQUEST: AddedMessageField<MirrorRequest> = {
   tag: 0,
   isRequired: true,

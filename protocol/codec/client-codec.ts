@@ -120,7 +120,7 @@ const SERVER = {
   'early-answer': 13,
 } as const
 
-/** Follows the value of a read of one key. A client of 0.3.0 skips it. */
+/** Follows the value of a read of one key. */
 const CLEAN_AT: AddedMessageField<ServerId> = {
   tag: 0,
   isRequired: false,
@@ -136,7 +136,7 @@ const CACHE_REFUSAL: AddedMessageField<CacheRefusal | undefined> = {
   read: (reader) => CACHE_REFUSALS[reader.byte()], // a later release may know other reasons
 }
 
-/** Follows a read-only program that asks for a delegation. A server of 0.3.0 skips it, and grants none. */
+/** Follows a read-only program that asks for a delegation. */
 const DELEGATE: AddedMessageField<true> = { tag: 0, isRequired: false, write() {}, read: () => true }
 
 const STRONG = { type: 'strong' } as const

@@ -11,7 +11,6 @@ import {
 } from '../../protocol/broadcast-messages.ts'
 import type { Failure } from '../../protocol/commands.ts'
 import { asChainId, type ServerId } from '../../protocol/ids.ts'
-import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import { LOCAL_REQUEST_DEADLINE_MS, tryAgainFailure } from '../clients/local-calls.ts'
 import type { DataServer } from '../data-server.ts'
 import type { BroadcastDriver } from './peers.ts'
@@ -58,8 +57,8 @@ export class ServerBroadcast implements BroadcastDriver {
   readonly #server: DataServer
   readonly #chain: BroadcastChain
   /**
-   * Whether messages pass down the first chain. Servers of 0.3.0 do not know that way, and a protocol with
-   * fixed members would wait for a dead one. There, a message goes straight to each server, at most once.
+   * Whether messages pass down the first chain. A protocol with fixed members would wait for a dead one.
+   * There, a message goes straight to each server, at most once.
    */
   #isOrdered = false
   readonly #waiting: Request[] = []
@@ -181,7 +180,7 @@ export class ServerBroadcast implements BroadcastDriver {
 
   #followFirstChain(): void {
     const { view } = this.#server
-    this.#isOrdered ||= view.protocol.members === 'managed' && !view.chains.every(mayGoBackToRelease03)
+    this.#isOrdered ||= view.protocol.members === 'managed' && view.chains.length > 0
     let chain = 0
     while (view.config(asChainId(`c${chain}`))?.removed) chain++
     const config = view.config(asChainId(`c${chain}`))

@@ -5,7 +5,6 @@
 
 import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import type { ChainId } from '../../protocol/ids.ts'
-import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import { isSpaceAtOrBelow, type RegisteredSpace, type SpaceLevel } from '../../protocol/space.ts'
 import type { SpaceStatus } from '../../protocol/status.ts'
 import { asError } from '../../runtime/as-error.ts'
@@ -112,10 +111,6 @@ export class SpaceMonitor {
 
   #limitRetainedLog(disk: DiskSpace | null): void {
     const { environment, options } = this.#server
-    const cluster = environment.savedState?.options
-    // Release 0.3.0 would never delete the files. So none are kept while it may still come back.
-    if (cluster === null || (cluster !== undefined && mayGoBackToRelease03(cluster)))
-      return environment.retainedLog?.limitTo(0)
     const bytesMax = disk === null ? Infinity : retainedLogBytesMax(disk, this.#storedBytes)
     environment.retainedLog?.limitTo(Math.min(bytesMax, options.retainedLogBytesMax ?? Infinity))
   }

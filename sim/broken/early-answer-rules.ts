@@ -14,10 +14,6 @@ export const BREAKABLE_EARLY_ANSWER_RULES = {
     rule: 'only the owner of a session may listen to it',
     mutant: { change: 'remove', noticed: { story: 'early-answers:' } },
   },
-  'answers-early-beside-0-3': {
-    rule: 'nobody answers early until the upgrade from 0.3.0 is finished',
-    mutant: { change: 'remove', noticed: { story: 'early-answers:' } },
-  },
   'early-answer-of-another-write': {
     rule: 'an early answer ends only the write with its session and number',
     mutant: { change: () => false, noticed: { story: 'a late early answer' } },

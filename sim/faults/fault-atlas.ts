@@ -9,7 +9,6 @@
  */
 import { type ChainConfig, findMember, lastMembersOf, servingMembers } from '../../protocol/chain-config.ts'
 import type { ChainId, Key } from '../../protocol/ids.ts'
-import { mayGoBackToRelease03 } from '../../protocol/release-0-3.ts'
 import type { RowDamageKind } from '../server/damageable-store.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
@@ -48,10 +47,9 @@ export class FaultAtlas {
 
   /** Whether every chain repairs this kind of damage without a rebuild of its member. */
   isRepairedAlone(kind: RowDamageKind | null): boolean {
-    const { chains, shape } = this.#cluster
+    const { shape } = this.#cluster
     const isChain = shape.replication === 'craq' || shape.replication === 'chain'
-    const isUpgraded = chains.every((chain) => !mayGoBackToRelease03(this.#cluster.config(chain) ?? {}))
-    return (kind === 'item' || kind === 'session') && isChain && isUpgraded
+    return (kind === 'item' || kind === 'session') && isChain
   }
 
   /**

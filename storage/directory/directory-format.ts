@@ -3,17 +3,21 @@
 import * as v from 'valibot'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { parseJsonWithSchema } from '../../protocol/json.ts'
-import { mayGoBackToRelease03, RELEASE_0_3_DIRECTORY_FORMAT } from '../../protocol/release-0-3.ts'
+import {
+  FINISH_EARLIER_UPGRADE,
+  mayGoBackToRelease04,
+  RELEASE_0_4_DIRECTORY_FORMAT,
+} from '../../protocol/release-0-4.ts'
 
 /**
  * The format of all data directories. Raise it with every change of what the files hold, or of what a log
  * entry does when it is applied. Servers, coordinators and nodes share the number, so either all processes of
  * a cluster refuse their directories or none does. The earlier version can then still start the whole cluster.
  */
-export const DIRECTORY_FORMAT_VERSION = 7
+export const DIRECTORY_FORMAT_VERSION = 8
 
 /** The formats on which this build starts, the oldest first. */
-export const READABLE_DIRECTORY_FORMATS = [RELEASE_0_3_DIRECTORY_FORMAT, DIRECTORY_FORMAT_VERSION] as const
+export const READABLE_DIRECTORY_FORMATS = [RELEASE_0_4_DIRECTORY_FORMAT, DIRECTORY_FORMAT_VERSION] as const
 export type DirectoryFormat = (typeof READABLE_DIRECTORY_FORMATS)[number]
 
 /**
@@ -25,7 +29,7 @@ export type DirectoryFormat = (typeof READABLE_DIRECTORY_FORMATS)[number]
 export const directoryFormatFor = (
   cluster: Pick<ClusterOptions, 'protocolVersion'>,
   present: DirectoryFormat,
-): DirectoryFormat => (mayGoBackToRelease03(cluster) ? present : DIRECTORY_FORMAT_VERSION)
+): DirectoryFormat => (mayGoBackToRelease04(cluster) ? present : DIRECTORY_FORMAT_VERSION)
 
 /** The fields that mean the same in every format, past and future. */
 const formatSchema = v.object({ format: v.number(), version: v.optional(v.unknown()) })
@@ -45,13 +49,18 @@ export function checkDirectoryFormat(
   const found = parseJsonWithSchema(formatSchema, json)
   if (found === null || READABLE_DIRECTORY_FORMATS.some((format) => format === found.format)) return
   const writer = typeof found.version === 'string' ? ` from version ${found.version}` : ''
-  const advice =
-    found.format < DIRECTORY_FORMAT_VERSION
-      ? 'Start the cluster with the build that used it last, and run its `catenary backup take`. Then start this build on empty ' +
-        'directories, and run `catenary restore`. "Upgrading" in docs/OPERATIONS.md has the steps.'
-      : 'Start the newer version that has written it. The data is not damaged.'
   throw new Error(
     `data directory ${path} has format ${found.format}${writer}, and this build of version ${version} ` +
-      `reads only the formats ${READABLE_DIRECTORY_FORMATS.join(' and ')}. Nothing was changed. ${advice}`,
+      `reads only the formats ${READABLE_DIRECTORY_FORMATS.join(' and ')}. Nothing was changed. ${adviceFor(found.format)}`,
+  )
+}
+
+function adviceFor(format: number): string {
+  if (format > DIRECTORY_FORMAT_VERSION)
+    return 'Start the newer version that has written it. The data is not damaged.'
+  if (format === READABLE_DIRECTORY_FORMATS[0] - 1) return FINISH_EARLIER_UPGRADE
+  return (
+    'Start the cluster with the build that used it last, and run its `catenary backup take`. Then start this build on empty ' +
+    'directories, and run `catenary restore`. "Upgrading" in docs/OPERATIONS.md has the steps.'
   )
 }

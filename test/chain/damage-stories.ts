@@ -24,11 +24,6 @@ function joinFromDamagedTail(kind: 'item' | 'skipped'): string {
   return commands.map((command) => world.run(command)).join('\n')
 }
 
-function expectOnlySenderDamaged(said: string): void {
-  assert.ok(!said.includes('n3 reports synced'), 'n3 has caught up without a sound copy of the row')
-  assert.ok(said.includes('n2 is damaged') && !said.includes('n3 is damaged'), said)
-}
-
 /** Runs commands in a chain that repairs single rows, and has the key `a`. @returns what the servers say. */
 function repair(...commands: string[]): string {
   const world = new ScenarioWorld()
@@ -38,7 +33,10 @@ function repair(...commands: string[]): string {
 
 export const DAMAGE_STORIES: Readonly<Record<string, () => Promise<void>>> = {
   'DamageStaysLocal: a join does not copy a damaged row': async () =>
-    expectOnlySenderDamaged(joinFromDamagedTail('item')),
+    assert.match(
+      joinFromDamagedTail('item'),
+      /n2 has a damaged row: a.*n2 has a repaired row: a.*n3 reports synced/s,
+    ),
   'RepairMatchesLog: a late row does not undo a deletion': async () => {
     const deletion = ['write n1 delete a', 'sync n1', 'deliver n1 n2', 'sync n2', 'deliver n2 n3', 'sync n3']
     const asking = ['damage-row n3 item a', 'read n3 a', 'deliver n3 n1']
@@ -52,6 +50,9 @@ export const DAMAGE_STORIES: Readonly<Record<string, () => Promise<void>>> = {
     assert.match(said, /row-reply epoch=2 row=a at=2 2@2/)
     assert.doesNotMatch(said, /repaired/)
   },
-  'a join that lacks a row does not end, and its sender is found damaged': async () =>
-    expectOnlySenderDamaged(joinFromDamagedTail('skipped')),
+  'a join that lacks a row does not end, and its sender is found damaged': async () => {
+    const said = joinFromDamagedTail('skipped')
+    assert.ok(!said.includes('n3 reports synced'), 'n3 has caught up without the row')
+    assert.ok(said.includes('n2 is damaged') && !said.includes('n3 is damaged'), said)
+  },
 }

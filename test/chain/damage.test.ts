@@ -29,7 +29,7 @@ test('a damaged index of expiries stops neither the writes nor the expiry of a k
 test('a head that another member can replace deletes nothing by itself once it is damaged', () => {
   const world = new ScenarioWorld()
   run(world, 'cluster n1 n2', 'write n1 put a 1', 'write n1 put b 1 ttl=50', 'settle')
-  run(world, 'damage-row n1 item a', 'read n1 a')
+  run(world, 'damage-store n1')
   expect(run(world, 'tick 100 n1')).not.toContain('persist')
 })
 

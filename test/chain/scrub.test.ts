@@ -169,7 +169,7 @@ test('nobody is overwritten if each member is wrong in another row', () => {
   expect([chain.damaged.size, differenceTexts(chain)?.length]).toEqual([0, 3])
 })
 
-test('a digest has the value of release 0.3.0, with whose members it is compared', () => {
+test('a digest has the value of the last release, with whose members it is compared', () => {
   const digest = new RowDigest()
   digest.addNumber(7)
   digest.addText('key')

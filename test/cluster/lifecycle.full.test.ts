@@ -18,11 +18,9 @@ import type { LocalNode } from '../../launcher/local-node.ts'
 import { LocalNodes, startLocalNodes } from '../../launcher/local-nodes.ts'
 import { protocolVersionOf } from '../../protocol/chain-config.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
-import { buildOfCommit } from '../support/build-of-commit.ts'
+import { buildOfCommit, LAST_RELEASE_COMMIT } from '../support/build-of-commit.ts'
 import { builtEntry, ms, STORY_TIMEOUT_MS, until } from '../support/cluster.ts'
 
-/** The newest published release, 0.4.0. */
-const LAST_RELEASE_COMMIT = '7173b823'
 /** The time limit of each request and each wait. It only catches a hang. */
 const PATIENCE_MS = 180_000
 const TIMEOUT_OPTION = '--timeout=60s'

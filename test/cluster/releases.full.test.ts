@@ -32,10 +32,13 @@ const RELEASES = readdirSync(FOLDER).flatMap((file) => /^(.*)\.tar\.gz$/.exec(fi
  * The recordings whose directories this build refuses. From 0.3.0 on, a release must start on the directories
  * of the one before (CHANGELOG.md), so the newest release may never be added here.
  */
-const REFUSED = ['0.1.0', '0.2.0', '0.2.0-8099c27b']
+const REFUSED = ['0.1.0', '0.2.0', '0.2.0-8099c27b', '0.3.0']
 const READABLE = RELEASES.filter((release) => !REFUSED.includes(release))
 const SHAPE = { coordinators: 1, servers: 1, chains: 2, replication: 1, sessionTimeoutMs: 1000 }
-const WAY_OUT = /has format \d+\b.*Nothing was changed\..*catenary backup.*catenary restore/s
+const wayOutOf = (release: string) =>
+  release === '0.3.0'
+    ? /has format 6\b.*Nothing was changed\..*run 0\.4\.0.*catenary upgrade finish/s
+    : /has format \d+\b.*Nothing was changed\..*catenary backup.*catenary restore/s
 
 const scratch = mkdtempSync(join(tmpdir(), 'catenary-releases-'))
 afterAll(() => rmSync(scratch, { recursive: true }))
@@ -137,11 +140,11 @@ test.each(REFUSED)('the directories of %s are refused and left untouched', (rele
     for (const process of cluster.processes) {
       await until(`${process.name} has ended`, () => !process.isRunning)
       expect(await process.exited).toBe(1)
-      expect(process.output).toMatch(WAY_OUT)
+      expect(process.output).toMatch(wayOutOf(release))
     }
     const own = ['--id', 'coordinator-1', '--data', cluster.dataDirectory('coordinator-1')]
     const recovery = await catenary(['coordinator', 'recover', '--force-new-cluster', ...own])
-    expect(recovery.stderr).toMatch(WAY_OUT)
+    expect(recovery.stderr).toMatch(wayOutOf(release))
     expect(files()).toEqual(before)
   }),
 )

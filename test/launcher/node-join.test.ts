@@ -8,7 +8,6 @@ import {
 import { authenticateJoinRequest, buildJoinRequest } from '../../launcher/node/join-messages.ts'
 import { DEFAULT_NODE_PORTS } from '../../launcher/node/node-directory.ts'
 import { formatJoinToken, newTokenRecord, parseJoinToken } from '../../launcher/node/token.ts'
-import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 
 const secret = new ClusterSecret(Buffer.from('the secret of this cluster'))
@@ -103,7 +102,7 @@ describe('the next step of a node', () => {
     const rows = parseEnsembleConfigLines(lines.join(',')) ?? []
     const registered = roster.map((node) => `n${node.number}`)
     const next = chooseEnsembleReconcileAction(
-      { rows, roster, options: { protocolVersion }, registered, drained: [], ...more },
+      { rows, roster, options: {}, registered, drained: [], ...more },
       {
         number,
         host,
@@ -115,8 +114,7 @@ describe('the next step of a node', () => {
     if (next?.type === 'remove') return `remove ${next.number}`
     return next?.type === 'promote' ? `promote ${next.learners.map((row) => row.number)}` : next?.type
   }
-  const protocolVersion = SUPPORTED_PROTOCOL_VERSIONS.newest
-  const wanting = (coordinators: 3 | 5) => ({ options: { protocolVersion, coordinators } })
+  const wanting = (coordinators: 3 | 5) => ({ options: { coordinators } })
 
   test.each([
     ['1', 2, 'none', 'add'],
@@ -165,10 +163,5 @@ describe('the next step of a node', () => {
   test('adds no coordinator at the address of another, or while the node is drained', () => {
     expect(step('1 2', 4, 'none', { host: 'h2' })).toBeUndefined()
     expect(step('1 2', 4, 'none', { drained: ['n4'] })).toBeUndefined()
-  })
-
-  test('renews no coordinator while a member of 0.3.0 could take it for the former one', () => {
-    expect(step('1 2 3', 3, 'lost', { options: {} })).toBeUndefined()
-    expect(step('1 2', 3, 'removed', { options: {} })).toBeUndefined()
   })
 })

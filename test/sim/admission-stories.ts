@@ -11,7 +11,6 @@ import {
 import { admittedDirectory } from '../../coordinator/raft/directories.ts'
 import { asRaftMemberId } from '../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../coordinator/raft/messages.ts'
-import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import type { RaftPeerMessageCodec } from '../../sim/coordinator/peers.ts'
 import { Ensemble } from './ensemble.ts'
 
@@ -150,7 +149,7 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
         const messages = [{ type: 'raft', message }] as const
         const directories = { sender: 'a new directory', receiver: null }
         leader.onPayload(asRaftMemberId(emptied), { ensembleId, directories, messages })
-        leader.onPayload(asRaftMemberId(emptied), { ensembleId: '', messages }) // as release 0.3.0 would
+        leader.onPayload(asRaftMemberId(emptied), { ensembleId: '', messages })
       })
     session.begin(
       () => session.client.create('/unsafe', null),
@@ -238,34 +237,11 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
       assert.deepEqual(ensemble.bugs, [])
     },
 
-  'before an upgrade is finished, an emptied coordinator does not vote, but takes the log of a leader':
-    async () => {
-      const ensemble = await upgradedEnsemble()
-      await emptyBesideStale(ensemble, 'waiting')
-      await allHave(ensemble, [TWO], '/acknowledged')
-      assert.equal(memberOf(ensemble, TWO).status().admission, undefined)
-    },
-
-  'an ensemble of 0.3.0 admits its directories only when the upgrade is finished': async () => {
+  'an ensemble whose configuration names no directories admits them': async () => {
     const ensemble = await upgradedEnsemble()
     const admitted = () =>
       ensemble.members.map((name) => admittedDirectory(memberOf(ensemble, ONE).raft, asRaftMemberId(name)))
-    const options = (protocolVersion: number) =>
-      JSON.stringify({
-        clusterId: 'c',
-        chainCount: 1,
-        replicationFactor: 3,
-        durability: 'sync',
-        replication: 'craq',
-        sessionTimeoutMs: 4000,
-        protocolVersion,
-      })
-    const session = ensemble.session('client-1', { at: [ONE] })
-    await session.ask((client) => client.ensurePath('/catenary'))
-    await session.ask((client) => client.create(CLUSTER_ZNODE_PATHS.cluster, options(9)))
-    await ensemble.seconds(2)
     assert.deepEqual(admitted(), [null, null, null])
-    await session.ask((client) => client.setData(CLUSTER_ZNODE_PATHS.cluster, options(10)))
     await ensemble.seconds(2)
     assert.deepEqual(
       admitted(),

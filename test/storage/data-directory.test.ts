@@ -115,14 +115,14 @@ describe('identity', () => {
   test('the format rises with the version of the cluster, also beside another write, and never falls', async () => {
     const stored = () => JSON.parse(fs.readFileSync(join(path, 'identity.json'), 'utf8'))
     const data = n1()
-    data.raiseFormatFor({})
-    expect(stored().format).toBe(6)
-    const next = data.nextIncarnationAside()
     data.raiseFormatFor({ protocolVersion: 10 })
+    expect(stored().format).toBe(7)
+    const next = data.nextIncarnationAside()
+    data.raiseFormatFor({ protocolVersion: 11 })
     const incarnation = await next
     data.raiseFormatFor({})
     data.close()
-    expect(stored()).toMatchObject({ format: 7, incarnation })
+    expect(stored()).toMatchObject({ format: 8, incarnation })
     n1().close()
   })
 
@@ -145,7 +145,8 @@ describe('identity', () => {
       for (let format = 1; format < READABLE_DIRECTORY_FORMATS[0]; format++) {
         fs.writeFileSync(join(path, name), JSON.stringify({ format }))
         const before = state()
-        expect(open).toThrow(new RegExp(`has format ${format},.*catenary backup.*catenary restore`))
+        const wayOut = format === 6 ? 'catenary upgrade finish' : 'catenary backup.*catenary restore'
+        expect(open).toThrow(new RegExp(`has format ${format},.*${wayOut}`))
         expect(state()).toEqual(before)
       }
     },

@@ -204,6 +204,8 @@ export class ScenarioWorld {
         const id = kind === 'session' ? asSessionId(Number(row)) : asKey(row)
         return this.#server(first).store.damageRow(kind as RowDamageKind, id)
       }
+      case 'damage-store':
+        return this.#iterate(first, { type: 'damaged', reason: 'a page of the store is corrupt' })
       case 'meet-row': {
         // The store reads a row for somebody else than the replica, such as a backup.
         const server = this.#server(first)

@@ -46,8 +46,6 @@ export interface MachineFault {
   readonly hits: 'one' | 'one-or-all' | 'none'
   /** What the testbed must have. */
   readonly needs?: 'network' | 'disks'
-  /** Whether the earlier release does not recover from it by itself. It then waits for the upgrade. */
-  readonly isNew?: true
   run(context: FaultContext): Promise<void>
 }
 
@@ -57,8 +55,8 @@ const FAULTS = {
   pause: { harms: 'nothing', hits: 'one-or-all', run: pause },
   'power-cut': { harms: 'processes', hits: 'one-or-all', needs: 'disks', run: cutPower },
   'flipped-bit': { harms: 'files', hits: 'one', run: flipBit },
-  'damaged-coordinator': { harms: 'files', hits: 'one', isNew: true, run: damageCoordinator },
-  'emptied-coordinator': { harms: 'files', hits: 'one', isNew: true, run: emptyCoordinator },
+  'damaged-coordinator': { harms: 'files', hits: 'one', run: damageCoordinator },
+  'emptied-coordinator': { harms: 'files', hits: 'one', run: emptyCoordinator },
   'disk-full': { harms: 'processes', hits: 'one', needs: 'disks', run: fillDisk },
   'forgotten-connections': { harms: 'nothing', hits: 'none', needs: 'network', run: forgetConnections },
   'dead-name': { harms: 'processes', hits: 'one', needs: 'network', run: killWithName },

@@ -16,7 +16,7 @@ import type { Durability } from '../../protocol/cluster.ts'
 import type { HistoryRecorder } from '../../sim/client/history.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { writeHistoryFile } from '../../sim/write-history.ts'
-import { buildOfCommit, RELEASE_0_3_COMMIT } from '../support/build-of-commit.ts'
+import { buildOfCommit, LAST_RELEASE_COMMIT } from '../support/build-of-commit.ts'
 import { Backups } from './backups.ts'
 import { checkHistory } from './checker.ts'
 import { newHistory, timeUs } from './clock.ts'
@@ -68,8 +68,8 @@ const STEADY_MS_MIN = 20 * 60_000
 
 export async function runTortureTest(options: TortureOptions, talk: TortureTalk): Promise<TortureResult> {
   // The build needs the npm registry, so it comes before the testbed replaces the name server.
-  const isUpgraded = options.redis === 'sentinel' && (options.faults ?? FAULT_KINDS).includes('upgrade')
-  const entry = isUpgraded ? join(buildOfCommit(RELEASE_0_3_COMMIT), 'dist/cli/main.js') : options.entry
+  const isUpgraded = (options.faults ?? FAULT_KINDS).includes('upgrade')
+  const entry = isUpgraded ? join(buildOfCommit(LAST_RELEASE_COMMIT), 'dist/cli/main.js') : options.entry
   const directory = mkdtempSync(join(tmpdir(), 'catenary-torture-'))
   const out = options.out ?? mkdtempSync(join(tmpdir(), 'catenary-torture-out-'))
   const logDirectory = join(out, 'logs')
@@ -108,14 +108,13 @@ export async function runTortureTest(options: TortureOptions, talk: TortureTalk)
 }
 
 function allowedFaults(
-  { faults, redis }: TortureOptions,
+  { faults }: TortureOptions,
   { refused }: Testbed,
   talk: TortureTalk,
 ): MachineFaultKind[] {
   return [...new Set(faults ?? FAULT_KINDS)].filter((kind) => {
     const { needs } = MACHINE_FAULTS[kind]
-    const isTooOld = kind === 'upgrade' && redis === 'cluster'
-    const reason = isTooOld ? 'nodes of 0.3.0 serve no clients of Redis Cluster' : needs && refused.get(needs)
+    const reason = needs && refused.get(needs)
     if (reason !== undefined && faults !== null) throw new UsageError(`--faults ${kind}: not here: ${reason}`)
     if (reason !== undefined) talk.say(`without ${kind}: ${reason}`)
     return reason === undefined
@@ -193,25 +192,22 @@ async function suffer(
   const expiring = new ExpiringKeys(connectIoredis(login), rng.fork('expiring'))
   const clientCount = () => load.clientCount
   const rounds = new Rounds({ targets, history, clientCount, rng: rng.fork('faults'), talk })
-  let messages: PublishedMessages | undefined
-  const onUpgraded = async () => {
-    messages = new PublishedMessages(connectIoredis(login), login)
-    load.add('http', httpDriver(cluster))
-    load.add(MIRROR_CLIENT, await mirrorDriver(cluster))
-  }
+  const messages = new PublishedMessages(connectIoredis(login), login)
+  load.add('http', httpDriver(cluster))
+  load.add(MIRROR_CLIENT, await mirrorDriver(cluster))
   const [usage, problems]: [UsageSample[], string[]] = [[], []]
   const retiring = new AbortController()
   const retired = retireOldKeys(load, retiring.signal)
   const fromUs = timeUs()
   try {
-    await runRounds(rounds, cluster, { durationMs, rng, usage, faults, onUpgraded }).catch((error: Error) => {
+    await runRounds(rounds, cluster, { durationMs, rng, usage, faults }).catch((error: Error) => {
       talk.signal.throwIfAborted()
       problems.push(`the run has ended early: ${error.message}`)
       talk.say(`PROBLEM: ${problems.at(-1)}`)
     })
     const record = { events: history.events, faults: rounds.inflicted, usage, fromUs, toUs: timeUs() }
     retiring.abort()
-    await Promise.all([retired, load.stop(), expiring.stop(), messages?.stop()])
+    await Promise.all([retired, load.stop(), expiring.stop(), messages.stop()])
     if (!(await load.readBack(talk.signal))) problems.push('not every key can be read at the end')
     await load.readBackAtServers(talk.signal)
     await checkLastingKeys(cluster.connectOptions).catch((error: Error) => problems.push(error.message))
@@ -225,11 +221,9 @@ async function suffer(
     talk.say(
       `expiring keys: ${expiring.checked.present} read before their end, ${expiring.checked.absent} after it`,
     )
-    if (messages !== undefined) {
-      const { acknowledged, checked, connections } = messages.counts
-      talk.say(`messages: ${acknowledged} acknowledged, ${checked} checked at ${connections} connections`)
-      problems.push(...messages.problems, ...(checked === 0 ? ['no message has arrived'] : []))
-    }
+    const { acknowledged, checked, connections } = messages.counts
+    talk.say(`messages: ${acknowledged} acknowledged, ${checked} checked at ${connections} connections`)
+    problems.push(...messages.problems, ...(checked === 0 ? ['no message has arrived'] : []))
     if (usage[0] !== undefined) {
       const warm = afterWarmUp(usage)
       talk.say(
@@ -241,7 +235,7 @@ async function suffer(
     return { record, problems: [...problems, ...rounds.problems, ...expiring.problems] }
   } finally {
     retiring.abort()
-    await Promise.all([load.close(), expiring.stop(), messages?.stop()])
+    await Promise.all([load.close(), expiring.stop(), messages.stop()])
   }
 }
 
@@ -251,15 +245,13 @@ interface Schedule {
   readonly rng: Rng
   /** Gets the samples of the steady node. */
   readonly usage: UsageSample[]
-  /** Starts the clients that the earlier release cannot serve. */
-  onUpgraded(): Promise<void>
 }
 
 /** Runs rounds until the time is over, and a steady node has had two thirds of it. */
 async function runRounds(
   rounds: Rounds,
   cluster: Machines,
-  { durationMs, faults, rng, usage, onUpgraded }: Schedule,
+  { durationMs, faults, rng, usage }: Schedule,
 ): Promise<void> {
   const runWhile = async (goesOn: () => boolean) => {
     while (goesOn()) {
@@ -269,17 +261,14 @@ async function runRounds(
     }
   }
   const beganMs = performance.now()
-  const kinds = faults.filter((kind) => kind !== 'upgrade')
+  rounds.drawFrom(faults.filter((kind) => kind !== 'upgrade'))
   if (faults.includes('upgrade')) {
-    rounds.drawFrom(kinds.filter((kind) => !MACHINE_FAULTS[kind].isNew))
     await runWhile(() => performance.now() < beganMs + durationMs * UPGRADE_AFTER)
     rounds.toUpgrade = [...cluster.nodes]
     await runWhile(() => rounds.toUpgrade.length > 0)
     await cluster.repeat(() => cluster.command('upgrade', 'finish'))
   }
-  await onUpgraded()
-  rounds.drawFrom(kinds)
-  // Even a short run gives the new clients a round.
+  // Even a short run gives this build a round.
   await rounds.runOne()
   await runWhile(() => performance.now() < beganMs + durationMs / 3)
   if ((2 * durationMs) / 3 < STEADY_MS_MIN) return runWhile(() => performance.now() < beganMs + durationMs)

@@ -11,7 +11,6 @@
 import type { EarlyAnswer } from '../../../protocol/client-messages.ts'
 import { bytesOfWriteResult, entryVersion } from '../../../protocol/entry.ts'
 import { asSeq, NO_SEQ, type Seq, type SessionId } from '../../../protocol/ids.ts'
-import { mayGoBackToRelease03 } from '../../../protocol/release-0-3.ts'
 import type { ReplicaEvent, ReplicaOutbox } from '../../events.ts'
 import { isHead, type Replica } from '../../state.ts'
 
@@ -64,9 +63,6 @@ export function onListen(replica: Replica, { session, owner, client, call, isOn 
   const { config, listeners, store, log, limits } = replica
   const { bySession } = listeners
   if (config === null || !mayAnswerEarly(replica)) return
-  // A member of 0.3.0 takes its commit point to cover every acknowledged write, for example in a backup.
-  // Mutant: answers-early-beside-0-3
-  if (mayGoBackToRelease03(config)) return
   // Mutant: listens-to-others
   if (store.results(session)?.owner !== owner) return
   if (bySession.size === 0) listeners.answeredUpTo = log.commit.seq

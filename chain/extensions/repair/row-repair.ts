@@ -16,7 +16,6 @@ import type { ReplicaOutbox } from '../../events.ts'
 import {
   isRowLost,
   isStoreDistrusted,
-  markStoreIfRowsCannotBeRepaired,
   orIfDamaged,
   otherServingMembers,
   runUnlessDamaged,
@@ -70,7 +69,6 @@ export function repairRows(replica: Replica, out: ReplicaOutbox): void {
   const { damagedRows, rowRequest, store, log, limits } = replica
   if (damagedRows.size === 0) return
   if (isStoreDistrusted(replica)) return damagedRows.clear() // a rebuild replaces all rows
-  const mayAsk = !markStoreIfRowsCannotBeRepaired(replica, out) && replica.serving
   const silentMs =
     rowRequest && neighbourSilenceMs(replica, { ...rowRequest, heardAt: rowRequest.requestedAt }, out)
   if (silentMs !== null && silentMs >= timeoutWithRoundTripMs(replica, limits.retryMs))
@@ -85,7 +83,7 @@ export function repairRows(replica: Replica, out: ReplicaOutbox): void {
     // The store can read the row if an entry has replaced it, or if it still has a sound copy in memory.
     const copy = takeReply(replica, row, mark) ?? orIfDamaged(() => readRow(store, row), undefined)
     if (copy !== undefined) install(replica, row, copy, out)
-    else if (mayAsk && replica.nowMs >= mark.pausedUntil && otherServingMembers(replica).length > 0)
+    else if (replica.serving && replica.nowMs >= mark.pausedUntil && otherServingMembers(replica).length > 0)
       askNextMember(replica, row, mark, out)
     else waitWithoutCopy(replica, row, mark, out)
   }

@@ -10,8 +10,8 @@
 import { parseArgs } from 'node:util'
 import { formatMarkdownTable } from '../../../compare/report/markdown-table.ts'
 import { formatMedianAndRange, medianAndRange, medianOrZero } from '../../../compare/statistics.ts'
+import { LAST_RELEASE_COMMIT } from '../../support/build-of-commit.ts'
 import { inSlices, warmUp } from '../slices.ts'
-import { BASE_COMMIT } from './base.ts'
 import { type Figures, type Order, parseCount, parseSide, RunningSide, type Side } from './side.ts'
 import { WORKLOADS, type Workload } from './workloads.ts'
 
@@ -29,7 +29,7 @@ interface Plan {
 const USAGE = `npm run bench paired -- [OPTIONS] SIDE...
 
 A side is FOLDER[,node=PATH][,replicas=3][,chains=1][,durability=sync][,VARIABLE=VALUE]...
-Each side is compared with the first one. The folder \`base\` stands for a build of commit ${BASE_COMMIT}.
+Each side is compared with the first one. The folder \`base\` stands for a build of commit ${LAST_RELEASE_COMMIT}.
 
   --workloads A,B   of ${Object.keys(WORKLOADS).join(', ')}
   --starts N        how often all clusters are started

@@ -2,8 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { buildOfCommit } from '../../support/build-of-commit.ts'
-import { BASE_COMMIT } from './base.ts'
+import { buildOfCommit, LAST_RELEASE_COMMIT } from '../../support/build-of-commit.ts'
 import type { Workload } from './workloads.ts'
 
 /** One of the things that are compared: a build, and how it is run. */
@@ -40,7 +39,7 @@ export type Figures = Readonly<Record<string, number>>
 /** Parses `FOLDER[,NAME=VALUE]...`. A name in capitals is an environment variable. */
 export function parseSide(name: string): Side {
   const [given = '', ...settings] = name.split(',')
-  const folder = given === 'base' ? buildOfCommit(BASE_COMMIT) : given
+  const folder = given === 'base' ? buildOfCommit(LAST_RELEASE_COMMIT) : given
   if (!existsSync(resolve(folder, 'dist/cli/main.js'))) throw new Error(`${folder} holds no build`)
   let side: Side = {
     name,

@@ -6,15 +6,12 @@ import assert from 'node:assert/strict'
 import type { ClusterMap } from '../../../protocol/cluster.ts'
 import type { WriteResult } from '../../../protocol/commands.ts'
 import { asSeq, asSessionRequestNumber } from '../../../protocol/ids.ts'
-import { SUPPORTED_PROTOCOL_VERSIONS } from '../../../protocol/versions.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, identityOf, type Sent } from './driver.ts'
 
-/** Returns the map of one chain whose upgrade is finished. */
+/** Returns the map of one chain whose members answer early. */
 export const mapWithEarlyAnswers = (servers = ['n1', 'n2', 'n3'], epoch = 1): ClusterMap => ({
-  ...fakeMap([
-    { ...fakeChain({ chain: 'c0', servers, epoch }), protocolVersion: SUPPORTED_PROTOCOL_VERSIONS.newest },
-  ]),
+  ...fakeMap([fakeChain({ chain: 'c0', servers, epoch })]),
   answersEarly: true,
 })
 

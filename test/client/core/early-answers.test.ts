@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { ClusterMap } from '../../../protocol/cluster.ts'
 import { asServerId } from '../../../protocol/ids.ts'
-import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, type Sent } from './driver.ts'
 import { answerEarly, listeningClient, mapWithEarlyAnswers, WRITTEN } from './early-answer-stories.ts'
 
@@ -90,10 +89,6 @@ describe('a client listens', () => {
   })
 
   test.each([
-    [
-      'before the upgrade is finished',
-      { ...fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })]), answersEarly: true },
-    ],
     ['with another protocol', { ...mapWithEarlyAnswers(), answersEarly: false }],
     ['in a chain of one', mapWithEarlyAnswers(['n1'])],
   ])('nowhere %s', (_, map) => {

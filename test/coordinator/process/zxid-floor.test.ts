@@ -3,25 +3,14 @@ import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
 import { Ensemble } from '../../sim/ensemble.ts'
 
 const FLOOR = 1_800_000_000_000_000
-const { cluster: CLUSTER, zxidFloor: FLOOR_PATH } = CLUSTER_ZNODE_PATHS
+const FLOOR_PATH = CLUSTER_ZNODE_PATHS.zxidFloor
 
-const optionsWith = (protocolVersion: number) =>
-  JSON.stringify({
-    clusterId: 'one',
-    chainCount: 1,
-    replicationFactor: 1,
-    durability: 'sync',
-    sessionTimeoutMs: 1000,
-    protocolVersion,
-  })
-
-async function start(protocolVersion: number) {
+async function start() {
   const ensemble = new Ensemble(1, { settings: { snapshotEntries: 20 } })
   const leader = await ensemble.elected()
   const session = ensemble.session('client-1', { at: [leader], timeoutMs: 30_000 })
   await session.ask(async (client) => {
     await client.create('/catenary', null)
-    await client.create(CLUSTER, optionsWith(protocolVersion))
     await client.create(FLOOR_PATH, null)
   })
   /** Writes the floor, gives the leader a second, and returns the zxid of a write after that. */
@@ -34,7 +23,7 @@ async function start(protocolVersion: number) {
 }
 
 test('ZxidMonotone: zxids go on from the floor, also after a snapshot and a restart', async () => {
-  const { ensemble, leader, session, zxidAfter } = await start(10)
+  const { ensemble, leader, session, zxidAfter } = await start()
   const absent = ensemble.members.find((name) => name !== leader) ?? ''
   ensemble.processOf(absent).crash('stop')
   const raised = await zxidAfter(FLOOR)
@@ -52,11 +41,8 @@ test('ZxidMonotone: zxids go on from the floor, also after a snapshot and a rest
   expect(ensemble.bugs).toEqual([])
 })
 
-test('the zxid is raised only when the upgrade is finished, and never to a floor out of range', async () => {
-  const { session, zxidAfter } = await start(9)
-  expect(await zxidAfter(FLOOR)).toBeLessThan(1000)
-  await zxidAfter('')
-  await session.ask((client) => client.setData(CLUSTER, optionsWith(10)))
+test('the zxid is never raised to a floor out of range', async () => {
+  const { zxidAfter } = await start()
   for (const floor of [5000, Number.MAX_SAFE_INTEGER, '1.8e15', -FLOOR, 'soon'])
     expect(await zxidAfter(floor), `${floor}`).toBeLessThan(1000)
   expect(await zxidAfter(FLOOR)).toBeGreaterThan(FLOOR)

@@ -1,14 +1,14 @@
-/** Runs real nodes of 0.3.0 together with those of this build. */
+/** Runs real nodes of 0.4.0 together with those of this build. */
 
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { expect, test } from 'vitest'
-import type { Client, connect, Mirror } from '../../client/index.ts'
+import { expect, onTestFinished, test } from 'vitest'
+import type { Client, connect } from '../../client/index.ts'
 import { withTemporarySession } from '../../launcher/node/sessions.ts'
 import { parseChainConfigJson } from '../../protocol/chain-config.ts'
-import { buildOfCommit, RELEASE_0_3_COMMIT } from '../support/build-of-commit.ts'
+import { buildOfCommit, LAST_RELEASE_COMMIT } from '../support/build-of-commit.ts'
 import { joinTokenIn } from '../support/join-token.ts'
 import {
   addressOf,
@@ -44,9 +44,9 @@ const configOfChain = () =>
 
 const versionOfChain = async () => (await configOfChain())?.protocolVersion
 
-/** Founds a cluster of three nodes of 0.3.0, and connects a client of each release. */
+/** Founds a cluster of three nodes of 0.4.0, and connects a client of each release. */
 async function startEarlierCluster() {
-  const release = buildOfCommit(RELEASE_0_3_COMMIT)
+  const release = buildOfCommit(LAST_RELEASE_COMMIT)
   const earlier = join(release, 'dist/cli/main.js')
   const runs = new Map<string, Run>()
   const start = (name: string, program: string, more = {}) => {
@@ -67,7 +67,7 @@ async function startEarlierCluster() {
   await start('b', earlier, { join: joinTokenIn(founding.output) }).says('is ready')
   await start('c', earlier, { join: joinTokenIn(founding.output) }).says(REDUNDANT)
 
-  // One application has the client of 0.3.0, and the other that of this build.
+  // One application has the client of 0.4.0, and the other that of this build.
   const library: { connect: typeof connect } = createRequire(earlier)(join(release, 'dist/client/index.cjs'))
   const login = { user: 'app', password: passwordOf('app'), tls: {} }
   const oldClient = await library.connect({
@@ -80,12 +80,12 @@ async function startEarlierCluster() {
   return { earlier, runs, start, roll, oldClient, newClient }
 }
 
-test('every node can go back to 0.3.0 until the upgrade is finished, and none afterwards', async () => {
+test('every node can go back to 0.4.0 until the upgrade is finished, and none afterwards', async () => {
   const { earlier, runs, start, roll, oldClient, newClient } = await startEarlierCluster()
   const health = async () => (await command('health', NAMES)).output
   const finish = () => command('upgrade finish', NAMES)
-  const grantCaching = () => command('user grant app read+cache:', NAMES)
-  let mirror: Mirror<unknown> | undefined
+  const mirrors = await Promise.all([oldClient, newClient].map((client) => client.view('count').mirror()))
+  onTestFinished(() => oldClient.close())
   let isWriting = true
   let count = 0
   const writing = Promise.all(
@@ -95,7 +95,7 @@ test('every node can go back to 0.3.0 until the upgrade is finished, and none af
         count++
       }
     }),
-  ).finally(() => oldClient.close())
+  )
   writing.catch(() => {}) // it is awaited below
 
   try {
@@ -107,14 +107,12 @@ test('every node can go back to 0.3.0 until the upgrade is finished, and none af
     await roll(['c'], PROGRAM)
     await expect.poll(health).toMatch(/proved itself, run `catenary upgrade finish`.*\nall is well/s)
 
-    // What this build writes meanwhile must suit 0.3.0, too.
+    // What this build writes meanwhile must suit 0.4.0, too.
     const backup = join(root, 'all.backup')
     for (const words of ['settings --plain-redis off', 'scrub', 'compact', `backup ${backup}`])
       expect(await command(words, NAMES), words).toMatchObject({ status: 0 })
     expect(await new Run(['backup', 'verify', backup], ':', earlier).status).toBe(0)
-    expect(await versionOfChain()).toBeUndefined()
-    expect(await grantCaching()).toMatchObject({ status: 1, output: expect.stringContaining(REMINDER) })
-    await expect(newClient.view('count').mirror()).rejects.toThrow(REMINDER)
+    expect(await versionOfChain()).toBe(10)
 
     await roll(NAMES, earlier)
     await expect.poll(health).toContain('all is well')
@@ -123,26 +121,16 @@ test('every node can go back to 0.3.0 until the upgrade is finished, and none af
     await runs.get('c')?.end('SIGTERM')
     expect(await finish()).toMatchObject({ status: 1, output: expect.stringContaining('release of n3') })
     await start('c', PROGRAM).says(REDUNDANT)
-    expect(NAMES.flatMap(formatsOf)).toEqual(Array(9).fill(6))
+    expect(NAMES.flatMap(formatsOf)).toEqual(Array(9).fill(7))
     expect(await finish()).toMatchObject({ status: 0, output: expect.stringContaining('is finished') })
-    await expect.poll(() => NAMES.flatMap(formatsOf)).toEqual(Array(9).fill(7))
-    await expect.poll(versionOfChain).toBe(10)
-    expect(await grantCaching()).toMatchObject({ status: 0 })
-    // From here on, the writes of both clients wait for a mirror, through a rolling restart.
-    await expect
-      .poll(() =>
-        newClient
-          .view('count')
-          .mirror()
-          .then((opened) => (mirror = opened)),
-      )
-      .toBeTruthy()
+    await expect.poll(() => NAMES.flatMap(formatsOf)).toEqual(Array(9).fill(8))
+    await expect.poll(versionOfChain).toBe(11)
     expect(await health()).not.toContain(REMINDER)
     expect(await finish()).toMatchObject({ status: 0, output: expect.stringContaining('nothing to finish') })
 
     await refused(start('d', earlier, { join: await tokenOf('a') }), 'Install that release here')
     await runs.get('c')?.end('SIGTERM')
-    await refused(start('c', earlier), 'has format 7')
+    await refused(start('c', earlier), 'has format 8')
     await roll(['c', 'a', 'b'], PROGRAM)
     await expect.poll(health).toContain('all is well')
   } finally {
@@ -151,10 +139,10 @@ test('every node can go back to 0.3.0 until the upgrade is finished, and none af
   }
   expect(count).toBeGreaterThan(100)
   expect((await newClient.get('count'))?.text()).toBe(`${count}`)
-  expect(await mirror?.get('')).toBe(count)
+  for (const mirror of mirrors) expect(await mirror.get('')).toBe(count)
 })
 
-test('a chain of 0.3.0 and this build works in every order of its members', async () => {
+test('a chain of 0.4.0 and this build works in every order of its members', async () => {
   const { earlier, roll, oldClient, newClient } = await startEarlierCluster()
   const clients = [oldClient, newClient]
   const isNew = new Set<string>()
