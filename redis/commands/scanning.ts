@@ -215,7 +215,7 @@ async function flush(session: RedisSession, args: RespRequestArguments): Promise
   try {
     for (;;) {
       const page: Found[] = await firstOf(keysOf(session, { slots, after, count: DELETE_KEYS }), DELETE_KEYS)
-      if (page.length === 0) return (reply) => reply.ok()
+      if (page.length === 0) return withCacheFlush(session, (reply) => reply.ok())
       hasBegun = true
       try {
         await deleteKeys(session, page)
@@ -229,7 +229,16 @@ async function flush(session: RedisSession, args: RespRequestArguments): Promise
   } catch (cause) {
     const error = readErrorToReplyError(session.listener, cause)
     if (!hasBegun || !(error instanceof ReplyError)) throw error
-    throw new ReplyError(`UNCERTAIN some keys may be left: ${error.message.replace(/^[A-Z]+ /, '')}`)
+    const text = `UNCERTAIN some keys may be left: ${error.message.replace(/^[A-Z]+ /, '')}`
+    return withCacheFlush(session, (reply) => session.listener.refuse(reply, text))
+  }
+}
+
+/** Tells a tracking client to flush its cache, right after the reply. Redis does so with NOLOOP, too. */
+function withCacheFlush(session: RedisSession, answer: DeferredReply): DeferredReply {
+  return (reply) => {
+    answer(reply)
+    session.listener.tracking.invalidateAll(session)
   }
 }
 

@@ -53,6 +53,9 @@ function versionsIn(done: ExecutedBatchResult, reply: ReplyWriter): WatchedVersi
   return versions.split(' ').map((version) => (Number(version) === 0 ? absent : asSeq(Number(version))))
 }
 
+const seqIfPresent = (version: WatchedVersion): number | null =>
+  typeof version === 'number' ? version : null
+
 function watch(session: RedisSession, args: RespRequestArguments): void {
   const { multi } = session
   if (multi.isOpen) throw new ReplyError('ERR WATCH inside MULTI is not allowed')
@@ -64,6 +67,10 @@ function watch(session: RedisSession, args: RespRequestArguments): void {
   const show = (done: ExecutedBatchResult, reply: ReplyWriter) => {
     const versions = versionsIn(done, reply)
     for (const [i, key] of keys.entries()) multi.watch(key, versions[i] ?? null)
+    // EXEC compares with these versions, so the client must not go on to read older ones from its cache.
+    // Mutant: watch-overtakes-invalidation
+    if (session.tracking !== null)
+      session.listener.tracking.invalidate(session, keys, versions.map(seqIfPresent))
     reply.ok()
   }
   session.pipeline.addTransaction({

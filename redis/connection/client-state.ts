@@ -72,6 +72,9 @@ export abstract class RedisClientState {
   /** Sends a message that is not a reply to a request, such as a pub/sub message. */
   abstract say(write: (reply: ReplyWriter) => void): void
 
+  /** Sends the messages that `say` has left for the end of this iteration of the event loop. */
+  abstract sendDeferredReplies(): void
+
   get isSubscribed(): boolean {
     const { channels, patterns, shardChannels } = this.subscriptions
     return channels.size + patterns.size + shardChannels.size > 0

@@ -30,6 +30,7 @@ import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 import type { OrderedWriteQueue } from '../routing/redis-store.ts'
 import type { RedisChainRoute } from '../routing/topology.ts'
+import { keysNamedByWrites, trackAfterReply, trackBeforeReply } from './invalidation-order.ts'
 import { isRefusalOfWork, withAdvice } from './refusal-advice.ts'
 import { type ConnectionInputOffsets, PipelinedWriteOrderGuard } from './refused-writes.ts'
 import type { ExecutedBatchResult, RedisListenerServices, RedisSession, RedisTransaction } from './session.ts'
@@ -280,7 +281,7 @@ export class CommandPipeline {
     for (const batch of batches) {
       if (batch.outcome === null || reply.length > REDIS_LISTENER_LIMITS.outputPauseBytes) break
       shown++
-      this.#show(batch, batch.outcome, reply)
+      this.#answer(batch, batch.outcome, reply)
     }
     batches.splice(0, shown)
     if (shown > 0 && first.outcome.type === 'done' && first.outcome.count < first.requests.length)
@@ -309,6 +310,10 @@ export class CommandPipeline {
 
   #endPart(split: SplitRequest, part: Batch, outcome: BatchOutcome, reply: ReplyWriter): true {
     this.#batches.shift()
+    if (this.#session.tracking !== null) {
+      trackBeforeReply(this.#session, part, outcome)
+      split.endedParts.push({ part, outcome })
+    }
     const hasMoved = outcome.type === 'failure' && /^(WRONG|CROSS)_CHAIN$/.test(outcome.code)
     if (hasMoved && split.mayRetry()) part.held?.end()
     else {
@@ -319,6 +324,8 @@ export class CommandPipeline {
       this.#answerSplit(split, reply, () => split.take(shown))
     }
     if (this.#split !== null) this.#continueSplit(split, reply)
+    if (this.#split === null)
+      for (const ended of split.endedParts) trackAfterReply(this.#session, ended.part, ended.outcome)
     return true
   }
 
@@ -436,6 +443,7 @@ export class CommandPipeline {
       const command = batchToStoreWriteCommand(batch, session)
       const user = session.principal
       writesOnWay.add(user, 1)
+      if (session.tracking !== null) this.#listener.tracking.beginWrite(session, keysNamedByWrites(batch))
       return this.#lane.write(chain, command, (result) => {
         writesOnWay.add(user, -1)
         this.#onResult(batch, command, withoutDoubt(batch, result))
@@ -467,13 +475,11 @@ export class CommandPipeline {
   }
 
   /**
-   * Does what must follow a finished batch: records its writes for client-side caching, and publishes its
-   * messages, for which its reply waits. This happens even if the client has disconnected.
+   * Publishes the messages of a finished batch, for which its reply waits. This happens even if the client has
+   * disconnected.
    */
   #end(batch: Batch, outcome: BatchOutcome): void {
     if (outcome.type !== 'done') return this.#settle(batch, outcome)
-    if (this.#session.tracking !== null)
-      this.#listener.tracking.wrote(this.#session, outcome.changed, outcome.at)
     const own = batch.transaction?.messages ?? NONE
     if (outcome.messages.length + own.length === 0) return this.#settle(batch, outcome)
     this.#listener.channels.publish([...outcome.messages, ...own], (result) => {
@@ -488,8 +494,17 @@ export class CommandPipeline {
     this.#answered()
   }
 
-  /** Writes the replies of a batch, and remembers what the client has read. */
+  /** Writes the replies of a batch together with their invalidations, and the refusals that follow it. */
   // Mutant: multi-untracked
+  #answer(batch: Batch, outcome: BatchOutcome, reply: ReplyWriter): void {
+    const session = this.#session
+    if (session.tracking !== null) trackBeforeReply(session, batch, outcome)
+    this.#show(batch, outcome, reply)
+    if (session.tracking !== null) trackAfterReply(session, batch, outcome)
+    if (batch.refusals !== null) for (const text of batch.refusals) this.#listener.refuse(reply, text)
+  }
+
+  /** Writes the replies of a batch. */
   #show(batch: Batch, outcome: BatchOutcome, reply: ReplyWriter): void {
     const listener = this.#listener
     const { requests, transaction } = batch
@@ -499,13 +514,9 @@ export class CommandPipeline {
       for (const { keys } of transaction === null && requests.length > 1 ? requests : [batch])
         this.#showFailure(batch, keys[0] ?? null, outcome, reply)
     else if (outcome.type === 'changed') reply.nullArray()
-    else {
-      if (transaction !== null)
-        listener.answer(reply, () => transaction.show(outcome, reply, batch.receivers))
-      else for (let i = 0; i < outcome.count; i++) this.#showOne(batch, i, outcome, reply)
-      if (batch.isTracked) this.#track(outcome)
-    }
-    if (batch.refusals !== null) for (const text of batch.refusals) listener.refuse(reply, text)
+    else if (transaction !== null)
+      listener.answer(reply, () => transaction.show(outcome, reply, batch.receivers))
+    else for (let i = 0; i < outcome.count; i++) this.#showOne(batch, i, outcome, reply)
     if (batch.held === null) return
     batch.held.end()
     if (reply.length - begun > REDIS_LISTENER_LIMITS.readBytesWanted)
@@ -530,18 +541,6 @@ export class CommandPipeline {
     if (requests[index]?.command.name !== 'get') return
     if (reply.isNullAt(begun)) this.#listener.statistics.misses++
     else this.#listener.statistics.hits++
-  }
-
-  /**
-   * Records the keys that the client has read, for client-side caching. If the same batch also changed such a
-   * key, the client's copy may already be stale, so it gets an invalidation at once.
-   */
-  #track({ read, changed, at }: ExecutedBatchResult): void {
-    const session = this.#session
-    const own = new Set(session.tracking?.noLoop ? [] : changed)
-    const [outdated, current] = [read.filter((key) => own.has(key)), read.filter((key) => !own.has(key))]
-    if (outdated.length > 0) this.#listener.tracking.invalidate(session, outdated)
-    if (current.length > 0) this.#listener.tracking.note(session, current, at)
   }
 }
 

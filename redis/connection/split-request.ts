@@ -5,7 +5,7 @@
 import type { Key } from '../../protocol/ids.ts'
 import { MULTI_GET_BYTES_MAX } from '../../protocol/limits.ts'
 import type { RedisCommand } from '../command.ts'
-import type { RedisRequestWithKeys } from '../programs/store-operations.ts'
+import type { AtomicRequestBatch, BatchOutcome, RedisRequestWithKeys } from '../programs/store-operations.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { RespRequestArguments } from '../resp/request-reader.ts'
@@ -18,6 +18,11 @@ export class SplitRequest {
   readonly command: RedisCommand
   /** Whether the client may cache what it reads. */
   readonly isTracked: boolean
+  /**
+   * The parts that have ended, if the client uses tracking. They are tracked once the whole reply is written,
+   * so that no invalidation overtakes the older value in that reply.
+   */
+  readonly endedParts: { readonly part: AtomicRequestBatch; readonly outcome: BatchOutcome }[] = []
   readonly #whole: RedisRequestWithKeys
   /** The indexes of the keys that are not done yet, and of those among them that are under way. */
   #left: readonly number[]

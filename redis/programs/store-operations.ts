@@ -99,7 +99,7 @@ function programOf(
   requests: readonly RedisRequest[],
   session: RedisSession,
 ) {
-  const reportsKeys = isTracked || session.tracking?.noLoop === true
+  const reportsKeys = isTracked || session.tracking !== null
   return new RedisProgram(requests, session, { keys, watched, reportsKeys, mayEndEarly: watched === null })
 }
 

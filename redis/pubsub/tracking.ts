@@ -2,6 +2,9 @@
  * Redis's client-side caching: a client caches what it has read, and receives an invalidation when a key
  * changes. This server remembers which connection read which key at which commit, and follows the change
  * feed. If it may have missed a change, it tells the clients to flush their caches.
+ *
+ * The keys that a connection itself writes or watches do not wait for the feed
+ * (`connection/invalidation-order.ts`).
  */
 
 import type { ChangeFeedItem } from '../../client/chain-feed.ts'
@@ -14,6 +17,7 @@ import type { ClientTrackingOptions, RedisClientState } from '../connection/clie
 import { splitDatabaseKey } from '../keys/databases.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { KeyChangeFeedFollower, KeyChangeListener } from './change-follower.ts'
+import { UnansweredWrites } from './unanswered-writes.ts'
 
 /** True if the client caches what its next command reads. */
 export function isNextReadCachedByClient({ tracking, caching }: RedisClientState): boolean {
@@ -46,7 +50,19 @@ interface Reader {
    */
   readonly owner: string
   prefixBytes: number
+  /** Null before the connection's first write, and once it has closed. */
+  writes: UnansweredWrites | null
+  /** True if the connection has a REDIRECT, and the reply to one of its reads may not have been sent yet. */
+  hasUnsentRead: boolean
 }
+
+/** The keys that one write has changed. */
+interface OwnChange {
+  readonly keys: ReadonlySet<Key>
+  readonly seq: number
+}
+
+const changeId = (key: Key, seq: number): string => `${seq} ${key}`
 
 interface TrackingOptions {
   readonly listener: {
@@ -71,12 +87,14 @@ export class ClientCacheTracking implements KeyChangeListener {
   readonly #clients = new Map<RedisClientState, Reader>()
   readonly #prefixShares = new UserQuotas(PREFIX_BYTES_MAX)
   /** The clients in broadcast mode, which get invalidations for all keys with given prefixes. */
-  readonly #broadcasts = new Set<RedisClientState>()
+  readonly #broadcasts = new Map<RedisClientState, Reader>()
   /**
-   * The newest write of each key by a connection with the option NOLOOP, which wants no invalidations for its
-   * own writes.
+   * The writers of recent changes, by `changeId`. The feed does not report a change to its writer, which has
+   * got the invalidation with its reply, or wants none (NOLOOP). A full map replaces the older one. A change
+   * that is forgotten too early only costs its writer one more read.
    */
-  readonly #written = new Map<Key, { readonly reader: Reader; readonly seq: number }>()
+  #writers = new Map<string, Reader>()
+  #olderWriters = new Map<string, Reader>()
   #flushedAtMs = Number.NEGATIVE_INFINITY
   readonly #listener: TrackingOptions['listener']
   readonly #find: (id: number) => RedisClientState | null
@@ -93,7 +111,7 @@ export class ClientCacheTracking implements KeyChangeListener {
 
   get fanOut(): number {
     let steps = this.#clients.size
-    for (const { tracking } of this.#broadcasts) steps += tracking?.prefixes.length ?? 0
+    for (const { tracking } of this.#broadcasts.keys()) steps += tracking?.prefixes.length ?? 0
     return steps
   }
 
@@ -107,6 +125,8 @@ export class ClientCacheTracking implements KeyChangeListener {
       client,
       owner: sessionOwnerName(client.principal ?? UNRESTRICTED_PRINCIPAL),
       prefixBytes: 0,
+      writes: null,
+      hasUnsentRead: false,
     }
     const bytes = mode.prefixes.reduce((sum, prefix) => sum + prefix.length + PREFIX_BYTES, 0)
     if (!this.#prefixShares.take(reader.owner, bytes - reader.prefixBytes))
@@ -115,7 +135,7 @@ export class ClientCacheTracking implements KeyChangeListener {
     client.tracking = mode
     client.isRedirectBroken = false
     this.#clients.set(client, reader)
-    if (mode.broadcast) this.#broadcasts.add(client)
+    if (mode.broadcast) this.#broadcasts.set(client, reader)
     this.#listener.changes.begin()
   }
 
@@ -123,6 +143,7 @@ export class ClientCacheTracking implements KeyChangeListener {
     const reader = this.#clients.get(client)
     if (reader === undefined) return
     reader.client = null
+    reader.writes = null
     client.tracking = null
     this.#prefixShares.leave(reader.owner, reader.prefixBytes)
     this.#clients.delete(client)
@@ -150,6 +171,12 @@ export class ClientCacheTracking implements KeyChangeListener {
     if (passed.length > 0) this.#tell(client, passed)
     const reader = this.#clients.get(client)
     if (reader === undefined) return
+    if (client.tracking?.redirect != null && shown.length > 0 && !reader.hasUnsentRead) {
+      reader.hasUnsentRead = true
+      this.#listener.environment.nextIteration(() => {
+        reader.hasUnsentRead = false
+      })
+    }
     for (const key of keys) {
       let readers = this.#readers.get(key)
       if (readers === undefined) {
@@ -173,9 +200,33 @@ export class ClientCacheTracking implements KeyChangeListener {
     }
   }
 
-  /** Sends a connection an invalidation for keys that it has just read. */
-  invalidate(client: RedisClientState, keys: readonly Key[]): void {
-    this.#tell(client, keys)
+  /**
+   * Sends a connection an invalidation for those of these keys that it may have cached.
+   *
+   * @param versions - the current version of each key, where it is known. A copy of that version stays valid.
+   */
+  invalidate(
+    client: RedisClientState,
+    keys: readonly Key[],
+    versions: readonly (number | null)[] = [],
+  ): void {
+    const reader = this.#clients.get(client)
+    if (reader === undefined) return
+    const isBroadcast = this.#broadcasts.has(client)
+    const cached = isBroadcast ? keys.filter((key) => this.#hearsAllOf(client, key)) : []
+    for (const [i, key] of keys.entries()) {
+      const readers = this.#readers.get(key)
+      const at = readers?.get(reader)
+      if (readers === undefined || at === undefined || at >= (versions[i] ?? Infinity)) continue
+      this.#forget(key, readers, reader)
+      cached.push(key)
+    }
+    if (cached.length > 0) this.#tellWithReply(client, cached)
+  }
+
+  /** Tells a connection to flush its cache, if it has one. */
+  invalidateAll(client: RedisClientState): void {
+    this.#tellWithReply(client, null)
   }
 
   #forget(key: Key, readers: Map<Reader, number>, reader: Reader): void {
@@ -184,22 +235,41 @@ export class ClientCacheTracking implements KeyChangeListener {
     if (readers.size === 0) this.#readers.delete(key)
   }
 
-  /** Records a write of a connection with NOLOOP, which wants no invalidations for its own changes. */
-  wrote(client: RedisClientState, keys: readonly Key[], seq: number): void {
+  /** Records that a connection has sent a write that names these keys. */
+  beginWrite(client: RedisClientState, named: readonly Key[]): void {
     const reader = this.#clients.get(client)
-    if (reader === undefined || client.tracking?.noLoop !== true) return
-    // Bound the size of this map. After it is cleared, a client may get an invalidation for its own write,
-    // which only costs that client one more read.
-    if (this.#written.size >= WRITTEN_MAX) this.#written.clear()
-    for (const key of keys) this.#written.set(key, { reader, seq })
+    if (reader === undefined) return
+    reader.writes ??= new UnansweredWrites()
+    for (const key of named) reader.writes.begin(key)
   }
 
-  #isOwn(client: RedisClientState, key: Key, seq: number): boolean {
-    const written = this.#written.get(key)
-    return written?.seq === seq && written.reader.client === client && client.tracking?.noLoop === true
+  /**
+   * Ends a connection's oldest write, and invalidates those of its keys that others have changed meanwhile.
+   *
+   * @param own - null if the write has failed, or if its outcome is unknown.
+   */
+  endWrite(client: RedisClientState, named: readonly Key[], own: OwnChange | null): void {
+    const reader = this.#clients.get(client)
+    if (reader === undefined) return
+    const released = named.filter((key) => reader.writes?.end(key, own?.keys.has(key) ? own.seq : null))
+    this.invalidate(client, released)
+    // In the other modes, the invalidation that follows the reply removes the client from the key's readers.
+    if (own === null || !(client.tracking?.noLoop || client.tracking?.broadcast)) return
+    if (this.#writers.size >= WRITTEN_MAX) {
+      this.#olderWriters = this.#writers
+      this.#writers = new Map()
+    }
+    for (const key of own.keys) this.#writers.set(changeId(key, own.seq), reader)
+  }
+
+  #writerOf(key: Key, seq: number): Reader | undefined {
+    if (this.#clients.size === 0 || this.#writers.size + this.#olderWriters.size === 0) return undefined
+    const id = changeId(key, seq)
+    return this.#writers.get(id) ?? this.#olderWriters.get(id)
   }
 
   onChanges(items: readonly ChangeFeedItem[]): void {
+    const { timers } = this.#listener.environment
     const told = new Map<RedisClientState, Set<Key>>()
     const add = (client: RedisClientState, key: Key) => {
       const keys = told.get(client)
@@ -208,14 +278,16 @@ export class ClientCacheTracking implements KeyChangeListener {
     }
     for (const { change } of items) {
       const { key, seq } = change
-      for (const client of this.#broadcasts)
-        if (this.#hearsAllOf(client, key) && !this.#isOwn(client, key, seq)) add(client, key)
+      const writer = this.#writerOf(key, seq)
+      for (const [client, reader] of this.#broadcasts)
+        if (this.#hearsAllOf(client, key) && reader !== writer && !reader.writes?.hold(key, seq, timers))
+          add(client, key)
       const readers = this.#readers.get(key)
       if (readers === undefined) continue
       for (const [reader, at] of readers) {
         if (seq <= at) continue // the client has already read this change
         const { client } = reader
-        if (client !== null && this.#isOwn(client, key, seq)) continue
+        if (reader === writer || reader.writes?.hold(key, seq, timers)) continue
         this.#forget(key, readers, reader)
         if (client !== null) add(client, key)
       }
@@ -240,8 +312,10 @@ export class ClientCacheTracking implements KeyChangeListener {
 
   onTick(): void {
     const { changes, environment } = this.#listener
-    if (Math.min(changes.silentMs(), environment.timers.nowMs() - this.#flushedAtMs) >= SILENCE_MS)
-      this.onLost()
+    const nowMs = environment.timers.nowMs()
+    if (Math.min(changes.silentMs(), nowMs - this.#flushedAtMs) >= SILENCE_MS) this.onLost()
+    for (const [client, { writes }] of this.#clients)
+      if (writes !== null) this.invalidate(client, writes.releaseOverdue(nowMs))
   }
 
   /**
@@ -250,7 +324,7 @@ export class ClientCacheTracking implements KeyChangeListener {
    * changes since then.
    */
   onBegun(): void {
-    for (const client of this.#broadcasts) this.#tell(client, null)
+    for (const client of this.#broadcasts.keys()) this.#tell(client, null)
   }
 
   /**
@@ -266,7 +340,24 @@ export class ClientCacheTracking implements KeyChangeListener {
     this.#flushedAtMs = this.#listener.environment.timers.nowMs()
     this.#readers.clear()
     this.#readBytes = 0
+    // Seqs start again after a chain is reset.
+    this.#writers.clear()
+    this.#olderWriters.clear()
     for (const client of this.#clients.keys()) this.#tell(client, null)
+  }
+
+  /**
+   * Sends an invalidation that must not leave later than the reply that is being written. With REDIRECT it
+   * goes to another socket, so it leaves first. If it overtakes the reply to a read in this way, it is sent
+   * again after that reply.
+   */
+  #tellWithReply(client: RedisClientState, keys: readonly Key[] | null): void {
+    this.#tell(client, keys)
+    const redirect = client.tracking?.redirect ?? null
+    if (redirect === null) return
+    this.#find(redirect)?.sendDeferredReplies()
+    if (this.#clients.get(client)?.hasUnsentRead)
+      this.#listener.environment.nextIteration(() => this.#tell(client, keys))
   }
 
   /** Sends a client an invalidation for these keys, or for all keys if `keys` is null. */

@@ -52,6 +52,18 @@ export const BREAKABLE_REDIS_RULES = {
     rule: 'a change invalidates the oldest reply that a client may keep',
     mutant: { change: () => true, noticed: { profile: 'redis' } },
   },
+  'reply-overtakes-invalidation': {
+    rule: 'the invalidation of an own write leaves with its reply',
+    mutant: { change: 'remove', noticed: { story: 'a caching client needs no change feed' } },
+  },
+  'watch-overtakes-invalidation': {
+    rule: 'an outdated copy is invalidated before the reply of WATCH',
+    mutant: { change: 'remove', noticed: { story: 'a caching client needs no change feed' } },
+  },
+  'abort-overtakes-invalidation': {
+    rule: 'the watched keys are invalidated before the reply of an aborted EXEC',
+    mutant: { change: 'remove', noticed: { story: 'a caching client needs no change feed' } },
+  },
   'multi-untracked': {
     rule: 'reads within MULTI are tracked',
     mutant: { change: untrackedInTransaction, noticed: { profile: 'redis' } },

@@ -21,6 +21,8 @@ class Client extends RedisClientState {
 
   giveUp(): void {}
 
+  sendDeferredReplies(): void {}
+
   say(write: (reply: ReplyWriter) => void): void {
     write(this.heard)
   }

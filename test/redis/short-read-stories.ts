@@ -1,6 +1,6 @@
 /**
  * Short runs of the fast path of Redis reads, at a real listener. stories.test.ts runs them, and some mutants
- * of sim/broken/fast-path-rules.ts must fail them.
+ * of sim/broken must fail them.
  */
 import assert from 'node:assert/strict'
 import { asKey } from '../../protocol/ids.ts'
@@ -79,6 +79,23 @@ export const SHORT_READ_STORIES = {
         await writer.ask('SET', 'k', read)
         const timer = setTimeout(() => wire.close(), 10_000) // ends the wait for a message that never comes
         assert.match(await wire.reply().finally(() => clearTimeout(timer)), /invalidate/, read)
+      }
+      writer.close()
+    }),
+
+  'a caching client needs no change feed for what it writes or watches': () =>
+    withWire(async (wire, { listener }) => {
+      const invalidation = '>2 $10 invalidate *1 $1 k'
+      const writer = await RedisWire.open(listener.port)
+      listener.changes.listeners.length = 0
+      await pipelined(wire, 'HELLO 3', 'CLIENT TRACKING ON', 'GET k')
+      assert.deepEqual(await pipelined(wire, 'SET k 1', 'PING'), ['+OK', invalidation])
+      await wire.reply()
+      for (const requests of [['WATCH k'], ['MULTI', 'EXEC']]) {
+        await wire.ask('GET', 'k')
+        await writer.ask('INCR', 'k')
+        assert.equal((await pipelined(wire, ...requests)).at(-1), invalidation)
+        await wire.reply()
       }
       writer.close()
     }),

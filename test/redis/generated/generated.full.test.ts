@@ -16,6 +16,7 @@ import {
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 import { type Answered, DIFFERENCES, NOT_GENERATED } from './differences.ts'
 import { firstRequests, GENERATED, KEYS, randomRequest } from './forms.ts'
+import { findEarlyInvalidations, findLateInvalidations, TrackingClient } from './invalidation-order.ts'
 import { largeSortedSetRequests } from './large-sorted-sets.ts'
 import { asScript, randomScript } from './scripts.ts'
 import { SideEffectObserver } from './side-effects.ts'
@@ -189,6 +190,44 @@ test('generated requests cause the same events, aborts and invalidations', {
   for (const each of [...wires, ...observers]) each.close()
   expect(differences.join('\n')).toBe('')
 })
+
+test.each(['', 'OPTIN', 'OPTOUT', 'BCAST', 'NOLOOP', 'BCAST NOLOOP'])(
+  'generated requests get their invalidations no later than from Redis: CLIENT TRACKING ON %s',
+  { timeout: 60_000 + 1000 * ROUNDS },
+  async (mode) => {
+    const ports = [solo.listener.port, real.port]
+    const faults: string[] = []
+    let invalidationCount = 0
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + ROUNDS / 20; seed++) {
+      const rng = new Rng(seed)
+      const first = [['FLUSHALL'], ...firstRequests(rng)]
+      const clients = await Promise.all(ports.map((port) => TrackingClient.open(port, mode, first)))
+      const steps = Array.from({ length: 4 * STEPS_PER_ROUND }, () => randomStep(rng))
+      const writes = steps.filter(({ commands }) => commands.some(isWrite))
+      for (const step of [...writes, plain([rng.pick(['FLUSHALL', 'FLUSHDB'])])]) {
+        // A transaction first reads all keys, so that its reply carries their older values.
+        const sent = step.sent.flatMap((words) =>
+          words[0] === 'MULTI' ? [words, ['EXISTS', ...KEYS]] : [words],
+        )
+        const read = sent.length > 1 && mode !== 'OPTIN' ? KEYS : []
+        const watch = rng.chance(0.2) ? { key: rng.pick(KEYS), isChangedFirst: rng.chance(0.5) } : null
+        const [ours, theirs] = await Promise.all(clients.map((client) => client.run(sent, watch)))
+        // The first test checks the replies. If they differ, the request may have changed other keys.
+        if (ours === undefined || ours.lastReply !== theirs?.lastReply) continue
+        invalidationCount += theirs.invalidations.length
+        const shown = JSON.stringify(sent.map((words) => words.slice(0, 12).map((word) => word.slice(-40))))
+        for (const fault of [
+          ...findLateInvalidations(ours, theirs),
+          ...findEarlyInvalidations(ours, theirs, read),
+        ])
+          faults.push(`seed ${seed}: ${fault}: ${shown}`)
+      }
+      for (const client of clients) client.close()
+    }
+    expect(faults.join('\n')).toBe('')
+    expect(invalidationCount).toBeGreaterThan(0)
+  },
+)
 
 /** Such a BITFIELD may lengthen its string. Redis then tells nobody of the change, and we do. */
 const isFailedOverflow = ({ request }: Answered): boolean =>
