@@ -95,7 +95,7 @@ interface ServerProcessOptions {
    */
   readonly servesKeysOverHttp?: boolean
   /** The answer to `/syncedz`. Default: that of a data server alone. */
-  readonly unsynced?: (status: DataServerStatus) => string | null
+  readonly unsynced?: (status: DataServerStatus, query: URLSearchParams) => string | null
   readonly zone: string
   readonly site?: string | undefined
   /** The timeout of the coordinator session. If null, the server uses the cluster's options. */

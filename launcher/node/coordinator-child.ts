@@ -9,9 +9,11 @@ import { createInterface } from 'node:readline'
 import type { DestinationStream, Logger } from 'pino'
 import type { CoordinatorReport } from '../../coordinator/process/status.ts'
 import { bracketedHost } from '../../protocol/address.ts'
+import { asError } from '../../runtime/as-error.ts'
 import type { Binding } from '../../runtime/binding.ts'
 import type { TlsFilePaths } from '../../runtime/security/tls.ts'
 import { NODEJS_MEMORY_FLAGS } from '../node-args.ts'
+import { confirmPause, isPauseWanted, PAUSE_POLL_MS } from './coordinator-pause.ts'
 import type { NodeDirectory } from './node-directory.ts'
 import { coordinatorIdForNode } from './roster.ts'
 import { coordinatorClientAddresses } from './sessions.ts'
@@ -29,9 +31,9 @@ export interface CoordinatorChildProcessOptions {
   readonly log: DestinationStream
 }
 
-/** The pause before a restart doubles between these bounds, while the child ends soon after its start. */
-const PAUSE_MS_MIN = 250
-const PAUSE_MS_MAX = 10_000
+/** The delay before a restart doubles between these bounds, while the child ends soon after its start. */
+const RESTART_MS_MIN = 250
+const RESTART_MS_MAX = 10_000
 const STOP_MS = 10_000
 /** A coordinator whose last report is older than this counts as hanging. */
 const REPORT_MS_MAX = 3000
@@ -45,8 +47,12 @@ export class CoordinatorChildProcess {
   readonly #options: CoordinatorChildProcessOptions
   #child: ChildProcess | null = null
   #isWanted = false
+  #hasCaughtUp = false
+  /** Whether a forced recovery has asked for the coordinator's directory. */
+  #isPaused = false
+  #pausePoll: NodeJS.Timeout | undefined
   #restart: NodeJS.Timeout | undefined
-  #pauseMs = PAUSE_MS_MIN
+  #restartMs = RESTART_MS_MIN
   #report: { readonly unsynced: string | null; readonly atMs: number } | null = null
 
   constructor(directory: NodeDirectory, options: CoordinatorChildProcessOptions) {
@@ -57,13 +63,20 @@ export class CoordinatorChildProcess {
   /** Returns null if the coordinator has caught up with its leader, or if none should run. */
   get whyUnsynced(): string | null {
     if (!this.#isWanted || this.loss !== null) return this.loss
+    if (this.#isPaused) return 'it is paused for a recovery'
     if (this.#report === null) return 'it is starting'
     return performance.now() - this.#report.atMs > REPORT_MS_MAX ? 'it hangs' : this.#report.unsynced
+  }
+
+  /** Whether the coordinator has caught up at some time since the node started, or none should run. */
+  get hasCaughtUp(): boolean {
+    return this.#hasCaughtUp || !this.#isWanted
   }
 
   #onReport({ unsynced, loss }: CoordinatorReport): void {
     if (!this.#isWanted) return
     this.#report = { unsynced, atMs: performance.now() }
+    if (unsynced === null) this.#hasCaughtUp = true
     if (loss === this.loss) return
     this.loss = loss
     if (loss !== null)
@@ -77,14 +90,40 @@ export class CoordinatorChildProcess {
     if (this.#isWanted) return
     this.#isWanted = true
     if (this.#options.tls !== null) process.on('SIGHUP', this.#passHangup)
+    this.#pausePoll = setInterval(() => this.#followPauseRequest(), PAUSE_POLL_MS).unref()
     this.#spawn()
   }
 
   async stop(): Promise<void> {
     this.#isWanted = false
     this.loss = null
-    clearTimeout(this.#restart)
+    this.#isPaused = false
+    clearInterval(this.#pausePoll)
     process.off('SIGHUP', this.#passHangup)
+    await this.#endChild()
+  }
+
+  /** Ends the coordinator when a forced recovery asks for that, and starts it again afterwards. */
+  #followPauseRequest(): void {
+    const { logger } = this.#options
+    try {
+      if (!this.#isPaused) {
+        if (!isPauseWanted(this.#directory)) return
+        logger.warn({ audit: true }, 'the coordinator is paused for a forced recovery')
+        this.#isPaused = true
+        return void this.#endChild()
+      }
+      if (this.#child !== null) return
+      if (isPauseWanted(this.#directory)) return confirmPause(this.#directory)
+      this.#isPaused = false
+      this.#spawn()
+    } catch (error) {
+      logger.warn({ reason: asError(error).message }, 'cannot follow the request of a recovery; trying again')
+    }
+  }
+
+  async #endChild(): Promise<void> {
+    clearTimeout(this.#restart)
     const child = this.#child
     if (child === null) return
     const insist = setTimeout(() => child.kill('SIGKILL'), STOP_MS)
@@ -101,7 +140,7 @@ export class CoordinatorChildProcess {
     if (state.coordinator === 'member' && !existsSync(coordinatorPath)) {
       const loss = `${coordinatorPath} is missing, and an empty coordinator would have forgotten its votes`
       this.#onReport({ unsynced: loss, loss })
-      this.#restart = setTimeout(() => this.#spawn(), PAUSE_MS_MAX)
+      this.#restart = setTimeout(() => this.#spawn(), RESTART_MS_MAX)
       return
     }
     const startedMs = performance.now()
@@ -128,11 +167,11 @@ export class CoordinatorChildProcess {
     child.once('close', (status, signal) => {
       this.#child = null
       this.#report = null
-      if (!this.#isWanted) return
-      if (performance.now() - startedMs > PAUSE_MS_MAX) this.#pauseMs = PAUSE_MS_MIN
+      if (!this.#isWanted || this.#isPaused) return
+      if (performance.now() - startedMs > RESTART_MS_MAX) this.#restartMs = RESTART_MS_MIN
       logger.warn({ reason: signal ?? `status ${status}` }, 'the coordinator exited, and is being restarted')
-      this.#restart = setTimeout(() => this.#spawn(), this.#pauseMs)
-      this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS_MAX)
+      this.#restart = setTimeout(() => this.#spawn(), this.#restartMs)
+      this.#restartMs = Math.min(2 * this.#restartMs, RESTART_MS_MAX)
     })
   }
 

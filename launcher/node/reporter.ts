@@ -8,7 +8,7 @@ import { type ChainConfig, servingMembers } from '../../protocol/chain-config.ts
 import { desiredChainLength } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
-import { whyServerNotSynced } from '../../server/status/readiness.ts'
+import { whyServerNotReady, whyServerNotSynced } from '../../server/status/readiness.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { probeCoordinators } from '../coordinator-probe.ts'
 import type { EnsembleReconciler } from './ensemble-reconciler.ts'
@@ -108,3 +108,15 @@ export function whyNodeServerNotSynced(status: DataServerStatus): string | null 
     (!chain.removed && servingMembers(chain).length < desiredChainLength(cluster, chain.chain))
   return configurations.length === 0 || configurations.some(isShort) ? 'waiting for a place in a chain' : null
 }
+
+/**
+ * Whether the server reaches no working coordinator, and lacks nothing else. `/syncedz?or-serving` accepts
+ * that, because it happens to all nodes at once, and a Service would lose all its pods.
+ *
+ * While the coordinators work, a node whose own coordinator fails is not accepted. That keeps a disruption
+ * budget from giving up a second coordinator.
+ */
+export const servesWithoutCoordinators = (status: DataServerStatus): boolean =>
+  !status.hearsCoordinators &&
+  whyServerNotReady(status) === null &&
+  whyNodeServerNotSynced({ ...status, admitted: true }) === null

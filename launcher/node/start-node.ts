@@ -40,7 +40,12 @@ import {
   removedNodeText,
 } from './prepare.ts'
 import { refuseIfClone, refuseIfClusterHasOtherCopy } from './refuse-clone.ts'
-import { NOT_READY_REPORT_DELAY_MS, startReadinessReporter, whyNodeServerNotSynced } from './reporter.ts'
+import {
+  NOT_READY_REPORT_DELAY_MS,
+  servesWithoutCoordinators,
+  startReadinessReporter,
+  whyNodeServerNotSynced,
+} from './reporter.ts'
 import { addToRoster, markRemovedInRoster, serverIdForNode } from './roster.ts'
 import { coordinatorClientAddresses, retryOnSessionLossOrMissingZnode } from './sessions.ts'
 import { JOIN_TOKEN_TTL_MS, newTokenRecord } from './token.ts'
@@ -141,7 +146,14 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     port: ports.port,
     httpPort: ports['http-port'],
     posts: { [JOIN_HTTP_PATH]: admission },
-    unsynced: (status) => whyNodeServerNotSynced(status) ?? keeper.whyUnsynced,
+    // A node that has just started gets no exception, so a rolling update waits for its coordinator.
+    unsynced: (status, query) =>
+      query.has('or-serving') &&
+      keeper.seen !== null &&
+      child.hasCaughtUp &&
+      servesWithoutCoordinators(status)
+        ? null
+        : (whyNodeServerNotSynced(status) ?? keeper.whyUnsynced),
     redisPort: ports['redis-port'],
     redisProxy: options.isRedisProxy,
     zone: options.zone,

@@ -26,7 +26,7 @@ interface HttpListenerOptions extends GuardedHttpOptions {
    * The answer to `/syncedz`: null if a rolling restart may go on with the next process, otherwise what this one
    * waits for. Default: that to `/readyz`.
    */
-  readonly unsynced?: () => string | null
+  readonly unsynced?: (query: URLSearchParams) => string | null
   /** The page for `/metrics` (Prometheus). */
   readonly metrics: MetricsPage
   /** Handlers of further paths, for GET only. If the cluster requires logins, only admins may read them. */
@@ -88,7 +88,10 @@ export function openHttpListener(options: HttpListenerOptions): Promise<HttpList
     if (path === '/healthz') return sayWhether(response, options.unhealthy())
     if (path === '/readyz') return sayWhether(response, options.unhealthy() ?? options.unready())
     if (path === '/syncedz')
-      return sayWhether(response, options.unhealthy() ?? (options.unsynced ?? options.unready)())
+      return sayWhether(
+        response,
+        options.unhealthy() ?? (options.unsynced ?? options.unready)(new URLSearchParams(query)),
+      )
     const route = Object.hasOwn(options.routes ?? {}, path) ? options.routes?.[path] : undefined
     if (route === undefined && path !== '/metrics' && path !== '/status')
       return void response

@@ -27,7 +27,7 @@ export async function openServerHttpListener(options: {
   readonly posts?: Readonly<Record<string, RouteHandler>> | undefined
   readonly keys?: KeyApi | undefined
   /** The answer to `/syncedz`. Default: `whyServerNotSynced`. */
-  readonly unsynced?: ((status: DataServerStatus) => string | null) | undefined
+  readonly unsynced?: ((status: DataServerStatus, query: URLSearchParams) => string | null) | undefined
   readonly guard: Pick<AccessControl, 'logins' | 'certificates'>
   readonly tls: ProcessTlsCertificates | null
   readonly syncTimes: LatencyHistogram
@@ -42,7 +42,7 @@ export async function openServerHttpListener(options: {
     status: () => server.status(),
     unhealthy: () => server.storageError?.message ?? null,
     unready: () => whyServerNotReady(server.status()),
-    unsynced: () => (options.unsynced ?? whyServerNotSynced)(server.status()),
+    unsynced: (query) => (options.unsynced ?? whyServerNotSynced)(server.status(), query),
     metrics: createServerMetricsPage(() => ({
       status: server.status(),
       syncTimes,

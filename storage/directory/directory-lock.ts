@@ -30,7 +30,7 @@ const OPEN_WITH_LOCK = 0x20
  */
 export function lockDirectory(directory: string): DirectoryLock {
   const file = join(directory, LOCK_HOLDER_FILE)
-  let fd = process.platform === 'linux' ? lockOnLinux(directory) : lockOnBsd(directory)
+  let fd = tryLock(directory)
   if (fd === null)
     throw new Error(
       `data directory ${directory} is in use by ${describeHolder(file)}. ` +
@@ -56,7 +56,17 @@ export function lockDirectory(directory: string): DirectoryLock {
   }
 }
 
+/** Whether a process holds the lock of a directory. If none does, this one holds it for a moment. */
+export function isDirectoryLocked(directory: string): boolean {
+  const fd = tryLock(directory)
+  if (fd !== null) fs.closeSync(fd)
+  return fd === null
+}
+
 /** Returns the descriptor that holds the lock, or null if another one holds it. */
+const tryLock = (directory: string): number | null =>
+  process.platform === 'linux' ? lockOnLinux(directory) : lockOnBsd(directory)
+
 function lockOnLinux(directory: string): number | null {
   const fd = fs.openSync(directory, 'r')
   const { status, stderr, error } = spawnSync('flock', ['-x', '-n', '3'], {

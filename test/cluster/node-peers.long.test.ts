@@ -3,19 +3,23 @@
  */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { chmodSync, cpSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { chmodSync, cpSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
 import { expect, test } from 'vitest'
 import { findFreePorts } from '../../launcher/free-ports.ts'
 import { generateSecret } from '../../runtime/security/secret.ts'
+import { lockDirectory } from '../../storage/directory/directory-lock.ts'
 import {
   caOf,
   clientOf,
+  closeAfterTest,
   command,
   directory,
   found,
+  httpPage,
   init,
+  isCoordinatorRunning,
   node,
   PROGRAM,
   passwordOf,
@@ -48,6 +52,50 @@ async function peerOptions() {
     start: (name: string) => node(name, { ...placeOf(name), 'secret-file': secretFile }),
     initAt: (name: string) => init(name, placeOf(name)),
   }
+}
+
+/** Founds a cluster of the peers a, b and c. */
+async function foundPeers() {
+  const { start, initAt } = await peerOptions()
+  const runs = NODE_NAMES.map(start)
+  await Promise.all(runs.map((run) => run.says('all peers are empty')))
+  expect(await initAt('a').status).toBe(0)
+  await Promise.all(runs.map((run) => run.says(REDUNDANT)))
+  return { start, runs }
+}
+
+const MANIFEST = readFileSync(join(import.meta.dirname, '../../deploy/kubernetes/statefulset.yaml'), 'utf8')
+const READINESS_PATH = /readinessProbe.*path: '?([^',]+)/.exec(MANIFEST)?.[1]
+
+function probe(name: string, path = READINESS_PATH): Promise<string> {
+  const { host, ports } = directory(name).state
+  return fetch(`http://${host}:${ports['http-port']}${path}`).then((response) => response.text(), String)
+}
+
+const untilAllPass = (path?: string) =>
+  expect
+    .poll(() => Promise.all(NODE_NAMES.map((name) => probe(name, path))))
+    .toEqual(['ok\n', 'ok\n', 'ok\n'])
+
+const readCoordinatorFile = (name: string, file: string) =>
+  JSON.parse(readFileSync(join(directory(name).coordinatorPath, file), 'utf8'))
+
+/** Lets a node's coordinator hang. Returns the function that lets it go on. */
+function freezeCoordinator(name: string): () => void {
+  const { pid } = readCoordinatorFile(name, 'lock')
+  let isFrozen: boolean = process.kill(pid, 'SIGSTOP')
+  const thaw = () => {
+    if (isFrozen) process.kill(pid, 'SIGCONT')
+    isFrozen = false
+  }
+  closeAfterTest({ close: async () => thaw() })
+  return thaw
+}
+
+function recoverAt(name: string): Run {
+  const { coordinatorPath, secretFile } = directory(name)
+  const place = ['--data', coordinatorPath, '--secret-file', secretFile]
+  return new Run(['coordinator', 'recover', '--force-new-cluster', '--force', ...place])
 }
 
 test('of two commands at once, one founds the cluster, and none does after that', async () => {
@@ -91,11 +139,7 @@ test('of two commands at once, one founds the cluster, and none does after that'
 })
 
 test('an empty peer does not remove the node that may have the last copy', async () => {
-  const { start, initAt } = await peerOptions()
-  const runs = NODE_NAMES.map(start)
-  await Promise.all(runs.map((run) => run.says('all peers are empty')))
-  expect(await initAt('a').status).toBe(0)
-  await Promise.all(runs.map((run) => run.says(REDUNDANT)))
+  const { start, runs } = await foundPeers()
   expect(await command('scale --replicas 1 --yes --wait', ['a'])).toMatchObject({ status: 0 })
   const listed: { node: string; data: string }[] = JSON.parse(
     (await command('node list --json', ['a'])).output,
@@ -107,6 +151,81 @@ test('an empty peer does not remove the node that may have the last copy', async
   renameSync(join(root, name), join(root, 'old'))
   await start(name).says(`Waiting to join: ${holder} may have the last copy of c0`)
   expect(directory(name).hasNode).toBe(false)
+})
+
+test('pods stay ready while two coordinators hang, but a restarted pod waits for its coordinator', async () => {
+  const { start, runs } = await foundPeers()
+  const client = await clientOf(NODE_NAMES)
+  await untilAllPass('/syncedz')
+  const untilCoordinatorsAreLostAt = (name: string) =>
+    expect
+      .poll(async () => JSON.parse(await httpPage(name, 'http-port', '/status')).hearsCoordinators)
+      .toBe(false)
+
+  // While the other two have a majority, the disruption budget must count this pod.
+  const thaws = [freezeCoordinator('b')]
+  await expect.poll(() => probe('b')).toBe('its coordinator: it hangs\n')
+  thaws.push(freezeCoordinator('c'))
+  for (const name of NODE_NAMES) await expect.poll(() => probe(name, '/syncedz')).toContain('its coordinator')
+  await untilAllPass()
+  await client.put('key', 'value')
+  for (const thaw of thaws) thaw()
+  await untilAllPass('/syncedz')
+
+  // The data server of c returns and serves, but its coordinator cannot start. Then the majority is lost.
+  await runs[2]?.end('SIGTERM')
+  const lock = lockDirectory(directory('c').coordinatorPath)
+  closeAfterTest({ close: async () => lock.release() })
+  await start('c').says('is ready')
+  freezeCoordinator('b')
+  await untilCoordinatorsAreLostAt('c')
+  expect([await probe('c', '/readyz'), await probe('c')]).toEqual([
+    'ok\n',
+    'its coordinator: it is starting\n',
+  ])
+  lock.release()
+  await expect.poll(() => probe('c')).toBe('ok\n')
+})
+
+test('after two lost volumes, the last pod is recovered while it runs, and only once', async () => {
+  const { start, runs } = await foundPeers()
+  await (await clientOf(NODE_NAMES)).put('key', 'value')
+  const identity = () => readCoordinatorFile('c', 'identity.json')
+  const before = identity()
+  await refused(recoverAt('c'), 'the coordinators have a majority')
+
+  // The last pod restarts, too, so its chain waits for a reset.
+  await Promise.all(runs.map((run) => run.end('SIGKILL')))
+  for (const name of ['a', 'b']) renameSync(join(root, name), join(root, `lost-${name}`))
+  const empty = ['a', 'b'].map(start)
+  const last = start('c')
+  await Promise.all(empty.map((run) => run.says('does not reach the coordinators')))
+  await refused(recoverAt('a'), 'no running node has its coordinator', 2)
+
+  // A command is killed during the pause, which ends its lock and leaves its file.
+  const folder = join(directory('c').path, 'recovery')
+  const lock = lockDirectory(folder)
+  writeFileSync(join(folder, 'requested'), '')
+  await expect.poll(() => isCoordinatorRunning('c')).toBe(false)
+  await refused(recoverAt('c'), 'is in use by process')
+  lock.release()
+  await expect.poll(() => isCoordinatorRunning('c')).toBe(true)
+  expect(identity()).toEqual(before)
+
+  const recovery = recoverAt('c')
+  expect(await recovery.status, recovery.output).toBe(0)
+  const recovered = identity()
+  expect(recovered).not.toEqual(before)
+  await refused(recoverAt('c'), 'the coordinators have a majority')
+  await expect
+    .poll(() => command(`chain reset c0 --to n${directory('c').state.number} --yes`, ['c']))
+    .toMatchObject({ status: 0 })
+  await Promise.all(empty.map((run) => run.says(REDUNDANT)))
+
+  await last.end('SIGTERM')
+  await start('c').says(REDUNDANT)
+  expect(identity()).toEqual(recovered)
+  expect((await command('get key', ['a'])).output).toBe('value\n')
 })
 
 test('a node starts after its files were opened to the group, and beside the variables of a Service', async () => {

@@ -75,6 +75,11 @@ test.runIf(canRun)(
         output: expect.stringMatching(why),
       })
     const applicationOutput = () => kubelet.pod('application').output
+    const untilApplicationWrites = async () => {
+      const { length } = applicationOutput()
+      for (const text of ['native writes', 'redis writes'])
+        await expect.poll(() => applicationOutput().slice(length), PATIENCE).toContain(text)
+    }
     /**
      * Waits until these pods are new, all is well, and both clients of the application have written again.
      */
@@ -85,9 +90,7 @@ test.runIf(canRun)(
       await expect
         .poll(async () => (await attempt(catenary('health'))).output, PATIENCE)
         .toContain('all is well')
-      const { length } = applicationOutput()
-      for (const text of ['native writes', 'redis writes'])
-        await expect.poll(() => applicationOutput().slice(length), PATIENCE).toContain(text)
+      await untilApplicationWrites()
     }
     const three = ['catenary-0', 'catenary-1', 'catenary-2']
 
@@ -169,16 +172,38 @@ test.runIf(canRun)(
         .poll(() => kubelet.pods.indexOf(kubelet.pod(pod)), { ...PATIENCE, interval: 50 })
         .toBeGreaterThanOrEqual(since)
       const ask = (port: number) =>
-        fetch(`http://${kubelet.pod(pod).address}:${port}/syncedz`).then(
-          (response) => response.text(),
-          String,
-        )
+        fetch(
+          `http://${kubelet.pod(pod).address}:${port}${spec.containers[0].readinessProbe?.httpGet.path}`,
+        ).then((response) => response.text(), String)
       await expect.poll(() => ask(8001), { ...PATIENCE, interval: 50 }).toBe('ok\n')
       if ((await ask(9001)) !== 'ok\n') early.push(pod)
     }
     await Promise.all([runAll('**Update.**'), ...three.map(watchProbes)])
     await settle(since, ...three)
     expect(early).toEqual([])
+
+    // One coordinator hangs, which uses up the budget. With a second, all pods are in the Service.
+    const signalCoordinator = async (pod: string, signal: string) => {
+      const { pid } = JSON.parse(await run(`kubectl exec ${pod} -- cat /data/coordinator/lock`))
+      await run(`kubectl exec ${pod} -- kill -${signal} ${pid}`)
+    }
+    const budget = () => run('kubectl get pdb catenary -o jsonpath={.status.disruptionsAllowed}')
+    await expect.poll(budget, PATIENCE).toBe('1')
+    await signalCoordinator('catenary-1', 'STOP')
+    await expect.poll(budget, PATIENCE).toBe('0')
+    await signalCoordinator('catenary-2', 'STOP')
+    await expect.poll(() => three.filter((pod) => kubelet.isReady(kubelet.pod(pod))), PATIENCE).toEqual(three)
+    await untilApplicationWrites()
+    for (const pod of three.slice(1)) await signalCoordinator(pod, 'CONT')
+    await settle(0, ...three)
+
+    // Two machines die with their volumes, so their nodes cannot leave the chain in good order.
+    since = kubelet.pods.length
+    for (const pod of three.slice(0, 2)) await run(`kubectl exec ${pod} -- rm /data/node.json`)
+    for (const pod of three.slice(0, 2)) kubelet.pod(pod).signal('SIGKILL')
+    await runAll('**Two volumes are lost.**')
+    await settle(since, 'catenary-0', 'catenary-1')
+    expect(await nodes()).toHaveLength(3)
 
     await run('kubectl delete pod application')
     expect(

@@ -1,3 +1,4 @@
+import { pino } from 'pino'
 import type { InferredOptionTypes } from 'yargs'
 import { chainConfigSummary } from '../../../chain/configuration.ts'
 import {
@@ -6,6 +7,8 @@ import {
 } from '../../../coordinator/manager-process/write-tree.ts'
 import { parseMemberAddresses } from '../../../coordinator/process/member-addresses.ts'
 import { createEnsembleFromDataDirectory } from '../../../coordinator/process/new-ensemble.ts'
+import { findRunningNode, recoverAtRunningNode } from '../../../launcher/node/coordinator-pause.ts'
+import { coordinatorIdForNode } from '../../../launcher/node/roster.ts'
 import { formatAddress } from '../../../protocol/address.ts'
 import { defineCommand } from '../../command.ts'
 import { flagOption, stringOption } from '../../options/option-kinds.ts'
@@ -38,9 +41,11 @@ const options = {
       'If ALL coordinators are lost: native addresses of the data servers, comma-separated. New, empty coordinators get the state that these servers know',
   },
   'force-new-cluster': flagOption(
-    'If MOST coordinators are lost: turn a remaining, stopped one (--id and --data) into an ensemble of one',
+    'If MOST coordinators are lost: turn a remaining one (--id and --data) into an ensemble of one. Stop it first, unless a node runs it',
   ),
-  id: stringOption('With --force-new-cluster: name of that coordinator'),
+  id: stringOption(
+    'With --force-new-cluster: name of that coordinator. Default: that of the node that runs it',
+  ),
   data: stringOption('With --force-new-cluster: its data directory'),
   force: flagOption(
     'Continue even if an unreachable data server may hold acknowledged writes that no other server has',
@@ -110,28 +115,38 @@ async function fromServers(args: Arguments): Promise<void> {
 }
 
 async function forceNewCluster(args: Arguments): Promise<void> {
-  const { id, data: dataPath, 'from-servers': servers } = args
-  if (id === undefined || dataPath === undefined)
+  const { data: dataPath, 'from-servers': servers } = args
+  if (dataPath === undefined)
     throw new UsageError('--force-new-cluster needs the --id and the --data of the coordinator that is left')
+  const node = findRunningNode(dataPath)
+  const id = args.id ?? (node === null ? undefined : coordinatorIdForNode(node.state.number ?? 0))
+  if (id === undefined)
+    throw new UsageError(
+      `no running node has its coordinator in ${dataPath}. Name the directory of the coordinator that is left, and give its --id if it is stopped`,
+    )
   refuseOptionsIfGiven(['overwrite'], 'has no effect with --force-new-cluster')
   // If we run as root, act as the owner of the coordinator's directory, so that the coordinator can read the
   // files that we write. We switch back to root to read secrets and keys, because the owner may not be
   // allowed to read them.
   let restoreRights = actAsDirectoryOwner(dataPath)
-  const founded = await createEnsembleFromDataDirectory({
-    id,
-    dataPath,
-    revise: async (tree) => {
-      restoreRights()
-      await updateSurvivingCoordinatorZnodes(tree, resolveClusterTarget({ ...args, servers }), args.force)
-      restoreRights = actAsDirectoryOwner(dataPath)
-    },
-  }).finally(() => restoreRights())
+  const recover = () =>
+    createEnsembleFromDataDirectory({
+      id,
+      dataPath,
+      revise: async (tree) => {
+        restoreRights()
+        await updateSurvivingCoordinatorZnodes(tree, resolveClusterTarget({ ...args, servers }), args.force)
+        restoreRights = actAsDirectoryOwner(dataPath)
+      },
+    })
+  const recovery = node === null ? recover() : recoverAtRunningNode(node, pino({ level: 'silent' }), recover)
+  const founded = await recovery.finally(() => restoreRights())
   if (args.json) return printJson(founded)
   const { member, left, znodes } = founded
   const client = parseMemberAddresses(member)?.client
+  const next = node === null ? 'Start it as before' : 'Its node has started it again'
   printToStdout(
-    `${id} is an ensemble of its own now, with ${znodes} znodes. Start it as before. It grows again as nodes join, or by \`catenary coordinator add\`${client ? ` with --coordinator ${formatAddress(client)}` : ''}`,
+    `${id} is an ensemble of its own now, with ${znodes} znodes. ${next}. It grows again as nodes join, or by \`catenary coordinator add\`${client ? ` with --coordinator ${formatAddress(client)}` : ''}`,
   )
   if (left.length > 0)
     printToStdout(
