@@ -1,28 +1,15 @@
-// Prints docs/architecture/manager.md, with the grades, the aims and the steps from the code.
+// Prints docs/architecture/manager.md, with the grades, the aims and the steps from the built code.
 // Usage: npm run docs
 
-import { readArguments, readSource } from './source-files.mjs'
-
-const { root } = readArguments()
-
-/** Returns the comment above each element of a constant list, and the first line of that element. */
-function rowsOf(path, name) {
-  const [, list] = new RegExp(`const ${name}\\b.*\\[\\n([^]*?)^\\]`, 'm').exec(
-    readSource(root, `coordinator/manager/${path}`),
-  )
-  return [...list.matchAll(/((?:^ {2}\/\/ .*\n)+)(.*)/gm)].map(([, comment, code]) => ({
-    text: comment.replaceAll(/\s*\/\/ /g, ' ').trim(),
-    code,
-  }))
-}
+const load = (path) => import(`../dist/coordinator/manager/${path}.js`)
+const { GRADES } = await load('assess/grades')
+const { MEMBER_AIMS, ORDER_AIMS } = await load('choose/cost')
+const { STEPS } = await load('step/steps')
 
 const link = (path) => `[${path}](../../coordinator/manager/${path})`
 const table = (heads, rows) =>
   [heads, heads.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n')
-const numbered = (name) =>
-  rowsOf('choose/cost.ts', name)
-    .map(({ text }, i) => `${i + 1}. ${text}`)
-    .join('\n')
+const numbered = (aims) => aims.map(({ name, aim }, i) => `${i + 1}. *${name}*: ${aim}`).join('\n')
 
 console.log(`# The manager: assess, choose, step
 
@@ -38,7 +25,7 @@ which servers and links are slow, and which links are cut. A new kind of fault n
 
 ${table(
   ['Grade, from best to worst', 'Meaning'],
-  rowsOf('assess/grades.ts', 'GRADES').map(({ text, code }) => [`\`${/[\w-]+/.exec(code)}\``, text]),
+  Object.entries(GRADES).map(([grade, meaning]) => [`\`${grade}\``, meaning]),
 )}
 
 A server with one of the first two grades can *carry* the chain: the chain commits with it. The manager acts on some conditions only after a
@@ -48,7 +35,7 @@ A server with one of the first two grades can *carry* the chain: the chain commi
 
 The best chain is the one that misses the least of these aims (${link('choose/cost.ts')}). An aim counts for more than all later ones together.
 
-${numbered('MEMBER_AIMS')}
+${numbered(MEMBER_AIMS)}
 
 So a drain waits, and says why, rather than make the chain slow or short. A spare is considered only if it reaches all members.
 On a tie, the chain that needs fewer copies wins, so nothing changes without a gain.
@@ -56,7 +43,7 @@ Zones and the load of the servers decide further ties. They move a member only w
 
 The order of the members has these aims:
 
-${numbered('ORDER_AIMS')}
+${numbered(ORDER_AIMS)}
 
 ## 3. Step
 
@@ -64,7 +51,7 @@ The first row that applies decides the next configuration (${link('step/steps.ts
 
 ${table(
   ['If', 'Then'],
-  rowsOf('step/steps.ts', 'STEPS').map(({ text }) => text.replace('If: ', '').split(' Then: ')),
+  STEPS.map(({ when, effect }) => [when, effect]),
 )}
 
 ## An example

@@ -4,27 +4,22 @@ import type { DemotionCause } from '../../../protocol/probation.ts'
 import { type ChainContext, SERVING_MEMBERS_MIN } from '../chain-context.ts'
 
 /** How well a server can work for one chain, from best to worst. The docs print this table. */
-const GRADES = [
-  // It works, although it may be slow, or unable to be the head.
-  'fine',
-  // Its disk is nearly full, while two other servers have ample room.
-  'refuses-writes',
-  // It does not serve yet, and is drained, too old, too busy or too small, or has just failed.
-  'cannot-join',
-  // It runs, but its disk hangs, it is cut off, or it reports that it cannot take part.
-  'blocks-commits',
-  // Its process refuses connections. It may come back with a whole copy.
-  'gone',
-  // Its copy is not whole. It can serve only its other keys.
-  'damaged',
-  // Its session has ended, or it has restarted. This incarnation never comes back.
-  'expired',
-] as const
-export type Grade = (typeof GRADES)[number]
+export const GRADES = {
+  fine: 'It works, although it may be slow, or unable to be the head.',
+  'refuses-writes': 'Its disk is nearly full, while two other servers have ample room.',
+  'cannot-join': 'It does not serve yet, and is drained, too old, too busy or too small, or has just failed.',
+  'blocks-commits': 'It runs, but its disk hangs, it is cut off, or it reports that it cannot take part.',
+  gone: 'Its process refuses connections. It may come back with a whole copy.',
+  damaged: 'Its copy is not whole. It can serve only its other keys.',
+  expired: 'Its session has ended, or it has restarted. This incarnation never comes back.',
+} as const
+export type Grade = keyof typeof GRADES
+
+const GRADE_ORDER = Object.keys(GRADES)
 
 /** Returns 0 if a server can carry its chain, so that it commits. Otherwise a higher number is worse. */
 export const unfitness = ({ grade }: AssessedServer): number =>
-  Math.max(0, GRADES.indexOf(grade) - GRADES.indexOf('refuses-writes'))
+  Math.max(0, GRADE_ORDER.indexOf(grade) - GRADE_ORDER.indexOf('refuses-writes'))
 
 export const canCarry = (server: AssessedServer): boolean => unfitness(server) === 0
 

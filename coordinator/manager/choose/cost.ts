@@ -16,70 +16,117 @@ import {
 /** The members of a possible chain, head first. */
 export type Lineup = readonly AssessedServer[]
 
-/** Returns 0 or false if these members reach the aim. Otherwise a higher number is worse. */
-type Aim = (members: Lineup, chain: AssessedChain) => number | boolean
+interface Aim {
+  /** A few words by which the manager's decisions and the docs refer to the aim. */
+  readonly name: string
+  readonly aim: string
+  /** Returns 0 or false if these members reach the aim. Otherwise a higher number is worse. */
+  readonly missed: (members: Lineup, chain: AssessedChain) => number | boolean
+}
 
 /** The aims that decide who the members are. */
 export const MEMBER_AIMS: readonly Aim[] = [
-  // The chain commits: all members can carry it, and they reach each other.
-  (members, { isCut }) =>
-    Number(!members.every(canCarry)) + members.filter((a) => members.some((b) => isCut(a, b))).length,
-  // Two members serve, unless only one is wanted.
-  lacksSecondMember,
-  // A chain that was down takes a second one of its last members, because that copies the least.
-  (members, chain) =>
-    awaitsSecondMember(chain.config) && !members.some((one) => isReturningLastMember(chain, one)),
-  // Not all members are retiring, because the last one could not even be forced to leave.
-  (members) => members.every(({ whyRetiring }) => whyRetiring),
-  // The chain takes writes.
-  (members) => members.some(({ grade }) => grade === 'refuses-writes'),
-  // No server joins during its probation.
-  (members) => members.filter(({ role, probation }) => role === 'spare' && probation).length,
-  // No member is slow, and no link between two neighbours. Otherwise the delay is as short as possible.
-  (members, { provenDelayOf }) => provenDelayOf(members),
-  // The chain has all the members that it wants.
-  (members, { wanted }) => Math.abs(wanted - members.length),
-  // No member is retiring, as a drained one is.
-  (members) => members.filter(({ whyRetiring }) => whyRetiring).length,
-  // Some member may be the head.
-  (members) => !members.some(({ mayBeHead }) => mayBeHead),
-  // Each site has the members that the placement asks for.
-  (members, { view }) => countMembersMissingInSites(view, toServerIds(members)),
-  // No two members are on one machine, if the cluster has enough machines.
-  (members, { view }) => countAvoidablySharedHosts(view, toServerIds(members)),
+  {
+    name: 'commits',
+    aim: 'The chain commits: all members can carry it, and they reach each other.',
+    missed: (members, { isCut }) =>
+      Number(!members.every(canCarry)) + members.filter((a) => members.some((b) => isCut(a, b))).length,
+  },
+  {
+    name: 'two copies',
+    aim: 'Two members serve, unless only one is wanted.',
+    // Mutant: probation-before-redundancy
+    missed(members, { wanted }) {
+      return members.length < Math.min(wanted, SERVING_MEMBERS_MIN)
+    },
+  },
+  {
+    name: 'last members first',
+    aim: 'A chain that was down takes a second one of its last members, because that copies the least.',
+    missed: (members, chain) =>
+      awaitsSecondMember(chain.config) && !members.some((one) => isReturningLastMember(chain, one)),
+  },
+  {
+    name: 'a member that stays',
+    aim: 'Not all members are retiring, because the last one could not even be forced to leave.',
+    missed: (members) => members.every(({ whyRetiring }) => whyRetiring),
+  },
+  {
+    name: 'room for writes',
+    aim: 'The chain takes writes.',
+    missed: (members) => members.some(({ grade }) => grade === 'refuses-writes'),
+  },
+  {
+    name: 'probation',
+    aim: 'No server joins during its probation.',
+    missed: (members) => members.filter(({ role, probation }) => role === 'spare' && probation).length,
+  },
+  {
+    name: 'speed',
+    aim: 'No member is slow, and no link between two neighbours. Otherwise the delay is as short as possible.',
+    missed: (members, { provenDelayOf }) => provenDelayOf(members),
+  },
+  {
+    name: 'full length',
+    aim: 'The chain has all the members that it wants.',
+    missed: (members, { wanted }) => Math.abs(wanted - members.length),
+  },
+  {
+    name: 'no retiring member',
+    aim: 'No member is retiring, as a drained one is.',
+    missed: (members) => members.filter(({ whyRetiring }) => whyRetiring).length,
+  },
+  {
+    name: 'a possible head',
+    aim: 'Some member may be the head.',
+    missed: (members) => !members.some(({ mayBeHead }) => mayBeHead),
+  },
+  {
+    name: 'placement',
+    aim: 'Each site has the members that the placement asks for.',
+    missed: (members, { view }) => countMembersMissingInSites(view, toServerIds(members)),
+  },
+  {
+    name: 'separate machines',
+    aim: 'No two members are on one machine, if the cluster has enough machines.',
+    missed: (members, { view }) => countAvoidablySharedHosts(view, toServerIds(members)),
+  },
 ]
 
 /** The aims that decide the order of the members. They count once the members are settled. */
 export const ORDER_AIMS: readonly Aim[] = [
-  // The first member may be the head.
-  ([head]) => !head?.mayBeHead,
-  // The head is the one that an operator has ordered, and its site stays in one piece.
-  (members, { view, config }) => {
-    const head = view.orders.heads.get(config.chain)
-    if (!members.some(({ server }) => server === head)) return 0
-    const strays = countMembersOutOfSiteOrder(view, toServerIds(members), head)
-    return 2 * strays + Number(members[0]?.server !== head)
+  { name: 'a fit head', aim: 'The first member may be the head.', missed: ([head]) => !head?.mayBeHead },
+  {
+    name: 'the ordered head',
+    aim: 'The head is the one that an operator has ordered, and its site stays in one piece.',
+    missed(members, { view, config }) {
+      const head = view.orders.heads.get(config.chain)
+      if (!members.some(({ server }) => server === head)) return 0
+      const strays = countMembersOutOfSiteOrder(view, toServerIds(members), head)
+      return 2 * strays + Number(members[0]?.server !== head)
+    },
   },
-  // No link between two neighbours is slow.
-  (members, { provenDelayOf }) => provenDelayOf(members),
-  // Each site is in one piece, and the head is in the first site of the placement.
-  (members, { view }) => {
-    const servers = toServerIds(members)
-    return 2 * countMembersOutOfSiteOrder(view, servers) + Number(!isInSiteOrder(view, servers))
+  {
+    name: 'quick links',
+    aim: 'No link between two neighbours is slow.',
+    missed: (members, { provenDelayOf }) => provenDelayOf(members),
+  },
+  {
+    name: 'site order',
+    aim: 'Each site is in one piece, and the head is in the first site of the placement.',
+    missed(members, { view }) {
+      const servers = toServerIds(members)
+      return 2 * countMembersOutOfSiteOrder(view, servers) + Number(!isInSiteOrder(view, servers))
+    },
   },
 ]
 
 export const costOf = (aims: readonly Aim[], chain: AssessedChain, members: Lineup): number[] =>
-  aims.map((aim) => Number(aim(members, chain)))
+  aims.map(({ missed }) => Number(missed(members, chain)))
 
 /** Whether no other chain could be better than this one. */
 export const reachesAll = (aims: readonly Aim[], chain: AssessedChain, members: Lineup): boolean =>
-  aims.every((aim) => !aim(members, chain))
-
-// Mutant: probation-before-redundancy
-function lacksSecondMember(members: Lineup, { wanted }: AssessedChain): boolean {
-  return members.length < Math.min(wanted, SERVING_MEMBERS_MIN)
-}
+  aims.every(({ missed }) => !missed(members, chain))
 
 /** Whether a server that does not serve yet is a last member of the chain, and has a whole copy. */
 function isReturningLastMember({ view, config }: AssessedChain, one: AssessedServer): boolean {

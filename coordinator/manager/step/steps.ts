@@ -12,64 +12,77 @@ import { beginJoin, markServing, tendJoiner } from './joining.ts'
 import { dropLeavers, evictAtOnce, keepBetterLeavers, releaseMember } from './leaving.ts'
 import { reorder, replaceHead } from './reordering.ts'
 
-/** Returns null if the step does not apply, and `wait` if no later one may apply either. */
-type Step = (chain: AssessedChain) => ChainConfigChange | 'wait' | null
+interface Step {
+  readonly when: string
+  readonly effect: string
+  /** Returns null if the row does not apply, and `wait` if no later row may apply either. */
+  readonly take: (chain: AssessedChain) => ChainConfigChange | 'wait' | null
+}
 
 /** The first row that applies decides. Those before the hearing let the chain commit. The docs print them. */
-const STEPS: readonly Step[] = [
-  // If: A new member reports its handoff.
-  // Then: It serves.
-  markServing,
-
-  // If: All serving members have expired, are damaged or have hung disks, or the chain was down.
-  // Then: A last member restores the chain, or goes on alone. Until then, a chain that is down waits.
-  restoreFromLastMembers,
-
-  // If: A leaving member can carry the chain better than all that stay.
-  // Then: It stays, and they leave instead.
-  keepBetterLeavers,
-
-  // If: A member cannot carry the chain as well as another, is in a dispute, or is drained by force.
-  // Then: It leaves at once. In a dispute, it is the one without which the best chain remains.
-  evictAtOnce,
-
-  // If: The lease of a leaving member is over, and the others have given a sign of life.
-  // Then: It is dropped.
-  dropLeavers,
-
-  // If: A hearing is running.
-  // Then: The chain waits.
-  (chain) => (chain.isInHearing ? 'wait' : null),
-
-  // If: A joiner is unfit, or has not been needed for some time, or has caught up.
-  // Then: Its join ends, or it becomes the last member.
-  tendJoiner,
-
-  // If: The best chain has no place for a member, and nor has the best one of those that serve now.
-  // Then: It leaves. So a slow, full or drained member that is still needed is replaced first.
-  releaseMember,
-
-  // If: A rotation is under way, or the first member may not be the head.
-  // Then: The head yields, and then becomes the tail. This comes before a join, which may take long.
-  replaceHead,
-
-  // If: The best chain has a spare, and nobody joins or leaves.
-  // Then: The spare joins.
-  beginJoin,
-
-  // If: Another order of the members is better.
-  // Then: The chain rotates, or a member leaves to join again at the tail.
-  reorder,
-
-  // If: An operator has finished an upgrade, and all members have the new release.
-  // Then: The chain uses the new version of the protocol.
-  raiseProtocolVersion,
+export const STEPS: readonly Step[] = [
+  { when: 'A new member reports its handoff.', effect: 'It serves.', take: markServing },
+  {
+    when: 'All serving members have expired, are damaged or have hung disks, or the chain was down.',
+    effect: 'A last member restores the chain, or goes on alone. Until then, a chain that is down waits.',
+    take: restoreFromLastMembers,
+  },
+  {
+    when: 'A leaving member can carry the chain better than all that stay.',
+    effect: 'It stays, and they leave instead.',
+    take: keepBetterLeavers,
+  },
+  {
+    when: 'A member cannot carry the chain as well as another, is in a dispute, or is drained by force.',
+    effect: 'It leaves at once. In a dispute, it is the one without which the best chain remains.',
+    take: evictAtOnce,
+  },
+  {
+    when: 'The lease of a leaving member is over, and the others have given a sign of life.',
+    effect: 'It is dropped.',
+    take: dropLeavers,
+  },
+  {
+    when: 'A hearing is running.',
+    effect: 'The chain waits.',
+    take: (chain) => (chain.isInHearing ? 'wait' : null),
+  },
+  {
+    when: 'A joiner is unfit, or has not been needed for some time, or has caught up.',
+    effect: 'Its join ends, or it becomes the last member.',
+    take: tendJoiner,
+  },
+  {
+    when: 'The best chain has no place for a member, and nor has the best one of those that serve now.',
+    effect: 'It leaves. So a slow, full or drained member that is still needed is replaced first.',
+    take: releaseMember,
+  },
+  {
+    when: 'A rotation is under way, or the first member may not be the head.',
+    effect: 'The head yields, and then becomes the tail. This comes before a join, which may take long.',
+    take: replaceHead,
+  },
+  {
+    when: 'The best chain has a spare, and nobody joins or leaves.',
+    effect: 'The spare joins.',
+    take: beginJoin,
+  },
+  {
+    when: 'Another order of the members is better.',
+    effect: 'The chain rotates, or a member leaves to join again at the tail.',
+    take: reorder,
+  },
+  {
+    when: 'An operator has finished an upgrade, and all members have the new release.',
+    effect: 'The chain uses the new version of the protocol.',
+    take: raiseProtocolVersion,
+  },
 ]
 
 /** Returns the next change for one chain, or null if there is nothing to do now. */
 export function nextChainConfigChange(chain: AssessedChain): ChainConfigChange | null {
-  for (const step of STEPS) {
-    const change = step(chain)
+  for (const { take } of STEPS) {
+    const change = take(chain)
     if (change !== null) return change === 'wait' ? null : change
   }
   explainFlaws(chain)

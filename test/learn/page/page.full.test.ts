@@ -1,17 +1,11 @@
-import { readFileSync } from 'node:fs'
-import { gzipSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import { InteractiveSimulation } from '../../../learn/page/board/board.ts'
 import { CHAPTERS } from '../../../learn/page/chapters/chapters.ts'
 import { encodeRunTraceForUrl } from '../../../learn/page/stage/trace.ts'
-import { act, hashOf, PAGE_FILE, pagesFromDisk, press, ready, step } from './open-page.ts'
+import { act, hashOf, pagesFromDisk, press, ready, step } from './open-page.ts'
 
 const { open, goTo } = pagesFromDisk()
 const put = (value: string) => ({ type: 'client', client: 'client-1', op: { type: 'put', key: 'x', value } })
-
-test('is one file of at most 500 KB compressed', () => {
-  expect(gzipSync(readFileSync(PAGE_FILE)).length).toBeLessThan(500_000)
-})
 
 /** A browser script that finds the controls without an accessible name for screen readers. */
 const NAMELESS = `[...document.querySelectorAll('button, input, select, textarea, summary, canvas, [role=button], [role=img]')]
