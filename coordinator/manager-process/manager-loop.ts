@@ -432,7 +432,8 @@ export class ManagerLoop implements Manager {
     this.#environment.onPlan?.(view, office.state, next)
     this.#tell(next)
     this.#move = next.move
-    const progress = next.move?.isStalled === false ? [{ ...next.move, isProgress: true }] : []
+    const work = next.move?.isStalled === false ? [next.move, ...next.joins] : next.joins
+    const progress = work.map((note) => ({ ...note, isProgress: true }))
     const isMoving =
       next.proposals.length === 0 && [...tree.chains.values()].some(({ config }) => config?.moving)
     this.#pace.isUrgent = isMoving || next.fences.some(({ isRaised }) => isRaised)

@@ -56,6 +56,14 @@ export interface PlannerLimits {
   readonly probationForgottenMs: number
   /** A join is cancelled once the chain has not needed it for this long. */
   readonly needlessJoinMs: number
+  /**
+   * A server that has displaced a joiner, and has joined once more since, must run for this long before it goes
+   * ahead of others again. The time doubles with each further join, up to `holdBackMaxMs`.
+   */
+  readonly holdBackMs: number
+  readonly holdBackMaxMs: number
+  /** These joins are forgotten this long after the last one. */
+  readonly holdBackForgottenMs: number
   /** After a server has failed to join a chain, it must wait this long before it may try that chain again. */
   readonly rejoinBackoffMs: number
   /**
@@ -115,6 +123,9 @@ export const DEFAULT_PLANNER_LIMITS: PlannerLimits = {
   goodProbesMaxMs: 30_000,
   probationForgottenMs: 1_800_000,
   needlessJoinMs: 10_000,
+  holdBackMs: 5_000,
+  holdBackMaxMs: 300_000,
+  holdBackForgottenMs: 1_800_000,
   rejoinBackoffMs: 5_000,
   yieldMs: 5_000,
   rotationBackoffMs: 30_000,

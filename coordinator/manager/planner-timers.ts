@@ -29,6 +29,8 @@ export function updatePlannerTimers(view: ManagerClusterView, state: PlannerStat
     hearing.isOpen = false
   }
   for (const [key, untilMs] of state.backoffs) if (untilMs <= view.nowMs) state.backoffs.delete(key)
+  for (const [key, { atMs }] of state.displacers)
+    if (view.nowMs - atMs >= state.limits.holdBackForgottenMs) state.displacers.delete(key)
   for (const [chain, untilMs] of state.rotationBackoffs)
     if (untilMs <= view.nowMs) state.rotationBackoffs.delete(chain)
 }

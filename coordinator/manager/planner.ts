@@ -16,6 +16,7 @@ import type { ChainStatusNote, SlotMoveOrder } from '../../protocol/orders.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { checkConfigProposalSafety } from './assertions.ts'
 import { assessChain } from './assess/assess.ts'
+import { countJoin } from './assess/copies.ts'
 import type { AssessedChain } from './assess/grades.ts'
 import { beginRejoinProbation, describeRejoinProbations, liftedProbations } from './assess/probation.ts'
 import { type ChainConfigChange, type ChainContext, chainContext } from './chain-context.ts'
@@ -43,7 +44,7 @@ import {
 } from './slots/move-progress.ts'
 import { planChainRemoval } from './slots/removal.ts'
 import { planSlotMoves } from './slots/slot-moves.ts'
-import { joinOf } from './step/joining.ts'
+import { describeRunningJoin, joinOf } from './step/joining.ts'
 import { mayDropLeavers } from './step/leaving.ts'
 import { describeRotationBackoff, mustYield, whyHeadOrderEnds } from './step/reordering.ts'
 import { nextChainConfigChange } from './step/steps.ts'
@@ -89,6 +90,7 @@ export function planClusterChanges(
     proposals: [],
     leaving: [],
     waiting: [],
+    joins: [],
     misplaced: [],
     refusedResets: [],
     move: null,
@@ -215,6 +217,7 @@ interface Draft {
   /** The servers that are marked as leaving, and so are to be fenced. */
   readonly leaving: ServerId[]
   readonly waiting: ChainStatusNote[]
+  readonly joins: ChainStatusNote[]
   readonly misplaced: ChainStatusNote[]
   readonly refusedResets: ChainStatusNote[]
   move: SlotMoveStatusNote | null
@@ -333,6 +336,7 @@ function planChange(context: ChainContext, draft: Draft): void {
     for (const { server, leaving } of change?.members ?? config.members)
       if (leaving) draft.leaving.push(server)
   if (change) return propose(chain, change, draft)
+  tell(draft.joins, describeRunningJoin(chain))
   tell(draft.endedMoves, whyHeadOrderEnds(chain))
   tell(draft.misplaced, sitePlacementWarning(view, config) ?? zoneSpreadWarning(view, config))
 }
@@ -356,6 +360,7 @@ function propose(chain: AssessedChain, change: ChainConfigChange, draft: Draft):
   draft.proposals.push(proposal)
   chain.loads.add(next)
   for (const demotion of demotions) beginRejoinProbation(view, state, { chain: config.chain, ...demotion })
+  if (step === 'join' && next.joining) countJoin(chain, next.joining.server)
   if (rejoins !== undefined) state.rejoins.set(config.chain, rejoins)
   if (change.abortsRotation)
     state.rotationBackoffs.set(config.chain, view.nowMs + state.limits.rotationBackoffMs)

@@ -143,6 +143,8 @@ export interface ClusterChangePlan {
   readonly wakeAtMs: number
   /** Chains that are waiting for something, each with the reason. */
   readonly waiting: readonly ChainStatusNote[]
+  /** The joins that are under way, each with the aim that has decided it. */
+  readonly joins: readonly ChainStatusNote[]
   /** Chains that lack members in a site, or are spread over fewer failure zones than are available. */
   readonly misplaced: readonly ChainStatusNote[]
   /** The running servers that are on probation, each with the evidence for its demotion. */
@@ -253,6 +255,11 @@ export interface PlannerState {
   hasReadProbations: boolean
   /** When each server that has failed to join a chain may try again. The key is `chain/server`. */
   readonly backoffs: Map<string, number>
+  /**
+   * The servers that have displaced a joiner: how often each has begun to join from then on, and the epoch and
+   * time at which the last join was proposed. The key is `chain/server`.
+   */
+  readonly displacers: Map<string, { readonly joins: number; readonly epoch: Epoch; readonly atMs: number }>
   /** For each chain, the member that was asked to leave so that it joins again at the tail. */
   readonly rejoins: Map<ChainId, ServerId>
   /** For each chain that is changing its head, when the old head was asked to stop accepting writes. */
@@ -277,6 +284,7 @@ export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerSta
   probations: new Map(),
   hasReadProbations: false,
   backoffs: new Map(),
+  displacers: new Map(),
   rejoins: new Map(),
   yields: new Map(),
   rotationBackoffs: new Map(),

@@ -56,6 +56,10 @@ export interface AssessedServer extends ListedServer {
   readonly whyRetiring: string | null
   /** Whether an operator has ordered it to leave without a replacement. */
   readonly isForcedOut: boolean
+  /** An estimate of what it must copy before it can serve. It is infinite if that copy cannot end. */
+  readonly lackingBytes: number
+  /** How long it must run before it may go ahead of other servers again, or 0 if it may now. */
+  readonly holdBackMs: number
 }
 
 /** Each of these returns what the slow servers and links of a chain add to a write, in milliseconds. */

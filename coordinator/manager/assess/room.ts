@@ -7,6 +7,7 @@ import { awaitsSecondMember } from '../../../protocol/chain-config.ts'
 import { AMPLE_MEMBERS_TO_LEAVE, isSpaceAtOrBelow } from '../../../protocol/space.ts'
 import type { ChainContext } from '../chain-context.ts'
 import { once } from '../view.ts'
+import { chainBytesOf } from './copies.ts'
 import { alternativeSize, type Condition, type ListedServer } from './grades.ts'
 import { registeredMembersNotLeaving } from './reports.ts'
 
@@ -48,10 +49,11 @@ export function haveMembersAmpleRoom(chain: ChainContext): boolean {
  * because all disks may be full together, and the chain must still get its members back.
  */
 export function roomOf(
-  { view, config }: ChainContext,
+  context: ChainContext,
   { server, role }: ListedServer,
 ): 'ample' | 'enough' | 'low' | 'none' {
-  const { chain, members } = config
+  const { view, config } = context
+  const { chain } = config
   const { space, full, holds, bytes } = view.servers.get(server) ?? {}
   const store = space?.chains[chain]
   const level = store?.level ?? 'ample'
@@ -61,7 +63,7 @@ export function roomOf(
   const holdsData = holds?.[chain] !== undefined
   if (full && !holdsData && store === undefined) return 'none' // the server would refuse to create a store
   if (space === undefined) return 'ample'
-  const chainBytes = Math.max(0, ...members.map((one) => view.servers.get(one.server)?.bytes?.[chain] ?? 0))
+  const chainBytes = chainBytesOf(context)
   const ownBytes = bytes?.[chain] ?? 0
   const lackingBytes = Math.max(0, chainBytes - ownBytes)
   // One store may need more pages than another for the same keys. So an old copy counts as freeing room

@@ -1,8 +1,17 @@
 /** The second stage: finds the chain with the lowest cost that safe steps can reach (cost.ts). */
 import { toServerIds } from '../../../protocol/chain-config.ts'
 import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
-import { compareTuples, isLoadBalancingEnabled, lowestBy } from '../view.ts'
-import { costOf, type Lineup, MEMBER_AIMS, ORDER_AIMS, reachesAll } from './cost.ts'
+import { compareTuples, isLoadBalancingEnabled, lowestBy, once } from '../view.ts'
+import {
+  costOf,
+  decidingAim,
+  isQuickerThanJoiner,
+  joinCost,
+  type Lineup,
+  MEMBER_AIMS,
+  ORDER_AIMS,
+  reachesAll,
+} from './cost.ts'
 import { countInZoneOf, placementCost } from './placement.ts'
 import { countMembersOutOfSiteOrder, countServersInSite, rankSiteForTail, siteOfServer } from './sites.ts'
 
@@ -13,6 +22,35 @@ export function chooseMembers(chain: AssessedChain, staying: Lineup = chain.stay
   const joiner = chain.newcomer?.role === 'joiner' ? [chain.newcomer] : []
   const spares = reachesAll(MEMBER_AIMS, chain, staying) ? [] : bestSpares(chain)
   return chooseAmong(chain, [...staying, ...joiner, ...spares])
+}
+
+/**
+ * Returns the server that should be copying now, or nothing if no join helps. A join that helps gives way only
+ * to a spare that lacks less. A spare that is better in other ways may fail to join again and again.
+ */
+export function chooseJoiner(chain: AssessedChain): AssessedServer | undefined {
+  const { newcomer: joiner, staying } = chain
+  if (joiner?.role !== 'joiner') return chooseNextSpare(chain)
+  const best = once(() => chooseMembers(chain))
+  const withJoiner = chooseAmong(chain, [...staying, joiner])
+  if (!canCarry(joiner) || !(withJoiner.includes(joiner) || best().includes(joiner))) return undefined
+  const helpsAsMuch = (spare: AssessedServer) => {
+    if (joiner.lackingBytes === Number.POSITIVE_INFINITY) return true
+    const withSpare = chooseAmong(chain, [...staying, spare])
+    const isWorse = decidingAim(chain, { better: withJoiner, worse: withSpare }) !== null
+    return (withSpare.includes(spare) && !isWorse) || best().includes(spare)
+  }
+  const quicker = chain.spares().filter((spare) => isQuickerThanJoiner(chain, spare))
+  return bestSpares(chain, quicker).find(helpsAsMuch) ?? joiner
+}
+
+/** Returns the first spare of the best chain. One that is held back joins only if no other one helps. */
+function chooseNextSpare(chain: AssessedChain): AssessedServer | undefined {
+  const isSpare = ({ role }: AssessedServer) => role === 'spare'
+  const first = chooseMembers(chain).find(isSpare)
+  if (first === undefined || first.holdBackMs === 0) return first
+  const others = chain.spares().filter(({ holdBackMs }) => holdBackMs < first.holdBackMs)
+  return chooseAmong(chain, [...chain.staying, ...bestSpares(chain, others)]).find(isSpare) ?? first
 }
 
 /**
@@ -80,7 +118,7 @@ function tieBreakers(chain: AssessedChain, servers: Lineup, members: Lineup): nu
 }
 
 /** Returns as many of the best spares of each site as the chain could need, the best one first. */
-function bestSpares(chain: AssessedChain): Lineup {
+function bestSpares(chain: AssessedChain, spares: Lineup = chain.spares()): Lineup {
   const { view, state, loads, config, wanted } = chain
   const kept = chain.staying.filter(({ condition, whyRetiring }) => !condition && !whyRetiring)
   const members = toServerIds(kept)
@@ -90,20 +128,16 @@ function bestSpares(chain: AssessedChain): Lineup {
     return [
       ...costOf(MEMBER_AIMS, chain, [...kept, spare]),
       Number(server !== state.rejoins.get(config.chain)),
+      ...joinCost(spare),
       rankSiteForTail(view, members, siteOfServer(view, server)),
       countInZoneOf(view, server, members),
-      Number(!view.servers.get(server)?.holds[config.chain]), // it would copy only the missing entries
-      Number(!view.servers.get(server)?.bytes?.[config.chain]), // it would continue its snapshot
       replicas,
       stored,
       tails,
       server,
     ]
   }
-  const ranked = chain
-    .spares()
-    .filter(canCarry)
-    .map((spare) => ({ spare, rank: rank(spare) }))
+  const ranked = spares.filter(canCarry).map((spare) => ({ spare, rank: rank(spare) }))
   const best: AssessedServer[] = []
   for (const { spare } of ranked.sort((a, b) => compareTuples(a.rank, b.rank)))
     if (countServersInSite(view, toServerIds(best), siteOfServer(view, spare.server)) < wanted)

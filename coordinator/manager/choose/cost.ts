@@ -58,8 +58,10 @@ export const MEMBER_AIMS: readonly Aim[] = [
   },
   {
     name: 'probation',
-    aim: 'No server joins during its probation.',
-    missed: (members) => members.filter(({ role, probation }) => role === 'spare' && probation).length,
+    aim: 'No server joins during its probation, unless it gives a chain its second copy sooner than the joiner.',
+    missed: (members, chain) =>
+      members.filter((one) => one.role === 'spare' && one.probation && !isQuickerSecondCopy(chain, one))
+        .length,
   },
   {
     name: 'speed',
@@ -127,6 +129,33 @@ export const costOf = (aims: readonly Aim[], chain: AssessedChain, members: Line
 /** Whether no other chain could be better than this one. */
 export const reachesAll = (aims: readonly Aim[], chain: AssessedChain, members: Lineup): boolean =>
   aims.every(({ missed }) => !missed(members, chain))
+
+/** Returns the name of the aim that makes one chain better than another, or null if it is not better. */
+export function decidingAim(
+  chain: AssessedChain,
+  { better, worse }: Record<'better' | 'worse', Lineup>,
+): string | null {
+  for (const { name, missed } of MEMBER_AIMS) {
+    const gain = Number(missed(worse, chain)) - Number(missed(better, chain))
+    if (gain !== 0) return gain > 0 ? name : null
+  }
+  return null
+}
+
+/** The cost of a join. It decides between servers that the aims rank equal. */
+export const joinCost = ({ holdBackMs, lackingBytes }: AssessedServer): number[] => [holdBackMs, lackingBytes]
+
+/** A spare must lack less than this share of what the joiner lacks, because both numbers are estimates. */
+const DISPLACING_SHARE = 0.9
+
+/** Whether a spare would serve so much sooner than the joiner that it may interrupt the joiner's copy. */
+// Mutant: returning-member-waits
+export function isQuickerThanJoiner({ newcomer }: AssessedChain, spare: AssessedServer): boolean {
+  return spare.holdBackMs === 0 && spare.lackingBytes < DISPLACING_SHARE * (newcomer?.lackingBytes ?? 0)
+}
+
+const isQuickerSecondCopy = (chain: AssessedChain, spare: AssessedServer): boolean =>
+  chain.staying.length < Math.min(chain.wanted, SERVING_MEMBERS_MIN) && isQuickerThanJoiner(chain, spare)
 
 /** Whether a server that does not serve yet is a last member of the chain, and has a whole copy. */
 function isReturningLastMember({ view, config }: AssessedChain, one: AssessedServer): boolean {

@@ -1,23 +1,42 @@
 /** The steps by which a server joins a chain. Servers join at the tail, one at a time. */
-import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
+import type { AssessedChain, AssessedServer } from '../assess/grades.ts'
 import { type ChainConfigChange, hasLasted, reportedReplicaState } from '../chain-context.ts'
-import { chooseAmong, chooseMembers } from '../choose/choose.ts'
-import { currentReplicaReport } from '../view.ts'
+import { chooseJoiner, chooseMembers } from '../choose/choose.ts'
+import { decidingAim } from '../choose/cost.ts'
 import { dismissalOf } from './leaving.ts'
 
 export function beginJoin(chain: AssessedChain): ChainConfigChange | null {
   const { config, staying } = chain
   // A leaving member may rejoin in a moment and still has its data, whereas another server would copy all.
   if (chain.newcomer || staying.length < chain.members.length) return null
-  const best = chooseMembers(chain)
-  const spare = best.find(({ role }) => role === 'spare')
+  const spare = chooseJoiner(chain)
   if (spare === undefined) return null
-  const replaced = staying.find((member) => !best.includes(member))
-  const why =
-    replaced === undefined
-      ? `${config.chain} is ${chain.wanted - staying.length} short of ${chain.wanted} members`
-      : `${replaced.server} ${replaced.condition?.why ?? replaced.whyRetiring ?? (replaced.mayBeHead ? 'is in a site that has members to spare' : 'may not be the head')}`
-  return joinOf(spare, `${why}: ${spare.server} joins ${config.chain} at its tail`)
+  return joinOf(spare, `${spare.server} joins ${config.chain} at its tail${describePurpose(chain)}`)
+}
+
+/** Continues a sentence about a join with the aim that has decided it. It is empty if no aim has. */
+function describePurpose(chain: AssessedChain): string {
+  const best = chooseMembers(chain)
+  const aim = decidingAim(chain, { better: best, worse: chain.staying })
+  if (aim === null) return ''
+  const replaced = chain.staying.find((member) => !best.includes(member))
+  if (replaced === undefined) return ` for the aim "${aim}"`
+  const why = replaced.condition?.why ?? replaced.whyRetiring
+  return ` for the aim "${aim}", to replace ${replaced.server}${why ? `, which ${why}` : ''}`
+}
+
+/** Tells operators why a server is joining, and why one that lacks less is not. Returns null if none joins. */
+export function describeRunningJoin(chain: AssessedChain): string | null {
+  const { config, newcomer: joiner } = chain
+  if (joiner?.role !== 'joiner') return null
+  const heldBack = chain
+    .spares()
+    .filter(({ holdBackMs, lackingBytes }) => holdBackMs > 0 && lackingBytes < joiner.lackingBytes)
+    .map(
+      ({ server, holdBackMs }) =>
+        `; ${server} lacks less, but has joined so often that it must first run for ${holdBackMs / 1000} s`,
+    )
+  return `${joiner.server} joins ${config.chain}${describePurpose(chain)}${heldBack.join('')}`
 }
 
 export const joinOf = ({ server, incarnation }: AssessedServer, reason: string): ChainConfigChange => ({
@@ -26,19 +45,14 @@ export const joinOf = ({ server, incarnation }: AssessedServer, reason: string):
   reason,
 })
 
-/**
- * Ends a join that is no longer needed, or appends a joiner that has caught up. A join that helps goes on
- * even if a better spare has turned up, because that one may fail to join again and again.
- */
+/** Ends a join that is no longer needed, changes to the chosen joiner, or appends one that has caught up. */
 export function tendJoiner(chain: AssessedChain): ChainConfigChange | null {
   const { config, newcomer: joiner } = chain
   if (joiner?.role !== 'joiner') return null
   const { server, incarnation } = joiner
-  const helps =
-    canCarry(joiner) &&
-    (chooseAmong(chain, [...chain.staying, joiner]).includes(joiner) || chooseMembers(chain).includes(joiner))
-  if (!helps) {
-    // The reason for the join may come and go, and a cancelled copy begins anew.
+  const chosen = chooseJoiner(chain)
+  if (chosen === undefined) {
+    // The reason for the join may come and go.
     if (!joiner.condition && !hasLasted(chain, joiner, 'needless', chain.state.limits.needlessJoinMs))
       return null
     const { why, demotions } = dismissalOf([joiner], 'is no longer needed')
@@ -49,7 +63,16 @@ export function tendJoiner(chain: AssessedChain): ChainConfigChange | null {
       reason: `${why}: it no longer joins ${config.chain}`,
     }
   }
-  if (reportedReplicaState(chain, joiner) !== 'synced') return replaceJoinerForLostRow(chain, joiner)
+  if (chosen !== joiner) {
+    const why = Number.isFinite(joiner.lackingBytes)
+      ? 'lacks less'
+      : 'may have a row that the members have lost'
+    return joinOf(
+      chosen,
+      `${chosen.server} ${why}: it joins ${config.chain} ahead of ${server}, which keeps what it has copied`,
+    )
+  }
+  if (reportedReplicaState(chain, joiner) !== 'synced') return null
   // Mutant: joiner-serves-at-once
   const appended = { server, incarnation, serving: false, leaving: false }
   return {
@@ -58,26 +81,6 @@ export function tendJoiner(chain: AssessedChain): ChainConfigChange | null {
     joining: null,
     reason: `${server} has caught up: appended to ${config.chain}, to serve after the handoff`,
   }
-}
-
-/**
- * Lets a server that has data of the chain join instead of an empty one, if the members have lost a row. The
- * copy to the empty server cannot pass that row, whereas the other server may bring it back.
- */
-function replaceJoinerForLostRow(chain: AssessedChain, joiner: AssessedServer): ChainConfigChange | null {
-  const { view, config, reports, staying } = chain
-  const hasData = ({ server }: AssessedServer) => {
-    const held = view.servers.get(server)?.holds[config.chain]
-    return held !== undefined && held.damage === undefined
-  }
-  if (hasData(joiner) || !staying.some((one) => currentReplicaReport(reports, config, one)?.hasLostRow))
-    return null
-  const spare = chain.spares().find((one) => canCarry(one) && hasData(one))
-  if (spare === undefined) return null
-  return joinOf(
-    spare,
-    `${config.chain} has lost a row: ${spare.server} may have it, and joins instead of ${joiner.server}`,
-  )
 }
 
 /**

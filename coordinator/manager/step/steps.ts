@@ -6,6 +6,7 @@
 import { protocolVersionOf } from '../../../protocol/chain-config.ts'
 import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
 import type { ChainConfigChange } from '../chain-context.ts'
+import { decidingAim, type Lineup } from '../choose/cost.ts'
 import { restoreFromLastMembers } from '../restore/last-member.ts'
 import { isChainSteady } from '../view.ts'
 import { beginJoin, markServing, tendJoiner } from './joining.ts'
@@ -48,8 +49,8 @@ export const STEPS: readonly Step[] = [
     take: (chain) => (chain.isInHearing ? 'wait' : null),
   },
   {
-    when: 'A joiner is unfit, or has not been needed for some time, or has caught up.',
-    effect: 'Its join ends, or it becomes the last member.',
+    when: 'A joiner is unfit, or has not been needed for some time. Or a spare is chosen in its place. Or it has caught up.',
+    effect: 'Its join ends. Or the spare joins first. Or it becomes the last member.',
     take: tendJoiner,
   },
   {
@@ -104,12 +105,22 @@ function raiseProtocolVersion({ view, config }: AssessedChain): ChainConfigChang
 }
 
 /** Tells operators what is wrong with a chain that no step can improve now. */
-function explainFlaws({ config, members, staying, newcomer, spares, wanted, waiting }: AssessedChain): void {
+function explainFlaws(assessed: AssessedChain): void {
+  const { config, members, staying, newcomer, spares, wanted, waiting } = assessed
   const { chain } = config
   if (staying.length < members.length) return
+  const aimAgainst = (worse: Lineup) => {
+    const aim = decidingAim(assessed, { better: staying, worse })
+    return aim === null ? '' : ` (the aim "${aim}" decides)`
+  }
+  const flawed = staying.findLast(({ condition, whyRetiring }) => condition ?? whyRetiring)
+  const kept = staying.length < wanted ? staying : staying.filter((member) => member !== flawed)
   const whyNoSpare = () =>
     spares()
-      .map((spare) => `${spare.server} ${whyNotChosen(spare)}`)
+      .map(
+        (spare) =>
+          `${spare.server} ${whyNotChosen(spare)}${canCarry(spare) ? aimAgainst([...kept, spare]) : ''}`,
+      )
       .join(', ') || 'there is no spare server'
   const missing = wanted - staying.filter(({ whyRetiring }) => !whyRetiring).length
   if (missing > 0 && !newcomer)
@@ -127,7 +138,7 @@ function explainFlaws({ config, members, staying, newcomer, spares, wanted, wait
       )
     else if (condition)
       tell(
-        `${condition.why}, but stays in ${chain} until others can take over${newcomer ? '' : `; ${whyNoSpare()}`}`,
+        `${condition.why}, but stays in ${chain} until others can take over${aimAgainst(staying.filter((other) => other !== member))}${newcomer ? '' : `; ${whyNoSpare()}`}`,
       )
   }
 }

@@ -4,7 +4,7 @@ import type { Browser, Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, expect } from 'vitest'
 import { startBrowser } from '../../support/browser.ts'
 
-export const PAGE_FILE = join(import.meta.dirname, '../../../dist/page/index.html')
+const PAGE_FILE = join(import.meta.dirname, '../../../dist/page/index.html')
 const ADDRESS = pathToFileURL(PAGE_FILE).href
 const READY = "performance.getEntriesByName('interactive').length > 0 && !window.catenary.runner.loading"
 

@@ -1,0 +1,70 @@
+/**
+ * Estimates how much a server must copy before it can serve a chain (docs/architecture/manager.md). The
+ * estimate decides only who joins first, so a wrong one costs time and never data.
+ */
+import type { ServerId } from '../../../protocol/ids.ts'
+import { type ChainContext, hasLasted, reportedReplicaState } from '../chain-context.ts'
+import { currentReplicaReport } from '../view.ts'
+import type { ListedServer } from './grades.ts'
+
+/** A smaller store counts as this large, because even a small snapshot costs more than a few entries. */
+const WHOLE_COPY_BYTES_MIN = 1024 * 1024
+/** The assumed size of a missed entry that has not made the store grow, such as an overwrite. */
+const ENTRY_BYTES = 128
+/** The rows of a partial copy count as lacking by this share, because they may not have been compared yet. */
+const UNCOMPARED_SHARE = 1 / 4
+/** A server may go ahead of a joiner this often without a wait. */
+const JOINS_WITHOUT_WAIT = 2
+
+/** Returns the size of the largest store among the members. */
+export const chainBytesOf = ({ view, config }: ChainContext): number =>
+  Math.max(0, ...config.members.map(({ server }) => view.servers.get(server)?.bytes?.[config.chain] ?? 0))
+
+/**
+ * Returns about how many bytes a server lacks. The result is infinite if it needs a snapshot while the members
+ * have lost a row. No snapshot can pass that row, whereas a server with a whole copy may bring it back.
+ */
+export function estimateLackingBytes(chain: ChainContext, who: ListedServer): number {
+  if (who.role === 'member' || reportedReplicaState(chain, who) === 'synced') return 0
+  const { view, config, reports } = chain
+  const heldBy = ({ server }: { server: ServerId }) => view.servers.get(server)?.holds[config.chain]
+  const held = heldBy(who)
+  const chainBytes = chainBytesOf(chain)
+  const wholeBytes = Math.max(WHOLE_COPY_BYTES_MIN, chainBytes)
+  const ownBytes = Math.min(chainBytes, view.servers.get(who.server)?.bytes?.[config.chain] ?? 0)
+  if (held === undefined || held.damage !== undefined || held.unreadable !== undefined) {
+    if (config.members.some((one) => !one.leaving && currentReplicaReport(reports, config, one)?.hasLostRow))
+      return Number.POSITIVE_INFINITY
+    return held === undefined ? wholeBytes - (1 - UNCOMPARED_SHARE) * ownBytes : wholeBytes
+  }
+  const last = Math.max(held.last, ...config.members.map((one) => heldBy(one)?.last ?? 0))
+  const missed = last - held.last
+  // Two stores with the same rows may differ much in size, so the missed entries must explain the growth.
+  const grownBytes = Math.min(chainBytes - ownBytes, (chainBytes * missed) / Math.max(1, last))
+  // However old a whole copy is, it counts as better than an empty disk, because some rows may still be right.
+  return Math.min(wholeBytes - 1, grownBytes + missed * ENTRY_BYTES)
+}
+
+/**
+ * Returns for how long a spare must run before it may go ahead of others again, or 0 if it has. Otherwise a
+ * server that keeps crashing would starve a joiner:
+ * 1. n3 is copying. n2 returns, lacks less, and displaces n3.
+ * 2. n2 crashes before it serves, and registers again at once. It still lacks less, so it is chosen again.
+ */
+// Mutant: crashing-server-starves-joiner
+export function holdBackMsOf(chain: ChainContext, who: ListedServer): number {
+  const { displacers, limits } = chain.state
+  const joins = displacers.get(`${chain.config.chain}/${who.server}`)?.joins ?? 0
+  if (who.role !== 'spare' || joins < JOINS_WITHOUT_WAIT) return 0
+  const waitMs = Math.min(limits.holdBackMaxMs, limits.holdBackMs * 2 ** (joins - JOINS_WITHOUT_WAIT))
+  return hasLasted(chain, who, 'held back', waitMs) ? 0 : waitMs
+}
+
+/** Counts a proposed join, if its server displaces a joiner or has recently done so. */
+export function countJoin({ view, state, config }: ChainContext, server: ServerId): void {
+  const key = `${config.chain}/${server}`
+  const known = state.displacers.get(key)
+  if (known === undefined && config.joining === null) return
+  if (known?.epoch === config.epoch) return // the same proposal again, because its write has failed
+  state.displacers.set(key, { joins: (known?.joins ?? 0) + 1, epoch: config.epoch, atMs: view.nowMs })
+}
