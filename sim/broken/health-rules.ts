@@ -35,6 +35,14 @@ export const BREAKABLE_HEALTH_RULES = {
     rule: 'a probation does not hold while a chain has one copy',
     mutant: { change: () => false, noticed: { story: 'servers that stall' } },
   },
+  'returning-member-waits': {
+    rule: 'a server that lacks less displaces the joiner',
+    mutant: { change: () => false, noticed: { story: 'a restarted member serves before a long copy ends' } },
+  },
+  'crashing-server-starves-joiner': {
+    rule: 'a server that displaces a joiner again and again is held back',
+    mutant: { change: () => 0, noticed: { story: 'a server that crashes whenever it joins' } },
+  },
   'wrong-clock-expires-keys': {
     rule: 'a server whose clock is outvoted uses the time of the others',
     mutant: { change: () => null, noticed: { story: 'the clock of the head jumps' } },

@@ -20,6 +20,7 @@ import { ADMISSION_STORIES } from '../sim/admission-stories.ts'
 import { LEASE_STORIES } from '../sim/control/lease-stories.ts'
 import { CARRIER_STORIES } from '../sim/failures/carrier-stories.ts'
 import { HEALTH_STORIES, PROBATION_STORIES } from '../sim/failures/health-stories.ts'
+import { JOINER_STORIES } from '../sim/failures/joiner-stories.ts'
 import { NARROW_LINK_STORIES } from '../sim/failures/narrow-link-stories.ts'
 import { NETWORK_STORIES } from '../sim/failures/network-stories.ts'
 import { restoreStories } from '../sim/failures/restore-stories.ts'
@@ -45,6 +46,7 @@ const stories = [
   LEADER_STORIES,
   LEASE_STORIES,
   CARRIER_STORIES,
+  JOINER_STORIES,
   PROBATION_STORIES,
   HEALTH_STORIES,
   NARROW_LINK_STORIES,

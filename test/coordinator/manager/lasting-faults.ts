@@ -30,9 +30,19 @@ export interface Layout {
   readonly servers: number
   /** The site of each server, as one letter. The placement is that of the first chain. */
   readonly sites?: string
+  /** What some servers outside the chains have on their disks. The others have nothing. */
+  readonly oldCopies?: Readonly<Record<string, OldCopy>>
+}
+
+export interface OldCopy {
+  /** The share of a chain's data that the copy truly lacks. */
+  readonly lacks: number
+  /** False if it is an interrupted snapshot. */
+  readonly isWhole: boolean
 }
 
 const GB = 2 ** 30
+const ENTRIES = 1_000_000
 const ROUND_MS = 500
 /** The manager is at rest if it has changed nothing for this long. A first probation is shorter. */
 const QUIET_MS = 16_000
@@ -40,6 +50,8 @@ const RESTLESS_MS = 200_000
 
 export class LastingFaultCluster {
   readonly log: string[] = []
+  /** While this is set, no joiner catches up. */
+  areCopiesPaused = false
   #configs: ChainConfig[]
   #faults: readonly LastingFault[] = []
   /** The copies that exist, and those of them that are damaged. An element is `chain/server`. */
@@ -79,6 +91,20 @@ export class LastingFaultCluster {
       if ('server' in fault && fault.condition === 'damaged')
         for (const copy of next.#copies) if (copy.endsWith(`/${fault.server}`)) next.#damaged.add(copy)
     return next
+  }
+
+  /** Starts a server that was dead. Its other faults last. */
+  revive(name: string): void {
+    this.log.push(`${name} returns`)
+    this.#faults = this.#faults.filter(
+      (one) => !('server' in one && one.server === name && one.condition === 'dead'),
+    )
+  }
+
+  /** Returns the share of a chain's data that a server would have to copy. */
+  lacks(config: ChainConfig, name: string): number {
+    if (this.isDamaged(config, name)) return 1
+    return this.#copies.has(`${config.chain}/${name}`) ? 0 : (this.#layout.oldCopies?.[name]?.lacks ?? 1)
   }
 
   get configs(): readonly ChainConfig[] {
@@ -205,23 +231,27 @@ export class LastingFaultCluster {
   }
 
   #registrationOf(name: string): ServerRegistration {
-    const held = this.#configs.filter(({ chain }) => this.#copies.has(`${chain}/${name}`))
-    const each = <Value>(value: (config: ChainConfig) => Value) =>
-      Object.fromEntries(held.map((config) => [config.chain, value(config)]))
+    const old = this.#layout.oldCopies?.[name]
+    const isCurrent = ({ chain }: ChainConfig) => this.#copies.has(`${chain}/${name}`)
+    const shareOf = (config: ChainConfig) => (isCurrent(config) ? 1 : 1 - this.lacks(config, name))
+    const stored = this.#configs.filter((config) => shareOf(config) > 0)
+    const whole = stored.filter((config) => isCurrent(config) || old?.isWhole)
+    const each = <Value>(configs: readonly ChainConfig[], value: (config: ChainConfig) => Value) =>
+      Object.fromEntries(configs.map((config) => [config.chain, value(config)]))
     const room = this.#has(name, 'full')
       ? ({ level: 'full', roomBytes: 0 } as const)
       : ({ level: 'ample', roomBytes: 100 * GB } as const)
-    const holds = each((config) => ({
+    const holds = each(whole, (config) => ({
       epoch: 1,
-      last: 9,
+      last: Math.round(shareOf(config) * ENTRIES),
       ...(this.isDamaged(config, name) && { damage: 'a row' }),
     }))
     const site = this.#siteOf(name)
     return {
       ...server(name, { holds }),
       ...(site !== undefined && { site }),
-      bytes: each(() => GB),
-      space: { reserveBytes: GB, roomBytes: room.roomBytes, chains: each(() => room) },
+      bytes: each(stored, (config) => shareOf(config) * GB),
+      space: { reserveBytes: GB, roomBytes: room.roomBytes, chains: each(stored, () => room) },
     }
   }
 
@@ -231,7 +261,10 @@ export class LastingFaultCluster {
     if (isOut(who.server)) return null
     const names = toServerIds(config.members)
     const works = [...names, who.server].every((a) => !isOut(a) && !names.some((b) => this.#isCut(a, b)))
-    const canCopy = works && config.members.some((one) => one.serving && !this.isDamaged(config, one.server))
+    const canCopy =
+      works &&
+      !this.areCopiesPaused &&
+      config.members.some((one) => one.serving && !this.isDamaged(config, one.server))
     let state: ReplicaReport['state'] = 'member'
     if (who.leaving) state = 'left'
     else if (!who.serving && canCopy) state = who === config.joining ? 'synced' : 'serving'

@@ -4,8 +4,14 @@
  */
 import { expect, test } from 'vitest'
 import { toServerIds } from '../../../protocol/chain-config.ts'
-import { findBetterChain } from '../../../sim/rules/best-chain.ts'
-import { CONDITIONS, type LastingFault, LastingFaultCluster, type Layout } from './lasting-faults.ts'
+import { findBetterChain, flawsOf } from '../../../sim/rules/best-chain.ts'
+import {
+  CONDITIONS,
+  type LastingFault,
+  LastingFaultCluster,
+  type Layout,
+  type OldCopy,
+} from './lasting-faults.ts'
 
 /** Lets the manager react, and returns what is wrong with the result. */
 function problemsAfter(cluster: LastingFaultCluster): string[] {
@@ -70,6 +76,55 @@ test.each<[string, Layout, faultsMax: number, hasCuts: boolean]>([
   goOn(healthy, [])
   expect(problems.slice(0, 4).join('\n'), `${problems.length} problems`).toBe('')
   expect(explored.size).toBeGreaterThan(faults.length)
+})
+
+/** Lists the servers that would be as good a member as the joiner, and lack less. */
+function quickerJoiners(cluster: LastingFaultCluster): string[] {
+  return cluster.configs.flatMap((config) => {
+    const [truth, joiner] = [cluster.truthOf(config), config.joining?.server]
+    if (joiner === undefined) return []
+    const members: string[] = toServerIds(config.members)
+    const flawsWith = (name: string) => JSON.stringify(flawsOf(truth, [...members, name]))
+    return truth.working
+      .filter(({ name }) => !members.includes(name) && flawsWith(name) === flawsWith(joiner))
+      .filter(({ name }) => cluster.lacks(config, name) < cluster.lacks(config, joiner))
+      .map(({ name }) => [`${name} lacks less than ${joiner}`, ...cluster.log].join('\n  '))
+  })
+}
+
+const OLD_COPIES: readonly OldCopy[] = [
+  { lacks: 0.001, isWhole: true },
+  { lacks: 0.2, isWhole: false },
+  { lacks: 0.6, isWhole: true },
+  { lacks: 1, isWhole: false },
+]
+
+test.each<[string, Layout, lost: string[]]>([
+  ['one member is left', { ...THREE, servers: 6 }, ['n2', 'n3']],
+  ['two members are left', { ...THREE, servers: 6 }, ['n3']],
+  ['two sites', { ...THREE, servers: 6, sites: 'aabbab' }, ['n3']],
+  ['two chains', { chains: ['n1 n2 n3', 'n2 n3 n1'], servers: 6 }, ['n3']],
+])('the joiner is the one that lacks the least: %s', { timeout: 600_000 }, (_, layout, lost) => {
+  const candidates = ['n4', 'n5', 'n6']
+  const deaths = [...lost, ...candidates].map((server) => ({ server, condition: 'dead' }) as const)
+  const flaws = (['slow', 'clock', 'drain'] as const).map((condition) => [{ server: 'n5', condition }])
+  const besides = (...taken: OldCopy[]) => OLD_COPIES.filter((copy) => !taken.includes(copy))
+  const orders = OLD_COPIES.flatMap((n4) =>
+    besides(n4).flatMap((n5) => besides(n4, n5).map((n6) => ({ n4, n5, n6 }))),
+  )
+  for (const oldCopies of orders)
+    for (const faults of [[], ...flaws]) {
+      const cluster = new LastingFaultCluster({ ...layout, oldCopies }).with(...deaths, ...faults)
+      cluster.areCopiesPaused = true
+      for (const name of candidates) {
+        cluster.revive(name)
+        cluster.settle()
+        expect(cluster.configs.map(({ joining }) => joining)).not.toContain(null)
+        expect(quickerJoiners(cluster)).toEqual([])
+      }
+      cluster.areCopiesPaused = false
+      expect(problemsAfter(cluster)).toEqual([])
+    }
 })
 
 test('the search notices a chain that is worse than it needs to be', () => {

@@ -1,0 +1,106 @@
+import { describe, expect, test } from 'vitest'
+import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
+import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import { asServerId } from '../../../protocol/ids.ts'
+import { C0, config, health, next, report, server, type ViewSketch, view } from './sketch.ts'
+
+const GB = 2 ** 30
+const LAST = 1e9
+
+const whole = (id: string, { missed = 0, gb = 100, zone = id } = {}) => ({
+  ...server(id, { zone, holds: { c0: { epoch: 1, last: LAST - missed } } }),
+  bytes: { [C0]: gb * GB },
+})
+const partial = (id: string, gb: number) => ({ ...server(id), bytes: { [C0]: gb * GB } })
+
+const [n1, returned] = [whole('n1'), whole('n2', { missed: 5_000 })]
+const copying = { servers: [n1, returned, partial('n3', 40)], chain: config(5, 'n1', 'n3') }
+const joinNotes = (sketch: ViewSketch, state = newPlannerState()) =>
+  planClusterChanges(view(sketch), state).joins.map(({ reason }) => reason)
+
+describe('a returning member', () => {
+  test.each([
+    ['is empty', server('n3')],
+    ['is comparing an old store of the full size', partial('n3', 100)],
+    ['is replaying a long log', whole('n3', { missed: 1e6 })],
+  ])('displaces a joiner that %s, even if its own store is more compact', (_, n3) => {
+    const servers = [n1, whole('n2', { missed: 5_000, gb: 55 }), n3]
+    expect(next({ ...copying, servers })).toBe('join: n1 +n2')
+  })
+
+  test('does not displace a joiner that has caught up, or lacks hardly more', () => {
+    expect(next({ ...copying, reports: [report('n3', 5, 'synced')] })).toBe('append: n1 n3*')
+    expect(next({ ...copying, servers: [n1, returned, whole('n3', { missed: 5_100 })] })).toMatch(/^nothing/)
+  })
+
+  test('goes before an empty spare in a better zone', () => {
+    const servers = [n1, whole('n2', { zone: 'n1' }), server('n3')]
+    expect(next({ servers, chain: config(5, 'n1') })).toBe('join: n1 +n2')
+  })
+
+  test('waits for its probation only beside two members (RedundancyFirst)', () => {
+    const probations = [
+      {
+        chain: C0,
+        server: asServerId('n2'),
+        cause: 'hung',
+        why: '',
+        lengthMs: 60_000,
+        isOver: false,
+      } as const,
+    ]
+    expect(next({ ...copying, probations })).toBe('join: n1 +n2')
+    const servers = [...copying.servers, whole('n4')]
+    expect(next({ servers, chain: config(5, 'n1 n4', 'n3'), probations })).toMatch(/^nothing/)
+  })
+
+  test('with a very old copy displaces the joiner only if the members have lost a row', () => {
+    const servers = [n1, whole('n2', { missed: LAST - 1 }), partial('n3', 90)]
+    expect(next({ ...copying, servers })).toMatch(/^nothing/)
+    const reports = [{ ...report('n1', 5, 'member'), hasLostRow: true } as const]
+    expect(next({ ...copying, servers, reports })).toBe('join: n1 +n2')
+  })
+})
+
+describe('a server that has displaced a joiner twice', () => {
+  function stateAfter(...epochs: number[]) {
+    const state = newPlannerState()
+    for (const epoch of epochs)
+      expect(next({ ...copying, chain: config(epoch, 'n1', 'n3') }, state)).toBe('join: n1 +n2')
+    return state
+  }
+
+  test('must run ever longer before it does so again, and a failed write does not count', () => {
+    const state = stateAfter(1, 1, 1, 3)
+    expect(joinNotes(copying, state)[0]).toMatch(/n2 lacks less, but .* must first run for 5 s$/)
+    expect(next({ ...copying, nowMs: 105_000 }, state)).toBe('join: n1 +n2')
+    next({ ...copying, chain: config(6, 'n1', 'n2'), nowMs: 105_000 }, state)
+    const at = (nowMs: number) => next({ ...copying, chain: config(8, 'n1', 'n3'), nowMs }, state)
+    expect([106_000, 115_000, 116_000].map(at)).toEqual(['nothing: ', 'nothing: ', 'join: n1 +n2'])
+  })
+
+  test('lets the other server join first, but does not wait if there is none', () => {
+    const chain = config(5, 'n1')
+    expect(next({ ...copying, chain }, stateAfter(1, 3))).toBe('join: n1 +n3')
+    expect(next({ servers: [n1, returned], chain }, stateAfter(1, 3))).toBe('join: n1 +n2')
+  })
+
+  test('is not held back half an hour later', () => {
+    expect(next({ ...copying, nowMs: 1_900_000 }, stateAfter(1, 3))).toBe('join: n1 +n2')
+  })
+})
+
+test('the notes for operators name the aim that has decided', () => {
+  const servers = [n1, whole('n2'), server('n3')]
+  const chain = config(5, 'n1 n2', 'n3')
+  expect(joinNotes({ servers, chain: config(5, 'n1', 'n2') })).toEqual([
+    'n2 joins c0 for the aim "two copies"',
+  ])
+  expect(joinNotes({ servers, chain })).toEqual(['n3 joins c0 for the aim "full length"'])
+  expect(joinNotes({ servers, chain, factor: 2, drains: ['n2'] })).toEqual([
+    'n3 joins c0 for the aim "no retiring member", to replace n2, which is being drained',
+  ])
+  expect(next({ servers, chain: config(5, 'n1 n2'), health: [health('n3', {}, { syncMs: 300 })] })).toBe(
+    'nothing: c0 is 1 short of 3 members; n3 is slow (the aim "speed" decides)',
+  )
+})
