@@ -290,8 +290,9 @@ export interface ReplicaOutbox {
   reportRepair?(): void
   /**
    * Tells the operator that the repair of a row has begun or ended, and makes the store's changes durable.
+   * A row is `replaced` if it was stale, and now has the newest version.
    */
-  reportRow?(row: RowId, state: 'damaged' | 'repaired'): void
+  reportRow?(row: RowId, state: 'damaged' | 'repaired' | 'replaced'): void
   /** Writes one line to the operator's log. */
   note(text: string): void
 }

@@ -14,6 +14,7 @@ import type { ReplicaOutbox } from './events.ts'
 import type { ChainLimits } from './limits.ts'
 import { answerReadsOfCommittedVersions } from './read-path.ts'
 import { hasRepeatedDecodeFailure } from './recovery/decode-failures.ts'
+import { scrubFindingsForLink } from './recovery/differing-keys.ts'
 import { lacksCommittedEntry } from './recovery/diverged.ts'
 import { beginRecount, WHOLE_STORE } from './recovery/recount.ts'
 import { mayLinkDownstream } from './recovery/second-member.ts'
@@ -203,6 +204,7 @@ export function onLinkRequest(
     last: log.last,
     ...(lacksCommittedEntry(log, message.commit) && { lacksCommit: true }),
     ...(needsRows && message.keptRows && { keptRows: { rightUpTo } }),
+    ...scrubFindingsForLink(replica),
   }
   replica.downstream = {
     server: from,

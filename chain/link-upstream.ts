@@ -13,6 +13,7 @@ import { advanceCommitPoint, commitAtTail, persistNewEntries } from './commit.ts
 import type { ReplicaOutbox } from './events.ts'
 import { needsRebuild } from './recovery/damage.ts'
 import { hasCorruptLog, hasRepeatedDecodeFailure } from './recovery/decode-failures.ts'
+import { adoptScrubProgress, offerNewestRows } from './recovery/differing-keys.ts'
 import { outranksMemberThatWentOnAlone, setAsideIfDiverged } from './recovery/diverged.ts'
 import { persistTruncateOrReset } from './recovery/rewrite.ts'
 import { serveOrStandBy } from './recovery/second-member.ts'
@@ -234,8 +235,10 @@ export function onLinkAccept(
   else if (!setAsideIfDiverged(replica, message, out)) return
   if (message.transfer !== 0) {
     replica.standsBy = false
+    if (message.scrub !== undefined) offerNewestRows(replica, message.scrub, out)
     expectSnapshotPages(replica, message, out)
   }
+  if (message.scrub !== undefined) adoptScrubProgress(replica, message.scrub)
   upstream.linked = true
   upstream.heardAt = replica.nowMs
   upstream.target = message.last

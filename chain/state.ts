@@ -31,6 +31,7 @@ import { InMemoryChainLog, type LogOnDisk } from './log.ts'
 import type { DamagedRow } from './recovery/damaged-row.ts'
 import type { IncomingSnapshot, OutgoingSnapshot, RowRecount } from './recovery/snapshot-state.ts'
 import type { CleanStore } from './store/clean-store.ts'
+import { GuardedStore } from './store/guarded-store.ts'
 
 /** The link to the predecessor (or, while joining, to the tail). */
 interface UpstreamLink {
@@ -160,7 +161,7 @@ export interface Replica extends ReplicaExtensionState {
 
   // The data.
   /** The clean version of every key. */
-  readonly store: CleanStore
+  readonly store: GuardedStore
   /** The dirty versions, which are the entries above the commit point, and some committed entries. */
   readonly log: InMemoryChainLog
   /** The last seq that is durable in this replica's write-ahead log. */
@@ -301,7 +302,7 @@ export function newReplicaState(options: ReplicaCoreOptions, extensions: Replica
       barriers: 0,
       barrierReads: 0,
     },
-    store: options.store,
+    store: new GuardedStore(options.store),
     log: new InMemoryChainLog(options.logOnDisk),
     walDurable: NO_SEQ,
     upstreamDurable: NO_SEQ,

@@ -72,6 +72,11 @@ export type ChainMessage =
       readonly last: Seq
       /** Set if the sender lacks the entry that the successor has named as committed. */
       readonly lacksCommit?: true
+      /**
+       * The sender's progress of the scrub, if the members have ever differed. The successor stores it, and
+       * so refuses the listed keys. If it is absent, the successor keeps its own until the head sends one.
+       */
+      readonly scrub?: ScrubProgress
     }
   /**
    * Predecessor to successor: the entries after `previous`. `upstreamDurable` is the highest seq that is
@@ -218,6 +223,11 @@ export type ChainMessage =
       readonly summary: ScrubSummary | null
       /** Whether the sender's server has many clients' requests. The head then pauses after this step. */
       readonly isBusy: boolean
+      /**
+       * Set by a server whose store is marked as damaged, also outside the chain: its earlier votes no longer
+       * count. Such a message answers no request, and has the number 0, so release 0.4.0 drops it.
+       */
+      readonly withdraws?: true
     }
   /** Head to member: "the others have outvoted you". The member marks itself as damaged. */
   | { readonly type: 'scrub-verdict'; readonly epoch: Epoch; readonly reason: string }
@@ -230,7 +240,8 @@ export type ChainMessage =
   | { readonly type: 'row-request'; readonly epoch: Epoch; readonly row: RowId }
   /**
    * The row as it is at the sender's commit point `at`. `copy` is null if the sender has no sound row. A late
-   * reply still counts, as long as the receiver's log has the entries after `at`.
+   * reply still counts, as long as the receiver's log has the entries after `at`. From protocol version 11 on,
+   * a joiner also sends it unasked, for a row that a scrub has found stale at the receiver.
    */
   | {
       readonly type: 'row-reply'

@@ -3,7 +3,8 @@
  * (docs/architecture/damage.md). Messages and the store's metadata carry it as JSON.
  */
 import * as v from 'valibot'
-import { asKey } from './ids.ts'
+import type { Entry } from './entry.ts'
+import { asKey, type Key } from './ids.ts'
 import { countSchema, type SchemaOutput, serverIdSchema } from './json.ts'
 
 /** The tables of a store, in the order in which a scrub reads them. */
@@ -51,6 +52,15 @@ const differenceSchema = v.object({
   text: v.string(),
   /** Whether the members' votes have ever failed to show which of them is right. */
   wasUndecided: v.boolean(),
+  // Release 0.4.0 drops the other fields. Every member then refuses the key until it is compared again.
+  /** The seq at which the members were compared. A later write of the key ends the difference. */
+  at: v.exactOptional(countSchema),
+  /** The newest version that any member has had. */
+  version: v.exactOptional(countSchema),
+  /** The digest of the right row. It is absent while nothing shows which row is right. */
+  rightDigest: v.exactOptional(countSchema),
+  /** The members whose row may be the right one. The others cannot end the difference by agreeing. */
+  witnesses: v.exactOptional(v.array(serverIdSchema)),
 })
 
 /** A position between two rows. Where it is nullable, null is the end of the last table. */
@@ -87,6 +97,18 @@ export const scrubProgressSchema = v.object({
   /** When the last whole scrub ended, or 0 if none has. */
   endedAtWallMs: v.number(),
   differences: v.array(differenceSchema),
+  // The other fields are absent until the members differ, and in release 0.4.0.
+  /** Keys in which the members agree again. A server that was away or was joining may still have a wrong row. */
+  settled: v.exactOptional(v.array(v.object({ ...differenceSchema.entries, sinceWallMs: v.number() }))),
+  /** The members that have had a stale row. They are rebuilt at the end of the scrub, if that is safe. */
+  stale: v.exactOptional(v.array(v.object({ server: serverIdSchema, text: v.string() }))),
+  /** The members that may be wrong in rows for which `differences` has had no room. */
+  unlisted: v.exactOptional(v.array(serverIdSchema)),
+  /**
+   * The seq from which all members refuse the listed keys. A mirror or a slot move that has not reached it
+   * begins again. It lies beyond the log until the head has written that entry.
+   */
+  copiesFrom: v.exactOptional(countSchema),
 })
 
 /** The number of a store's items up to and including a key. */
@@ -103,3 +125,24 @@ export function isCursorBefore(a: ScrubCursor | null, b: ScrubCursor | null): bo
 }
 
 export const isSameRow = (a: ScrubRowId, b: ScrubRowId): boolean => a.number === b.number && a.key === b.key
+
+/** Returns the keys that a member refuses unless it has the right row. */
+export function listedKeys(progress: ScrubProgress | undefined): ReadonlyMap<Key, ScrubDifference> {
+  const { settled = [], differences = [] } = progress ?? {}
+  const items = [...settled, ...differences].filter(({ table }) => table === 'items')
+  return new Map(items.map((difference) => [difference.row.key, difference]))
+}
+
+/** Takes the keys off the lists that these entries have written after their comparison. */
+export function withoutOverwrittenKeys(progress: ScrubProgress, entries: Iterable<Entry>): ScrubProgress {
+  const writtenAt = new Map<Key, number>()
+  for (const { seq, writes } of entries) for (const { key } of writes) writtenAt.set(key, seq)
+  const remains = ({ table, row, at = 0 }: ScrubDifference) =>
+    table !== 'items' || (writtenAt.get(row.key) ?? 0) <= at
+  const { differences, settled } = progress
+  return {
+    ...progress,
+    differences: differences.filter(remains),
+    ...(settled && { settled: settled.filter(remains) }),
+  }
+}

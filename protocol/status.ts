@@ -93,6 +93,8 @@ const replicaStatusSchema = v.object({
    */
   damagedRows: optional(number),
   lostRows: optional(number),
+  /** Number of keys that this replica refuses because the members differ in them. Absent if there are none. */
+  refusedKeys: optional(number),
   /** An entry that the replica cannot decode, with a text that names the sender and the reason. */
   unreadable: optional(v.nullable(v.object({ seq: number, text }))),
   /**

@@ -55,7 +55,7 @@ import {
   type SimReplicaHostFactory,
 } from './replica-group-observer.ts'
 import type { SimulationFailure } from './result.ts'
-import { checkNoFalseAlarm } from './rules/scrub.ts'
+import { checkScrubInvariants } from './rules/scrub.ts'
 import { RuleViolation } from './rules/violation.ts'
 import type { SimServerExtension } from './server/extension.ts'
 import { DEFAULT_SIM_CLUSTER_ID, SimDataServer } from './server/sim-data-server.ts'
@@ -597,7 +597,7 @@ export class SimCluster extends SimWorld {
       this.copies?.look(process.name)
       for (const server of this.servers)
         if (server.process === process) {
-          checkNoFalseAlarm(server, this.servers)
+          checkScrubInvariants(server, this.servers)
           process.noteWallOffset(server.server?.health.wallClock.offsetMs ?? 0)
         }
       this.atlas.look()

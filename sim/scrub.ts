@@ -52,28 +52,16 @@ export async function checkScrubRepairsRow(cluster: SimCluster): Promise<void> {
   if (lasting.length === 0) return
   const { key } = rng.pick(lasting)
   const versionAt = (member: SimDataServer) => member.hosted(chain)?.store.get(key)?.version
-  const rightVersion = versionAt(victim)
-  // Nothing shows which of two members has a stale row.
-  const how = members.length > 2 && rng.chance(0.5) ? 'stale' : 'missing'
+  const how = rng.chance(0.5) ? 'stale' : 'missing'
   victim.process.note('row', () => `${JSON.stringify(key)} of ${chain} is ${how}`)
   victim.stores.get(chain)?.tamperWithRow(key, how)
   const versions = () => new Set(cluster.members(chain).map(versionAt))
-  // A joiner may copy the stale row, or a member with the right one may leave. If the right row then has no
-  // majority, the scrub only reports the difference (docs/architecture/damage.md).
-  const isReportedWithoutMajority = () => {
-    const now = cluster.members(chain)
-    return (
-      how === 'stale' &&
-      2 * now.filter((one) => versionAt(one) === rightVersion).length <= now.length &&
-      now.some((one) => one.hosted(chain)?.store.scrubProgress?.differences.length)
-    )
-  }
-  // While the manager reorders the chain, a scrub may meet only two members. It then reports, and cannot repair.
+  // While the manager reorders the chain, a scrub may miss the member with the wrong row.
   for (let tries = 0; tries < SCRUBS_MAX; tries++) {
     const epoch = cluster.config(chain)?.epoch
     await scrubAllChains(cluster)
     if (cluster.failure !== null || versions().size === 1 || cluster.config(chain)?.epoch === epoch) break
   }
   const what = `the scrub repairs the ${how} row ${JSON.stringify(key)} of ${chain} at ${victim.name}`
-  await advanceTimeUntilOrFail(cluster, what, 10, () => versions().size === 1 || isReportedWithoutMajority())
+  await advanceTimeUntilOrFail(cluster, what, 10, () => versions().size === 1)
 }

@@ -8,10 +8,12 @@
  */
 import type { Failure, VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, NO_SEQ, type RowId, type ServerId } from '../../protocol/ids.ts'
+import type { ScrubDifference } from '../../protocol/scrub.ts'
 import { newFailure } from '../commands/validation.ts'
 import type { ReplicaEvent, ReplicaOutbox } from '../events.ts'
 import type { Replica } from '../state.ts'
 import { DamagedRowError } from '../store/clean-store.ts'
+import { DifferingKeyError } from '../store/guarded-store.ts'
 
 /** Whether no other member serves, so that no other server is known to have every acknowledged write. */
 const isOnlyCopy = ({ config, self }: Replica): boolean =>
@@ -26,8 +28,17 @@ export function isRowLost(replica: Replica, row: RowId | null): boolean {
   return otherServingMembers(replica).every((server) => lackedBy?.has(server))
 }
 
-export const hasLostRow = (replica: Replica): boolean =>
-  replica.damagedRows.size > 0 && [...replica.damagedRows.keys()].some((row) => isRowLost(replica, row))
+/** Whether another serving member is known to have the right row of a key that is refused here. */
+const isRightElsewhere = (replica: Replica, { rightDigest, witnesses }: ScrubDifference): boolean =>
+  rightDigest !== undefined && otherServingMembers(replica).some((server) => witnesses?.includes(server))
+
+/** Whether a row cannot be read here, and no serving member can supply it. */
+export function hasLostRow(replica: Replica): boolean {
+  const { damagedRows, store } = replica
+  if (store.refused.size > 0 && [...store.refused.values()].some((one) => !isRightElsewhere(replica, one)))
+    return true
+  return damagedRows.size > 0 && [...damagedRows.keys()].some((row) => isRowLost(replica, row))
+}
 
 /** Marks a row for its repair. Only the requests that need this row are refused meanwhile. */
 export function onDamagedRow(
@@ -72,6 +83,14 @@ export const distrustedStoreFailure = ({ self, chain }: Replica): Failure =>
  */
 export function failureForDamagedRow(replica: Replica, error: unknown): Failure {
   if (!(error instanceof DamagedRowError)) throw error
+  if (error instanceof DifferingKeyError)
+    return isRightElsewhere(replica, error.difference)
+      ? distrustedStoreFailure(replica)
+      : newFailure(
+          'DAMAGED',
+          `the members of ${replica.chain} differ in a key that this request needs, and no serving member is known to be right. ` +
+            `See "Damaged data" in docs/OPERATIONS.md`,
+        )
   // The head expires a lost session, so a retry gets an answer then, too.
   if (typeof error.row === 'number' || !isRowLost(replica, error.row)) return distrustedStoreFailure(replica)
   const others = isOnlyCopy(replica) ? 'no other server has all writes' : 'on every other member'
@@ -121,11 +140,12 @@ export const UNKNOWN_VERSION: VersionedValue = {
 
 /**
  * Returns what a write sees of a damaged row that it replaces whatever it holds: an empty value. So such a
- * write heals a key of which no sound copy is left.
+ * write heals a key of which no sound copy is left, or in which the members differ.
  *
- * @throws `error` if it is no `DamagedRowError`, or if another member may have the real value.
+ * @throws `error` if it is no `DamagedRowError`, or if another member may repair a failed checksum.
  */
 export function standInForDamagedRow(replica: Replica, error: unknown): VersionedValue {
+  if (error instanceof DifferingKeyError) return UNKNOWN_VERSION
   if (error instanceof DamagedRowError && isRowLost(replica, error.row)) return UNKNOWN_VERSION
   throw error
 }

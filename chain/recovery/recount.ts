@@ -32,7 +32,13 @@ export function continueRecounts(replica: Replica, out: ReplicaOutbox): void {
     for (let step = 0; step < STEPS_PER_TICK && !recount.isComplete && !replica.lacksRows; step++) {
       const { after } = recount
       const bounds = { limit: ROWS_PER_STEP, bytesMax: limits.snapshotPageBytes }
-      addScannedRows(replica, recount, after, store.scan({ prefix: asKey(''), after, ...bounds }), out)
+      addScannedRows(
+        replica,
+        recount,
+        after,
+        store.unguarded.scan({ prefix: asKey(''), after, ...bounds }),
+        out,
+      )
     }
     if (recount.isComplete && recount.part === null) recounts.delete(name)
   }
@@ -68,10 +74,10 @@ export function applyDuringRecounts({ store, recounts }: Replica, entry: Entry):
   const counted = [...recounts.values()].flatMap((recount) =>
     entry.writes
       .filter(({ key }) => (recount.isComplete ? recount.part?.includes(key) : hasPassed(recount, key)))
-      .map(({ key }) => ({ recount, key, before: rowsOfKey(store, key) })),
+      .map(({ key }) => ({ recount, key, before: rowsOfKey(store.unguarded, key) })),
   )
   store.apply(entry)
-  for (const { recount, key, before } of counted) add(recount, key, rowsOfKey(store, key) - before)
+  for (const { recount, key, before } of counted) add(recount, key, rowsOfKey(store.unguarded, key) - before)
 }
 
 const hasPassed = ({ after }: RowRecount, key: Key): boolean => after !== null && key <= after

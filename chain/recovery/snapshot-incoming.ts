@@ -136,7 +136,7 @@ export function askForMorePages(replica: Replica, out: ReplicaOutbox): void {
   // Two ranges for each that is answered fill the window soon, and no iteration takes long.
   for (let count = 0; count < 2; count++) {
     if (described.hasLast || described.open.length > limits.snapshotPagesInFlight) return
-    const range = orIfDamaged(() => describeNextRange(store, described, bounds), null)
+    const range = orIfDamaged(() => describeNextRange(store.unguarded, described, bounds), null)
     if (range === null) return
     out.send(upstream.server, { type: 'snapshot-range', ...head, ...range })
   }

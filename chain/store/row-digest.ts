@@ -1,3 +1,6 @@
+import type { VersionedValue } from '../../protocol/commands.ts'
+import type { Key } from '../../protocol/ids.ts'
+
 const float = new DataView(new ArrayBuffer(8))
 
 /**
@@ -51,6 +54,32 @@ export class RowDigest {
     this.#b = mixSecondLane(this.#b, word)
   }
 }
+
+/** A row of any table. `content` is the value of an item, or the owner of a session. */
+export interface DigestedRow {
+  readonly number: number
+  readonly key: Key
+  readonly version: number
+  readonly expiresAtWallMs: number
+  readonly content: Uint8Array | string
+}
+
+export function digestOfRows(rows: readonly DigestedRow[]): number {
+  const digest = new RowDigest()
+  for (const { number, key, version, expiresAtWallMs, content } of rows) {
+    digest.addNumber(number)
+    digest.addText(key)
+    digest.addNumber(version)
+    digest.addNumber(expiresAtWallMs)
+    if (typeof content === 'string') digest.addText(content)
+    else digest.addBytes(content)
+  }
+  return digest.value
+}
+
+/** Returns the digest that a scrub gets for just this key, which may be absent. */
+export const digestOfItem = (key: Key, item: VersionedValue | null): number =>
+  digestOfRows(item === null ? [] : [{ ...item, number: 0, key, content: item.value }])
 
 const rotate = (word: number, bits: number): number => (word << bits) | (word >>> (32 - bits))
 

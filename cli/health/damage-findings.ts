@@ -112,9 +112,12 @@ export function describeDifferences(reportedChain: ReportedChain): string[] {
   if (differences.length === 0) return []
   const count = differences.length > 1 ? ` in at least ${differences.length} rows` : ''
   const found = `the members of ${chain} differ${count}: ${differences[0]}`
-  if (isRunning) return [`${found}. The running scrub decides at its end which member is damaged`]
+  if (isRunning)
+    return [
+      `${found}. The running scrub decides at its end which member is damaged. A key that may be wrong is refused meanwhile`,
+    ]
   return [
-    `${found}. Nothing shows which is right, so no member is overwritten. The log of ${members[0]?.server} names the keys: write them again, or see ${GUIDE}`,
+    `${found}. Nothing shows which is right, so no member is overwritten, and those keys are refused. The log of ${members[0]?.server} names the keys: write them again, or see ${GUIDE}`,
   ]
 }
 

@@ -30,7 +30,7 @@ import {
   type PeerMessage,
   type WallClockReading,
 } from '../peer-messages.ts'
-import { scrubProgressSchema, scrubRangeSchema, scrubSummarySchema } from '../scrub.ts'
+import { type ScrubProgress, scrubProgressSchema, scrubRangeSchema, scrubSummarySchema } from '../scrub.ts'
 import { type MemberSpaceLimit, SPACE_LEVELS } from '../space.ts'
 import { type AddedMessageField, readAddedField, skipUnknownFields, writeAddedField } from './added-fields.ts'
 import {
@@ -61,7 +61,7 @@ export interface PeerMessageWithChainId {
   readonly message: PeerMessage
 }
 
-/** Longest JSON text in a message of a scrub. The longest one lists 16 keys, whose bytes may be escaped. */
+/** Longest JSON text in a message of a scrub. It has two lists of keys, whose bytes may be escaped. */
 const SCRUB_JSON_BYTES_MAX = 1024 * 1024
 
 const KIND = {
@@ -195,6 +195,7 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       to.flag(message.lacksCommit === true)
       writeLogPositions(to, message.from)
       if (message.keptRows !== undefined) writeAddedField(to, KEPT_ROWS, message.keptRows)
+      if (message.scrub !== undefined) writeAddedField(to, LINK_SCRUB, message.scrub)
       break
     case 'snapshot-range':
       writeCounts(to, message.attempt, message.range)
@@ -229,6 +230,7 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       to.flag(message.isBusy)
       to.flag(message.summary !== null)
       if (message.summary !== null) to.text(JSON.stringify(message.summary))
+      if (message.withdraws) writeAddedField(to, VOTES_WITHDRAWN, true)
       break
     case 'row-request':
     case 'row-reply':
@@ -354,6 +356,15 @@ const KEPT_ROWS: AddedMessageField<KeptRows> = {
   write: (to, { rightUpTo }) => writeKeyOrNull(to, rightUpTo),
   read: (reader) => ({ rightUpTo: readKeyOrNull(reader) }),
 }
+
+const LINK_SCRUB: AddedMessageField<ScrubProgress> = {
+  tag: 1,
+  isRequired: false,
+  write: (to, progress) => to.text(JSON.stringify(progress)),
+  read: (reader) => readScrubJson(reader, scrubProgressSchema),
+}
+
+const VOTES_WITHDRAWN: AddedMessageField<true> = { tag: 0, isRequired: false, write() {}, read: () => true }
 
 const PAGE_COMPARED: AddedMessageField<{ readonly kept: Uint8Array; readonly endsRange: boolean }> = {
   tag: 0,
@@ -493,6 +504,7 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
         last,
         ...(lacksCommit && { lacksCommit }),
         ...readIfAdded(reader, 'keptRows', KEPT_ROWS),
+        ...readIfAdded(reader, 'scrub', LINK_SCRUB),
       }
     }
     case KIND['snapshot-range']: {
@@ -519,9 +531,11 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
 }
 
 /** @returns null if the message is of another kind. */
+const readScrubJson = <Value>(reader: FieldReader, schema: Schema<Value>): Value =>
+  parseJsonOrThrow(schema, reader.text(SCRUB_JSON_BYTES_MAX), (problem) => new CodecError(problem))
+
 function readScrubMessage(reader: FieldReader, kind: number, epoch: Epoch): ChainMessage | null {
-  const json = <Value>(schema: Schema<Value>): Value =>
-    parseJsonOrThrow(schema, reader.text(SCRUB_JSON_BYTES_MAX), (problem) => new CodecError(problem))
+  const json = <Value>(schema: Schema<Value>): Value => readScrubJson(reader, schema)
   switch (kind) {
     case KIND['scrub-request']: {
       const [request, at, range] = [reader.count(), readLogPosition(reader), json(scrubRangeSchema)]
@@ -530,7 +544,14 @@ function readScrubMessage(reader: FieldReader, kind: number, epoch: Epoch): Chai
     case KIND['scrub-reply']: {
       const [request, isBusy] = [reader.count(), reader.flag()]
       const summary = reader.flag() ? json(scrubSummarySchema) : null
-      return { type: 'scrub-reply', epoch, request, summary, isBusy }
+      return {
+        type: 'scrub-reply',
+        epoch,
+        request,
+        summary,
+        isBusy,
+        ...readIfAdded(reader, 'withdraws', VOTES_WITHDRAWN),
+      }
     }
     case KIND['scrub-verdict']:
       return { type: 'scrub-verdict', epoch, reason: reader.text() }

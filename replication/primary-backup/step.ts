@@ -12,6 +12,7 @@ import { runBackgroundWork } from '../../chain/extensions/background/background.
 import { onWriteReleased } from '../../chain/extensions/client-caches/held-writes.ts'
 import { advanceReadsOfExpiredKeys, onExpiryQuery } from '../../chain/extensions/expiry/expiry-reads.ts'
 import { releaseLargeWrite } from '../../chain/extensions/large-writes.ts'
+import { onRowMessage } from '../../chain/extensions/repair/row-repair.ts'
 import { onScrubMessage, runScrub } from '../../chain/extensions/scrub/scrub.ts'
 import {
   abandonJoinWithoutSpace,
@@ -121,7 +122,7 @@ export function step(state: PrimaryBackupState, event: ReplicaEvent, out: Replic
     case 'damaged':
       return onDamaged(replica, event.reason, out)
     case 'damaged-row':
-      return out.reportDamage?.(event.reason) // only chains repair single rows
+      return out.reportDamage?.(event.reason) // only chains repair a row whose checksum fails
     case 'space':
       return setOwnSpaceLimit(replica, event.limit)
     case 'peer-down':
@@ -215,7 +216,7 @@ function onMessage(
       return // slots only move between chains
     case 'row-request':
     case 'row-reply':
-      return // only chains repair single rows
+      return onRowMessage(replica, from, message, out)
     default:
       return unreachable(message)
   }

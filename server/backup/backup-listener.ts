@@ -65,6 +65,8 @@ export function backupRoute(options: {
     if (typeof found === 'string') return refuse(503, found)
     const { head, snapshot, holdsForeign } = found
     const begunMs = performance.now()
+    const lastFinding = () => server.hosted(asChainId(name))?.store.scrubProgress?.copiesFrom
+    const findingAtStart = lastFinding()
     running++
     try {
       if (
@@ -80,6 +82,9 @@ export function backupRoute(options: {
         : head.keys
       response.writeHead(200, { 'content-type': 'application/octet-stream' }).flushHeaders()
       const items = await stream(response, { ...head, keys }, snapshot)
+      if (lastFinding() !== findingAtStart)
+        throw new Error(`a scrub has found meanwhile that the members of ${name} differ; try again`)
+      response.end(encodeJsonBlock('chain-end', { chain: head.chain, items }))
       const ms = Math.round(performance.now() - begunMs)
       logger.info({ event: 'backup', ...head, items, ms }, `${name} was copied at seq ${head.seq}`)
     } catch (error) {
@@ -135,6 +140,8 @@ function findSource(server: DataServer, chain: ChainId): ReplicaHost | string {
   const isOnlyCopy = !members.some((member) => member.serving && member.server !== server.id)
   if (server.damage.reasonFor(chain) !== null && !isOnlyCopy)
     return `the data of ${chain} on ${server.id} is damaged; ask another member`
+  if (hosted.status.refusedKeys)
+    return `the members of ${chain} differ in a key, and ${server.id} is not known to be right. See "Damaged data" in docs/OPERATIONS.md`
   // Slots are moving from this chain to another one. That chain may already own them and have acknowledged
   // writes to them, which this backup would lack.
   return hosted.isHandingOver ? `${chain} is handing slots over; try again` : hosted
@@ -179,7 +186,7 @@ function begin(
 }
 
 /**
- * Streams a backup, one block in each event loop iteration. After each block it pauses for as long as that
+ * Streams the items, one block in each event loop iteration. After each block it pauses for as long as that
  * block took, so that a backup uses at most half of one core.
  */
 async function stream(
@@ -206,7 +213,6 @@ async function stream(
     await sleep(tookMs)
     gone.signal.throwIfAborted()
   }
-  response.end(encodeJsonBlock('chain-end', { chain: head.chain, items }))
   return items
 }
 

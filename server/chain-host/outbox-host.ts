@@ -209,7 +209,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     if (this.#awaitsStore) this.touch()
   }
 
-  reportRow(row: RowId, state: 'damaged' | 'repaired'): void {
+  reportRow(row: RowId, state: 'damaged' | 'repaired' | 'replaced'): void {
     this.server.damage.onRow(this.chain, row, state)
     this.store.flush().catch((error) => this.server.failStorage(error))
   }

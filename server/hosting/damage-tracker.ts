@@ -100,13 +100,22 @@ export class DamageTracker {
   }
 
   /** Logs and counts the beginning or the end of a row's repair, unless the whole store is to be rebuilt. */
-  onRow(chain: ChainId, row: RowId, state: 'damaged' | 'repaired'): void {
+  onRow(chain: ChainId, row: RowId, state: 'damaged' | 'repaired' | 'replaced'): void {
     if (this.#marks.has(chain)) return
     const { logger, clock } = this.#server.environment
     const what = typeof row === 'number' ? 'a client session' : 'a value'
     if (state === 'damaged') {
       this.#foundCount++
       return logger.error({ event: 'damaged-row', chain }, `${what} of ${chain} is damaged on this server`)
+    }
+    if (state === 'replaced') {
+      // The rebuild at the end of the scrub counts as the repair.
+      this.#foundCount++
+      this.#lastRepair = { chain, reason: 'a newer version has outvoted a stale row', atWallMs: clock.wallMs }
+      return logger.error(
+        { event: 'stale-row', chain },
+        `${what} of ${chain} was stale on this server, and was replaced`,
+      )
     }
     this.#loggedKeys.delete(chain)
     this.#repairCount++

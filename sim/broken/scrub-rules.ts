@@ -11,4 +11,44 @@ export const BREAKABLE_SCRUB_RULES = {
     rule: 'a scrub is repeated when a member returns that has missed it',
     mutant: { change: () => false, noticed: { story: 'a member that was down during a scrub' } },
   },
+  'only-majorities-win': {
+    rule: 'the newest version of a row wins a scrub, also without a majority',
+    mutant: { change: () => undefined, noticed: { story: 'two members that each have' } },
+  },
+  'only-good-copy-rebuilt': {
+    rule: 'a scrub has no member rebuilt that may have the only good copy of a row',
+    mutant: { change: () => true, noticed: { story: 'a member with a stale row is not rebuilt' } },
+  },
+  'differing-key-read': {
+    rule: 'a key in which the members differ is not read',
+    mutant: { change: 'remove', noticed: { story: 'a tied key is refused by' } },
+  },
+  'differing-key-scanned': {
+    rule: 'no scan or copy passes a key in which the members differ',
+    mutant: { change: 'remove', noticed: { story: 'a key that one member lacks' } },
+  },
+  'restart-forgets-differences': {
+    rule: 'a member refuses a differing key also after a restart',
+    mutant: { change: () => undefined, noticed: { story: 'a tied key stays refused' } },
+  },
+  'survivors-end-difference': {
+    rule: 'a difference does not end because a member has left',
+    mutant: { change: () => false, noticed: { story: 'a tied key stays refused' } },
+  },
+  'damaged-member-keeps-votes': {
+    rule: 'a member that is marked as damaged no longer ties a key',
+    mutant: { change: 'remove', noticed: { story: 'an operator decides a tie' } },
+  },
+  'joiner-not-told-of-differences': {
+    rule: 'a joiner learns before it serves which keys it must refuse',
+    mutant: { change: () => ({}), noticed: { story: 'a server that was away refuses' } },
+  },
+  'joiner-keeps-newest-row-to-itself': {
+    rule: 'a joiner hands over the only good copy of a row before its rebuild',
+    mutant: { change: 'remove', noticed: { story: 'a damaged server hands over' } },
+  },
+  'copies-outlive-differences': {
+    rule: 'mirrors and slot moves begin again when a scrub finds a differing key',
+    mutant: { change: () => false, noticed: { story: 'a mirror reads its keys again after a scrub' } },
+  },
 } as const satisfies Readonly<Record<string, BreakableRule>>

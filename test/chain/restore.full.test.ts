@@ -74,7 +74,7 @@ describe('recovery', () => {
           else whole++
           expectCommittedState(replica, clients)
           // Add the records that the recovery wrote to the log. A second recovery must give the same result.
-          const again = restored([...records, ...added], replica.store as MemoryStore).replica
+          const again = restored([...records, ...added], replica.store.unguarded as MemoryStore).replica
           expect(again.log.lastPosition).toEqual(replica.log.lastPosition)
           expect(again.log.commit).toEqual(replica.log.commit)
         }

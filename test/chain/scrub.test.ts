@@ -3,97 +3,16 @@ import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import { ROW_OVERHEAD_BYTES } from '../../chain/extensions/scrub/pace.ts'
 import { newScrubState } from '../../chain/extensions/scrub/scrub-state.ts'
 import { planScrubSteps, scrubOwnRows } from '../../chain/extensions/scrub/steps.ts'
-import type { ChainLimits } from '../../chain/limits.ts'
 import type { ScanOptions } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { RowDigest } from '../../chain/store/row-digest.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
-import type { WriteCommand } from '../../protocol/commands.ts'
 import { asEpoch, asKey, asMillis, asSeq, asServerId, asSessionId } from '../../protocol/ids.ts'
 import { primaryBackup } from '../replication/primary-backup/stories.ts'
-import { ChainWorld, type WorldOptions } from '../support/chain-world.ts'
+import { DIFFERING_KEY_STORIES } from './differing-key-stories.ts'
+import { FAR_WALL_MS, KEYS, keyAt, ScrubbedChain } from './scrubbed-chain.ts'
 
-const KEYS = 40
-const keyAt = (i: number) => asKey(`k${String(i).padStart(2, '0')}`)
 const JUDGED_MS = 8_000
-const FAR_WALL_MS = asMillis(1e12)
-
-/** A chain with 40 keys, of which every fourth expires, and with one session. */
-class ScrubbedChain {
-  readonly world: ChainWorld
-  /** The first reason of each member that was found damaged. */
-  readonly damaged = new Map<string, string>()
-  requestCount = 0
-
-  constructor(members: number, options: Partial<WorldOptions> = {}, limits: Partial<ChainLimits> = {}) {
-    const all = { scrubRowsMax: 8, ...limits }
-    this.world = new ChainWorld({ seed: 1, servers: members, members, limits: all, ...options })
-    this.world.onEffect = ({ id }, effect) => {
-      if (effect.type === 'damage' && !this.damaged.has(id)) this.damaged.set(id, effect.reason)
-      if (effect.type === 'send' && effect.message.type === 'scrub-request') this.requestCount++
-    }
-    for (const server of this.world.servers) this.world.tellConfig(server)
-    this.tick()
-    this.write({ type: 'open-session' })
-    for (let i = 0; i < KEYS; i++) this.put(i)
-    this.tick()
-  }
-
-  store(server: string) {
-    return this.world.server(asServerId(server)).store
-  }
-
-  get head() {
-    return this.world.server(this.world.config.members[0]?.server ?? asServerId(''))
-  }
-
-  get progress() {
-    return this.head.store.meta.scrub
-  }
-
-  write(command: WriteCommand): void {
-    const request = this.world.nextRequest()
-    this.head.iterate([{ type: 'write', request, owner: NON_USER_SESSION_OWNER, identity: null, command }])
-  }
-
-  put(i: number): void {
-    const expiry = { type: 'set', atWallMs: i % 4 === 0 ? FAR_WALL_MS : asMillis(0) } as const
-    this.write({ type: 'put', key: keyAt(i), value: new Uint8Array(10), expiry, condition: null })
-  }
-
-  /** Lets time pass, and then delivers and syncs everything. `meanwhile` runs before each round. */
-  tick(ms = 100, meanwhile = () => {}): void {
-    const { world } = this
-    world.nowMs += ms
-    for (const server of world.servers) server.iterate([{ type: 'tick' }])
-    do {
-      meanwhile()
-      for (const link of world.busyLinks()) link.to.iterate(world.take(link, link.messages.length))
-      for (const server of world.servers.filter(({ log, up }) => up && log.unsynced > 0)) {
-        world.sync(server)
-        world.tellSynced(server)
-      }
-    } while (world.busyLinks().length > 0)
-  }
-
-  /** Orders a scrub, and lets it run until it has ended or has found a damaged member. */
-  scrub(meanwhile?: () => void): void {
-    const order = `order at ${this.world.nowMs}`
-    this.world.scrubOrder = order
-    const hasEnded = () => this.progress?.order === order && !this.progress.isRunning
-    for (let i = 0; i < 200 && !hasEnded() && this.damaged.size === 0; i++) this.tick(100, meanwhile)
-    this.world.scrubOrder = null
-    expect(hasEnded() || this.damaged.size > 0).toBe(true)
-  }
-
-  dropHead(): void {
-    const { world, head } = this
-    world.crash(head)
-    const { config } = world
-    world.publish({ ...config, epoch: asEpoch(config.epoch + 1), members: config.members.slice(1) })
-    for (const server of world.servers) world.tellConfig(server)
-  }
-}
 
 const differenceTexts = ({ progress }: ScrubbedChain) => progress?.differences.map(({ text }) => text)
 
@@ -129,6 +48,18 @@ describe.each([
     expect([...chain.damaged]).toEqual([[server, expect.stringContaining('outvoted')]])
   })
 
+  test.each([
+    [2, ['n1']],
+    [2, ['n2']],
+    [3, ['n2', 'n3']],
+  ])('of %i members, the newest version wins against %j', (members, stale) => {
+    const chain = new ScrubbedChain(members, protocol)
+    for (const server of stale) chain.store(server).tamperWithRow(keyAt(5), 'stale')
+    chain.scrub()
+    expect([...chain.damaged.keys()].sort()).toEqual(stale)
+    for (const server of stale) expect(chain.store(server).get(keyAt(5))?.version).toBe(7)
+  })
+
   test.each([1, 2, 3])('of %i members, one that lacks a row knows it by its count', (members) => {
     const chain = new ScrubbedChain(members, protocol)
     chain.store(`n${members}`).tamperWithRow(keyAt(KEYS - 1), 'missing')
@@ -137,36 +68,13 @@ describe.each([
   })
 })
 
-test('two members that differ are both left alone, until the key is written again', () => {
-  const chain = new ScrubbedChain(2)
-  chain.store('n2').tamperWithRow(keyAt(5), 'stale')
-  chain.scrub()
-  expect(differenceTexts(chain)).toEqual(['a key has version 7 at n1, and has version 6 at n2'])
-  chain.put(5)
-  chain.tick()
-  chain.tick(60_000)
-  expect([chain.damaged, differenceTexts(chain)]).toEqual([new Map(), []])
-})
-
-test('two copies of a stale row do not outvote the newer row', () => {
-  const chain = new ScrubbedChain(3)
-  for (const server of ['n2', 'n3']) chain.store(server).tamperWithRow(keyAt(5), 'stale')
-  chain.scrub()
-  expect([chain.damaged.size, differenceTexts(chain)?.length]).toEqual([0, 1])
-})
+test.each(Object.entries(DIFFERING_KEY_STORIES))('%s', (_, story) => story())
 
 test('two members that lack the same row do not outvote the one that has it', () => {
   const chain = new ScrubbedChain(3)
   for (const server of ['n1', 'n2']) chain.store(server).tamperWithRow(keyAt(5), 'missing')
   chain.scrub()
   expect([...chain.damaged.keys()].sort()).toEqual(['n1', 'n2'])
-})
-
-test('nobody is overwritten if each member is wrong in another row', () => {
-  const chain = new ScrubbedChain(3)
-  for (const i of [1, 2, 3]) chain.store(`n${i}`).tamperWithRow(keyAt(i), 'stale')
-  chain.scrub()
-  expect([chain.damaged.size, differenceTexts(chain)?.length]).toEqual([0, 3])
 })
 
 test('a digest has the value of the last release, with whose members it is compared', () => {
@@ -188,10 +96,11 @@ test('a stale session is found', () => {
 test('a member with many more rows is found in a bounded number of steps', () => {
   const chain = new ScrubbedChain(3)
   const item = { value: new Uint8Array(1), version: asSeq(1), expiresAtWallMs: asMillis(0) }
-  for (let i = 0; i < 800; i++) chain.store('n2').putSnapshotItem({ ...item, key: asKey(`k10 ${i}`) })
+  for (let i = 0; i < 4000; i++) chain.store('n2').putSnapshotItem({ ...item, key: asKey(`k10 ${i}`) })
   chain.scrub()
   expect([...chain.damaged.keys()]).toEqual(['n2'])
-  expect(chain.requestCount / 2).toBeLessThan(200)
+  // Each of the 256 listed rows takes two steps, and the other rows are passed eight at a time.
+  expect(chain.requestCount / 2).toBeLessThan(1100)
 })
 
 test('a step ends with the row that reaches the limit on bytes', () => {

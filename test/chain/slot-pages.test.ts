@@ -27,6 +27,7 @@ import {
 } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 import { DamageableStore } from '../../sim/server/damageable-store.ts'
+import { progressWithTie } from './scrubbed-chain.ts'
 
 const [self, incarnation, key, other] = [asServerId('n1'), asIncarnation(1), asKey('k'), asKey('other')]
 const MOVE: SlotMove = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, slotOfKey(key)]] }
@@ -474,4 +475,20 @@ test('a target that has lost a copied row does not report a negative number of k
   expect(countOwnedKeys(target.replica)).toBe(0)
   vi.spyOn(target.store, 'keyCount', 'get').mockReturnValue(2)
   expect(countOwnedKeys(target.replica)).toBeNull()
+})
+
+test('a move begins again if a key that it has copied differs, and does not pass that key', () => {
+  const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
+  source.increment(1)
+  source.hear(target)
+  target.hear(source)
+  expect(target.store.get(key)).not.toBeNull()
+  source.increment(1, other)
+  source.replica.store.setMeta({ scrub: { ...progressWithTie(key), copiesFrom: source.replica.log.last } })
+  for (let page = 0; page < 8; page++) {
+    source.hear(target)
+    target.hear(source)
+    target.iterate({ type: 'tick' })
+  }
+  expect([target.store.get(key), source.store.get(SLOT_HANDOVER_KEY)]).toEqual([null, null])
 })

@@ -83,3 +83,42 @@ test('a stale row and a missing row are repaired', { timeout: STORY_TIMEOUT_MS }
     expect((await cluster.serverStatus('n2'))?.replicas[0]?.scrub?.endedAtWallMs).toBeGreaterThan(0)
   }),
 )
+
+test(
+  'a tied key is refused, also to backups and after a restart, until it is overwritten',
+  { timeout: STORY_TIMEOUT_MS },
+  () =>
+    withCluster({ coordinators: 1, servers: 2, replication: 2 }, async ({ cluster, connect }) => {
+      const env = {
+        CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(),
+        CATENARY_SERVERS: cluster.clientServers.join(),
+      }
+      const backUp = () => catenary(['backup', join(cluster.options.directory, 'tied.backup')], { env })
+      const client = await connect()
+      await client.put('flag', 'old', { expiresInMs: 3_600_000 })
+      await client.put('revoked', 'old')
+      const oldRows = await editItems(cluster, (items) =>
+        ['flag', 'revoked'].map((key) => [rowKey(key), Buffer.from(items.get(rowKey(key)) ?? [])] as const),
+      )
+      await client.put('flag', 'new')
+      await client.delete('revoked')
+      await client.put('granted', 'new')
+      // One row comes back and another one vanishes, so the count of n2 shows nothing.
+      await editItems(cluster, (items) => {
+        for (const [key, row] of oldRows) items.putSync(key, row)
+        items.removeSync(rowKey('granted'))
+      })
+      expect((await catenary(['scrub'], { env })).stdout).toContain('those keys are refused')
+      await editItems(cluster, () => {})
+      for (let i = 0; i < 10; i++) {
+        expect(String((await client.get('flag'))?.value)).toBe('new')
+        for (const key of ['granted', 'revoked'])
+          await expect(client.get(key)).rejects.toMatchObject({ code: 'DAMAGED' })
+      }
+      expect(await backUp()).toMatchObject({ status: 1, stderr: expect.stringContaining('differ in a key') })
+      await client.put('granted', 'again')
+      await client.delete('revoked')
+      expect(await client.get('revoked')).toBeNull()
+      expect(await backUp()).toMatchObject({ status: 0 })
+    }),
+)

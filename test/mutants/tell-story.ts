@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { BROADCAST_STORIES } from '../chain/broadcast-stories.ts'
 import { CACHE_STORIES } from '../chain/cache-stories.ts'
 import { DAMAGE_STORIES } from '../chain/damage-stories.ts'
+import { DIFFERING_KEY_STORIES } from '../chain/differing-key-stories.ts'
 import { FAST_PATH_STORIES } from '../chain/fast-path-stories.ts'
 import { HEAD_STORIES } from '../chain/head-stories.ts'
 import { MIRROR_STORIES } from '../chain/mirror-stories.ts'
@@ -54,6 +55,7 @@ const stories = [
   restoreStories('craq'),
   DAMAGE_STORIES,
   SCRUB_STORIES,
+  DIFFERING_KEY_STORIES,
   SESSION_STORIES,
   SLOW_DISK_STORIES,
   PRIMARY_BACKUP_STORIES,

@@ -65,7 +65,7 @@ export type Effect =
   | { readonly type: 'flush-store' }
   | { readonly type: 'read-log'; readonly after: Seq }
   | { readonly type: 'damage'; readonly reason: string }
-  | { readonly type: 'row'; readonly row: RowId; readonly state: 'damaged' | 'repaired' }
+  | { readonly type: 'row'; readonly row: RowId; readonly state: 'damaged' | 'repaired' | 'replaced' }
 
 /** The messages in flight from one server to another, in order. */
 export interface Link {
@@ -216,7 +216,7 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
     return { order: this.#world.scrubOrder, isBusy: false, runningCount: 1 }
   }
 
-  reportRow(row: RowId, state: 'damaged' | 'repaired'): void {
+  reportRow(row: RowId, state: 'damaged' | 'repaired' | 'replaced'): void {
     if (this.mark === null) this.#show({ type: 'row', row, state }, () => `has a ${state} row ${row}`)
   }
 

@@ -31,6 +31,7 @@ import { KEY_EVENTS_CHANGE_KEY } from '../../../protocol/key-events.ts'
 import { newFailure } from '../../commands/validation.ts'
 import type { ReplicaEvent, ReplicaOutbox } from '../../events.ts'
 import { notServingReadsFailure, serveStrongRead, validateRead } from '../../read-path.ts'
+import { mayCopyHoldWrongRow } from '../../recovery/differing-keys.ts'
 import { isLeaseValid, mayAnswerReads, type Replica } from '../../state.ts'
 import type { MirrorSender } from '../client-caches/cache-events.ts'
 import {
@@ -200,6 +201,18 @@ function refuse(replica: Replica, command: ChangefeedCommand): Failure | null {
   return null
 }
 
+/** Makes a mirror read its keys again if a scrub has found a difference since. @returns whether it must. */
+function refuseMirrorWithWrongRow(
+  replica: Replica,
+  { request, command, knownSeq }: WaitingChangefeedRequest,
+  out: ReplicaOutbox,
+): boolean {
+  if (command.mirror === undefined || !mayCopyHoldWrongRow(replica, knownSeq)) return false
+  const message = `mirror: the members of ${replica.chain} have differed in a key; read the keys again`
+  out.reply(request, newFailure('POSITION_LOST', message))
+  return true
+}
+
 /** Answers a request if possible. @returns false if there are no changes for it yet. */
 function answer(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): boolean {
   const { log } = replica
@@ -212,6 +225,7 @@ function answer(replica: Replica, waiting: WaitingChangefeedRequest, out: Replic
     return true
   }
   if (waiting.isBeyondLog) return false
+  if (refuseMirrorWithWrongRow(replica, waiting, out)) return true
   if (log.mustRead(waiting.after.seq)) {
     log.wantedAfter ??= waiting.after.seq
     return false
@@ -401,6 +415,7 @@ function endWait(replica: Replica, waiting: WaitingChangefeedRequest, out: Repli
   const { request, after, isBeyondLog } = waiting
   if ((isBeyondLog && isLeaseValid(replica)) || isOvertakenByLog(replica, waiting))
     return out.reply(request, lost(replica, after))
+  if (refuseMirrorWithWrongRow(replica, waiting, out)) return
   if (after.seq > waiting.knownSeq || isLeaseValid(replica))
     return replyWithPage(replica, waiting, { type: 'changes', changes: [], next: after }, out)
   const message = `${replica.self} has no lease, so it may be cut off from ${replica.chain}; ask another replica`

@@ -22,6 +22,7 @@ import {
   storeDamagedRows,
 } from '../../recovery/damage.ts'
 import type { DamagedRow } from '../../recovery/damaged-row.ts'
+import { replaceStaleRow } from '../../recovery/differing-keys.ts'
 import { neighbourSilenceMs, timeoutWithRoundTripMs } from '../../round-trip.ts'
 import { isServingHead, type Replica } from '../../state.ts'
 import type { CleanStore } from '../../store/clean-store.ts'
@@ -59,6 +60,11 @@ export function onRowMessage(
     const copy = orIfDamaged(() => readRow(store, row), null)
     return out.send(from, { type: 'row-reply', epoch, row, at: log.commit.seq, copy })
   }
+  if (replaceStaleRow(replica, message)) {
+    resumeWorkThatNeededRow(replica)
+    return out.reportRow?.(row, 'replaced')
+  }
+  if (!otherServingMembers(replica).includes(from)) return // a joiner's row is believed only by its digest
   if (rowRequest?.row === row && rowRequest.server === from) replica.rowRequest = null
   const mark = damagedRows.get(row)
   if (mark !== undefined && !mark.reply?.copy) mark.reply = { ...message, from }
@@ -134,10 +140,14 @@ function install(replica: Replica, row: RowId, copy: RowCopy, out: ReplicaOutbox
   replica.damagedRows.delete(row)
   if (replica.rowRequest?.row === row) replica.rowRequest = null
   storeDamagedRows(replica)
+  resumeWorkThatNeededRow(replica)
+  out.reportRow?.(row, 'repaired')
+}
+
+export function resumeWorkThatNeededRow(replica: Replica): void {
   // The search for expired keys may have passed the key while its expiry was not known.
   replica.expiry.expiryFrom = EXPIRY_INDEX_START
   if (replica.downstream?.snapshot) replica.downstream.snapshot.blockedUntil = asMillis(0)
-  out.reportRow?.(row, 'repaired')
 }
 
 function askNextMember(replica: Replica, row: RowId, mark: DamagedRow, out: ReplicaOutbox): void {

@@ -15,16 +15,10 @@ import {
   type ScanOptions,
   type StoredItem,
 } from '../../store/clean-store.ts'
-import { RowDigest } from '../../store/row-digest.ts'
+import { GuardedStore } from '../../store/guarded-store.ts'
+import { type DigestedRow, digestOfRows } from '../../store/row-digest.ts'
 import { payOwedBytes, ROW_OVERHEAD_BYTES } from './pace.ts'
 import type { ScrubbedMember } from './scrub-state.ts'
-
-/** A row of any table. `content` is the value of an item, or the owner of a session. */
-interface Row extends ScrubRowId {
-  readonly version: number
-  readonly expiresAtWallMs: number
-  readonly content: Uint8Array | string
-}
 
 const NO_KEY = asKey('')
 /** Approximate size of one stored result of a session, without its values. */
@@ -43,7 +37,8 @@ export function readScrubRange(
   range: ScrubRange,
   isLost: (key: Key) => boolean = () => false,
 ): ScrubSummary | null {
-  const { store, limits, scrub } = member
+  const { limits, scrub } = member
+  const store = member.store instanceof GuardedStore ? member.store.unguarded : member.store
   try {
     const rows = readRows(store, range, limits.scrubBytesMax, isLost)
     if (range.type === 'row') return summarize(rows.filter((row) => isSameRow(row, range.row)))
@@ -63,7 +58,7 @@ export function readScrubRange(
   }
 }
 
-const addRowBytes = (bytes: number, { key, content }: Row): number =>
+const addRowBytes = (bytes: number, { key, content }: DigestedRow): number =>
   bytes + ROW_OVERHEAD_BYTES + key.length + content.length
 
 /** For a range of one row, it may return another row if that one does not exist. */
@@ -72,7 +67,7 @@ function readRows(
   range: ScrubRange,
   bytesMax: number,
   isLost: (key: Key) => boolean,
-): Row[] {
+): DigestedRow[] {
   const [row, after, limit] = range.type === 'row' ? [range.row, null, 1] : [null, range.after, range.limit]
   const { table } = range
   switch (table) {
@@ -121,8 +116,12 @@ function scanUpToLostRow(
  * A session's `lastSeq` serves as its version. Its results are not compared: the checksum covers them, and a
  * stale row has an old `lastSeq`.
  */
-function readSessions(store: CleanStore, after: number, bounds: { limit: number; bytesMax: number }): Row[] {
-  const rows: Row[] = []
+function readSessions(
+  store: CleanStore,
+  after: number,
+  bounds: { limit: number; bytesMax: number },
+): DigestedRow[] {
+  const rows: DigestedRow[] = []
   for (let bytes = 0; rows.length < bounds.limit && bytes < bounds.bytesMax; ) {
     const [record] = store.sessionsAfter(asSessionId(rows.at(-1)?.number ?? after), 1)
     if (record === undefined) break
@@ -134,7 +133,7 @@ function readSessions(store: CleanStore, after: number, bounds: { limit: number;
 }
 
 /** A misplaced page can hold valid rows in the wrong order. The scrub would then go round in a circle. */
-function checkOrder(after: ScrubRowId | null, rows: readonly Row[]): void {
+function checkOrder(after: ScrubRowId | null, rows: readonly DigestedRow[]): void {
   let previous = after
   for (const row of rows) {
     if (previous !== null && !isRowBefore(previous, row))
@@ -148,7 +147,7 @@ function checkOrder(after: ScrubRowId | null, rows: readonly Row[]): void {
  * one. The store keeps `countedRows` true while keys are written and deleted between the steps. A member that
  * has missed a range cannot check its count in this scrub.
  */
-function countItems(store: CleanStore, after: ScrubRowId | null, rows: readonly Row[]): void {
+function countItems(store: CleanStore, after: ScrubRowId | null, rows: readonly DigestedRow[]): void {
   const counted = after === null ? null : (store.meta.countedRows ?? null)
   if (after !== null && (counted === null || counted.upTo < after.key)) return
   const added = rows.filter(({ key }) => counted === null || key > counted.upTo)
@@ -161,20 +160,11 @@ function countItems(store: CleanStore, after: ScrubRowId | null, rows: readonly 
     throw new DamagedRowError(`the store should have ${store.rowCount} rows, but a scrub has found ${count}`)
 }
 
-function summarize(rows: readonly Row[]): ScrubSummary {
-  const digest = new RowDigest()
-  for (const { number, key, version, expiresAtWallMs, content } of rows) {
-    digest.addNumber(number)
-    digest.addText(key)
-    digest.addNumber(version)
-    digest.addNumber(expiresAtWallMs)
-    if (typeof content === 'string') digest.addText(content)
-    else digest.addBytes(content)
-  }
+function summarize(rows: readonly DigestedRow[]): ScrubSummary {
   const last = rows.at(-1)
   return {
     count: rows.length,
-    digest: digest.value,
+    digest: digestOfRows(rows),
     last: last === undefined ? null : { number: last.number, key: last.key },
     version: last?.version ?? 0,
   }

@@ -1,12 +1,13 @@
 import type { Epoch, LogPosition, Millis, ServerId } from '../../../protocol/ids.ts'
-import type { ScrubDifference, ScrubRange, ScrubSummary } from '../../../protocol/scrub.ts'
+import type { ScrubDifference, ScrubRange, ScrubRowId, ScrubSummary } from '../../../protocol/scrub.ts'
 import type { Replica } from '../../state.ts'
+import type { CleanStore } from '../../store/clean-store.ts'
 
 /** What the members' summaries of one row show. */
-export interface RowVerdict extends ScrubDifference {
-  /** The members that a majority contradicts. It is empty if nothing shows which member is right. */
-  readonly outvoted: readonly ServerId[]
-}
+export type RowVerdict = { readonly difference: ScrubDifference } & (
+  | { readonly type: 'agreed' | 'undecided' }
+  | { readonly type: 'newest-wins' | 'majority-wins'; readonly outvoted: readonly ServerId[] }
+)
 
 /** The state of a scrub that is lost in a restart. `StoreMeta.scrub` has the rest. */
 export interface ScrubState {
@@ -23,8 +24,10 @@ export interface ScrubState {
   order: string | null
   /** The limit on rows while a difference is narrowed down to one row. Otherwise null. */
   narrowedLimit: number | null
-  /** The results of the listed differences that have been read again. Null means that the members agree. */
-  rechecked: (RowVerdict | null)[]
+  /** The results of the listed differences that have been read again. */
+  rechecked: RowVerdict[]
+  /** The stale row that was just found. It is read again until it is repaired, or the tries are used up. */
+  repairing: { readonly row: ScrubRowId; triesLeft: number } | null
   /** The epoch to which `rechecked` and `round` belong. */
   epoch: Epoch | null
   /** Number of requests that this member has sent. */
@@ -33,11 +36,14 @@ export interface ScrubState {
   round: {
     readonly request: number
     readonly range: ScrubRange
+    readonly at: LogPosition
     readonly sentAt: Millis
     readonly summaries: Map<ServerId, ScrubSummary>
   } | null
 
   // At every member.
+  /** When this member next asks for a stale row again. */
+  retryAtMs: number
   /** The range that this member reads when its commit point reaches `at`. */
   awaited: ScrubReading | null
   /** The reply that the next flush sends. */
@@ -77,7 +83,9 @@ declare module '../../state.ts' {
 }
 
 /** The parts of a replica that a scrub needs if it compares nothing. Replicas of all protocols have them. */
-export type ScrubbedMember = Pick<Replica, 'self' | 'store' | 'limits' | 'nowMs' | 'wallMs' | 'scrub'>
+export type ScrubbedMember = Pick<Replica, 'self' | 'limits' | 'nowMs' | 'wallMs' | 'scrub'> & {
+  readonly store: CleanStore
+}
 
 export const newScrubState = (): ScrubState => ({
   nextStepAtMs: null,
@@ -87,6 +95,8 @@ export const newScrubState = (): ScrubState => ({
   order: null,
   narrowedLimit: null,
   rechecked: [],
+  repairing: null,
+  retryAtMs: 0,
   epoch: null,
   requests: 0,
   round: null,

@@ -3,16 +3,22 @@
  * (docs/architecture/damage.md). The head leads, and `steps.ts` chooses the ranges.
  *
  * Departs: CockroachDB orders such a comparison with a log entry. Ours writes none, so that a scrub costs no
- * sync of the log, and no client sees it. The head names its newest entry instead. The request takes the way
+ * sync of the log while the members agree. The head names its newest entry instead. The request takes the way
  * of the entries, ahead of all later ones, so it finds each member at or before that entry.
  */
 import { successorOf } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { isSameLogPosition, type Key, type ServerId } from '../../../protocol/ids.ts'
-import type { ScrubProgress } from '../../../protocol/scrub.ts'
+import { listedKeys, type ScrubProgress } from '../../../protocol/scrub.ts'
 import type { ReplicaOutbox } from '../../events.ts'
-import { isRowLost, otherServingMembers } from '../../recovery/damage.ts'
-import { isHead, type Replica } from '../../state.ts'
+import { isRowLost, otherServingMembers, runUnlessDamaged } from '../../recovery/damage.ts'
+import { adoptScrubProgress, askForNewestRow } from '../../recovery/differing-keys.ts'
+import { isHead, isMemberOrJoiner, type Replica } from '../../state.ts'
+import { appendAtHead } from '../../write-path.ts'
+import { recallAllCacheDelegations } from '../client-caches/delegations.ts'
+import { isDrainingWrites } from '../leaving/leaving.ts'
+import { resumeWorkThatNeededRow } from '../repair/row-repair.ts'
+import { hasOpenFindings, isAbout, withoutVotesOf, withVerdict } from './findings.ts'
 import { isStepDue, pauseSteps } from './pace.ts'
 import { readScrubRange } from './read-range.ts'
 import type { ScrubConditions } from './scrub-state.ts'
@@ -35,7 +41,13 @@ export function onScrubTick(replica: Replica, out: ReplicaOutbox): void {
   const { scrub, nowMs, limits } = replica
   scrub.nextStepAtMs ??= nowMs + limits.scrubDelayMs
   forgetStepsOfOldEpoch(replica)
+  if (replica.damage !== null) withdrawVotes(replica, out)
+  else if (nowMs >= scrub.retryAtMs) {
+    scrub.retryAtMs = nowMs + limits.retryMs
+    askForNewestRow(replica, out)
+  }
   if (!leadsScrub(replica)) return
+  reopenSettledKeys(replica)
   if (scrub.round !== null && nowMs - scrub.round.sentAt >= limits.stallMs) scrub.round = null
   const voters = [replica.self, ...otherServingMembers(replica)]
   const progress = planScrubSteps(replica, out.scrubConditions ?? ALONE_AND_IDLE, voters)
@@ -43,11 +55,46 @@ export function onScrubTick(replica: Replica, out: ReplicaOutbox): void {
   if (progress?.isRunning === false) announce(replica, progress, out)
 }
 
+/**
+ * Tells the head that this store is damaged, so that the others need not wait for it to decide a tie. It does
+ * so at each tick, because a server that a spare has replaced soon deletes its data and its mark.
+ */
+// Mutant: damaged-member-keeps-votes
+function withdrawVotes(replica: Replica, out: ReplicaOutbox): void {
+  const { store, config, self } = replica
+  const head = config?.members[0]?.server
+  if (config === null || head === undefined || head === self) return
+  // A server outside the chain may have lost the list, and no handshake brings it back.
+  const progress = store.meta.scrub
+  if (isMemberOrJoiner(replica) && (progress === undefined || !hasOpenFindings(progress))) return
+  const { epoch } = config
+  out.send(head, { type: 'scrub-reply', epoch, request: 0, summary: null, isBusy: false, withdraws: true })
+}
+
+function onVotesWithdrawn(replica: Replica, from: ServerId): void {
+  const progress = replica.store.meta.scrub
+  if (progress === undefined || !leadsScrub(replica)) return
+  saveScrubProgress(replica, withoutVotesOf(progress, from))
+  if (replica.store.meta.scrub === progress) return
+  Object.assign(replica.scrub, { nextStepAtMs: replica.nowMs, rechecked: [] })
+}
+
+/** Lists a settled key again if the head has a wrong row, which may by now be the row of all members. */
+function reopenSettledKeys({ store, wallMs }: Replica): void {
+  for (const difference of store.refused.values()) {
+    const progress = store.meta.scrub
+    if (progress?.settled?.some(isAbout(difference)))
+      store.setMeta({ scrub: withVerdict(progress, { type: 'undecided', difference }, wallMs) })
+  }
+}
+
 /** Votes from different epochs must not be combined, because a member may have been rebuilt in between. */
 function forgetStepsOfOldEpoch(replica: Replica): void {
   const { scrub, config } = replica
   if (config === null || scrub.epoch === config.epoch) return
-  Object.assign(scrub, { epoch: config.epoch, round: null, rechecked: [], order: null })
+  Object.assign(scrub, { epoch: config.epoch, round: null, rechecked: [], repairing: null, order: null })
+  // A member that has come or gone may decide a listed row.
+  if (replica.store.meta.scrub?.differences.length) scrub.nextStepAtMs = replica.nowMs
   pauseSteps(replica)
 }
 
@@ -63,12 +110,23 @@ function beginStep(replica: Replica, out: ReplicaOutbox): boolean {
   const { scrub, store, config, log, nowMs } = replica
   forgetStepsOfOldEpoch(replica)
   if (config === null || !leadsScrub(replica) || out.mayWork?.() === false) return false
+  const stored = store.meta.scrub
+  const needsEntry = (stored?.copiesFrom ?? 0) > log.last
+  if (stored === undefined || (needsEntry && isDrainingWrites(replica))) return false
   const range = takeNextScrubRange(replica)
-  const progress = store.meta.scrub
-  if (range === null || progress === undefined) return false
+  if (range === null) return false
+  const progress = needsEntry ? { ...stored, copiesFrom: log.last + 1 } : stored
   const [request, at] = [++scrub.requests, log.lastPosition]
-  scrub.round = { request, range, sentAt: nowMs, summaries: new Map() }
+  scrub.round = { request, range, at, sentAt: nowMs, summaries: new Map() }
   onRequest(replica, { type: 'scrub-request', epoch: config.epoch, request, at, range, progress }, out)
+  if (needsEntry) {
+    // This empty entry follows the request, so a member that has it refuses the key that was just listed.
+    saveScrubProgress(replica, progress)
+    recallAllCacheDelegations(replica, out)
+    runUnlessDamaged(replica, out, () =>
+      appendAtHead(replica, { origin: null, writes: [], sessions: null }, out),
+    )
+  }
   return true
 }
 
@@ -86,11 +144,13 @@ export function onScrubMessage(
   message: ScrubMessage,
   out: ReplicaOutbox,
 ): void {
-  if (message.type === 'scrub-reply') return onReply(replica, from, message, out)
+  if (message.type === 'scrub-reply')
+    return message.withdraws ? onVotesWithdrawn(replica, from) : onReply(replica, from, message, out)
   if (message.type === 'scrub-verdict') return out.reportDamage?.(message.reason)
   // A head that was rebuilt may not have heard when the last scrub ended.
   const endedAtWallMs = message.progress.endedAtWallMs || (replica.store.meta.scrub?.endedAtWallMs ?? 0)
-  if (mayVote(replica)) saveScrubProgress(replica, { ...message.progress, endedAtWallMs })
+  if (mayVote(replica) || message.progress.copiesFrom !== undefined)
+    adoptScrubProgress(replica, { ...message.progress, endedAtWallMs })
   if (message.type === 'scrub-request') onRequest(replica, message, out)
 }
 
@@ -101,6 +161,7 @@ function onRequest(replica: Replica, message: ScrubRequest, out: ReplicaOutbox):
   if (hasPrimary && isHead(replica))
     for (const backup of otherServingMembers(replica)) out.send(backup, message)
   else if (successor !== null) out.send(successor.server, message)
+  if (message.range.type === 'row') askForNewestRow(replica, out)
   scrub.awaited = message
   readRangeIfAtPosition(replica)
 }
@@ -156,9 +217,16 @@ function onReply(
   if (round.summaries.size < voters.length) return
   scrub.round = null
   const before = store.meta.scrub
-  for (const [server, reason] of endScrubStep(replica, round.range, round.summaries))
+  const refusedCount = store.refused.size
+  for (const [server, reason] of endScrubStep(
+    replica,
+    { range: round.range, at: round.at.seq },
+    round.summaries,
+  ))
     if (server === self) out.reportDamage?.(reason)
     else out.send(server, { type: 'scrub-verdict', epoch: config.epoch, reason })
+  if (store.meta.scrub !== undefined) adoptScrubProgress(replica, store.meta.scrub, listedKeys(before))
+  if (store.refused.size < refusedCount) resumeWorkThatNeededRow(replica)
   const progress = store.meta.scrub
   if (before === undefined || progress === undefined) return
   const hasEnded = before.isRunning && !progress.isRunning

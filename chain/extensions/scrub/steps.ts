@@ -2,29 +2,31 @@
  * The course of a scrub, at the member that leads it (docs/architecture/damage.md):
  * 1. It goes through all tables, range by range.
  * 2. If the members differ in a range, it halves the range until one row is left, and lists that row.
+ *    The members refuse a listed key. A stale one is repaired before the scrub goes on.
  * 3. At the end it reads the listed rows again, and only then accuses anybody. By then each member has checked
  *    its own checksums and its row count, so a member that can know of its damage does not vote.
  * 4. If a member that serves now has missed ranges, the scrub goes back for those (`gaps.ts`).
  *
  * This file knows no messages, so it also serves a member that only checks itself.
  */
-import type { ServerId } from '../../../protocol/ids.ts'
+import { asKey, type Seq, type ServerId } from '../../../protocol/ids.ts'
 import {
   isCursorBefore,
   isRowBefore,
   isSameRow,
   SCRUB_START,
   SCRUB_TABLES,
-  type ScrubDifference,
   type ScrubProgress,
   type ScrubRange,
   type ScrubRowId,
+  type ScrubTable,
 } from '../../../protocol/scrub.ts'
+import { hasOpenFindings, isAbout, isListFull, withVerdict } from './findings.ts'
 import { findMissedSpan, withReaders } from './gaps.ts'
 import { addOwedBytes, isStepDue, OWED_ROWS_FACTOR, owesStep, pauseSteps } from './pace.ts'
 import { readScrubRange } from './read-range.ts'
-import type { RowVerdict, ScrubbedMember, ScrubConditions } from './scrub-state.ts'
-import { accusedMembers, compareRow, type SummariesByMember } from './verdict.ts'
+import type { ScrubbedMember, ScrubConditions } from './scrub-state.ts'
+import { accusedMembers, compareRow, membersOutsideMajority, type SummariesByMember } from './verdict.ts'
 
 /** Between two scrubs, the leader looks this often whether one is due, and reads the listed rows again. */
 const LOOK_EVERY_MS = 60_000
@@ -32,8 +34,10 @@ const LOOK_EVERY_MS = 60_000
 const URGENT_FACTOR = 4
 /** An urgent scrub takes up to this many steps after each pause while the server has few clients. */
 const URGENT_STEPS = 1024
-/** Further differences are not listed. One is enough to rebuild a member, or to warn the operator. */
-const DIFFERENCES_MAX = 16
+/** A repair takes about one step. After this many, the key stays listed, and the scrub goes on. */
+const REPAIR_STEPS_MAX = 8
+/** Only a step ends a scrub. The last one reads this range, which is empty, if no listed row is left to read. */
+const NO_ROW: ScrubRange = { type: 'row', table: 'items', row: { number: 0, key: asKey('') } }
 const NOBODY: ReadonlyMap<ServerId, string> = new Map()
 
 /**
@@ -59,13 +63,13 @@ export function planScrubSteps(
   scrub.order = order
   const isOrdered = order !== null && order !== progress?.order
   // The difference is negative if the wall clock was set back.
-  const isDue = Math.abs(wallMs - (progress?.endedAtWallMs ?? 0)) >= limits.scrubIntervalMs
+  const isOld = Math.abs(wallMs - (progress?.endedAtWallMs ?? 0)) >= limits.scrubIntervalMs
+  const isDue = isOld || (progress?.unlisted !== undefined && progress.differences.length === 0)
   if (progress === undefined || isOrdered || (isDue && !progress.isRunning)) progress = begin(member, order)
   else if (mustRepeat) progress = goBack(member, progress, voters)
   const { isRunning, differences } = progress
   scrub.pacedAtMs = isRunning ? nowMs : null
-  const isUrgent =
-    (order !== null && order === progress.order) || differences.some((one) => !one.wasUndecided)
+  const isUrgent = (order !== null && order === progress.order) || hasOpenFindings(progress)
   const pauseMs = (limits.scrubPauseMs * Math.max(runningCount, 1)) / (isUrgent ? URGENT_FACTOR : 1)
   // An operator who waits for the order also waits until every member has heard of the scrub's end.
   const isAwaited = isRunning || order !== null
@@ -88,8 +92,7 @@ function hasSkippedVoter(progress: ScrubProgress | undefined, voters: readonly S
 function goBack(member: ScrubbedMember, ended: ScrubProgress, voters: readonly ServerId[]): ScrubProgress {
   const span = findMissedSpan(ended, voters)
   const isNewcomer = (voter: ServerId) => !ended.readers?.includes(voter)
-  if (span === null || ended.differences.length > 0 || voters.some(isNewcomer))
-    return begin(member, ended.order)
+  if (span === null || hasOpenFindings(ended) || voters.some(isNewcomer)) return begin(member, ended.order)
   const gaps = (ended.gaps ?? []).filter(({ server }) => !voters.includes(server))
   const progress = { ...ended, isRunning: true, cursor: span.from, until: span.to, gaps }
   member.store.setMeta({ scrub: progress })
@@ -97,7 +100,7 @@ function goBack(member: ScrubbedMember, ended: ScrubProgress, voters: readonly S
 }
 
 function begin({ scrub, store, wallMs }: ScrubbedMember, order: string | null): ScrubProgress {
-  const { endedAtWallMs = 0, differences = [] } = store.meta.scrub ?? {}
+  const { endedAtWallMs = 0, differences = [], settled, stale, copiesFrom } = store.meta.scrub ?? {}
   const progress: ScrubProgress = {
     order,
     isRunning: true,
@@ -105,10 +108,13 @@ function begin({ scrub, store, wallMs }: ScrubbedMember, order: string | null): 
     rows: 0,
     beganAtWallMs: wallMs,
     endedAtWallMs,
-    differences: differences.filter(({ wasUndecided }) => wasUndecided).slice(0, DIFFERENCES_MAX / 2),
+    differences: differences.filter(({ table, wasUndecided }) => table === 'items' || wasUndecided),
+    ...(settled && { settled }),
+    ...(stale && { stale }),
+    ...(copiesFrom !== undefined && { copiesFrom }),
   }
   store.setMeta({ scrub: progress })
-  Object.assign(scrub, { narrowedLimit: null, rechecked: [], round: null })
+  Object.assign(scrub, { narrowedLimit: null, rechecked: [], repairing: null, round: null })
   return progress
 }
 
@@ -120,16 +126,21 @@ export function takeNextScrubRange(member: ScrubbedMember): ScrubRange | null {
   if (progress === undefined || !isStepDue(member)) return null
   scrub.stepsLeft = Math.max(scrub.stepsLeft - 1, 0)
   const rowsMax = limits.scrubRowsMax * (owesStep(member) ? OWED_ROWS_FACTOR : 1)
+  if (scrub.repairing !== null) return { type: 'row', table: 'items', row: scrub.repairing.row }
   if (progress.cursor !== null)
     return { type: 'rows', ...progress.cursor, limit: scrub.narrowedLimit ?? rowsMax }
-  const listed = progress.differences[scrub.rechecked.length]
-  return listed === undefined ? null : { type: 'row', table: listed.table, row: listed.row }
+  const listed = nextRowToRecheck(member, progress)
+  if (listed !== undefined) return { type: 'row', table: listed.table, row: listed.row }
+  return progress.isRunning || scrub.rechecked.length > 0 ? NO_ROW : null
 }
+
+const nextRowToRecheck = ({ scrub }: ScrubbedMember, { differences }: ScrubProgress) =>
+  differences.find((listed) => !scrub.rechecked.some(({ difference }) => isAbout(listed)(difference)))
 
 /** Ends a step with the summaries of all members. @returns the members to rebuild, each with the reason. */
 export function endScrubStep(
   member: ScrubbedMember,
-  range: ScrubRange,
+  { range, at }: { readonly range: ScrubRange; readonly at: Seq },
   summaries: SummariesByMember,
 ): ReadonlyMap<ServerId, string> {
   const { scrub, store, wallMs } = member
@@ -137,21 +148,27 @@ export function endScrubStep(
   if (progress === undefined) return NOBODY
   const voters = [...summaries.keys()].sort()
   if (range.type === 'rows') {
-    progress = advance(member, progress, range, summaries)
+    progress = advance(member, progress, { ...range, at }, summaries)
     const from = { table: range.table, after: range.after }
     progress = endAtGap(withReaders(progress, { from, to: progress.cursor }, voters))
   } else {
-    const listed = progress.differences[scrub.rechecked.length]
-    if (listed !== undefined) scrub.rechecked.push(compareRow(listed, summaries))
+    const listed = progress.differences.find(isAbout(range))
+    const verdict = listed && compareRow({ at, ...listed }, summaries)
+    if (verdict) progress = withVerdict(progress, verdict, wallMs)
+    if (verdict && progress.cursor === null) scrub.rechecked.push(verdict)
+    if (scrub.repairing !== null && (verdict?.type !== 'newest-wins' || --scrub.repairing.triesLeft === 0))
+      scrub.repairing = null
   }
   let accused = NOBODY
-  if (progress.cursor === null && scrub.rechecked.length === progress.differences.length) {
-    const verdicts = scrub.rechecked.splice(0).filter((verdict) => verdict !== null)
-    accused = accusedMembers(verdicts, summaries.size)
-    progress = { ...progress, differences: verdicts.map(withoutVotes) }
+  if (progress.cursor === null && nextRowToRecheck(member, progress) === undefined) {
+    const verdicts = scrub.rechecked.splice(0)
+    // A member may have the only good copy of a row that the others have not read.
+    if (findMissedSpan(progress, voters) === null) {
+      accused = accusedMembers(verdicts, progress, voters)
+      if (progress.stale !== undefined) progress = { ...progress, stale: [] }
+    }
     // After an accusation the scrub goes on until those rows agree. That also repeats a lost verdict.
-    if (progress.isRunning && accused.size === 0)
-      progress = { ...progress, isRunning: false, endedAtWallMs: wallMs }
+    if (progress.isRunning && accused.size === 0) progress = end(member, progress)
     pauseSteps(member)
   }
   saveScrubProgress(member, progress)
@@ -160,23 +177,32 @@ export function endScrubStep(
   return accused
 }
 
+/** Ends a scrub, and forgets the keys that were settled a whole interval before it began. */
+function end({ wallMs, limits }: ScrubbedMember, progress: ScrubProgress): ScrubProgress {
+  const settled = progress.settled?.filter(
+    ({ sinceWallMs }) => progress.beganAtWallMs - sinceWallMs < limits.scrubIntervalMs,
+  )
+  return { ...progress, isRunning: false, endedAtWallMs: wallMs, ...(settled && { settled }) }
+}
+
 /**
  * Ends a scrub that has gone back where the gaps end. If it has found a difference, it reads all rows again.
  */
 function endAtGap(progress: ScrubProgress): ScrubProgress {
   const { until, readers: _, gaps: __, ...whole } = progress
   if (until === undefined) return progress
-  if (progress.differences.length > 0) return { ...whole, cursor: SCRUB_START, rows: 0 }
+  if (hasOpenFindings(progress)) return { ...whole, cursor: SCRUB_START, rows: 0 }
   return isCursorBefore(progress.cursor, until) ? progress : { ...progress, cursor: null }
 }
 
 /** Moves the cursor past a range in which the members agree, or narrows down their difference. */
 function advance(
-  { scrub, limits }: ScrubbedMember,
+  member: ScrubbedMember,
   progress: ScrubProgress,
-  { table, limit }: Extract<ScrubRange, { type: 'rows' }>,
+  { table, limit, at }: Extract<ScrubRange, { type: 'rows' }> & { readonly at: Seq },
   summaries: SummariesByMember,
 ): ScrubProgress {
+  const { scrub, limits } = member
   const all = [...summaries.values()]
   let row: ScrubRowId | null = null
   let count = 0
@@ -188,21 +214,53 @@ function advance(
     const next = SCRUB_TABLES[SCRUB_TABLES.indexOf(table) + 1]
     return { ...progress, cursor: next === undefined ? null : { table: next, after: null } }
   }
-  let { differences } = progress
-  const mustList = differences.length < DIFFERENCES_MAX && all.some(({ digest }) => digest !== all[0]?.digest)
-  if (mustList) {
+  const passed = { ...progress, cursor: { table, after: row }, rows: progress.rows + count }
+  const differs = all.some(({ digest }) => digest !== all[0]?.digest)
+  const mayHaveSameKeys = all.every(
+    (one) => one.count === count && one.last !== null && isSameRow(one.last, row),
+  )
+  // Stale rows are still looked for when the list is full, because they leave it at once.
+  if (differs && (mayHaveSameKeys || !isListFull(progress.differences))) {
     const mostRows = Math.max(...all.map((summary) => summary.count))
     scrub.narrowedLimit = Math.ceil(mostRows / 2)
-    if (mostRows > 1) return progress
-    const found = row
-    const verdict = compareRow({ table, row, wasUndecided: false }, summaries)
-    if (verdict !== null && !differences.some((one) => one.table === table && isSameRow(one.row, found)))
-      differences = [...differences, withoutVotes(verdict)]
-  } else scrub.narrowedLimit = 2 * limit < limits.scrubRowsMax ? 2 * limit : null
-  return { ...progress, cursor: { table, after: row }, rows: progress.rows + count, differences }
+    return mostRows > 1 ? progress : listRow(member, passed, { table, row, at }, summaries)
+  }
+  scrub.narrowedLimit = 2 * limit < limits.scrubRowsMax ? 2 * limit : null
+  return differs ? withUnlisted(passed, membersOutsideMajority(summaries)) : passed
 }
 
-const withoutVotes = ({ outvoted: _, ...difference }: RowVerdict): ScrubDifference => difference
+/** Lists a row in which the members differ. For a key, the next step begins at once, and tells the members. */
+function listRow(
+  { scrub, wallMs }: ScrubbedMember,
+  progress: ScrubProgress,
+  found: { readonly table: ScrubTable; readonly row: ScrubRowId; readonly at: Seq },
+  summaries: SummariesByMember,
+): ScrubProgress {
+  const { differences, settled = [] } = progress
+  const known = [...differences, ...settled].find(isAbout(found))
+  const verdict = compareRow({ text: '', wasUndecided: false, ...found, ...known }, summaries)
+  const isRepairable = verdict.type === 'newest-wins' && found.table === 'items'
+  // A full list has one more place, for the row that is being repaired.
+  if (!differences.some(isAbout(found)) && isListFull(differences.slice(isRepairable ? 1 : 0)))
+    return withUnlisted(progress, 'outvoted' in verdict ? verdict.outvoted : [...summaries.keys()])
+  if (isRepairable) scrub.repairing = { row: found.row, triesLeft: REPAIR_STEPS_MAX }
+  // A majority is believed only at the end, when its members have counted their rows.
+  const { rightDigest, ...unproved } = verdict.difference
+  const isEarly = verdict.type === 'majority-wins' && rightDigest !== known?.rightDigest
+  const listed = withVerdict(
+    progress,
+    isEarly ? { type: 'undecided', difference: unproved } : verdict,
+    wallMs,
+  )
+  if (found.table !== 'items' || known?.at !== undefined) return listed
+  scrub.stepsLeft = Math.max(scrub.stepsLeft, 1)
+  return { ...listed, copiesFrom: Number.MAX_SAFE_INTEGER }
+}
+
+const withUnlisted = (progress: ScrubProgress, members: readonly ServerId[]): ScrubProgress => ({
+  ...progress,
+  unlisted: [...new Set([...(progress.unlisted ?? []), ...members])],
+})
 
 /** Stores the progress if it has changed, so that an idle member does not write to its disk. */
 export function saveScrubProgress({ store }: ScrubbedMember, progress: ScrubProgress): void {
@@ -220,7 +278,7 @@ export function scrubOwnRows(member: ScrubbedMember, mayWork: () => boolean): st
     if (range === null) break
     const summary = readScrubRange(member, range)
     if (summary === null) return member.scrub.damage
-    endScrubStep(member, range, new Map([[member.self, summary]]))
+    endScrubStep(member, { range, at: member.store.meta.applied.seq }, new Map([[member.self, summary]]))
   }
   return null
 }

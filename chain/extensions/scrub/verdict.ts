@@ -1,6 +1,12 @@
 /** Decides which members are wrong if they differ. In doubt it accuses nobody. */
 import type { ServerId } from '../../../protocol/ids.ts'
-import { isSameRow, type ScrubDifference, type ScrubSummary } from '../../../protocol/scrub.ts'
+import {
+  isSameRow,
+  type ScrubDifference,
+  type ScrubProgress,
+  type ScrubSummary,
+} from '../../../protocol/scrub.ts'
+import { digestOfRows } from '../../store/row-digest.ts'
 import type { RowVerdict } from './scrub-state.ts'
 
 export type SummariesByMember = ReadonlyMap<ServerId, ScrubSummary>
@@ -17,12 +23,10 @@ const ROW_NAMES = { items: 'a key', expiries: 'an entry of the expiry index', se
  * Compares the members in one row. Each summary covers at most one row, and a member whose row is another one
  * lacks this row.
  *
- * @returns null if all members agree.
+ * @param listed - what earlier comparisons of this row have shown.
  */
-export function compareRow(
-  { table, row, wasUndecided }: Omit<ScrubDifference, 'text'>,
-  summaries: SummariesByMember,
-): RowVerdict | null {
+export function compareRow(listed: ScrubDifference, summaries: SummariesByMember): RowVerdict {
+  const { table, row, wasUndecided } = listed
   const votes: Vote[] = []
   for (const [member, summary] of [...summaries].sort(([a], [b]) => (a < b ? -1 : 1))) {
     const found = summary.last !== null && isSameRow(summary.last, row) ? summary : null
@@ -30,19 +34,61 @@ export function compareRow(
     if (same === undefined) votes.push({ found, members: [member] })
     else same.members.push(member)
   }
-  if (votes.length < 2) return null
-  const majority = votes.find(({ members }) => 2 * members.length > summaries.size)
-  const others = votes.filter((vote) => vote !== majority)
+  if (table === 'items' && mayRightRowBeAway(listed, votes)) return { type: 'undecided', difference: listed }
+  const version = Math.max(...votes.map(({ found }) => found?.version ?? 0))
+  const text = `${ROW_NAMES[table]} ${votes.map(describeVote).join(', and ')}`
   // A joiner builds its own expiry index, so its vote there is never a copy of another vote.
   const mayBeCopied = wasUndecided && table !== 'expiries'
-  const isDecided = majority !== undefined && others.every((vote) => outvotes(majority, vote, mayBeCopied))
-  return {
-    table,
-    row,
-    text: `${ROW_NAMES[table]} ${votes.map(describeVote).join(', and ')}`,
-    wasUndecided: wasUndecided || !isDecided,
-    outvoted: isDecided ? others.flatMap(({ members }) => members) : [],
-  }
+  const newest = onlyVoteWithVersion(votes, version)
+  const winner = newest ?? believedMajority(votes, mayBeCopied)
+  const { rightDigest: _, ...compared } = { ...listed, text, version }
+  const voters = votes.flatMap(({ members }) => members)
+  if (winner === undefined)
+    return { type: 'undecided', difference: { ...compared, wasUndecided: true, witnesses: voters } }
+  const difference = { ...compared, rightDigest: digestOfVote(winner), witnesses: winner.members }
+  if (votes.length === 1) return { type: 'agreed', difference: { ...difference, text: listed.text } }
+  const outvoted = voters.filter((member) => !winner.members.includes(member))
+  return { type: newest === undefined ? 'majority-wins' : 'newest-wins', difference, outvoted }
+}
+
+const digestOfVote = ({ found }: Vote): number => found?.digest ?? digestOfRows([])
+
+/** Whether the votes prove nothing, because the only good copy may be at a server that has not voted. */
+// Mutant: survivors-end-difference
+function mayRightRowBeAway(
+  { rightDigest, version = 0, witnesses = [] }: ScrubDifference,
+  votes: readonly Vote[],
+): boolean {
+  if (votes.some((vote) => digestOfVote(vote) === rightDigest)) return false
+  if (votes.every(({ found }) => found !== null && found.version < version)) return true
+  return witnesses.some((witness) => !votes.some(({ members }) => members.includes(witness)))
+}
+
+/**
+ * Returns the one vote with the newest version, if every member has a sound row. All have read it at the same
+ * entry, and a lost write can only leave an older version. A row without a version is lost, or in the index.
+ */
+// Mutant: only-majorities-win
+function onlyVoteWithVersion(votes: readonly Vote[], newest: number): Vote | undefined {
+  if (votes.some(({ found }) => found === null || found.version === 0)) return undefined
+  const winners = votes.filter(({ found }) => found?.version === newest)
+  return winners.length === 1 ? winners[0] : undefined
+}
+
+function believedMajority(votes: readonly Vote[], mayBeCopied: boolean): Vote | undefined {
+  const voterCount = votes.flatMap(({ members }) => members).length
+  const majority = votes.find(({ members }) => 2 * members.length > voterCount)
+  return majority && votes.every((vote) => vote === majority || outvotes(majority, vote, mayBeCopied))
+    ? majority
+    : undefined
+}
+
+/** Returns the members whose summary of a range is not that of a majority. */
+export function membersOutsideMajority(summaries: SummariesByMember): ServerId[] {
+  const all = [...summaries.values()]
+  const isMajority = ({ digest }: ScrubSummary) =>
+    2 * all.filter((one) => one.digest === digest).length > all.length
+  return [...summaries].flatMap(([member, summary]) => (isMajority(summary) ? [] : member))
 }
 
 /**
@@ -62,12 +108,23 @@ function outvotes({ found: many }: Vote, { found: few }: Vote, mayBeCopied: bool
  * Returns the members to rebuild, each with the reason. That is nobody if any row is undecided, or if every
  * member is wrong in some row, because a rebuild could then overwrite the only good copy of a row.
  */
-export function accusedMembers(verdicts: readonly RowVerdict[], memberCount: number): Map<ServerId, string> {
+export function accusedMembers(
+  verdicts: readonly RowVerdict[],
+  { stale = [], unlisted = [] }: ScrubProgress,
+  voters: readonly ServerId[],
+): Map<ServerId, string> {
+  const outvoted = verdicts.flatMap((verdict) =>
+    'outvoted' in verdict
+      ? verdict.outvoted.map((server) => ({ server, text: verdict.difference.text }))
+      : [],
+  )
   const accused = new Map<ServerId, string>()
-  for (const { outvoted, text } of verdicts)
-    for (const member of outvoted)
-      if (!accused.has(member)) accused.set(member, `the other members have outvoted it in a scrub: ${text}`)
-  const isSafe = accused.size < memberCount && verdicts.every(({ outvoted }) => outvoted.length > 0)
+  for (const { server, text } of [...stale, ...outvoted])
+    if (voters.includes(server) && !accused.has(server))
+      accused.set(server, `the other members have outvoted it in a scrub: ${text}`)
+  const hasRightMember = voters.some((voter) => !accused.has(voter) && !unlisted.includes(voter))
+  // Mutant: only-good-copy-rebuilt
+  const isSafe = hasRightMember && verdicts.every(({ type }) => type !== 'undecided')
   return isSafe ? accused : new Map()
 }
 

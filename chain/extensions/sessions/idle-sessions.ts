@@ -1,6 +1,7 @@
 import { asSessionId, type Millis, NO_SEQ, type SessionId } from '../../../protocol/ids.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import type { Replica } from '../../state.ts'
+import type { CleanStore } from '../../store/clean-store.ts'
 import type { ClientSessionRecord } from '../../store/clean-store.ts'
 import { appendAtHead } from '../../write-path.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
@@ -24,7 +25,8 @@ const RESULT_BYTES = 8
 export const sessionSearchIntervalMs = ({ sessionIdleMs }: Replica['limits']): number =>
   sessionIdleMs / SEARCHES_PER_TIMEOUT
 
-interface SessionSearch extends Pick<Replica, 'store' | 'limits' | 'nowMs'> {
+interface SessionSearch extends Pick<Replica, 'limits' | 'nowMs'> {
+  readonly store: CleanStore
   /** When each session sent its last request. */
   readonly heard: Map<SessionId, Millis>
   /** When a search first met each session that was not heard. The step adds to it. */

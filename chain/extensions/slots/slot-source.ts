@@ -11,6 +11,7 @@ import { versionOfWrite } from '../../../protocol/entry.ts'
 import { asKey, asMillis, asSeq, type Key, type LogPosition, type ServerId } from '../../../protocol/ids.ts'
 import { rangesContainSlot, type SlotRange } from '../../../protocol/slots.ts'
 import type { ReplicaOutbox } from '../../events.ts'
+import { mayCopyHoldWrongRow } from '../../recovery/differing-keys.ts'
 import { addScannedRows, beginRecount, WHOLE_STORE } from '../../recovery/recount.ts'
 import { isHead, isServingHead, type Replica } from '../../state.ts'
 import { appendAtHead } from '../../write-path.ts'
@@ -197,7 +198,10 @@ function pageFor(
   const recount = replica.recounts.get(name)
   const movingRows = () => (recount?.isComplete ? (recount.part?.rows ?? null) : null)
   const from = upTo ?? log.commit
-  if (from.seq > log.commit.seq || from.seq < log.base.seq || !log.has(from))
+  // After the handover, the slots take no writes, and cannot wait for a whole new copy.
+  const mayBeWrong = mayCopyHoldWrongRow(replica, from.seq) && newestSlotHandover(replica) === null
+  if (mayBeWrong) replica.slots.caughtUp = null
+  if (from.seq > log.commit.seq || from.seq < log.base.seq || !log.has(from) || mayBeWrong)
     return { ...base, items: [], upTo: null, after: null, hasAll: false }
   const isCopied = (key: Key) => hasAll || (after !== null && key <= after)
   const reached = addChanges(replica, from.seq, (key) => isCopied(key) && isOf(key), items)

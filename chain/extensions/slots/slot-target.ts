@@ -257,7 +257,8 @@ function search(
   for (let upTo = after; ; ) {
     const { limit, bytesMax } = budget.scanBounds
     const bounds = { limit: Math.min(limit, SWEPT_AT_ONCE), bytesMax, keysOnly: true }
-    const found = replica.store.scan({ prefix: asKey(''), after: upTo, ...bounds })
+    // A key of another chain is deleted whatever it holds, and no client could overwrite it here.
+    const found = replica.store.unguarded.scan({ prefix: asKey(''), after: upTo, ...bounds })
     for (const { key } of found) budget.skip(key.length)
     const gone = found.filter(isForeign)
     upTo = found.at(-1)?.key ?? null

@@ -55,6 +55,7 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
       lostRows:
         replica.serving || replica.standsBy ? damagedRows.filter((row) => isRowLost(replica, row)).length : 0,
     }),
+    ...(replica.store.refused.size > 0 && { refusedKeys: replica.store.refused.size }),
     unreadable:
       replica.decodeFailure === null
         ? null

@@ -362,6 +362,7 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
       last: seq,
       lacksCommit: fc.constant(true as const),
       keptRows,
+      scrub: scrubProgress,
     },
     { requiredKeys: ['type', 'epoch', 'incarnation', 'attempt', 'from', 'transfer', 'last'] },
   ),
@@ -440,13 +441,17 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
     range: scrubRange,
     progress: scrubProgress,
   }),
-  fc.record({
-    type: kind('scrub-reply'),
-    epoch,
-    request: count,
-    summary: orNull(fc.record({ count, digest: count, last: orNull(scrubRow), version: count })),
-    isBusy: fc.boolean(),
-  }),
+  fc.record(
+    {
+      type: kind('scrub-reply'),
+      epoch,
+      request: count,
+      summary: orNull(fc.record({ count, digest: count, last: orNull(scrubRow), version: count })),
+      isBusy: fc.boolean(),
+      withdraws: fc.constant(true as const),
+    },
+    { requiredKeys: ['type', 'epoch', 'request', 'summary', 'isBusy'] },
+  ),
   fc.record({ type: kind('row-request'), epoch, row: fc.oneof(key, session) }),
   fc.record({
     type: kind('row-reply'),

@@ -206,15 +206,17 @@ describe('garbage', () => {
   })
 
   test('a message that is cut short anywhere', () => {
-    /** Without its added field, a message is a whole one of the previous release. */
-    const lengthWithoutAddedField = ({ chain, message }: PeerMessageWithChainId) => {
-      const older = { ...message, keptRows: undefined, compared: undefined } as unknown as typeof message
-      return encodePeerBatch([{ chain, message: older }]).length
+    /** Without its last added fields, a message is a whole one of an earlier release. */
+    const lengthsWithoutAddedFields = ({ chain, message }: PeerMessageWithChainId) => {
+      const previous = { ...message, scrub: undefined, withdraws: undefined }
+      return [previous, { ...previous, keptRows: undefined, compared: undefined }].map(
+        (older) => encodePeerBatch([{ chain, message: older as unknown as typeof message }]).length,
+      )
     }
-    const cut = (payload: Uint8Array, wholeAt = payload.length) => {
+    const cut = (payload: Uint8Array, wholeAt: readonly number[] = []) => {
       for (let length = 2; length < payload.length; length++)
         if (
-          length !== wholeAt &&
+          !wholeAt.includes(length) &&
           !isRefused(() => decodeMessageBatch(payload.subarray(0, length)), CodecError)
         )
           expect.fail(`the first ${length} of ${payload.length} bytes were accepted`)
@@ -229,7 +231,7 @@ describe('garbage', () => {
       few,
     )
     fc.assert(
-      fc.property(chainItem, (item) => cut(encodePeerBatch([item]), lengthWithoutAddedField(item))),
+      fc.property(chainItem, (item) => cut(encodePeerBatch([item]), lengthsWithoutAddedFields(item))),
       few,
     )
   })

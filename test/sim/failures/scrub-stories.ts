@@ -49,6 +49,36 @@ export const SCRUB_STORIES: Readonly<Record<string, () => Promise<void>>> = {
     await must('the tail is rebuilt', () => tail.server?.damage.status.repairs === 1)
   },
 
+  async 'an operator decides a tie by marking one member as damaged, which is then rebuilt'() {
+    for (const [servers, wrongIndex] of [
+      [2, 0],
+      [3, 1],
+    ] as const) {
+      const shape = { coordinators: 1, servers, replicationFactor: 2, clients: 1, znodeClients: 0 }
+      const cluster = new SimCluster({ rng: new Rng(1), shape })
+      assert.ok(await cluster.begin())
+      await cluster.seconds(0.5)
+      await stopClientsAndRunFinalChecks(cluster)
+      const wrong = cluster.members()[wrongIndex] ?? assert.fail('no member')
+      const store = wrong.stores.get(C0) ?? assert.fail('no store')
+      const rows = wrong.hosted(C0)?.store.scan({ prefix: asKey(''), after: null, limit: 100 })
+      const row = rows?.findLast(({ expiresAtWallMs }) => expiresAtWallMs === 0) ?? assert.fail('no row')
+      store.wasTamperedWith = true
+      store.putSnapshotItem({ ...row, value: Uint8Array.of(255) })
+      await scrubAllChains(cluster)
+      const refusals = () => cluster.members().map((member) => member.hosted(C0)?.status.refusedKeys ?? 0)
+      assert.deepEqual(refusals(), [1, 1])
+      wrong.server?.damage.report(C0, 'the operator knows it')
+      wrong.crash()
+      await cluster.seconds(1)
+      wrong.boot()
+      const isRepaired = () => cluster.isWhole && refusals().join() === '0,0'
+      assert.ok(await cluster.until(isRepaired, 30), cluster.failure?.what ?? 'the key is still refused')
+      for (const member of cluster.members())
+        assert.deepEqual([...(member.hosted(C0)?.store.get(row.key)?.value ?? [])], [...row.value])
+    }
+  },
+
   async 'a server whose place a spare has taken checks its own rows in a scrub'() {
     const { cluster, tail, must, restart } = await crashTailWithBadRow(4, 'missing')
     await must('the spare serves', () => cluster.isWhole)

@@ -1,0 +1,95 @@
+/**
+ * What each member does about the keys that a scrub has listed (docs/architecture/damage.md). It stores the
+ * list, so that `GuardedStore` refuses them, and it replaces a stale row by the version that has won.
+ *
+ * The list names the right row by its digest. So a copy may come from any server and at any time: it is right
+ * until an entry writes the key, and that entry takes the key off the list.
+ */
+import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import { asSeq, type Seq } from '../../protocol/ids.ts'
+import { mayGoBackToRelease04 } from '../../protocol/release-0-4.ts'
+import { listedKeys, type ScrubProgress, withoutOverwrittenKeys } from '../../protocol/scrub.ts'
+import type { ReplicaOutbox } from '../events.ts'
+import type { Replica } from '../state.ts'
+import { digestOfItem } from '../store/row-digest.ts'
+import { orIfDamaged, otherServingMembers } from './damage.ts'
+
+/**
+ * Stores the progress of a scrub, without the keys that this replica has overwritten since their comparison.
+ *
+ * @param known - the keys of which the store has seen every later write. The log is searched for the others.
+ */
+export function adoptScrubProgress(
+  { store, log }: Replica,
+  progress: ScrubProgress,
+  known = listedKeys(store.meta.scrub),
+): void {
+  let after: number = log.commit.seq
+  for (const [key, { at = after }] of listedKeys(progress)) if (!known.has(key)) after = Math.min(after, at)
+  let adopted = progress
+  if (after < log.commit.seq)
+    for (const entries of log.batchesAfter(asSeq(Math.max(after, log.base.seq)), log.commit.seq))
+      adopted = withoutOverwrittenKeys(adopted, entries)
+  // An idle member must not write to its disk.
+  if (JSON.stringify(store.meta.scrub) !== JSON.stringify(adopted)) store.setMeta({ scrub: adopted })
+}
+
+/** Returns the part of a `link-accept` from which a new member learns, before it serves, what it must refuse. */
+// Mutant: joiner-not-told-of-differences
+export function scrubFindingsForLink({ store }: Replica): { readonly scrub?: ScrubProgress } {
+  const { scrub } = store.meta
+  return scrub !== undefined && (scrub.copiesFrom !== undefined || scrub.differences.length > 0)
+    ? { scrub }
+    : {}
+}
+
+/** Whether a copy of keys that has reached this seq may hold a row that a scrub has since found to differ. */
+// Mutant: copies-outlive-differences
+export function mayCopyHoldWrongRow({ store }: Replica, seq: Seq): boolean {
+  return seq < (store.meta.scrub?.copiesFrom ?? 0)
+}
+
+/** Asks the other members for the last listed row that is stale here, and that one of them has. */
+export function askForNewestRow(replica: Replica, out: ReplicaOutbox): void {
+  const { store, config, serving } = replica
+  if (store.refused.size === 0 || config === null || !serving) return
+  const others = otherServingMembers(replica)
+  for (const [row, { rightDigest, version = 0, witnesses }] of [...store.refused].reverse()) {
+    const source = others.find((server) => witnesses?.includes(server))
+    if (rightDigest === undefined || source === undefined) continue
+    const own = orIfDamaged(() => store.unguarded.get(row), null)
+    if (own !== null && own.version < version)
+      return out.send(source, { type: 'row-request', epoch: config.epoch, row })
+  }
+}
+
+/** Sends the members the right rows that they lack, before a snapshot replaces this replica's store. */
+// Mutant: joiner-keeps-newest-row-to-itself
+export function offerNewestRows(replica: Replica, { differences }: ScrubProgress, out: ReplicaOutbox): void {
+  const { store, config, log } = replica
+  // Release 0.4.0 would take such a row for the reply of a serving member.
+  if (config === null || mayGoBackToRelease04(config)) return
+  for (const { table, row, rightDigest, witnesses } of differences) {
+    const { key } = row
+    const own = table === 'items' ? orIfDamaged(() => store.unguarded.get(key), null) : null
+    if (own === null || digestOfItem(key, own) !== rightDigest) continue
+    const copy = { ...own, key }
+    for (const server of otherServingMembers(replica))
+      if (!witnesses?.includes(server))
+        out.send(server, { type: 'row-reply', epoch: config.epoch, row: key, at: log.commit.seq, copy })
+  }
+}
+
+/** Replaces a stale row if the reply has the right one. @returns whether it has done so. */
+export function replaceStaleRow(
+  { store, log }: Replica,
+  { copy }: Extract<ChainMessage, { type: 'row-reply' }>,
+): boolean {
+  if (copy === null || !('key' in copy)) return false
+  const { rightDigest, at = Infinity } = store.refused.get(copy.key) ?? {}
+  if (at > log.commit.seq || digestOfItem(copy.key, copy) !== rightDigest) return false
+  const own = orIfDamaged(() => store.unguarded.get(copy.key), null)
+  if (own === null || own.version >= copy.version) return false
+  store.putSnapshotItem(copy)
+  return true
+}

@@ -1,0 +1,202 @@
+/**
+ * The store as a replica uses it. It refuses the keys in which a scrub has found the members to differ
+ * (docs/architecture/damage.md). Every request and every copy reads through it, so none needs a rule of its own.
+ */
+import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
+import type { VersionedValue } from '../../protocol/commands.ts'
+import type { Entry } from '../../protocol/entry.ts'
+import { asKey, type Key, type Millis, type SessionId } from '../../protocol/ids.ts'
+import { listedKeys, type ScrubDifference, withoutOverwrittenKeys } from '../../protocol/scrub.ts'
+import {
+  type CleanStore,
+  type ClientSessionRecord,
+  DamagedRowError,
+  type ExpiryIndexEntry,
+  type RowChecksum,
+  type ScanOptions,
+  type StoredItem,
+  type StoreMeta,
+} from './clean-store.ts'
+import { digestOfItem } from './row-digest.ts'
+
+/** A read has met a key whose row is sound here, or absent, but is not known to be the right one. */
+export class DifferingKeyError extends DamagedRowError {
+  readonly difference: ScrubDifference
+
+  constructor(difference: ScrubDifference) {
+    super('the members differ in a key', difference.row.key, { row: difference.row.key })
+    this.difference = difference
+  }
+}
+
+export class GuardedStore implements CleanStore {
+  /** The same rows without the refusals. It is for comparing and counting them, and never for an answer. */
+  readonly unguarded: CleanStore
+  #listed: ReadonlyMap<Key, ScrubDifference>
+  /** The listed keys that are refused here, or null if a change has made that unknown. */
+  #refused: ReadonlyMap<Key, ScrubDifference> | null = null
+
+  constructor(store: CleanStore) {
+    this.unguarded = store
+    // Mutant: restart-forgets-differences
+    const progress = store.meta.scrub
+    this.#listed = listedKeys(progress)
+  }
+
+  get refused(): ReadonlyMap<Key, ScrubDifference> {
+    this.#refused ??= new Map([...this.#listed].filter(([, difference]) => this.#mayBeWrong(difference)))
+    return this.#refused
+  }
+
+  #mayBeWrong({ row: { key }, rightDigest }: ScrubDifference): boolean {
+    try {
+      return rightDigest === undefined || digestOfItem(key, this.unguarded.get(key)) !== rightDigest
+    } catch (error) {
+      if (error instanceof DamagedRowError) return false // the store itself refuses this row
+      throw error
+    }
+  }
+
+  get(key: Key): VersionedValue | null {
+    const difference = this.#listed.size === 0 ? undefined : this.refused.get(key)
+    // Mutant: differing-key-read
+    if (difference !== undefined) throw new DifferingKeyError(difference)
+    return this.unguarded.get(key)
+  }
+
+  scan(options: ScanOptions): StoredItem[] {
+    const items = this.unguarded.scan(options)
+    // Mutant: differing-key-scanned
+    if (this.#listed.size > 0) this.#checkRange(options, items)
+    return items
+  }
+
+  checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[] {
+    const rows = this.unguarded.checksums(options)
+    if (this.#listed.size > 0) this.#checkRange({ prefix: asKey(''), ...options }, rows)
+    return rows
+  }
+
+  /** Throws if a range has returned a refused key, or has shown it to be absent. */
+  #checkRange({ prefix, after, limit }: ScanOptions, rows: readonly { readonly key: Key }[]): void {
+    const last = rows.at(-1)?.key ?? after
+    const hasReachedEnd = () =>
+      rows.length < limit &&
+      this.unguarded.scan({ prefix, after: last, limit: 1, keysOnly: true }).length === 0
+    const [first] = [...this.refused]
+      .filter(([key]) => key.startsWith(prefix) && (after === null || key > after))
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+    if (first === undefined) return
+    const [key, difference] = first
+    if ((last !== null && key <= last) || hasReachedEnd()) throw new DifferingKeyError(difference)
+  }
+
+  apply(entry: Entry): void {
+    this.unguarded.apply(entry)
+    if (this.#listed.size > 0) this.#releaseWrittenKeys(entry)
+  }
+
+  applyBatch(entries: EntryBatch): void {
+    this.unguarded.applyBatch(entries)
+    if (this.#listed.size > 0) for (const entry of entries) this.#releaseWrittenKeys(entry)
+  }
+
+  #releaseWrittenKeys(entry: Entry): void {
+    if (!entry.writes.some(({ key }) => this.#listed.has(key))) return
+    this.#refused = null
+    const { scrub } = this.meta
+    if (scrub !== undefined) this.setMeta({ scrub: withoutOverwrittenKeys(scrub, [entry]) })
+  }
+
+  setMeta(meta: Partial<StoreMeta>): void {
+    this.unguarded.setMeta(meta)
+    if (meta.scrub === undefined) return
+    const [before, listed] = [this.#listed, listedKeys(meta.scrub)]
+    this.#listed = listed
+    // Each step of a scrub stores its progress, and must not make this store read all listed rows again.
+    if (JSON.stringify([...before]) !== JSON.stringify([...listed])) this.#refused = null
+  }
+
+  clear(): void {
+    this.unguarded.clear()
+    this.#listed = new Map()
+    this.#refused = null
+  }
+
+  putSnapshotItem(item: StoredItem): void {
+    this.unguarded.putSnapshotItem(item)
+    this.#onRowChanged(item.key)
+  }
+
+  deleteSnapshotItem(key: Key): void {
+    this.unguarded.deleteSnapshotItem(key)
+    this.#onRowChanged(key)
+  }
+
+  repairItem(item: StoredItem): void {
+    this.unguarded.repairItem(item)
+    this.#onRowChanged(item.key)
+  }
+
+  #onRowChanged(key: Key): void {
+    if (this.#listed.has(key)) this.#refused = null
+  }
+
+  // The remaining methods only call the store.
+
+  putSnapshotSession(record: ClientSessionRecord): void {
+    this.unguarded.putSnapshotSession(record)
+  }
+
+  repairSession(record: ClientSessionRecord): void {
+    this.unguarded.repairSession(record)
+  }
+
+  deleteSessions(): void {
+    this.unguarded.deleteSessions()
+  }
+
+  expired(wallMs: Millis, limit: number, from?: ExpiryIndexEntry) {
+    return this.unguarded.expired(wallMs, limit, from)
+  }
+
+  session(session: SessionId) {
+    return this.unguarded.session(session)
+  }
+
+  results(session: SessionId) {
+    return this.unguarded.results(session)
+  }
+
+  sessionsAfter(after: SessionId, limit: number) {
+    return this.unguarded.sessionsAfter(after, limit)
+  }
+
+  sessionUse(owner?: string) {
+    return this.unguarded.sessionUse(owner)
+  }
+
+  get meta() {
+    return this.unguarded.meta
+  }
+
+  get keyCount() {
+    return this.unguarded.keyCount
+  }
+
+  get rowCount() {
+    return this.unguarded.rowCount
+  }
+
+  get hasParts() {
+    return this.unguarded.hasParts
+  }
+
+  get sessionCount() {
+    return this.unguarded.sessionCount
+  }
+
+  get storedBytes() {
+    return this.unguarded.storedBytes ?? 0
+  }
+}

@@ -1,0 +1,233 @@
+/**
+ * A scrub finds keys in which the members differ (docs/architecture/damage.md). scrub.test.ts runs these
+ * stories, and the mutants of sim/broken/scrub-rules.ts must fail them.
+ */
+import assert from 'node:assert/strict'
+import type { ReplicaEvent } from '../../chain/events.ts'
+import { readAtOnce } from '../../chain/extensions/fast-path/clean-reads.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
+import type { ReadCommand, WriteCommand } from '../../protocol/commands.ts'
+import {
+  asEpoch,
+  asKey,
+  asMillis,
+  asSeq,
+  asServerId,
+  type LogPosition,
+  NO_SEQ,
+  type RequestId,
+} from '../../protocol/ids.ts'
+import { RELEASE_0_4_PROTOCOL_VERSION } from '../../protocol/release-0-4.ts'
+import { keyAt, ScrubbedChain } from './scrubbed-chain.ts'
+
+const KEY = keyAt(5)
+const GET: ReadCommand = { type: 'get', keys: [KEY] }
+const ODD_ROW = { key: KEY, value: Uint8Array.of(1), version: asSeq(7), expiresAtWallMs: asMillis(0) }
+const scanOf = (prefix: string, limit = 100): ReadCommand => ({
+  type: 'scan',
+  prefix: asKey(prefix),
+  after: null,
+  limit,
+})
+
+class Story extends ScrubbedChain {
+  server(name: string) {
+    return this.world.server(asServerId(name))
+  }
+
+  /** Returns the type of a request's result, or the code of its failure. */
+  outcome(name: string, event: (request: RequestId) => ReplicaEvent): string | undefined {
+    const { world } = this
+    const [request, { onEffect }] = [world.nextRequest(), world]
+    let outcome: string | undefined
+    world.onEffect = (server, effect) => {
+      onEffect?.(server, effect)
+      if (effect.type === 'reply' && effect.request === request)
+        outcome = effect.result.type === 'failure' ? effect.result.code : effect.result.type
+    }
+    this.server(name).iterate([event(request)])
+    if (outcome === undefined) this.tick(0)
+    world.onEffect = onEffect
+    return outcome
+  }
+
+  read(name: string, command = GET, type: 'strong' | 'eventual' = 'strong') {
+    const options = { consistency: { type }, atLeast: NO_SEQ }
+    return this.outcome(name, (request) => ({ type: 'read', request, command, options }))
+  }
+
+  tryWrite(command: WriteCommand) {
+    const write = { type: 'write', owner: NON_USER_SESSION_OWNER, identity: null, command } as const
+    return this.outcome(this.head.id, (request) => ({ request, ...write }))
+  }
+
+  /** Publishes a chain of these serving members, and perhaps one that waits for its handoff. */
+  configure(serving: readonly string[], ...appended: string[]): void {
+    const { world } = this
+    const members = [...serving, ...appended].map((name) => {
+      const { id, incarnation } = this.server(name)
+      return { server: id, incarnation, serving: serving.includes(name), leaving: false }
+    })
+    const protocolVersion = RELEASE_0_4_PROTOCOL_VERSION + 1
+    world.publish({ ...world.config, epoch: asEpoch(world.config.epoch + 1), members, protocolVersion })
+    for (const server of world.servers) world.tellConfig(server)
+  }
+
+  readonly loseRepairs = (): void => {
+    for (const { messages } of this.world.links)
+      messages.splice(0, Infinity, ...messages.filter(({ type }) => !type.startsWith('row-')))
+  }
+}
+
+/** Returns a scrubbed chain whose two members have different values with the same version. */
+function tiedChain(): Story {
+  const chain = new Story(2)
+  chain.store('n2').putSnapshotItem(ODD_ROW)
+  chain.scrub()
+  return chain
+}
+
+/** Returns a scrubbed chain in which n1 is still stale in `KEY`, and n2 in another key. */
+function unrepairedChain(): Story {
+  const chain = new Story(2)
+  chain.store('n1').tamperWithRow(KEY, 'stale')
+  chain.store('n2').tamperWithRow(keyAt(6), 'stale')
+  const { onEffect } = chain.world
+  chain.world.onEffect = (server, effect) => {
+    onEffect?.(server, effect)
+    chain.loseRepairs()
+  }
+  chain.scrub()
+  chain.world.onEffect = onEffect
+  assert.equal(chain.damaged.size, 0)
+  return chain
+}
+
+export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>> = {
+  async 'two members that each have the only good copy of many keys repair each other'() {
+    const chain = new Story(2)
+    for (let i = 0; i < 270; i++) chain.put(i)
+    chain.tick()
+    const rowsAt = (name: string) => chain.store(name).scan({ prefix: asKey('k'), after: null, limit: 1000 })
+    const right = rowsAt('n1')
+    for (const [i, { key }] of right.entries()) chain.store(i < 260 ? 'n2' : 'n1').tamperWithRow(key, 'stale')
+    chain.scrub()
+    assert.deepEqual([rowsAt('n1'), rowsAt('n2'), chain.damaged.size], [right, right, 0])
+    for (const name of ['n1', 'n2']) assert.equal(chain.read(name, scanOf('k')), 'page')
+  },
+
+  async 'a member that lacks a row gives its newer rows away before its count marks it'() {
+    const chain = new Story(2)
+    chain.store('n1').tamperWithRow(keyAt(1), 'missing')
+    chain.store('n2').tamperWithRow(KEY, 'stale')
+    chain.scrub()
+    assert.deepEqual([[...chain.damaged.keys()], chain.store('n2').get(KEY)?.version], [['n1'], 7])
+  },
+
+  async 'a member with a stale row is not rebuilt while it may be right in a tied key'() {
+    const chain = tiedChain()
+    chain.store('n2').tamperWithRow(keyAt(9), 'stale')
+    chain.scrub()
+    assert.deepEqual([chain.damaged.size, chain.store('n2').get(keyAt(9))?.version], [0, 11])
+  },
+
+  async 'a tied key is refused by every member and to writes that read it, until it is overwritten'() {
+    const chain = tiedChain()
+    for (const name of ['n1', 'n2']) {
+      for (const command of [GET, scanOf('k')])
+        for (const type of ['strong', 'eventual'] as const)
+          assert.equal(chain.read(name, command, type), 'DAMAGED')
+      assert.equal(readAtOnce(chain.server(name).replica ?? assert.fail(), KEY), undefined)
+      for (const beside of [scanOf('k1'), scanOf('k', 3)]) assert.equal(chain.read(name, beside), 'page')
+    }
+    assert.equal(chain.tryWrite({ type: 'increment', key: KEY, by: 1 }), 'DAMAGED')
+    assert.equal(chain.tryWrite({ type: 'delete', key: KEY, condition: { type: 'present' } }), 'DAMAGED')
+    assert.equal(chain.tryWrite({ type: 'delete', key: KEY, condition: null }), 'written')
+    assert.deepEqual(
+      [chain.read('n1'), chain.read('n2'), chain.progress?.differences],
+      ['values', 'values', []],
+    )
+  },
+
+  async 'a list that arrives after the deletion of its key does not refuse that key again'() {
+    const chain = tiedChain()
+    const progress = chain.progress ?? assert.fail()
+    chain.tryWrite({ type: 'delete', key: KEY, condition: null })
+    const message = { type: 'scrub-ended', epoch: chain.world.config.epoch, progress } as const
+    chain.server('n2').iterate([{ type: 'message', from: chain.head.id, message }])
+    assert.equal(chain.read('n2'), 'values')
+  },
+
+  async 'a key that one member lacks is not shown as absent, by a scan or to a joiner'() {
+    const chain = new Story(2, { servers: 3 })
+    chain.store('n2').deleteSnapshotItem(keyAt(39))
+    chain.scrub()
+    for (const prefix of ['k3', 'k39']) assert.equal(chain.read('n2', scanOf(prefix)), 'DAMAGED')
+    chain.server('n3').reportDamage('it needs a snapshot')
+    chain.tick()
+    chain.configure(['n1', 'n2'], 'n3')
+    for (let i = 0; i < 5; i++) chain.tick()
+    assert.equal(chain.server('n3').replica?.incoming?.state, 'copying')
+  },
+
+  async 'a tied key stays refused after a failover, a new scrub and a restart'() {
+    const chain = tiedChain()
+    chain.dropHead()
+    chain.scrub()
+    assert.equal(chain.read('n2'), 'DAMAGED')
+    const { world, head } = chain
+    world.flushStore(head)
+    world.crash(head)
+    world.start(head)
+    assert.throws(() => head.replica?.store.get(KEY), /the members differ/)
+  },
+
+  async 'StaleRowRefused: a stale member refuses its row, also when it is left alone'() {
+    const chain = unrepairedChain()
+    assert.deepEqual([chain.read('n1'), chain.read('n2')], ['NOT_SERVING', 'values'])
+    chain.configure(['n1'])
+    chain.scrub()
+    assert.equal(chain.read('n1'), 'DAMAGED')
+  },
+
+  async 'a damaged server hands over the only good copy of a row before it is rebuilt'() {
+    const chain = unrepairedChain()
+    chain.server('n2').reportDamage('a key fails its checksum')
+    chain.configure(['n1'])
+    chain.configure(['n1'], 'n2')
+    chain.tick()
+    assert.deepEqual([chain.read('n1'), chain.store('n1').get(KEY)?.version], ['values', 7])
+  },
+
+  async 'a server that was away refuses a tied key from its first read on'() {
+    const chain = new Story(3)
+    chain.configure(['n1', 'n2'])
+    chain.store('n2').putSnapshotItem(ODD_ROW)
+    chain.scrub()
+    chain.configure(['n1', 'n2'], 'n3')
+    // No time passes, so the head begins no step that could tell n3.
+    chain.settle()
+    assert.equal(chain.read('n3'), 'DAMAGED')
+  },
+
+  async 'a mirror reads its keys again after a scrub has repaired a row'() {
+    const chain = new Story(2)
+    const commit = () => chain.head.replica?.log.commit ?? assert.fail()
+    const follow = (after: LogPosition) => {
+      const mirror = { id: 1, round: 0, returnsBelow: 0 }
+      const command = {
+        type: 'changes',
+        prefix: asKey('k'),
+        after,
+        limit: 9,
+        waitMs: asMillis(0),
+        mirror,
+      } as const
+      return chain.outcome('n1', (request) => ({ type: 'changes', request, command }))
+    }
+    const before = commit()
+    chain.store('n2').tamperWithRow(KEY, 'stale')
+    chain.scrub()
+    assert.deepEqual([follow(before), follow(commit())], ['POSITION_LOST', 'changes'])
+  },
+}
