@@ -90,6 +90,10 @@ export function replaceStaleRow(
   if (at > log.commit.seq || digestOfItem(copy.key, copy) !== rightDigest) return false
   const own = orIfDamaged(() => store.unguarded.get(copy.key), null)
   if (own === null || own.version >= copy.version) return false
+  // The expiry index may lack the stale row's time. The store then marks itself as damaged when the row is
+  // replaced. So that waits until the scrub has listed the keys of which this member has the only good copy.
+  if (own.expiresAtWallMs !== copy.expiresAtWallMs && store.meta.scrub?.cursor?.table === 'items')
+    return false
   store.putSnapshotItem(copy)
   return true
 }

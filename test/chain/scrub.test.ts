@@ -68,7 +68,9 @@ describe.each([
   })
 })
 
-test.each(Object.entries(DIFFERING_KEY_STORIES))('%s', (_, story) => story())
+describe('StaleRowRefused, and the other rules for keys that differ', () => {
+  test.each(Object.entries(DIFFERING_KEY_STORIES))('%s', (_, story) => story())
+})
 
 test('two members that lack the same row do not outvote the one that has it', () => {
   const chain = new ScrubbedChain(3)
@@ -227,4 +229,19 @@ test('the head of a large chain takes the steps that it owes, one after another'
   Object.assign(chain.store('n1'), { storedBytes: 370 * 12 * 3600 })
   for (let i = 0; i < 3; i++) chain.tick(1000)
   expect(chain.progress).toMatchObject({ isRunning: true, rows: 20 })
+})
+
+test('a stale row with another expiry time is replaced only after all keys are compared', () => {
+  const chain = new ScrubbedChain(2)
+  const store = chain.store('n2')
+  store.putSnapshotItem({
+    key: keyAt(5),
+    value: new Uint8Array(1),
+    version: asSeq(1),
+    expiresAtWallMs: FAR_WALL_MS,
+  })
+  chain.scrub(() => {
+    if (chain.progress?.cursor?.table === 'items') expect(store.get(keyAt(5))?.version).toBe(1)
+  })
+  expect([store.get(keyAt(5))?.version, [...chain.damaged.keys()]]).toEqual([7, ['n2']])
 })

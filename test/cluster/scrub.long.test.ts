@@ -42,8 +42,11 @@ test('a stale row and a missing row are repaired', { timeout: STORY_TIMEOUT_MS }
     }
     const client = await connect()
     await Promise.all(Array.from({ length: 1500 }, (_, i) => client.put(`key ${i}`, 'old')))
-    const oldRow = await editItems(cluster, (items) => Buffer.from(items.get(rowKey('key 700')) ?? []))
-    await client.put('key 700', 'new')
+    const [oldRow, otherOldRow] = await editItems(cluster, (items) => {
+      const rowOf = (key: string) => Buffer.from(items.get(rowKey(key)) ?? [])
+      return [rowOf('key 700'), rowOf('key 701')] as const
+    })
+    for (const key of ['key 700', 'key 701']) await client.put(key, 'new')
     expect(await catenary(['scrub'], { env })).toMatchObject({
       status: 1,
       stderr: expect.stringContaining('--secret-file'),
@@ -69,7 +72,7 @@ test('a stale row and a missing row are repaired', { timeout: STORY_TIMEOUT_MS }
     // This scrub skips n2. No further order is needed to find its row.
     await editItems(
       cluster,
-      (items) => items.putSync(rowKey('key 700'), oldRow),
+      (items) => items.putSync(rowKey('key 701'), otherOldRow),
       async () => {
         expect((await run('scrub')).stdout).toContain('n2 does not answer, and was skipped')
       },
@@ -95,7 +98,7 @@ test(
       }
       const backUp = () => catenary(['backup', join(cluster.options.directory, 'tied.backup')], { env })
       const client = await connect()
-      await client.put('flag', 'old', { expiresInMs: 3_600_000 })
+      await client.put('flag', 'old')
       await client.put('revoked', 'old')
       const oldRows = await editItems(cluster, (items) =>
         ['flag', 'revoked'].map((key) => [rowKey(key), Buffer.from(items.get(rowKey(key)) ?? [])] as const),
@@ -111,7 +114,7 @@ test(
       expect((await catenary(['scrub'], { env })).stdout).toContain('those keys are refused')
       await editItems(cluster, () => {})
       for (let i = 0; i < 10; i++) {
-        expect(String((await client.get('flag'))?.value)).toBe('new')
+        expect(Buffer.from((await client.get('flag'))?.value ?? []).toString()).toBe('new')
         for (const key of ['granted', 'revoked'])
           await expect(client.get(key)).rejects.toMatchObject({ code: 'DAMAGED' })
       }
