@@ -1,8 +1,11 @@
 /**
  * The pace of a joiner that lacks committed entries. It confirms no more than its disk takes, and its sender
  * commits less than it confirms. So its memory is bounded, and it catches up however much clients write.
+ * While two members serve, `join-pace.ts` limits what that costs the writers.
  */
 import { asSeq, type Seq } from '../protocol/ids.ts'
+import { unreachable } from '../protocol/invariants.ts'
+import { committedBytes, countConfirmedBytes, joinPaceOf } from './join-pace.ts'
 import type { DownstreamLink, Replica } from './state.ts'
 
 /** The sender may commit this many bytes for each byte that a lagging joiner confirms. */
@@ -10,9 +13,7 @@ const WRITE_SHARE = 3 / 4
 /** No write waits for a joiner that has confirmed nothing for this many times `retryMs`. */
 const PATIENCE_RETRIES = 4
 
-const committedBytes = ({ log }: Replica): number => log.addedBytes - log.dirtyBytes
-
-/** Notes whether the successor lags. The first `retainedBytesMax` bytes of writes never wait for it. */
+/** Notes whether the successor lags. It begins with a credit of `retainedBytesMax` bytes of writes. */
 export function trackCatchUp(replica: Replica, downstream: DownstreamLink): void {
   if (downstream.sent >= replica.log.commit.seq) downstream.catchUp = null
   else
@@ -20,10 +21,16 @@ export function trackCatchUp(replica: Replica, downstream: DownstreamLink): void
       committedBytesMax: committedBytes(replica) + replica.limits.retainedBytesMax,
       confirmedAt: replica.nowMs,
     }
+  // The writes that commit at another rate are not held against later ones.
+  const { catchUp } = downstream
+  if (catchUp !== null && bytesAllowedByRound(replica, downstream) !== null)
+    catchUp.committedBytesMax = Math.max(catchUp.committedBytesMax, committedBytes(replica))
 }
 
 /** Lets the sender commit more, because the successor has confirmed entries of this size. */
-export function creditCatchUp(replica: Replica, { catchUp }: DownstreamLink, bytes: number): void {
+export function creditCatchUp(replica: Replica, downstream: DownstreamLink, bytes: number): void {
+  countConfirmedBytes(replica, downstream, bytes)
+  const { catchUp } = downstream
   if (catchUp === null) return
   // The writes that have not waited for a silent joiner are not held against later ones.
   if (isSilent(replica, catchUp))
@@ -41,14 +48,34 @@ const isSilent = ({ nowMs, limits }: Replica, { confirmedAt }: { readonly confir
  */
 // Mutant: writes-outrun-joiner
 export function commitBoundForCatchUp(replica: Replica, durable: Seq): Seq {
-  const catchUp = replica.downstream?.catchUp ?? null
-  if (catchUp === null || isSilent(replica, catchUp)) return durable
-  let bytes = catchUp.committedBytesMax - committedBytes(replica)
+  const { downstream } = replica
+  if (!downstream?.catchUp || isSilent(replica, downstream.catchUp)) return durable
+  const bytesMax = bytesAllowedByRound(replica, downstream) ?? downstream.catchUp.committedBytesMax
+  let bytes = bytesMax - committedBytes(replica)
   for (const entries of replica.log.batchesAfter(replica.log.commit.seq, durable)) {
     if (entries.size > bytes) return asSeq(entries.firstSeq - 1 + entries.countToReach(bytes))
     bytes -= entries.size
   }
   return durable
+}
+
+/** Returns the present limit of `committedBytes`, or null if the joiner's confirmations set it. */
+function bytesAllowedByRound(replica: Replica, downstream: DownstreamLink): number | null {
+  const round = joinPaceOf(replica, downstream)?.round
+  if (round === undefined) return null
+  switch (round.rate.type) {
+    case 'free':
+      return Number.POSITIVE_INFINITY
+    case 'limited': {
+      // The limit runs a little ahead, because no event may wake the sender until its next heartbeat.
+      const ms = replica.nowMs - round.beganAt + replica.limits.heartbeatMs / 2
+      return round.committedBytes + round.rate.bytesPerMs * ms
+    }
+    case 'below-confirmed':
+      return null
+    default:
+      return unreachable(round.rate)
+  }
 }
 
 /**

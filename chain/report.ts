@@ -19,6 +19,8 @@ export function sendReplicaReportIfChanged(replica: Replica, out: ReplicaOutbox)
     suspects: replica.suspects,
     ...(replica.damage !== null && { damage: replica.damage }),
     ...(hasLostRow(replica) && { hasLostRow: true }),
+    ...(replica.joinPace?.isBehind && { isJoinerBehind: true }),
+    ...(replica.joinPace?.isOutrun && { outrunsJoiner: true }),
     ...(replica.joinRefusal !== null && { refusal: replica.joinRefusal }),
   })
   if (lastReport !== null && isSameReport(lastReport, report)) return
@@ -32,6 +34,8 @@ const isSameReport = (a: ReplicaReport, b: ReplicaReport): boolean =>
   a.suspects === b.suspects &&
   a.damage === b.damage &&
   a.hasLostRow === b.hasLostRow &&
+  a.isJoinerBehind === b.isJoinerBehind &&
+  a.outrunsJoiner === b.outrunsJoiner &&
   // Only `extendReport` sets the other fields.
   a.copied?.steps === b.copied?.steps &&
   a.caughtUp === b.caughtUp &&

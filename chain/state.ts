@@ -26,6 +26,7 @@ import {
 } from '../protocol/ids.ts'
 import type { DecodeFailure, WaitingRead } from './events.ts'
 import type { ReplicaExtensionHooks } from './hooks.ts'
+import type { JoinPace } from './join-pace-state.ts'
 import type { ChainLimits } from './limits.ts'
 import { InMemoryChainLog, type LogOnDisk } from './log.ts'
 import type { DamagedRow } from './recovery/damaged-row.ts'
@@ -173,6 +174,8 @@ export interface Replica extends ReplicaExtensionState {
   upstreamDurable: Seq
   /** Whether the tail has not committed all that it could, so that a joiner can catch up. */
   isCommitHeld: boolean
+  /** Set once a joiner has lagged behind this replica, while two members serve. */
+  joinPace: JoinPace | null
 
   // Writes.
   /** The writes that wait at the head for their commit, in the order of their seqs. */
@@ -307,6 +310,7 @@ export function newReplicaState(options: ReplicaCoreOptions, extensions: Replica
     walDurable: NO_SEQ,
     upstreamDurable: NO_SEQ,
     isCommitHeld: false,
+    joinPace: null,
     writesAwaitingCommit: [],
     awaitedResultBytes: 0,
     leaseUntil: asMillis(0),

@@ -25,6 +25,7 @@ import {
   suspectSilentNeighbours,
 } from './configuration.ts'
 import { type CoreChainMessage, isCoreChainMessage, type ReplicaEvent, type ReplicaOutbox } from './events.ts'
+import { updateJoinPace } from './join-pace.ts'
 import { onAck, onLinkRequest, sendEntriesDownstream } from './link-downstream.ts'
 import {
   advanceCommitAndRecovery,
@@ -53,7 +54,7 @@ import { continueRecounts } from './recovery/recount.ts'
 import { askForMorePages, onStoreFlushed } from './recovery/snapshot-incoming.ts'
 import { onSnapshotReply, sendSnapshotPages } from './recovery/snapshot-outgoing.ts'
 import { sendReplicaReportIfChanged } from './report.ts'
-import { isMemberOrJoiner, type Replica } from './state.ts'
+import { isMemberOrJoiner, isTail, type Replica } from './state.ts'
 import { onWrite } from './write-path.ts'
 
 /**
@@ -168,6 +169,8 @@ function flush(replica: Replica, out: ReplicaOutbox): void {
   }
   const lastToSend = replica.hooks.onFlush(replica, out)
   sendEntriesDownstream(replica, out, lastToSend)
+  if (replica.config?.joining && isTail(replica)) updateJoinPace(replica, replica.downstream, out)
+  else replica.joinPace = null
   beginLogRead(replica, out)
   forwardReadBarriers(replica, out)
   sendSnapshotPages(replica, out)

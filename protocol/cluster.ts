@@ -299,6 +299,10 @@ export interface ReplicaReport {
   readonly damage?: string
   /** Set while no serving member has a sound copy of some row. No copy of the store can pass that row. */
   readonly hasLostRow?: true
+  /** Set by the joiner's sender while the joiner is far behind, even if that one has reported `synced`. */
+  readonly isJoinerBehind?: true
+  /** Set by the joiner's sender while the joiner falls ever further behind the writes (`chain/join-pace.ts`). */
+  readonly outrunsJoiner?: true
   /** Why a joiner has `failed`, if an operator must know. It continues a sentence that begins with its id. */
   readonly refusal?: string
   /**

@@ -230,6 +230,8 @@ const reportSchema: Schema<ReplicaReport> = lenientObjectSchema({
   suspects: v.fallback(v.nullable(anyServer), null),
   damage: optionalIfValid(v.string()),
   hasLostRow: optionalIfValid(v.literal(true)),
+  isJoinerBehind: optionalIfValid(v.literal(true)),
+  outrunsJoiner: optionalIfValid(v.literal(true)),
   refusal: optionalIfValid(v.string()),
   took: optionalIfValid(
     lenientObjectSchema({ move: countSchema, epoch: epochSchema, version: optionalIfValid(countSchema) }),

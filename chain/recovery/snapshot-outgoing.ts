@@ -7,6 +7,7 @@ import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { asMillis, asSessionId, type ServerId } from '../../protocol/ids.ts'
 import { peerMessageBytes } from '../../protocol/message-bytes.ts'
 import type { ReplicaOutbox } from '../events.ts'
+import { countConfirmedBytes } from '../join-pace.ts'
 import { takeWhile } from '../log.ts'
 import type { Replica } from '../state.ts'
 import { findDifferingRows } from './compare-ranges.ts'
@@ -118,10 +119,8 @@ export function onSnapshotReply(
     snapshot.ranges?.push(message)
     return
   }
-  pauseAfter(
-    replica,
-    snapshot,
-    takeWhile(snapshot.unconfirmed, ({ page }) => page <= message.page),
-  )
+  const pages = takeWhile(snapshot.unconfirmed, ({ page }) => page <= message.page)
+  for (const { bytes } of pages) countConfirmedBytes(replica, downstream, bytes)
+  pauseAfter(replica, snapshot, pages)
   if (snapshot.sentLast && snapshot.unconfirmed.length === 0) downstream.snapshot = null
 }

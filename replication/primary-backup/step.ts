@@ -21,6 +21,7 @@ import {
   withSpaceLimits,
 } from '../../chain/extensions/space/space-limits.ts'
 import { answerWeakReadsAfterCatchUp } from '../../chain/extensions/weak-reads/weak-reads.ts'
+import { updateJoinPace } from '../../chain/join-pace.ts'
 import {
   advanceCommitAndRecovery,
   onAppend,
@@ -304,6 +305,10 @@ function flush(state: PrimaryBackupState, out: ReplicaOutbox): void {
     ackDurable(state, out)
     startVersionQueryForReads(replica, out)
   }
+  const joiner = replica.config?.joining
+  if (joiner && isPrimary(state))
+    updateJoinPace(replica, state.links.get(joiner.server)?.downstream ?? null, out)
+  else replica.joinPace = null
   runScrub(replica, out)
   sendReplicaReportIfChanged(replica, out)
 }

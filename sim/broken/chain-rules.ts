@@ -142,6 +142,14 @@ export const CHAIN_RULES_FOR_MUTANTS = {
       noticed: { story: 'joiner-sets-the-pace' },
     },
   },
+  'slow-joiner-sets-the-pace': {
+    rule: 'while two members serve, a slow joiner costs the writers at most a quarter',
+    mutant: { change: 'remove', noticed: { story: 'a joiner with a thin link' } },
+  },
+  'writers-never-yield': {
+    rule: 'writers that saturate a chain leave some of their rate to a joiner',
+    mutant: { change: () => ({ type: 'free' }), noticed: { story: 'a joiner that is as quick' } },
+  },
   'heir-not-told': {
     rule: 'a new member serves only once it has heard what is durable above it',
     mutant: { change: 'remove', noticed: { story: 'heir-of-a-dead-tail' } },

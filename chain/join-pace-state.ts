@@ -1,0 +1,48 @@
+/** The state of `join-pace.ts`. */
+import type { ServerIncarnation } from '../protocol/chain-config.ts'
+import type { Millis } from '../protocol/ids.ts'
+
+export type CommitRate =
+  | { readonly type: 'free' }
+  | { readonly type: 'limited'; readonly bytesPerMs: number; readonly roundsLeft: number }
+  /** The sender itself limits the copy, so no other joiner would be quicker. `catch-up.ts` sets the pace. */
+  | { readonly type: 'below-confirmed' }
+
+export interface Round {
+  readonly rate: CommitRate
+  readonly beganAt: Millis
+  /** The size of all entries that the log had got, and of those that had committed, at `beganAt`. */
+  readonly addedBytes: number
+  readonly committedBytes: number
+  /** The size of the entries and snapshot pages that the joiner has confirmed in this round. */
+  confirmedBytes: number
+  /** For how long the joiner has lagged and waited for the sender in this round. */
+  starvedMs: number
+  hasAlwaysLagged: boolean
+}
+
+/** The sums of the rounds since the last verdict on the joiner. */
+export interface Trial {
+  rounds: number
+  laggingRounds: number
+  committedBytes: number
+  confirmedBytes: number
+}
+
+/** The sender's measurements of one joiner. They outlast new handshakes and new epochs. */
+export interface JoinPace {
+  readonly joiner: ServerIncarnation
+  round: Round
+  trial: Trial
+  /** Since when the joiner has been waiting for the sender, as far as the round has not counted it yet. */
+  starvedSince: Millis | null
+  /**
+   * Whether the joiner is too far behind to become a member. It cannot know that itself:
+   * 1. n3 gets a small snapshot over a thin link. The appends that arrive with it were sent seconds ago.
+   * 2. n3 reaches the commit point that they name, and reports that it has caught up.
+   * 3. If n3 became the last member now, no write would commit until it had all that was written since.
+   */
+  isBehind: boolean
+  /** Whether the joiner has fallen further behind during the last trial, or out of the log since. */
+  isOutrun: boolean
+}

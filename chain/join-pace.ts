@@ -1,0 +1,133 @@
+/**
+ * Limits what a lagging joiner costs the writers, while two members serve (docs/architecture/failover.md).
+ *
+ * Writes that wait do not show how fast they could be. So the sender works in rounds. In a free round it
+ * holds no commit back, and measures the writers' rate. In the next rounds it commits most of that rate. A
+ * joiner that is as quick as the members thus gains on them, however much clients write. One that gains nothing
+ * is reported to the manager.
+ */
+import type { ServerIncarnation } from '../protocol/chain-config.ts'
+import type { ReplicaOutbox } from './events.ts'
+import type { CommitRate, JoinPace, Round, Trial } from './join-pace-state.ts'
+import type { DownstreamLink, Replica } from './state.ts'
+
+/** Writers keep this share of their rate. The promise is three quarters, and the rest allows for noise. */
+const WRITERS_SHARE = 0.8
+/** A joiner that takes less than this share of the writers' rate cannot gain, so no write waits for it. */
+const HOPELESS_SHARE = 0.5
+/** A round lasts this many times `retryMs`. */
+const ROUND_RETRIES = 8
+/** The writers' rate is measured again after this many limited rounds. */
+const LIMITED_ROUNDS_MAX = 8
+/** A joiner's progress is judged over this many rounds, so that they include free and limited ones. */
+const TRIAL_ROUNDS = 10
+/** A longer round trip counts as a queue, even if the link has never measured a shorter one. */
+const DISTANCE_MS_MAX = 200
+
+export const committedBytes = ({ log }: Replica): number => log.addedBytes - log.dirtyBytes
+
+/** Returns the measurements of the server at the end of a link, or null if it is not a joiner that has any. */
+export const joinPaceOf = ({ joinPace }: Replica, { server }: DownstreamLink): JoinPace | null =>
+  joinPace?.joiner.server === server ? joinPace : null
+
+export function countConfirmedBytes(replica: Replica, link: DownstreamLink, bytes: number): void {
+  const pace = joinPaceOf(replica, link)
+  if (pace !== null) pace.round.confirmedBytes += bytes
+}
+
+/** Advances the rounds, after an iteration has sent its entries. They begin when the joiner first lags. */
+// Mutant: slow-joiner-sets-the-pace
+export function updateJoinPace(replica: Replica, link: DownstreamLink | null, out: ReplicaOutbox): void {
+  const { nowMs, limits } = replica
+  const joiner = joinerBesideTwoMembers(replica)
+  const known = replica.joinPace?.joiner
+  if (known?.server !== joiner?.server || known?.incarnation !== joiner?.incarnation) replica.joinPace = null
+  if (joiner === null) return
+  const lags = link?.server === joiner.server && link.catchUp !== null
+  if (replica.joinPace === null && !lags) return
+  replica.joinPace ??= {
+    joiner,
+    round: newRound(replica, { type: 'free' }),
+    trial: newTrial(),
+    starvedSince: null,
+    isBehind: link?.snapshot !== null, // it has begun at the end of the log, and has not kept up
+    isOutrun: false,
+  }
+  const pace = replica.joinPace
+  pace.round.starvedMs += nowMs - (pace.starvedSince ?? nowMs)
+  pace.starvedSince = lags && waitsForSender(replica, link, out) ? nowMs : null
+  // The sender has dropped the link, because its log no longer reaches back to the joiner.
+  if (link === null && pace.isBehind) pace.isOutrun = true
+  pace.round.hasAlwaysLagged &&= lags
+  const hasConfirmedAll = !lags && link?.snapshot === null && link.unconfirmedBytes === 0
+  if (hasConfirmedAll) pace.isBehind = false
+  if (nowMs - pace.round.beganAt < ROUND_RETRIES * limits.retryMs) return
+  const next = newRound(replica, nextRate(replica, pace.round))
+  const hasKeptUp =
+    pace.round.confirmedBytes >= WRITERS_SHARE * (next.committedBytes - pace.round.committedBytes)
+  pace.isBehind = !hasConfirmedAll && (pace.round.hasAlwaysLagged || !hasKeptUp)
+  judgeProgress(pace, next, lags)
+  pace.round = next
+}
+
+/** A chain with one copy needs its joiner more than its speed, so that joiner may cost the writers more. */
+function joinerBesideTwoMembers({ config }: Replica): ServerIncarnation | null {
+  if (!config?.joining) return null
+  return config.members.filter(({ serving, leaving }) => serving && !leaving).length < 2
+    ? null
+    : config.joining
+}
+
+/**
+ * Whether nothing queues up on the joiner's link or before its disk. The sender is then reading its own disk,
+ * or its window is too small for the distance.
+ */
+function waitsForSender({ nowMs }: Replica, link: DownstreamLink, out: ReplicaOutbox): boolean {
+  if (out.maySend?.(link.server) === false) return false
+  const waitMs = Math.max(link.hopMs, nowMs - (link.catchUp?.confirmedAt ?? nowMs))
+  return link.unconfirmedBytes === 0 || waitMs < Math.min(DISTANCE_MS_MAX, 1.5 * (link.leastHopMs ?? 0))
+}
+
+/** Returns the rate for the round after this one. */
+// Mutant: writers-never-yield
+function nextRate(replica: Replica, round: Round): CommitRate {
+  const { rate, confirmedBytes } = round
+  const lastedMs = replica.nowMs - round.beganAt
+  if (round.starvedMs > lastedMs / 2) return { type: 'below-confirmed' }
+  if (rate.type === 'limited') {
+    const hasGained = confirmedBytes > committedBytes(replica) - round.committedBytes
+    if (hasGained && rate.roundsLeft > 1) return { ...rate, roundsLeft: rate.roundsLeft - 1 }
+  }
+  if (rate.type !== 'free') return { type: 'free' }
+  // The entries that were held back commit in a free round, so only the new ones show the writers' rate.
+  const writtenBytes = replica.log.addedBytes - round.addedBytes
+  const gainsAnyway = writtenBytes <= WRITERS_SHARE * confirmedBytes
+  if (gainsAnyway || confirmedBytes < HOPELESS_SHARE * writtenBytes) return rate
+  const bytesPerMs = (WRITERS_SHARE * writtenBytes) / lastedMs
+  return { type: 'limited', bytesPerMs, roundsLeft: LIMITED_ROUNDS_MAX }
+}
+
+/** Adds the round that ends to the trial, and gives a verdict after the trial's last round. */
+function judgeProgress(pace: JoinPace, next: Round, lags: boolean): void {
+  const { trial, round } = pace
+  trial.committedBytes += next.committedBytes - round.committedBytes
+  trial.confirmedBytes += round.confirmedBytes
+  if ((lags || pace.isBehind) && next.rate.type !== 'below-confirmed') trial.laggingRounds++
+  if (++trial.rounds < TRIAL_ROUNDS) return
+  // A joiner that falls out of the log begins again at its end, and so does not lag for a while.
+  const neededShare = trial.laggingRounds === trial.rounds ? 1 : WRITERS_SHARE
+  pace.isOutrun = trial.laggingRounds > 0 && trial.confirmedBytes < neededShare * trial.committedBytes
+  pace.trial = newTrial()
+}
+
+const newRound = (replica: Replica, rate: CommitRate): Round => ({
+  rate,
+  beganAt: replica.nowMs,
+  addedBytes: replica.log.addedBytes,
+  committedBytes: committedBytes(replica),
+  confirmedBytes: 0,
+  starvedMs: 0,
+  hasAlwaysLagged: true,
+})
+
+const newTrial = (): Trial => ({ rounds: 0, laggingRounds: 0, committedBytes: 0, confirmedBytes: 0 })
