@@ -17,6 +17,11 @@ export interface ServerDemotionRecord {
   readonly lengthMs: number
   /** Whether the probation has ended. The record is kept for a while, so that the next one is longer. */
   readonly isOver: boolean
+  /**
+   * How many members in a row, up to this server, were demoted as slow or hung and then seemed well at once.
+   * Absent: this server never did. Release 0.4.0 ignores it.
+   */
+  readonly streak?: number
 }
 
 export const serverDemotionRecordSchema: Schema<ServerDemotionRecord> = v.object({
@@ -26,4 +31,5 @@ export const serverDemotionRecordSchema: Schema<ServerDemotionRecord> = v.object
   why: v.string(),
   lengthMs: countSchema,
   isOver: v.boolean(),
+  streak: v.exactOptional(countSchema),
 })

@@ -52,6 +52,7 @@ ${numbered(MEMBER_AIMS)}
 So a drain waits, and says why, rather than make the chain slow or short. A spare is considered only if it reaches all members.
 On a tie, the chain that needs fewer copies wins, so nothing changes without a gain.
 Among spares that the aims rank equal, the one that lacks the least joins first.
+A server that [the writes outrun](failover.md#a-joiner-that-lags) comes last, and gives way to any spare that helps.
 Zones and the load of the servers decide further ties. They move a member only while [balancing](shards.md) is enabled.
 
 A spare *displaces* the joiner if it lacks over a tenth less, and helps the chain as much or belongs to the best chain. So a member that

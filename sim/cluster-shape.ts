@@ -77,6 +77,8 @@ export interface SimClusterAndWorkloadSpec {
    * limit, a lagging replica needs a snapshot less often.
    */
   readonly retainedBytesMax: number
+  /** The size of the largest value. Default: a small one, which simulated clients reach. */
+  readonly valueBytesMax?: number
   /**
    * The size of a segment of each log. A chain may hold a server's log back by as much. Default: as in
    * production.

@@ -649,7 +649,7 @@ function chainLimitsFor(shape: SimClusterAndWorkloadSpec): ChainLimits {
   return {
     ...CHAIN_LIMITS,
     delegationMs: shape.delegationMs,
-    valueBytesMax: SIM_VALUE_BYTES_MAX,
+    valueBytesMax: shape.valueBytesMax ?? SIM_VALUE_BYTES_MAX,
     largeWriteBytes: shape.largeWriteBytes ?? CHAIN_LIMITS.largeWriteBytes,
     retainedBytesMax,
     // A snapshot of a few pages would end before any fault could meet it.

@@ -5,6 +5,8 @@
  */
 
 import { CLIENT_TICK_MS } from '../client/core/limits.ts'
+import { waitAfterStreakMs } from '../coordinator/manager/assess/futile-replacements.ts'
+import { DEFAULT_PLANNER_LIMITS } from '../coordinator/manager/limits.ts'
 import { SLOT_MOVE_BACKOFF_DOUBLINGS_MAX } from '../coordinator/manager/slots/move-progress.ts'
 import { isServerDraining } from '../coordinator/manager/view.ts'
 import {
@@ -44,7 +46,7 @@ const KEYS_TRIED = 200
 /** A server that is cut off must say so in this time, also if it has only just started. */
 const CUT_OFF_WITHIN_S = 30
 
-/** A chain must become as good as it can be, unless a probation lasts longer than this. */
+/** A chain must become as good as it can be, unless a probation or a slow member's wait is longer than this. */
 const PROBATION_AWAITED_S = 60
 /** A disk counts as plainly slow if each sync takes this much longer. */
 const SLOW_SYNC_US_MIN = 150_000
@@ -98,7 +100,11 @@ function whyChainCouldBeBetter(cluster: SimCluster, chain: ChainId): string | nu
   const view = manager?.lastView
   if (!view?.chains.get(chain)?.config) return null
   const isHostWell = coordinators.some((one) => one.name === host && isHealthy(one))
-  const waitsLong = view.probations?.some((one) => !one.isOver && one.lengthMs > 1000 * PROBATION_AWAITED_S)
+  const waitsLong = view.probations?.some(
+    (one) =>
+      Math.max(one.isOver ? 0 : one.lengthMs, waitAfterStreakMs(DEFAULT_PLANNER_LIMITS, one)) >
+      1000 * PROBATION_AWAITED_S,
+  )
   if (!isHostWell || waitsLong) return null
   const isCut = (a: string, b: string) => network.isCut(a, b) || network.isCut(b, a)
   const members: string[] = toServerIds(config.members)

@@ -54,6 +54,18 @@ export interface PlannerLimits {
   readonly goodProbesMaxMs: number
   /** A probation is forgotten this long after its end. The server's next one is then a first one again. */
   readonly probationForgottenMs: number
+  /**
+   * After a replacement that gained nothing, a member must be slow for this much longer before it is replaced.
+   * The wait doubles with each such replacement, up to `futileWaitMaxMs`.
+   */
+  readonly futileWaitMs: number
+  readonly futileWaitMaxMs: number
+  /** Each replacement that gained nothing lets a sync hang for this much longer, up to `passingHangMs`. */
+  readonly futileHangWaitMs: number
+  /** A hung disk that works again within this time was only slow. Otherwise it has failed. */
+  readonly passingHangMs: number
+  /** A slow member that seems well this soon after its demotion may be quick only for lack of load. */
+  readonly passingSlownessMs: number
   /** A join is cancelled once the chain has not needed it for this long. */
   readonly needlessJoinMs: number
   /**
@@ -64,6 +76,8 @@ export interface PlannerLimits {
   readonly holdBackMaxMs: number
   /** These joins are forgotten this long after the last one. */
   readonly holdBackForgottenMs: number
+  /** A server that was too slow to catch up with a chain comes after the other spares for this long. */
+  readonly outrunForgottenMs: number
   /** After a server has failed to join a chain, it must wait this long before it may try that chain again. */
   readonly rejoinBackoffMs: number
   /**
@@ -122,10 +136,16 @@ export const DEFAULT_PLANNER_LIMITS: PlannerLimits = {
   probationMaxMs: 1_800_000,
   goodProbesMaxMs: 30_000,
   probationForgottenMs: 1_800_000,
+  futileWaitMs: 30_000,
+  futileWaitMaxMs: 86_400_000,
+  futileHangWaitMs: 2_500,
+  passingHangMs: 5_000,
+  passingSlownessMs: 20_000,
   needlessJoinMs: 10_000,
   holdBackMs: 5_000,
   holdBackMaxMs: 300_000,
   holdBackForgottenMs: 1_800_000,
+  outrunForgottenMs: 600_000,
   rejoinBackoffMs: 5_000,
   yieldMs: 5_000,
   rotationBackoffMs: 30_000,

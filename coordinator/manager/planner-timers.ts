@@ -31,6 +31,7 @@ export function updatePlannerTimers(view: ManagerClusterView, state: PlannerStat
   for (const [key, untilMs] of state.backoffs) if (untilMs <= view.nowMs) state.backoffs.delete(key)
   for (const [key, { atMs }] of state.displacers)
     if (view.nowMs - atMs >= state.limits.holdBackForgottenMs) state.displacers.delete(key)
+  for (const [key, untilMs] of state.outrunUntilMs) if (untilMs <= view.nowMs) state.outrunUntilMs.delete(key)
   for (const [chain, untilMs] of state.rotationBackoffs)
     if (untilMs <= view.nowMs) state.rotationBackoffs.delete(chain)
 }

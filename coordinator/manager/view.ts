@@ -188,17 +188,23 @@ export interface SlownessRecord {
   readonly sharePerMs: number
   /** Whether `share` has reached 1. This stays true until it has fallen to 0. */
   readonly isProven: boolean
+  /** For how long it had been proven at `atMs`. */
+  readonly provenForMs: number
 }
 
 /** A probation, with the times that only this manager knows. */
 export interface RejoinProbationTimers {
-  readonly record: ServerDemotionRecord
-  /** When the record was made, or first read. */
-  readonly sinceMs: number
+  record: ServerDemotionRecord
+  /** When the record was made or first read, or when its streak was last confirmed. */
+  sinceMs: number
   /** Since when the probes of this incarnation have been good, or null if they are not. */
   well: { readonly incarnation: Incarnation; readonly sinceMs: number } | null
   /** Whether the server was seen outside the chain since its demotion. */
   hasLeft: boolean
+  /** Whether the server was demoted as a member, and has not seemed well outside the chain since. */
+  awaitsRecovery: boolean
+  /** The members that were last found slow while this record ended the chain's streak. */
+  slowMembers: readonly ServerId[]
 }
 
 /** What the manager has seen of the slot move that is under way. */
@@ -260,6 +266,8 @@ export interface PlannerState {
    * time at which the last join was proposed. The key is `chain/server`.
    */
   readonly displacers: Map<string, { readonly joins: number; readonly epoch: Epoch; readonly atMs: number }>
+  /** Until when each server counts as too slow to catch up. The key is `chain/server/incarnation`. */
+  readonly outrunUntilMs: Map<string, number>
   /** For each chain, the member that was asked to leave so that it joins again at the tail. */
   readonly rejoins: Map<ChainId, ServerId>
   /** For each chain that is changing its head, when the old head was asked to stop accepting writes. */
@@ -285,6 +293,7 @@ export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerSta
   hasReadProbations: false,
   backoffs: new Map(),
   displacers: new Map(),
+  outrunUntilMs: new Map(),
   rejoins: new Map(),
   yields: new Map(),
   rotationBackoffs: new Map(),

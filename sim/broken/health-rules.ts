@@ -27,6 +27,14 @@ export const BREAKABLE_HEALTH_RULES = {
     rule: 'a slow member leaves only if two others go on serving',
     mutant: { change: () => [], noticed: { profile: 'manager' } },
   },
+  'futile-replacements-go-on': {
+    rule: 'a chain waits before it replaces a slow member, if that has gained nothing before',
+    mutant: { change: () => 0, noticed: { story: 'if all disks hang now and then' } },
+  },
+  'outrun-joiner-stays': {
+    rule: 'a joiner that cannot catch up gives way to a spare',
+    mutant: { change: () => false, noticed: { story: 'a joiner with a thin link' } },
+  },
   'slow-members-shield-each-other': {
     rule: 'a member is compared with the quickest chain that members and spares allow',
     mutant: { change: withoutSpares, noticed: { story: 'two slow members' } },

@@ -99,6 +99,12 @@ export class ChainInvariantObserver {
     if (!this.#sync && before !== null) this.#followRestorer(chain, before, config)
   }
 
+  /** Returns how many members a chain has dropped since it was created. */
+  dropCount(chain: string): number {
+    const lengths = [...this.#chain(chain).configs.values()].map(({ members }) => members.length)
+    return lengths.reduce((sum, length, i) => sum + Math.max(0, (lengths[i - 1] ?? 0) - length), 0)
+  }
+
   /** Coordinators that were set back have used an epoch again. The chain's history does not change. */
   onConfigInLostEpoch(config: ChainConfig): void {
     this.#chain(config.chain).inLostEpochs.add(describeChainConfig(config))

@@ -26,6 +26,7 @@ import { NARROW_LINK_STORIES } from '../sim/failures/narrow-link-stories.ts'
 import { NETWORK_STORIES } from '../sim/failures/network-stories.ts'
 import { restoreStories } from '../sim/failures/restore-stories.ts'
 import { SCRUB_STORIES } from '../sim/failures/scrub-stories.ts'
+import { SLOWNESS_STORIES } from '../sim/failures/slowness-stories.ts'
 import { LEADER_STORIES } from '../sim/leader-stories.ts'
 import { replayScenario, scenarioFiles } from '../support/scenario-file.ts'
 import { ScenarioWorld } from '../support/scenario-world.ts'
@@ -52,6 +53,7 @@ const stories = [
   HEALTH_STORIES,
   NARROW_LINK_STORIES,
   NETWORK_STORIES,
+  SLOWNESS_STORIES,
   restoreStories('craq'),
   DAMAGE_STORIES,
   SCRUB_STORIES,

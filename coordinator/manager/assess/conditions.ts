@@ -9,6 +9,7 @@ import type { ServerId } from '../../../protocol/ids.ts'
 import { type ChainContext, reportedReplicaState } from '../chain-context.ts'
 import { isMemberAlive, isServerDraining, type ManagerClusterView, reportedDamage } from '../view.ts'
 import { cutOffFrom, findRefusedBy, hearingsOf, stuckNeighbourOf } from './blame.ts'
+import { hungMemberWaitMs } from './futile-replacements.ts'
 import type { Condition, ListedServer } from './grades.ts'
 import { hasHungDisk, isLinkCut, registeredMembersNotLeaving, reportedHealth } from './reports.ts'
 import { roomOf } from './room.ts'
@@ -38,7 +39,7 @@ const FAULTS: readonly Row[] = [
   function hungDisk(chain, who) {
     if (!hasHungDisk(chain.view, who)) return null
     const evidence = `a sync has run for ${Math.round(reportedHealth(chain.view, who.server)?.syncMs ?? 0)} ms`
-    const { hearingMs } = hearingsOf(chain)
+    const hearingMs = hearingsOf(chain).hearingMs + hungMemberWaitMs(chain)
     return { grade: 'blocks-commits', why: 'has a hung disk', evidence, cause: 'hung', hearingMs }
   },
 

@@ -3,7 +3,7 @@
  * estimate decides only who joins first, so a wrong one costs time and never data.
  */
 import type { ServerId } from '../../../protocol/ids.ts'
-import { type ChainContext, hasLasted, reportedReplicaState } from '../chain-context.ts'
+import { type ChainContext, hasLasted, reportedReplicaState, SERVING_MEMBERS_MIN } from '../chain-context.ts'
 import { currentReplicaReport } from '../view.ts'
 import type { ListedServer } from './grades.ts'
 
@@ -20,12 +20,19 @@ const JOINS_WITHOUT_WAIT = 2
 export const chainBytesOf = ({ view, config }: ChainContext): number =>
   Math.max(0, ...config.members.map(({ server }) => view.servers.get(server)?.bytes?.[config.chain] ?? 0))
 
+/** Whether a joiner says that it has caught up, and its sender does not know better. */
+export function hasCaughtUp(chain: ChainContext, who: ListedServer): boolean {
+  const { config, reports } = chain
+  if (reportedReplicaState(chain, who) !== 'synced') return false
+  return !config.members.some((one) => currentReplicaReport(reports, config, one)?.isJoinerBehind)
+}
+
 /**
  * Returns about how many bytes a server lacks. The result is infinite if it needs a snapshot while the members
  * have lost a row. No snapshot can pass that row, whereas a server with a whole copy may bring it back.
  */
 export function estimateLackingBytes(chain: ChainContext, who: ListedServer): number {
-  if (who.role === 'member' || reportedReplicaState(chain, who) === 'synced') return 0
+  if (who.role === 'member' || hasCaughtUp(chain, who)) return 0
   const { view, config, reports } = chain
   const heldBy = ({ server }: { server: ServerId }) => view.servers.get(server)?.holds[config.chain]
   const held = heldBy(who)
@@ -43,6 +50,23 @@ export function estimateLackingBytes(chain: ChainContext, who: ListedServer): nu
   const grownBytes = Math.min(chainBytes - ownBytes, (chainBytes * missed) / Math.max(1, last))
   // However old a whole copy is, it counts as better than an empty disk, because some rows may still be right.
   return Math.min(wholeBytes - 1, grownBytes + missed * ENTRY_BYTES)
+}
+
+/**
+ * Whether the chain's writes outrun this joiner, or have recently outrun this spare. A spare that lacks little
+ * would otherwise displace its own successor at once. A chain with one copy waits for any joiner.
+ */
+// Mutant: outrun-joiner-stays
+export function isOutrun(chain: ChainContext, who: ListedServer): boolean {
+  const { view, state, config, reports } = chain
+  if (who.role === 'member' || hasCaughtUp(chain, who)) return false
+  const serving = config.members.filter((one) => one.serving && !one.leaving)
+  if (serving.length < SERVING_MEMBERS_MIN) return false
+  const key = `${config.chain}/${who.server}/${who.incarnation}`
+  if (who.role === 'spare') return state.outrunUntilMs.has(key)
+  if (!serving.some((one) => currentReplicaReport(reports, config, one)?.outrunsJoiner)) return false
+  state.outrunUntilMs.set(key, view.nowMs + state.limits.outrunForgottenMs)
+  return true
 }
 
 /**

@@ -10,9 +10,10 @@
 import { toServerIds } from '../../../protocol/chain-config.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
 import type { ChainContext } from '../chain-context.ts'
-import { type ManagerClusterView, once, type SlownessRecord } from '../view.ts'
+import { formatServerIds, type ManagerClusterView, once, type SlownessRecord } from '../view.ts'
+import { noteSlowMembers, slowMemberWaitMs } from './futile-replacements.ts'
 import { alternativeSize, type Condition, type Delays, type ListedServer } from './grades.ts'
-import { reportedHealth, reportedLinkHealth } from './reports.ts'
+import { hasHungDisk, reportedHealth, reportedLinkHealth } from './reports.ts'
 
 /** A round trip may be this many times the normal one before the rest counts as a delay. */
 const DISTANCE_TOLERANCE = 1.7
@@ -47,9 +48,12 @@ export function assessDelays(
   const quickest = once(() =>
     findQuickestChain(chain, rivals().filter(isWell), alternativeSize(chain, rivals())),
   )
-  const records = trackSlowParts(chain, isEnabled ? partsOf(staying) : [], quickest)
+  const tracked = isEnabled ? partsOf(staying) : []
+  const records = withoutToleratedParts(chain, tracked, trackSlowParts(chain, tracked, quickest))
   // A spare gets no patience, because it costs nothing to pass it over for a moment.
-  const slownessIn = (part: Part): Omit<SlownessRecord, 'share' | 'atMs' | 'sharePerMs'> | undefined => {
+  const slownessIn = (
+    part: Part,
+  ): Pick<SlownessRecord, 'delayMs' | 'quickestMs' | 'isProven'> | undefined => {
     if (part.every(({ role }) => role !== 'spare'))
       return records.size === 0 ? undefined : records.get(keyOf(part))
     const delayMs = isEnabled ? ownPartDelayOf(view, part) : 0
@@ -107,7 +111,8 @@ function trackSlowParts(
     const last = known?.size === quickest().size ? known : undefined
     const share = last ? Math.min(1, last.share + (view.nowMs - last.atMs) * last.sharePerMs) : 0
     const isProven = share === 1 || (share > 0 && last?.isProven === true)
-    const times = { share: Math.max(0, share), atMs: view.nowMs, isProven }
+    const provenForMs = isProven && last?.isProven ? last.provenForMs + view.nowMs - last.atMs : 0
+    const times = { share: Math.max(0, share), atMs: view.nowMs, isProven, provenForMs }
     // The load of a joiner must not excuse the member that it is to replace.
     const isKept = last && isProven && config.joining !== null && last.toleratedMs < quickest().toleratedMs
     const compared = isKept ? last : quickest()
@@ -123,6 +128,31 @@ function trackSlowParts(
   if (records.size === 0) state.slowness.delete(config.chain)
   else state.slowness.set(config.chain, records)
   return records
+}
+
+/** Leaves out the slow parts that the chain still tolerates, because its last replacements gained nothing. */
+function withoutToleratedParts(
+  chain: ChainContext,
+  parts: readonly Part[],
+  records: ReadonlyMap<string, SlownessRecord>,
+): ReadonlyMap<string, SlownessRecord> {
+  const waitMs = records.size === 0 ? 0 : slowMemberWaitMs(chain)
+  if (waitMs === 0) return records
+  const kept = new Map(records)
+  const slow: ListedServer[] = []
+  for (const part of parts.filter(([one]) => one.role === 'member')) {
+    const record = records.get(keyOf(part))
+    if (record === undefined || record.provenForMs >= waitMs) continue
+    kept.delete(keyOf(part))
+    if (record.isProven || (part.length === 1 && hasHungDisk(chain.view, part[0]))) slow.push(...part)
+    if (!record.isProven) continue
+    const what = `${part.length === 1 ? '' : 'the link between '}${formatServerIds(part, ' and ')}`
+    chain.waiting.push(
+      `${what} is slow, but replacing slow members has gained ${chain.config.chain} nothing, so it waits until that has lasted for ${waitMs / 1000} s. \`catenary chain drain\` does not wait`,
+    )
+  }
+  noteSlowMembers(chain, slow)
+  return kept
 }
 
 /** The copying of the data loads a joiner's disk and links, so only the lag of its event loop is its own. */

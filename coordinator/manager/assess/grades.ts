@@ -58,6 +58,8 @@ export interface AssessedServer extends ListedServer {
   readonly isForcedOut: boolean
   /** An estimate of what it must copy before it can serve. It is infinite if that copy cannot end. */
   readonly lackingBytes: number
+  /** Whether it has proved too slow to catch up with the chain's writes, however little it lacks. */
+  readonly isOutrun: boolean
   /** How long it must run before it may go ahead of other servers again, or 0 if it may now. */
   readonly holdBackMs: number
 }

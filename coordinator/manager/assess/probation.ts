@@ -12,6 +12,7 @@ import type { DemotionCause, ServerDemotionRecord } from '../../../protocol/prob
 import type { ChainContext } from '../chain-context.ts'
 import type { PlannerLimits } from '../limits.ts'
 import type { ManagerClusterView, PlannerState, RejoinProbationTimers } from '../view.ts'
+import { noteRecovery, waitAfterStreakMs } from './futile-replacements.ts'
 import type { Condition, ListedServer } from './grades.ts'
 import { hasHungDisk, registeredMembersNotLeaving } from './reports.ts'
 import { haveMembersAmpleRoom } from './room.ts'
@@ -35,7 +36,7 @@ export function beginRejoinProbation(
   const doubledMs = (last?.lengthMs ?? 0) * (last?.isOver ? 2 : 1)
   const firstMs = demotion.cause === 'slow' ? limits.slowProbationMs : limits.probationMs
   const lengthMs = Math.max(firstMs, doubledMs)
-  probations.set(key, timed(view, bounded(limits, { ...demotion, lengthMs, isOver: false })))
+  probations.set(key, timed(view, bounded(limits, { ...known, ...demotion, lengthMs, isOver: false })))
 }
 
 /** Applies the limits to a new record, or to a stored one, which anybody may have written. */
@@ -50,6 +51,8 @@ const timed = ({ nowMs }: ManagerClusterView, record: ServerDemotionRecord): Rej
   sinceMs: nowMs,
   well: null,
   hasLeft: false,
+  awaitsRecovery: false,
+  slowMembers: [],
 })
 
 /**
@@ -65,7 +68,8 @@ export function updateRejoinProbations(view: ManagerClusterView, state: PlannerS
   for (const [key, { record, sinceMs }] of probations) {
     const config = view.chains.get(record.chain)?.config
     const isIdle = record.isOver || !view.servers.has(record.server) || !config || config.removed
-    const isOld = view.nowMs - sinceMs >= limits.probationForgottenMs + (record.isOver ? 0 : record.lengthMs)
+    const keptMs = limits.probationForgottenMs + waitAfterStreakMs(limits, record)
+    const isOld = view.nowMs - sinceMs >= keptMs + (record.isOver ? 0 : record.lengthMs)
     if ((isIdle && isOld) || view.orders.lifts?.includes(record.server)) probations.delete(key)
   }
 }
@@ -99,6 +103,11 @@ export function reviewProbation(
       : !['fine', 'refuses-writes', 'cannot-join'].includes(condition?.grade ?? 'fine')
   if (isIll) probation.well = null
   else if (probation.well?.incarnation !== incarnation) probation.well = { incarnation, sinceMs: view.nowMs }
+  if (leaving) probation.awaitsRecovery = true
+  else if (probation.awaitsRecovery && role !== 'member' && !isIll) {
+    probation.awaitsRecovery = false
+    noteRecovery(chain, probation)
+  }
   const lengthMs = presentLengthMs(view, limits, config, record)
   const goodMs = Math.min(limits.goodProbesMaxMs, Math.max(limits.probationMs, lengthMs / 4))
   const isServed =
@@ -106,7 +115,7 @@ export function reviewProbation(
   const isMember = role === 'member' && !leaving
   probation.hasLeft ||= !isMember
   if (isServed || (isMember && probation.hasLeft)) {
-    probations.set(keyOf(config.chain, server), timed(view, { ...record, isOver: true }))
+    probations.set(keyOf(config.chain, server), timed(view, { ...probation.record, isOver: true }))
     return null
   }
   return role === 'spare' && isSuspended(chain, record.cause) ? null : record.cause

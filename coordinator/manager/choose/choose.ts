@@ -26,7 +26,8 @@ export function chooseMembers(chain: AssessedChain, staying: Lineup = chain.stay
 
 /**
  * Returns the server that should be copying now, or nothing if no join helps. A join that helps gives way only
- * to a spare that lacks less. A spare that is better in other ways may fail to join again and again.
+ * to a spare that lacks less, or if the writes outrun it. A spare that is better in other ways
+ * may fail to join again and again.
  */
 export function chooseJoiner(chain: AssessedChain): AssessedServer | undefined {
   const { newcomer: joiner, staying } = chain
@@ -37,7 +38,7 @@ export function chooseJoiner(chain: AssessedChain): AssessedServer | undefined {
   const helpsAsMuch = (spare: AssessedServer) => {
     if (joiner.lackingBytes === Number.POSITIVE_INFINITY) return true
     const withSpare = chooseAmong(chain, [...staying, spare])
-    const isWorse = decidingAim(chain, { better: withJoiner, worse: withSpare }) !== null
+    const isWorse = !joiner.isOutrun && decidingAim(chain, { better: withJoiner, worse: withSpare }) !== null
     return (withSpare.includes(spare) && !isWorse) || best().includes(spare)
   }
   const quicker = chain.spares().filter((spare) => isQuickerThanJoiner(chain, spare))

@@ -143,7 +143,11 @@ export function decidingAim(
 }
 
 /** The cost of a join. It decides between servers that the aims rank equal. */
-export const joinCost = ({ holdBackMs, lackingBytes }: AssessedServer): number[] => [holdBackMs, lackingBytes]
+export const joinCost = ({ isOutrun, holdBackMs, lackingBytes }: AssessedServer): number[] => [
+  Number(isOutrun),
+  holdBackMs,
+  lackingBytes,
+]
 
 /** A spare must lack less than this share of what the joiner lacks, because both numbers are estimates. */
 const DISPLACING_SHARE = 0.9
@@ -151,7 +155,8 @@ const DISPLACING_SHARE = 0.9
 /** Whether a spare would serve so much sooner than the joiner that it may interrupt the joiner's copy. */
 // Mutant: returning-member-waits
 export function isQuickerThanJoiner({ newcomer }: AssessedChain, spare: AssessedServer): boolean {
-  return spare.holdBackMs === 0 && spare.lackingBytes < DISPLACING_SHARE * (newcomer?.lackingBytes ?? 0)
+  const joinerLacks = newcomer?.isOutrun ? Number.POSITIVE_INFINITY : (newcomer?.lackingBytes ?? 0)
+  return spare.holdBackMs === 0 && !spare.isOutrun && spare.lackingBytes < DISPLACING_SHARE * joinerLacks
 }
 
 const isQuickerSecondCopy = (chain: AssessedChain, spare: AssessedServer): boolean =>

@@ -1,4 +1,5 @@
 /** The steps by which a server joins a chain. Servers join at the tail, one at a time. */
+import { hasCaughtUp } from '../assess/copies.ts'
 import type { AssessedChain, AssessedServer } from '../assess/grades.ts'
 import { type ChainConfigChange, hasLasted, reportedReplicaState } from '../chain-context.ts'
 import { chooseJoiner, chooseMembers } from '../choose/choose.ts'
@@ -63,6 +64,11 @@ export function tendJoiner(chain: AssessedChain): ChainConfigChange | null {
       reason: `${why}: it no longer joins ${config.chain}`,
     }
   }
+  if (chosen !== joiner && joiner.isOutrun)
+    return joinOf(
+      chosen,
+      `${server} cannot catch up with the writes: ${chosen.server} joins ${config.chain} instead`,
+    )
   if (chosen !== joiner) {
     const why = Number.isFinite(joiner.lackingBytes)
       ? 'lacks less'
@@ -72,7 +78,7 @@ export function tendJoiner(chain: AssessedChain): ChainConfigChange | null {
       `${chosen.server} ${why}: it joins ${config.chain} ahead of ${server}, which keeps what it has copied`,
     )
   }
-  if (reportedReplicaState(chain, joiner) !== 'synced') return null
+  if (!hasCaughtUp(chain, joiner)) return null
   // Mutant: joiner-serves-at-once
   const appended = { server, incarnation, serving: false, leaving: false }
   return {

@@ -125,6 +125,14 @@ function explainFlaws(assessed: AssessedChain): void {
   const missing = wanted - staying.filter(({ whyRetiring }) => !whyRetiring).length
   if (missing > 0 && !newcomer)
     waiting.push(`${chain} is ${missing} short of ${wanted} members; ${whyNoSpare()}`)
+  if (newcomer?.role === 'joiner')
+    for (const one of [newcomer, ...spares()].filter(({ isOutrun }) => isOutrun)) {
+      const outcome =
+        one === newcomer ? `It goes on trying; ${whyNoSpare()}` : `${newcomer.server} is tried instead`
+      waiting.push(
+        `${one.server} cannot catch up with ${chain}: its disk or link is too slow for the writes, which give up at most a quarter of their rate. ${outcome}`,
+      )
+    }
   for (const member of staying.filter(({ serving }) => serving)) {
     const { condition, whyRetiring } = member
     const tell = (text: string) => waiting.push(`${member.server} ${text}`)
@@ -146,4 +154,4 @@ function explainFlaws(assessed: AssessedChain): void {
 const whyNotChosen = (spare: AssessedServer): string | undefined =>
   spare.grade === 'fine' && spare.probation
     ? 'is on probation'
-    : (spare.condition?.why ?? 'would not improve the chain')
+    : (spare.condition?.why ?? (spare.isOutrun ? 'was too slow, too' : 'would not improve the chain'))

@@ -1,0 +1,65 @@
+/**
+ * Makes a chain wait ever longer before it replaces a slow member, if such replacements gain nothing
+ * (docs/architecture/health.md). That is so if all disks or links are equally bad:
+ * 1. n1 is slow, and the idle n4 seems quick. So n4 replaces n1.
+ * 2. Without its load, n1 seems quick at once. Now n2 is slow, and n1 replaces it.
+ * 3. n2 seems quick at once, too. So the slowness belongs to the chain's work, and not to one server.
+ *
+ * The length of such a *streak* is stored with the probations, so the next manager knows it.
+ */
+import { toServerIds } from '../../../protocol/chain-config.ts'
+import type { ServerDemotionRecord } from '../../../protocol/probation.ts'
+import type { ChainContext } from '../chain-context.ts'
+import type { PlannerLimits } from '../limits.ts'
+import { lowestBy, type RejoinProbationTimers } from '../view.ts'
+import type { ListedServer } from './grades.ts'
+
+/** Returns the probation of the server that has last made the chain's streak longer. */
+const endOfStreak = ({ state, config }: ChainContext): RejoinProbationTimers | undefined =>
+  lowestBy(
+    [...state.probations.values()].filter(({ record }) => record.chain === config.chain && record.streak),
+    ({ record }) => [-(record.streak ?? 0)],
+  )
+
+/** The last replacement of a streak may still turn out to be a gain. All earlier ones were not. */
+// Mutant: futile-replacements-go-on
+function countFutileReplacements(record: ServerDemotionRecord | undefined): number {
+  return Math.max(0, (record?.streak ?? 0) - 1)
+}
+
+export function waitAfterStreakMs(limits: PlannerLimits, record: ServerDemotionRecord | undefined): number {
+  const count = countFutileReplacements(record)
+  return count === 0 ? 0 : Math.min(limits.futileWaitMaxMs, limits.futileWaitMs * 2 ** (count - 1))
+}
+
+/** Returns for how long a member must have been proven slow, without a break, before it is replaced. */
+export const slowMemberWaitMs = (chain: ChainContext): number =>
+  waitAfterStreakMs(chain.state.limits, endOfStreak(chain)?.record)
+
+/** Returns how much longer a member's sync may hang. That stays short, because the disk may have failed. */
+export function hungMemberWaitMs(chain: ChainContext): number {
+  const { futileHangWaitMs, passingHangMs } = chain.state.limits
+  return Math.min(passingHangMs, futileHangWaitMs * countFutileReplacements(endOfStreak(chain)?.record))
+}
+
+/**
+ * Adds a demoted member that seems well now to the streak, if it has recovered as soon as it was idle. A server
+ * does not count twice in a row, because a chain does gain if it loses its only bad server.
+ */
+export function noteRecovery(chain: ChainContext, probation: RejoinProbationTimers): void {
+  const { record, sinceMs } = probation
+  const { passingHangMs, passingSlownessMs } = chain.state.limits
+  if (record.cause !== 'slow' && record.cause !== 'hung') return
+  if (chain.view.nowMs - sinceMs > (record.cause === 'slow' ? passingSlownessMs : passingHangMs)) return
+  const last = endOfStreak(chain)
+  if (last !== probation) probation.record = { ...record, streak: (last?.record.streak ?? 0) + 1 }
+}
+
+/** Keeps a streak from being forgotten, as long as the slowness goes on moving between the members. */
+export function noteSlowMembers(chain: ChainContext, members: readonly ListedServer[]): void {
+  const last = members.length === 0 ? undefined : endOfStreak(chain)
+  if (!last?.record.isOver) return
+  const servers = toServerIds(members)
+  if (!servers.some((server) => last.slowMembers.includes(server))) last.sinceMs = chain.view.nowMs
+  last.slowMembers = servers
+}
