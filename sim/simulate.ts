@@ -13,7 +13,7 @@ import { SimCluster, SMALL_COPIES_S } from './cluster.ts'
 import { createFaultInjectorClusterAccess } from './cluster-faults.ts'
 import { hasCachesOrMirrors, type SimClusterAndWorkloadSpec, SMALL_CLUSTER_SPEC } from './cluster-shape.ts'
 import { checkExpiredKeysDeleted, startExpiryWorkload } from './expiry.ts'
-import { hasHangingDisks, hasSlowLinksInSites } from './faults/bad-environments.ts'
+import { hasSlowLinksInSites } from './faults/bad-environments.ts'
 import { generateElectionStormPlan } from './faults/election-storm.ts'
 import { PromiseSuspended } from './faults/fault-atlas.ts'
 import { generateFaultPlan } from './faults/generate-plan.ts'
@@ -425,9 +425,6 @@ async function live(
     await checkLiveness(cluster)
   }
   nemesis.heal()
-  // The manager would never stop replacing members whose disks hang again and again.
-  if (hasHangingDisks(cluster.diskModel))
-    for (const { disk } of cluster.servers) disk.model = { ...disk.model, slowShare: 0 }
   redis?.onHealed(plan)
   const isWhole = () => nemesis.healed && cluster.isWhole && cluster.slotsRest
   // The manager carries out slot moves one at a time. So allow extra recovery time for each move that was

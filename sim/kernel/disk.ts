@@ -27,7 +27,7 @@ export const SSD_LATENCY_MODEL: DiskLatencyModel = { fsyncUs: [100, 2_000], slow
  */
 export class SimDisk {
   readonly process: SimProcess
-  model: DiskLatencyModel
+  readonly model: DiskLatencyModel
   /** Whether every write fails. */
   full = false
   /** The room that other programs leave, or null if it has never been filled. */

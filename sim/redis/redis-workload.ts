@@ -32,6 +32,12 @@ const DONE_WITHIN_S = 120
  */
 const CLOCK_STEP_US = 2_000
 
+/**
+ * If all disks hang or all links lose packets, the manager needs two replacements to learn that they gain nothing.
+ * A third may begin before the second member has recovered.
+ */
+const FUTILE_DROPS_MAX = 3
+
 /** Draws which servers are proxies: all, none or some of them. */
 export function drawProxyModePredicate(rng: Rng): (server: string) => boolean {
   const share = rng.pick([0, 0.5, 0.5, 1, 1])
@@ -94,7 +100,10 @@ export class RedisWorkload {
     // A chain across sites changes by itself, to put them in order.
     const isCalm = actions.length === 0 && cluster.shape.sites === undefined
     const isSound = !hasHangingDisks(cluster.diskModel) && !hasLossyLinks(cluster.network.model)
-    if (isCalm && isSound && this.#configs !== this.#firstConfigs)
+    const hasChurned = isSound
+      ? this.#configs !== this.#firstConfigs
+      : cluster.chains.some((chain) => cluster.observer.chains.dropCount(chain) > FUTILE_DROPS_MAX)
+    if (isCalm && hasChurned)
       this.#context.fail(
         'ledger-1',
         'no request gets a member dropped or demoted',
