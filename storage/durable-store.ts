@@ -40,6 +40,9 @@ export interface StoreSnapshot {
   close(): void
 }
 
+/** A snapshot whose number of keys is known only to a reader that counts them. */
+export type UncountedSnapshot = Omit<StoreSnapshot, 'keyCount'>
+
 /** A file that keeps its size when data is deleted, until it is compacted. */
 export interface CompactableFile {
   /** The size after the last batch. */

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { createReadStream, fstatSync } from 'node:fs'
 import * as v from 'valibot'
 import {
-  BACKUP_FORMAT_VERSION,
+  BACKUP_FORMAT_WITH_WARNINGS,
   BACKUP_MAGIC_BYTES,
   type BackupBlock,
   type BackupChainHeader,
@@ -59,10 +59,32 @@ async function* withoutFirst(count: number, chunks: AsyncIterable<Buffer>): Asyn
   }
 }
 
-/** Says what a backup lacks, in words that follow its name. Returns null if it is whole. */
-export function describeMissingParts({ znodes, znodesLeftOut }: BackupHeader): string | null {
+/** Says which znodes a backup lacks, in words that follow its name. Returns null if it has all. */
+export function describeMissingParts({ znodes, znodesLeftOut = 0 }: BackupHeader): string | null {
   if (znodes === undefined) return 'has only keys: it lacks the users, settings and znodes'
-  return znodesLeftOut === undefined ? null : `lacks ${znodesLeftOut} znodes that could not be read`
+  return znodesLeftOut === 0 ? null : `lacks ${znodesLeftOut} znodes that could not be read`
+}
+
+/** Lists why the data in a backup may be wrong, each in words that follow its name. */
+export function describeBackupWarnings({
+  isStale,
+  chainsLeftOut = [],
+  unfinishedRestores = [],
+}: BackupHeader): string[] {
+  const warnings: string[] = []
+  if (isStale)
+    warnings.push(
+      'is stale: it may lack acknowledged writes, and may hold writes that were never acknowledged',
+    )
+  if (chainsLeftOut.length > 0)
+    warnings.push(
+      `lacks all keys of ${chainsLeftOut.join(', ')}: no server that answered had a complete copy`,
+    )
+  for (const name of new Set(unfinishedRestores.map(({ backup }) => backup)))
+    warnings.push(
+      `was taken before the restore of ${name} had ended, so it may hold only a part of that data`,
+    )
+  return warnings
 }
 
 export interface BackupSummary {
@@ -184,9 +206,9 @@ class Order {
  */
 function headOf(block: BackupBlock): BackupHeader {
   const { format } = parseJsonBlock(v.object({ format: v.number() }), block)
-  if (format < 1 || format > BACKUP_FORMAT_VERSION)
+  if (format < 1 || format > BACKUP_FORMAT_WITH_WARNINGS)
     throw new BackupDamagedError(
-      `it has format ${format}, and this program reads formats 1 to ${BACKUP_FORMAT_VERSION}`,
+      `it has format ${format}, and this program reads formats 1 to ${BACKUP_FORMAT_WITH_WARNINGS}`,
     )
   return parseJsonBlock(backupHeaderSchema, block)
 }

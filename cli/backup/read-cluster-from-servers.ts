@@ -1,21 +1,23 @@
 import { chainIdsForCount } from '../../coordinator/manager/choose/placement.ts'
-import { recoverChainConfigs } from '../../coordinator/manager/restore/recovery.ts'
+import {
+  recoverChainConfigs,
+  withChainCountCoveringKnownChains,
+} from '../../coordinator/manager/restore/recovery.ts'
 import { newestClusterOptions } from '../../protocol/cluster.ts'
 import { toCoordinatorRecoveryReport } from '../../server/status/report.ts'
-import { surveyServerStatuses } from '../recover/from-servers.ts'
-import type { ClusterTarget } from '../target/target.ts'
+import type { ServerStatusSurvey } from '../recover/from-servers.ts'
 import type { BackupClusterInfo } from './take-backup.ts'
 
 /** Collects what a backup needs to know about the cluster from the data servers, without the coordinators. */
-export async function fetchBackupClusterInfoFromServers(target: ClusterTarget): Promise<BackupClusterInfo> {
-  const { asked, statuses: heard } = await surveyServerStatuses(target)
+export function toBackupClusterInfo({ asked, statuses: heard }: ServerStatusSurvey): BackupClusterInfo {
   const options = newestClusterOptions(heard.flatMap(({ cluster }) => cluster ?? []))
   if (options === null)
     throw new Error(
       `no data server reported its cluster: ${asked.map(({ address, error }) => `${address}: ${error}`).join('; ')}`,
     )
-  const names = chainIdsForCount(options.chainCount)
-  const { configurations } = recoverChainConfigs(names, heard.map(toCoordinatorRecoveryReport))
+  const reports = heard.map(toCoordinatorRecoveryReport)
+  const names = chainIdsForCount(withChainCountCoveringKnownChains(options, reports).chainCount)
+  const { configurations } = recoverChainConfigs(names, reports)
   return {
     options,
     chains: names

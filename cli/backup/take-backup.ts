@@ -1,15 +1,21 @@
 /**
  * Takes a backup. It copies the chains one after another, each as a snapshot at one log position, from one of
- * the chain's serving replicas.
+ * the chain's serving replicas. If no member can confirm that it has all acknowledged writes, the operator may
+ * allow a stale backup, which takes the newest copy that is left.
  */
 
 import type { IncomingMessage } from 'node:http'
+import { isDeepStrictEqual } from 'node:util'
 import type { ClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { servingMembers } from '../../protocol/chain-config.ts'
-import { countSlots, mergeRanges, SLOT_COUNT } from '../../protocol/slots.ts'
+import { mayGoBackToRelease04 } from '../../protocol/release-0-4.ts'
+import { countSlots, mergeRanges, SLOT_COUNT, type SlotRange } from '../../protocol/slots.ts'
+import type { DataServerStatus } from '../../protocol/status.ts'
 import {
+  BACKUP_BUSY_STATUS,
   BACKUP_ERROR_TRAILER,
   BACKUP_FORMAT_VERSION,
+  BACKUP_FORMAT_WITH_WARNINGS,
   type BackupChainHeader,
   BackupDamagedError,
   type BackupHeader,
@@ -20,10 +26,12 @@ import {
   encodeJsonBlock,
   parseJsonBlock,
   readBlocks,
+  type UnfinishedRestore,
 } from '../../server/backup/format.ts'
 import { httpFailureText, httpGet } from '../../transport/http-get.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import { BackupWriteError, BackupWriter } from './backup-writer.ts'
+import { assignSlots, type BackupSource, listStaleSources } from './stale-copies.ts'
 import type { ZnodeBackup } from './znode-backup.ts'
 
 /** A server that sends nothing for this long counts as failed. */
@@ -32,20 +40,29 @@ const TRIES = 5
 /** Pause before the second try. Each further pause is twice as long. */
 const PAUSE_MS = 100
 
-/** A backup restarts if slots move between chains meanwhile, but at most this many times. */
-const MOVES_MAX = 20
+/** A backup restarts if the cluster changes meanwhile, but at most this many times. */
+const RESTARTS_MAX = 20
 
-class SlotsMovedError extends Error {}
+/** Slots have moved between chains, or a restore has begun. */
+class ClusterChangedError extends Error {}
+/** No member of a chain has confirmed that it has all acknowledged writes. */
+export class UnconfirmedError extends Error {}
+/** A server has too many backups running. */
+class BusyError extends Error {}
 /** No server of the cluster can or may do what was asked, so another try is useless. */
 class RefusedError extends Error {}
 
-interface TakeOptions {
+export interface TakeOptions {
   /** The header `authorization` for data servers that ask for one. */
   readonly authorization?: string | null
   /** Default: null, no TLS. */
   readonly tls?: TlsOptions | null
   /** The coordinators' znodes. Default: null, the backup has none. */
   readonly znodes?: ZnodeBackup | null
+  /** Reads which restores into the cluster have not ended. Default: none are known. */
+  readonly readRestores?: () => Promise<readonly UnfinishedRestore[]>
+  /** Allows a stale backup. It returns the statuses of all data servers that answer. */
+  readonly findSurvivors?: () => Promise<readonly DataServerStatus[]>
   readonly told?: BackupProgressCallbacks
 }
 
@@ -58,7 +75,7 @@ export interface BackupProgressCallbacks {
 
 /** The facts about the cluster that a backup needs. */
 export interface BackupClusterInfo {
-  readonly options: Pick<ClusterMetadata['options'], 'clusterId'>
+  readonly options: Pick<ClusterMetadata['options'], 'clusterId' | 'protocolVersion'>
   readonly chains: readonly Pick<ClusterMetadata['chains'][number], 'chain' | 'config'>[]
   readonly servers: ReadonlyMap<string, { readonly host: string; readonly httpPort: number }>
 }
@@ -84,12 +101,16 @@ export async function takeBackup(
   options: TakeOptions = {},
 ): Promise<BackupResult> {
   const writer = new BackupWriter(path)
+  let survivors: readonly DataServerStatus[] | null = null
   try {
     for (let tries = 1; ; tries++) {
       try {
-        return { path, ...(await takeOnce(writer, look, options)) }
+        return { path, ...(await takeOnce(writer, look, options, survivors)) }
       } catch (error) {
-        if (!(error instanceof SlotsMovedError) || tries === MOVES_MAX) throw error
+        // The first block of the file says whether it is stale, so a stale backup begins anew.
+        if (error instanceof UnconfirmedError && options.findSurvivors !== undefined)
+          survivors = await options.findSurvivors()
+        else if (!(error instanceof ClusterChangedError) || tries >= RESTARTS_MAX) throw error
         options.told?.onTrouble?.(error.message)
       }
     }
@@ -98,39 +119,70 @@ export async function takeBackup(
   }
 }
 
+/** @param survivors - the servers that a stale backup may copy. Null if the backup must be confirmed. */
 async function takeOnce(
   writer: BackupWriter,
   look: () => Promise<BackupClusterInfo>,
-  { authorization = null, tls = null, znodes = null, told = {} }: TakeOptions,
+  { authorization = null, tls = null, znodes = null, readRestores = async () => [], told = {} }: TakeOptions,
+  survivors: readonly DataServerStatus[] | null,
 ): Promise<Omit<BackupResult, 'path'>> {
   const metadata = await look()
-  const chains = metadata.chains.map(({ chain }) => chain)
-  if (chains.length === 0) throw new Error('the cluster has no chains yet: there is nothing to back up')
+  const all = metadata.chains.map(({ chain }) => chain)
+  if (all.length === 0) throw new Error('the cluster has no chains yet: there is nothing to back up')
+  const chains = all.filter((chain) => survivors === null || listStaleSources(survivors, chain).length > 0)
+  if (chains.length === 0)
+    throw new Error(`no server that answers has a complete copy of ${all.join(' or ')}`)
+  const chainsLeftOut = all.filter((chain) => !chains.includes(chain))
+  const restores = await readRestores()
   const { clusterId } = metadata.options
-  const head: BackupHeader = {
+  const head = guardAgainstOlderReaders(metadata, {
     format: BACKUP_FORMAT_VERSION,
     clusterId,
     begunAt: new Date().toISOString(),
     chains,
     ...(znodes !== null && { znodes: znodes.count }),
     ...(znodes !== null && znodes.refused.length > 0 && { znodesLeftOut: znodes.refused.length }),
-  }
+    ...(survivors !== null && { isStale: true, chainsLeftOut }),
+    ...(restores.length > 0 && { unfinishedRestores: [...restores] }),
+  })
   writer.begin(head)
   for (const block of znodes?.blocks ?? []) writer.write(encodeJsonBlock('znodes', block))
   const heads: BackupChainHeader[] = []
-  for (const chain of chains)
-    heads.push(await copyChain(writer, { chain, clusterId, look, authorization, tls, told }))
-  checkSlots(heads)
+  for (const chain of chains) {
+    const copy = { chain, clusterId, look, authorization, tls, told }
+    writer.beginChain()
+    heads.push(
+      await (survivors === null ? copyChain(writer, copy, TRIES) : copyWhatIsLeft(writer, copy, survivors)),
+    )
+  }
+  checkSlots(
+    heads,
+    chainsLeftOut.flatMap((chain) => assignSlots(metadata.chains).get(chain) ?? []),
+  )
+  // The loss of the coordinators at this point must not cost a backup that is complete.
+  if (restores.length === 0 && (await readRestores().catch(() => [])).length > 0)
+    throw new ClusterChangedError('a restore has begun while the chains were copied')
   const end = await writer.finish()
   return { head, bytes: writer.bytes, chains: heads, znodes: znodes?.count ?? 0, end }
 }
 
+/**
+ * Keeps 0.4.0, which ignores unknown fields, from taking a backup with warnings for a whole one. While the
+ * cluster may go back, 0.4.0 must be able to restore it. Any `znodesLeftOut` then makes it count as incomplete.
+ */
+function guardAgainstOlderReaders({ options }: BackupClusterInfo, head: BackupHeader): BackupHeader {
+  if (!head.isStale && head.unfinishedRestores === undefined) return head
+  return mayGoBackToRelease04(options)
+    ? { znodesLeftOut: 0, ...head }
+    : { ...head, format: BACKUP_FORMAT_WITH_WARNINGS }
+}
+
 /** @throws if slots moved between two chains during the backup, so that keys may be missing or duplicated. */
-function checkSlots(heads: readonly BackupChainHeader[]): void {
+function checkSlots(heads: readonly BackupChainHeader[], leftOut: readonly SlotRange[]): void {
   if (heads.some(({ slots }) => slots === undefined)) return
-  const all = heads.flatMap(({ slots = [] }) => slots)
+  const all = [...heads.flatMap(({ slots = [] }) => slots), ...leftOut]
   if (countSlots(all) !== SLOT_COUNT || countSlots(mergeRanges(all)) !== SLOT_COUNT)
-    throw new SlotsMovedError('slots were moved between chains while they were copied')
+    throw new ClusterChangedError('slots were moved between chains while they were copied')
 }
 
 interface Copy {
@@ -142,55 +194,105 @@ interface Copy {
   readonly told: BackupProgressCallbacks
 }
 
-async function copyChain(writer: BackupWriter, copy: Copy): Promise<BackupChainHeader> {
-  const { chain, look, told } = copy
-  writer.beginChain()
-  let problem = 'none of its members is serving'
-  for (let tries = 0; tries < TRIES; tries++) {
-    if (tries > 0) await new Promise((resolve) => setTimeout(resolve, PAUSE_MS * 2 ** (tries - 1)))
+/**
+ * Copies a chain from a member that confirms that it has all acknowledged writes.
+ * @param unavailableMax - the number of tries after which an unavailable chain is given up.
+ */
+async function copyChain(
+  writer: BackupWriter,
+  copy: Copy,
+  unavailableMax: number,
+): Promise<BackupChainHeader> {
+  const { chain, look } = copy
+  for (let tries = 1; ; tries++) {
     const metadata = await look()
-    if (!metadata.chains.some((one) => one.chain === chain)) throw new SlotsMovedError(`${chain} was removed`)
-    for (const server of listBackupSourceServers(metadata, chain)) {
-      try {
-        return await copyFrom(writer, server, copy)
-      } catch (error) {
-        if (error instanceof RefusedError || error instanceof BackupWriteError) throw error
-        problem = `${server.name}: ${(error as Error).message.trim()}`
-        told.onTrouble?.(`${chain} from ${problem}`)
-        writer.rewind()
-      }
-    }
+    if (!metadata.chains.some((one) => one.chain === chain))
+      throw new ClusterChangedError(`${chain} was removed`)
+    const outcome = await copyFromAny(writer, listBackupSourceServers(metadata, chain), copy, null)
+    if (outcome.type === 'copied') return outcome.head
+    if (outcome.type === 'unavailable' && tries >= unavailableMax) throw new UnconfirmedError(outcome.message)
+    if (tries === TRIES) throw new Error(outcome.message)
+    await new Promise((resolve) => setTimeout(resolve, PAUSE_MS * 2 ** (tries - 1)))
   }
-  throw new Error(`${chain} could not be copied. Last attempt: ${problem}`)
 }
 
-interface Source {
-  readonly name: string
-  readonly host: string
-  readonly httpPort: number
+/** Copies one chain of a stale backup. A chain that can still confirm its copy does so. */
+async function copyWhatIsLeft(
+  writer: BackupWriter,
+  copy: Copy,
+  survivors: readonly DataServerStatus[],
+): Promise<BackupChainHeader> {
+  const confirmed = await copyChain(writer, copy, 1).catch((error: unknown) => {
+    if (error instanceof UnconfirmedError) return null
+    throw error
+  })
+  const slots = assignSlots((await copy.look()).chains).get(copy.chain) ?? []
+  // A member that has not heard of the end of a slot move leaves out the keys that it has taken over.
+  if (confirmed !== null && isDeepStrictEqual(mergeRanges(confirmed.slots ?? []), slots)) return confirmed
+  writer.rewind()
+  const outcome = await copyFromAny(writer, listStaleSources(survivors, copy.chain), copy, slots)
+  if (outcome.type !== 'copied') throw new Error(outcome.message)
+  return outcome.head
+}
+
+type CopyOutcome =
+  | { readonly type: 'copied'; readonly head: BackupChainHeader }
+  /** Every server has refused, or cannot be reached. */
+  | { readonly type: 'unavailable'; readonly message: string }
+  /** A server was only busy, or its copy broke off. That is no reason for a stale backup. */
+  | { readonly type: 'failed'; readonly message: string }
+
+/** Asks each source once. @param staleSlots - the slots of a stale copy, or null for a confirmed one. */
+async function copyFromAny(
+  writer: BackupWriter,
+  sources: readonly BackupSource[],
+  copy: Copy,
+  staleSlots: readonly SlotRange[] | null,
+): Promise<CopyOutcome> {
+  const { chain, told } = copy
+  const stale = staleSlots === null ? '' : `&stale-slots=${JSON.stringify(staleSlots)}`
+  const path = `/backup?chain=${encodeURIComponent(chain)}&format=${BACKUP_FORMAT_VERSION}${stale}`
+  let type: CopyOutcome['type'] = 'unavailable'
+  let problem = 'none of its members is serving'
+  for (const source of sources) {
+    try {
+      const response = await httpRequestToDataServer(source, path, copy)
+      type = 'failed'
+      return { type: 'copied', head: await copyFrom(writer, response, copy) }
+    } catch (error) {
+      if (error instanceof RefusedError || error instanceof BackupWriteError) throw error
+      if (error instanceof BusyError) type = 'failed'
+      problem = `${source.name}: ${(error as Error).message.trim()}`
+      told.onTrouble?.(`${chain} from ${problem}`)
+      writer.rewind()
+    }
+  }
+  return { type, message: `${chain} could not be copied. Last attempt: ${problem}` }
 }
 
 /**
  * Lists the servers from which a chain can be copied. The tail comes first, because writes reach the tail
  * last, so no other member waits for it.
  */
-export function listBackupSourceServers({ chains, servers }: BackupClusterInfo, chain: string): Source[] {
+export function listBackupSourceServers(
+  { chains, servers }: BackupClusterInfo,
+  chain: string,
+): BackupSource[] {
   const config = chains.find((found) => found.chain === chain)?.config ?? null
   const members = config === null ? [] : servingMembers(config).toReversed()
-  return members.flatMap(({ server }): Source[] => {
+  return members.flatMap(({ server }): BackupSource[] => {
     const registration = servers.get(server)
     if (registration === undefined || registration.httpPort === 0) return []
     return [{ name: server, host: registration.host, httpPort: registration.httpPort }]
   })
 }
 
-async function copyFrom(writer: BackupWriter, source: Source, copy: Copy): Promise<BackupChainHeader> {
+async function copyFrom(
+  writer: BackupWriter,
+  response: IncomingMessage,
+  copy: Copy,
+): Promise<BackupChainHeader> {
   const { chain, clusterId, told } = copy
-  const response = await httpRequestToDataServer(
-    source,
-    `/backup?chain=${encodeURIComponent(chain)}&format=${BACKUP_FORMAT_VERSION}`,
-    copy,
-  )
   let head: BackupChainHeader | null = null
   let [items, keys] = [0, 0]
   for await (const block of readBlocks(response)) {
@@ -220,7 +322,7 @@ async function copyFrom(writer: BackupWriter, source: Source, copy: Copy): Promi
 
 /** @throws if the server refuses. The message is the server's reason. */
 export async function httpRequestToDataServer(
-  { host, httpPort: port }: Omit<Source, 'name'>,
+  { host, httpPort: port }: Omit<BackupSource, 'name'>,
   path: string,
   { authorization, tls }: Pick<Copy, 'authorization' | 'tls'>,
 ): Promise<IncomingMessage> {
@@ -232,5 +334,6 @@ export async function httpRequestToDataServer(
   if (response.statusCode === 200) return response
   let text = ''
   for await (const chunk of response.setEncoding('utf8')) text += chunk
+  if (response.statusCode === BACKUP_BUSY_STATUS) throw new BusyError(text)
   throw [403, 501].includes(response.statusCode ?? 0) ? new RefusedError(text.trim()) : new Error(text)
 }

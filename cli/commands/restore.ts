@@ -1,7 +1,21 @@
 import type { InferredOptionTypes } from 'yargs'
+import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import type { Client } from '../../client/index.ts'
-import { parseJsonBlock, type SavedZnode, savedZnodesSchema } from '../../server/backup/format.ts'
-import { type BackupInput, countBackupKeys, describeMissingParts, openBackup } from '../backup/backup-file.ts'
+import { readClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
+import {
+  decodeItemBlock,
+  parseJsonBlock,
+  type RestorePart,
+  type SavedZnode,
+  savedZnodesSchema,
+} from '../../server/backup/format.ts'
+import {
+  type BackupInput,
+  countBackupKeys,
+  describeBackupWarnings,
+  describeMissingParts,
+  openBackup,
+} from '../backup/backup-file.ts'
 import { restoreBackup } from '../backup/restore-backup.ts'
 import {
   raiseFencingTokens,
@@ -10,6 +24,13 @@ import {
   restoreUsers,
   type SavedTree,
 } from '../backup/restore-tree.ts'
+import {
+  describeUnfinishedRestores,
+  optionsToContinue,
+  readUnfinishedRestores,
+  recordRestore,
+} from '../backup/unfinished-restores.ts'
+import { repeatUntilAnswered } from '../backup/znode-backup.ts'
 import { completeTargetWithDataServers } from '../cluster/server-statuses.ts'
 import { defineCommand } from '../command.ts'
 import { znodeCommandOptions } from '../coordinators/znodes.ts'
@@ -18,7 +39,7 @@ import { parseWholeNumber } from '../options/parse-values.ts'
 import { recordsInFlightOption } from '../options/shared-options.ts'
 import { refuseOptionsIfGiven } from '../options/unused-options.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
-import { printToStderr } from '../output/print.ts'
+import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
 import { ProgressIndicator } from '../records/progress.ts'
 import { announceAction } from '../target/announce-action.ts'
 import {
@@ -26,7 +47,7 @@ import {
   withDiscoveredCoordinatorSession,
 } from '../target/connect-coordinators.ts'
 import { withStoreClientForTarget } from '../target/connect-store.ts'
-import { resolveClusterTarget } from '../target/target.ts'
+import { type ClusterTarget, resolveClusterTarget } from '../target/target.ts'
 import { verifyWithProgress } from './backup/verify.ts'
 
 const options = {
@@ -46,6 +67,21 @@ const positionals = {
 
 type Arguments = InferredOptionTypes<typeof options & typeof positionals>
 
+/** One run of the command, after it has verified the backup. */
+interface Restore {
+  readonly args: Arguments & { readonly outstandingMax: number }
+  readonly target: ClusterTarget
+  readonly backup: BackupInput
+  readonly saved: SavedTree
+  /** The parts that are left, in order. It is null until the first one begins. */
+  partsLeft: readonly RestorePart[] | null
+}
+
+interface Step {
+  readonly part: RestorePart
+  run(): Promise<void>
+}
+
 export const restoreCommand = defineCommand({
   command: 'restore <file>',
   describe: 'Restore the keys, users, settings and znodes of a backup into an empty cluster',
@@ -61,6 +97,7 @@ export const restoreCommand = defineCommand({
     'Keys, values and expiry times are restored unchanged; keys that have expired since are left out. Versions are new: they count the writes of a',
     'chain. Users, grants and settings become those of the backup, but the user who runs this command keeps the present login. Settings that',
     'the cluster cannot meet are named. Fencing tokens are raised to the clock of this machine. Once the command has begun, it waits for a cluster that is slow or down.',
+    '`catenary health` reports a restore until it has ended.',
   ].join(' '),
   handler: async (args) => {
     if (args.tree) refuseOptionsIfGiven(['outstanding', 'prefix'], 'is for keys, and --tree restores znodes')
@@ -72,44 +109,136 @@ export const restoreCommand = defineCommand({
       args.tree && '--tree',
       args.overwrite && '--overwrite',
     ]
+    let restore: Restore | null = null
+    void explainInterrupt(() => describeProgress(restore?.partsLeft ?? null))
     await announceAction(args, ['restore', ...flags.filter(Boolean), args.file].join(' '))
     const backup = await openBackup(args.file, { isReadTwice: !args.tree })
-    const saved = await verify(backup)
-    const restoreKeys = async (before = async () => {}) =>
-      withStoreClientForTarget(await completeTargetWithDataServers(target), async (client) => {
-        if (!args.overwrite) await checkEmpty(client, args.prefix ?? '')
-        await before()
-        await storeKeys(client, backup, { ...args, outstandingMax })
-      })
-    if (args.prefix !== undefined && !args.tree) return restoreKeys()
-
-    const missing = describeMissingParts(saved.head)
-    if (args.tree && saved.head.znodes === undefined) throw new Error(`${backup.name} ${missing}`)
-    if (missing !== null) printToStderr(`warning: ${backup.name} ${missing}`)
-    await withDiscoveredCoordinatorSession({ ...args, endless: true }, async (session, found) => {
-      // The tokens come first, and the users last. So an application that is already trying to log in gets in
-      // only when all is there.
-      const raise = () => raiseFencingTokens(session, saved)
-      await (args.tree ? raise() : restoreKeys(raise))
-      if (saved.head.znodes === undefined) return
-      const replaces = args.overwrite || !args.tree
-      try {
-        await restoreApplicationZnodes(session, saved, args.overwrite)
-        if (replaces) await restoreSettings(session, saved, found)
-        await restoreUsers(session, saved, found, replaces)
-      } catch (error) {
-        throw unfinished(error, args.tree ? 'the same options' : '--tree --overwrite')
-      }
-    })
+    const saved = await verify(backup, args.prefix ?? '')
+    for (const warning of describeBackupWarnings(saved.head))
+      printToStderr(`warning: ${backup.name} ${warning}`)
+    restore = { args: { ...args, outstandingMax }, target, backup, saved, partsLeft: null }
+    try {
+      await (args.prefix === undefined || args.tree ? restoreWithTree(restore) : restorePrefix(restore))
+    } catch (cause) {
+      if (!restore.partsLeft?.length) throw cause
+      throw new Error(`${(cause as Error).message}\n${describeProgress(restore.partsLeft)}`, { cause })
+    }
   },
 })
 
-async function verify(backup: BackupInput): Promise<SavedTree> {
+async function restoreWithTree(restore: Restore): Promise<void> {
+  const { args, backup, saved } = restore
+  const missing = describeMissingParts(saved.head)
+  if (args.tree && saved.head.znodes === undefined) throw new Error(`${backup.name} ${missing}`)
+  if (missing !== null) printToStderr(`warning: ${backup.name} ${missing}`)
+  await withDiscoveredCoordinatorSession({ ...args, endless: true }, async (session, found) => {
+    await warnOfUnfinishedRestores(session)
+    const replaces = args.overwrite || !args.tree
+    const treeStep: Step = {
+      part: { type: 'tree', replaces },
+      async run() {
+        await restoreApplicationZnodes(session, saved, args.overwrite)
+        if (replaces) await restoreSettings(session, saved, found)
+        await restoreUsers(session, saved, found, replaces)
+      },
+    }
+    // The tokens come first, and the users last. So an application that is already trying to log in gets in
+    // only when all is there.
+    const run = async (...first: Step[]) => {
+      await raiseFencingTokens(session, saved)
+      await runSteps(restore, session, saved.head.znodes === undefined ? first : [...first, treeStep])
+    }
+    await (args.tree ? run() : withKeysStep(restore, run))
+  })
+}
+
+/** Restores only keys. That also works without the coordinators, and for a user who is no admin. */
+function restorePrefix(restore: Restore): Promise<void> {
+  return withKeysStep(restore, async (step) => {
+    try {
+      await withDiscoveredCoordinatorSession({ ...restore.args, endless: true }, async (session) => {
+        await readClusterMetadata(session) // fails if the coordinators have no cluster, or hide it from us
+        await warnOfUnfinishedRestores(session)
+        await runSteps(restore, session, [step])
+      })
+    } catch (error) {
+      if (restore.partsLeft !== null) throw error
+      printToStderr(`warning: \`catenary health\` will not know of this restore: ${(error as Error).message}`)
+      await runSteps(restore, null, [step])
+    }
+  })
+}
+
+/** Connects to the store, checks that the keys may be restored, and gives `work` the step that does so. */
+async function withKeysStep(
+  { args, target, backup }: Restore,
+  work: (step: Step) => Promise<void>,
+): Promise<void> {
+  await withStoreClientForTarget(await completeTargetWithDataServers(target), async (client) => {
+    if (!args.overwrite) await checkEmpty(client, args.prefix ?? '')
+    await work({
+      part: { type: 'keys', prefix: args.prefix ?? null },
+      run: () => storeKeys(client, backup, args),
+    })
+  })
+}
+
+/** Records all steps before the first one runs, so that no moment between two steps looks like the end. */
+async function runSteps(
+  restore: Restore,
+  session: CoordinatorClient | null,
+  steps: readonly Step[],
+): Promise<void> {
+  const { begunAt: takenAt, unfinishedRestores } = restore.saved.head
+  restore.partsLeft = steps.map(({ part }) => part)
+  const recorded = []
+  for (const { part, run } of steps) {
+    const record = { backup: restore.backup.name, takenAt, part }
+    recorded.push({ run, finish: session && (await recordRestore(session, record, unfinishedRestores)) })
+  }
+  for (const { run, finish } of recorded) {
+    await run()
+    await finish?.()
+    restore.partsLeft = restore.partsLeft.slice(1)
+  }
+}
+
+async function warnOfUnfinishedRestores(session: CoordinatorClient): Promise<void> {
+  const restores = await repeatUntilAnswered(() => readUnfinishedRestores(session))
+  for (const message of describeUnfinishedRestores(restores)) printToStderr(`note: ${message}`)
+}
+
+function describeProgress(partsLeft: Restore['partsLeft']): string {
+  if (partsLeft === null) return 'Nothing was restored'
+  const [next] = partsLeft
+  if (next === undefined) return 'The restore had already ended'
+  return `Part of the backup is restored; to continue, restore again with ${optionsToContinue(next)}`
+}
+
+/** Ends the process at Ctrl-C or SIGTERM, with a message. */
+async function explainInterrupt(describe: () => string): Promise<void> {
+  const signal = await waitForInterrupt()
+  // This runs after the progress bar has erased its line.
+  process.once('exit', () => {
+    printToStderr(`catenary: the restore was interrupted. ${describe()}`)
+    // An ordinary exit would wait for a read from a named pipe.
+    process.removeAllListeners(signal).kill(process.pid, signal)
+  })
+  exitWithSignalStatus(signal)
+}
+
+/** @throws if the backup is damaged, or has no key with the prefix. */
+async function verify(backup: BackupInput, prefix: string): Promise<SavedTree> {
   const znodes: SavedZnode[] = []
+  const start = Buffer.from(prefix).toString('latin1')
+  let hasPrefix = prefix === ''
   const { chains, head } = await verifyWithProgress(backup, async (block) => {
     if (block.type === 'znodes') znodes.push(...parseJsonBlock(savedZnodesSchema, block))
+    if (block.type === 'items')
+      hasPrefix ||= [...decodeItemBlock(block.payload)].some(({ key }) => key.startsWith(start))
   })
   printToStderr(`${backup.name} is intact: ${countBackupKeys(chains)} keys, ${znodes.length} znodes`)
+  if (!hasPrefix) throw new Error(`${backup.name} has no key with the prefix ${JSON.stringify(prefix)}`)
   return { head, znodes }
 }
 
@@ -128,7 +257,7 @@ async function checkEmpty(client: Client, prefix: string): Promise<void> {
 async function storeKeys(
   client: Client,
   backup: BackupInput,
-  { prefix = '', overwrite, outstandingMax }: Arguments & { readonly outstandingMax: number },
+  { prefix = '', overwrite, outstandingMax }: Restore['args'],
 ): Promise<void> {
   const progress = new ProgressIndicator('restoring', backup.bytes)
   const { stored, expired } = await restoreBackup(backup, client, {
@@ -136,18 +265,6 @@ async function storeKeys(
     overwrite,
     outstandingMax,
     progress,
-  })
-    .catch((error: unknown) => {
-      throw unfinished(error, '--overwrite')
-    })
-    .finally(progress.stop)
-  if (prefix !== '' && stored + expired === 0)
-    throw new Error(`${backup.name} has no key with the prefix ${JSON.stringify(prefix)}`)
+  }).finally(progress.stop)
   printToStderr(`restored ${stored} keys${expired > 0 ? `; ${expired} had expired` : ''}`)
 }
-
-const unfinished = (cause: unknown, flags: string): Error =>
-  new Error(
-    `${(cause as Error).message}\nPart of the backup is restored; to continue, restore again with ${flags}`,
-    { cause },
-  )

@@ -19,6 +19,7 @@ import { readRefusedClones } from '../../runtime/clone-znodes.ts'
 import { clusterCaFingerprint } from '../../transport/ca-fingerprint.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
+import { readUnfinishedRestores } from '../backup/unfinished-restores.ts'
 import { collectReportedChains, statusesOfAnsweringServers } from '../cluster/cluster-status.ts'
 import { fetchServerStatuses, isPermanentError } from '../cluster/server-statuses.ts'
 import { readEnsembleConfig } from '../coordinators/ensemble-members.ts'
@@ -58,6 +59,7 @@ export async function collectClusterState(given: ClusterTarget): Promise<Collect
   const hasLeader = coordinators.some(({ serves }) => serves)
   const read = async (client: CoordinatorClient) => ({
     metadata: await readClusterMetadata(client),
+    restores: await readUnfinishedRestores(client),
     clones: await readRefusedClones(client),
     nodes: await readClusterNodes(client).catch(() => []), // Apache ZooKeeper may list no members
   })

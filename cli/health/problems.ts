@@ -8,6 +8,8 @@ import type { CoordinatorProbeResult } from '../../launcher/coordinator-probe.ts
 import { parseHostPort } from '../../protocol/address.ts'
 import { CLOCK_OFFSET_MS_MAX } from '../../protocol/health.ts'
 import type { RefusedClone } from '../../runtime/clone-znodes.ts'
+import type { UnfinishedRestore } from '../../server/backup/format.ts'
+import { describeUnfinishedRestores } from '../backup/unfinished-restores.ts'
 import {
   listClusterAlarms,
   newestChainStatusNotes,
@@ -46,6 +48,8 @@ export interface CollectedClusterState {
   readonly nodes?: readonly ClusterNode[]
   /** Absent if they could not be read from the coordinators. */
   readonly clones?: readonly RefusedClone[]
+  /** The restores that have not ended. Absent if they could not be read from the coordinators. */
+  readonly restores?: readonly UnfinishedRestore[]
   /** The given addresses at which another cluster answers. Absent if there are none. */
   readonly foreignAddresses?: readonly string[]
   /** Settings and registrations. Absent if they could not be read from the coordinators. */
@@ -112,6 +116,7 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
       lacksMembers(chain) && !isExplained(chain) ? shortageProblem(chain, shortageNoteOf(chain)?.reason) : [],
     ),
     ...(isOnOneMachine(findings) ? [] : describeSharedMachines(findings)),
+    ...describeUnfinishedRestores(findings.restores ?? []),
     ...cloneProblems(findings),
     ...clockProblems(findings),
     ...listClusterAlarms(chains, servers).filter((alarm) => !cutOff.includes(alarm)),

@@ -1,23 +1,29 @@
 /**
  * `GET /backup?chain=c0&format=3` streams a chain's whole state at one seq, while the server keeps serving.
  * It begins with a strong read, so that state has every write that was acknowledged before the request.
+ *
+ * A request with `&stale-slots=[[0,16383]]` gets a stale backup of these slots instead: whatever this server has
+ * in its store and its log, even if it is no member. The caller names the slots, because this server's
+ * configuration may be old.
  */
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { DamagedRowError, type StoredItem } from '../../chain/store/clean-store.ts'
 import { asChainId, asKey, type ChainId } from '../../protocol/ids.ts'
+import { parseJsonWithSchema, slotRangesSchema } from '../../protocol/json.ts'
 import { GREATEST_KEY } from '../../protocol/limits.ts'
 import { supportsFeature, unsupportedFeatureMessage } from '../../protocol/replication.ts'
-import { sumOverSlots } from '../../protocol/slots.ts'
+import { mergeRanges, type SlotRange, sumOverSlots } from '../../protocol/slots.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { RouteHandler } from '../../runtime/http/listener.ts'
 import type { Logger } from '../../runtime/logger.ts'
-import type { StoreSnapshot } from '../../storage/durable-store.ts'
+import type { UncountedSnapshot } from '../../storage/durable-store.ts'
 import type { DataServer } from '../data-server.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
 import { createHttpProcessingHeartbeat, measureSlotSizes } from '../status/slot-usage.ts'
 import {
+  BACKUP_BUSY_STATUS,
   BACKUP_ERROR_TRAILER,
   BACKUP_FORMAT_VERSION,
   type BackupChainHeader,
@@ -26,6 +32,9 @@ import {
   ITEM_BLOCK_TARGET_BYTES,
 } from './format.ts'
 import { itemsToBackUp } from './saved-items.ts'
+import { withLogEntries } from './with-log-entries.ts'
+
+type HeaderWithSlots = BackupChainHeader & { readonly slots: readonly SlotRange[] }
 
 /**
  * Most backups that may run at the same time. Each keeps the old values of the keys that change meanwhile.
@@ -58,12 +67,19 @@ export function backupRoute(options: {
     if (!supportsFeature(server.view.protocol, 'backup'))
       return refuse(501, unsupportedFeatureMessage('backup'))
     const name = query.get('chain') ?? ''
-    if (running >= BACKUPS_MAX) return refuse(503, `${running} backups are being taken here; try again later`)
-    const unsure = await catchUp(server, asChainId(name)).catch((error: Error) => error.message)
-    if (unsure !== null) return refuse(503, unsure)
-    const found = tryBegin(server, options.clusterId, name)
+    const staleText = query.get('stale-slots')
+    const staleSlots = staleText === null ? null : parseJsonWithSchema(slotRangesSchema, staleText)
+    if (staleText !== null && staleSlots === null)
+      return refuse(400, 'stale-slots must list ranges of slots, such as [[0,16383]]')
+    if (running >= BACKUPS_MAX)
+      return refuse(BACKUP_BUSY_STATUS, `${running} backups are being taken here; try again later`)
+    if (staleSlots === null) {
+      const unsure = await catchUp(server, asChainId(name)).catch((error: Error) => error.message)
+      if (unsure !== null) return refuse(503, unsure)
+    }
+    const found = tryBegin(server, options.clusterId, name, staleSlots && mergeRanges(staleSlots))
     if (typeof found === 'string') return refuse(503, found)
-    const { head, snapshot, holdsForeign } = found
+    const { head, snapshot, mustCountKeys } = found
     const begunMs = performance.now()
     const lastFinding = () => server.hosted(asChainId(name))?.store.scrubProgress?.copiesFrom
     const findingAtStart = lastFinding()
@@ -74,7 +90,7 @@ export function backupRoute(options: {
         server.hosted(asChainId(name))?.status.lostRows
       )
         await readWithoutSending(response, head, snapshot)
-      const keys = holdsForeign
+      const keys = mustCountKeys
         ? sumOverSlots(
             head.slots,
             (await measureSlotSizes(snapshot, createHttpProcessingHeartbeat(response))).keys,
@@ -147,6 +163,13 @@ function findSource(server: DataServer, chain: ChainId): ReplicaHost | string {
   return hosted.isHandingOver ? `${chain} is handing slots over; try again` : hosted
 }
 
+/** Returns this server's replica of a chain if it is a complete copy of any age, or the reason why it is not. */
+function findStaleSource(server: DataServer, chain: ChainId): ReplicaHost | string {
+  const hosted = server.hosted(chain)
+  const isComplete = hosted !== null && hosted.held !== null && !hosted.store.isReceivingSnapshot
+  return isComplete ? hosted : `${server.id} has no complete copy of the chain "${chain}"`
+}
+
 /** Like `begin`, but also refuses if the server is stopping and has closed its stores. */
 function tryBegin(...of: Parameters<typeof begin>): ReturnType<typeof begin> {
   try {
@@ -161,14 +184,18 @@ function begin(
   server: DataServer,
   clusterId: string,
   name: string,
-): { head: Required<BackupChainHeader>; snapshot: StoreSnapshot; holdsForeign: boolean } | string {
-  const hosted = findSource(server, asChainId(name))
+  staleSlots: readonly SlotRange[] | null,
+): { head: HeaderWithSlots; snapshot: UncountedSnapshot; mustCountKeys: boolean } | string {
+  const isStale = staleSlots !== null
+  const hosted = (isStale ? findStaleSource : findSource)(server, asChainId(name))
   if (typeof hosted === 'string') return hosted
   const { holdsForeign = false } = hosted.status
-  const snapshot = hosted.store.openSnapshot()
-  if (snapshot === null) return `the store of ${server.id} cannot be copied while it serves`
+  const entries = isStale ? [...(hosted.uncommittedEntries?.() ?? [])] : []
+  const stored = hosted.store.openSnapshot()
+  if (stored === null) return `the store of ${server.id} cannot be copied while it serves`
+  const snapshot = isStale ? withLogEntries(stored, entries) : stored
   const { epoch, seq } = snapshot.applied
-  const slots = hosted.config?.slots ?? []
+  const slots = staleSlots ?? hosted.config?.slots ?? []
   return {
     head: {
       chain: name,
@@ -176,12 +203,13 @@ function begin(
       server: server.id,
       epoch,
       seq,
-      keys: snapshot.keyCount,
+      keys: stored.keyCount,
       slots,
       format: BACKUP_FORMAT_VERSION,
+      ...(isStale && { isStale }),
     },
     snapshot,
-    holdsForeign,
+    mustCountKeys: holdsForeign || isStale,
   }
 }
 
@@ -191,8 +219,8 @@ function begin(
  */
 async function stream(
   response: ServerResponse,
-  head: Required<BackupChainHeader>,
-  snapshot: StoreSnapshot,
+  head: HeaderWithSlots,
+  snapshot: UncountedSnapshot,
 ): Promise<number> {
   const gone = new AbortController()
   response.once('close', () => gone.abort(new Error('the reader has disconnected')))
@@ -222,8 +250,8 @@ async function stream(
  */
 async function readWithoutSending(
   response: ServerResponse,
-  { slots }: Required<BackupChainHeader>,
-  snapshot: StoreSnapshot,
+  { slots }: HeaderWithSlots,
+  snapshot: UncountedSnapshot,
 ): Promise<void> {
   const heartbeat = createHttpProcessingHeartbeat(response)
   const source = itemsToBackUp(snapshot, slots)

@@ -36,24 +36,53 @@ import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 
 export const BACKUP_MAGIC_BYTES = Buffer.from('CTNRYBK1', 'latin1')
 export const BACKUP_FORMAT_VERSION = 3
+/**
+ * The format of a file that is stale, or was taken during a restore. Its blocks are those of format 3. The
+ * number keeps releases that would overlook these warnings from reading it.
+ */
+export const BACKUP_FORMAT_WITH_WARNINGS = 4
+/** The HTTP status of a server that has too many backups running. */
+export const BACKUP_BUSY_STATUS = 429
 /** The HTTP trailer in which a server says why it has ended a chain early. Its text is URL-encoded. */
 export const BACKUP_ERROR_TRAILER = 'catenary-error'
 
 const BLOCK_TYPES = ['head', 'chain', 'items', 'chain-end', 'end', 'znodes'] as const
 type BlockType = (typeof BLOCK_TYPES)[number]
 
+/** One of the two steps of a restore: the keys, or the znodes with the users and settings. */
+export type RestorePart = SchemaOutput<typeof restorePartSchema>
+const restorePartSchema = v.variant('type', [
+  v.object({ type: v.literal('keys'), prefix: v.nullable(v.string()) }),
+  v.object({ type: v.literal('tree'), replaces: v.boolean() }),
+])
+
+export type UnfinishedRestore = SchemaOutput<typeof unfinishedRestoreSchema>
+export const unfinishedRestoreSchema = v.object({
+  /** The name of the file that is being restored. */
+  backup: v.string(),
+  /** The `begunAt` of that file. */
+  takenAt: v.string(),
+  part: restorePartSchema,
+})
+
 export type BackupHeader = SchemaOutput<typeof backupHeaderSchema>
 export const backupHeaderSchema = v.object({
   /** The version of the file format. From version 2 on, a file may also contain the coordinators' znodes. */
-  format: v.picklist([1, 2, BACKUP_FORMAT_VERSION]),
+  format: v.picklist([1, 2, BACKUP_FORMAT_VERSION, BACKUP_FORMAT_WITH_WARNINGS]),
   clusterId: v.string(),
   /** An ISO 8601 time. */
   begunAt: v.string(),
   chains: v.array(v.string()),
   /** Number of the coordinators' znodes. Absent: the backup has none. */
   znodes: v.exactOptional(countSchema),
-  /** Number of znodes that could not be read. Absent if there are none. */
+  /** Number of znodes that could not be read. Absent or 0 if there are none. */
   znodesLeftOut: v.exactOptional(countSchema),
+  /** Set if some chain had no member that could confirm its copy. */
+  isStale: v.exactOptional(v.literal(true)),
+  /** The chains of which a stale backup has found no copy. They are not among `chains`. */
+  chainsLeftOut: v.exactOptional(v.array(v.string())),
+  /** The restores into the cluster that had not ended. Absent if there were none. */
+  unfinishedRestores: v.exactOptional(v.array(unfinishedRestoreSchema)),
 })
 
 /** One znode of the coordinators. */
@@ -87,6 +116,8 @@ export const backupChainHeaderSchema = v.object({
   slots: v.exactOptional(slotRangesSchema),
   /** The format of the chain's items. Absent if the server had an earlier build, which sends parts. */
   format: v.exactOptional(v.literal(BACKUP_FORMAT_VERSION)),
+  /** Set if the copy is not confirmed. `epoch` and `seq` then name an entry that may never commit. */
+  isStale: v.exactOptional(v.literal(true)),
 })
 
 export type BackupChainTrailer = SchemaOutput<typeof backupChainTrailerSchema>

@@ -17,7 +17,7 @@ import { iterateListItems } from '../../protocol/list-layout.ts'
 import { PackedCollectionMembers } from '../../protocol/packed-members.ts'
 import { rangesContainSlot, type SlotRange, slotOfKey } from '../../protocol/slots.ts'
 import { iterateSortedSetMembers } from '../../protocol/sorted-set-layout.ts'
-import type { StoreSnapshot } from '../../storage/durable-store.ts'
+import type { UncountedSnapshot } from '../../storage/durable-store.ts'
 import { buildCollectionHeaderItem, buildCollectionMemberItem } from './format.ts'
 
 type Member = readonly [name: string, value: Uint8Array]
@@ -30,7 +30,7 @@ type Member = readonly [name: string, value: Uint8Array]
  * @throws {DamagedRowError} if a row is damaged or missing. A missing row shows only after the last item.
  */
 export function* itemsToBackUp(
-  snapshot: StoreSnapshot,
+  snapshot: UncountedSnapshot,
   slots: readonly SlotRange[],
 ): Generator<StoredItem | null, void> {
   for (const item of snapshot.items()) {
@@ -48,7 +48,11 @@ export function* itemsToBackUp(
   }
 }
 
-function* membersOf(snapshot: StoreSnapshot, key: Key, root: CollectionRoot): Generator<Member | null, void> {
+function* membersOf(
+  snapshot: UncountedSnapshot,
+  key: Key,
+  root: CollectionRoot,
+): Generator<Member | null, void> {
   const { type, body, counts } = root
   const parts = collectionPartKeyPrefix(key, root.born)
   const part = (suffix: string) => snapshot.get(asKey(parts + suffix))?.value ?? null

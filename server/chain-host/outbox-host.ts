@@ -144,6 +144,13 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     return this.replica.log.dirtyBytes
   }
 
+  *uncommittedEntries(): Generator<Entry, void> {
+    const { log } = this.replica
+    // The entries after an unreadable one may build on its writes.
+    const upTo = Math.min(log.last, (this.held?.unreadable ?? Infinity) - 1)
+    for (const entries of log.batchesAfter(log.commit.seq, upTo)) yield* entries
+  }
+
   retain(bytesMax: number): void {
     trimLogToBytes(this.replica, bytesMax)
   }

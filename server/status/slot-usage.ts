@@ -9,7 +9,7 @@ import { asChainId, type Key } from '../../protocol/ids.ts'
 import { countSchema } from '../../protocol/json.ts'
 import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
 import type { RouteHandler } from '../../runtime/http/listener.ts'
-import type { StoreSnapshot } from '../../storage/durable-store.ts'
+import type { UncountedSnapshot } from '../../storage/durable-store.ts'
 import type { DataServer } from '../data-server.ts'
 
 /** A list with one number for each slot. */
@@ -33,7 +33,7 @@ export const zeroForEachSlot = (): number[] => new Array<number>(SLOT_COUNT).fil
  *
  * @param onPage - called after each page. It may throw to abort the count.
  */
-export async function measureSlotSizes(snapshot: StoreSnapshot, onPage: () => void): Promise<SlotSizes> {
+export async function measureSlotSizes(snapshot: UncountedSnapshot, onPage: () => void): Promise<SlotSizes> {
   const [keys, bytes] = [zeroForEachSlot(), zeroForEachSlot()]
   let [begunMs, readBytes] = [performance.now(), 0]
   for (const item of snapshot.items()) {

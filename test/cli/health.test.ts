@@ -9,6 +9,7 @@ import {
 } from '../../cli/health/problems.ts'
 import type { ServerStatus } from '../../client/index.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
+import type { RestorePart } from '../../server/backup/format.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 import { replicaFields, servingMembers, statusOfServer } from '../support/statuses.ts'
 
@@ -277,4 +278,22 @@ test('an unfinished upgrade is a reminder that names the older processes, and no
   expect(report(10, 9, 9)).toMatch(/Upgrade coordinator a:2181\. Then.*upgrade finish.*\nall is well$/)
   expect(report(10, 10, 9)).toMatch(/proved itself.*upgrade finish.*\nall is well$/)
   expect(report(10, 10, 10)).not.toContain('upgrade')
+})
+
+test('an unfinished restore is one problem, which names the options that finish it', () => {
+  const problems = (...parts: RestorePart[]) => {
+    const restores = parts.map((part) => ({ backup: 'monday', takenAt: '2030-01-01', part }))
+    return describeHealthProblems(seen([answer('n1')], { restores })).filter((text) =>
+      text.includes('restore'),
+    )
+  }
+  const keys = { type: 'keys', prefix: null } as const
+  const tree = { type: 'tree', replaces: true } as const
+  expect(problems(keys, tree, keys)).toEqual([
+    expect.stringMatching(/monday .* has not ended.* with --overwrite$/),
+  ])
+  expect(problems(tree)).toEqual([expect.stringMatching(/users, .* with --tree --overwrite$/)])
+  expect(problems({ ...keys, prefix: 'a b' })).toEqual([
+    expect.stringContaining("--prefix 'a b' --overwrite"),
+  ])
 })

@@ -8,7 +8,20 @@ import { connect } from '../../client/index.ts'
 import { acquireLock } from '../../client/recipes/index.ts'
 import { readTrimmedFile } from '../../launcher/node/node-directory.ts'
 import { MAIN } from '../cli/run-catenary.ts'
-import { addressOf, caOf, clientOf, directory, found, passwordOf, root, useNodes } from '../support/nodes.ts'
+import {
+  addressOf,
+  caOf,
+  clientOf,
+  directory,
+  found,
+  isCoordinatorRunning,
+  passwordOf,
+  Run,
+  root,
+  node as startNode,
+  tokenOf,
+  useNodes,
+} from '../support/nodes.ts'
 
 useNodes()
 
@@ -105,4 +118,78 @@ test('a backup through a pipe brings the service back, twice', { timeout: 300_00
     tokens.push(token)
     await run.end('SIGKILL')
   }
+})
+
+test('the last of three nodes gives a stale backup, also after a restart', { timeout: 300_000 }, async () => {
+  const first = await found('a')
+  const token = await tokenOf('a')
+  const others = ['b', 'c'].map((name) => startNode(name, { join: token }))
+  await ends(
+    0,
+    'a',
+    'until [ "$(catenary coordinator list | grep -c follower)" = 2 ] && catenary health; do sleep 1; done',
+  )
+  await ends(0, 'a', 'catenary put day monday')
+  await Promise.all(others.map((run) => run.end('SIGKILL')))
+  await expect.poll(() => ['b', 'c'].filter(isCoordinatorRunning)).toEqual([])
+  await first.end('SIGKILL')
+  startNode('a')
+
+  const stale = 'may lack acknowledged writes, and may hold writes that were never acknowledged'
+  const backup = 'catenary backup last --secret-file ../a/cluster.secret'
+  await ends(0, 'a', `until [[ "$(${backup} --timeout 2s 2>&1)" = *--allow-stale* ]]; do sleep 1; done`)
+  await ends(3, 'a', `${backup} --allow-stale`, stale)
+  await ends(3, 'a', 'catenary backup verify last --allow-incomplete', stale)
+  await found('d')
+  await ends(0, 'd', 'catenary restore last', stale)
+  await ends(0, 'd', 'catenary get day', 'monday')
+})
+
+test('an interrupted restore is reported until one has ended', { timeout: 300_000 }, async () => {
+  await found('a')
+  const client = await clientOf(['a'])
+  for (let i = 0; i < 20; i++)
+    await Promise.all(Array.from({ length: 250 }, (_, j) => client.put(`key:${i}:${j}`, 'v')))
+  await ends(0, 'a', 'catenary backup all')
+  const interrupt = async (signal: NodeJS.Signals, ...options: string[]) => {
+    await client.delete('key:0:0')
+    const url = `catenarys://admin:${passwordOf('admin')}@${addressOf('a')}`
+    const run = new Run([
+      'restore',
+      join(root, 'work', 'all'),
+      '--overwrite',
+      '--outstanding=1',
+      '--url',
+      url,
+      ...options,
+    ])
+    await expect.poll(() => client.get('key:0:0'), { timeout: 120_000, interval: 5 }).not.toBeNull()
+    expect(await run.end(signal)).not.toBe(0)
+    return run
+  }
+  const reported = async () =>
+    (await shell('a', 'catenary health')).output.match(/(?<=restore again with ).*/g)
+
+  await (await interrupt('SIGTERM', '--prefix=key:')).says("restore again with --prefix 'key:' --overwrite")
+  await interrupt('SIGKILL')
+  expect(await reported()).toEqual(['--overwrite', "--prefix 'key:' --overwrite"])
+  await (await interrupt('SIGINT')).says('interrupted. Part of the backup is restored')
+  await ends(1, 'a', 'catenary restore all', 'has not ended')
+  await ends(0, 'a', 'catenary restore all --prefix key: --overwrite; catenary restore all --tree')
+  expect(await reported()).toEqual(['--overwrite'])
+  await ends(3, 'a', 'catenary backup half --allow-incomplete', 'was taken before the restore')
+  await ends(0, 'a', 'catenary restore half --overwrite', 'was taken before the restore')
+  expect(await reported()).toEqual(['--overwrite'])
+  await ends(0, 'a', "catenary restore all --prefix '' --overwrite")
+  expect(await reported()).toEqual(['--tree --overwrite'])
+  await ends(0, 'a', 'catenary restore all --overwrite')
+  expect(await reported()).toBeNull()
+
+  const asApp = `--url catenarys://app:${passwordOf('app')}@${addressOf('a')}`
+  await ends(
+    0,
+    'a',
+    `catenary restore all --prefix key:1: --overwrite ${asApp}`,
+    'will not know of this restore',
+  )
 })

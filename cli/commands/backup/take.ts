@@ -6,14 +6,23 @@ import { readClusterMetadata } from '../../../launcher/cluster/cluster-tree.ts'
 import { probeCoordinators } from '../../../launcher/coordinator-probe.ts'
 import { countBackupKeys } from '../../backup/backup-file.ts'
 import { isStandardOutput, resolveBackupPath } from '../../backup/backup-writer.ts'
-import { fetchBackupClusterInfoFromServers } from '../../backup/read-cluster-from-servers.ts'
-import { type BackupClusterInfo, type BackupResult, takeBackup } from '../../backup/take-backup.ts'
+import { toBackupClusterInfo } from '../../backup/read-cluster-from-servers.ts'
+import {
+  type BackupClusterInfo,
+  type BackupResult,
+  type TakeOptions,
+  takeBackup,
+  UnconfirmedError,
+} from '../../backup/take-backup.ts'
+import { readUnfinishedRestores } from '../../backup/unfinished-restores.ts'
 import { readZnodesForBackup, type ZnodeBackup } from '../../backup/znode-backup.ts'
+import { completeTargetWithDataServers } from '../../cluster/server-statuses.ts'
 import { defineCommand } from '../../command.ts'
 import { znodeCommandOptions } from '../../coordinators/znodes.ts'
-import { requiredStringOption } from '../../options/option-kinds.ts'
+import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
 import { exitWithSignalStatus, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
 import { ProgressIndicator } from '../../records/progress.ts'
+import { surveyServerStatuses } from '../../recover/from-servers.ts'
 import { withCoordinatorSession } from '../../target/connect-coordinators.ts'
 import {
   type DiscoveredClusterTarget,
@@ -26,7 +35,13 @@ import { allowIncompleteOption, formatBackupChainTable, reportMissingParts } fro
 /** Coordinators that have no leader get this long to elect one. */
 const ELECTION_MS = 5000
 
-const options = { ...allowIncompleteOption, ...znodeCommandOptions } as const
+const options = {
+  'allow-stale': flagOption(
+    'If no member of a chain can confirm that it has all writes, save the newest copy that is left',
+  ),
+  ...allowIncompleteOption,
+  ...znodeCommandOptions,
+} as const
 
 const positionals = {
   path: requiredStringOption('File to write, a directory for it, or - for standard output'),
@@ -44,21 +59,28 @@ export const takeBackupCommand = defineCommand({
     '$0 backup take monday.backup': 'refuses to replace a file',
     '$0 backup take /backups --url catenary://10.0.0.1': 'names the file after the current time',
     '$0 backup take - | gzip > monday.gz': 'needs room for the whole backup in TMPDIR',
+    '$0 backup take last.backup --allow-stale --secret-file data/cluster.secret':
+      'saves what the last node has',
   },
   epilogue: [
     'Each chain is copied as a snapshot that has every write acknowledged before. Different chains are copied at different moments. Data servers are',
     'found through the coordinators, and read through their http ports. The file gets its final name only when it is complete and synced.',
     'The backup also contains the znodes of the coordinators: users, settings, and data of applications. Use --auth to read znodes that have access lists.',
     'While no coordinator answers, the data servers are asked for the chains, and the backup has no znodes.',
-    'The exit status is 0 only for a whole backup, and 3 if the backup was written, but lacks users or znodes.',
+    'A stale backup may lack acknowledged writes, and may hold others. A server that has started without coordinators knows no users, so give --secret-file.',
+    'The exit status is 0 only for a whole backup, and 3 if the backup was written, but lacks users or znodes, is stale, or was taken before a restore had ended.',
   ].join(' '),
   handler: async (args) => {
     const target = await discoverCluster(resolveClusterTarget(args))
+    if (target.silence !== null && target.user !== null && target.secret === null)
+      printToStderr(
+        'catenary: no data server answers this user. One that has started without coordinators needs --secret-file',
+      )
     if (target.servers.length === 0 || target.silence !== null) return throughCoordinators(args, target)
     const obstacle = await obstacleToTree(target)
     if (obstacle === null) return throughCoordinators(args, target)
     printToStderr(`catenary: users and znodes are left out: ${obstacle}`)
-    show(args, await take(args, target, () => fetchBackupClusterInfoFromServers(target), null))
+    return withoutCoordinators(args, target)
   },
 })
 
@@ -72,10 +94,26 @@ async function savedTree(client: CoordinatorClient): Promise<ZnodeBackup> {
 }
 
 async function throughCoordinators(args: Arguments, target: DiscoveredClusterTarget): Promise<void> {
+  const findSurvivors = async () =>
+    (await surveyServerStatuses(await completeTargetWithDataServers(target))).statuses
   const taken = await withCoordinatorSession(target, { ...args, endless: true }, async (client) =>
-    take(args, target, () => readClusterMetadata(client), await savedTree(client)),
+    take(args, target, () => readClusterMetadata(client), {
+      znodes: await savedTree(client),
+      readRestores: () => readUnfinishedRestores(client),
+      ...(args['allow-stale'] && { findSurvivors }),
+    }),
   )
   show(args, taken)
+}
+
+async function withoutCoordinators(args: Arguments, target: DiscoveredClusterTarget): Promise<void> {
+  // Each survey waits for the lost servers until its timeout, so a backup that expects some makes only one.
+  const survey = args['allow-stale'] ? await surveyServerStatuses(target) : null
+  const look = async () => toBackupClusterInfo(survey ?? (await surveyServerStatuses(target)))
+  show(
+    args,
+    await take(args, target, look, survey === null ? {} : { findSurvivors: async () => survey.statuses }),
+  )
 }
 
 /** Returns why the coordinators cannot tell us about this cluster, or null if they can. */
@@ -90,7 +128,8 @@ async function obstacleToTree(target: DiscoveredClusterTarget): Promise<string |
   }
   if (!seen.some(({ serves }) => serves))
     return `none of the coordinators ${coordinators.join(',')} serves the tree of this cluster`
-  const clusterId = target.clusterId ?? (await fetchBackupClusterInfoFromServers(target)).options.clusterId
+  const clusterId =
+    target.clusterId ?? toBackupClusterInfo(await surveyServerStatuses(target)).options.clusterId
   return withCoordinatorSession({ ...target, clusterId }, {}, readClusterMetadata).then(
     () => null,
     (error: Error) => error.message,
@@ -101,7 +140,7 @@ async function take(
   args: Arguments,
   target: DiscoveredClusterTarget,
   look: () => Promise<BackupClusterInfo>,
-  znodes: ZnodeBackup | null,
+  sources: Pick<TakeOptions, 'znodes' | 'readRestores' | 'findSurvivors'>,
 ): Promise<BackupResult> {
   const access = toHttpCredentials(target)
   const progress = new ProgressIndicator('copying', null)
@@ -109,18 +148,26 @@ async function take(
   waitForInterrupt().then(exitWithSignalStatus)
   return takeBackup(resolveBackupPath(args.path, new Date()), look, {
     ...access,
-    znodes,
+    ...sources,
     told: {
       onKeys: (count) => progress.addRecords(count),
       onTrouble: (text) => printToStderr(`catenary: ${text}; trying again`),
     },
-  }).finally(progress.stop)
+  })
+    .catch((cause: unknown) => {
+      if (!(cause instanceof UnconfirmedError)) throw cause
+      throw new Error(
+        `${cause.message}\nIf the other members are lost, --allow-stale saves the newest copy that is left`,
+        { cause },
+      )
+    })
+    .finally(progress.stop)
 }
 
 function show(args: Arguments, { head, ...taken }: BackupResult): void {
   const isPiped = isStandardOutput(args.path)
   const print = isPiped ? printToStderr : printToStdout
-  if (args.json) print(JSON.stringify(taken))
+  if (args.json) print(JSON.stringify({ ...taken, head }))
   else {
     print(formatBackupChainTable(taken.chains))
     print(

@@ -3,6 +3,7 @@ import {
   type BackupInput,
   type BackupSummary,
   countBackupKeys,
+  describeBackupWarnings,
   describeMissingParts,
   openBackup,
   readAndVerifyBackup,
@@ -13,7 +14,7 @@ import { formatTable, printJson, printToStderr, printToStdout } from '../../outp
 import { ProgressIndicator } from '../../records/progress.ts'
 import { jsonOption } from '../../target/connect-store.ts'
 
-/** The exit status for a backup that has all keys, but lacks users or znodes. */
+/** The exit status for a backup that is intact, but not whole. */
 const INCOMPLETE = 3
 
 export const allowIncompleteOption = {
@@ -46,11 +47,18 @@ export const verifyBackupCommand = defineCommand({
   },
 })
 
-/** Says what a backup lacks, if anything, and sets the exit status. */
+/**
+ * Says why a backup is not whole, if it is not, and sets the exit status.
+ * @param isAllowed - accepts missing users and znodes, but never keys that may be wrong.
+ */
 export function reportMissingParts(head: BackupHeader, isAllowed: boolean): void {
+  const warnings = describeBackupWarnings(head)
+  for (const warning of warnings) printToStderr(`catenary: the backup ${warning}`)
+  if (warnings.length > 0) process.exitCode = INCOMPLETE
   const missing = describeMissingParts(head)
   if (missing === null) return
-  printToStderr(`catenary: the backup ${missing}${isAllowed ? '' : '. --allow-incomplete accepts that'}`)
+  const advice = isAllowed || warnings.length > 0 ? '' : '. --allow-incomplete accepts that'
+  printToStderr(`catenary: the backup ${missing}${advice}`)
   if (!isAllowed) process.exitCode = INCOMPLETE
 }
 
@@ -73,5 +81,11 @@ export function verifyWithProgress(
 export const formatBackupChainTable = (chains: BackupSummary['chains']): string =>
   formatTable(
     ['chain', 'copied from', 'epoch', 'seq', 'keys'],
-    chains.map(({ chain, server, epoch, seq, keys }) => [chain, server, epoch, seq, keys]),
+    chains.map(({ chain, server, epoch, seq, keys, isStale }) => [
+      chain,
+      isStale ? `${server} (stale)` : server,
+      epoch,
+      seq,
+      keys,
+    ]),
   )

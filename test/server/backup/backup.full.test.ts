@@ -28,7 +28,11 @@ import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId } from '../../..
 import { slotOfKey, splitSlotsEvenly } from '../../../protocol/slots.ts'
 import { type HttpListener, openHttpListener } from '../../../runtime/http/listener.ts'
 import { backupRoute } from '../../../server/backup/backup-listener.ts'
-import { collectionMemberNameOfItem, decodeItemBlock } from '../../../server/backup/format.ts'
+import {
+  BACKUP_BUSY_STATUS,
+  collectionMemberNameOfItem,
+  decodeItemBlock,
+} from '../../../server/backup/format.ts'
 import { itemsToBackUp } from '../../../server/backup/saved-items.ts'
 import type { DataServer } from '../../../server/data-server.ts'
 import { openDataServer } from '../../../server/process/open-data-server.ts'
@@ -51,7 +55,13 @@ interface Running {
 }
 
 /** Starts one server that is the only member of every chain, without coordinators. */
-async function start(name: string, clusterId: string, chains = 2, logger = SILENT): Promise<Running> {
+async function start(
+  name: string,
+  clusterId: string,
+  chains = 2,
+  logger = SILENT,
+  { isAdmitted = true } = {},
+): Promise<Running> {
   const data = openDataDirectory({ path: join(path, name), kind: 'server', id: 'n1' })
   const incarnation = data.nextIncarnation()
   const listen = { host: '127.0.0.1', port: 0 }
@@ -104,9 +114,11 @@ async function start(name: string, clusterId: string, chains = 2, logger = SILEN
   }
   server.learnServer(registration)
   server.view.learnServer(registration)
-  server.renewLease(Number.MAX_SAFE_INTEGER)
-  for (const config of configs) await server.learnConfig(config)
-  const client = await connect({ servers: [`127.0.0.1:${port}`] })
+  if (isAdmitted) {
+    server.renewLease(Number.MAX_SAFE_INTEGER)
+    for (const config of configs) await server.learnConfig(config)
+  }
+  const client = isAdmitted ? await connect({ servers: [`127.0.0.1:${port}`] }) : null
   const metadata = {
     options: { clusterId },
     chains: configs.map((config) => ({ chain: config.chain, config, dataVersion: 0 })),
@@ -115,12 +127,20 @@ async function start(name: string, clusterId: string, chains = 2, logger = SILEN
     notes: [],
   } as unknown as ClusterMetadata
   const close = async () => {
-    await client.close()
+    await client?.close()
     await http.close()
     await server.stop()
     data.close()
   }
-  return { server, http, client, metadata, close }
+  return {
+    server,
+    http,
+    get client() {
+      return client ?? expect.fail('the server is not admitted')
+    },
+    metadata,
+    close,
+  }
 }
 
 let from: Running
@@ -527,4 +547,103 @@ test('the only copy names each damaged key that stops a backup, until all are re
   expect(lines).toContain('the key "plain" cannot be read, because it is damaged')
   await client.put('plain', 'balance=7')
   expect((await backUp()).end.items).toBe(1)
+})
+
+describe('a stale backup', () => {
+  const C0 = asChainId('c0')
+  const allowStale = ({ server, http }: Running) => ({
+    findSurvivors: async () => [{ ...server.status(), httpPort: http.port }],
+  })
+  const withVersion =
+    ({ metadata }: Running, protocolVersion: number) =>
+    async () => ({
+      ...metadata,
+      options: { ...metadata.options, protocolVersion },
+    })
+
+  test('has the entries of the log, also after a restart, and leaves the store alone', async () => {
+    const last = await start('last', 'cluster-10')
+    const key = (name: string) => `{${TAGS[0]}}${name}`
+    const fields = Object.fromEntries(Array.from({ length: 300 }, (_, i) => [`field ${i}`, 'old']))
+    for (const name of ['changed', 'deleted', 'kept']) await last.client.put(key(name), 'old')
+    await last.client.hash(key('hash')).set(fields)
+    await last.client.put(`{${TAGS[1]}}`, 'of c1')
+
+    // The tail of c0 never answers, so these writes stay dirty.
+    const config = last.metadata.chains[0]?.config ?? expect.fail()
+    const members = config.members.flatMap((member) => [member, { ...member, server: asServerId('n2') }])
+    await last.server.learnConfig({ ...config, epoch: asEpoch(2), members })
+    const writes = [
+      last.client.put(key('added'), 'new'),
+      last.client.put(key('changed'), 'new'),
+      last.client.delete(key('deleted')),
+      last.client.put(key('last'), 'new'),
+      last.client.hash(key('hash')).set({ 'field 7': 'new', further: 'new' }),
+    ]
+    void Promise.allSettled(writes)
+    await expect.poll(() => last.server.hosted(C0)?.status.dirty).toBe(writes.length)
+
+    const check = async (from: Running, name: string) => {
+      const file = join(path, `${name}.backup`)
+      await expect(takeBackup(file, async () => from.metadata)).rejects.toThrow('c0 could not be copied')
+      await takeBackup(file, async () => from.metadata, allowStale(from))
+      expect(from.server.hosted(C0)?.status.dirty).toBe(writes.length)
+      expect(from.server.hosted(C0)?.store.get(asKey(key('added')))).toBeNull()
+      const { client, close } = await start(name, name, 1)
+      onTestFinished(close)
+      const restored = await restoreBackup(await openBackup(file), client, { outstandingMax: 8 })
+      expect(restored.stored).toBe(6)
+      const values = await client.getMany(['added', 'changed', 'deleted', 'kept', 'last'].map(key))
+      expect(values.map((value) => value?.text())).toEqual(['new', 'new', undefined, 'old', 'new'])
+      const found = ['field 6', 'field 7', 'further'].map((field) => client.hash(key('hash')).get(field))
+      expect((await Promise.all(found)).map(String)).toEqual(['old', 'new', 'new'])
+      const { head, chains } = await readAndVerifyBackup(await openBackup(file))
+      expect(head.isStale).toBe(true)
+      return chains.map(({ isStale = false }) => isStale)
+    }
+    // This spares the test the timeouts of the strong reads.
+    last.server.replicas.stepChain(C0, { type: 'session-lost' })
+    expect(await check(last, 'from-running')).toEqual([true, false])
+    await last.close()
+    const restarted = await start('last', 'cluster-10', 2, SILENT, { isAdmitted: false })
+    onTestFinished(restarted.close)
+    expect(await check(restarted, 'from-restarted')).toEqual([true, true])
+  })
+
+  test('is not taken while a member confirms, or is only busy', async () => {
+    const sound = await start('sound', 'cluster-11', 1)
+    onTestFinished(sound.close)
+    const { head } = await takeBackup(join(path, 'confirmed'), withVersion(sound, 11), allowStale(sound))
+    expect([head.format, head.isStale]).toEqual([3, undefined])
+
+    const busy = createServer((_, response) => response.writeHead(BACKUP_BUSY_STATUS).end('busy'))
+    await new Promise<void>((resolve) => void busy.listen(0, '127.0.0.1', resolve))
+    onTestFinished(() => void busy.close())
+    const servers = new Map([['n1', { host: '127.0.0.1', httpPort: (busy.address() as AddressInfo).port }]])
+    const look = async () => ({ ...sound.metadata, servers })
+    await expect(takeBackup(join(path, 'busy'), look, allowStale(sound))).rejects.toThrow('n1: busy')
+  })
+
+  test.each([
+    [10, { format: 3, znodesLeftOut: 0 }],
+    [11, { format: 4 }],
+  ])('names a chain without a copy, and is not whole for 0.4.0, in version %i', async (version, guard) => {
+    const last = await start(`half-${version}`, 'cluster-12')
+    onTestFinished(last.close)
+    vi.spyOn(last.server.hosted(C0) ?? expect.fail(), 'held', 'get').mockReturnValue(null)
+    last.server.loseSession()
+    const file = join(path, `half-${version}.backup`)
+    await takeBackup(file, withVersion(last, version), allowStale(last))
+    const { head } = await readAndVerifyBackup(await openBackup(file))
+    expect(head).toMatchObject({ isStale: true, chains: ['c1'], chainsLeftOut: ['c0'], ...guard })
+  })
+})
+
+test('a backup names a restore that begins while the chains are copied', async () => {
+  const { metadata, close } = await start('restoring', 'cluster-13', 1)
+  onTestFinished(close)
+  const restore = { backup: 'monday', takenAt: '2030-01-01', part: { type: 'keys', prefix: null } }
+  const readRestores = vi.fn().mockResolvedValueOnce([]).mockResolvedValue([restore])
+  const { head } = await takeBackup(join(path, 'restoring.backup'), async () => metadata, { readRestores })
+  expect(head.unfinishedRestores).toEqual([restore])
 })

@@ -1,0 +1,56 @@
+import { expect, test } from 'vitest'
+import { assignSlots, listStaleSources } from '../../cli/backup/stale-copies.ts'
+import type { ChainConfig, SlotMove } from '../../protocol/chain-config.ts'
+import { asChainId, asEpoch, type ChainId } from '../../protocol/ids.ts'
+import type { SlotRange } from '../../protocol/slots.ts'
+import { replicaFields, statusOfServer } from '../support/statuses.ts'
+
+const [C0, C1] = [asChainId('c0'), asChainId('c1')]
+
+test('the newest copy is asked first, a damaged one after its equal, and a partial one never', () => {
+  const server = (name: string, replica: object, more = {}) =>
+    statusOfServer(name, { replicas: [replicaFields({ holdsData: true, ...replica })], ...more })
+  const damage = {
+    marks: [{ chain: C0, reason: 'a row' }],
+    found: 1,
+    repairs: 0,
+    lastRepair: null,
+    aside: [],
+  }
+  const statuses = [
+    server('former', { heldEpoch: 3, last: 90 }),
+    server('joiner', { holdsData: false, heldEpoch: 0, last: 99 }),
+    server('tail', { heldEpoch: 4, last: 70 }),
+    server('damaged', { heldEpoch: 4, last: 80 }, { damage }),
+    server('head', { heldEpoch: 4, last: 80 }),
+  ]
+  expect(listStaleSources(statuses, C0).map(({ name }) => name)).toEqual([
+    'head',
+    'damaged',
+    'tail',
+    'former',
+  ])
+  expect(listStaleSources(statuses, C1)).toEqual([])
+})
+
+const moving: SlotMove = { number: 1, from: C0, to: C1, slots: [[100, 199]] }
+const chainWith = (chain: ChainId, slots: SlotRange, more: Partial<ChainConfig>) => ({
+  chain,
+  config: { chain, epoch: asEpoch(1), members: [], joining: null, slots: [slots], ...more },
+})
+const source = chainWith(C0, [0, 199], { moving })
+const target = chainWith(C1, [200, 16_383], { moving })
+const sourceAfter = chainWith(C0, [0, 99], { moved: { number: 1, with: C1 } })
+const targetAfter = chainWith(C1, [100, 16_383], { moved: { number: 1, with: C0 } })
+const bystander = { chain: 'c2', config: null }
+
+test.each([
+  ['the move has not ended', [source, target], 200],
+  ['only the source knows that the move has ended', [sourceAfter, target, bystander], 100],
+  ['only the target knows that the move has ended', [source, targetAfter], 100],
+  ['nothing is known of the target', [sourceAfter, { chain: C1, config: null }], 100],
+])('each slot has one owner if %s', (_, chains, firstOfTarget) => {
+  const assigned = assignSlots(chains)
+  expect(assigned.get(C0)).toEqual([[0, firstOfTarget - 1]])
+  expect(assigned.get(C1)).toEqual([[firstOfTarget, 16_383]])
+})
