@@ -427,6 +427,7 @@ function createKeyApi(
         ...(tls !== null && { tls: tls.dial }),
       }),
     whyCutOff: () => server.health.cutOff,
+    hasBareETags: () => server.view.mayGoBackToRelease04,
     onFault: faultLines(logger, 'http'),
   })
 }

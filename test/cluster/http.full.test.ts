@@ -47,7 +47,7 @@ test('each line prints what its comment says, apart from the versions', async ()
   const script = examples.map(({ code }) => code).join('')
   const promised = Array.from(script.matchAll(/ # (.*)$/gm), ([, line]) => line)
   expect(promised.length).toBeGreaterThan(10)
-  const withoutVersions = (text: string) => text.replace(/"version":\d+|\n/g, '')
+  const withoutVersions = (text: string) => text.replace(/"version":\d+|[0-9a-f]{8}-\d+|\n/g, '')
   expect(withoutVersions(await run(cluster.node('n2'), script))).toBe(withoutVersions(promised.join('')))
 })
 

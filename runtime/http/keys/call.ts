@@ -2,6 +2,7 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:
 import type { Client } from '../../../client/index.ts'
 import type { Role } from '../../../protocol/access.ts'
 import type { Key } from '../../../protocol/ids.ts'
+import type { ETags } from './etags.ts'
 
 /** One admitted request for keys, with what its handler needs. */
 export interface KeyCall {
@@ -13,6 +14,8 @@ export interface KeyCall {
   readonly signal: AbortSignal
   /** Returns the client that all requests share. @throws {StoreError} the cluster cannot be reached now. */
   client(): Promise<Client>
+  /** Returns the ETags of that client's cluster. */
+  etags(client: Client): ETags
   /** @throws {StoreError} `FORBIDDEN`, unless the caller has this role on the prefix at this moment. */
   demand(role: Role, prefix: Key): void
   /**

@@ -15,6 +15,7 @@ import { errorToJson, httpStatusOfError } from '../../json-records.ts'
 import type { RequestTarget } from '../guard.ts'
 import { type KeyCall, sendJson } from './call.ts'
 import { streamChanges } from './change-stream.ts'
+import { ETags } from './etags.ts'
 import { listKeys } from './listing.ts'
 import { percentDecode } from './request.ts'
 import { deleteKey, getKey, putKey } from './single-key.ts'
@@ -24,6 +25,8 @@ export interface KeyApiOptions {
   readonly connect: () => Promise<Client>
   /** Returns why this server should not be asked now, or null. Default: it may always be. */
   readonly whyCutOff?: () => string | null
+  /** Whether an ETag is still a bare version, because a node may run 0.4.0. Default: it is not. */
+  readonly hasBareETags?: () => boolean
   /** Handlers of further paths, for GET. */
   readonly routes?: Handlers
   /** Hears of an exception that is not a `StoreError`. Only its request fails. */
@@ -120,6 +123,7 @@ export class KeyApi {
       query: target.query,
       signal: ending.signal,
       client: () => this.#sharedClient(isStream ? 'streams' : 'requests'),
+      etags: ({ clusterId }) => new ETags(clusterId, this.#options.hasBareETags?.() ?? false),
       demand: (role, prefix) => {
         const refusal = whyRoleMissing(principal, role, [prefix])
         if (refusal !== null) throw new StoreError('FORBIDDEN', refusal)

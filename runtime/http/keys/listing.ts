@@ -5,6 +5,7 @@ import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
 import { percentEncode } from '../../../protocol/percent-encoding.ts'
 import { bytesToJsonField } from '../../json-records.ts'
 import { type KeyCall, writeHead } from './call.ts'
+import type { ETags } from './etags.ts'
 import { jsonWithValue, sendPieces } from './long-answer.ts'
 import { Parameters } from './request.ts'
 
@@ -58,7 +59,7 @@ export async function listKeys(call: KeyCall): Promise<void> {
   const kept = call.query.split('&').filter((pair) => !/^(after(=|$)|$)/.test(pair))
   const next = hasMore ? `/kv?${[...kept, `after=${last}`].join('&')}` : null
   writeHead(call.response, 200, { 'content-type': 'application/json' })
-  await sendPieces(call, pageToJson(entries, next, keysOnly))
+  await sendPieces(call, pageToJson(entries, next, keysOnly, call.etags(client)))
   call.response.end()
 }
 
@@ -94,20 +95,29 @@ function groupOf(key: Buffer, { prefix, separators }: Listing): Buffer | null {
 const lastKeyOf = (group: Buffer): Buffer =>
   Buffer.concat([group, Buffer.alloc(Math.max(0, KEY_BYTES_MAX - group.length), 0xff)])
 
-function* pageToJson(entries: readonly Entry[], next: string | null, keysOnly: boolean): Generator<string> {
+function* pageToJson(
+  entries: readonly Entry[],
+  next: string | null,
+  keysOnly: boolean,
+  etags: ETags,
+): Generator<string> {
   yield '{"items":['
   for (const [i, { name, item }] of entries.entries()) {
     if (i > 0) yield ','
     const value = item?.type === 'string' && !keysOnly ? item.value : null
-    yield* jsonWithValue(item === null ? bytesToJsonField('prefix', name) : describeKey(name, item), value)
+    yield* jsonWithValue(
+      item === null ? bytesToJsonField('prefix', name) : describeKey(name, item, etags),
+      value,
+    )
   }
   yield `],"next":${JSON.stringify(next)}}\n`
 }
 
-const describeKey = (key: Buffer, { type, size, version, expiresAt }: ScanItem) => ({
+const describeKey = (key: Buffer, { type, size, version, expiresAt }: ScanItem, etags: ETags) => ({
   ...bytesToJsonField('key', key),
   type,
   size,
   version,
+  etag: etags.unquoted(version),
   ...(expiresAt !== null && { expiresAt }),
 })

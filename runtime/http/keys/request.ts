@@ -3,6 +3,7 @@ import type { IncomingMessage } from 'node:http'
 import { badArgumentError, type ConditionOptions } from '../../../client/arguments.ts'
 import { StoreError } from '../../../protocol/errors.ts'
 import { VALUE_BYTES_MAX } from '../../../protocol/limits.ts'
+import type { ETags } from './etags.ts'
 
 /** Decodes `%XX` to bytes, which need not be UTF-8. @throws {StoreError} `BAD_ARGUMENT`. */
 export function percentDecode(text: string): Buffer {
@@ -45,23 +46,11 @@ export class Parameters<Name extends string> {
   }
 }
 
-export const toETag = (version: number): string => `"${version}"`
-
-/** Reads an ETag as a version. A shell easily swallows the quotes, so they may be missing. */
-function parseETag(tag: string): number | null {
-  const [, , digits] = /^("?)([1-9]\d{0,14})\1$/.exec(tag.trim()) ?? []
-  return digits === undefined ? null : Number(digits)
-}
-
-/** Whether `If-Match` or `If-None-Match` names this version. A proxy may have marked the ETag as weak. */
-export const namesVersion = (header: string, version: number): boolean =>
-  header.trim() === '*' || header.split(',').some((tag) => parseETag(tag.replace('W/', '')) === version)
-
 /** The headers that would change what a write means, and that we do not implement. */
 const REFUSED_HEADERS = ['if-unmodified-since', 'content-range', 'content-encoding']
 
 /** @throws {StoreError} `BAD_ARGUMENT`: the store cannot check this condition. */
-export function conditionOfWrite({ headers }: IncomingMessage): ConditionOptions {
+export function conditionOfWrite({ headers }: IncomingMessage, etags: ETags): ConditionOptions {
   const refused = REFUSED_HEADERS.find((name) => headers[name] !== undefined)
   if (refused !== undefined) throw badArgumentError(`a write cannot have the header ${refused}`)
   const { 'if-match': match, 'if-none-match': noneMatch, 'transfer-encoding': coding = 'chunked' } = headers
@@ -69,8 +58,7 @@ export function conditionOfWrite({ headers }: IncomingMessage): ConditionOptions
   if (match === undefined && noneMatch === undefined) return {}
   if (match === undefined && noneMatch === '*') return { ifAbsent: true }
   if (match === '*' && noneMatch === undefined) return { ifPresent: true }
-  const ifVersion = noneMatch === undefined ? parseETag(match ?? '') : null
-  if (ifVersion !== null) return { ifVersion }
+  if (match !== undefined && noneMatch === undefined) return { ifVersion: etags.demandedVersion(match) }
   throw badArgumentError('a write takes one condition: If-Match with one ETag or *, or If-None-Match: *')
 }
 

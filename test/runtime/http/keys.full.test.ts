@@ -176,13 +176,30 @@ test('conditions and expiry', async () => {
   expect(await statusOf('DELETE', '/kv/c', { 'if-match': headers.etag ?? '' })).toBe(200)
 })
 
+test('a bare version and the ETag of another cluster match nothing', async () => {
+  const { version } = (await ask('PUT', '/kv/role', {}, 'revoked')).json()
+  for (const etag of [`"${version}"`, `"restored-${version}"`]) {
+    expect((await ask('GET', '/kv/role', { 'if-none-match': etag })).status).toBe(200)
+    for (const method of ['GET', 'PUT', 'DELETE'])
+      expect((await ask(method, '/kv/role', { 'if-match': etag })).status).toBe(412)
+  }
+  const [{ etag }] = (await ask('GET', '/kv?prefix=role')).json().items
+  expect((await ask('DELETE', '/kv/role', { 'if-match': etag })).status).toBe(200)
+})
+
 test('a collection is listed with its size, and its deletion notices a changed member', async () => {
   await client.hash('team').set({ a: '1', b: '2' })
   expect((await ask('GET', '/kv/team')).json().error.code).toBe('WRONG_TYPE')
   const [item] = (await ask('GET', '/kv?prefix=team')).json().items
-  expect(item).toEqual({ key: 'team', type: 'hash', size: 2, version: expect.any(Number) })
+  expect(item).toEqual({
+    key: 'team',
+    type: 'hash',
+    size: 2,
+    version: expect.any(Number),
+    etag: expect.any(String),
+  })
   await client.hash('team').set({ a: '3' })
-  expect((await ask('DELETE', '/kv/team', { 'if-match': `"${item.version}"` })).status).toBe(412)
+  expect((await ask('DELETE', '/kv/team', { 'if-match': `"${item.etag}"` })).status).toBe(412)
   expect((await ask('DELETE', '/kv/team', { 'if-match': '*' })).status).toBe(200)
 })
 

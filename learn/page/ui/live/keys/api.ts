@@ -9,6 +9,7 @@ export interface StoredKey {
   readonly type: string
   readonly size: number
   readonly version: number
+  readonly etag: string
   readonly expiresAt?: string
 }
 
@@ -82,12 +83,12 @@ export async function readKey(name: string): Promise<KeyContent | null> {
 /**
  * Stores a value, or deletes the key if the value is null. The key keeps its expiry.
  *
- * @param version - the version that the key must still have, or null if it must be absent.
+ * @param etag - the ETag that the key must still have, or null if it must be absent.
  * @returns false if it has not.
  */
-export async function writeKey(name: string, value: string | null, version: number | null): Promise<boolean> {
+export async function writeKey(name: string, value: string | null, etag: string | null): Promise<boolean> {
   if (name === '.' || name === '..') throw new Error('A browser cannot put this key into an address.')
-  const headers = version === null ? { 'if-none-match': '*' } : { 'if-match': `"${version}"` }
+  const headers = etag === null ? { 'if-none-match': '*' } : { 'if-match': `"${etag}"` }
   const response = await (value === null
     ? ask(`/kv/${inUrl(name)}`, { method: 'DELETE', headers })
     : ask(`/kv/${inUrl(name)}?keepExpiry`, { method: 'PUT', headers, body: toBytes(value) }))

@@ -7,6 +7,7 @@ import { expiryInWords, sizeInWords } from './words.ts'
 /** A change that the user has begun. It is based on `version`. Without a text, it is a deletion. */
 interface Draft {
   readonly version: number
+  readonly etag: string
   readonly text: string | null
   readonly isHex: boolean
 }
@@ -22,13 +23,13 @@ interface KeyDetailProps {
 export function KeyDetail({ name, content, error, onWritten }: KeyDetailProps) {
   const [draft, setDraft] = useState<Draft | null>(null)
   const { problem, isBusy, write } = useWrite()
-  const save = async ({ version, text, isHex }: Draft) => {
+  const save = async ({ etag, text, isHex }: Draft) => {
     const value = () => (text === null ? null : isHex ? parseHex(text) : fromText(text))
     const conflict = 'Nothing was written, because somebody else has changed this key.'
-    if (await write(() => writeKey(name, value(), version), conflict)) setDraft(null)
+    if (await write(() => writeKey(name, value(), etag), conflict)) setDraft(null)
     onWritten()
   }
-  const isOutdated = draft !== null && !isBusy && draft.version !== content?.version
+  const isOutdated = draft !== null && !isBusy && draft.etag !== content?.etag
   return (
     <Card label="key" problem={error ?? problem}>
       <h2>
@@ -44,7 +45,7 @@ export function KeyDetail({ name, content, error, onWritten }: KeyDetailProps) {
             <button
               type="button"
               class="link"
-              onClick={() => setDraft({ ...draft, version: content.version })}
+              onClick={() => setDraft({ ...draft, version: content.version, etag: content.etag })}
             >
               Go on from version {content.version}
             </button>
@@ -76,10 +77,10 @@ export function KeyDetail({ name, content, error, onWritten }: KeyDetailProps) {
 }
 
 function Actions({ content, onBegin }: { readonly content: KeyContent; onBegin(draft: Draft): void }) {
-  const { value, version, size } = content
+  const { value, version, etag, size } = content
   const edit = (bytes: string) => {
     const text = toEditableText(bytes)
-    onBegin({ version, text: text ?? toHex(bytes), isHex: text === null })
+    onBegin({ version, etag, text: text ?? toHex(bytes), isHex: text === null })
   }
   return (
     <>
@@ -89,7 +90,11 @@ function Actions({ content, onBegin }: { readonly content: KeyContent; onBegin(d
         </button>
       )}
       <span class="spring" />
-      <button type="button" class="danger" onClick={() => onBegin({ version, text: null, isHex: false })}>
+      <button
+        type="button"
+        class="danger"
+        onClick={() => onBegin({ version, etag, text: null, isHex: false })}
+      >
         Delete
       </button>
     </>
