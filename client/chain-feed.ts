@@ -15,6 +15,7 @@ import type {
   ChangeRecord,
 } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
+import { SeenPositions } from '../protocol/history.ts'
 import {
   asMillis,
   asSeq,
@@ -89,6 +90,8 @@ export interface ChainFeedStartPosition {
   readonly chain: ChainId
   /** The first seq to deliver, or null to start with the next change. */
   readonly fromSeq: number | null
+  /** The entries on which the caller's state rests. The feed ends if the log has others there. */
+  readonly seen?: readonly LogPosition[]
   readonly snapshot: boolean
 }
 
@@ -147,11 +150,13 @@ export class SingleChainChangeFeed {
    * yet. Null if it is not known yet.
    */
   position: number | null
+  readonly seen: SeenPositions
 
-  constructor({ chain, fromSeq, snapshot }: ChainFeedStartPosition, source: SingleChainFeedSource) {
+  constructor({ chain, fromSeq, seen, snapshot }: ChainFeedStartPosition, source: SingleChainFeedSource) {
     this.chain = chain
     this.#source = source
     this.position = fromSeq
+    this.seen = new SeenPositions(seen)
     this.#after = fromSeq === null ? null : { epoch: NO_EPOCH, seq: asSeq(fromSeq - 1) }
     this.#hasPages = snapshot
   }
@@ -261,6 +266,7 @@ export class SingleChainChangeFeed {
       after,
       limit: PAGE_CHANGES,
       waitMs,
+      ...this.seen.fieldOfRequest(after),
     })
   }
 
@@ -270,6 +276,7 @@ export class SingleChainChangeFeed {
     this.#put(fresh.map((change) => ({ chain: this.chain, change, snapshot: false })))
     if (this.#after === null) this.position = next.seq + 1
     this.#after = next
+    this.seen.advanceTo(next)
     if (this.#covered.every(({ at }) => at <= next.seq)) this.#covered = []
     if (move === undefined) return
     if (move.upTo === null) this.#source.onSlotsLeft(this.chain, move.chain)
@@ -299,6 +306,7 @@ export class SingleChainChangeFeed {
       throw new Error(`a page of a scan of ${this.chain} does not advance it`)
     this.#covered.push({ last: page.more ? last : null, at: page.at })
     this.#after = { epoch: NO_EPOCH, seq: asSeq(Math.min(this.#after?.seq ?? page.at, page.at)) }
+    this.seen.add({ epoch: page.stamp ?? NO_EPOCH, seq: page.at })
     this.#cursor = last
     this.#lastPageAt = page.at
     this.#hasPages = page.more

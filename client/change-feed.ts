@@ -11,6 +11,7 @@ import {
   SingleChainChangeFeed,
   type SingleChainFeedSource,
 } from './chain-feed.ts'
+import { toSavedFields } from './saved-positions.ts'
 
 export interface AllChainsFeedSource extends ChangeFeedReadFunctions {
   /**
@@ -119,8 +120,8 @@ export class AllChainsChangeFeed {
   }
 
   get positions(): Readonly<Record<string, number>> {
-    const known = this.#feeds.flatMap(({ chain, position }) =>
-      position === null ? [] : [[chain, position] as const],
+    const known = this.#feeds.flatMap(({ chain, position, seen }) =>
+      position === null ? [] : toSavedFields(chain, position, seen.all),
     )
     return Object.fromEntries(known)
   }

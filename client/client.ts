@@ -69,6 +69,7 @@ import {
   toWriteOutcome,
   writtenVersion,
 } from './results.ts'
+import { parseSeenPositions } from './saved-positions.ts'
 import { scanAllChains } from './scan.ts'
 import { sleep } from './sleep.ts'
 import { ScanItem, type StoredValue } from './stored-value.ts'
@@ -601,7 +602,8 @@ export class Client extends EventEmitter<ClientEvents> {
    * their newest changes; a watcher that falls further behind ends with `POSITION_LOST`.
    *
    * @throws {StoreError} while it is iterated. `POSITION_LOST`: no replica keeps the changes since that
-   * position; forget what you know and begin again with `snapshot: true`. `ABORTED`: `signal` has aborted.
+   * position, or the chain was set back to before it; forget what you know and begin again with
+   * `snapshot: true`. `ABORTED`: `signal` has aborted.
    * `CLOSED`: `close` was called. While servers cannot be reached, the watch waits.
    *
    * @example
@@ -627,6 +629,7 @@ export class Client extends EventEmitter<ClientEvents> {
     const starts = this.#engine.chains.map((chain) => ({
       chain,
       fromSeq: toWatchStartSeq(fromSeq, chain),
+      seen: typeof fromSeq === 'object' ? parseSeenPositions(fromSeq, chain) : [],
       snapshot,
     }))
     const source: ChangeFeedReadFunctions = {

@@ -208,6 +208,7 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
 
   /**
    * The position that this watch has reached in each chain. Pass it as `fromSeq` to resume in a later watch.
+   * Save all of its fields: those with an underscore let that watch notice that a chain was set back.
    *
    * A change counts as handled only when the next one is requested. So the later watch may deliver the last
    * change again, together with the rest of its transaction. Use `chain` and `seq` to drop duplicates. A

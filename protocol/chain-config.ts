@@ -83,6 +83,11 @@ export interface ChainConfig {
    */
   readonly wentOnAlone?: { readonly epoch: Epoch; readonly last: LogPosition }
   /**
+   * The chain's latest histories, the oldest first, each with its first epoch (`history.ts`). The manager sets
+   * it from protocol version 11 on.
+   */
+  readonly histories?: readonly { readonly since: Epoch; readonly id: number }[]
+  /**
    * Set during a planned change of the head, as opposed to a failover. The head must hold new writes back,
    * because the next configuration may make it the tail.
    */
@@ -198,6 +203,7 @@ export const chainConfigSchema: Schema<ChainConfig> = v.pipe(
         last: v.object({ epoch: epochSchema, seq: v.pipe(countSchema, v.transform(asSeq)) }),
       }),
     ),
+    histories: optionalIfValid(v.array(v.object({ since: epochSchema, id: countSchema }))),
     yielding: optionalIfValid(v.literal(true)),
     moving: optionalIfValid(slotMoveSchema),
     moved: optionalIfValid(v.object({ number: countSchema, with: chainIdSchema })),

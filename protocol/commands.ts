@@ -147,7 +147,7 @@ export type ReadCommand =
        */
       readonly lastMove?: number
       /** Set only inside a replica, for the scan that finds where a watch begins. It is never sent. */
-      readonly beginsWatch?: true
+      readonly beginsWatch?: { readonly seen: readonly LogPosition[] }
     }
   /**
    * Runs a read-only program (a batch of Redis commands) on one committed state of the chain. It is always a
@@ -172,10 +172,15 @@ export interface ChangefeedCommand {
   /** Only changes of keys with this prefix are returned. */
   readonly prefix: Key
   /**
-   * The last entry that the client has seen. Its epoch is `NO_EPOCH` if unknown. Null requests only the
-   * chain's current position.
+   * The last entry that the client has seen. In place of its epoch it has that epoch's stamp (`history.ts`),
+   * or `NO_EPOCH` if that is unknown. Null requests only the chain's current position.
    */
   readonly after: LogPosition | null
+  /**
+   * Further committed entries on which the client's state rests, with their stamps. If the log has other
+   * entries there, the request fails with `LOG_SET_BACK`. A server of 0.4.0 ignores them.
+   */
+  readonly seen?: readonly LogPosition[]
   /**
    * The desired number of changes in one page. A page may have more, because the changes of one log entry are
    * never split.
@@ -361,6 +366,8 @@ export type ReadResult =
        * keys follow. Pass it as `after` to get the next page.
        */
       readonly skippedTo?: Key
+      /** The stamp of the entry `at` (`history.ts`). It is set for a strong scan of a chain that has histories. */
+      readonly stamp?: Epoch
     }
 
 /** An error in a message. Programs match on `code`; `message` is for people. */

@@ -17,6 +17,7 @@ export const INVARIANTS = {
     'a backup that answers strong reads commits an entry only after a primary has committed it',
   CommitAfterReturn: 'no write commits while a client may still answer reads of its key by itself',
   RecallBeforeAppend: 'the head appends no write of a client while it has a delegation of one of its keys',
+  NewHistoryAfterOutage: 'a chain that comes back after it was down begins a history with a new id',
   ExpiryByHead:
     'a strong read shows a key that is past its time only if the head has found it alive, and hides none by a clock',
   TrimUnseen: 'the background steps that finish a trim change nothing that a reader can see',

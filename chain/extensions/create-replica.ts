@@ -314,7 +314,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     const at = admitReadIfSlotOwner(replica, read, out)
     if (at === null || command.type === 'get') return at
     if (command.type === 'call') answerReadOnlyProgram(replica, read, command, at, out, holder)
-    else if (command.beginsWatch) answerStartOfWatch(replica, read.request, out)
+    else if (command.beginsWatch) answerStartOfWatch(replica, read.request, command.beginsWatch.seen, out)
     else answerScan(replica, read, command, at, out)
     return null
   },

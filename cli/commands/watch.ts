@@ -14,7 +14,7 @@ export const watchCommand = defineCommand({
   options: {
     snapshot: flagOption('First show all present keys, then the changes'),
     'from-seq': stringOption(
-      'Continue from here: a number for all chains, or c0=17,c1=4 as this command prints at its end',
+      'Continue from here: a number for all chains, c0=17,c1=4, or what this command prints at its end',
     ),
     limit: stringOption('Stop after this number of changes'),
     'keys-only': flagOption('Print keys without values'),

@@ -1,6 +1,7 @@
 import { formatAddress } from '../../protocol/address.ts'
 import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
 import type { ClusterMap, ServerAddressAndLocation } from '../../protocol/cluster.ts'
+import { isSetBackSince } from '../../protocol/history.ts'
 import { asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import type { MembersServingStrongReads } from '../../protocol/replication.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
@@ -87,6 +88,8 @@ export class RequestRouter {
   clusterId: string | null
   /** The newest generation of our cluster that any map has named. */
   generation = 0
+  /** Grows whenever all configurations are dropped, because the cluster has left their history behind. */
+  resetCount = 0
   /** Grows whenever the configuration of a chain is replaced. */
   changeCount = 0
   /**
@@ -194,8 +197,10 @@ export class RequestRouter {
   adopt(map: ClusterMap, setAddress: SetAddress): ChainId[] {
     if (!this.accepts(map)) return []
     this.clusterId = map.clusterId
-    if ((map.generation ?? 0) > this.generation) {
+    if ((map.generation ?? 0) > this.generation || map.chains.some((config) => this.#wasSetBack(config))) {
       // The epochs of two generations cannot be compared, because the older one may have gone on by itself.
+      // The same holds for two histories.
+      this.resetCount++
       this.generation = map.generation ?? 0
       this.#chains.clear()
       this.#fillSlots()
@@ -215,6 +220,12 @@ export class RequestRouter {
     if (newer.length > 0) this.#fillSlots()
     this.#forgetUnknownServers(map, setAddress)
     return newer.map((config) => config.chain)
+  }
+
+  // Mutant: client-keeps-vanished-epoch
+  #wasSetBack(heard: ChainConfig): boolean {
+    const known = this.#chains.get(heard.chain)?.config
+    return known !== undefined && isSetBackSince({ known, heard })
   }
 
   #adoptAddress(server: ServerId, address: ServerAddressAndLocation, setAddress: SetAddress): void {

@@ -350,9 +350,9 @@ function noteSeen({ session }: PendingRequest, result: ServerResult): void {
  * those that wait for a server which has lost its role.
  */
 function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
-  const { known: wasKnown, generation } = state.routing
+  const { known: wasKnown, resetCount } = state.routing
   const newer = new Set<ChainId | null>(mergeClusterMap(state, map, out))
-  if (wasKnown && state.routing.generation > generation) {
+  if (wasKnown && state.routing.resetCount > resetCount) {
     // This client may have used directories that the cluster has left behind. What they granted is void.
     for (const session of state.sessions.values()) session.abandon()
     distrustDelegations(state, out)

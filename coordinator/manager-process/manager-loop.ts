@@ -28,6 +28,7 @@ import type { ControlPlaneEnvironment } from '../../runtime/control-environment.
 import type { PlannerLimits } from '../manager/limits.ts'
 import { planClusterChanges } from '../manager/planner.ts'
 import { canManagerSleep } from '../manager/planner-timers.ts'
+import { withNewHistoryIfDue } from '../manager/restore/histories.ts'
 import {
   type ChainConfigProposal,
   type ClusterChangePlan,
@@ -70,6 +71,8 @@ export interface ManagerOptions {
 interface ManagerEnvironment extends ControlPlaneEnvironment {
   /** Returns a cluster id that no other cluster has ever had. */
   readonly newClusterId: () => string
+  /** Returns an id that no other history of a chain has ever had (`toHistoryId`). */
+  readonly newHistoryId: () => number
   /** The ACL for the cluster's znodes, or null if everybody may do everything. */
   readonly treeAcl: readonly Acl[] | null
   /** Is shown each plan before it is written. The simulator checks it. */
@@ -441,7 +444,9 @@ export class ManagerLoop implements Manager {
     // Write in parallel: requests are pipelined, and the chains do not depend on each other.
     await Promise.all([
       ...next.fences.map((fence) => this.#writeFence(fence, cluster)),
-      ...next.proposals.map((proposal) => this.#write(proposal, cluster)),
+      ...next.proposals.map((proposal) =>
+        this.#write(withNewHistoryIfDue(proposal, this.#environment.newHistoryId), cluster),
+      ),
       ...next.refusedResets.map((refused) => this.#refuseReset(refused)),
       ...next.doneOrders.map((order) => this.#endOrder(order)),
       ...next.endedMoves.map((ended) => this.#endMove(ended)),

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto'
+import { toHistoryId } from '../../protocol/history.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import {
   type CoordinatorSecurityOptions,
@@ -26,5 +27,10 @@ export function startManager({
   readonly source?: CoordinatorSource
 }): Manager {
   const environment = nodeControlPlaneEnvironment(logger, access, source)
-  return new ManagerLoop(options, { ...environment, newClusterId: randomUUID, treeAcl: access.acl ?? null })
+  return new ManagerLoop(options, {
+    ...environment,
+    newClusterId: randomUUID,
+    newHistoryId: () => toHistoryId({ wallMs: Date.now(), fraction: Math.random() }),
+    treeAcl: access.acl ?? null,
+  })
 }

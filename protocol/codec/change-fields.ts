@@ -7,7 +7,7 @@ import type {
   MirrorPage,
   MirrorRequest,
 } from '../commands.ts'
-import { asChainId, asSeq } from '../ids.ts'
+import { asChainId, asEpoch, asSeq, type Epoch, type LogPosition } from '../ids.ts'
 import type { AddedMessageField } from './added-fields.ts'
 import { readKeyField, readLogPosition, writeKeyField, writeLogPositions } from './command-fields.ts'
 import type { FieldWriter } from './field-writer.ts'
@@ -39,6 +39,22 @@ export const MIRROR_PAGE: AddedMessageField<MirrorPage> = {
     if (!reader.flag()) return { wallMs }
     return { wallMs, delegation: { ms: reader.count(), dirty: reader.list(readKeyField) } }
   },
+}
+
+/** Follows a request for changes. */
+export const SEEN_POSITIONS: AddedMessageField<readonly LogPosition[]> = {
+  tag: 1,
+  isRequired: false,
+  write: (to, seen) => to.list(seen, (writer, position) => writeLogPositions(writer, position)),
+  read: (reader) => reader.list(readLogPosition),
+}
+
+/** Follows a page of a scan, after which a mirror or a watch may ask for changes. */
+export const PAGE_STAMP: AddedMessageField<Epoch> = {
+  tag: 0,
+  isRequired: false,
+  write: (to, stamp) => to.count(stamp),
+  read: (reader) => asEpoch(reader.count()),
 }
 
 export function writeChangefeedCommand(to: FieldWriter, command: ChangefeedCommand): void {

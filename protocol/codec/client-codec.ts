@@ -45,9 +45,11 @@ import {
 import {
   MIRROR_PAGE,
   MIRROR_REQUEST,
+  PAGE_STAMP,
   readChangefeedCommand,
   readChangefeedPage,
   readChangefeedSlotMove,
+  SEEN_POSITIONS,
   writeChangefeedCommand,
   writeChangefeedPage,
   writeChangefeedSlotMove,
@@ -316,6 +318,7 @@ function writeChanges(
   to.name(chain)
   writeChangefeedCommand(to, command)
   if (command.mirror !== undefined) writeAddedField(to, MIRROR_REQUEST, command.mirror)
+  if (command.seen !== undefined) writeAddedField(to, SEEN_POSITIONS, command.seen)
 }
 
 function writeIdentity(to: FieldWriter, identity: ExactlyOnceWriteId | null): void {
@@ -398,11 +401,12 @@ function readClientMessage(reader: FieldReader): ClientToServerMessage {
       return { type: 'write', call, chain, identity: readIdentity(reader), command: readWriteCommand(reader) }
     case CLIENT.changes: {
       const [command, mirror] = [readChangefeedCommand(reader), readAddedField(reader, MIRROR_REQUEST)]
+      const seen = readAddedField(reader, SEEN_POSITIONS)
       return {
         type: 'changes',
         call,
         chain,
-        command: mirror === undefined ? command : { mirror, ...command },
+        command: { ...(mirror && { mirror }), ...(seen && { seen }), ...command },
       }
     }
     default:
@@ -491,6 +495,7 @@ function writeReadResult(to: FieldWriter, call: number, result: ReadResult): voi
     if (result.skippedTo !== undefined) to.key(result.skippedTo)
     to.list(result.keys, writeKeyField)
     for (const value of result.values) writeNonNullVersionedValue(to, value)
+    if (result.stamp !== undefined) writeAddedField(to, PAGE_STAMP, result.stamp)
     return
   }
   const only = result.values.length === 1 ? result.values[0] : undefined
@@ -592,7 +597,18 @@ function readPage(reader: FieldReader): ReadResult {
   const skipped = reader.flag() ? { skippedTo: reader.key() } : null
   const keys = reader.list(readKeyField)
   const values = keys.map(() => readNonNullVersionedValue(reader))
-  return { type: 'page', keys, values, more, committed, at, ...counted, ...skipped }
+  const stamp = readAddedField(reader, PAGE_STAMP)
+  return {
+    type: 'page',
+    keys,
+    values,
+    more,
+    committed,
+    at,
+    ...counted,
+    ...skipped,
+    ...(stamp !== undefined && { stamp }),
+  }
 }
 
 function readFailure(reader: FieldReader): Failure {

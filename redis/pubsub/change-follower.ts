@@ -315,8 +315,9 @@ export class KeyChangeFeedFollower {
     progress.nextProbeAtMs = probe.beganAtMs + PROBE_MS
     this.#feed ??= this.#openFeed()
     const added = this.#feed.has(chain) ? null : chain
+    const seen = page.type === 'page' && page.stamp ? [{ epoch: page.stamp, seq: page.at }] : []
     if (this.#isNew(chain)) this.#feed.addNew(chain)
-    else this.#feed.add({ chain, fromSeq: page.at + 1, snapshot: false })
+    else this.#feed.add({ chain, fromSeq: page.at + 1, seen, snapshot: false })
     if (!this.#followSlots(config.slots, page.at)) return
     for (const listener of this.listeners) listener.onBegun(added)
     this.#releaseWaiting()

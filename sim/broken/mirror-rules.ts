@@ -74,4 +74,27 @@ export const BREAKABLE_MIRROR_RULES = {
     rule: 'a chain refuses a mirror that has read its copy before the last slot move',
     mutant: { change: () => false, noticed: { story: 'a mirror returns its delegation before' } },
   },
+  'history-survives-outage': {
+    rule: 'a chain that was down begins a new history',
+    mutant: { change: () => false, noticed: { profile: 'recovery' } },
+  },
+  'epoch-names-history': {
+    rule: 'a client’s position names its history, because epochs can repeat',
+    mutant: {
+      change: (_real: never, _config: never, epoch: number) => epoch,
+      noticed: { story: 'a mirror from another history' },
+    },
+  },
+  'snapshot-of-two-histories': {
+    rule: 'the log must have the position of each page of a snapshot',
+    mutant: { change: 'remove', noticed: { story: 'a snapshot from another history' } },
+  },
+  'commit-point-of-other-history': {
+    rule: 'a listing compares its copy only with a commit point of the same history',
+    mutant: { change: 'remove', noticed: { story: 'a listing shows no copy from' } },
+  },
+  'client-keeps-vanished-epoch': {
+    rule: 'a client follows a later history, even if its epoch is lower',
+    mutant: { change: () => false, noticed: { story: 'a client follows a later history' } },
+  },
 } as const satisfies Readonly<Record<string, BreakableRule>>

@@ -5,6 +5,7 @@ import {
   type ManagerOptions,
 } from '../../coordinator/manager-process/manager-loop.ts'
 import type { ManagerStatus } from '../../coordinator/manager-process/status.ts'
+import { toHistoryId } from '../../protocol/history.ts'
 import { checkRedundancyFirst } from '../rules/probation.ts'
 import { DEFAULT_SIM_CLUSTER_ID } from '../server/sim-data-server.ts'
 import { createSimControlPlaneEnvironment } from './control-environment.ts'
@@ -32,11 +33,14 @@ export class SimChainManager {
     { coordinators, clusterId = DEFAULT_SIM_CLUSTER_ID, ...options }: SimManagerOptions,
   ) {
     this.#incarnation = new SimIncarnationTimersAndLinks(processAndNetwork)
+    const { process } = processAndNetwork
+    const rng = process.rng.fork(`histories ${process.incarnation}`)
     this.#manager = new ManagerLoop(
       { ...options, coordinator: coordinators },
       {
         ...createSimControlPlaneEnvironment(processAndNetwork, this.#incarnation),
         newClusterId: () => clusterId,
+        newHistoryId: () => toHistoryId({ wallMs: process.wallMs(), fraction: rng.fraction() }),
         treeAcl: null,
         onPlan: (view, state, plan) => {
           this.lastView = view

@@ -7,6 +7,7 @@ import {
   rotateHeadToTail,
   servingMembers,
 } from '../../protocol/chain-config.ts'
+import { mayGoBackToRelease04 } from '../../protocol/release-0-4.ts'
 import { assertInvariant } from './violation.ts'
 
 /**
@@ -43,6 +44,14 @@ export function checkConfigTransition(
     (member) => findMemberByIncarnation(after, member)?.serving === true,
   )
   assertInvariant('ServingNeverEmpty', servesOn || isReturn(before, after), who, words)
+  const history = after.histories?.at(-1)
+  const isNewHistory = history?.since === after.epoch && history.id !== before.histories?.at(-1)?.id
+  assertInvariant(
+    'NewHistoryAfterOutage',
+    servesOn || isNewHistory || mayGoBackToRelease04(after),
+    who,
+    words,
+  )
   for (const member of servingMembers(after)) {
     const was = findMemberByIncarnation(before, member)
     // A server may serve only if it was already a member in the previous epoch, so that it could receive the

@@ -8,7 +8,7 @@ import type { ClientMirror } from '../../client/core/state.ts'
 import { readClockAndDetectSuspend } from '../../client/core/step.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { type ReadCommand, STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
-import { asChainId, asKey, asMillis, asRequestId } from '../../protocol/ids.ts'
+import { asChainId, asEpoch, asKey, asMillis, asRequestId } from '../../protocol/ids.ts'
 import { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import { Driver } from '../client/core/driver.ts'
 import { fakeChain, fakeMap } from '../support/fake-server.ts'
@@ -19,13 +19,22 @@ const MOVE = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0
 
 /** A client that mirrors `f:`. Its messages and the head's answers move only when the story says so. */
 class Mirroring {
-  readonly head: LoneHead
+  head: LoneHead
   readonly client = Driver.knowing(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
   readonly mirror: ClientMirror
   readonly answers: ServerToClientMessage[] = []
   #reads = 0
 
   constructor(head: LoneHead) {
+    this.head = head
+    this.connectTo(head)
+    const handle = { prefix: PREFIX, bytesMax: Infinity }
+    this.client.step({ type: 'mirror', mirror: handle, isOpen: true })
+    this.mirror = this.client.state.mirrors.get(handle) as ClientMirror
+  }
+
+  /** Lets this head get the client's messages from now on. */
+  connectTo(head: LoneHead): void {
     this.head = head
     // The requests of `LoneHead` itself have the ids 1 and 2.
     head.onReply = (request, result) => {
@@ -36,9 +45,6 @@ class Mirroring {
       else if (result.type === 'page' || result.type === 'values')
         this.answers.push({ type: 'read-reply', call, result })
     }
-    const handle = { prefix: PREFIX, bytesMax: Infinity }
-    this.client.step({ type: 'mirror', mirror: handle, isOpen: true })
-    this.mirror = this.client.state.mirrors.get(handle) as ClientMirror
   }
 
   /** Starts with the key `f:k`, whose value is 1, and a mirror that answers from memory. */
@@ -76,6 +82,14 @@ class Mirroring {
     for (let round = 0; round < 8; round++) {
       this.receive()
       this.send()
+    }
+  }
+
+  /** Exchanges messages, with the ticks at which a mirror replaces a lost copy. */
+  settle(): void {
+    for (let round = 0; round < 3; round++) {
+      this.exchange()
+      this.client.after(20)
     }
   }
 
@@ -128,7 +142,84 @@ const committed = ({ store }: LoneHead, key: string) => store.get(asKey(key))?.v
 const isSideRequest = (message: ClientToServerMessage) =>
   message.type !== 'changes' || !message.command.mirror?.round
 
+const historiesWith = (id: number) => [
+  { since: asEpoch(1), id: 1000 },
+  { since: asEpoch(2), id },
+]
+
+/** Returns a head that has come back with `f:k` = 1 in a new history, and has then set these keys to 2. */
+function headAfterOutage(historyId: number, keys: readonly string[]): LoneHead {
+  const head = new LoneHead()
+  put(head, 'f:k', 1)
+  head.configure({ histories: historiesWith(historyId) })
+  for (const key of keys) put(head, key, 2)
+  head.commit()
+  return head
+}
+
+/** Returns a mirror that has read `f:later`. Its lease has ended, and its next request is on its way. */
+function mirrorBeforeOutage(): Mirroring {
+  const run = new Mirroring(headAfterOutage(2000, ['f:later']))
+  run.exchange()
+  assert.equal(run.local('later'), 2)
+  run.pass(300)
+  run.pass(1000)
+  run.receive()
+  return run
+}
+
 export const MIRROR_STORIES = {
+  async 'a mirror from another history reads its keys again, although epoch and seq repeat'() {
+    const run = mirrorBeforeOutage()
+    run.connectTo(headAfterOutage(3000, ['f:k', 'other']))
+    run.settle()
+    assert.deepEqual([run.local('k'), run.local('later')], [2, null])
+  },
+
+  async 'a snapshot from another history is read again'() {
+    const run = new Mirroring(headAfterOutage(2000, ['f:later']))
+    run.send()
+    run.connectTo(headAfterOutage(3000, ['f:k', 'other']))
+    run.settle()
+    assert.deepEqual([run.local('k'), run.local('later')], [2, null])
+  },
+
+  async 'a listing shows no copy from another history'() {
+    const run = mirrorBeforeOutage()
+    run.connectTo(headAfterOutage(3000, []))
+    const listed = run.list()
+    run.send(isSideRequest)
+    run.settle()
+    assert.deepEqual(listed(), [1])
+  },
+
+  async 'an outage that loses nothing costs a mirror no snapshot'() {
+    const run = mirrorBeforeOutage()
+    const head = headAfterOutage(2000, ['f:later'])
+    head.configure({ histories: [...historiesWith(2000), { since: asEpoch(3), id: 3000 }] })
+    put(head, 'f:k', 3)
+    head.commit()
+    run.connectTo(head)
+    run.settle()
+    assert.deepEqual([run.local('k'), head.replies.some(({ type }) => type === 'page')], [3, false])
+  },
+
+  async 'a client follows a later history, although its epoch is lower'() {
+    const mapOf = (server: string, epoch: number, id: number) =>
+      fakeMap([
+        {
+          ...fakeChain({ chain: 'c0', servers: [server] }),
+          epoch: asEpoch(epoch),
+          histories: historiesWith(id),
+        },
+      ])
+    const client = Driver.knowing(mapOf('n1', 9, 2000))
+    for (const map of [mapOf('n2', 4, 3000), mapOf('n3', 3, 3000), mapOf('n1', 3, 2000)]) {
+      client.reply('n1', { type: 'map-reply', call: 0, map })
+      assert.equal(client.state.routing.route(asChainId('c0'))?.head, 'n2')
+    }
+  },
+
   async 'a mirrored key is dirty from its notice to its commit, and all others stay local'() {
     const run = Mirroring.start()
     const { head } = run
@@ -355,10 +446,7 @@ export const MIRROR_STORIES = {
     run.head.write({ type: 'delete', key: asKey('f:k'), condition: null })
     for (let value = 1; value <= 50; value++) put(run.head, 'f:new', value)
     run.head.commit()
-    for (let round = 0; round < 3; round++) {
-      run.exchange()
-      run.client.after(20)
-    }
+    run.settle()
     assert.deepEqual([run.local('k'), run.local('new')], [null, 50])
   },
 }

@@ -54,7 +54,7 @@ test.each([21, null])(
   async (fromSeq) => {
     const watch = watchOf({ fromSeq })
     expect((await watch.nextPage()).map(({ key }) => key)).toEqual(['k'])
-    expect(watch.positions).toEqual({ c0: 32, c1: 21 })
+    expect(watch.positions).toEqual({ c0: 32, c0_1: 31, c1: 21 })
   },
 )
 

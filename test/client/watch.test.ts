@@ -139,6 +139,7 @@ test('a position of another log is lost at once, although another replica would 
 
 test('what makes no sense is refused, and a closed client ends its watches', async () => {
   expect(() => client.watch('', { fromSeq: 0 })).toThrow(/fromSeq 0/)
+  expect(() => client.watch('', { fromSeq: { c0: 2, 'c0_?': 1 } })).toThrow(/not from the positions/)
   expect(() => client.watch('', { fromSeq: 1, snapshot: true })).toThrow(/either/)
   const watch = client.watch('nothing:')
   await watch.ready()

@@ -16,10 +16,12 @@ import {
   STRONG_READ_OPTIONS,
 } from '../../../protocol/commands.ts'
 import { entryVersion } from '../../../protocol/entry.ts'
+import { stampOfEpoch } from '../../../protocol/history.ts'
 import {
   asKey,
   asMillis,
   asSeq,
+  type Epoch,
   type Key,
   type LogPosition,
   NO_EPOCH,
@@ -110,6 +112,8 @@ const AGING_WAIT_MS = 2_000
  * The timeouts of thousands of requests are not checked at each tick. A client allows a second for the reply.
  */
 const REVIEW = { requestsPerMs: 5, pauseMsMax: 500 } as const
+/** A client names one position for each epoch in which it has read a page of its snapshot. */
+const SEEN_POSITIONS_MAX = 1024
 const NEVER = asMillis(0)
 const ALL_KEYS = asKey('')
 
@@ -124,8 +128,9 @@ export function onChangefeedRequest(
   if (refusal !== null) return out.reply(request, refusal)
   if (command.after === null) return begin(replica, request, command, out)
   const after = clientPositionToLogPosition(replica, command.after)
-  const isBeyondLog = after.seq > log.last
-  const waiting = { request, command, after, knownSeq: after.seq, since: nowMs, isBeyondLog, sender }
+  const seen = [after, ...(command.seen ?? []).map((one) => clientPositionToLogPosition(replica, one))]
+  const isBeyondLog = seen.some(({ seq }) => seq > log.last)
+  const waiting = { request, command, after, knownSeq: after.seq, seen, since: nowMs, isBeyondLog, sender }
   const isNear = log.commit.seq - after.seq <= LOOKED_AT_ON_ARRIVAL
   if (isNear && changefeed.lookedAt < LOOKED_AT_IN_ITERATION) return answerOrKeep(replica, waiting, out)
   changefeed.waiting.active.push(waiting)
@@ -134,7 +139,9 @@ export function onChangefeedRequest(
 
 function answerOrKeep(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): void {
   if (answer(replica, waiting, out)) return
-  const isIdle = !waiting.isBeyondLog && waiting.after.seq === replica.log.commit.seq
+  const { commit } = replica.log
+  const isChecked = !waiting.isBeyondLog && waiting.seen.every(({ seq }) => seq <= commit.seq)
+  const isIdle = isChecked && waiting.after.seq === commit.seq
   if (isIdle) replica.changefeed.waiting.addIdle(waiting)
   else replica.changefeed.waiting.active.push(waiting)
 }
@@ -150,27 +157,55 @@ function answerOrKeep(replica: Replica, waiting: WaitingChangefeedRequest, out: 
 function begin(
   replica: Replica,
   request: RequestId,
-  { prefix, lastMove }: ChangefeedCommand,
+  { prefix, lastMove, seen = [] }: ChangefeedCommand,
   out: ReplicaOutbox,
 ): void {
-  const start = { type: 'scan', prefix, after: null, limit: 1, beginsWatch: true } as const
+  const start = { type: 'scan', prefix, after: null, limit: 1, beginsWatch: { seen } } as const
   const command = lastMove === undefined ? start : { ...start, lastMove }
   const refusal = validateRead(replica, command)
   if (refusal !== null) return out.reply(request, refusal)
   serveStrongRead(replica, { request, command, options: STRONG_READ_OPTIONS }, out)
 }
 
-/** Answers the scan with which a watch begins. The client gets the commit point, and no keys. */
-export const answerStartOfWatch = (replica: Replica, request: RequestId, out: ReplicaOutbox): void =>
-  reply(replica, request, { type: 'changes', changes: [], next: replica.log.commit }, out)
+/**
+ * Answers the scan with which a watch begins. The client gets the commit point, and no keys. A client that
+ * has a position will compare the two, so both must be of one history. The strong read has proved that this
+ * log has every entry that had committed before the request.
+ */
+export function answerStartOfWatch(
+  replica: Replica,
+  request: RequestId,
+  seen: readonly LogPosition[],
+  out: ReplicaOutbox,
+): void {
+  const { log } = replica
+  const missing = seen
+    .map((one) => clientPositionToLogPosition(replica, one))
+    .find((one) => one.seq > log.last || hasOtherStamp(replica, one))
+  // Mutant: commit-point-of-other-history
+  if (missing !== undefined) return out.reply(request, lost(replica, missing))
+  out.reply(request, { type: 'changes', changes: [], next: positionForClient(replica, log.commit) })
+}
 
 /**
- * Sends a page of changes to the client. The page includes the position from which the client continues. That
- * position is converted from a seq to a version, because clients see only versions. Seqs and versions can
- * differ after keys have moved here from another chain.
+ * Returns the position from which a client continues. It has a version in place of the seq, because the two
+ * can differ after keys have moved here from another chain. It has a stamp in place of the epoch. A position
+ * that has not committed here is the client's own, and keeps its stamp.
  */
-const reply = (replica: Replica, request: RequestId, result: ChangefeedPage, out: ReplicaOutbox): void =>
-  out.reply(request, { ...result, next: logPositionToClientPosition(replica, result.next) })
+function positionForClient(replica: Replica, position: LogPosition): LogPosition {
+  const { seq } = position
+  const stamp = seq <= replica.log.commit.seq ? stampAt(replica, seq) : null
+  return logPositionToClientPosition(replica, { epoch: stamp ?? position.epoch, seq })
+}
+
+function stampAt({ config, log }: Replica, seq: Seq): Epoch | null {
+  const entry = log.positionAt(seq)
+  return entry === null ? null : stampOfEpoch(config, entry.epoch)
+}
+
+/** Whether the log has an entry at a client's position, but not the one that the client has seen. */
+const hasOtherStamp = (replica: Replica, { epoch: stamp, seq }: LogPosition): boolean =>
+  stamp !== NO_EPOCH && (stampAt(replica, seq) ?? stamp) !== stamp
 
 function replyWithPage(
   replica: Replica,
@@ -179,12 +214,8 @@ function replyWithPage(
   out: ReplicaOutbox,
 ): void {
   const isPlain = waiting.command.mirror === undefined
-  reply(
-    replica,
-    waiting.request,
-    isPlain ? page : { mirror: pageForMirror(replica, waiting, page), ...page },
-    out,
-  )
+  const result = { ...page, next: positionForClient(replica, page.next) }
+  out.reply(waiting.request, isPlain ? result : { mirror: pageForMirror(replica, waiting, page), ...result })
 }
 
 function refuse(replica: Replica, command: ChangefeedCommand): Failure | null {
@@ -198,6 +229,8 @@ function refuse(replica: Replica, command: ChangefeedCommand): Failure | null {
       'BAD_ARGUMENT',
       `watch: limit ${command.limit} is not between 1 and ${limits.scanLimitMax}`,
     )
+  if ((command.seen?.length ?? 0) > SEEN_POSITIONS_MAX)
+    return newFailure('BAD_ARGUMENT', `watch: name at most ${SEEN_POSITIONS_MAX} positions of one chain`)
   return null
 }
 
@@ -242,27 +275,27 @@ function answer(replica: Replica, waiting: WaitingChangefeedRequest, out: Replic
 }
 
 /**
- * Whether the client's position belongs to another log, because the chain was restored or reset since. A
+ * Whether the client's position belongs to another log, because the chain was set back or reset since. A
  * client sees only committed entries, and every serving member has all of those. So there are two signs of
  * another log:
  * - The position lay beyond this replica's last entry. This counts only with a lease, because a replica
  *   without one may have been removed from the chain and may just be behind. An idle server has none, so the
  *   request waits for it. The log may grow past the position meanwhile, which must not hide the sign.
- * - The committed entry at that seq has another epoch.
+ * - The committed entry at that seq has another stamp (`protocol/history.ts`).
  */
-const isOfOtherLog = (replica: Replica, { after, isBeyondLog }: WaitingChangefeedRequest): boolean => {
+const isOfOtherLog = (replica: Replica, { seen, isBeyondLog }: WaitingChangefeedRequest): boolean => {
   const { log } = replica
-  if (isBeyondLog) return isLeaseValid(replica)
-  return after.epoch !== NO_EPOCH && after.seq <= log.commit.seq && !log.has(after)
+  if (isBeyondLog && isLeaseValid(replica)) return true
+  return seen.some((one) => one.seq <= log.commit.seq && hasOtherStamp(replica, one))
 }
 
 /**
  * Whether the log has grown past a position that lay beyond it. If no lease comes in time, the watch must end
  * all the same: a repeated request would find its position in the log, and silently skip changes. That is not
- * so if the entry there has another epoch, as at a removed head that still takes writes.
+ * so if the entry there has another stamp, as at a removed head that still takes writes.
  */
-const isOvertakenByLog = ({ log }: Replica, { after, isBeyondLog }: WaitingChangefeedRequest): boolean =>
-  isBeyondLog && after.seq <= log.last && (after.epoch === NO_EPOCH || log.has(after))
+const isOvertakenByLog = (replica: Replica, { seen, isBeyondLog }: WaitingChangefeedRequest): boolean =>
+  isBeyondLog && seen.every((one) => one.seq <= replica.log.last && !hasOtherStamp(replica, one))
 
 const lost = ({ self, chain, log }: Replica, { seq }: LogPosition): Failure => {
   const isDiscarded = !log.reaches(seq)
@@ -412,8 +445,8 @@ export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox):
  * sends the client to another replica, with a newer cluster map.
  */
 function endWait(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): void {
-  const { request, after, isBeyondLog } = waiting
-  if ((isBeyondLog && isLeaseValid(replica)) || isOvertakenByLog(replica, waiting))
+  const { request, after } = waiting
+  if (!replica.log.reaches(after.seq) || isOfOtherLog(replica, waiting) || isOvertakenByLog(replica, waiting))
     return out.reply(request, lost(replica, after))
   if (refuseMirrorWithWrongRow(replica, waiting, out)) return
   if (after.seq > waiting.knownSeq || isLeaseValid(replica))

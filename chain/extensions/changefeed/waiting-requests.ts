@@ -11,8 +11,10 @@ export interface WaitingChangefeedRequest {
   after: LogPosition
   /** The seq of the position that the client knows. */
   readonly knownSeq: Seq
+  /** The entries that the client has seen, as seqs of this log with the client's stamps. */
+  readonly seen: readonly LogPosition[]
   readonly since: Millis
-  /** Whether the position lay beyond the log when the request came. Such a request never gets changes. */
+  /** Whether one of `seen` lay beyond the log when the request came. Such a request never gets changes. */
   readonly isBeyondLog: boolean
   sender: MirrorSender | undefined
 }

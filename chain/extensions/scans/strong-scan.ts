@@ -1,4 +1,5 @@
 import type { ReadCommand } from '../../../protocol/commands.ts'
+import { stampOfEpoch } from '../../../protocol/history.ts'
 import type { Seq } from '../../../protocol/ids.ts'
 import type { CleanStoreRead, ReplicaOutbox } from '../../events.ts'
 import type { Replica } from '../../state.ts'
@@ -25,6 +26,7 @@ export function answerScan(
   const { items, more } = cutPageAtExpiredKey(replica, read, page)
   if (holdReadIfKeyExpired(replica, read, items)) return
   const keyCount = prefix === '' ? countOwnedKeys(replica) : null
+  const { config, log } = replica
   out.reply(read.request, {
     type: 'page',
     keys: items.map((item) => item.key),
@@ -34,5 +36,6 @@ export function answerScan(
     at,
     ...(page.skippedTo !== undefined && { skippedTo: page.skippedTo }),
     ...(keyCount !== null && { keyCount }),
+    ...(config?.histories !== undefined && { stamp: stampOfEpoch(config, log.commit.epoch) }),
   })
 }

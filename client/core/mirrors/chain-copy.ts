@@ -12,6 +12,7 @@ import type {
   ReadResult,
 } from '../../../protocol/commands.ts'
 import { StoreError } from '../../../protocol/errors.ts'
+import { SeenPositions } from '../../../protocol/history.ts'
 import { asMillis, asSeq, type ChainId, type Key, type LogPosition, NO_EPOCH } from '../../../protocol/ids.ts'
 import { rangesContainSlot, type SlotRange, slotOfKey } from '../../../protocol/slots.ts'
 import { delegatedUntilMs } from '../delegated-reads.ts'
@@ -58,6 +59,7 @@ export class ChainCopy {
   isLost = false
   /** A version that a listing waits for. */
   wanted = 0
+  readonly seen = new SeenPositions()
   readonly #id: number
   #snapshot: Snapshot | null
   #position: LogPosition | null = null
@@ -174,11 +176,19 @@ export class ChainCopy {
       waitMs,
       lastMove,
       mirror: { id: this.#id, ...rounds },
+      ...this.seen.fieldOfRequest(this.#position),
     })
   }
 
   /** Each page shows another version. All changes since the lowest of them are applied on top afterwards. */
-  #onSnapshotPage({ keys, values, more, at, skippedTo }: ReadResult & { type: 'page' }): void {
+  #onSnapshotPage({
+    keys,
+    values,
+    more,
+    at,
+    skippedTo,
+    stamp = NO_EPOCH,
+  }: ReadResult & { type: 'page' }): void {
     const snapshot = this.#snapshot
     if (snapshot === null) return
     for (const [i, key] of keys.entries()) {
@@ -189,6 +199,8 @@ export class ChainCopy {
     snapshot.hasMorePages = more
     this.#position = { epoch: NO_EPOCH, seq: asSeq(Math.min(at, this.#position?.seq ?? at)) }
     this.#changedUpTo = Math.max(at, this.#changedUpTo)
+    // Mutant: snapshot-of-two-histories
+    this.seen.add({ epoch: stamp, seq: at })
   }
 
   #onChanges(context: MirrorContext, { changes, next }: ChangefeedPage): void {
@@ -204,7 +216,9 @@ export class ChainCopy {
         applyChange(context, change.key, itemOf(change))
       }
     }
-    if (next.seq >= known) this.#position = next
+    if (next.seq < known) return
+    this.#position = next
+    this.seen.advanceTo(next)
   }
 
   #onRound(context: MirrorContext, page: ChangefeedPage, asked: Asked): void {

@@ -68,6 +68,7 @@ export class MirrorListing {
     for (const read of this.#goals.get(copy)?.reads ?? []) {
       if (isLastingError(read.outcome) && read.outcome.code !== 'TOO_LARGE')
         context.mirror.error ??= read.outcome
+      copy.isLost ||= read.outcome instanceof StoreError && read.outcome.code === 'POSITION_LOST'
       cancelOwnRead(context, read)
     }
     this.#goals.delete(copy)
@@ -79,7 +80,10 @@ export class MirrorListing {
   }
 }
 
-function askCommitPoint(context: MirrorContext, { layout: { chain, lastMove } }: ChainCopy): PendingRequest {
+function askCommitPoint(
+  context: MirrorContext,
+  { layout: { chain, lastMove }, seen }: ChainCopy,
+): PendingRequest {
   const { prefix } = context.mirror.handle
   return beginOwnRead(context, chain, {
     type: 'changes',
@@ -88,6 +92,7 @@ function askCommitPoint(context: MirrorContext, { layout: { chain, lastMove } }:
     limit: 1,
     waitMs: asMillis(0),
     lastMove,
+    ...seen.fieldOfRequest(null),
   })
 }
 

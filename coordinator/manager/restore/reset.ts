@@ -78,6 +78,7 @@ export function planForcedChainReset(
         ...(wentOnAlone && { wentOnAlone }),
       }),
       ...(config?.protocolVersion !== undefined && { protocolVersion: config.protocolVersion }),
+      ...(config?.histories !== undefined && { histories: config.histories }),
       ...(config?.moving !== undefined && { moving: config.moving }),
       ...(config?.moved !== undefined && { moved: config.moved }),
       ...(config?.givenUpTo !== undefined && { givenUpTo: config.givenUpTo }),

@@ -4,9 +4,11 @@
  */
 import { badArgumentError, parsePrefixArgument } from '../../../client/arguments.ts'
 import type { Change, Watch } from '../../../client/index.ts'
+import { isSeenField } from '../../../client/saved-positions.ts'
 import { StoreError } from '../../../protocol/errors.ts'
 import { errorToJson, isExpiryOnlyChange, keyChangeToJson } from '../../json-records.ts'
 import { type KeyCall, writeHead } from './call.ts'
+import { shortClusterId } from './etags.ts'
 import { jsonWithValue, sendPieces } from './long-answer.ts'
 import { Parameters } from './request.ts'
 
@@ -26,7 +28,7 @@ export async function streamChanges(call: KeyCall): Promise<void> {
   const demandRead = () => call.demand('read', parsePrefixArgument(prefix))
   demandRead()
   const client = await call.client()
-  const cluster = client.clusterId.slice(0, 8)
+  const cluster = shortClusterId(client.clusterId)
   const fromSeq = parseId(String(request.headers['last-event-id'] ?? ''), cluster)
   const idLine = (positions: Positions) =>
     `id: ${[cluster, ...Object.entries(positions).map(([chain, seq]) => `${chain}:${seq}`)].join(',')}\n`
@@ -95,7 +97,11 @@ function parseId(id: string, cluster: string): Positions | null {
  */
 function withPositions(page: readonly Change[], before: Positions, { positions: end }: Watch) {
   const lastOfEntry = new Map(page.map((change) => [`${change.chain} ${change.seq}`, change]))
-  let positions = before
+  // The entries that the watch has seen at the page's end vouch for all of its changes.
+  let positions: Positions = Object.fromEntries([
+    ...Object.entries(before).filter(([name]) => !isSeenField(name)),
+    ...Object.entries(end).filter(([name]) => isSeenField(name)),
+  ])
   return page.map((change): [Change, Positions] => {
     const { chain, seq } = change
     const next = lastOfEntry.get(`${chain} ${seq}`) === change ? seq + 1 : seq

@@ -178,7 +178,7 @@ test('subscribers of the feed are told of a gap', async () => {
       ? { type: 'failed', call: message.call, failure, map: null }
       : null
   for await (const message of gaps)
-    expect(jsonOf(message)).toEqual({ gap: true, positions: { c0: expect.any(Number) } })
+    expect(jsonOf(message)).toMatchObject({ gap: true, positions: { c0: expect.any(Number) } })
 })
 
 test('however many wait for changes, others are answered', async () => {

@@ -140,6 +140,7 @@ test('requests and replies carry what caches and mirrors add to them', () => {
     },
     { type: 'read', call: 2, chain, command: program, options: STRONG_READ_OPTIONS, delegate: true },
     { type: 'changes', call: 3, chain, command: changes },
+    { type: 'changes', call: 4, chain, command: { ...changes, seen: [next, next] } },
   ]
   expect(decodeClientBatch(encodeClientBatch(requests))).toEqual(requests)
   const page = { type: 'changes', changes: [], next } as const
@@ -157,6 +158,11 @@ test('requests and replies carry what caches and mirrors add to them', () => {
       result: { ...page, move, mirror: { wallMs }, cacheRefusal: 'late-user' },
     },
     { type: 'read-reply', call: 3, result: { ...value, cacheRefusal: 'no-grant' } },
+    {
+      type: 'read-reply',
+      call: 4,
+      result: { ...value, type: 'page', keys: [], values: [], more: false, stamp: asEpoch(2 ** 52) },
+    },
   ]
   expect(decodeMessageBatch(encodeServerToClientBatch(messages))).toEqual({ type: 'server', messages })
 })

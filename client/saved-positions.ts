@@ -1,0 +1,36 @@
+/**
+ * The form in which a watch's positions are saved, for example `{ c0: 18, c0_ihv3k9x2ab: 17 }`. The first
+ * field says where chain c0 resumes. The second says that the watch has seen its entry 17 with that stamp
+ * (`protocol/history.ts`). Clients and nodes of 0.4.0 take it for an unknown chain, and ignore it.
+ */
+import { StoreError } from '../protocol/errors.ts'
+import { asEpoch, asSeq, type ChainId, type LogPosition } from '../protocol/ids.ts'
+
+type SavedPositions = Readonly<Record<string, number>>
+
+const RADIX = 36
+
+/** Returns the fields that are saved for one chain. */
+export const toSavedFields = (chain: ChainId, fromSeq: number, seen: readonly LogPosition[]) => [
+  [chain, fromSeq] as const,
+  ...seen.map(({ epoch, seq }) => [`${chain}_${epoch.toString(RADIX)}`, seq] as const),
+]
+
+/** Whether a field names an entry that the watch has seen, and not a chain. */
+export const isSeenField = (name: string): boolean => name.includes('_')
+
+/** Returns the entries of a chain that an earlier watch has seen. @throws {StoreError} `BAD_ARGUMENT`. */
+export function parseSeenPositions(saved: SavedPositions, chain: ChainId): LogPosition[] {
+  return Object.entries(saved).flatMap(([name, seq]) => {
+    if (!name.startsWith(`${chain}_`)) return []
+    const digits = name.slice(chain.length + 1)
+    const stamp = /^[0-9a-z]+$/.test(digits) ? Number.parseInt(digits, RADIX) : 0
+    if (![stamp, seq].every((number) => Number.isSafeInteger(number) && number >= 1))
+      throw new StoreError(
+        'BAD_ARGUMENT',
+        `fromSeq: ${name}=${seq} is not from the positions of an earlier watch`,
+      )
+    // A program that saves field by field keeps old ones, which the watch has passed since.
+    return seq < (saved[chain] ?? 1) - 1 ? [] : [{ epoch: asEpoch(stamp), seq: asSeq(seq) }]
+  })
+}

@@ -1,0 +1,17 @@
+import { HISTORIES_MAX } from '../../../protocol/history.ts'
+import { mayGoBackToRelease04 } from '../../../protocol/release-0-4.ts'
+import type { ChainConfigProposal } from '../view.ts'
+
+/**
+ * Lets a configuration begin a new history (`protocol/history.ts`) if the chain goes on from what a disk
+ * holds, because that disk may be an old copy. A new or upgraded chain gets its first history.
+ */
+export function withNewHistoryIfDue(proposal: ChainConfigProposal, newId: () => number): ChainConfigProposal {
+  const { config, step } = proposal
+  // Mutant: history-survives-outage
+  const wasDown = step === 'return' || step === 'reset'
+  if (mayGoBackToRelease04(config) || !(wasDown || step === 'create' || step === 'raise-version'))
+    return proposal
+  const histories = [...(config.histories ?? []), { since: config.epoch, id: newId() }].slice(-HISTORIES_MAX)
+  return { ...proposal, config: { ...config, histories } }
+}

@@ -1,0 +1,76 @@
+/**
+ * Tells the histories of a chain apart (docs/architecture/failover.md). If all nodes return from older
+ * snapshots of their disks, epochs and seqs repeat, and no node can know that. But the chain was down then. So
+ * whenever a chain comes back, the manager begins a new *history*, with an id that is on none of those disks.
+ */
+import type { ChainConfig } from './chain-config.ts'
+import { asEpoch, type Epoch, type LogPosition, NO_EPOCH } from './ids.ts'
+
+/** A configuration lists this many histories. A position in an earlier one counts as lost. */
+export const HISTORIES_MAX = 32
+
+const IDS_PER_SECOND = 2 ** 20
+
+/**
+ * Makes the id of a history from the time and a random fraction. The fraction tells two ids apart even if the
+ * clock was set back. The time lets a client prefer the later of two histories.
+ */
+export const toHistoryId = ({ wallMs, fraction }: { wallMs: number; fraction: number }): number =>
+  Math.floor(((Math.floor(Math.max(0, wallMs) / 1000) % 2 ** 32) + fraction) * IDS_PER_SECOND)
+
+const historyIdAt = (config: ChainConfig | null, epoch: number): number | undefined =>
+  config?.histories?.findLast(({ since }) => since <= epoch)?.id
+
+/**
+ * Returns the *stamp* of an epoch: the epoch plus the id of its history. Unlike an epoch, a stamp does not
+ * repeat. The positions that clients get have it in place of the epoch. Clients only hand it back, so this
+ * protects those of 0.4.0, too.
+ */
+// Mutant: epoch-names-history
+export function stampOfEpoch(config: ChainConfig | null, epoch: Epoch): Epoch {
+  return asEpoch(epoch + (historyIdAt(config, epoch) ?? 0))
+}
+
+/** Whether the chain was set back to before the configuration `known`, and has then gone on to `heard`. */
+export function isSetBackSince({ known, heard }: { known: ChainConfig; heard: ChainConfig }): boolean {
+  const epoch = Math.min(known.epoch, heard.epoch)
+  const [knownId, heardId] = [historyIdAt(known, epoch), historyIdAt(heard, epoch)]
+  if (knownId === undefined || heardId === undefined || knownId === heardId) return false
+  return (historyIdAt(heard, heard.epoch) ?? 0) > (historyIdAt(known, known.epoch) ?? 0)
+}
+
+/**
+ * The positions that a log must have, or else what a mirror or a watch has read is from another history.
+ * Usually that is only the end of the last page of changes. The pages of a snapshot add later ones.
+ */
+export class SeenPositions {
+  #positions: readonly LogPosition[]
+
+  constructor(positions: readonly LogPosition[] = []) {
+    this.#positions = positions
+  }
+
+  get all(): readonly LogPosition[] {
+    return this.#positions
+  }
+
+  /** Notes the position of a page of a snapshot. Among those with one stamp, the last implies the others. */
+  add(position: LogPosition): void {
+    const same = this.#positions.find(({ epoch }) => epoch === position.epoch)
+    if (position.epoch === NO_EPOCH || (same !== undefined && same.seq >= position.seq)) return
+    this.#positions = [...this.#positions.filter((one) => one !== same), position]
+  }
+
+  /** Notes the end of a page of changes. Its replica has checked the positions up to there. */
+  advanceTo(next: LogPosition): void {
+    if (next.epoch === NO_EPOCH) return
+    this.#positions = this.#positions.filter(({ seq }) => seq > next.seq)
+    this.add(next)
+  }
+
+  /** Returns the field `seen` of a request for the changes after a position, unless that position says all. */
+  fieldOfRequest(after: LogPosition | null): { readonly seen?: readonly LogPosition[] } {
+    const seen = this.#positions.filter(({ epoch, seq }) => epoch !== after?.epoch || seq !== after.seq)
+    return seen.length === 0 ? {} : { seen }
+  }
+}
