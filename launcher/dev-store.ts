@@ -20,7 +20,6 @@ import type { ClusterOptions } from '../protocol/cluster.ts'
 import { asChainId, asServerId, type ServerId } from '../protocol/ids.ts'
 import type { ChainResetOrder } from '../protocol/orders.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../protocol/versions.ts'
-import { replicationProtocolByName } from '../replication/hosts.ts'
 import { chainConfigPath, chainResetOrderPath, serverRegistrationPath } from '../runtime/cluster-znodes.ts'
 import { packageVersion } from '../runtime/package-version.ts'
 import type { ClusterSecret } from '../runtime/security/secret.ts'
@@ -153,7 +152,6 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
       sessionTimeoutMs: null,
       coordinators: [address],
       version: packageVersion(),
-      protocolNamed: (name) => replicationProtocolByName(name, () => ({ next: Math.random })),
     })
   })
   for (const start of await Promise.allSettled(starts))

@@ -10,7 +10,7 @@ import { formatAddress } from '../protocol/address.ts'
 import type { ClusterOptions } from '../protocol/cluster.ts'
 import { asServerId } from '../protocol/ids.ts'
 import { checkEarlierUpgradeIsFinished } from '../protocol/release-0-4.ts'
-import type { ReplicationProtocolName } from '../protocol/replication.ts'
+import { REPLICATION_PROTOCOLS, type ReplicationProtocolName } from '../protocol/replication.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
 import { checkClusterNodeOrSiteName, type TransportEvents } from '../protocol/transport.ts'
 import { createRedisAuthenticator } from '../redis/access/user-logins.ts'
@@ -52,6 +52,7 @@ import {
 } from '../runtime/security/link-authentication.ts'
 import type { ClusterSecret } from '../runtime/security/secret.ts'
 import { openProcessTls, type ProcessTlsCertificates, type TlsFilePaths } from '../runtime/security/tls.ts'
+import { ChainHost } from '../server/chain-host/host.ts'
 import { Compactor } from '../server/compaction/compactor.ts'
 import type { DataServer } from '../server/data-server.ts'
 import type { ReplicationProtocol } from '../server/hosting/host-options.ts'
@@ -142,8 +143,8 @@ interface ServerProcessOptions {
   readonly logger: Logger
   /** Asks the caller to stop the server, because it is a clone. It has not registered, and never will. */
   readonly onClone?: (message: string) => void
-  /** Returns the code of the replication protocol that the cluster's options name. */
-  readonly protocolNamed: (name: ReplicationProtocolName) => ReplicationProtocol
+  /** Returns the code of the replication protocol that the cluster's options name. Default: only CRAQ. */
+  readonly protocolNamed?: (name: ReplicationProtocolName) => ReplicationProtocol
 }
 
 export interface RunningDataServer {
@@ -188,7 +189,7 @@ async function startParts(
   onFailure: (error: Error) => void,
   starting: StartListener,
 ): Promise<RunningDataServer> {
-  const { id, logger, binding = BIND_AS_ADVERTISED } = options
+  const { id, logger, binding = BIND_AS_ADVERTISED, protocolNamed = onlyCraq } = options
   checkOptions(options)
   checkIsNoClone(options.dataPath)
   const data = openDataDirectory({ path: options.dataPath, kind: 'server', id })
@@ -221,7 +222,8 @@ async function startParts(
     closeAndThrow,
   )
   const { durability, replication } = cluster
-  const maySetAside = options.protocolNamed(replication).rebuildsDamagedMembers === true
+  const protocol = protocolNamed(replication)
+  const maySetAside = protocol.rebuildsDamagedMembers === true
   const recordCleanStop = await checkStoresAfterDeaths({ dataPath: data.path, maySetAside, logger })
   const wiring = new MembershipWiring()
   let redis: TcpRedisListener | null = null
@@ -236,7 +238,7 @@ async function startParts(
     clusterId: cluster.clusterId,
     fsync: FSYNC_BY_DURABILITY[durability],
     ...(options.storeDelayMs !== undefined && { store: { batchDelayMs: options.storeDelayMs } }),
-    protocol: options.protocolNamed(replication),
+    protocol,
     hasFastPath: options.hasFastPath ?? true,
     limits: {
       ...(options.joinRate !== undefined && { copyShare: options.joinRate }),
@@ -494,6 +496,12 @@ function faultLines(logger: Logger, listener: 'redis' | 'http'): (error: unknown
     1,
   )
   return (error) => log('a client', (error instanceof Error && error.stack) || String(error))
+}
+
+function onlyCraq(name: ReplicationProtocolName): ReplicationProtocol {
+  if (name !== 'craq')
+    throw new Error(`the cluster uses the protocol ${name}, which only \`catenary server\` runs`)
+  return { ...REPLICATION_PROTOCOLS.craq, makeHost: (options) => new ChainHost(options) }
 }
 
 /**

@@ -8,7 +8,6 @@ import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import { asKey } from '../../protocol/ids.ts'
 import { checkClusterNodeOrSiteName } from '../../protocol/transport.ts'
-import { replicationProtocolByName } from '../../replication/hosts.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { boundAddress } from '../../runtime/binding.ts'
 import { foreignCoordinatorRefusal, openClusterSession } from '../../runtime/cluster-session.ts'
@@ -171,7 +170,6 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     version: packageVersion(),
     logger,
     onClone: options.onClone,
-    protocolNamed: (name) => replicationProtocolByName(name, () => ({ next: Math.random })),
   })
   const stopTokens = keepTokenFile(directory, client, options)
   const { status } = server

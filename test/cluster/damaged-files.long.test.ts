@@ -13,7 +13,6 @@ import { connect } from '../../client/index.ts'
 import { startCoordinatorProcess } from '../../coordinator/process/coordinator-process.ts'
 import { areAllChainsFullyReplicated } from '../../launcher/chain-state.ts'
 import { type RunningDataServer, startDataServerInThisProcess } from '../../launcher/server-process.ts'
-import { replicationProtocolByName } from '../../replication/hosts.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { until } from '../support/cluster.ts'
 import { DirectServer } from '../support/direct-server.ts'
@@ -140,7 +139,6 @@ async function startChain(directory: string, replication: 'craq' | 'primary-back
         zone: '',
         sessionTimeoutMs: null,
         coordinators: [`${HOST}:${coordinator.ports.client}`],
-        protocolNamed: (name) => replicationProtocolByName(name, () => ({ next: Math.random })),
       })
       running.set(id, server)
     },
