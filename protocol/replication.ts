@@ -1,7 +1,7 @@
 /**
  * The list of replication protocols and their traits. The manager, the servers, the command line and the
  * simulator look up traits here, and never compare a protocol's name. The list is data only, because every
- * process imports it. The code of the protocols is in replication/.
+ * process imports it. The code of the protocols is in workbench/protocols/.
  */
 import type { ChangefeedCommand, Expiry, ReadCommand, WriteCommand } from './commands.ts'
 

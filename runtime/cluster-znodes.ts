@@ -7,8 +7,8 @@
  * - A chain's configuration is in protocol/chain-config.ts. Replicas and clients get the same JSON in
  *   messages, and protocol/ may not import this file.
  * - The challenges to clones are in clone-znodes.ts.
- * - The record of an unfinished restore is in server/backup/format.ts, because backups hold it, too.
- * - The roster of nodes is in launcher/node/roster.ts.
+ * - The record of an unfinished restore is in server/data/backup/format.ts, because backups hold it, too.
+ * - The roster of nodes is in server/node/roster.ts.
  * - A user is in security/user-znode.ts. The simulator and the page run this file, and they have no `Buffer`.
  */
 

@@ -10,7 +10,7 @@ import { filesBelow, readArguments, SOURCE_FOLDERS } from './source-files.mjs'
 const STAMP = 'dist/.tsbuildinfo'
 /** Folders with programs that only this project's developers run. */
 const TOOL_FOLDERS = ['test/bench', 'test/explore', 'test/fuzz', 'test/mutants', 'test/torture']
-const PAGE_SOURCE = 'learn/page/index.html'
+const PAGE_SOURCE = 'workbench/learn/page/index.html'
 const PAGES = ['page', 'live-page', 'student-page'].map((name) => `dist/${name}/index.html`)
 
 const { root } = readArguments()

@@ -12,15 +12,15 @@ const ROOT = join(import.meta.dirname, '..')
 const PROGRAMS = {
   'bundle-entry': 'cli/bundle-entry.ts',
   'dev-page': 'cli/dev/page.ts',
-  'host-process': 'compare/hosts/host-process.ts',
-  'load-process': 'compare/load/load-process.ts',
-  'module-main': 'learn/grade/module-main.ts',
-  preload: 'compare/preload.ts',
-  'relay-process': 'compare/links/relay-process.ts',
-  'sign-thread-main': 'launcher/signs/sign-thread-main.ts',
-  'store-check-process': 'launcher/store-check-process.ts',
-  'test-store-process': 'launcher/test-store-process.ts',
-  worker: 'sim/soak/worker.ts',
+  'host-process': 'workbench/compare/hosts/host-process.ts',
+  'load-process': 'workbench/compare/load/load-process.ts',
+  'module-main': 'workbench/learn/grade/module-main.ts',
+  preload: 'workbench/compare/preload.ts',
+  'relay-process': 'workbench/compare/links/relay-process.ts',
+  'sign-thread-main': 'server/node/process/signs/sign-thread-main.ts',
+  'store-check-process': 'server/node/process/store-check-process.ts',
+  'test-store-process': 'server/node/local/test-store-process.ts',
+  worker: 'workbench/sim/soak/worker.ts',
 }
 /** The only file of its package that we use. The bundle gets a copy, so that users need not install it. */
 const LUA = 'wasmoon-lua5.1/dist/liblua5.1.wasm'

@@ -12,7 +12,15 @@ const COORDINATOR_PROCESS = ['coordinator/process', 'coordinator/manager-process
 
 const CORE_LAYERS = ['protocol', 'chain', 'coordinator']
 const SHARED_LAYERS = [...CORE_LAYERS, 'transport', 'client', 'runtime', 'storage']
-const DEPLOYED_LAYERS = [...SHARED_LAYERS, 'coordinator/process', 'server', 'redis']
+const DEPLOYED_LAYERS = [
+  ...SHARED_LAYERS,
+  'coordinator/process',
+  'server/http',
+  'server/data',
+  'server/redis',
+]
+const STORE_LAYERS = [...DEPLOYED_LAYERS, 'server/node']
+const workbench = (...names) => names.map((name) => `workbench/${name}`)
 
 /** Which layers a layer may import from, besides itself. */
 const MAY_IMPORT = {
@@ -24,14 +32,23 @@ const MAY_IMPORT = {
   runtime: ['protocol', 'transport', 'client'],
   storage: ['protocol', 'chain', 'transport', 'client', 'runtime'],
   'coordinator/process': ['protocol', 'coordinator', 'transport', 'client', 'runtime', 'storage'],
-  server: SHARED_LAYERS,
-  redis: ['protocol', 'chain', 'transport', 'client', 'runtime', 'server'],
-  replication: [...CORE_LAYERS, 'transport', 'runtime', 'storage', 'coordinator/process', 'server'],
-  launcher: [...DEPLOYED_LAYERS, 'replication'],
-  sim: [...DEPLOYED_LAYERS, 'replication', 'launcher'],
-  compare: [...DEPLOYED_LAYERS, 'launcher', 'sim'],
-  learn: [...DEPLOYED_LAYERS, 'replication', 'launcher', 'sim', 'compare'],
-  cli: [...DEPLOYED_LAYERS, 'replication', 'launcher', 'sim', 'compare', 'learn'],
+  'server/http': ['protocol', 'transport', 'client', 'runtime'],
+  'server/data': [...SHARED_LAYERS, 'server/http'],
+  'server/redis': ['protocol', 'chain', 'transport', 'client', 'runtime', 'server/data'],
+  'server/node': DEPLOYED_LAYERS,
+  'workbench/protocols': [
+    ...CORE_LAYERS,
+    'transport',
+    'runtime',
+    'storage',
+    'coordinator/process',
+    'server/data',
+  ],
+  'workbench/sim': [...STORE_LAYERS, ...workbench('protocols')],
+  'workbench/compare': [...STORE_LAYERS, ...workbench('sim')],
+  'workbench/learn': [...STORE_LAYERS, ...workbench('protocols', 'sim', 'compare')],
+  'workbench/console': [...STORE_LAYERS, ...workbench('learn')],
+  cli: [...STORE_LAYERS, ...workbench('protocols', 'sim', 'compare', 'learn', 'console')],
   scripts: [],
 }
 
@@ -40,8 +57,8 @@ const MAY_IMPORT = {
  * the imported one.
  */
 const WHY = {
-  'runtime sim': 'what is deployed must not depend on what tests it',
-  'server redis': 'launcher/ puts a server and its Redis listener together',
+  'runtime workbench/sim': 'what is deployed must not depend on what tests it',
+  'server/data server/redis': 'server/node/ puts a server and its Redis listener together',
   'chain coordinator': 'the two planes meet only in the server',
   'coordinator chain': 'the two planes meet only in the server',
 }
@@ -60,9 +77,9 @@ const CORES = [
   'coordinator/znodes',
   'coordinator/manager',
   'client/core',
-  'replication/abd/core',
-  'replication/hermes/core',
-  'sim/checker',
+  'workbench/protocols/abd/core',
+  'workbench/protocols/hermes/core',
+  'workbench/sim/checker',
 ]
 
 /**
@@ -71,30 +88,30 @@ const CORES = [
  * the simulator can replace. The same applies to everything that it imports.
  */
 const PORTABLE = [
-  'sim/client',
-  'sim/control',
-  'sim/coordinator',
-  'sim/faults',
-  'sim/kernel',
-  'sim/observer',
-  'sim/server',
-  'sim/znode-client',
-  'learn/page/board',
-  'learn/page/chapters',
-  'learn/page/drawing',
-  'learn/page/essay',
-  'learn/page/race',
-  'learn/page/raft-board',
-  'learn/page/stage',
-  'learn/page/znode-stage',
+  'workbench/sim/client',
+  'workbench/sim/control',
+  'workbench/sim/coordinator',
+  'workbench/sim/faults',
+  'workbench/sim/kernel',
+  'workbench/sim/observer',
+  'workbench/sim/server',
+  'workbench/sim/znode-client',
+  'workbench/learn/page/board',
+  'workbench/learn/page/chapters',
+  'workbench/learn/page/drawing',
+  'workbench/learn/page/essay',
+  'workbench/learn/page/race',
+  'workbench/learn/page/raft-board',
+  'workbench/learn/page/stage',
+  'workbench/learn/page/znode-stage',
   'test/explore/chain',
   'test/explore/move',
   'test/explore/raft',
-  'server/chain-host',
-  'replication',
-  'compare/description',
-  'compare/simulate/testbed.ts',
-  'compare/simulate/simulated-run.ts',
+  'server/data/chain-host',
+  'workbench/protocols',
+  'workbench/compare/description',
+  'workbench/compare/simulate/testbed.ts',
+  'workbench/compare/simulate/simulated-run.ts',
 ]
 
 /**
@@ -102,16 +119,16 @@ const PORTABLE = [
  * listener with its scripts. It follows the rules of `PORTABLE`, but may also use `Buffer`. A browser has no
  * `Buffer`, so the teaching page must not import this code.
  */
-const PORTABLE_IN_NODE = ['sim/simulate.ts', 'sim/redis']
+const PORTABLE_IN_NODE = ['workbench/sim/simulate.ts', 'workbench/sim/redis']
 
 /**
  * Exceptions to the rule that simulated code must not use Node.js APIs: each file, with the APIs that it may
  * use. None of these files uses a clock, a socket or random numbers of Node.js.
  */
 const USES_NODE = {
-  'redis/programs/sha1.ts': ['node:crypto'],
-  'redis/lua/web-assembly.ts': ['node:fs', 'node:module', 'globalThis'],
-  'sim/redis/drain-microtasks.ts': ['process'],
+  'server/redis/programs/sha1.ts': ['node:crypto'],
+  'server/redis/lua/web-assembly.ts': ['node:fs', 'node:module', 'globalThis'],
+  'workbench/sim/redis/drain-microtasks.ts': ['process'],
 }
 
 /**
@@ -124,7 +141,7 @@ const PURE_PACKAGES = { msgpackr: 'protocol', valibot: null }
  * Folders in which a variable may be named `process`, because there it can mean a simulated process and not
  * the global of Node.js.
  */
-const SIMULATED = ['replication', 'sim', 'compare', 'learn']
+const SIMULATED = ['workbench']
 
 /**
  * The script prints a notice for a file or function with more lines than this, not counting comments. A
@@ -179,11 +196,11 @@ function resolve(from, specifier) {
 }
 
 function checkShape({ path, folder }) {
-  if (folder !== 'test' && !Object.hasOwn(MAY_IMPORT, folder)) {
+  if (folder !== 'test' && !Object.hasOwn(MAY_IMPORT, layerOf(path))) {
     offend(
       path,
       1,
-      `${folder}/ is not a folder of the plan; if it should be one, say in scripts/check-layers.mjs what it may import`,
+      `${layerOf(path)}/ is not a folder of the plan; if it should be one, say in scripts/check-layers.mjs what it may import`,
     )
   }
   const segments = path.split('/')
@@ -230,7 +247,8 @@ function isChainCore(path) {
 }
 
 function layerOf(path) {
-  return homeOf(path, COORDINATOR_PROCESS) === null ? path.split('/')[0] : 'coordinator/process'
+  if (homeOf(path, COORDINATOR_PROCESS) !== null) return 'coordinator/process'
+  return homeOf(path, Object.keys(MAY_IMPORT)) ?? path.split('/')[0]
 }
 
 /** Finds the files of these folders and all their run-time imports, each with the file that imports it. */

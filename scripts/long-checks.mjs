@@ -28,7 +28,7 @@ const HELP = `Usage: npm run test:long -- [AREA...] [--minutes N]
 Runs the long tests, all mutants, and fresh seeds. What has passed on the present code is not repeated, so
 an interrupted run goes on where it was. The record and the logs are in ${FOLDER}: delete it to begin anew.
 
-  AREA         mutants, seeds, seeds/PROFILE, or a folder or file below test/, such as redis or cluster/mirrors
+  AREA         mutants, seeds, seeds/PROFILE, or a folder or file below test/, such as server/redis or cluster/mirrors
   --minutes N  the time for all fresh seeds, half of it for large ones. Default: 60`
 
 const { areas, minutes } = readCommandLine()
@@ -94,7 +94,7 @@ function testChecks() {
 }
 
 async function seedChecks() {
-  const { PROFILE_NAMES } = await import(pathToFileURL('dist/sim/profiles.js'))
+  const { PROFILE_NAMES } = await import(pathToFileURL('dist/workbench/sim/profiles.js'))
   const sim = [
     'dist/cli/main.js',
     'sim',

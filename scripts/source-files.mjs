@@ -12,12 +12,7 @@ export const SOURCE_FOLDERS = [
   'runtime',
   'storage',
   'server',
-  'redis',
-  'replication',
-  'launcher',
-  'sim',
-  'compare',
-  'learn',
+  'workbench',
   'cli',
 ]
 

@@ -20,7 +20,7 @@ import {
   parseJsonBlock,
   readBlocks,
   savedZnodesSchema,
-} from '../../server/backup/format.ts'
+} from '../../server/data/backup/format.ts'
 import { openImportInput } from '../records/input.ts'
 import { spoolToTempFile } from '../records/temp-file.ts'
 

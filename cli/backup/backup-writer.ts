@@ -27,7 +27,7 @@ import {
   type BackupHeader,
   type BackupTrailer,
   encodeJsonBlock,
-} from '../../server/backup/format.ts'
+} from '../../server/data/backup/format.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { openTempFile } from '../records/temp-file.ts'
 

@@ -1,5 +1,5 @@
 import type { StoredItem } from '../../chain/store/clean-store.ts'
-import { collectionMemberNameOfItem, collectionTypeOfItem } from '../../server/backup/format.ts'
+import { collectionMemberNameOfItem, collectionTypeOfItem } from '../../server/data/backup/format.ts'
 import { CollectionRecordBatcher } from '../records/member-batch.ts'
 import type { ImportExportRecord } from '../records/record.ts'
 

@@ -1,5 +1,5 @@
 import type { Client } from '../../client/index.ts'
-import { backupChainHeaderSchema, decodeItemBlock, parseJsonBlock } from '../../server/backup/format.ts'
+import { backupChainHeaderSchema, decodeItemBlock, parseJsonBlock } from '../../server/data/backup/format.ts'
 import { createImportDestination, RecordImporter } from '../records/importer.ts'
 import type { ProgressIndicator } from '../records/progress.ts'
 import type { ImportExportRecord } from '../records/record.ts'

@@ -5,7 +5,6 @@ import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import { CLUSTER_QUOTA_PATH } from '../../coordinator/manager-process/quota-guard.ts'
-import { readClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { nullIfNoNode } from '../../runtime/cluster-session.ts'
 import {
   CLUSTER_ZNODE_PATHS,
@@ -14,9 +13,10 @@ import {
   userZnodePath,
   zxidFloorFromText,
 } from '../../runtime/cluster-znodes.ts'
-import type { BackupHeader, SavedZnode } from '../../server/backup/format.ts'
+import type { BackupHeader, SavedZnode } from '../../server/data/backup/format.ts'
+import { readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import type { DiscoveredClusterTarget } from '../connection/discover-cluster.ts'
 import { printErrorAndSetExitCode, printToStderr } from '../output/print.ts'
-import type { DiscoveredClusterTarget } from '../target/discover-cluster.ts'
 import { planSettings } from './restore-settings.ts'
 import { repeatUntilAnswered, restoreZnodes } from './znode-backup.ts'
 

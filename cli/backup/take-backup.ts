@@ -6,7 +6,6 @@
 
 import type { IncomingMessage } from 'node:http'
 import { isDeepStrictEqual } from 'node:util'
-import type { ClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { servingMembers } from '../../protocol/chain-config.ts'
 import { mayGoBackToRelease04 } from '../../protocol/release-0-4.ts'
 import { countSlots, mergeRanges, SLOT_COUNT, type SlotRange } from '../../protocol/slots.ts'
@@ -27,7 +26,8 @@ import {
   parseJsonBlock,
   readBlocks,
   type UnfinishedRestore,
-} from '../../server/backup/format.ts'
+} from '../../server/data/backup/format.ts'
+import type { ClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
 import { httpFailureText, httpGet } from '../../transport/http-get.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import { BackupWriteError, BackupWriter } from './backup-writer.ts'

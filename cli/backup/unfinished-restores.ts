@@ -12,7 +12,7 @@ import {
   type RestorePart,
   type UnfinishedRestore,
   unfinishedRestoreSchema,
-} from '../../server/backup/format.ts'
+} from '../../server/data/backup/format.ts'
 import { repeatUntilAnswered } from './znode-backup.ts'
 
 const PARENT = CLUSTER_ZNODE_PATHS.restores

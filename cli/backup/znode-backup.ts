@@ -5,7 +5,7 @@ import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { parentPath } from '../../coordinator/znodes/paths.ts'
 import { isClusterOwnedZnodePath } from '../../runtime/cluster-znodes.ts'
-import { ITEM_BLOCK_TARGET_BYTES, type SavedZnode } from '../../server/backup/format.ts'
+import { ITEM_BLOCK_TARGET_BYTES, type SavedZnode } from '../../server/data/backup/format.ts'
 import {
   aclHasRedactedDigests,
   advanceSequenceCounter,

@@ -1,13 +1,16 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { basename } from 'node:path'
 import { text as textOf } from 'node:stream/consumers'
-import { checkLinearizability } from '../../sim/checker/check.ts'
-import { HistoryError, type ParsedHistory } from '../../sim/checker/formats/history.ts'
-import type { JepsenNilReadMeaning } from '../../sim/checker/formats/jepsen.ts'
-import { parseHistoryInAnyFormat } from '../../sim/checker/formats/read-history.ts'
-import type { CheckerModelName } from '../../sim/checker/operations.ts'
-import type { LinearizabilityConclusion, LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
-import { renderVerdictPage } from '../../sim/verdict-page/render.ts'
+import { checkLinearizability } from '../../workbench/sim/checker/check.ts'
+import { HistoryError, type ParsedHistory } from '../../workbench/sim/checker/formats/history.ts'
+import type { JepsenNilReadMeaning } from '../../workbench/sim/checker/formats/jepsen.ts'
+import { parseHistoryInAnyFormat } from '../../workbench/sim/checker/formats/read-history.ts'
+import type { CheckerModelName } from '../../workbench/sim/checker/operations.ts'
+import type {
+  LinearizabilityConclusion,
+  LinearizabilityVerdict,
+} from '../../workbench/sim/checker/verdict.ts'
+import { renderVerdictPage } from '../../workbench/sim/verdict-page/render.ts'
 import { printJson, printToStderr, printToStdout } from '../output/print.ts'
 import { HistoryCheckProgressIndicator } from './search-progress.ts'
 import { formatVerdictLines, verdictToJson } from './verdict-text.ts'

@@ -1,4 +1,4 @@
-import type { LinearizabilityCheckProgress } from '../../sim/checker/limits.ts'
+import type { LinearizabilityCheckProgress } from '../../workbench/sim/checker/limits.ts'
 
 const SHOW_EVERY_MS = 200
 

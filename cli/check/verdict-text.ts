@@ -1,12 +1,12 @@
-import { operationLabel } from '../../sim/checker/explain/labels.ts'
-import { truncateLongWords } from '../../sim/checker/explain/text.ts'
-import type { ParsedHistory } from '../../sim/checker/formats/history.ts'
-import type { CheckerModelName, HistoryOperation } from '../../sim/checker/operations.ts'
+import { operationLabel } from '../../workbench/sim/checker/explain/labels.ts'
+import { truncateLongWords } from '../../workbench/sim/checker/explain/text.ts'
+import type { ParsedHistory } from '../../workbench/sim/checker/formats/history.ts'
+import type { CheckerModelName, HistoryOperation } from '../../workbench/sim/checker/operations.ts'
 import {
   type HistoryPartitionVerdict,
   type LinearizabilityVerdict,
   SKIPPED_PARTITION_REASON,
-} from '../../sim/checker/verdict.ts'
+} from '../../workbench/sim/checker/verdict.ts'
 
 /**
  * A history is checked in independent parts. If some parts were not found linearizable, at most this many of

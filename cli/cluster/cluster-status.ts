@@ -1,14 +1,14 @@
 /** Combines the statuses of all servers into one view of the cluster. */
 
 import type { ServerStatus } from '../../client/index.ts'
-import { compareByTrailingNumber, formatChainMembers } from '../../launcher/cluster/cluster-tree.ts'
 import type { ServerIncarnation } from '../../protocol/chain-config.ts'
 import { desiredChainLength, newestClusterOptions } from '../../protocol/cluster.ts'
 import type { ChainStatusNote } from '../../protocol/orders.ts'
 import { isSpaceAtOrBelow } from '../../protocol/space.ts'
 import type { DataServerStatus, HostedReplicaStatus, ReplicaStatus } from '../../protocol/status.ts'
 import { formatBinaryBytes } from '../../runtime/number-text.ts'
-import { whyServerNotSynced } from '../../server/status/readiness.ts'
+import { whyServerNotSynced } from '../../server/data/status/readiness.ts'
+import { compareByTrailingNumber, formatChainMembers } from '../../server/node/cluster/cluster-tree.ts'
 import { formatTable } from '../output/print.ts'
 
 interface ReplicaRow {

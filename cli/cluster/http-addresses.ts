@@ -1,10 +1,10 @@
 /** Finds the http listeners of all processes of a cluster, for the live page. */
 
-import { fetchCoordinatorEnvironment } from '../../launcher/coordinator-probe.ts'
-import { fetchStatusText } from '../../learn/live/fetch-status.ts'
 import { formatAddress } from '../../protocol/address.ts'
+import { fetchCoordinatorEnvironment } from '../../server/node/cluster/coordinator-probe.ts'
+import { fetchStatusText } from '../../workbench/console/fetch-status.ts'
+import { type DiscoveredClusterTarget, toHttpCredentials } from '../connection/discover-cluster.ts'
 import { fetchCoordinatorAddresses } from '../health/collect-findings.ts'
-import { type DiscoveredClusterTarget, toHttpCredentials } from '../target/discover-cluster.ts'
 import { statusesOfAnsweringServers } from './cluster-status.ts'
 import { fetchServerStatuses } from './server-statuses.ts'
 

@@ -1,6 +1,6 @@
 import type { ChainView, ManagerClusterView } from '../../coordinator/manager/view.ts'
-import type { ClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { asChainId, asMillis, asServerId } from '../../protocol/ids.ts'
+import type { ClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
 
 /**
  * Builds the manager's view of the cluster, so that a command can run the manager's rules to predict what it

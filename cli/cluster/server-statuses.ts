@@ -3,12 +3,12 @@
 import { type ServerStatus, StoreError } from '../../client/index.ts'
 import type { SurveyedServer } from '../../client/survey.ts'
 import { askServersForStatus } from '../../client/survey-statuses.ts'
-import { type ClusterMetadata, readClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { formatAddress } from '../../protocol/address.ts'
-import { withCoordinatorSession } from '../target/connect-coordinators.ts'
-import { withStoreClientForTarget } from '../target/connect-store.ts'
-import { discoverCluster } from '../target/discover-cluster.ts'
-import { type ClusterTarget, RefusedError, toConnectOptions } from '../target/target.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { withCoordinatorSession } from '../connection/connect-coordinators.ts'
+import { withStoreClientForTarget } from '../connection/connect-store.ts'
+import { discoverCluster } from '../connection/discover-cluster.ts'
+import { type ClusterTarget, RefusedError, toConnectOptions } from '../connection/target.ts'
 import { collectReportedChains, formatChainStatusNotes } from './cluster-status.ts'
 
 /** @throws if no server answers, or {@link RefusedError} if they do not accept the login. */

@@ -1,7 +1,6 @@
 /** Asks the data servers how much data each slot has, and how many requests it gets. */
 
 import { text } from 'node:stream/consumers'
-import type { ClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { parseJsonOrThrow, type Schema } from '../../protocol/json.ts'
 import { rangesContainSlot } from '../../protocol/slots.ts'
 import {
@@ -10,9 +9,10 @@ import {
   type SlotSizes,
   slotSizesSchema,
   zeroForEachSlot,
-} from '../../server/status/slot-usage.ts'
+} from '../../server/data/status/slot-usage.ts'
+import type { ClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
 import { httpRequestToDataServer, listBackupSourceServers } from '../backup/take-backup.ts'
-import { type DiscoveredClusterTarget, toHttpCredentials } from '../target/discover-cluster.ts'
+import { type DiscoveredClusterTarget, toHttpCredentials } from '../connection/discover-cluster.ts'
 
 async function ask<Answer>(
   target: DiscoveredClusterTarget,

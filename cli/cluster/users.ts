@@ -12,15 +12,15 @@ import {
   userToJson,
   whyInvalidUserName,
 } from '../../runtime/security/user-znode.ts'
-import { requiredStringListOption, requiredStringOption } from '../options/option-kinds.ts'
-import { UsageError } from '../options/parse-values.ts'
 import {
   type CoordinatorConnectionArguments,
   chooseCoordinatorLoginAndAcl,
   withCoordinatorSession,
-} from '../target/connect-coordinators.ts'
-import { discoverCluster } from '../target/discover-cluster.ts'
-import { resolveClusterTarget } from '../target/target.ts'
+} from '../connection/connect-coordinators.ts'
+import { discoverCluster } from '../connection/discover-cluster.ts'
+import { resolveClusterTarget } from '../connection/target.ts'
+import { requiredStringListOption, requiredStringOption } from '../options/option-kinds.ts'
+import { UsageError } from '../options/parse-values.ts'
 
 export const userPositional = {
   user: requiredStringOption('Name of the user, such as ann'),

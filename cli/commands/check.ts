@@ -1,4 +1,4 @@
-import { CHECKER_MODEL_NAMES } from '../../sim/checker/formats/ndjson.ts'
+import { CHECKER_MODEL_NAMES } from '../../workbench/sim/checker/formats/ndjson.ts'
 import { defineCommand } from '../command.ts'
 import { EXPERIMENT_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
 import {

@@ -1,12 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import {
-  type ClusterMetadata,
-  describeRegisteredServers,
-  readClusterMetadata,
-  requireChainByName,
-} from '../../launcher/cluster/cluster-tree.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import { nullIfNoNode } from '../../runtime/cluster-session.ts'
 import { CLUSTER_ZNODE_PATHS, incarnationPath } from '../../runtime/cluster-znodes.ts'
@@ -16,7 +10,18 @@ import {
   compactionReportFromJson,
 } from '../../runtime/compaction-znodes.ts'
 import { formatBinaryBytes } from '../../runtime/number-text.ts'
+import {
+  type ClusterMetadata,
+  describeRegisteredServers,
+  readClusterMetadata,
+  requireChainByName,
+} from '../../server/node/cluster/cluster-tree.ts'
 import { defineCommand } from '../command.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../connection/connect-coordinators.ts'
+import { jsonOption } from '../connection/connect-store.ts'
 import { stringOption } from '../options/option-kinds.ts'
 import { parseDurationMs } from '../options/parse-values.ts'
 import {
@@ -28,11 +33,6 @@ import {
   printToStdout,
   waitForInterrupt,
 } from '../output/print.ts'
-import {
-  coordinatorConnectionOptions,
-  withDiscoveredCoordinatorSession,
-} from '../target/connect-coordinators.ts'
-import { jsonOption } from '../target/connect-store.ts'
 
 /** The store of one chain at one server. */
 interface Store {

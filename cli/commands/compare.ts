@@ -1,17 +1,17 @@
+import { quoteForShell } from '../../runtime/shell-word.ts'
 import {
   DURABILITY_LEVELS,
   KEY_DISTRIBUTIONS,
   REQUEST_ROUTING_POLICIES,
-} from '../../compare/description/description.ts'
-import { METRIC_NAMES } from '../../compare/description/metrics.ts'
-import { quoteForShell } from '../../runtime/shell-word.ts'
+} from '../../workbench/compare/description/description.ts'
+import { METRIC_NAMES } from '../../workbench/compare/description/metrics.ts'
 import { defineCommand } from '../command.ts'
+import { storeConnectionOptions } from '../connection/connect-store.ts'
+import { resolveClusterTarget, toConnectOptions } from '../connection/target.ts'
 import { ADVANCED_OPTION_GROUP, CONNECTION_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
 import { flagOption, numberOption, stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { splitCommaList } from '../options/shared-options.ts'
 import { optionsOnCommandLine, refuseOptionsExcept, refuseOptionsIfGiven } from '../options/unused-options.ts'
-import { storeConnectionOptions } from '../target/connect-store.ts'
-import { resolveClusterTarget, toConnectOptions } from '../target/target.ts'
 
 const DEFAULT_EXPERIMENT = 'chain-or-quorum'
 

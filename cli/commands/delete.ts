@@ -1,10 +1,10 @@
 import type { Client } from '../../client/index.ts'
 import { defineCommand } from '../command.ts'
+import { jsonOption, storeConnectionOptions, withStoreClient } from '../connection/connect-store.ts'
 import { requiredStringListOption, stringOption } from '../options/option-kinds.ts'
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
 import { escapeToOneLine } from '../output/bytes-as-text.ts'
 import { BufferedLineWriter } from '../output/print.ts'
-import { jsonOption, storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 import { printConditionalWriteResult } from './put.ts'
 
 const OUTSTANDING = 256

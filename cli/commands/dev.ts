@@ -1,10 +1,11 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import type { DevStore } from '../../launcher/dev-store.ts'
-import { LOOPBACK_ADDRESS } from '../../launcher/forwarder.ts'
-import { LOCAL_STORE_REPLICAS_MAX } from '../../launcher/test-store-messages.ts'
 import { serverOutput } from '../../runtime/server-output.ts'
+import type { DevStore } from '../../server/node/local/dev-store.ts'
+import { LOOPBACK_ADDRESS } from '../../server/node/local/forwarder.ts'
+import { LOCAL_STORE_REPLICAS_MAX } from '../../server/node/local/test-store-messages.ts'
 import { defineCommand } from '../command.ts'
+import { loginProfilePath } from '../connection/profile.ts'
 import { serveDevPageOnDemand } from '../dev/lazy-page.ts'
 import { chooseDevPorts, DEFAULT_DEV_PORTS } from '../dev/ports.ts'
 import { StartupMutingLogStream } from '../dev/quiet-log.ts'
@@ -14,7 +15,6 @@ import { UsageError } from '../options/parse-values.ts'
 import { logLevelOption } from '../options/shared-options.ts'
 import { printToStderr, printToStdout } from '../output/print.ts'
 import { runServerUntilSignal } from '../run-until-signal.ts'
-import { loginProfilePath } from '../target/profile.ts'
 
 export const devCommand = defineCommand({
   command: 'dev',
@@ -58,7 +58,7 @@ export const devCommand = defineCommand({
     const ports = await chooseDevPorts(args)
     const log = new StartupMutingLogStream()
     const start: Parameters<typeof runServerUntilSignal>[1] = async (logger) => {
-      const { startDevStore } = await import('../../launcher/dev-store.ts')
+      const { startDevStore } = await import('../../server/node/local/dev-store.ts')
       const store = await startDevStore({
         directory: resolve(args.data),
         replicas: args.replicas,

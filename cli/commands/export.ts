@@ -2,6 +2,7 @@ import { createWriteStream, fchmodSync, fstatSync, type WriteStream } from 'node
 import { finished } from 'node:stream/promises'
 import type { Client } from '../../client/index.ts'
 import { defineCommand } from '../command.ts'
+import { storeConnectionOptions, withStoreClient } from '../connection/connect-store.ts'
 import { flagOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { keyPrefixOption } from '../options/shared-options.ts'
@@ -10,7 +11,6 @@ import { ProgressIndicator } from '../records/progress.ts'
 import { type ImportExportRecord, recordToJsonLine } from '../records/record.ts'
 import { INCOMPLETE_EXPORT_RESP_MARKER, RespRecordEncoder } from '../records/resp.ts'
 import { readKeyAsExportRecords } from '../records/store-records.ts'
-import { storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 
 export const exportCommand = defineCommand({
   command: 'export [file]',

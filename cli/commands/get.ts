@@ -3,12 +3,12 @@ import type { StoredValue } from '../../client/index.ts'
 import { COMMAND_KEY_BYTES_MAX, KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import { bytesToJsonField } from '../../runtime/json-records.ts'
 import { defineCommand } from '../command.ts'
+import { jsonOption, storeConnectionOptions, withStoreClient } from '../connection/connect-store.ts'
 import { ADVANCED_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
 import { flagOption, requiredStringListOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { parseConsistencyOption, UsageError } from '../options/parse-values.ts'
 import { escapeForTerminal, escapeToOneLine, quoteForMessage } from '../output/bytes-as-text.ts'
 import { BufferedLineWriter, printErrorAndSetExitCode } from '../output/print.ts'
-import { jsonOption, storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 
 /** The number of keys that fit into one command, even if every key has the maximum length. */
 const KEYS_AT_ONCE = COMMAND_KEY_BYTES_MAX / KEY_BYTES_MAX

@@ -1,7 +1,10 @@
-import { nodeNameOfCoordinator } from '../../launcher/cluster/nodes.ts'
-import type { LiveHealthReport } from '../../learn/live/snapshot.ts'
+import { nodeNameOfCoordinator } from '../../server/node/cluster/nodes.ts'
+import type { LiveHealthReport } from '../../workbench/console/snapshot.ts'
 import { MIB } from '../cluster/cluster-status.ts'
 import { defineCommand } from '../command.ts'
+import { coordinatorConnectionOptions } from '../connection/connect-coordinators.ts'
+import { jsonOption } from '../connection/connect-store.ts'
+import { type ClusterTarget, resolveClusterTarget } from '../connection/target.ts'
 import { collectClusterState } from '../health/collect-findings.ts'
 import { describeRepairsAndScrubs } from '../health/damage-findings.ts'
 import { describePlainTraffic } from '../health/encryption-findings.ts'
@@ -14,9 +17,6 @@ import {
 import { describeRefusedWork } from '../health/refused-work.ts'
 import { describeUnfinishedUpgrade } from '../health/upgrade-findings.ts'
 import { formatTable, printJson, printToStdout } from '../output/print.ts'
-import { coordinatorConnectionOptions } from '../target/connect-coordinators.ts'
-import { jsonOption } from '../target/connect-store.ts'
-import { type ClusterTarget, resolveClusterTarget } from '../target/target.ts'
 
 export const healthCommand = defineCommand({
   command: 'health',

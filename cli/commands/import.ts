@@ -1,8 +1,9 @@
 import type { Client } from '../../client/index.ts'
-import { DATABASE_COUNT } from '../../redis/keys/databases.ts'
-import { hasRdbSignature, RDB_HEADER_BYTES } from '../../redis/rdb/items.ts'
-import { BACKUP_MAGIC_BYTES } from '../../server/backup/format.ts'
+import { BACKUP_MAGIC_BYTES } from '../../server/data/backup/format.ts'
+import { DATABASE_COUNT } from '../../server/redis/keys/databases.ts'
+import { hasRdbSignature, RDB_HEADER_BYTES } from '../../server/redis/rdb/items.ts'
 import { defineCommand } from '../command.ts'
+import { storeConnectionOptions, withStoreClient } from '../connection/connect-store.ts'
 import { checkRdbAndReportImportPlan, importRdb } from '../migration/from-rdb.ts'
 import {
   flagOption,
@@ -19,7 +20,6 @@ import { type NumberedLine, readNumberedLines } from '../records/ndjson.ts'
 import { ProgressIndicator } from '../records/progress.ts'
 import { type ImportExportRecord, parseImportRecord, RECORD_BYTES_MAX } from '../records/record.ts'
 import { spoolToTempFile } from '../records/temp-file.ts'
-import { storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 
 export const importCommand = defineCommand({
   command: 'import <file>',

@@ -1,8 +1,8 @@
 import { defineCommand } from '../command.ts'
+import { jsonOption, storeConnectionOptions, withStoreClient } from '../connection/connect-store.ts'
 import { requiredStringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { parseWholeNumber } from '../options/parse-values.ts'
 import { printJson, printToStdout } from '../output/print.ts'
-import { jsonOption, storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 
 export const incrCommand = defineCommand({
   command: 'incr <key> [by]',

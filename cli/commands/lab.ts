@@ -1,19 +1,22 @@
 import type { InferredOptionTypes } from 'yargs'
-import type { ClientListenerAddresses, ClusterStatusPollerOptions } from '../../learn/live/watch-cluster.ts'
 import { restoreUmask } from '../../storage/files/private-files.ts'
 import { buildBasicAuthHeader } from '../../transport/basic-authorization.ts'
+import type {
+  ClientListenerAddresses,
+  ClusterStatusPollerOptions,
+} from '../../workbench/console/watch-cluster.ts'
 import { findReachableHttpAddresses } from '../cluster/http-addresses.ts'
 import { defineCommand } from '../command.ts'
+import { coordinatorConnectionOptions } from '../connection/connect-coordinators.ts'
+import { connectStore } from '../connection/connect-store.ts'
+import { discoverCluster, type HttpCredentials, toHttpCredentials } from '../connection/discover-cluster.ts'
+import { connectionSettingsFromUrl } from '../connection/settings.ts'
+import { type ClusterTarget, nativePortCredentials, resolveClusterTarget } from '../connection/target.ts'
 import { stringOption } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { parseAddress, splitCommaList } from '../options/shared-options.ts'
 import { optionsOnCommandLine, refuseOptionsExcept, refuseOptionsIfGiven } from '../options/unused-options.ts'
 import { printToStderr, printToStdout } from '../output/print.ts'
-import { coordinatorConnectionOptions } from '../target/connect-coordinators.ts'
-import { connectStore } from '../target/connect-store.ts'
-import { discoverCluster, type HttpCredentials, toHttpCredentials } from '../target/discover-cluster.ts'
-import { connectionSettingsFromUrl } from '../target/settings.ts'
-import { type ClusterTarget, nativePortCredentials, resolveClusterTarget } from '../target/target.ts'
 import { collectHealthForLiveView } from './health.ts'
 import { labBoardCommand } from './lab/board.ts'
 import { gradeCommand } from './lab/grade.ts'
@@ -52,7 +55,7 @@ async function writeSite(directory: string, { connect }: Arguments): Promise<voi
   if (connect !== undefined)
     throw new UsageError('--export writes files, which cannot show a cluster; leave out --connect')
   refuseOptionsExcept(['export'], 'has no effect with --export')
-  const { exportSite } = await import('../../learn/page/serve/export-site.ts')
+  const { exportSite } = await import('../../workbench/learn/page/serve/export-site.ts')
   printToStdout(`Wrote ${await exportSite(directory, { umask: restoreUmask() })} files to ${directory}.`)
   printToStderr('index.html is the page. guide/index.html is the guide, which needs no JavaScript.')
 }

@@ -1,12 +1,12 @@
 import { packageVersion } from '../../runtime/package-version.ts'
 import { MEMBER_CERTIFICATE_OU } from '../../transport/certificates.ts'
 import { defineCommand } from '../command.ts'
+import { connectStore, storeConnectionOptions } from '../connection/connect-store.ts'
+import { type ClusterTarget, resolveClusterTarget } from '../connection/target.ts'
 import { flagOption, stringOption } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { httpListenerOptions, logLevelOption } from '../options/shared-options.ts'
 import { runServerUntilSignal } from '../run-until-signal.ts'
-import { connectStore, storeConnectionOptions } from '../target/connect-store.ts'
-import { type ClusterTarget, resolveClusterTarget } from '../target/target.ts'
 
 const options = {
   broker: stringOption(

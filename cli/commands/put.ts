@@ -1,11 +1,11 @@
 import type { PutOptions, WriteOutcome } from '../../client/index.ts'
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { defineCommand } from '../command.ts'
+import { jsonOption, storeConnectionOptions, withStoreClient } from '../connection/connect-store.ts'
 import { flagOption, requiredStringOption, stringOption } from '../options/option-kinds.ts'
 import { parseDurationMs, parseWholeNumber, UsageError } from '../options/parse-values.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
 import { printErrorAndSetExitCode, printJson, printToStdout } from '../output/print.ts'
-import { jsonOption, storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 import { storedItemToJson } from './get.ts'
 
 export const putCommand = defineCommand({

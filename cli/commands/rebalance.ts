@@ -1,19 +1,19 @@
 import { predictBalancingMoves } from '../../coordinator/manager/choose/balance.ts'
-import { type ClusterMetadata, readClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
-import { submitChainManagerOrder } from '../../launcher/cluster/manager-orders.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { BALANCE_ORDER_PATH, CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { submitChainManagerOrder } from '../../server/node/cluster/manager-orders.ts'
 import { buildChainManagerView } from '../cluster/manager-view.ts'
 import { rebalanceSlots } from '../cluster/rebalance-slots.ts'
 import { waitForClusterState } from '../cluster/wait-for.ts'
 import { defineCommand } from '../command.ts'
-import { flagOption } from '../options/option-kinds.ts'
-import { refuseOptionsIfGiven } from '../options/unused-options.ts'
-import { printToStdout } from '../output/print.ts'
 import {
   coordinatorConnectionOptions,
   withDiscoveredCoordinatorSession,
-} from '../target/connect-coordinators.ts'
+} from '../connection/connect-coordinators.ts'
+import { flagOption } from '../options/option-kinds.ts'
+import { refuseOptionsIfGiven } from '../options/unused-options.ts'
+import { printToStdout } from '../output/print.ts'
 import { describePendingReplicaScaling } from './scale.ts'
 
 export const rebalanceCommand = defineCommand({

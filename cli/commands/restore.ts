@@ -1,14 +1,14 @@
 import type { InferredOptionTypes } from 'yargs'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import type { Client } from '../../client/index.ts'
-import { readClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import {
   decodeItemBlock,
   parseJsonBlock,
   type RestorePart,
   type SavedZnode,
   savedZnodesSchema,
-} from '../../server/backup/format.ts'
+} from '../../server/data/backup/format.ts'
+import { readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
 import {
   type BackupInput,
   countBackupKeys,
@@ -33,6 +33,13 @@ import {
 import { repeatUntilAnswered } from '../backup/znode-backup.ts'
 import { completeTargetWithDataServers } from '../cluster/server-statuses.ts'
 import { defineCommand } from '../command.ts'
+import { announceAction } from '../connection/announce-action.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../connection/connect-coordinators.ts'
+import { withStoreClientForTarget } from '../connection/connect-store.ts'
+import { type ClusterTarget, resolveClusterTarget } from '../connection/target.ts'
 import { znodeCommandOptions } from '../coordinators/znodes.ts'
 import { flagOption, requiredStringOption, stringOption } from '../options/option-kinds.ts'
 import { parseWholeNumber } from '../options/parse-values.ts'
@@ -41,13 +48,6 @@ import { refuseOptionsIfGiven } from '../options/unused-options.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
 import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
 import { ProgressIndicator } from '../records/progress.ts'
-import { announceAction } from '../target/announce-action.ts'
-import {
-  coordinatorConnectionOptions,
-  withDiscoveredCoordinatorSession,
-} from '../target/connect-coordinators.ts'
-import { withStoreClientForTarget } from '../target/connect-store.ts'
-import { type ClusterTarget, resolveClusterTarget } from '../target/target.ts'
 import { verifyWithProgress } from './backup/verify.ts'
 
 const options = {

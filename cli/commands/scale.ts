@@ -1,19 +1,25 @@
 import type { InferredOptionTypes } from 'yargs'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
+import { type ClusterOptions, COORDINATOR_COUNTS, desiredChainLength } from '../../protocol/cluster.ts'
+import { asChainId } from '../../protocol/ids.ts'
+import { hasFixedMembers } from '../../protocol/replication.ts'
 import {
   type ClusterMetadata,
   describeChainProgress,
   readClusterMetadata,
   requireChainByName,
-} from '../../launcher/cluster/cluster-tree.ts'
-import { readClusterNodes } from '../../launcher/cluster/nodes.ts'
-import { type ClusterOptions, COORDINATOR_COUNTS, desiredChainLength } from '../../protocol/cluster.ts'
-import { asChainId } from '../../protocol/ids.ts'
-import { hasFixedMembers } from '../../protocol/replication.ts'
+} from '../../server/node/cluster/cluster-tree.ts'
+import { readClusterNodes } from '../../server/node/cluster/nodes.ts'
 import { createPendingSlotMovesDescriber, requestChainCount } from '../cluster/scale-chains.ts'
 import { waitForClusterState } from '../cluster/wait-for.ts'
 import { defineCommand } from '../command.ts'
+import {
+  chooseCoordinatorLoginAndAcl,
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../connection/connect-coordinators.ts'
+import type { DiscoveredClusterTarget } from '../connection/discover-cluster.ts'
 import { readEnsembleConfig } from '../coordinators/ensemble-members.ts'
 import { flagOption, numberOption, stringOption } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
@@ -23,12 +29,6 @@ import {
   refuseUnconfirmedWeakerDurability,
 } from '../options/weaker-durability.ts'
 import { printToStderr, printToStdout } from '../output/print.ts'
-import {
-  chooseCoordinatorLoginAndAcl,
-  coordinatorConnectionOptions,
-  withDiscoveredCoordinatorSession,
-} from '../target/connect-coordinators.ts'
-import type { DiscoveredClusterTarget } from '../target/discover-cluster.ts'
 
 const options = {
   replicas: numberOption('Number of members that each chain should have'),

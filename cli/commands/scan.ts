@@ -1,12 +1,12 @@
 import type { ScanItem, ScanOptions } from '../../client/index.ts'
 import { bytesToJsonField } from '../../runtime/json-records.ts'
 import { defineCommand } from '../command.ts'
+import { jsonOption, storeConnectionOptions, withStoreClient } from '../connection/connect-store.ts'
 import { flagOption, stringOption } from '../options/option-kinds.ts'
 import { parseConsistencyOption, parseWholeNumber } from '../options/parse-values.ts'
 import { keyPrefixOption } from '../options/shared-options.ts'
 import { escapeToOneLine } from '../output/bytes-as-text.ts'
 import { BufferedLineWriter } from '../output/print.ts'
-import { jsonOption, storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 import { readConsistencyOptions, storedItemToJson } from './get.ts'
 
 const PAGE_SIZE = 256

@@ -4,11 +4,17 @@ import cliProgress from 'cli-progress'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Client } from '../../client/index.ts'
-import { readClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
+import { readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
 import { ScrubFollower } from '../cluster/scrub-follower.ts'
 import { completeTargetWithDataServers } from '../cluster/server-statuses.ts'
 import { defineCommand } from '../command.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../connection/connect-coordinators.ts'
+import { jsonOption, withStoreClientForTarget } from '../connection/connect-store.ts'
+import { resolveClusterTarget } from '../connection/target.ts'
 import { parseDurationMs } from '../options/parse-values.ts'
 import {
   exitWithSignalStatus,
@@ -18,12 +24,6 @@ import {
   printToStdout,
   waitForInterrupt,
 } from '../output/print.ts'
-import {
-  coordinatorConnectionOptions,
-  withDiscoveredCoordinatorSession,
-} from '../target/connect-coordinators.ts'
-import { jsonOption, withStoreClientForTarget } from '../target/connect-store.ts'
-import { resolveClusterTarget } from '../target/target.ts'
 
 const LOOK_EVERY_MS = 250
 /** A failover holds a scrub up for some seconds, so a shorter `--timeout` would give up too early. */

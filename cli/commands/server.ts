@@ -95,8 +95,8 @@ export const serverCommand = defineCommand({
     const binding = parseBindOptions(args)
     await refuseInsecureBind(args, args.host, '--host')
     return runServerUntilSignal(args['log-level'], async (logger) => {
-      const { startDataServerInThisProcess } = await import('../../launcher/server-process.ts')
-      const { replicationProtocolByName } = await import('../../replication/hosts.ts')
+      const { startDataServerInThisProcess } = await import('../../server/node/process/server-process.ts')
+      const { replicationProtocolByName } = await import('../../workbench/protocols/hosts.ts')
       const redis = args['redis-port']
       const redisPorts =
         redis === undefined ? [] : [redis, args['redis-replica-port'] ?? replicaPortFor(redis)]

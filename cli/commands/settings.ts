@@ -1,6 +1,5 @@
 import { underfilledSites } from '../../coordinator/manager/choose/sites.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
-import { type ClusterMetadata, readClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
 import { toServerIds } from '../../protocol/chain-config.ts'
 import {
   type ClusterOptions,
@@ -13,10 +12,16 @@ import { SCRIPT_WORK_UNITS, SCRIPT_WORK_UNITS_MAX } from '../../protocol/limits.
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { placementToText } from '../../protocol/site-placement.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
 import { buildChainManagerView } from '../cluster/manager-view.ts'
 import { describeSessionTimeoutMismatches } from '../cluster/session-timeouts.ts'
 import { waitForClusterState } from '../cluster/wait-for.ts'
 import { defineCommand } from '../command.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../connection/connect-coordinators.ts'
+import { jsonOption } from '../connection/connect-store.ts'
 import { numberOption, stringOption } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { checkPlacementFitsReplicaCount, parsePlacement } from '../options/placement.ts'
@@ -25,11 +30,6 @@ import {
   refuseUnconfirmedWeakerDurability,
 } from '../options/weaker-durability.ts'
 import { formatTable, printJson, printToStdout } from '../output/print.ts'
-import {
-  coordinatorConnectionOptions,
-  withDiscoveredCoordinatorSession,
-} from '../target/connect-coordinators.ts'
-import { jsonOption } from '../target/connect-store.ts'
 
 export const settingsCommand = defineCommand({
   command: 'settings',

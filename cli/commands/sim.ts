@@ -1,9 +1,13 @@
 import { readFileSync } from 'node:fs'
 import type { InferredOptionTypes } from 'yargs'
 import { REPLICATION_PROTOCOL_NAMES } from '../../protocol/replication.ts'
-import { ALL_FAULT_KINDS, parseFaultKinds, UNTOLERATED_FAULT_KINDS } from '../../sim/faults/kinds.ts'
-import { planFromJson } from '../../sim/faults/plan-json.ts'
-import { PROFILE_NAMES } from '../../sim/profiles.ts'
+import {
+  ALL_FAULT_KINDS,
+  parseFaultKinds,
+  UNTOLERATED_FAULT_KINDS,
+} from '../../workbench/sim/faults/kinds.ts'
+import { planFromJson } from '../../workbench/sim/faults/plan-json.ts'
+import { PROFILE_NAMES } from '../../workbench/sim/profiles.ts'
 import { defineCommand } from '../command.ts'
 import { requireIntegerInRange } from '../options/number-ranges.ts'
 import { flagOption, numberOption, numberOptionWithDefault, stringOption } from '../options/option-kinds.ts'

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { InferredOptionTypes } from 'yargs'
 import type { ServerStatus } from '../../client/index.ts'
-import { readClusterNodes } from '../../launcher/cluster/nodes.ts'
+import { readClusterNodes } from '../../server/node/cluster/nodes.ts'
 import {
   clusterStatusToJson,
   collectReportedChains,
@@ -14,14 +14,14 @@ import {
 } from '../cluster/cluster-status.ts'
 import { fetchServerStatuses, isPermanentError } from '../cluster/server-statuses.ts'
 import { defineCommand } from '../command.ts'
-import { flagOption } from '../options/option-kinds.ts'
-import { printToStderr, printToStdout, waitForInterrupt } from '../output/print.ts'
 import {
   coordinatorConnectionOptions,
   withDiscoveredCoordinatorSession,
-} from '../target/connect-coordinators.ts'
-import { jsonOption } from '../target/connect-store.ts'
-import { resolveClusterTarget } from '../target/target.ts'
+} from '../connection/connect-coordinators.ts'
+import { jsonOption } from '../connection/connect-store.ts'
+import { resolveClusterTarget } from '../connection/target.ts'
+import { flagOption } from '../options/option-kinds.ts'
+import { printToStderr, printToStdout, waitForInterrupt } from '../output/print.ts'
 
 const options = {
   watch: flagOption('Show it again every second until Ctrl-C'),

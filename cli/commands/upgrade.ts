@@ -2,14 +2,14 @@ import { changeClusterOptions } from '../../coordinator/manager-process/cluster-
 import { protocolVersionOf } from '../../protocol/chain-config.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { defineCommand } from '../command.ts'
-import { collectClusterState } from '../health/collect-findings.ts'
-import { assessUpgrade, type UpgradeProgress } from '../health/upgrade-findings.ts'
-import { printToStdout } from '../output/print.ts'
 import {
   coordinatorConnectionOptions,
   withDiscoveredCoordinatorSession,
-} from '../target/connect-coordinators.ts'
-import { resolveClusterTarget } from '../target/target.ts'
+} from '../connection/connect-coordinators.ts'
+import { resolveClusterTarget } from '../connection/target.ts'
+import { collectClusterState } from '../health/collect-findings.ts'
+import { assessUpgrade, type UpgradeProgress } from '../health/upgrade-findings.ts'
+import { printToStdout } from '../output/print.ts'
 
 const finishUpgradeCommand = defineCommand({
   command: 'finish',

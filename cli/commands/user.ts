@@ -17,10 +17,10 @@ import {
   withUserAdminSession,
 } from '../cluster/users.ts'
 import { defineCommand } from '../command.ts'
+import { coordinatorConnectionOptions } from '../connection/connect-coordinators.ts'
+import { jsonOption } from '../connection/connect-store.ts'
 import { passwordFileOption, readNewPassword } from '../options/read-password.ts'
 import { formatTable, printJson, printToStdout } from '../output/print.ts'
-import { coordinatorConnectionOptions } from '../target/connect-coordinators.ts'
-import { jsonOption } from '../target/connect-store.ts'
 
 /** These commands take their own login from the URL or the profile, because `user` is the user to change. */
 const { user: _user, 'password-file': _passwordFile, ...loginOptions } = coordinatorConnectionOptions

@@ -1,11 +1,11 @@
 import type { Change } from '../../client/index.ts'
 import { isExpiryOnlyChange, keyChangeToJson } from '../../runtime/json-records.ts'
 import { defineCommand } from '../command.ts'
+import { jsonOption, storeConnectionOptions, withStoreClient } from '../connection/connect-store.ts'
 import { flagOption, stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
 import { escapeToOneLine } from '../output/bytes-as-text.ts'
 import { BufferedLineWriter, printToStderr, waitForInterrupt } from '../output/print.ts'
-import { jsonOption, storeConnectionOptions, withStoreClient } from '../target/connect-store.ts'
 
 export const watchCommand = defineCommand({
   command: 'watch [prefix]',

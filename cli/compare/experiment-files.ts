@@ -1,15 +1,15 @@
 /** Finds and reads the files of experiments: the user's own, and those that come with Catenary. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, join, sep } from 'node:path'
+import { resolvePackageFilePath } from '../../server/node/process/package-file.ts'
 import {
   type ExperimentDescription,
   parseExperimentDescription,
-} from '../../compare/description/description.ts'
-import { ExperimentError } from '../../compare/description/experiment-error.ts'
-import { resolvePackageFilePath } from '../../launcher/package-file.ts'
+} from '../../workbench/compare/description/description.ts'
+import { ExperimentError } from '../../workbench/compare/description/experiment-error.ts'
 
 export const PACKAGE_FOLDER = resolvePackageFilePath('.')
-const BUILT_IN = join(PACKAGE_FOLDER, 'compare/experiments')
+const BUILT_IN = join(PACKAGE_FOLDER, 'workbench/compare/experiments')
 
 /** Lists the experiments that come with Catenary, such as `read-scaling` and `papers/craq-4`. */
 export const listBuiltInExperiments = (): string[] =>

@@ -4,28 +4,32 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { join, resolve } from 'node:path'
-import { COMPARED_PROTOCOLS_AND_STORES } from '../../compare/description/contenders.ts'
+import { COMPARED_PROTOCOLS_AND_STORES } from '../../workbench/compare/description/contenders.ts'
 import {
   type ExperimentDescription,
   overrideExperimentWithFlags,
   parseExperimentDescription,
-} from '../../compare/description/description.ts'
-import { buildExperiment, type Experiment } from '../../compare/description/experiment.ts'
-import { ExperimentError } from '../../compare/description/experiment-error.ts'
+} from '../../workbench/compare/description/description.ts'
+import { buildExperiment, type Experiment } from '../../workbench/compare/description/experiment.ts'
+import { ExperimentError } from '../../workbench/compare/description/experiment-error.ts'
 import {
   inspectHost,
   parseRemoteHosts,
   type RemoteHosts,
   refuseExperimentOnHosts,
-} from '../../compare/hosts/hosts.ts'
-import { collectMachineDescription, measureBusyCores, readGitCommit } from '../../compare/machine.ts'
+} from '../../workbench/compare/hosts/hosts.ts'
+import {
+  collectMachineDescription,
+  measureBusyCores,
+  readGitCommit,
+} from '../../workbench/compare/machine.ts'
 import {
   adaptExperimentToExistingCluster,
   type ExistingClusterOptions,
-} from '../../compare/measure/existing-cluster.ts'
-import { measureExperiment } from '../../compare/measure/measure.ts'
-import { warningsOfBusyMachine, warningsOfSharedCores } from '../../compare/measure/warnings.ts'
-import { buildComparisonReport } from '../../compare/report/report.ts'
+} from '../../workbench/compare/measure/existing-cluster.ts'
+import { measureExperiment } from '../../workbench/compare/measure/measure.ts'
+import { warningsOfBusyMachine, warningsOfSharedCores } from '../../workbench/compare/measure/warnings.ts'
+import { buildComparisonReport } from '../../workbench/compare/report/report.ts'
 import {
   type ComparedSystemProblem,
   type ExperimentResults,
@@ -34,9 +38,9 @@ import {
   type ResultsRecorder,
   type SystemDescription,
   type TimeSliceResult,
-} from '../../compare/results.ts'
-import { parseResults, serializeResults } from '../../compare/results-file.ts'
-import { simulateExperiment } from '../../compare/simulate/simulate.ts'
+} from '../../workbench/compare/results.ts'
+import { parseResults, serializeResults } from '../../workbench/compare/results-file.ts'
+import { simulateExperiment } from '../../workbench/compare/simulate/simulate.ts'
 import { UsageError } from '../options/parse-values.ts'
 import {
   createInterruptAbortSignal,

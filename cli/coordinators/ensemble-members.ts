@@ -10,10 +10,10 @@ import {
   placeholderElectionPort,
 } from '../../coordinator/znodes/ensemble-rows.ts'
 import { bracketedHost } from '../../protocol/address.ts'
+import { coordinatorConnectionOptions } from '../connection/connect-coordinators.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { parseAddress, splitCommaList } from '../options/shared-options.ts'
 import { formatTable } from '../output/print.ts'
-import { coordinatorConnectionOptions } from '../target/connect-coordinators.ts'
 import { znodeCommandOptions } from './znodes.ts'
 
 const CONFIG = '/zookeeper/config'

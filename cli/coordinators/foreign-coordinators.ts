@@ -1,8 +1,8 @@
 /** Tells the members of an ensemble from other coordinators that listen at their addresses. */
 import type { EnsembleConfig } from '../../coordinator/znodes/ensemble-rows.ts'
-import type { CoordinatorProbeResult } from '../../launcher/coordinator-probe.ts'
-import { withCoordinatorSession } from '../target/connect-coordinators.ts'
-import type { DiscoveredClusterTarget } from '../target/discover-cluster.ts'
+import type { CoordinatorProbeResult } from '../../server/node/cluster/coordinator-probe.ts'
+import { withCoordinatorSession } from '../connection/connect-coordinators.ts'
+import type { DiscoveredClusterTarget } from '../connection/discover-cluster.ts'
 import { ensembleConfigToJson, readEnsembleConfig } from './ensemble-members.ts'
 
 const ANSWER_MS = 3000

@@ -5,10 +5,10 @@ import type { CoordinatorClient, Znode } from '../../client/coordinator/client.t
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
 import { bytesToJsonField } from '../../runtime/json-records.ts'
+import { coordinatorConnectionOptions } from '../connection/connect-coordinators.ts'
+import { jsonOption } from '../connection/connect-store.ts'
 import { requiredStringOption } from '../options/option-kinds.ts'
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
-import { coordinatorConnectionOptions } from '../target/connect-coordinators.ts'
-import { jsonOption } from '../target/connect-store.ts'
 
 export const znodeAuthOption = {
   auth: {

@@ -2,9 +2,9 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '../../client/index.ts'
-import { type LocalNode, signalIfAlive } from '../../launcher/local-node.ts'
-import type { LocalNodes } from '../../launcher/local-nodes.ts'
-import { throttleProcess } from '../../sim/local-cluster/throttle-process.ts'
+import { type LocalNode, signalIfAlive } from '../../server/node/local/local-node.ts'
+import type { LocalNodes } from '../../server/node/local/local-nodes.ts'
+import { throttleProcess } from '../../workbench/sim/local-cluster/throttle-process.ts'
 import { flipBitInStore } from './flip-bit.ts'
 
 export interface DemoFault {

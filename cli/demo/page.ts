@@ -1,15 +1,15 @@
 /** The demo's page: its nodes, live, with buttons that kill them. */
 
-import type { LocalNodes } from '../../launcher/local-nodes.ts'
+import type { LocalNodes } from '../../server/node/local/local-nodes.ts'
 import {
   type LabServerOptions,
   type RunningLabServer,
   startLabServer,
-} from '../../learn/page/serve/open-lab.ts'
+} from '../../workbench/console/open-lab.ts'
 import { collectHealthForLiveView } from '../commands/health.ts'
-import { connectStore } from '../target/connect-store.ts'
-import { toHttpCredentials } from '../target/discover-cluster.ts'
-import { nativePortCredentials, resolveClusterTarget } from '../target/target.ts'
+import { connectStore } from '../connection/connect-store.ts'
+import { toHttpCredentials } from '../connection/discover-cluster.ts'
+import { nativePortCredentials, resolveClusterTarget } from '../connection/target.ts'
 
 const PORT = 8300
 

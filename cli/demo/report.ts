@@ -2,7 +2,7 @@
 
 import { availableParallelism } from 'node:os'
 import { formatStoreUrl } from '../../client/url.ts'
-import type { LocalNodes } from '../../launcher/local-nodes.ts'
+import type { LocalNodes } from '../../server/node/local/local-nodes.ts'
 import { formatShortDuration } from '../output/print.ts'
 import type { DemoVerdict } from './verify.ts'
 import type { FaultImpactOnRequests } from './workload.ts'

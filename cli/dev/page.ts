@@ -1,10 +1,10 @@
 /** The live page of `catenary dev`. It is a separate entry of the bundle, loaded at the first visit. */
 import { connect } from '../../client/connect.ts'
-import type { DevStore } from '../../launcher/dev-store.ts'
-import { LOOPBACK_ADDRESS } from '../../launcher/forwarder.ts'
-import { type RunningLabServer, startLabServer } from '../../learn/page/serve/open-lab.ts'
+import type { DevStore } from '../../server/node/local/dev-store.ts'
+import { LOOPBACK_ADDRESS } from '../../server/node/local/forwarder.ts'
+import { type RunningLabServer, startLabServer } from '../../workbench/console/open-lab.ts'
 import { collectHealthForLiveView } from '../commands/health.ts'
-import { resolveClusterTarget } from '../target/target.ts'
+import { resolveClusterTarget } from '../connection/target.ts'
 
 /** Serves the page on a free port. */
 export function serveDevWebPage({ ports, httpPorts }: DevStore): Promise<RunningLabServer> {

@@ -1,7 +1,7 @@
 /** Chooses the ports of `catenary dev`, on a machine where other programs may have the usual ones. */
 import { DEFAULT_NATIVE_PORT } from '../../client/url.ts'
-import { dialLoopback, LOOPBACK_ADDRESS } from '../../launcher/forwarder.ts'
-import { isPortFree } from '../../launcher/free-ports.ts'
+import { dialLoopback, LOOPBACK_ADDRESS } from '../../server/node/local/forwarder.ts'
+import { isPortFree } from '../../server/node/process/free-ports.ts'
 import { requireIntegerInRange } from '../options/number-ranges.ts'
 import { UsageError } from '../options/parse-values.ts'
 

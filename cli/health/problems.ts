@@ -2,13 +2,13 @@
 
 import type { ServerStatus } from '../../client/index.ts'
 import { describeAdmissionProblem, REPLACE_COORDINATOR_ADVICE } from '../../coordinator/process/status.ts'
-import type { ClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
-import { type ClusterNode, nodeNameOfCoordinator } from '../../launcher/cluster/nodes.ts'
-import type { CoordinatorProbeResult } from '../../launcher/coordinator-probe.ts'
 import { parseHostPort } from '../../protocol/address.ts'
 import { CLOCK_OFFSET_MS_MAX } from '../../protocol/health.ts'
 import type { RefusedClone } from '../../runtime/clone-znodes.ts'
-import type { UnfinishedRestore } from '../../server/backup/format.ts'
+import type { UnfinishedRestore } from '../../server/data/backup/format.ts'
+import type { ClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import type { CoordinatorProbeResult } from '../../server/node/cluster/coordinator-probe.ts'
+import { type ClusterNode, nodeNameOfCoordinator } from '../../server/node/cluster/nodes.ts'
 import { describeUnfinishedRestores } from '../backup/unfinished-restores.ts'
 import {
   listClusterAlarms,

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import type { Client } from '../../client/index.ts'
-import { RdbError } from '../../redis/rdb/rdb-error.ts'
+import { RdbError } from '../../server/redis/rdb/rdb-error.ts'
 import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
 import { createImportDestination, RecordImporter } from '../records/importer.ts'
 import { ProgressIndicator } from '../records/progress.ts'

@@ -1,8 +1,8 @@
 /** RDB files on disk. */
 import { fstatSync, readSync } from 'node:fs'
-import { Crc64 } from '../../redis/rdb/crc64.ts'
-import type { RdbSource } from '../../redis/rdb/items.ts'
-import { RdbError } from '../../redis/rdb/rdb-error.ts'
+import { Crc64 } from '../../server/redis/rdb/crc64.ts'
+import type { RdbSource } from '../../server/redis/rdb/items.ts'
+import { RdbError } from '../../server/redis/rdb/rdb-error.ts'
 
 const CHUNK_BYTES = 256 * 1024
 

@@ -9,10 +9,10 @@ import {
 } from '../../protocol/collections.ts'
 import { asKey, type Key, NO_SEQ } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { TREE_NODE_ID_BYTES_MAX } from '../../redis/collections/sorted/sorted-set.ts'
-import { DATABASE_COUNT, databaseKeyPrefix, splitDatabaseKey } from '../../redis/keys/databases.ts'
-import type { RdbKeyWithValue } from '../../redis/rdb/items.ts'
-import { HASH_FIELD_EXPIRY_ERROR_TEXT, type RdbMember } from '../../redis/rdb/value-reader.ts'
+import { TREE_NODE_ID_BYTES_MAX } from '../../server/redis/collections/sorted/sorted-set.ts'
+import { DATABASE_COUNT, databaseKeyPrefix, splitDatabaseKey } from '../../server/redis/keys/databases.ts'
+import type { RdbKeyWithValue } from '../../server/redis/rdb/items.ts'
+import { HASH_FIELD_EXPIRY_ERROR_TEXT, type RdbMember } from '../../server/redis/rdb/value-reader.ts'
 
 /**
  * Each member of a collection is stored under its own key. That key begins with a prefix that is this many

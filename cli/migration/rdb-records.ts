@@ -2,8 +2,8 @@
  * Turns an RDB file into records. It reads the file twice: first to check all of it, then for the records.
  * So a damaged file stores nothing, and a key is either stored with all its members or not at all.
  */
-import { type RdbKeyWithValue, readRdbItems } from '../../redis/rdb/items.ts'
-import type { RdbMember } from '../../redis/rdb/value-reader.ts'
+import { type RdbKeyWithValue, readRdbItems } from '../../server/redis/rdb/items.ts'
+import type { RdbMember } from '../../server/redis/rdb/value-reader.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
 import { CollectionRecordBatcher } from '../records/member-batch.ts'
 import type { ImportExportRecord } from '../records/record.ts'

@@ -1,6 +1,6 @@
 /** Records as commands of Redis, in the form that `redis-cli --pipe` reads. Each character is one byte. */
 import { asKey } from '../../protocol/ids.ts'
-import { splitDatabaseKey } from '../../redis/keys/databases.ts'
+import { splitDatabaseKey } from '../../server/redis/keys/databases.ts'
 import { recordToRedisCommands } from './commands.ts'
 import type { ImportExportRecord } from './record.ts'
 

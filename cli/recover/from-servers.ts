@@ -11,10 +11,10 @@ import {
 import type { RecoveredClusterState } from '../../coordinator/manager-process/write-tree.ts'
 import { type ClusterOptions, newestClusterOptions } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
-import { toCoordinatorRecoveryReport } from '../../server/status/report.ts'
+import { toCoordinatorRecoveryReport } from '../../server/data/status/report.ts'
+import type { ClusterTarget } from '../connection/target.ts'
+import { toConnectOptions } from '../connection/target.ts'
 import { printToStderr } from '../output/print.ts'
-import type { ClusterTarget } from '../target/target.ts'
-import { toConnectOptions } from '../target/target.ts'
 
 export interface ServerStatusSurvey {
   readonly asked: readonly SurveyedServer[]

@@ -15,7 +15,7 @@ import {
   serverRegistrationFromJson,
   serverRegistrationPath,
 } from '../../runtime/cluster-znodes.ts'
-import type { ClusterTarget } from '../target/target.ts'
+import type { ClusterTarget } from '../connection/target.ts'
 import { chooseNewestClusterState, waitUntilServersLoseCoordinators } from './from-servers.ts'
 
 /**

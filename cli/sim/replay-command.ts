@@ -1,8 +1,8 @@
 import { relative } from 'node:path'
 import { quoteForShell } from '../../runtime/shell-word.ts'
-import { truncateLongWords } from '../../sim/checker/explain/text.ts'
-import type { SimulationFailure } from '../../sim/result.ts'
-import type { SimulationOptions } from '../../sim/simulate.ts'
+import { truncateLongWords } from '../../workbench/sim/checker/explain/text.ts'
+import type { SimulationFailure } from '../../workbench/sim/result.ts'
+import type { SimulationOptions } from '../../workbench/sim/simulate.ts'
 
 /**
  * Returns the command line that repeats the simulation run with this seed. If a file with a list of faults (a

@@ -3,12 +3,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { isAdmin, type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { StoreError } from '../../protocol/errors.ts'
+import { HEADERS_OF_ERRORS, type KeyApi } from '../../server/http/key-api.ts'
 import type { CertificateAuthenticator } from '../../transport/certificates.ts'
 import { httpStatusOfError } from '../json-records.ts'
 import { packageVersion } from '../package-version.ts'
 import type { LoginChecker } from '../security/logins.ts'
 import { type GuardedHttpOptions, type HttpListener, openGuardedHttpServer, PLAIN_TEXT } from './guard.ts'
-import { HEADERS_OF_ERRORS, type KeyApi } from './keys/key-api.ts'
 
 export type { HttpListener }
 

@@ -9,10 +9,10 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Client, connect } from '../../client/index.ts'
-import { medianOrZero } from '../../compare/statistics.ts'
-import { buildOutputPath } from '../../compare/systems/built-files.ts'
-import { startLocalNodes } from '../../launcher/local-nodes.ts'
 import { formatFactor, formatMicroseconds, formatRatePerSecond } from '../../runtime/number-text.ts'
+import { startLocalNodes } from '../../server/node/local/local-nodes.ts'
+import { medianOrZero } from '../../workbench/compare/statistics.ts'
+import { buildOutputPath } from '../../workbench/compare/systems/built-files.ts'
 import { inSlices, warmUp } from './slices.ts'
 
 const HOT_KEYS = 1000

@@ -16,10 +16,10 @@ import { fileURLToPath } from 'node:url'
 import { createClient } from 'redis'
 import type { ConnectOptions } from '../../client/connect.ts'
 import { type Client, connect } from '../../client/index.ts'
-import { medianOrZero } from '../../compare/statistics.ts'
-import { buildOutputPath } from '../../compare/systems/built-files.ts'
-import { startLocalNodes } from '../../launcher/local-nodes.ts'
 import { formatFactor, formatMicroseconds, formatRatePerSecond } from '../../runtime/number-text.ts'
+import { startLocalNodes } from '../../server/node/local/local-nodes.ts'
+import { medianOrZero } from '../../workbench/compare/statistics.ts'
+import { buildOutputPath } from '../../workbench/compare/systems/built-files.ts'
 import { inSlices, warmUp } from './slices.ts'
 
 const KEYS = 10_000

@@ -4,8 +4,8 @@
  * their rates.
  */
 import { readdirSync } from 'node:fs'
-import { warmUpUntilLevel } from '../../compare/measure/warm-up.ts'
-import { readFileOrEmpty } from '../../compare/process-cpu.ts'
+import { warmUpUntilLevel } from '../../workbench/compare/measure/warm-up.ts'
+import { readFileOrEmpty } from '../../workbench/compare/process-cpu.ts'
 
 /** A chain needs at least this much load until its code is compiled, and often several times as much. */
 const WARM_UP_MS = { min: 10_000, max: 120_000 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { BroadcastChain } from '../../chain/extensions/broadcast.ts'
 import type { BroadcastRoute, RoutedBroadcastMessage } from '../../protocol/broadcast-messages.ts'
 import { asIncarnation, asServerId, type ServerId } from '../../protocol/ids.ts'
-import { attachBroadcast } from '../../server/network/broadcast.ts'
+import { attachBroadcast } from '../../server/data/network/broadcast.ts'
 import { startSoloServer } from '../support/solo-server.ts'
 
 const NAMES = ['a', 'b', 'c', 'd'].map(asServerId)

@@ -1,7 +1,7 @@
 /**
  * Joins from a member whose damage nobody has met yet, and repairs of a row that an entry overtakes. Random
  * runs seldom bring these together.
- * damage.test.ts runs these stories, and the mutants of sim/broken/damage-rules.ts must fail them.
+ * damage.test.ts runs these stories, and the mutants of workbench/sim/broken/damage-rules.ts must fail them.
  */
 import assert from 'node:assert/strict'
 import { ScenarioWorld } from '../support/scenario-world.ts'

@@ -1,6 +1,6 @@
 /**
  * A scrub finds keys in which the members differ (docs/architecture/damage.md). scrub.test.ts runs these
- * stories, and the mutants of sim/broken/scrub-rules.ts must fail them.
+ * stories, and the mutants of workbench/sim/broken/scrub-rules.ts must fail them.
  */
 import assert from 'node:assert/strict'
 import type { ReplicaEvent } from '../../chain/events.ts'

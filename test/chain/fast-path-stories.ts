@@ -1,6 +1,6 @@
 /**
  * Puts a replica into each state in which the fast path must not answer, and compares it with the usual path.
- * stories.test.ts runs them, and the mutants of sim/broken/fast-path-rules.ts must fail them.
+ * stories.test.ts runs them, and the mutants of workbench/sim/broken/fast-path-rules.ts must fail them.
  */
 import assert from 'node:assert/strict'
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'

@@ -1,6 +1,6 @@
 /**
  * Short runs of a head and the core of a client with a mirror. stories.test.ts runs them, and the mutants of
- * sim/broken/mirror-rules.ts must fail them.
+ * workbench/sim/broken/mirror-rules.ts must fail them.
  */
 import assert from 'node:assert/strict'
 import type { ChainLimits } from '../../chain/limits.ts'

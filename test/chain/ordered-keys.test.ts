@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { OrderedKeys, takeFirstMatching } from '../../chain/store/memory-store.ts'
 import { SortedList } from '../../chain/store/sorted-list.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
-import { Rng } from '../../sim/kernel/rng.ts'
+import { Rng } from '../../workbench/sim/kernel/rng.ts'
 
 const nameOf = (number: number): Key => asKey(String(number).padStart(5, '0'))
 

@@ -8,7 +8,7 @@ import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { RowDigest } from '../../chain/store/row-digest.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import { asEpoch, asKey, asMillis, asSeq, asServerId, asSessionId } from '../../protocol/ids.ts'
-import { primaryBackup } from '../replication/primary-backup/stories.ts'
+import { primaryBackup } from '../workbench/protocols/primary-backup/stories.ts'
 import { DIFFERING_KEY_STORIES } from './differing-key-stories.ts'
 import { FAR_WALL_MS, KEYS, keyAt, ScrubbedChain } from './scrubbed-chain.ts'
 

@@ -26,7 +26,7 @@ import {
   NO_SEQ,
 } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
-import { DamageableStore } from '../../sim/server/damageable-store.ts'
+import { DamageableStore } from '../../workbench/sim/server/damageable-store.ts'
 import { progressWithTie } from './scrubbed-chain.ts'
 
 const [self, incarnation, key, other] = [asServerId('n1'), asIncarnation(1), asKey('k'), asKey('other')]

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { writesForChangefeed } from '../../chain/extensions/changefeed/visible-writes.ts'
 import { RESERVED_KEYS_START, TRIM_RECORD_KEY_PREFIX } from '../../protocol/collections.ts'
 import { asChainId, asKey } from '../../protocol/ids.ts'
-import { checkNoLeakedCollectionParts } from '../../sim/rules/collection-parts.ts'
+import { checkNoLeakedCollectionParts } from '../../workbench/sim/rules/collection-parts.ts'
 import { RedisHead } from '../support/redis-head.ts'
 
 const limits = { backgroundItemsMax: 100 }

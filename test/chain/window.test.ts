@@ -28,8 +28,8 @@ import {
 import { peerMessageBytes } from '../../protocol/message-bytes.ts'
 import { isChainMessage } from '../../protocol/peer-messages.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
-import type { MessageSender } from '../../server/environment.ts'
-import { OutgoingMessageBatcher } from '../../server/network/outgoing.ts'
+import type { MessageSender } from '../../server/data/environment.ts'
+import { OutgoingMessageBatcher } from '../../server/data/network/outgoing.ts'
 
 const EMPTY: LogPosition = { epoch: asEpoch(0), seq: asSeq(0) }
 const [n1, n2] = [asServerId('n1'), asServerId('n2')]

@@ -9,7 +9,7 @@ import {
 } from '../../cli/health/problems.ts'
 import type { ServerStatus } from '../../client/index.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
-import type { RestorePart } from '../../server/backup/format.ts'
+import type { RestorePart } from '../../server/data/backup/format.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 import { replicaFields, servingMembers, statusOfServer } from '../support/statuses.ts'
 

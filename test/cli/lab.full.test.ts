@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { handIn } from '../learn/grade/students.ts'
+import { handIn } from '../workbench/learn/grade/students.ts'
 import { catenary } from './run-catenary.ts'
 
 test('catenary lab grade: a skeleton fails kindly, nonsense is a usage error', async () => {

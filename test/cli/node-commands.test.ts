@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { describeServer } from '../../cli/commands/node/list.ts'
-import type { ClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
-import { redundancyText } from '../../launcher/node/redundancy-text.ts'
-import { checkOtherCopies } from '../../launcher/node/remove-node.ts'
+import type { ClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { redundancyText } from '../../server/node/redundancy-text.ts'
+import { checkOtherCopies } from '../../server/node/remove-node.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 import { statusOfServer } from '../support/statuses.ts'
 

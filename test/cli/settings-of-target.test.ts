@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { loginProfilePath, writeProfile } from '../../cli/target/profile.ts'
-import { resolveConnectionSettings } from '../../cli/target/settings.ts'
+import { loginProfilePath, writeProfile } from '../../cli/connection/profile.ts'
+import { resolveConnectionSettings } from '../../cli/connection/settings.ts'
 
 type Options = Readonly<Record<string, string>>
 

@@ -7,8 +7,8 @@ import {
   formatSimulationFailure,
   replayCommandLine,
 } from '../../cli/sim/replay-command.ts'
-import { checkLinearizability } from '../../sim/checker/check.ts'
-import type { HistoryOperation } from '../../sim/checker/operations.ts'
+import { checkLinearizability } from '../../workbench/sim/checker/check.ts'
+import type { HistoryOperation } from '../../workbench/sim/checker/operations.ts'
 
 const LONG_KEY = `{18}a${'.'.repeat(4091)}`
 

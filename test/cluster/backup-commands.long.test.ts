@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { connect } from '../../client/index.ts'
 import { acquireLock } from '../../client/recipes/index.ts'
-import { readTrimmedFile } from '../../launcher/node/node-directory.ts'
+import { readTrimmedFile } from '../../server/node/node-directory.ts'
 import { MAIN } from '../cli/run-catenary.ts'
 import {
   addressOf,

@@ -15,9 +15,9 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
 import type { Client } from '../../client/index.ts'
 import { connect } from '../../client/index.ts'
-import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
-import type { StoreProcess } from '../../launcher/store-process.ts'
 import { serverRegistrationPath } from '../../runtime/cluster-znodes.ts'
+import { type LocalCluster, prepareLocalCluster } from '../../server/node/local/local-cluster.ts'
+import type { StoreProcess } from '../../server/node/local/store-process.ts'
 import { builtEntry, startTestCluster, type TestCluster, until, untilDropped } from '../support/cluster.ts'
 
 const KEYS = 200

@@ -5,7 +5,6 @@
 
 import { connect, type Socket } from 'node:net'
 import { afterAll, afterEach, beforeAll, expect } from 'vitest'
-import type { LocalClusterOptions } from '../../launcher/local-cluster.ts'
 import type {
   ClientToServerMessage,
   ExactlyOnceWriteId,
@@ -17,6 +16,7 @@ import type { ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import { encodeFrame, encodeHello, FrameSplitter } from '../../protocol/frame.ts'
 import { asChainId, asKey, asMillis, NO_SEQ } from '../../protocol/ids.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import type { LocalClusterOptions } from '../../server/node/local/local-cluster.ts'
 import { checkLogs, LONG_SESSION_MS, startTestCluster, type TestCluster, until } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 

@@ -7,7 +7,7 @@ import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { findFreePorts } from '../../launcher/free-ports.ts'
+import { findFreePorts } from '../../server/node/process/free-ports.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { startTestCluster, type TestCluster } from '../support/cluster.ts'
 

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import type { StoreProcess } from '../../launcher/store-process.ts'
+import type { StoreProcess } from '../../server/node/local/store-process.ts'
 import { until } from '../support/cluster.ts'
 import { besideLoad } from './bad-input-raw-client.ts'
 

@@ -4,7 +4,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { cachedExecutableOutput } from '../../compare/systems/installed.ts'
+import { cachedExecutableOutput } from '../../workbench/compare/systems/installed.ts'
 import { STORY_TIMEOUT_MS } from '../support/cluster.ts'
 import { runWithKills, withCoordinators } from '../support/coordinators.ts'
 

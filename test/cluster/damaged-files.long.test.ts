@@ -11,9 +11,12 @@ import { pino } from 'pino'
 import { expect, onTestFailed, onTestFinished, test } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { startCoordinatorProcess } from '../../coordinator/process/coordinator-process.ts'
-import { areAllChainsFullyReplicated } from '../../launcher/chain-state.ts'
-import { type RunningDataServer, startDataServerInThisProcess } from '../../launcher/server-process.ts'
-import { Rng } from '../../sim/kernel/rng.ts'
+import { areAllChainsFullyReplicated } from '../../server/node/cluster/chain-state.ts'
+import {
+  type RunningDataServer,
+  startDataServerInThisProcess,
+} from '../../server/node/process/server-process.ts'
+import { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { until } from '../support/cluster.ts'
 import { DirectServer } from '../support/direct-server.ts'
 import { lastLogSegment } from '../support/torn-log.ts'

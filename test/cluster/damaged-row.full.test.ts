@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
 import { flipBitInStore } from '../../cli/demo/flip-bit.ts'
-import type { LocalCluster } from '../../launcher/local-cluster.ts'
+import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
 import { builtEntry, memberAt, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 

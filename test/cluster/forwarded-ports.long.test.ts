@@ -4,8 +4,8 @@ import { createServer, connect as dial, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { expect, onTestFinished, test } from 'vitest'
-import { findFreePorts } from '../../launcher/free-ports.ts'
-import { NODE_PORT_OPTION_NAMES, readTrimmedFile } from '../../launcher/node/node-directory.ts'
+import { NODE_PORT_OPTION_NAMES, readTrimmedFile } from '../../server/node/node-directory.ts'
+import { findFreePorts } from '../../server/node/process/free-ports.ts'
 import {
   addressOf,
   clientOf,

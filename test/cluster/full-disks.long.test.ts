@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, type TestContext, test } from 'vitest'
 import { type Client, connect, type StoreError } from '../../client/index.ts'
-import { type LocalClusterOptions, prepareLocalCluster } from '../../launcher/local-cluster.ts'
+import { type LocalClusterOptions, prepareLocalCluster } from '../../server/node/local/local-cluster.ts'
 import { builtEntry, membersOf, STORY_TIMEOUT_MS, until, untilDropped } from '../support/cluster.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 

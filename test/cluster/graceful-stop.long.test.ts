@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import type { StoreProcess } from '../../launcher/store-process.ts'
+import type { StoreProcess } from '../../server/node/local/store-process.ts'
 import { memberAt, membersOf, ms, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 

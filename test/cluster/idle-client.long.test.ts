@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
-import { startStore } from '../../launcher/testing.ts'
+import { startStore } from '../../server/node/local/testing.ts'
 import {
   builtEntry,
   membersOf,

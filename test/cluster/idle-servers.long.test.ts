@@ -1,7 +1,7 @@
 /** A server without readers has no lease. Each use of the lease is tried at servers that have been idle. */
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import type { LocalCluster } from '../../launcher/local-cluster.ts'
+import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { until, withCluster } from '../support/cluster.ts'
 

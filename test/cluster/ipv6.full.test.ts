@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { connect } from '../../client/index.ts'
-import { startLocalCluster } from '../../launcher/local-cluster.ts'
+import { startLocalCluster } from '../../server/node/local/local-cluster.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { builtEntry } from '../support/cluster.ts'
 

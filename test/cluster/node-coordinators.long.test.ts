@@ -2,8 +2,8 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { submitDrainOrder } from '../../launcher/cluster/manager-orders.ts'
-import { withTemporarySession } from '../../launcher/node/sessions.ts'
+import { submitDrainOrder } from '../../server/node/cluster/manager-orders.ts'
+import { withTemporarySession } from '../../server/node/sessions.ts'
 import {
   clientOf,
   command,

@@ -3,7 +3,7 @@ import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { findFreePorts } from '../../launcher/free-ports.ts'
+import { findFreePorts } from '../../server/node/process/free-ports.ts'
 import { CertificateAuthority } from '../support/certificates.ts'
 import {
   addressOf,

@@ -7,8 +7,8 @@ import { chmodSync, cpSync, readFileSync, renameSync, rmSync, statSync, writeFil
 import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
 import { expect, test } from 'vitest'
-import { findFreePorts } from '../../launcher/free-ports.ts'
 import { generateSecret } from '../../runtime/security/secret.ts'
+import { findFreePorts } from '../../server/node/process/free-ports.ts'
 import { lockDirectory } from '../../storage/directory/directory-lock.ts'
 import {
   caOf,

@@ -2,9 +2,9 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { readTrimmedFile } from '../../launcher/node/node-directory.ts'
-import { readEnsembleAndRoster } from '../../launcher/node/roster.ts'
-import { withTemporarySession } from '../../launcher/node/sessions.ts'
+import { readTrimmedFile } from '../../server/node/node-directory.ts'
+import { readEnsembleAndRoster } from '../../server/node/roster.ts'
+import { withTemporarySession } from '../../server/node/sessions.ts'
 import { CertificateAuthority } from '../support/certificates.ts'
 import { joinTokenIn } from '../support/join-token.ts'
 import {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../client/index.ts'
-import { startLocalNodes } from '../../launcher/local-nodes.ts'
+import { startLocalNodes } from '../../server/node/local/local-nodes.ts'
 import { builtEntry } from '../support/cluster.ts'
 
 test('the head’s node is killed beside a writer, and returns: no increment is lost or done twice', async () => {

@@ -3,7 +3,7 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import type { LoginProfile } from '../../cli/target/profile.ts'
+import type { LoginProfile } from '../../cli/connection/profile.ts'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { generateSecret } from '../../runtime/security/secret.ts'
 import { catenary } from '../cli/run-catenary.ts'

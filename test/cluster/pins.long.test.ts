@@ -3,10 +3,10 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { connect } from '../../client/index.ts'
-import { readClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
-import { withTemporarySession } from '../../launcher/node/sessions.ts'
 import { ClusterCa } from '../../runtime/security/cluster-ca.ts'
 import { ClusterSecret, formatSecretFileText, generateSecret } from '../../runtime/security/secret.ts'
+import { readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { withTemporarySession } from '../../server/node/sessions.ts'
 import { openImpostor } from '../support/impostor.ts'
 import {
   addressOf,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { LocalCluster } from '../../launcher/local-cluster.ts'
+import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
 import { STORY_TIMEOUT_MS, type TestCluster, withCluster } from '../support/cluster.ts'
 
 const WRITES = 40

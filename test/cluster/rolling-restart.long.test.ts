@@ -1,7 +1,7 @@
 /** Restarts one process after another under load, as docs/OPERATIONS.md describes. No write may be lost. */
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import type { LocalCluster } from '../../launcher/local-cluster.ts'
+import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { membersOf, ms, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'

@@ -3,8 +3,8 @@
 import { join } from 'node:path'
 import { type Database, open } from 'lmdb'
 import { expect, test } from 'vitest'
-import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import { generateSecret } from '../../runtime/security/secret.ts'
+import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 

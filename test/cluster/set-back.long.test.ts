@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, onTestFinished, test } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
-import { startDevStore } from '../../launcher/dev-store.ts'
+import { startDevStore } from '../../server/node/local/dev-store.ts'
 
 async function withStore<Result>(directory: string, use: (client: Client, url: string) => Promise<Result>) {
   const store = await startDevStore({ directory, logger: pino({ level: 'silent' }) })

@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { readTrimmedFile } from '../../launcher/node/node-directory.ts'
+import { readTrimmedFile } from '../../server/node/node-directory.ts'
 import {
   clientOf,
   command,

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../client/index.ts'
-import { startStore } from '../../launcher/testing.ts'
 import { formatAddress } from '../../protocol/address.ts'
+import { startStore } from '../../server/node/local/testing.ts'
 import { openTcpServerTransport } from '../../transport/tcp.ts'
 import { Run, useNodes } from '../support/nodes.ts'
 

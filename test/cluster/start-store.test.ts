@@ -5,9 +5,9 @@ import { existsSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { Redis } from 'ioredis'
 import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
-import { dialLoopback } from '../../launcher/forwarder.ts'
-import { resolvePackageFilePath } from '../../launcher/package-file.ts'
-import { startStore } from '../../launcher/testing.ts'
+import { dialLoopback } from '../../server/node/local/forwarder.ts'
+import { startStore } from '../../server/node/local/testing.ts'
+import { resolvePackageFilePath } from '../../server/node/process/package-file.ts'
 import { builtEntry } from '../support/cluster.ts'
 
 beforeAll(() => void builtEntry())
@@ -45,7 +45,7 @@ test('both URLs survive the death of the head, which returns with its ports', as
 
 test('a store ends with a test process that is killed, and takes none of its variables', async () => {
   const program = `
-    const { startStore } = await import('${pathToFileURL(resolvePackageFilePath('dist/launcher/testing.js'))}')
+    const { startStore } = await import('${pathToFileURL(resolvePackageFilePath('dist/server/node/local/testing.js'))}')
     console.log(JSON.stringify(await startStore()))
     process.kill(process.pid, 'SIGKILL')`
   const child = spawn(process.execPath, ['--input-type=module', '-e', program], {

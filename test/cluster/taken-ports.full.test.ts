@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { findFreePorts } from '../../launcher/free-ports.ts'
+import { findFreePorts } from '../../server/node/process/free-ports.ts'
 import { listen } from '../../transport/listen.ts'
 import { directory, files, init, node, Run, refused, root, useNodes } from '../support/nodes.ts'
 

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { readTrimmedFile } from '../../launcher/node/node-directory.ts'
+import { readTrimmedFile } from '../../server/node/node-directory.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 import { addressOf, command, directory, found, Run, root, useNodes } from '../support/nodes.ts'

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import { promisify } from 'node:util'
 import { expect } from 'vitest'
-import { findFreePorts } from '../../launcher/free-ports.ts'
+import { findFreePorts } from '../../server/node/process/free-ports.ts'
 
 const TOKEN = 'test'
 const CONTROLLERS = 'statefulset,serviceaccount,pvc-protection,disruption'

@@ -6,8 +6,8 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { mkdirSync, readFileSync, readlinkSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import type { ProcessHost } from '../../launcher/local-cluster.ts'
 import { quoteForShell } from '../../runtime/shell-word.ts'
+import type { ProcessHost } from '../../server/node/local/local-cluster.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const ENTRYPOINT: string[] = JSON.parse(

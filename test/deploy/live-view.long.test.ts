@@ -1,6 +1,6 @@
 /** One page of `catenary lab --connect` stays open while a real cluster grows, and while a server dies. */
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { findFreePorts } from '../../launcher/free-ports.ts'
+import { findFreePorts } from '../../server/node/process/free-ports.ts'
 import { catenary, startCatenary } from '../cli/run-catenary.ts'
 import { startBrowser } from '../support/browser.ts'
 import { membersOf, withCluster } from '../support/cluster.ts'

@@ -7,11 +7,10 @@ const ROOT = join(import.meta.dirname, '..', '..')
 test('ioredis is not installed with the program, and no command needs it in order to start', () => {
   const { dependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
   expect(dependencies).not.toHaveProperty('ioredis')
-  const sources = ['cli', 'compare', 'coordinator', 'redis', 'runtime', 'server', 'sim', 'storage'].flatMap(
-    (folder) =>
-      readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
-        .filter((name) => name.endsWith('.ts'))
-        .map((name) => join(folder, name)),
+  const sources = ['cli', 'coordinator', 'runtime', 'server', 'storage', 'workbench'].flatMap((folder) =>
+    readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
+      .filter((name) => name.endsWith('.ts'))
+      .map((name) => join(folder, name)),
   )
   const importsIt = (path: string) =>
     /^import (?!type ).* from 'ioredis'/m.test(readFileSync(join(ROOT, path), 'utf8'))

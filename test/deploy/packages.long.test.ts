@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { NODE_PORT_OPTION_NAMES } from '../../launcher/node/node-directory.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
+import { NODE_PORT_OPTION_NAMES } from '../../server/node/node-directory.ts'
 import { examplesOf, fileNameOf, promisedOutputOf } from '../support/examples.ts'
 
 const ROOT = join(import.meta.dirname, '../..')

@@ -2,7 +2,7 @@
  * The protocol rules that the exhaustive search can disable. Each has the smallest search bounds (members,
  * writes, crashes and so on) with which the resulting bug appears.
  */
-import type { BreakableRuleName } from '../../sim/broken/rules.ts'
+import type { BreakableRuleName } from '../../workbench/sim/broken/rules.ts'
 import type { ChainScope } from './chain/scope.ts'
 import type { RaftScope } from './raft/model.ts'
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { Rng } from '../../sim/kernel/rng.ts'
+import { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { ChainModel } from './chain/model.ts'
 import type { ChainScope } from './chain/scope.ts'
 import { explored, firstDifference, traceOf, unmerged } from './explored.ts'

@@ -3,7 +3,7 @@
  */
 
 import { printJson, printToStderr, printToStdout } from '../../cli/output/print.ts'
-import type { BreakableRule } from '../../sim/broken/rule.ts'
+import type { BreakableRule } from '../../workbench/sim/broken/rule.ts'
 import { ChainModel } from './chain/model.ts'
 import type { ChainScope } from './chain/scope.ts'
 import { MoveModel } from './move/model.ts'

@@ -2,7 +2,7 @@
 import { parseArgs } from 'node:util'
 import { requireIntegerInRange } from '../../cli/options/number-ranges.ts'
 import { UsageError } from '../../cli/options/parse-values.ts'
-import { ALL_BREAKABLE_RULES } from '../../sim/broken/rules.ts'
+import { ALL_BREAKABLE_RULES } from '../../workbench/sim/broken/rules.ts'
 import { runProgram } from '../support/run-program.ts'
 import { BROKEN_CHAIN_RULE_SCOPES, BROKEN_RAFT_RULE_SCOPES } from './broken-scopes.ts'
 import { DEFAULT_CHAIN_SCOPE } from './chain/scope.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Rng } from '../../sim/kernel/rng.ts'
+import { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { explored, firstDifference, traceOf, unmerged } from './explored.ts'
 import { MoveModel } from './move/model.ts'
 import type { MoveScope } from './move/scope.ts'

@@ -1,4 +1,4 @@
-import { StringInterner } from '../../sim/interner.ts'
+import { StringInterner } from '../../workbench/sim/interner.ts'
 
 /**
  * One process in the exhaustive search, such as a replica or a Raft member: how to create it, apply an event

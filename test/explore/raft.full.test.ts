@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Rng } from '../../sim/kernel/rng.ts'
+import { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { explored, firstDifference, traceOf, unmerged } from './explored.ts'
 import { RaftModel, type RaftScope } from './raft/model.ts'
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { Rng } from '../../sim/kernel/rng.ts'
+import { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { serializeCanonically } from './canonical.ts'
 import { explored } from './explored.ts'
 import { LinkQueueInterner } from './queues.ts'

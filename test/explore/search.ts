@@ -1,4 +1,4 @@
-import { Violation } from '../../sim/rules/violation.ts'
+import { Violation } from '../../workbench/sim/rules/violation.ts'
 import { VisitedStates } from './visited.ts'
 
 /** Thrown when an action violates a guarantee. */

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ALL_BREAKABLE_RULES } from '../../sim/broken/rules.ts'
+import { ALL_BREAKABLE_RULES } from '../../workbench/sim/broken/rules.ts'
 import { BROKEN_CHAIN_RULE_SCOPES, BROKEN_RAFT_RULE_SCOPES } from './broken-scopes.ts'
 import { ChainModel } from './chain/model.ts'
 import { explored, traceOf } from './explored.ts'

@@ -4,7 +4,7 @@ import { MULTI_OPS } from '../../protocol/zookeeper/multi.ts'
 import { type OpName, ZK_OPERATIONS } from '../../protocol/zookeeper/ops.ts'
 import { decodeConnectResponse, encodeConnectRequest } from '../../protocol/zookeeper/packets.ts'
 import { PATH_AND_WATCH_FLAG } from '../../protocol/zookeeper/records.ts'
-import type { Rng } from '../../sim/kernel/rng.ts'
+import type { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { changedOnce, joined, putInt, type Requests, randomBytes } from './mutations.ts'
 
 export interface KnownSession {

@@ -4,7 +4,7 @@
  * log must give the right reason. A closed connection must leave no state behind.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Rng } from '../../sim/kernel/rng.ts'
+import { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { visit } from './hostile-client.ts'
 import { FuzzError, type Target } from './target.ts'
 import { type KnownSession, type Visit, VisitMaker } from './visit-maker.ts'

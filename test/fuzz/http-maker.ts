@@ -1,5 +1,5 @@
 /** Generates requests for the http listener, most of them invalid. */
-import type { Rng } from '../../sim/kernel/rng.ts'
+import type { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { changedOnce, type Requests, randomBytes } from './mutations.ts'
 
 const METHODS = [

@@ -1,5 +1,5 @@
 /** Mutations that corrupt valid bytes. */
-import type { Rng } from '../../sim/kernel/rng.ts'
+import type { Rng } from '../../workbench/sim/kernel/rng.ts'
 
 /** The requests that one connection sends, with the counts of valid and mutated ones. */
 export interface Requests {

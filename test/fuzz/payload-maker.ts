@@ -21,7 +21,7 @@ import {
   type LogPosition,
 } from '../../protocol/ids.ts'
 import type { PeerMessage } from '../../protocol/peer-messages.ts'
-import type { Rng } from '../../sim/kernel/rng.ts'
+import type { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { changedOnce, randomBytes } from './mutations.ts'
 
 const NUMBERS = [0, 1, 2, 3, 7, 127, 128, 2 ** 31 - 1, 2 ** 32, 2 ** 40, Number.MAX_SAFE_INTEGER]

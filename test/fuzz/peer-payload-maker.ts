@@ -6,7 +6,7 @@ import {
   encodeCoordinatorMessageBatch,
 } from '../../coordinator/process/peer-messages.ts'
 import { asLogIndex, asTerm } from '../../coordinator/raft/ids.ts'
-import type { Rng } from '../../sim/kernel/rng.ts'
+import type { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { changedOnce, randomBytes } from './mutations.ts'
 
 const NUMBERS = [0, 1, 2, 100, 2 ** 31, 2 ** 40, Number.MAX_SAFE_INTEGER]

@@ -1,6 +1,6 @@
 /** Generates the requests of a hostile Redis client: valid ones, mutated ones, and random bytes. */
-import { REDIS_COMMANDS_BY_NAME } from '../../redis/registry.ts'
-import type { Rng } from '../../sim/kernel/rng.ts'
+import { REDIS_COMMANDS_BY_NAME } from '../../server/redis/registry.ts'
+import type { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { changedOnce, joined, type Requests } from './mutations.ts'
 
 const NAMES = [...REDIS_COMMANDS_BY_NAME.keys()].filter((name) => !['quit', 'debug', 'reset'].includes(name))

@@ -3,7 +3,7 @@
  * effect is a failed login.
  */
 import { encodeFrame } from '../../protocol/frame.ts'
-import type { Rng } from '../../sim/kernel/rng.ts'
+import type { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { changedOnce, randomBytes } from './mutations.ts'
 import type { PayloadMaker } from './payload-maker.ts'
 

@@ -8,8 +8,9 @@ import { type ESTree, parseSync } from 'rolldown/utils'
 
 /** The folders of the code that is deployed. */
 const FOLDERS = [
-  ...'chain client coordinator protocol redis replication runtime server storage transport'.split(' '),
-  'sim/server', // the simulated store checks its rows in place of the checksums
+  ...'chain client coordinator protocol runtime server storage transport'.split(' '),
+  'workbench/protocols',
+  'workbench/sim/server', // the simulated store checks its rows in place of the checksums
 ]
 
 const MARK = /\/\/ Mutant: (.*)/g

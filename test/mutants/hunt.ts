@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
 import { dirname, join } from 'node:path'
-import type { ProfileName } from '../../sim/profiles.ts'
+import type { ProfileName } from '../../workbench/sim/profiles.ts'
 import type { Mutant } from './mutants.ts'
 
 /** The failure that exposed a mutant (a build with one deliberate bug). */

@@ -1,5 +1,5 @@
-import type { BreakableRule, SourceMutation } from '../../sim/broken/rule.ts'
-import { ALL_BREAKABLE_RULES } from '../../sim/broken/rules.ts'
+import type { BreakableRule, SourceMutation } from '../../workbench/sim/broken/rule.ts'
+import { ALL_BREAKABLE_RULES } from '../../workbench/sim/broken/rules.ts'
 
 /**
  * A deliberate bug for mutation testing: one safety rule that is removed from a build of the whole program.

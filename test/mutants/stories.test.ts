@@ -6,8 +6,8 @@ import { HEAD_STORIES } from '../chain/head-stories.ts'
 import { MIRROR_STORIES } from '../chain/mirror-stories.ts'
 import { EARLY_ANSWER_STORIES } from '../client/core/early-answer-stories.ts'
 import { FAST_CLIENT_STORIES } from '../client/core/fast-path-stories.ts'
-import { SHORT_READ_STORIES } from '../redis/short-read-stories.ts'
-import { LEADER_STORIES } from '../sim/leader-stories.ts'
+import { SHORT_READ_STORIES } from '../server/redis/short-read-stories.ts'
+import { LEADER_STORIES } from '../workbench/sim/leader-stories.ts'
 
 const STORIES = {
   ...FAST_PATH_STORIES,

@@ -50,7 +50,7 @@ export class Workshop {
     const path = join(out, mark.file.replace(/ts$/, 'js'))
     const code = mutated(mutant, path, readFileSync(path, 'utf8'), 'withoutRule')
     rmSync(path) // Remove the hard link first. Writing through it would change the file in all builds.
-    writeFileSync(path, code + loaderOf(mutant, join(out, 'sim', 'broken', 'rules.js')))
+    writeFileSync(path, code + loaderOf(mutant, join(out, 'workbench', 'sim', 'broken', 'rules.js')))
     return join(out, 'cli', 'bundle-entry.js') // main.js would load the bundle, which is not patched
   }
 

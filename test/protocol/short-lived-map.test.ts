@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
-import { Rng } from '../../sim/kernel/rng.ts'
+import { Rng } from '../../workbench/sim/kernel/rng.ts'
 
 test('it holds what a Map holds, in the same order, over many renewals', () => {
   const rng = new Rng(1)

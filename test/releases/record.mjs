@@ -14,8 +14,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 const [checkout, name] = process.argv.slice(2)
 if (name === undefined) throw new Error('name a built checkout and its release')
 const built = (path) => resolve(checkout, 'dist', path)
-const { startLocalCluster } = await import(built('launcher/local-cluster.js'))
-const { NODE_PORT_OPTION_NAMES } = await import(built('launcher/node/node-directory.js'))
+const { startLocalCluster } = await import(built('server/node/local/local-cluster.js'))
+const { NODE_PORT_OPTION_NAMES } = await import(built('server/node/node-directory.js'))
 const { connect } = await import(built('client/index.js'))
 const { Client } = await import(built('client/client.js'))
 

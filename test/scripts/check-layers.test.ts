@@ -1,3 +1,4 @@
+import { posix } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { runScriptHere, tree } from './tree.ts'
 
@@ -20,29 +21,29 @@ describe('import edges', () => {
     ['client', 'runtime'],
     ['transport', 'client'],
     ['runtime', 'coordinator'],
-    ['runtime', 'sim'],
-    ['runtime', 'replication'],
+    ['runtime', 'workbench/sim'],
+    ['runtime', 'workbench/protocols'],
     ['runtime', 'cli'],
     ['runtime', 'storage'],
-    ['storage', 'server'],
-    ['server', 'replication'],
-    ['server', 'redis'],
-    ['launcher', 'sim'],
-    ['sim', 'cli'],
-    ['sim', 'compare'],
-    ['compare', 'learn'],
-    ['learn', 'cli'],
+    ['storage', 'server/data'],
+    ['server/data', 'workbench/protocols'],
+    ['server/data', 'server/redis'],
+    ['server/node', 'workbench/protocols'],
+    ['server/node', 'workbench/sim'],
+    ['workbench/sim', 'cli'],
+    ['workbench/sim', 'workbench/compare'],
+    ['workbench/compare', 'workbench/learn'],
+    ['workbench/learn', 'cli'],
     ['cli', 'test'],
-    ['sim', 'scripts'],
-    ['sim', 'nowhere'],
+    ['workbench/sim', 'scripts'],
+    ['workbench/sim', 'nowhere'],
   ] as const
   test.each(forbidden)('%s may not import %s', async (from, to) => {
-    const files = { [`${from}/a.ts`]: `\nimport { b } from '../${to}/b.ts'\n`, 'chain/b.ts': '' }
+    const path = posix.relative(from, `${to}/b.ts`)
+    const files = { [`${from}/a.ts`]: `\nimport { b } from '${path}'\n`, 'chain/b.ts': '' }
     const [offence, ...others] = await offencesOf(files)
     expect(others).toEqual([])
-    expect(offence).toMatch(
-      new RegExp(`^${from}/a\\.ts:2: imports '\\.\\./${to}/b\\.ts', but ${from}/ may import only `),
-    )
+    expect(offence).toContain(`${from}/a.ts:2: imports '${path}', but ${from}/ may import only `)
   })
 
   test('the core of chain/ imports no extension, not even a type; one file composes them', async () => {
@@ -64,6 +65,7 @@ describe('import edges', () => {
 
   test('every edge of the plan is allowed, and tests may import everything', async () => {
     const from = (...folders: string[]) => folders.map((name) => `import '../${name}/a.ts'`).join('\n')
+    const fromDeeper = (...folders: string[]) => from(...folders.map((name) => `../${name}`))
     const files = {
       'protocol/a.ts': "import './b.ts'",
       'chain/a.ts': from('protocol'),
@@ -72,43 +74,71 @@ describe('import edges', () => {
       'client/a.ts': from('protocol', 'transport'),
       'runtime/a.ts': from('protocol', 'transport', 'client'),
       'storage/a.ts': from('protocol', 'chain', 'runtime'),
-      'server/a.ts': from('chain', 'runtime', 'storage'),
-      'redis/a.ts': from('protocol', 'runtime', 'server'),
-      'launcher/a.ts': from('server', 'redis', 'replication'),
-      'replication/a.ts': from('protocol', 'chain', 'coordinator', 'runtime'),
-      'sim/a.ts': from('protocol', 'chain', 'coordinator', 'client', 'runtime', 'replication'),
-      'compare/a.ts': from('protocol', 'chain', 'coordinator', 'client', 'runtime', 'sim'),
-      'learn/a.ts': from('protocol', 'chain', 'coordinator', 'client', 'runtime', 'sim'),
-      'cli/a.ts': from('protocol', 'runtime', 'replication', 'sim', 'compare', 'learn'),
+      'server/data/a.ts': fromDeeper('chain', 'runtime', 'storage'),
+      'server/redis/a.ts': fromDeeper('protocol', 'runtime', 'server/data'),
+      'server/node/a.ts': fromDeeper('server/data', 'server/redis'),
+      'workbench/protocols/a.ts': fromDeeper('protocol', 'chain', 'coordinator', 'runtime'),
+      'workbench/sim/a.ts': fromDeeper(
+        'protocol',
+        'chain',
+        'coordinator',
+        'client',
+        'runtime',
+        'workbench/protocols',
+      ),
+      'workbench/compare/a.ts': fromDeeper(
+        'protocol',
+        'chain',
+        'coordinator',
+        'client',
+        'runtime',
+        'workbench/sim',
+      ),
+      'workbench/learn/a.ts': fromDeeper(
+        'protocol',
+        'chain',
+        'coordinator',
+        'client',
+        'runtime',
+        'workbench/sim',
+      ),
+      'cli/a.ts': from(
+        'protocol',
+        'runtime',
+        'workbench/protocols',
+        'workbench/sim',
+        'workbench/compare',
+        'workbench/learn',
+      ),
       'test/a.ts': from('protocol', 'runtime', 'cli', 'scripts'),
     }
     expect(await offencesOf(files)).toEqual([])
   })
 
   test.each([
-    "import type { B } from '../sim/b.ts'",
-    "import { type B, c as d } from '../sim/b.ts'",
-    "import type B from '../sim/b.ts'",
-    "import b, * as c from '../sim/b.ts'",
-    "import '../sim/b.ts'",
-    "import { from } from '../sim/b.ts'",
-    "export * from '../sim/b.ts'",
-    "export * as b from '../sim/b.ts'",
-    "export { b } from '../sim/b.ts'",
-    "export type { B } from '../sim/b.ts'",
-    "const b = await import('../sim/b.ts')",
-    "let b: import('../sim/b.ts').B",
-    "const half = a / 2; import '../sim/b.ts' // half / 2",
+    "import type { B } from '../workbench/sim/b.ts'",
+    "import { type B, c as d } from '../workbench/sim/b.ts'",
+    "import type B from '../workbench/sim/b.ts'",
+    "import b, * as c from '../workbench/sim/b.ts'",
+    "import '../workbench/sim/b.ts'",
+    "import { from } from '../workbench/sim/b.ts'",
+    "export * from '../workbench/sim/b.ts'",
+    "export * as b from '../workbench/sim/b.ts'",
+    "export { b } from '../workbench/sim/b.ts'",
+    "export type { B } from '../workbench/sim/b.ts'",
+    "const b = await import('../workbench/sim/b.ts')",
+    "let b: import('../workbench/sim/b.ts').B",
+    "const half = a / 2; import '../workbench/sim/b.ts' // half / 2",
   ])('sees %s', async (line) => {
     expect(await offencesOf({ 'runtime/a.ts': line })).toHaveLength(1)
   })
 
   test.each([
-    "// import '../sim/b.ts'",
-    "/* import '../sim/b.ts' */",
-    'const text = "import \'../sim/b.ts\'"',
-    "const text = `import '../sim/b.ts' ${`import '../sim/c.ts'`}`",
-    "export const from = 1\nexport type From = '../sim/b.ts'",
+    "// import '../workbench/sim/b.ts'",
+    "/* import '../workbench/sim/b.ts' */",
+    'const text = "import \'../workbench/sim/b.ts\'"',
+    "const text = `import '../workbench/sim/b.ts' ${`import '../workbench/sim/c.ts'`}`",
+    "export const from = 1\nexport type From = '../workbench/sim/b.ts'",
     'const own = import.meta.url',
   ])('is not misled by %s', async (line) => {
     expect(await offencesOf({ 'runtime/a.ts': line })).toEqual([])
@@ -122,7 +152,14 @@ describe('import edges', () => {
 })
 
 describe('pure cores', () => {
-  const cores = ['protocol', 'chain', 'coordinator/raft', 'client/core', 'sim/kernel', 'sim/checker']
+  const cores = [
+    'protocol',
+    'chain',
+    'coordinator/raft',
+    'client/core',
+    'workbench/sim/kernel',
+    'workbench/sim/checker',
+  ]
   const offences = [
     ['Date', 'const now = Date.now()'],
     ['Date', 'const now = cold ? 0 : new Date()'],
@@ -157,27 +194,37 @@ describe('pure cores', () => {
   })
 
   test('what runs in virtual time may promise, but has no clock of its own; nor has what it imports', async () => {
-    const text = "import '../../runtime/a.ts'\nexport const f = async (process: P) => process.start()"
+    const text = "import '../../../runtime/a.ts'\nexport const f = async (process: P) => process.start()"
     expect(
-      await offencesOf({ 'sim/server/a.ts': text, 'runtime/a.ts': 'export const g = async () => 1' }),
+      await offencesOf({
+        'workbench/sim/server/a.ts': text,
+        'runtime/a.ts': 'export const g = async () => 1',
+      }),
     ).toEqual([])
     for (const line of ['setTimeout(f, 1)', 'process.env', 'Date.now()', "import 'node:fs'"])
-      expect(await offencesOf({ 'sim/server/a.ts': text, 'runtime/a.ts': line })).toHaveLength(1)
+      expect(await offencesOf({ 'workbench/sim/server/a.ts': text, 'runtime/a.ts': line })).toHaveLength(1)
   })
 
   test('the simulated Redis listener may use Buffer, but no clock; the teaching page may not', async () => {
-    const text = "import '../../runtime/a.ts'"
-    expect(await offencesOf({ 'sim/redis/a.ts': text, 'runtime/a.ts': 'Buffer.alloc(1)' })).toEqual([])
-    expect(await offencesOf({ 'sim/server/a.ts': text, 'runtime/a.ts': 'Buffer.alloc(1)' })).toHaveLength(1)
+    const text = "import '../../../runtime/a.ts'"
+    expect(await offencesOf({ 'workbench/sim/redis/a.ts': text, 'runtime/a.ts': 'Buffer.alloc(1)' })).toEqual(
+      [],
+    )
+    expect(
+      await offencesOf({ 'workbench/sim/server/a.ts': text, 'runtime/a.ts': 'Buffer.alloc(1)' }),
+    ).toHaveLength(1)
     for (const line of ['setImmediate(f)', 'performance.now()', "import 'node:crypto'"])
-      expect(await offencesOf({ 'sim/redis/a.ts': text, 'runtime/a.ts': line })).toHaveLength(1)
+      expect(await offencesOf({ 'workbench/sim/redis/a.ts': text, 'runtime/a.ts': line })).toHaveLength(1)
   })
 
-  test.each(['transport', 'runtime', 'compare/load', 'cli', 'test/chain'])('%s is not', async (folder) => {
-    const text =
-      "import { open } from 'node:fs/promises'\nimport pino from 'pino'\nexport const f = async () => Date.now()"
-    expect(await offencesOf({ [`${folder}/a.ts`]: text })).toEqual([])
-  })
+  test.each(['transport', 'runtime', 'workbench/compare/load', 'cli', 'test/chain'])(
+    '%s is not',
+    async (folder) => {
+      const text =
+        "import { open } from 'node:fs/promises'\nimport pino from 'pino'\nexport const f = async () => Date.now()"
+      expect(await offencesOf({ [`${folder}/a.ts`]: text })).toEqual([])
+    },
+  )
 
   test('comments, strings, members and keys are no uses', async () => {
     const text = [
@@ -249,7 +296,7 @@ describe('shape of files', () => {
     },
   )
 
-  test.each(['cli/utils.ts', 'test/chain/util.ts', 'learn/page/utils.mjs'])(
+  test.each(['cli/utils.ts', 'test/chain/util.ts', 'workbench/learn/page/utils.mjs'])(
     '%s says nothing of its content',
     async (path) => {
       expect(await offencesOf({ [path]: '' })).toEqual([
@@ -259,7 +306,7 @@ describe('shape of files', () => {
   )
 
   test('built files, packages and documents are not looked at', async () => {
-    const text = "import '../sim/b.ts'"
+    const text = "import '../workbench/sim/b.ts'"
     const files = {
       'dist/runtime/A.ts': text,
       'node_modules/x/utils.ts': text,

@@ -22,7 +22,7 @@ function createProject() {
     'test/redis/a.long.test.ts': '',
     'test/redis/in-ci.full.test.ts': '',
     'test/storage/b.long.test.ts': '',
-    'dist/sim/profiles.js': "export const PROFILE_NAMES = ['slots']",
+    'dist/workbench/sim/profiles.js': "export const PROFILE_NAMES = ['slots']",
     'dist/cli/main.js': CHECK,
     'dist/test/mutants/main.js': CHECK,
     'node_modules/vitest/vitest.mjs': CHECK,

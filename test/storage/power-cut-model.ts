@@ -6,7 +6,7 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { vi } from 'vitest'
-import type { Rng } from '../../sim/kernel/rng.ts'
+import type { Rng } from '../../workbench/sim/kernel/rng.ts'
 
 /** The content of each file, by name. */
 export type DirectoryImage = ReadonlyMap<string, Buffer>

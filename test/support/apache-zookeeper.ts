@@ -3,8 +3,11 @@ import { mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { startThirdPartyServers } from '../../compare/systems/foreign-store.ts'
-import { createZooKeeperStoreDefinition, fetchZooKeeperServerRole } from '../../compare/systems/zookeeper.ts'
+import { startThirdPartyServers } from '../../workbench/compare/systems/foreign-store.ts'
+import {
+  createZooKeeperStoreDefinition,
+  fetchZooKeeperServerRole,
+} from '../../workbench/compare/systems/zookeeper.ts'
 
 const SMALL_HEAP = ['-Xms16m', '-Xmx64m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Xshare:auto']
 

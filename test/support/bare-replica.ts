@@ -14,7 +14,7 @@ import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import type { ChangefeedPage, Failure, ReadResult, WriteResult } from '../../protocol/commands.ts'
 import { asIncarnation, asMillis, type RequestId, type RowId, type ServerId } from '../../protocol/ids.ts'
-import { DamageableStore } from '../../sim/server/damageable-store.ts'
+import { DamageableStore } from '../../workbench/sim/server/damageable-store.ts'
 import { ManualSyncWal } from './manual-sync-wal.ts'
 
 export const FAR_FUTURE_MS = asMillis(1e15)

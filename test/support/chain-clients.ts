@@ -25,8 +25,8 @@ import {
   type RequestId,
   type SessionId,
 } from '../../protocol/ids.ts'
-import type { Rng } from '../../sim/kernel/rng.ts'
-import { checkEntrySurvivesPowerCut } from '../../sim/rules/committed-entries.ts'
+import type { Rng } from '../../workbench/sim/kernel/rng.ts'
+import { checkEntrySurvivesPowerCut } from '../../workbench/sim/rules/committed-entries.ts'
 import { SequentialStore } from '../models/sequential-store.ts'
 import { type ChainServer, type ChainWorld, Violation, type Watcher } from './chain-world.ts'
 

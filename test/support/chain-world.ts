@@ -20,10 +20,10 @@ import {
   type Seq,
   type ServerId,
 } from '../../protocol/ids.ts'
-import { deepFreeze } from '../../sim/deep-freeze.ts'
-import { Rng } from '../../sim/kernel/rng.ts'
-import { checkAdjacentReplicaInvariants } from '../../sim/rules/neighbours.ts'
 import { ChainLogIndex } from '../../storage/chain-log/log-index.ts'
+import { deepFreeze } from '../../workbench/sim/deep-freeze.ts'
+import { Rng } from '../../workbench/sim/kernel/rng.ts'
+import { checkAdjacentReplicaInvariants } from '../../workbench/sim/rules/neighbours.ts'
 import { FAR_FUTURE_MS, type ProtocolCore, StandaloneReplica } from './bare-replica.ts'
 import { IterationStore } from './iteration-store.ts'
 

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
 import { type Client, type ConnectOptions, StoreError } from '../../client/index.ts'
-import type { LocalCluster } from '../../launcher/local-cluster.ts'
+import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
 import { membersOf, ms, type TestCluster } from './cluster.ts'
 import { DirectServer } from './direct-server.ts'
 

@@ -9,13 +9,13 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import { type Client, type ConnectOptions, connect } from '../../client/index.ts'
+import { clusterMemberCredentials } from '../../runtime/security/link-authentication.ts'
+import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 import {
   type LocalCluster,
   type LocalClusterOptions,
   startLocalCluster,
-} from '../../launcher/local-cluster.ts'
-import { clusterMemberCredentials } from '../../runtime/security/link-authentication.ts'
-import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
+} from '../../server/node/local/local-cluster.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
 const ENTRY = join(ROOT, 'dist', 'cli', 'main.js')

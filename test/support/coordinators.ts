@@ -11,7 +11,7 @@ import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { createNodejsSessionEnvironment } from '../../client/coordinator/node-platform.ts'
 import type { CoordinatorSessionEnvironment } from '../../client/coordinator/platform.ts'
 import { openCoordinatorClient } from '../../client/coordinator/session-client.ts'
-import { type LocalCluster, prepareLocalCluster } from '../../launcher/local-cluster.ts'
+import { type LocalCluster, prepareLocalCluster } from '../../server/node/local/local-cluster.ts'
 import { builtEntry, checkLogs, until } from './cluster.ts'
 
 export interface Coordinators {

@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto'
-import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { decodeServerToClientBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import type { Consistency, ReadResult } from '../../protocol/commands.ts'
 import { asChainId, asKey, asMillis, NO_SEQ } from '../../protocol/ids.ts'
 import type { Transport } from '../../protocol/transport.ts'
 import { clusterMemberCredentials } from '../../runtime/security/link-authentication.ts'
+import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
 import { openClientTransport } from '../../transport/open-client.ts'
 
 /** Omits `call` from each member of the union. A plain `Omit` would keep only their common fields. */

@@ -1,6 +1,7 @@
 /** Clusters of real processes in several sites, with delayed links between the sites. It needs no root. */
-import { NetworkEmulator } from '../../compare/links/network-emulator.ts'
-import type { LocalCluster, ProcessHost } from '../../launcher/local-cluster.ts'
+
+import type { LocalCluster, ProcessHost } from '../../server/node/local/local-cluster.ts'
+import { NetworkEmulator } from '../../workbench/compare/links/network-emulator.ts'
 
 export class DistantSites {
   readonly #homes: Readonly<Record<string, string>>

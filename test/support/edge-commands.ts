@@ -6,7 +6,7 @@
 import { NATS_GATEWAY_ENDPOINTS } from '../../cli/nats-gateway/requests.ts'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import type { Client } from '../../client/index.ts'
-import { BOUNDARY_VALUES_BY_FIELD, type BoundaryValues } from '../../sim/boundary-values.ts'
+import { BOUNDARY_VALUES_BY_FIELD, type BoundaryValues } from '../../workbench/sim/boundary-values.ts'
 import type { RedisWire } from './redis-wire.ts'
 
 export interface Listeners {

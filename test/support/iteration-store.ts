@@ -1,6 +1,6 @@
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import type { Rng } from '../../sim/kernel/rng.ts'
-import { CrashableStore, type DeferredStoreWrite } from '../../sim/server/crashable-store.ts'
+import type { Rng } from '../../workbench/sim/kernel/rng.ts'
+import { CrashableStore, type DeferredStoreWrite } from '../../workbench/sim/server/crashable-store.ts'
 
 /**
  * A store that writes one batch at the end of each iteration of the event loop. It remembers its state after

@@ -1,6 +1,6 @@
-import { PubSubBroker } from '../../redis/pubsub/channels.ts'
-import type { RedisPeerLinks } from '../../redis/routing/redis-store.ts'
-import type { ClientWorkScheduler } from '../../server/scheduler.ts'
+import type { ClientWorkScheduler } from '../../server/data/scheduler.ts'
+import { PubSubBroker } from '../../server/redis/pubsub/channels.ts'
+import type { RedisPeerLinks } from '../../server/redis/routing/redis-store.ts'
 import { nodeEventLoop } from '../../transport/node-timers.ts'
 import { handScheduler } from './scheduler.ts'
 

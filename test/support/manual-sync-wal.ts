@@ -1,6 +1,6 @@
 import type { ReplicaEvent, WriteAheadLogRecord } from '../../chain/events.ts'
 import type { LogPosition } from '../../protocol/ids.ts'
-import { WalRecoveryReplayer } from '../../sim/server/recovery-replayer.ts'
+import { WalRecoveryReplayer } from '../../workbench/sim/server/recovery-replayer.ts'
 import { CrashableLog } from './crashable-log.ts'
 
 /** The write-ahead log of one replica, for tests that control when each disk sync completes. */

@@ -3,9 +3,9 @@
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { LocalCluster } from '../../launcher/local-cluster.ts'
-import type { LocalProcess } from '../../launcher/local-process.ts'
-import { throttleProcess } from '../../sim/local-cluster/throttle-process.ts'
+import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
+import type { LocalProcess } from '../../server/node/local/local-process.ts'
+import { throttleProcess } from '../../workbench/sim/local-cluster/throttle-process.ts'
 import { type TestCluster, withCluster } from './cluster.ts'
 
 /** A delay that lasts until `heal`: the disk hangs, or the link is cut. */

@@ -10,8 +10,8 @@
  */
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { resolvePackageFilePath } from '../../launcher/package-file.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { resolvePackageFilePath } from '../../server/node/process/package-file.ts'
 
 export const NEXT_VERSION = SUPPORTED_PROTOCOL_VERSIONS.newest + 1
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
-import type { NodeDirectory } from '../../launcher/node/node-directory.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
 import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
+import type { NodeDirectory } from '../../server/node/node-directory.ts'
 
 /** Returns the options with which `withTemporarySession` reaches a node's coordinators, with all rights. */
 export const sessionOfNode = ({ state, secretFile, caFile }: NodeDirectory) => ({

@@ -16,9 +16,9 @@ import {
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { ThirdPartyServerProcess } from '../../compare/systems/foreign-server-process.ts'
-import { cachedExecutableOutput } from '../../compare/systems/installed.ts'
-import { findFreePorts } from '../../launcher/free-ports.ts'
+import { findFreePorts } from '../../server/node/process/free-ports.ts'
+import { ThirdPartyServerProcess } from '../../workbench/compare/systems/foreign-server-process.ts'
+import { cachedExecutableOutput } from '../../workbench/compare/systems/installed.ts'
 import { startTcpProxy, type TcpProxy } from './tcp-proxy.ts'
 
 const HOST = '127.0.0.1'

@@ -1,7 +1,7 @@
-import { nodeJsRedisListenerEnvironment } from '../../redis/listener/node-environment.ts'
-import { createProgramRunner } from '../../redis/programs/program.ts'
-import { SharedProgramServices } from '../../redis/programs/program-host.ts'
-import { tooMuchLua, WorkMeter } from '../../redis/programs/work-meter.ts'
+import { nodeJsRedisListenerEnvironment } from '../../server/redis/listener/node-environment.ts'
+import { createProgramRunner } from '../../server/redis/programs/program.ts'
+import { SharedProgramServices } from '../../server/redis/programs/program-host.ts'
+import { tooMuchLua, WorkMeter } from '../../server/redis/programs/work-meter.ts'
 
 /**
  * A shared runner of Redis commands and scripts, for tests that do not care which scripts are in its cache.

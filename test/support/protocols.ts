@@ -1,9 +1,9 @@
 import type { Replica } from '../../chain/state.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import type { ReplicationProtocolName } from '../../protocol/replication.ts'
-import { replicationProtocolByName } from '../../replication/hosts.ts'
-import { getChainReplica } from '../../server/chain-host/host.ts'
-import type { DataServer } from '../../server/data-server.ts'
+import { getChainReplica } from '../../server/data/chain-host/host.ts'
+import type { DataServer } from '../../server/data/data-server.ts'
+import { replicationProtocolByName } from '../../workbench/protocols/hosts.ts'
 
 export const protocolOf = (name: ReplicationProtocolName) =>
   replicationProtocolByName(name, () => ({ next: Math.random }))

@@ -5,7 +5,7 @@ import { connect, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { findFreePorts } from '../../launcher/free-ports.ts'
+import { findFreePorts } from '../../server/node/process/free-ports.ts'
 
 /** Returns the end of the reply that begins at `start`, or -1 if the reply is incomplete. */
 export function replyEnd(text: string, start = 0): number {

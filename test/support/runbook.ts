@@ -6,8 +6,8 @@
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import type { LocalCluster } from '../../launcher/local-cluster.ts'
-import { LocalProcess } from '../../launcher/local-process.ts'
+import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
+import { LocalProcess } from '../../server/node/local/local-process.ts'
 import { builtEntry } from './cluster.ts'
 import { commandsOf, exampleBelow, keepsRunning } from './examples.ts'
 

@@ -32,8 +32,8 @@ import {
 import type { ScrubRange } from '../../protocol/scrub.ts'
 import { SPACE_LEVELS } from '../../protocol/space.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
-import { Rng } from '../../sim/kernel/rng.ts'
-import type { RowDamageKind } from '../../sim/server/damageable-store.ts'
+import { Rng } from '../../workbench/sim/kernel/rng.ts'
+import type { RowDamageKind } from '../../workbench/sim/server/damageable-store.ts'
 import { type ChainServer, ChainWorld, type Effect, type WorldOptions } from './chain-world.ts'
 
 /** An rng for the worst case: everything that may be lost is lost. */

@@ -1,4 +1,4 @@
-import { ClientWorkScheduler } from '../../server/scheduler.ts'
+import { ClientWorkScheduler } from '../../server/data/scheduler.ts'
 
 /**
  * Creates a server's scheduler without the server. The test advances its clock, and ends each iteration of

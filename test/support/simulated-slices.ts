@@ -1,7 +1,7 @@
-import { parseExperimentDescription } from '../../compare/description/description.ts'
-import { buildExperiment } from '../../compare/description/experiment.ts'
-import type { ResultsRecorder, TimeSliceResult } from '../../compare/results.ts'
-import { simulateExperiment } from '../../compare/simulate/simulate.ts'
+import { parseExperimentDescription } from '../../workbench/compare/description/description.ts'
+import { buildExperiment } from '../../workbench/compare/description/experiment.ts'
+import type { ResultsRecorder, TimeSliceResult } from '../../workbench/compare/results.ts'
+import { simulateExperiment } from '../../workbench/compare/simulate/simulate.ts'
 
 /** Simulates one start of a description. @throws {Error} something could not be measured. */
 export async function simulatedSlices(description: object, signal = new AbortController().signal) {

@@ -1,11 +1,11 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Durability } from '../../protocol/cluster.ts'
-import type { Rng } from '../../sim/kernel/rng.ts'
 import { crc32 } from '../../storage/files/crc32.ts'
 import { nodeFiles } from '../../storage/files/node-storage.ts'
 import { findValidRecordEnd, isSyncMark } from '../../storage/wal/format.ts'
 import { listSegmentNumbers, segmentFile } from '../../storage/wal/segments.ts'
+import type { Rng } from '../../workbench/sim/kernel/rng.ts'
 
 const SECTOR_BYTES = 512
 

@@ -1,10 +1,10 @@
 /** Gives the recorded history to the checker, one group of keys after the other. */
 import { setImmediate as nextIteration } from 'node:timers/promises'
-import { checkLinearizability } from '../../sim/checker/check.ts'
-import { keyValueModel } from '../../sim/checker/models/key-value.ts'
-import type { HistoryEvent } from '../../sim/checker/operations.ts'
-import { combineVerdicts, type LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
-import { eventsToOperations } from '../../sim/client/history.ts'
+import { checkLinearizability } from '../../workbench/sim/checker/check.ts'
+import { keyValueModel } from '../../workbench/sim/checker/models/key-value.ts'
+import type { HistoryEvent } from '../../workbench/sim/checker/operations.ts'
+import { combineVerdicts, type LinearizabilityVerdict } from '../../workbench/sim/checker/verdict.ts'
+import { eventsToOperations } from '../../workbench/sim/client/history.ts'
 
 /**
  * Greatest number of search states that the linearizability checker may visit for one group of keys. If it is

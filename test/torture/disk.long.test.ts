@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { Rng } from '../../sim/kernel/rng.ts'
+import { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { FaultableDisk } from './disk.ts'
 
 const BYTES = 64 * 1024 ** 2

@@ -4,7 +4,7 @@
  * The values are large, so that the servers' logs and bounded buffers fill within minutes.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Rng } from '../../sim/kernel/rng.ts'
+import type { Rng } from '../../workbench/sim/kernel/rng.ts'
 import type { RedisConnection } from './redis-connections.ts'
 
 const VALUE_BYTES = 32 * 1024

@@ -1,5 +1,5 @@
 /** Computes the cost of faults from the recorded operations. */
-import type { HistoryEvent } from '../../sim/checker/operations.ts'
+import type { HistoryEvent } from '../../workbench/sim/checker/operations.ts'
 
 /** A fault that was injected. Its times are on the history recorder's clock. */
 export interface InjectedFault {

@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { HistoryEvent, HistoryOperation } from '../../sim/checker/operations.ts'
-import type { LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
-import { renderVerdictPage } from '../../sim/verdict-page/render.ts'
-import { writeHistoryFile } from '../../sim/write-history.ts'
+import type { HistoryEvent, HistoryOperation } from '../../workbench/sim/checker/operations.ts'
+import type { LinearizabilityVerdict } from '../../workbench/sim/checker/verdict.ts'
+import { renderVerdictPage } from '../../workbench/sim/verdict-page/render.ts'
+import { writeHistoryFile } from '../../workbench/sim/write-history.ts'
 import { failedOrUnknownPartitions } from './checker.ts'
 
 /** Returns the calls and answers in the history that belong to these operations. */

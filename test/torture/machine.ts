@@ -1,8 +1,8 @@
 /** One machine of the torture. With root, it has a network namespace, a disk and a boot id of its own. */
 import { readFileSync, rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { LocalNode, type LocalNodeOptions } from '../../launcher/local-node.ts'
-import type { CommandError, LocalNodes } from '../../launcher/local-nodes.ts'
+import { LocalNode, type LocalNodeOptions } from '../../server/node/local/local-node.ts'
+import type { CommandError, LocalNodes } from '../../server/node/local/local-nodes.ts'
 import type { NamespaceNetwork } from './network.ts'
 
 export type Machines = LocalNodes<Machine>

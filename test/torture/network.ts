@@ -5,7 +5,7 @@
  */
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
-import type { ProcessHost } from '../../launcher/local-cluster.ts'
+import type { ProcessHost } from '../../server/node/local/local-cluster.ts'
 import { runSystemCommand } from './system-command.ts'
 
 /** Addresses that are reserved for tests of networks (RFC 2544). */

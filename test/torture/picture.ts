@@ -1,7 +1,7 @@
 /**
  * Draws a run of the torture over time: the latencies of writes and reads, the faults, and one node's memory.
  */
-import { type AxisScale, valueAxisScale } from '../../compare/report/scale.ts'
+import { type AxisScale, valueAxisScale } from '../../workbench/compare/report/scale.ts'
 import {
   GRID_COLOUR,
   SERIES_STYLES,
@@ -12,9 +12,9 @@ import {
   svgText,
   TEXT_COLOUR,
   WARNING_COLOUR,
-} from '../../compare/report/svg.ts'
-import { medianAndRange } from '../../compare/statistics.ts'
-import type { HistoryEvent } from '../../sim/checker/operations.ts'
+} from '../../workbench/compare/report/svg.ts'
+import { medianAndRange } from '../../workbench/compare/statistics.ts'
+import type { HistoryEvent } from '../../workbench/sim/checker/operations.ts'
 import type { InjectedFault } from './fault-impact.ts'
 import { isRead } from './fault-impact.ts'
 import type { UsageSample } from './growth.ts'

@@ -12,11 +12,11 @@ import { decodeServerToClientBatch, encodeClientBatch } from '../../protocol/cod
 import { NO_SEQ } from '../../protocol/ids.ts'
 import { rangesContainSlot, slotOfKey } from '../../protocol/slots.ts'
 import type { Transport } from '../../protocol/transport.ts'
-import type { HistoryRecorder } from '../../sim/client/history.ts'
-import type { WorkloadKeyGroup, WorkloadKeyGroupPool } from '../../sim/client/key-groups.ts'
-import { toCheckerValue } from '../../sim/client/kv-operations.ts'
-import type { Rng } from '../../sim/kernel/rng.ts'
 import { openClientTransport } from '../../transport/open-client.ts'
+import type { HistoryRecorder } from '../../workbench/sim/client/history.ts'
+import type { WorkloadKeyGroup, WorkloadKeyGroupPool } from '../../workbench/sim/client/key-groups.ts'
+import { toCheckerValue } from '../../workbench/sim/client/kv-operations.ts'
+import type { Rng } from '../../workbench/sim/kernel/rng.ts'
 
 /** The read timeout. It is longer than any pause, because a paused server may answer after it resumes. */
 const PATIENCE_MS = 8000

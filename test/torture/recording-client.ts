@@ -1,8 +1,8 @@
 /** A further client that works on the keys of the native clients. Its operations are checked with theirs. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { KvInput, KvOutput } from '../../sim/checker/operations.ts'
-import type { WorkloadKeyGroup } from '../../sim/client/key-groups.ts'
-import type { Rng } from '../../sim/kernel/rng.ts'
+import type { KvInput, KvOutput } from '../../workbench/sim/checker/operations.ts'
+import type { WorkloadKeyGroup } from '../../workbench/sim/client/key-groups.ts'
+import type { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { isRead } from './fault-impact.ts'
 import type { PinnedReaderOptions } from './pinned-reader.ts'
 

@@ -3,9 +3,9 @@
  * clients. Each group of keys also has four collections, each of which the checker sees as one value: a field
  * of a hash, a list whose items are joined, a member of a set, and the score of a member of a sorted set.
  */
-import type { KvInput, KvOutput } from '../../sim/checker/operations.ts'
-import type { WorkloadKeyGroup } from '../../sim/client/key-groups.ts'
-import type { Rng } from '../../sim/kernel/rng.ts'
+import type { KvInput, KvOutput } from '../../workbench/sim/checker/operations.ts'
+import type { WorkloadKeyGroup } from '../../workbench/sim/client/key-groups.ts'
+import type { Rng } from '../../workbench/sim/kernel/rng.ts'
 
 export interface RedisOperation {
   readonly words: readonly [command: string, ...rest: string[]]

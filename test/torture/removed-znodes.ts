@@ -1,7 +1,3 @@
-import { readClusterMetadata } from '../../launcher/cluster/cluster-tree.ts'
-import type { NodeDirectory } from '../../launcher/node/node-directory.ts'
-import { readEnsembleAndRoster, serverIdForNode } from '../../launcher/node/roster.ts'
-import { withTemporarySession } from '../../launcher/node/sessions.ts'
 import {
   chainConfigPath,
   drainOrderPath,
@@ -9,6 +5,10 @@ import {
   leasePath,
   replicaReportsParentPath,
 } from '../../runtime/cluster-znodes.ts'
+import { readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import type { NodeDirectory } from '../../server/node/node-directory.ts'
+import { readEnsembleAndRoster, serverIdForNode } from '../../server/node/roster.ts'
+import { withTemporarySession } from '../../server/node/sessions.ts'
 import { sessionOfNode } from '../support/node-session.ts'
 
 /** Counts the znodes that removed nodes and chains leave for ever (docs/PROTOCOL.md, "Znodes"). */

@@ -3,8 +3,8 @@
  * is back at full strength, and every client works again.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { HistoryRecorder } from '../../sim/client/history.ts'
-import type { Rng } from '../../sim/kernel/rng.ts'
+import type { HistoryRecorder } from '../../workbench/sim/client/history.ts'
+import type { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { timeUs } from './clock.ts'
 import { MIRROR_CLIENT } from './drivers.ts'
 import type { InjectedFault } from './fault-impact.ts'

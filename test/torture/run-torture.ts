@@ -7,8 +7,8 @@ import {
   formatShortDuration,
   formatTable,
 } from '../../cli/output/print.ts'
-import { truncateLongWords } from '../../sim/checker/explain/text.ts'
-import type { LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
+import { truncateLongWords } from '../../workbench/sim/checker/explain/text.ts'
+import type { LinearizabilityVerdict } from '../../workbench/sim/checker/verdict.ts'
 import { failedOrUnknownPartitions } from './checker.ts'
 import type { FaultImpactStats } from './fault-impact.ts'
 

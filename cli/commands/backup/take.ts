@@ -2,8 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { InferredOptionTypes } from 'yargs'
 import { parseCoordinatorAddresses } from '../../../client/coordinator/addresses.ts'
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
-import { readClusterMetadata } from '../../../launcher/cluster/cluster-tree.ts'
-import { probeCoordinators } from '../../../launcher/coordinator-probe.ts'
+import { readClusterMetadata } from '../../../server/node/cluster/cluster-tree.ts'
+import { probeCoordinators } from '../../../server/node/cluster/coordinator-probe.ts'
 import { countBackupKeys } from '../../backup/backup-file.ts'
 import { isStandardOutput, resolveBackupPath } from '../../backup/backup-writer.ts'
 import { toBackupClusterInfo } from '../../backup/read-cluster-from-servers.ts'
@@ -18,18 +18,18 @@ import { readUnfinishedRestores } from '../../backup/unfinished-restores.ts'
 import { readZnodesForBackup, type ZnodeBackup } from '../../backup/znode-backup.ts'
 import { completeTargetWithDataServers } from '../../cluster/server-statuses.ts'
 import { defineCommand } from '../../command.ts'
+import { withCoordinatorSession } from '../../connection/connect-coordinators.ts'
+import {
+  type DiscoveredClusterTarget,
+  discoverCluster,
+  toHttpCredentials,
+} from '../../connection/discover-cluster.ts'
+import { resolveClusterTarget } from '../../connection/target.ts'
 import { znodeCommandOptions } from '../../coordinators/znodes.ts'
 import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
 import { exitWithSignalStatus, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
 import { ProgressIndicator } from '../../records/progress.ts'
 import { surveyServerStatuses } from '../../recover/from-servers.ts'
-import { withCoordinatorSession } from '../../target/connect-coordinators.ts'
-import {
-  type DiscoveredClusterTarget,
-  discoverCluster,
-  toHttpCredentials,
-} from '../../target/discover-cluster.ts'
-import { resolveClusterTarget } from '../../target/target.ts'
 import { allowIncompleteOption, formatBackupChainTable, reportMissingParts } from './verify.ts'
 
 /** Coordinators that have no leader get this long to elect one. */

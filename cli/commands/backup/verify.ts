@@ -1,4 +1,4 @@
-import type { BackupBlock, BackupHeader } from '../../../server/backup/format.ts'
+import type { BackupBlock, BackupHeader } from '../../../server/data/backup/format.ts'
 import {
   type BackupInput,
   type BackupSummary,
@@ -9,10 +9,10 @@ import {
   readAndVerifyBackup,
 } from '../../backup/backup-file.ts'
 import { defineCommand } from '../../command.ts'
+import { jsonOption } from '../../connection/connect-store.ts'
 import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
 import { formatTable, printJson, printToStderr, printToStdout } from '../../output/print.ts'
 import { ProgressIndicator } from '../../records/progress.ts'
-import { jsonOption } from '../../target/connect-store.ts'
 
 /** The exit status for a backup that is intact, but not whole. */
 const INCOMPLETE = 3

@@ -1,13 +1,3 @@
-import {
-  type ClusterMetadata,
-  chainsWithServer,
-  describeRegisteredServers,
-  formatChainMembers,
-  readClusterMetadata,
-  underReplicatedChainNames,
-} from '../../../launcher/cluster/cluster-tree.ts'
-import { submitChainManagerOrder } from '../../../launcher/cluster/manager-orders.ts'
-import { readClusterNodes } from '../../../launcher/cluster/nodes.ts'
 import { asServerId } from '../../../protocol/ids.ts'
 import { nullIfNoNode } from '../../../runtime/cluster-session.ts'
 import {
@@ -15,14 +5,24 @@ import {
   drainOrderPath,
   liftProbationOrderPath,
 } from '../../../runtime/cluster-znodes.ts'
+import {
+  type ClusterMetadata,
+  chainsWithServer,
+  describeRegisteredServers,
+  formatChainMembers,
+  readClusterMetadata,
+  underReplicatedChainNames,
+} from '../../../server/node/cluster/cluster-tree.ts'
+import { submitChainManagerOrder } from '../../../server/node/cluster/manager-orders.ts'
+import { readClusterNodes } from '../../../server/node/cluster/nodes.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
-import { flagOptionDefaultOn, requiredStringListOption } from '../../options/option-kinds.ts'
-import { printToStdout } from '../../output/print.ts'
 import {
   coordinatorConnectionOptions,
   withDiscoveredCoordinatorSession,
-} from '../../target/connect-coordinators.ts'
+} from '../../connection/connect-coordinators.ts'
+import { flagOptionDefaultOn, requiredStringListOption } from '../../options/option-kinds.ts'
+import { printToStdout } from '../../output/print.ts'
 
 export const chainAddCommand = defineCommand({
   command: 'add <ids..>',

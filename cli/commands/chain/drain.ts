@@ -1,19 +1,19 @@
+import { hasFixedMembers } from '../../../protocol/replication.ts'
 import {
   chainsWithServer,
   describeChainsLeftToDrain,
   describeRegisteredServers,
   readClusterMetadata,
-} from '../../../launcher/cluster/cluster-tree.ts'
-import { submitDrainOrder } from '../../../launcher/cluster/manager-orders.ts'
-import { hasFixedMembers } from '../../../protocol/replication.ts'
+} from '../../../server/node/cluster/cluster-tree.ts'
+import { submitDrainOrder } from '../../../server/node/cluster/manager-orders.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
-import { flagOption, flagOptionDefaultOn, requiredStringOption } from '../../options/option-kinds.ts'
-import { printToStdout } from '../../output/print.ts'
 import {
   coordinatorConnectionOptions,
   withDiscoveredCoordinatorSession,
-} from '../../target/connect-coordinators.ts'
+} from '../../connection/connect-coordinators.ts'
+import { flagOption, flagOptionDefaultOn, requiredStringOption } from '../../options/option-kinds.ts'
+import { printToStdout } from '../../output/print.ts'
 
 export const drainCommand = defineCommand({
   command: 'drain <server>',

@@ -1,22 +1,22 @@
 import type { ChainZnode } from '../../../coordinator/manager-process/chain-znode.ts'
+import { formatAddress } from '../../../protocol/address.ts'
+import { awaitsSecondMember } from '../../../protocol/chain-config.ts'
+import type { ServerRegistration } from '../../../protocol/cluster.ts'
+import { desiredChainLength } from '../../../protocol/cluster.ts'
 import {
   type ClusterMetadata,
   chainsWithServer,
   formatChainMembers,
   readClusterMetadata,
-} from '../../../launcher/cluster/cluster-tree.ts'
-import { formatAddress } from '../../../protocol/address.ts'
-import { awaitsSecondMember } from '../../../protocol/chain-config.ts'
-import type { ServerRegistration } from '../../../protocol/cluster.ts'
-import { desiredChainLength } from '../../../protocol/cluster.ts'
+} from '../../../server/node/cluster/cluster-tree.ts'
 import { formatChainStatusNotes } from '../../cluster/cluster-status.ts'
 import { defineCommand } from '../../command.ts'
-import { formatTable, printJson, printToStdout } from '../../output/print.ts'
 import {
   coordinatorConnectionOptions,
   withDiscoveredCoordinatorSession,
-} from '../../target/connect-coordinators.ts'
-import { jsonOption } from '../../target/connect-store.ts'
+} from '../../connection/connect-coordinators.ts'
+import { jsonOption } from '../../connection/connect-store.ts'
+import { formatTable, printJson, printToStdout } from '../../output/print.ts'
 
 export const listChainsCommand = defineCommand({
   command: 'list',

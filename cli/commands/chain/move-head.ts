@@ -1,13 +1,4 @@
 import { whyCannotBeHead } from '../../../coordinator/manager/step/reordering.ts'
-import {
-  type ClusterMetadata,
-  describeChainProgress,
-  formatChainMembers,
-  readClusterMetadata,
-  requireChainByName,
-  textAt,
-} from '../../../launcher/cluster/cluster-tree.ts'
-import { submitChainManagerOrder } from '../../../launcher/cluster/manager-orders.ts'
 import { headOf } from '../../../protocol/chain-config.ts'
 import { asChainId, asServerId } from '../../../protocol/ids.ts'
 import { hasFixedMembers } from '../../../protocol/replication.ts'
@@ -17,15 +8,24 @@ import {
   healthReportFromJson,
   healthReportPath,
 } from '../../../runtime/cluster-znodes.ts'
+import {
+  type ClusterMetadata,
+  describeChainProgress,
+  formatChainMembers,
+  readClusterMetadata,
+  requireChainByName,
+  textAt,
+} from '../../../server/node/cluster/cluster-tree.ts'
+import { submitChainManagerOrder } from '../../../server/node/cluster/manager-orders.ts'
 import { buildChainManagerView } from '../../cluster/manager-view.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
-import { flagOptionDefaultOn, requiredStringOption } from '../../options/option-kinds.ts'
-import { printToStdout } from '../../output/print.ts'
 import {
   coordinatorConnectionOptions,
   withDiscoveredCoordinatorSession,
-} from '../../target/connect-coordinators.ts'
+} from '../../connection/connect-coordinators.ts'
+import { flagOptionDefaultOn, requiredStringOption } from '../../options/option-kinds.ts'
+import { printToStdout } from '../../output/print.ts'
 
 export const moveHeadCommand = defineCommand({
   command: 'move-head <chain>',

@@ -1,17 +1,17 @@
 import { changeClusterOptions } from '../../../coordinator/manager-process/cluster-znode.ts'
-import { readClusterMetadata, requireChainByName } from '../../../launcher/cluster/cluster-tree.ts'
 import { isChainMeantToExist } from '../../../protocol/cluster.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { formatSlotRanges } from '../../../protocol/slots.ts'
+import { readClusterMetadata, requireChainByName } from '../../../server/node/cluster/cluster-tree.ts'
 import { checkSlotsMayMove, describePendingChainCountChange } from '../../cluster/scale-chains.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
-import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
-import { printToStdout } from '../../output/print.ts'
 import {
   coordinatorConnectionOptions,
   withDiscoveredCoordinatorSession,
-} from '../../target/connect-coordinators.ts'
+} from '../../connection/connect-coordinators.ts'
+import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
+import { printToStdout } from '../../output/print.ts'
 
 export const removeChainCommand = defineCommand({
   command: 'remove <chain>',

@@ -4,15 +4,6 @@ import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { lastEntryOf } from '../../../coordinator/manager/restore/last-member.ts'
 import { planForcedChainReset } from '../../../coordinator/manager/restore/reset.ts'
 import { type ChainZnode, readChainZnode } from '../../../coordinator/manager-process/chain-znode.ts'
-import {
-  type ClusterMetadata,
-  describeRegisteredServers,
-  formatChainMembers,
-  readClusterMetadata,
-  requireChainByName,
-  textAt,
-} from '../../../launcher/cluster/cluster-tree.ts'
-import { submitChainManagerOrder } from '../../../launcher/cluster/manager-orders.ts'
 import { findMember, lastMembersOf, toServerIds } from '../../../protocol/chain-config.ts'
 import type { StoredChainData } from '../../../protocol/cluster.ts'
 import type { HealthReport } from '../../../protocol/health.ts'
@@ -23,15 +14,24 @@ import {
   healthReportFromJson,
   healthReportPath,
 } from '../../../runtime/cluster-znodes.ts'
+import {
+  type ClusterMetadata,
+  describeRegisteredServers,
+  formatChainMembers,
+  readClusterMetadata,
+  requireChainByName,
+  textAt,
+} from '../../../server/node/cluster/cluster-tree.ts'
+import { submitChainManagerOrder } from '../../../server/node/cluster/manager-orders.ts'
 import { buildChainManagerView } from '../../cluster/manager-view.ts'
 import { defineCommand } from '../../command.ts'
-import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
-import { UsageError } from '../../options/parse-values.ts'
-import { formatTable, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
 import {
   coordinatorConnectionOptions,
   withDiscoveredCoordinatorSession,
-} from '../../target/connect-coordinators.ts'
+} from '../../connection/connect-coordinators.ts'
+import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
+import { UsageError } from '../../options/parse-values.ts'
+import { formatTable, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
 
 export const resetChainCommand = defineCommand({
   command: 'reset <chain>',

@@ -3,6 +3,10 @@ import type { Reconfiguration } from '../../../client/coordinator/api.ts'
 import { parseEnsembleConfig } from '../../../coordinator/znodes/ensemble-rows.ts'
 import { defineCommand } from '../../command.ts'
 import {
+  type CoordinatorConnectionArguments,
+  withDiscoveredCoordinatorSession,
+} from '../../connection/connect-coordinators.ts'
+import {
   ensembleCommandOptions,
   ensembleConfigToJson,
   formatEnsembleConfig,
@@ -11,10 +15,6 @@ import {
 } from '../../coordinators/ensemble-members.ts'
 import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
 import { printJson, printToStdout } from '../../output/print.ts'
-import {
-  type CoordinatorConnectionArguments,
-  withDiscoveredCoordinatorSession,
-} from '../../target/connect-coordinators.ts'
 
 export const addCoordinatorCommand = defineCommand({
   command: 'add <member>',

@@ -1,10 +1,20 @@
 import { parseCoordinatorAddresses } from '../../../client/coordinator/addresses.ts'
 import { ensembleClientAddresses } from '../../../coordinator/process/ask-members.ts'
 import type { EnsembleConfig } from '../../../coordinator/znodes/ensemble-rows.ts'
-import { type ClusterNode, nodeNameOfCoordinator, readClusterNodes } from '../../../launcher/cluster/nodes.ts'
-import { type CoordinatorProbeResult, probeCoordinators } from '../../../launcher/coordinator-probe.ts'
 import { formatAddress } from '../../../protocol/address.ts'
+import {
+  type CoordinatorProbeResult,
+  probeCoordinators,
+} from '../../../server/node/cluster/coordinator-probe.ts'
+import {
+  type ClusterNode,
+  nodeNameOfCoordinator,
+  readClusterNodes,
+} from '../../../server/node/cluster/nodes.ts'
 import { defineCommand } from '../../command.ts'
+import { requireCoordinatorAddresses, withCoordinatorSession } from '../../connection/connect-coordinators.ts'
+import { type DiscoveredClusterTarget, discoverCluster } from '../../connection/discover-cluster.ts'
+import { resolveClusterTarget } from '../../connection/target.ts'
 import {
   ensembleCommandOptions,
   ensembleConfigToJson,
@@ -13,9 +23,6 @@ import {
 } from '../../coordinators/ensemble-members.ts'
 import { findForeignCoordinators } from '../../coordinators/foreign-coordinators.ts'
 import { formatTable, printErrorAndSetExitCode, printJson, printToStdout } from '../../output/print.ts'
-import { requireCoordinatorAddresses, withCoordinatorSession } from '../../target/connect-coordinators.ts'
-import { type DiscoveredClusterTarget, discoverCluster } from '../../target/discover-cluster.ts'
-import { resolveClusterTarget } from '../../target/target.ts'
 
 export const listCoordinatorsCommand = defineCommand({
   command: 'list',

@@ -7,10 +7,14 @@ import {
 } from '../../../coordinator/manager-process/write-tree.ts'
 import { parseMemberAddresses } from '../../../coordinator/process/member-addresses.ts'
 import { createEnsembleFromDataDirectory } from '../../../coordinator/process/new-ensemble.ts'
-import { findRunningNode, recoverAtRunningNode } from '../../../launcher/node/coordinator-pause.ts'
-import { coordinatorIdForNode } from '../../../launcher/node/roster.ts'
 import { formatAddress } from '../../../protocol/address.ts'
+import { findRunningNode, recoverAtRunningNode } from '../../../server/node/coordinator-pause.ts'
+import { coordinatorIdForNode } from '../../../server/node/roster.ts'
 import { defineCommand } from '../../command.ts'
+import { withDiscoveredCoordinatorSession } from '../../connection/connect-coordinators.ts'
+import { jsonOption } from '../../connection/connect-store.ts'
+import { clusterTargetOptions } from '../../connection/options.ts'
+import { resolveClusterTarget } from '../../connection/target.ts'
 import { flagOption, stringOption } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
 import { coordinatorOptionWithLocalDefault } from '../../options/shared-options.ts'
@@ -23,10 +27,6 @@ import {
   waitUntilServersLoseCoordinators,
 } from '../../recover/from-servers.ts'
 import { updateSurvivingCoordinatorZnodes } from '../../recover/surviving-tree.ts'
-import { withDiscoveredCoordinatorSession } from '../../target/connect-coordinators.ts'
-import { jsonOption } from '../../target/connect-store.ts'
-import { clusterTargetOptions } from '../../target/options.ts'
-import { resolveClusterTarget } from '../../target/target.ts'
 
 /** A recovery finds nothing by itself: the operator names the servers and the new coordinators. */
 const { url: _url, servers: _servers, ...loginOptions } = clusterTargetOptions

@@ -1,4 +1,4 @@
-import { resolvePackageFilePath } from '../../../launcher/package-file.ts'
+import { resolvePackageFilePath } from '../../../server/node/process/package-file.ts'
 import { defineCommand } from '../../command.ts'
 import { parseDurationMs } from '../../options/parse-values.ts'
 import { labPortOption, serveLabPageUntilInterrupt } from './serve.ts'
@@ -13,8 +13,8 @@ export const labBoardCommand = defineCommand({
   handler: ({ file, port, timeout }) =>
     withStudentFileErrorReporting({}, async () => {
       const timeoutMs = parseDurationMs(timeout, '--timeout')
-      const { loadSubmission } = await import('../../../learn/grade/load-student.ts')
-      const { LabPageBackend } = await import('../../../learn/grade/student-board.ts')
+      const { loadSubmission } = await import('../../../workbench/learn/grade/load-student.ts')
+      const { LabPageBackend } = await import('../../../workbench/learn/grade/student-board.ts')
       const board = new LabPageBackend(() => loadSubmission(file, timeoutMs))
       await board.open()
       const pageDirectory = resolvePackageFilePath('dist/student-page')

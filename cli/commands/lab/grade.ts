@@ -1,8 +1,8 @@
 import { writeFile } from 'node:fs/promises'
 import { pathToFileURL } from 'node:url'
-import { resolvePackageFilePath } from '../../../launcher/package-file.ts'
-import { NotGradableError } from '../../../learn/grade/contract.ts'
-import type { LinearizabilityVerdict } from '../../../sim/checker/verdict.ts'
+import { resolvePackageFilePath } from '../../../server/node/process/package-file.ts'
+import { NotGradableError } from '../../../workbench/learn/grade/contract.ts'
+import type { LinearizabilityVerdict } from '../../../workbench/sim/checker/verdict.ts'
 import { defineCommand } from '../../command.ts'
 import { flagOption, stringOption } from '../../options/option-kinds.ts'
 import { parseDurationMs } from '../../options/parse-values.ts'
@@ -32,9 +32,9 @@ export const gradeCommand = defineCommand({
   epilogue: 'Ends with status 0: passed. 1: failed. 2: the file cannot be graded.',
   handler: ({ file, lab, html, link, timeout, json }) =>
     withStudentFileErrorReporting({ json }, async () => {
-      const { loadSubmission } = await import('../../../learn/grade/load-student.ts')
+      const { loadSubmission } = await import('../../../workbench/learn/grade/load-student.ts')
       const { gradeSubmission, formatGrade, formatRecordedStepLines, violatedProperties } = await import(
-        '../../../learn/grade/grade.ts'
+        '../../../workbench/learn/grade/grade.ts'
       )
       const submission = await loadSubmission(file, parseDurationMs(timeout, '--timeout'))
       if (lab !== undefined && submission.lab !== lab) {
@@ -51,7 +51,7 @@ export const gradeCommand = defineCommand({
       if (!json) printToStderr(`To go through the runs step by step: catenary lab board ${file}`)
       const [first] = violatedProperties(grade)
       if (link && first !== undefined) {
-        const { encodeRunTraceForUrl } = await import('../../../learn/page/stage/trace.ts')
+        const { encodeRunTraceForUrl } = await import('../../../workbench/learn/page/stage/trace.ts')
         const failure = `This violates "${first.text}": ${first.detail}`
         const trace = encodeRunTraceForUrl({
           title: grade.title,
@@ -71,7 +71,7 @@ async function writeVerdict(
   source: string,
 ): Promise<void> {
   if (verdict === null) return printToStderr('clients saw nothing wrong: no page was written')
-  const { renderVerdictPage } = await import('../../../sim/verdict-page/render.ts')
+  const { renderVerdictPage } = await import('../../../workbench/sim/verdict-page/render.ts')
   await writeFile(path, renderVerdictPage(verdict, { title: 'What the clients saw', source }))
   printToStderr(`wrote ${path}`)
 }

@@ -1,6 +1,6 @@
 /** The options and the handling of errors that `lab grade` and `lab board` share. */
 
-import { NotGradableError } from '../../../learn/grade/contract.ts'
+import { NotGradableError } from '../../../workbench/learn/grade/contract.ts'
 import { requiredStringOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
 import { exitWithSignalStatus, printJson, printToStderr } from '../../output/print.ts'
 

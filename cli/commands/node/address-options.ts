@@ -1,14 +1,14 @@
 /** The options that say where a node keeps its data and listens. */
 
 import type { InferredOptionTypes } from 'yargs'
+import { parseHostPort, unbracketedHost } from '../../../protocol/address.ts'
+import type { Address } from '../../../protocol/transport.ts'
 import {
   DEFAULT_NODE_PORTS,
   NODE_PORT_OPTION_NAMES,
   type NodePorts,
-} from '../../../launcher/node/node-directory.ts'
-import type { NodeAddressOptions } from '../../../launcher/node/prepare.ts'
-import { parseHostPort, unbracketedHost } from '../../../protocol/address.ts'
-import type { Address } from '../../../protocol/transport.ts'
+} from '../../../server/node/node-directory.ts'
+import type { NodeAddressOptions } from '../../../server/node/prepare.ts'
 import { bindOptions, parseBindOptions } from '../../options/bind-options.ts'
 import { requireIntegerInRange } from '../../options/number-ranges.ts'
 import { numberOption, requiredStringOption } from '../../options/option-kinds.ts'

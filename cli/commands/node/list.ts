@@ -3,18 +3,21 @@ import {
   type ClusterMetadata,
   chainsWithServer,
   readClusterMetadata,
-} from '../../../launcher/cluster/cluster-tree.ts'
-import { readClusterNodes } from '../../../launcher/cluster/nodes.ts'
-import { type CoordinatorProbeResult, probeCoordinators } from '../../../launcher/coordinator-probe.ts'
+} from '../../../server/node/cluster/cluster-tree.ts'
+import {
+  type CoordinatorProbeResult,
+  probeCoordinators,
+} from '../../../server/node/cluster/coordinator-probe.ts'
+import { readClusterNodes } from '../../../server/node/cluster/nodes.ts'
 import { defineCommand } from '../../command.ts'
-import { readEnsembleConfig } from '../../coordinators/ensemble-members.ts'
-import { discountForeignCoordinators } from '../../coordinators/foreign-coordinators.ts'
-import { formatTable, printJson, printToStdout } from '../../output/print.ts'
 import {
   coordinatorConnectionOptions,
   withDiscoveredCoordinatorSession,
-} from '../../target/connect-coordinators.ts'
-import { jsonOption } from '../../target/connect-store.ts'
+} from '../../connection/connect-coordinators.ts'
+import { jsonOption } from '../../connection/connect-store.ts'
+import { readEnsembleConfig } from '../../coordinators/ensemble-members.ts'
+import { discountForeignCoordinators } from '../../coordinators/foreign-coordinators.ts'
+import { formatTable, printJson, printToStdout } from '../../output/print.ts'
 
 export const listNodesCommand = defineCommand({
   command: 'list',

@@ -1,23 +1,23 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { ensembleClientAddresses } from '../../../coordinator/process/ask-members.ts'
-import { type ClusterNode, readClusterNodes } from '../../../launcher/cluster/nodes.ts'
-import { probeCoordinators } from '../../../launcher/coordinator-probe.ts'
-import { ENSEMBLE_SIZE } from '../../../launcher/node/ensemble-step.ts'
-import { removeNode } from '../../../launcher/node/remove-node.ts'
-import { readEnsembleAndRoster } from '../../../launcher/node/roster.ts'
-import { retryOnSessionLossOrMissingZnode } from '../../../launcher/node/sessions.ts'
+import { probeCoordinators } from '../../../server/node/cluster/coordinator-probe.ts'
+import { type ClusterNode, readClusterNodes } from '../../../server/node/cluster/nodes.ts'
+import { ENSEMBLE_SIZE } from '../../../server/node/ensemble-step.ts'
+import { removeNode } from '../../../server/node/remove-node.ts'
+import { readEnsembleAndRoster } from '../../../server/node/roster.ts'
+import { retryOnSessionLossOrMissingZnode } from '../../../server/node/sessions.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../../connection/connect-coordinators.ts'
+import type { DiscoveredClusterTarget } from '../../connection/discover-cluster.ts'
 import { discountForeignCoordinators } from '../../coordinators/foreign-coordinators.ts'
 import { requiredStringOption } from '../../options/option-kinds.ts'
 import { confirmWeakerDurabilityOption } from '../../options/weaker-durability.ts'
 import { printToStdout } from '../../output/print.ts'
-import {
-  coordinatorConnectionOptions,
-  withDiscoveredCoordinatorSession,
-} from '../../target/connect-coordinators.ts'
-import type { DiscoveredClusterTarget } from '../../target/discover-cluster.ts'
 
 export const removeNodeCommand = defineCommand({
   command: 'remove <node>',

@@ -2,9 +2,9 @@ import { accessSync, constants } from 'node:fs'
 import { isIP } from 'node:net'
 import { dirname, resolve } from 'node:path'
 import type { InferredOptionTypes } from 'yargs'
-import type { NodeSetupOptions } from '../../../launcher/node/prepare.ts'
 import { unbracketedHost } from '../../../protocol/address.ts'
 import { serverOutput } from '../../../runtime/server-output.ts'
+import type { NodeSetupOptions } from '../../../server/node/prepare.ts'
 import { defineCommand } from '../../command.ts'
 import { ADVANCED_OPTION_GROUP, inHelpGroup, TLS_OPTION_GROUP } from '../../options/option-groups.ts'
 import { flagOptionDefaultOn, stringOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
@@ -75,7 +75,7 @@ export const runNodeCommand = defineCommand({
     const log = level === undefined ? pretty : stderr
     const fromFile = file === undefined ? null : { file }
     const start: Parameters<typeof runServerUntilSignal>[1] = async (logger) => {
-      const { startNode } = await import('../../../launcher/node/start-node.ts')
+      const { startNode } = await import('../../../server/node/start-node.ts')
       return startNode({
         dataPath: args.data,
         ...address,

@@ -1,18 +1,18 @@
 import { pino } from 'pino'
-import { makeJoinToken } from '../../../launcher/node/make-token.ts'
-import { NodeDirectory } from '../../../launcher/node/node-directory.ts'
-import { removedNodeText } from '../../../launcher/node/prepare.ts'
-import { JOIN_TOKEN_TTL_MS_MAX, looksLikeToken, parseJoinToken } from '../../../launcher/node/token.ts'
-import { listTokens, revokeToken } from '../../../launcher/node/token-list.ts'
+import { makeJoinToken } from '../../../server/node/make-token.ts'
+import { NodeDirectory } from '../../../server/node/node-directory.ts'
+import { removedNodeText } from '../../../server/node/prepare.ts'
+import { JOIN_TOKEN_TTL_MS_MAX, looksLikeToken, parseJoinToken } from '../../../server/node/token.ts'
+import { listTokens, revokeToken } from '../../../server/node/token-list.ts'
 import { defineCommand } from '../../command.ts'
-import { requiredStringOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
-import { parseDurationMs, UsageError } from '../../options/parse-values.ts'
-import { formatTable, printJson, printToStdout } from '../../output/print.ts'
 import {
   coordinatorConnectionOptions,
   withDiscoveredCoordinatorSession,
-} from '../../target/connect-coordinators.ts'
-import { jsonOption } from '../../target/connect-store.ts'
+} from '../../connection/connect-coordinators.ts'
+import { jsonOption } from '../../connection/connect-store.ts'
+import { requiredStringOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
+import { parseDurationMs, UsageError } from '../../options/parse-values.ts'
+import { formatTable, printJson, printToStdout } from '../../output/print.ts'
 
 const createTokenCommand = defineCommand({
   command: 'create',

@@ -1,14 +1,14 @@
 import { cancelSlotMoveOrders } from '../../../coordinator/manager-process/chain-orders.ts'
-import { type ClusterMetadata, readClusterMetadata } from '../../../launcher/cluster/cluster-tree.ts'
 import { formatSlotRanges } from '../../../protocol/slots.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../../../server/node/cluster/cluster-tree.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
-import { flagOption } from '../../options/option-kinds.ts'
-import { printToStdout } from '../../output/print.ts'
 import {
   coordinatorConnectionOptions,
   withDiscoveredCoordinatorSession,
-} from '../../target/connect-coordinators.ts'
+} from '../../connection/connect-coordinators.ts'
+import { flagOption } from '../../options/option-kinds.ts'
+import { printToStdout } from '../../output/print.ts'
 
 export const cancelSlotMoveCommand = defineCommand({
   command: 'cancel',

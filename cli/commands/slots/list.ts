@@ -1,4 +1,3 @@
-import { readClusterMetadata } from '../../../launcher/cluster/cluster-tree.ts'
 import {
   countSlots,
   formatSlotRanges,
@@ -6,14 +5,18 @@ import {
   type SlotRange,
   sumOverSlots,
 } from '../../../protocol/slots.ts'
+import { readClusterMetadata } from '../../../server/node/cluster/cluster-tree.ts'
 import { formatChainStatusNotes } from '../../cluster/cluster-status.ts'
 import { fetchChainSlotSizes } from '../../cluster/slot-usage.ts'
 import { defineCommand } from '../../command.ts'
+import {
+  coordinatorConnectionOptions,
+  withCoordinatorSession,
+} from '../../connection/connect-coordinators.ts'
+import { jsonOption } from '../../connection/connect-store.ts'
+import { discoverCluster } from '../../connection/discover-cluster.ts'
+import { resolveClusterTarget } from '../../connection/target.ts'
 import { formatTable, printJson, printToStderr, printToStdout } from '../../output/print.ts'
-import { coordinatorConnectionOptions, withCoordinatorSession } from '../../target/connect-coordinators.ts'
-import { jsonOption } from '../../target/connect-store.ts'
-import { discoverCluster } from '../../target/discover-cluster.ts'
-import { resolveClusterTarget } from '../../target/target.ts'
 
 export const listSlotsCommand = defineCommand({
   command: 'list',

@@ -1,18 +1,18 @@
 import { slotMoveOrderCreateOp } from '../../../coordinator/manager-process/chain-orders.ts'
-import { type ClusterMetadata, readClusterMetadata } from '../../../launcher/cluster/cluster-tree.ts'
 import { isChainMeantToExist } from '../../../protocol/cluster.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { formatSlotRanges, SLOT_COUNT, type SlotRange, subtractRanges } from '../../../protocol/slots.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../../../server/node/cluster/cluster-tree.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
-import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
-import { UsageError } from '../../options/parse-values.ts'
-import { printToStdout } from '../../output/print.ts'
 import {
   coordinatorConnectionOptions,
   withDiscoveredCoordinatorSession,
-} from '../../target/connect-coordinators.ts'
+} from '../../connection/connect-coordinators.ts'
+import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
+import { UsageError } from '../../options/parse-values.ts'
+import { printToStdout } from '../../output/print.ts'
 
 export const moveSlotsCommand = defineCommand({
   command: 'move <slots>',

@@ -4,6 +4,7 @@ import { OPEN_ACL_UNSAFE } from '../../../client/coordinator/new-znodes.ts'
 import { nullIfNoNode } from '../../../runtime/cluster-session.ts'
 import { isClusterOwnedZnodePath } from '../../../runtime/cluster-znodes.ts'
 import { defineCommand } from '../../command.ts'
+import { withDiscoveredCoordinatorSession } from '../../connection/connect-coordinators.ts'
 import { formatAcl, formatPermissions, parseAclText } from '../../coordinators/acl-text.ts'
 import {
   listDescendants,
@@ -16,7 +17,6 @@ import {
 import { flagOption, requiredStringOption, stringOption } from '../../options/option-kinds.ts'
 import { parseDurationMs, UsageError } from '../../options/parse-values.ts'
 import { printJson, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
-import { withDiscoveredCoordinatorSession } from '../../target/connect-coordinators.ts'
 
 export const createZnodeCommand = defineCommand({
   command: 'create <path> [data]',

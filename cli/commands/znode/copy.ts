@@ -1,14 +1,14 @@
 import { defineCommand } from '../../command.ts'
+import {
+  coordinatorConnectionOptions,
+  withDiscoveredCoordinatorSession,
+} from '../../connection/connect-coordinators.ts'
 import { parseZnodePath, znodeAuthOption } from '../../coordinators/znodes.ts'
 import { ZnodeCopier } from '../../migration/copy-znodes.ts'
 import { throwIfItemsSkipped } from '../../migration/skipped-items.ts'
 import { requiredStringOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
 import { printToStderr } from '../../output/print.ts'
 import { ProgressIndicator } from '../../records/progress.ts'
-import {
-  coordinatorConnectionOptions,
-  withDiscoveredCoordinatorSession,
-} from '../../target/connect-coordinators.ts'
 
 export const copyZnodeCommand = defineCommand({
   command: 'copy <from> [path]',

@@ -1,6 +1,7 @@
 /** Commands that show one znode, or its children. */
 
 import { defineCommand } from '../../command.ts'
+import { withDiscoveredCoordinatorSession } from '../../connection/connect-coordinators.ts'
 import {
   formatZnodeStat,
   listDescendants,
@@ -13,7 +14,6 @@ import {
 import { flagOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
 import { escapeForTerminal } from '../../output/bytes-as-text.ts'
 import { BufferedLineWriter, printErrorAndSetExitCode, printJson, printToStdout } from '../../output/print.ts'
-import { withDiscoveredCoordinatorSession } from '../../target/connect-coordinators.ts'
 
 export const lsZnodeCommand = defineCommand({
   command: 'ls [path]',

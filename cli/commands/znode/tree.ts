@@ -1,12 +1,12 @@
 import type { CoordinatorClient, Znode } from '../../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { defineCommand } from '../../command.ts'
+import { withDiscoveredCoordinatorSession } from '../../connection/connect-coordinators.ts'
 import { childPath, parseZnodePath, znodeCommandOptions, znodeToJson } from '../../coordinators/znodes.ts'
 import { stringOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
 import { parseWholeNumber } from '../../options/parse-values.ts'
 import { escapeToOneLine } from '../../output/bytes-as-text.ts'
 import { BufferedLineWriter } from '../../output/print.ts'
-import { withDiscoveredCoordinatorSession } from '../../target/connect-coordinators.ts'
 
 export const treeZnodeCommand = defineCommand({
   command: 'tree [path]',

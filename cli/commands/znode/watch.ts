@@ -1,11 +1,11 @@
 import type { CoordinatorClient, WatchEvent, Znode } from '../../../client/coordinator/client.ts'
 import { bytesToJsonField } from '../../../runtime/json-records.ts'
 import { defineCommand } from '../../command.ts'
+import { withDiscoveredCoordinatorSession } from '../../connection/connect-coordinators.ts'
 import { parseZnodePath, znodeCommandOptions, znodePathPositional } from '../../coordinators/znodes.ts'
 import { flagOption } from '../../options/option-kinds.ts'
 import { escapeToOneLine } from '../../output/bytes-as-text.ts'
 import { printJson, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
-import { withDiscoveredCoordinatorSession } from '../../target/connect-coordinators.ts'
 
 export const watchZnodeCommand = defineCommand({
   command: 'watch <path>',

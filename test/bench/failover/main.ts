@@ -6,10 +6,10 @@
  *     npm run bench failover -- --rounds 3 --only '^killed,' . ../before etcd zookeeper
  */
 import { parseArgs } from 'node:util'
-import { formatMarkdownTable } from '../../../compare/report/markdown-table.ts'
-import { formatMedianAndRange, medianAndRange } from '../../../compare/statistics.ts'
-import { createEtcdSystemUnderTest } from '../../../compare/systems/etcd.ts'
-import { createZooKeeperSystemUnderTest } from '../../../compare/systems/zookeeper.ts'
+import { formatMarkdownTable } from '../../../workbench/compare/report/markdown-table.ts'
+import { formatMedianAndRange, medianAndRange } from '../../../workbench/compare/statistics.ts'
+import { createEtcdSystemUnderTest } from '../../../workbench/compare/systems/etcd.ts'
+import { createZooKeeperSystemUnderTest } from '../../../workbench/compare/systems/zookeeper.ts'
 import { type Figures, measure } from './measure.ts'
 import { buildIn, type Failure, peer, type Store } from './stores.ts'
 

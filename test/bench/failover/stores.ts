@@ -1,11 +1,11 @@
 /** The stores whose failover is measured: builds of Catenary, and the peers of `catenary compare`. */
 
 import { resolve } from 'node:path'
-import { openLoadTarget } from '../../../compare/load/open-target.ts'
-import type { SingleRequestLoadOperation } from '../../../compare/load/target.ts'
-import type { SystemUnderTest } from '../../../compare/systems/system.ts'
-import type { LocalNode } from '../../../launcher/local-node.ts'
-import { type LocalNodes, startLocalNodes } from '../../../launcher/local-nodes.ts'
+import type { LocalNode } from '../../../server/node/local/local-node.ts'
+import { type LocalNodes, startLocalNodes } from '../../../server/node/local/local-nodes.ts'
+import { openLoadTarget } from '../../../workbench/compare/load/open-target.ts'
+import type { SingleRequestLoadOperation } from '../../../workbench/compare/load/target.ts'
+import type { SystemUnderTest } from '../../../workbench/compare/systems/system.ts'
 
 export interface Failure {
   /** A killed process closes its connections. A frozen one stays silent, like a machine that has vanished. */

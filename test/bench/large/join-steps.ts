@@ -1,7 +1,7 @@
 /** A new node gets a copy of the whole store. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type CpuQuotaGroups, openCpuQuotaGroups } from '../../../compare/cpu-quota.ts'
 import { formatDecimalBytes, formatFactor } from '../../../runtime/number-text.ts'
+import { type CpuQuotaGroups, openCpuQuotaGroups } from '../../../workbench/compare/cpu-quota.ts'
 import type { LoadName } from './client-load.ts'
 import { type Figures, measure } from './measure.ts'
 import type { MeasuredCluster } from './measured-cluster.ts'

@@ -4,11 +4,11 @@ import { execFile } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { readCpuSeconds, readFileOrEmpty } from '../../../compare/process-cpu.ts'
-import { LocalNode } from '../../../launcher/local-node.ts'
-import type { NodePorts } from '../../../launcher/node/node-directory.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
+import { LocalNode } from '../../../server/node/local/local-node.ts'
+import type { NodePorts } from '../../../server/node/node-directory.ts'
 import { DATA_FILE } from '../../../storage/lmdb/file-options.ts'
+import { readCpuSeconds, readFileOrEmpty } from '../../../workbench/compare/process-cpu.ts'
 
 /** Each node has a loopback address of its own, so all have the same ports. */
 const PORTS: NodePorts = {

@@ -1,8 +1,8 @@
 /** A member restarts, is away, or has a flipped bit. */
 import { open, stat } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { readFileOrEmpty } from '../../../compare/process-cpu.ts'
 import { formatDecimalBytes } from '../../../runtime/number-text.ts'
+import { readFileOrEmpty } from '../../../workbench/compare/process-cpu.ts'
 import { measure } from './measure.ts'
 import type { MeasuredCluster } from './measured-cluster.ts'
 import type { MeasuredNode } from './measured-node.ts'

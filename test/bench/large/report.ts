@@ -1,6 +1,7 @@
 /** Collects the figures of the steps, and whether each requirement holds. */
-import { formatMarkdownTable } from '../../../compare/report/markdown-table.ts'
+
 import { formatDecimalBytes, formatLatencyUs, formatRatePerSecond } from '../../../runtime/number-text.ts'
+import { formatMarkdownTable } from '../../../workbench/compare/report/markdown-table.ts'
 import type { Figures } from './measure.ts'
 
 const COLUMNS = [

@@ -8,8 +8,8 @@
  */
 
 import { parseArgs } from 'node:util'
-import { formatMarkdownTable } from '../../../compare/report/markdown-table.ts'
-import { formatMedianAndRange, medianAndRange, medianOrZero } from '../../../compare/statistics.ts'
+import { formatMarkdownTable } from '../../../workbench/compare/report/markdown-table.ts'
+import { formatMedianAndRange, medianAndRange, medianOrZero } from '../../../workbench/compare/statistics.ts'
 import { LAST_RELEASE_COMMIT } from '../../support/build-of-commit.ts'
 import { inSlices, warmUp } from '../slices.ts'
 import { type Figures, type Order, parseCount, parseSide, RunningSide, type Side } from './side.ts'

@@ -4,8 +4,8 @@ import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { findFreePorts } from '../../../launcher/free-ports.ts'
-import { startLocalNodes } from '../../../launcher/local-nodes.ts'
+import { startLocalNodes } from '../../../server/node/local/local-nodes.ts'
+import { findFreePorts } from '../../../server/node/process/free-ports.ts'
 
 export interface Server {
   readonly name: string

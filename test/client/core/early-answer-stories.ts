@@ -1,6 +1,6 @@
 /**
  * Short runs of a client that listens for early answers. stories.test.ts runs them, and the mutants of
- * sim/broken/early-answer-rules.ts must fail them.
+ * workbench/sim/broken/early-answer-rules.ts must fail them.
  */
 import assert from 'node:assert/strict'
 import type { ClusterMap } from '../../../protocol/cluster.ts'

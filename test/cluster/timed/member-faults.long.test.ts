@@ -5,10 +5,10 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, describe, expect, test } from 'vitest'
-import { formatMarkdownTable } from '../../../compare/report/markdown-table.ts'
-import type { LocalCluster } from '../../../launcher/local-cluster.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { DEFAULT_SERVER_SILENCE_TIMEOUT_MS } from '../../../protocol/cluster.ts'
+import type { LocalCluster } from '../../../server/node/local/local-cluster.ts'
+import { formatMarkdownTable } from '../../../workbench/compare/report/markdown-table.ts'
 import {
   memberAt,
   membersOf,

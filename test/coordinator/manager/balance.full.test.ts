@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { type ChainConfig, servingMembers } from '../../../protocol/chain-config.ts'
-import { Rng } from '../../../sim/kernel/rng.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { World } from './world.ts'
 
 const SEEDS = 60

@@ -1,4 +1,4 @@
-/** Who may restore a chain that was down. test/sim/failures/restore-stories.ts has the same rules with replicas. */
+/** Who may restore a chain that was down. test/workbench/sim/failures/restore-stories.ts has the same rules with replicas. */
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { recoverChainConfigs } from '../../../coordinator/manager/restore/recovery.ts'

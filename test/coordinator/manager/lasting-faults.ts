@@ -14,7 +14,7 @@ import {
 } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
 import { asChainId, asMillis, type ServerId } from '../../../protocol/ids.ts'
-import type { TrueCluster } from '../../../sim/rules/best-chain.ts'
+import type { TrueCluster } from '../../../workbench/sim/rules/best-chain.ts'
 import { config, health, report, server, show, view } from './sketch.ts'
 
 /** A server that is `isolated` reaches only the coordinators. */

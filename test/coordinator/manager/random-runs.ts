@@ -4,7 +4,7 @@ import type { ChainConfigProposal } from '../../../coordinator/manager/view.ts'
 import { hasNeverOwnedSlots, lastMembersOf, servingMembers } from '../../../protocol/chain-config.ts'
 import type { ChainId } from '../../../protocol/ids.ts'
 import { BASE_LEASE_MS } from '../../../protocol/leases.ts'
-import { Rng } from '../../../sim/kernel/rng.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { checkSites, drawPlacement, drawSites } from './site-checks.ts'
 import { type Chain, type Server, World } from './world.ts'
 

@@ -1,7 +1,7 @@
 /** Gives the planner's test world sites, and checks them without the planner's own functions. */
 import { expect } from 'vitest'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
-import type { Rng } from '../../../sim/kernel/rng.ts'
+import type { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import type { World } from './world.ts'
 
 const SITES = ['a', 'b', 'c']

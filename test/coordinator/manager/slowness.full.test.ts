@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { checkConfigProposalSafety } from '../../../coordinator/manager/assertions.ts'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
-import { Rng } from '../../../sim/kernel/rng.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { C0, config, first, four, health, next, report, server, three, view } from './sketch.ts'
 
 const chain = config(5, 'n1 n2 n3')

@@ -4,7 +4,7 @@
  */
 import { expect, test } from 'vitest'
 import { toServerIds } from '../../../protocol/chain-config.ts'
-import { findBetterChain, flawsOf } from '../../../sim/rules/best-chain.ts'
+import { findBetterChain, flawsOf } from '../../../workbench/sim/rules/best-chain.ts'
 import {
   CONDITIONS,
   type LastingFault,

@@ -27,7 +27,7 @@ import {
 import { BASE_LEASE_MS } from '../../../protocol/leases.ts'
 import type { ChainResetOrder, ServerDrainMode } from '../../../protocol/orders.ts'
 import type { SitePlacement } from '../../../protocol/site-placement.ts'
-import { Rng } from '../../../sim/kernel/rng.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
 /** A replica's state in memory: the configuration that it follows, and whether it answers requests. */
 interface Replica {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
-import { Ensemble } from '../../sim/ensemble.ts'
+import { Ensemble } from '../../workbench/sim/ensemble.ts'
 
 const FLOOR = 1_800_000_000_000_000
 const FLOOR_PATH = CLUSTER_ZNODE_PATHS.zxidFloor

@@ -20,17 +20,21 @@ import { membershipAt, newestMembership } from '../../../coordinator/raft/member
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
 import { raftMessageFromArray, raftMessageToArray } from '../../../coordinator/raft/messages.ts'
 import { invariant } from '../../../protocol/invariants.ts'
-import { deepFreeze } from '../../../sim/deep-freeze.ts'
-import { Rng } from '../../../sim/kernel/rng.ts'
-import { RaftInvariantObserver } from '../../../sim/observer/raft-observer.ts'
-import type { ObservedCoordinator } from '../../../sim/observer/view.ts'
+import { deepFreeze } from '../../../workbench/sim/deep-freeze.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
+import { RaftInvariantObserver } from '../../../workbench/sim/observer/raft-observer.ts'
+import type { ObservedCoordinator } from '../../../workbench/sim/observer/view.ts'
 import {
   diskContentWithSnapshot,
   type RaftEffect,
   type RaftEffectRecorder,
   RaftNode,
-} from '../../../sim/raft-node.ts'
-import { checkDurableOnMajority, checkElectionSafety, isSameRaftEntry } from '../../../sim/rules/raft.ts'
+} from '../../../workbench/sim/raft-node.ts'
+import {
+  checkDurableOnMajority,
+  checkElectionSafety,
+  isSameRaftEntry,
+} from '../../../workbench/sim/rules/raft.ts'
 import { bytesOf, textOf } from './member.ts'
 
 const SMALL: RaftLimits = {

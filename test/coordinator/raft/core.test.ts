@@ -6,7 +6,7 @@ import { RaftLog } from '../../../coordinator/raft/log.ts'
 import { PendingDiskWrites } from '../../../coordinator/raft/pending-disk-writes.ts'
 import { EMPTY_SNAPSHOT_META } from '../../../coordinator/raft/state.ts'
 import { step } from '../../../coordinator/raft/step.ts'
-import { Rng } from '../../../sim/kernel/rng.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { A, B, diskOf, elect, logOf, Member } from './member.ts'
 
 const SILENT: RaftOutbox = {

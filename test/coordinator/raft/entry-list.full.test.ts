@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import { COMMANDS_PER_BUFFER, PackedLogEntryList } from '../../../coordinator/raft/entry-list.ts'
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
-import { Rng } from '../../../sim/kernel/rng.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
 const ITERATIONS = 60
 const RUN = COMMANDS_PER_BUFFER

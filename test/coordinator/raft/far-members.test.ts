@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import type { RaftMemberId } from '../../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
-import { Rng } from '../../../sim/kernel/rng.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { type Effects, Member } from './member.ts'
 
 const TICK_MS = 50

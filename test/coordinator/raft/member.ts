@@ -16,7 +16,7 @@ import {
   RaftEffectRecorder,
   RaftNode,
   type RaftNodeOptions,
-} from '../../../sim/raft-node.ts'
+} from '../../../workbench/sim/raft-node.ts'
 
 export interface MemberOptions extends Partial<Pick<RaftNodeOptions, 'rng' | 'disk'>> {
   readonly self?: string

@@ -1,6 +1,6 @@
 /**
  * Short, deterministic runs in which a disk of a Raft member stalls. slow-disk.test.ts runs them, and some
- * mutants of sim/broken/raft-rules.ts must fail them.
+ * mutants of workbench/sim/broken/raft-rules.ts must fail them.
  */
 import assert from 'node:assert/strict'
 import { NO_DISK_WRITE } from '../../../coordinator/raft/ids.ts'

@@ -6,7 +6,7 @@ import { IncrementalSnapshot } from '../../../coordinator/znodes/incremental-sna
 import { encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
 import { newTreeWithBuiltInZnodes } from '../../../coordinator/znodes/tree.ts'
 import { concatBytes } from '../../../protocol/concat-bytes.ts'
-import { Rng } from '../../../sim/kernel/rng.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
 const encoder = new TextEncoder()
 

@@ -3,8 +3,8 @@ import type { Failure, ReadResult, WriteResult } from '../../../protocol/command
 import type { Entry } from '../../../protocol/entry.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
 import type { RequestId } from '../../../protocol/ids.ts'
-import { deepFreeze } from '../../../sim/deep-freeze.ts'
-import { NumberAndObjectKeyedMemo, StringInterner } from '../../../sim/interner.ts'
+import { deepFreeze } from '../../../workbench/sim/deep-freeze.ts'
+import { NumberAndObjectKeyedMemo, StringInterner } from '../../../workbench/sim/interner.ts'
 import { serializePlainData } from '../canonical.ts'
 import { GuaranteeViolationError } from '../search.ts'
 

@@ -3,7 +3,7 @@ import { SLOT_HANDOVER_KEY, SLOT_MOVE_STATE_KEY } from '../../../chain/extension
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
-import type { StringInterner } from '../../../sim/interner.ts'
+import type { StringInterner } from '../../../workbench/sim/interner.ts'
 import type { ServerEffects, ServerEvent } from './server.ts'
 
 const bytes = (_: string, part: unknown) => (part instanceof Uint8Array ? [...part].join(' ') : part)

@@ -20,8 +20,8 @@ import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { asEpoch, asIncarnation, asServerId, type ServerId } from '../../../protocol/ids.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../../protocol/versions.ts'
-import type { BreakableRule } from '../../../sim/broken/rule.ts'
-import { StringInterner } from '../../../sim/interner.ts'
+import type { BreakableRule } from '../../../workbench/sim/broken/rule.ts'
+import { StringInterner } from '../../../workbench/sim/interner.ts'
 import {
   identityWrapper,
   type MachineWrapper,

@@ -10,9 +10,9 @@ import {
   type LogPosition,
   type ServerId,
 } from '../../../protocol/ids.ts'
-import { deepFreeze } from '../../../sim/deep-freeze.ts'
-import type { StringInterner } from '../../../sim/interner.ts'
-import { checkEntrySurvivesPowerCut } from '../../../sim/rules/committed-entries.ts'
+import { deepFreeze } from '../../../workbench/sim/deep-freeze.ts'
+import type { StringInterner } from '../../../workbench/sim/interner.ts'
+import { checkEntrySurvivesPowerCut } from '../../../workbench/sim/rules/committed-entries.ts'
 import { serializePlainData } from '../canonical.ts'
 import { GuaranteeViolationError } from '../search.ts'
 import { ACTION_KIND } from './actions.ts'

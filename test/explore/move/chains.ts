@@ -11,7 +11,7 @@ import {
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { asEpoch, asIncarnation, asServerId, type ChainId, type ServerId } from '../../../protocol/ids.ts'
 import { rangesContainSlot, slotOfKey } from '../../../protocol/slots.ts'
-import { NumberAndObjectKeyedMemo, StringInterner } from '../../../sim/interner.ts'
+import { NumberAndObjectKeyedMemo, StringInterner } from '../../../workbench/sim/interner.ts'
 import { serializePlainData } from '../canonical.ts'
 import { CoordinatorModel, toManagerView } from '../chain/coordinator.ts'
 import { printEffects, printEvent } from '../chain/describe.ts'

@@ -2,7 +2,7 @@
 import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { asRequestId, NO_SEQ } from '../../../protocol/ids.ts'
-import { NumberAndObjectKeyedMemo, StringInterner } from '../../../sim/interner.ts'
+import { NumberAndObjectKeyedMemo, StringInterner } from '../../../workbench/sim/interner.ts'
 import { serializePlainData } from '../canonical.ts'
 import { type MachineWrapper, ProcessStateCache } from '../process-states.ts'
 import { LinkQueueInterner } from '../queues.ts'

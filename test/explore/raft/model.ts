@@ -15,9 +15,9 @@ import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { RaftEvent } from '../../../coordinator/raft/events.ts'
 import { asRaftMemberId, type RaftMemberId } from '../../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
-import type { BreakableRule } from '../../../sim/broken/rule.ts'
-import { deepFreeze } from '../../../sim/deep-freeze.ts'
-import { StringInterner } from '../../../sim/interner.ts'
+import type { BreakableRule } from '../../../workbench/sim/broken/rule.ts'
+import { deepFreeze } from '../../../workbench/sim/deep-freeze.ts'
+import { StringInterner } from '../../../workbench/sim/interner.ts'
 import {
   checkDurableOnMajority,
   checkElectionSafety,
@@ -25,7 +25,7 @@ import {
   checkLogMatching,
   isSameRaftEntry,
   type RaftEntryWithCommitTerm,
-} from '../../../sim/rules/raft.ts'
+} from '../../../workbench/sim/rules/raft.ts'
 import { serializePlainData } from '../canonical.ts'
 import {
   identityWrapper,

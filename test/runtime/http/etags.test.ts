@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ETags } from '../../../runtime/http/keys/etags.ts'
+import { ETags } from '../../../server/http/etags.ts'
 
 test.each([
   { areBare: true, written: '"7"', matching: ['"7"', '"5f1c09ab-7"'] },

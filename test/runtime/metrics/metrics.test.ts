@@ -13,9 +13,9 @@ import {
   ListenerLatenciesAndFailures,
   latencyCategoryOfRead,
   latencyCategoryOfWrite,
-} from '../../../server/clients/listener-times.ts'
-import { createServerMetricsPage } from '../../../server/status/metrics.ts'
-import { whyServerNotSynced } from '../../../server/status/readiness.ts'
+} from '../../../server/data/clients/listener-times.ts'
+import { createServerMetricsPage } from '../../../server/data/status/metrics.ts'
+import { whyServerNotSynced } from '../../../server/data/status/readiness.ts'
 import { CLUSTER } from '../../support/cluster-options.ts'
 import {
   type ReplicaFields,

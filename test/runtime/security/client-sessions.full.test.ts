@@ -14,15 +14,15 @@ import { decodeServerToClientBatch, encodeClientBatch } from '../../../protocol/
 import type { WriteCommand } from '../../../protocol/commands.ts'
 import { asChainId, asKey, asServerId, asSessionId, asSessionRequestNumber } from '../../../protocol/ids.ts'
 import type { Transport } from '../../../protocol/transport.ts'
-import { openRedisListener } from '../../../redis/listener/node-listener.ts'
-import { LocalReplicaRedisStore } from '../../../redis/routing/local-store.ts'
-import { ProxyingRedisStore } from '../../../redis/routing/proxy-store.ts'
 import {
   clusterMemberCredentials,
   createLinkAuthentication,
 } from '../../../runtime/security/link-authentication.ts'
 import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
+import { openRedisListener } from '../../../server/redis/listener/node-listener.ts'
+import { LocalReplicaRedisStore } from '../../../server/redis/routing/local-store.ts'
+import { ProxyingRedisStore } from '../../../server/redis/routing/proxy-store.ts'
 import { openClientTransport } from '../../../transport/open-client.ts'
 import { startNatsServer } from '../../support/nats-server.ts'
 import { programServices } from '../../support/program-host.ts'

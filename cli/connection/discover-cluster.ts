@@ -1,0 +1,209 @@
+/** Finds the other processes of a cluster by asking one of its data servers. */
+
+import { surveyServers } from '../../client/connect.ts'
+import { parseCoordinatorAddresses } from '../../client/coordinator/addresses.ts'
+import { Refusals } from '../../client/refusals.ts'
+import type { SurveyedServer } from '../../client/survey.ts'
+import { mapsOfOneCluster } from '../../client/survey.ts'
+import { askServersForStatus } from '../../client/survey-statuses.ts'
+import { formatAddress, parseHostPort } from '../../protocol/address.ts'
+import type { AdminTicket } from '../../protocol/ticket.ts'
+import { probeCoordinators } from '../../server/node/cluster/coordinator-probe.ts'
+import { classifyHost } from '../../server/node/dial-back.ts'
+import { buildBasicAuthHeader, buildClusterMemberAuthHeader } from '../../transport/basic-authorization.ts'
+import type { TlsOptions } from '../../transport/tls-options.ts'
+import { useForwardedPortIfNeeded } from './forwarded-port.ts'
+import { updateSavedLoginProfile } from './profile.ts'
+import { DEFAULT_ORIGIN } from './settings.ts'
+import { type ClusterTarget, describeTargetServers, RefusedError, toConnectOptions } from './target.ts'
+
+/** A target, with what is known about its other processes. */
+export interface DiscoveredClusterTarget extends ClusterTarget {
+  /** The user's login for the coordinators and the http listeners. Null if there is no user. */
+  readonly ticket: AdminTicket | null
+  /** Why no data server has answered, with advice. Null if one has answered, or none was needed. */
+  readonly silence: string | null
+  /** Whether a node has said that its coordinators serve only the cluster and its admins. */
+  readonly areCoordinatorsClosed?: boolean
+}
+
+/** The time for which a silent data server is awaited, if the coordinators may be found without it. */
+const PATIENCE_MS = 3000
+
+/**
+ * Completes a target with its coordinators, its user's ticket and the CA. If no data server answers, the
+ * result has what the profile remembers, and may have no coordinators.
+ *
+ * @throws {RefusedError} a data server does not accept the login.
+ */
+export async function discoverCluster(target: ClusterTarget): Promise<DiscoveredClusterTarget> {
+  await useForwardedPortIfNeeded(target)
+  const needsServer = target.coordinators.length === 0 || needsTicket(target) || target.learnsCa
+  if (!needsServer || target.servers.length === 0) return { ...target, ticket: null, silence: null }
+  return discoverClusterViaServer(target)
+}
+
+/** Locates a target like `discoverCluster`, but always asks a data server. */
+export async function discoverClusterViaServer(given: ClusterTarget): Promise<DiscoveredClusterTarget> {
+  await useForwardedPortIfNeeded(given)
+  const { profile, user } = given
+  const known = given.coordinators.length > 0 ? given.coordinators : given.likelyCoordinators
+  const timeoutMs = known.length > 0 ? Math.min(given.timeoutMs, PATIENCE_MS) : given.timeoutMs
+  const { outdated, ...cluster } = await onlyClusterAt(given, timeoutMs)
+  const target = { ...given, servers: given.servers.filter((address) => !outdated.includes(address)) }
+  const asked = await askServersForStatus(toConnectOptions({ ...target, ...cluster, timeoutMs }), {
+    wantsTicket: needsTicket(target) || target.learnsCa,
+    isEnough: (all) =>
+      all.some(({ state }) => state === 'answered') ||
+      ((known.length > 0 || refusalsAmong(all).final !== null) &&
+        all.every(({ state }) => state !== 'waiting')),
+  })
+  const answer = asked.find(({ state }) => state === 'answered')
+  const { address = '', status, map, ticket = null } = answer ?? {}
+  if (!status || !map) {
+    const foreign = asked.find(({ state, refusal }) => state === 'refused' && refusal === undefined)
+    const refusal = refusalsAmong(asked).atTimeout?.message ?? foreign?.error
+    if (refusal !== undefined) throw new RefusedError(target, refusal)
+    // The default address of the coordinators is only a guess. If nobody is there, wait for the server
+    // instead.
+    const isGuess = profile === null && target.coordinators.length === 0 && known.length > 0
+    if (isGuess && !(await isAnybodyAt(known, target)))
+      return discoverClusterViaServer({ ...target, likelyCoordinators: [] })
+    await checkCaIsKnown(target, known, asked)
+    const saved = needsTicket(target) && profile?.ticket?.user === user?.user ? profile?.ticket : null
+    return {
+      ...target,
+      coordinators: known,
+      ticket: saved ?? null,
+      silence: noServerAnsweredMessage(target, asked),
+    }
+  }
+  const { addresses } = map
+  const servers = (
+    target.transport === 'tcp' ? Object.values(addresses).map(formatAddress) : Object.keys(addresses)
+  ).sort()
+  const told = await usableHere(status.coordinators ?? known, address)
+  const ca = target.learnsCa ? answer?.ca : undefined
+  // A server without coordinators may have just started, and know few other servers.
+  if (profile !== null && status.hearsCoordinators) {
+    const pin = ca ?? target.secret?.tls?.ca
+    const own = ticket !== null && ticket.user === profile.ticket?.user ? ticket : profile.ticket
+    updateSavedLoginProfile({
+      ...profile,
+      servers,
+      coordinators: told,
+      ticket: own,
+      // The server has passed the old pin. So a pin follows an operator's CA through its replacement.
+      ...(target.isSavedLogin && pin && { ca: pin }),
+    })
+  }
+  return {
+    ...target,
+    servers: [...new Set([...target.servers, ...servers])],
+    coordinators: target.coordinators.length > 0 ? target.coordinators : told,
+    // Coordinators that an option names may serve another cluster on purpose, during a repair.
+    ...(target.coordinators.length === 0 && { clusterId: status.clusterId }),
+    ...(ca && { tls: { ...target.nativeTls, ca } }),
+    ticket,
+    silence: null,
+    areCoordinatorsClosed:
+      target.coordinators.length === 0 && status.node !== undefined && !status.cluster?.zookeeperApps,
+  }
+}
+
+/**
+ * Asks all of the target's addresses, unless the cluster itself has listed them in the profile.
+ *
+ * @returns the id of the cluster there, and the addresses at which an older generation of it answers.
+ * @throws {RefusedError} several clusters answer there, and the target names none.
+ */
+async function onlyClusterAt(
+  target: ClusterTarget,
+  timeoutMs: number,
+): Promise<{ clusterId?: string; outdated: readonly string[] }> {
+  const isListed = target.servers.every((address) => target.profile?.servers.includes(address))
+  if (isListed || target.transport !== 'tcp' || target.servers.length < 2) return { outdated: [] }
+  const maps = await surveyServers(toConnectOptions(target), timeoutMs)
+  try {
+    const current = mapsOfOneCluster(maps, target.clusterId)
+    const clusterId = current[0]?.clusterId
+    const outdated = target.servers.filter((address) => {
+      const map = maps.get(address)
+      return map !== undefined && map.clusterId === clusterId && !current.includes(map)
+    })
+    return { ...(clusterId !== undefined && { clusterId }), outdated }
+  } catch (error) {
+    throw new RefusedError(target, (error as Error).message)
+  }
+}
+
+/**
+ * Leaves out the loopback addresses that a server on another machine has named. Here, they would lead to an
+ * unrelated process, which would get our login.
+ */
+async function usableHere(coordinators: readonly string[], server: string): Promise<readonly string[]> {
+  const kindOf = (address: string) => classifyHost(parseHostPort(address.replace(/\/.*/, ''))?.host ?? '')
+  if ((await kindOf(server)) !== 'network') return coordinators
+  const kinds = await Promise.all(coordinators.map(kindOf))
+  return coordinators.filter((_, i) => kinds[i] !== 'loopback')
+}
+
+const isAnybodyAt = async (coordinators: readonly string[], { tls }: ClusterTarget): Promise<boolean> =>
+  (await probeCoordinators(parseCoordinatorAddresses(coordinators).addresses, tls)).some(
+    ({ answers }) => answers,
+  )
+
+/** @throws if the coordinators may be well, and only seem lost because no data server has named their CA. */
+async function checkCaIsKnown(
+  target: ClusterTarget,
+  coordinators: readonly string[],
+  asked: readonly SurveyedServer[],
+): Promise<void> {
+  if (
+    target.tls === null ||
+    (target.tls.ca ?? target.tls.fingerprint) !== undefined ||
+    coordinators.length === 0
+  )
+    return
+  const seen = await probeCoordinators(parseCoordinatorAddresses(coordinators).addresses, target.tls)
+  if (seen.some(({ answers }) => answers) || !seen.some(({ state }) => state.includes('certificate'))) return
+  throw new Error(
+    `${noServerAnsweredMessage(target, asked)}\nSo the CA of the coordinators is not known: give --tls-ca with the ca.pem of a node`,
+  )
+}
+
+function refusalsAmong(asked: readonly SurveyedServer[]): Refusals {
+  const refusals = new Refusals(asked.map(({ address }) => address))
+  for (const { address, refusal } of asked) if (refusal !== undefined) refusals.add(address, refusal)
+  return refusals
+}
+
+const needsTicket = ({ user, secret }: ClusterTarget): boolean => user !== null && secret === null
+
+/** Says that no data server has answered, and what to do. */
+export function noServerAnsweredMessage(
+  target: ClusterTarget,
+  asked: readonly Pick<SurveyedServer, 'error' | 'refusal'>[],
+): string {
+  const last = asked.find(({ refusal }) => refusal !== undefined) ?? asked[0]
+  // Only a refused connection shows that nothing runs there.
+  const advice = !last?.error.includes('ECONNREFUSED')
+    ? 'A busy or distant store may need a longer --timeout'
+    : `Are they running? --url or \`catenary login\` names another store${target.origin === DEFAULT_ORIGIN ? '; `catenary dev` starts one on this machine' : ''}`
+  return (
+    `none of the servers ${describeTargetServers(target)} has answered as a member of the cluster "${target.cluster}". ` +
+    `${last === undefined ? '' : `Last attempt: ${last.error}. `}${advice}`
+  )
+}
+
+/** The login and the TLS options for the http listeners. A user's password is never among them. */
+export interface HttpCredentials {
+  readonly authorization: string | null
+  readonly tls: TlsOptions | null
+}
+
+export const toHttpCredentials = ({ secret, ticket, tls }: DiscoveredClusterTarget): HttpCredentials => ({
+  authorization:
+    secret !== null ? buildClusterMemberAuthHeader(secret) : ticket && buildBasicAuthHeader(ticket),
+  tls,
+})

@@ -1,0 +1,275 @@
+/**
+ * `GET /backup?chain=c0&format=3` streams a chain's whole state at one seq, while the server keeps serving.
+ * It begins with a strong read, so that state has every write that was acknowledged before the request.
+ *
+ * A request with `&stale-slots=[[0,16383]]` gets a stale backup of these slots instead: whatever this server has
+ * in its store and its log, even if it is no member. The caller names the slots, because this server's
+ * configuration may be old.
+ */
+import { once } from 'node:events'
+import type { ServerResponse } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { DamagedRowError, type StoredItem } from '../../../chain/store/clean-store.ts'
+import { asChainId, asKey, type ChainId } from '../../../protocol/ids.ts'
+import { parseJsonWithSchema, slotRangesSchema } from '../../../protocol/json.ts'
+import { GREATEST_KEY } from '../../../protocol/limits.ts'
+import { supportsFeature, unsupportedFeatureMessage } from '../../../protocol/replication.ts'
+import { mergeRanges, type SlotRange, sumOverSlots } from '../../../protocol/slots.ts'
+import { asError } from '../../../runtime/as-error.ts'
+import type { RouteHandler } from '../../../runtime/http/listener.ts'
+import type { Logger } from '../../../runtime/logger.ts'
+import type { UncountedSnapshot } from '../../../storage/durable-store.ts'
+import type { DataServer } from '../data-server.ts'
+import type { ReplicaHost } from '../hosting/replica-host.ts'
+import { createHttpProcessingHeartbeat, measureSlotSizes } from '../status/slot-usage.ts'
+import {
+  BACKUP_BUSY_STATUS,
+  BACKUP_ERROR_TRAILER,
+  BACKUP_FORMAT_VERSION,
+  type BackupChainHeader,
+  encodeItemBlock,
+  encodeJsonBlock,
+  ITEM_BLOCK_TARGET_BYTES,
+} from './format.ts'
+import { itemsToBackUp } from './saved-items.ts'
+import { withLogEntries } from './with-log-entries.ts'
+
+type HeaderWithSlots = BackupChainHeader & { readonly slots: readonly SlotRange[] }
+
+/**
+ * Most backups that may run at the same time. Each keeps the old values of the keys that change meanwhile.
+ */
+const BACKUPS_MAX = 2
+/** A client that reads nothing for this long is disconnected. */
+const STALLED_MS = 30_000
+/** The timeout of the strong read with which a backup begins. */
+const CATCH_UP_MS = 3000
+/** One iteration of the event loop reads at most this many items. */
+const PAGE_ITEMS_MAX = 1024
+const TEXT = { 'content-type': 'text/plain; charset=utf-8' }
+
+export function backupRoute(options: {
+  readonly server: DataServer
+  readonly clusterId: string
+  readonly logger: Logger
+}): RouteHandler {
+  const { server, logger } = options
+  let running = 0
+  return async (request, response, query) => {
+    const refuse = (status: number, why: string) => void response.writeHead(status, TEXT).end(`${why}\n`)
+    if (request.method !== 'GET') return refuse(405, 'only GET')
+    // An earlier `catenary backup` would write these items into a file that claims to have an older format.
+    if (query.get('format') !== String(BACKUP_FORMAT_VERSION))
+      return refuse(
+        400,
+        `this server writes backups of format ${BACKUP_FORMAT_VERSION}: use \`catenary backup\` of its version`,
+      )
+    if (!supportsFeature(server.view.protocol, 'backup'))
+      return refuse(501, unsupportedFeatureMessage('backup'))
+    const name = query.get('chain') ?? ''
+    const staleText = query.get('stale-slots')
+    const staleSlots = staleText === null ? null : parseJsonWithSchema(slotRangesSchema, staleText)
+    if (staleText !== null && staleSlots === null)
+      return refuse(400, 'stale-slots must list ranges of slots, such as [[0,16383]]')
+    if (running >= BACKUPS_MAX)
+      return refuse(BACKUP_BUSY_STATUS, `${running} backups are being taken here; try again later`)
+    if (staleSlots === null) {
+      const unsure = await catchUp(server, asChainId(name)).catch((error: Error) => error.message)
+      if (unsure !== null) return refuse(503, unsure)
+    }
+    const found = tryBegin(server, options.clusterId, name, staleSlots && mergeRanges(staleSlots))
+    if (typeof found === 'string') return refuse(503, found)
+    const { head, snapshot, mustCountKeys } = found
+    const begunMs = performance.now()
+    const lastFinding = () => server.hosted(asChainId(name))?.store.scrubProgress?.copiesFrom
+    const findingAtStart = lastFinding()
+    running++
+    try {
+      if (
+        server.damage.reasonFor(asChainId(name)) !== null ||
+        server.hosted(asChainId(name))?.status.lostRows
+      )
+        await readWithoutSending(response, head, snapshot)
+      const keys = mustCountKeys
+        ? sumOverSlots(
+            head.slots,
+            (await measureSlotSizes(snapshot, createHttpProcessingHeartbeat(response))).keys,
+          )
+        : head.keys
+      response.writeHead(200, { 'content-type': 'application/octet-stream' }).flushHeaders()
+      const items = await stream(response, { ...head, keys }, snapshot)
+      if (lastFinding() !== findingAtStart)
+        throw new Error(`a scrub has found meanwhile that the members of ${name} differ; try again`)
+      response.end(encodeJsonBlock('chain-end', { chain: head.chain, items }))
+      const ms = Math.round(performance.now() - begunMs)
+      logger.info({ event: 'backup', ...head, items, ms }, `${name} was copied at seq ${head.seq}`)
+    } catch (error) {
+      if (error instanceof DamagedRowError && !response.headersSent)
+        return refuse(
+          503,
+          `the data of ${name} on ${server.id} is damaged: ${error.message}. See "Damaged data" in docs/OPERATIONS.md`,
+        )
+      logger.warn({ event: 'backup', ...head, err: error }, `the copy of ${name} was aborted`)
+      const why = asError(error).message
+      // A reader that has stalled would never take the end of the answer.
+      if (response.destroyed || response.writableNeedDrain) response.destroy()
+      else if (!response.headersSent) refuse(503, why)
+      else {
+        response.addTrailers({ [BACKUP_ERROR_TRAILER]: encodeURIComponent(why) })
+        response.end()
+      }
+    } finally {
+      running--
+      snapshot.close()
+    }
+  }
+}
+
+/**
+ * Makes sure that this member's store has every acknowledged write. The store may lag although the member has
+ * its lease, because a client may have its answer from the tail while the ack is still on its way here. A
+ * strong scan of all keys is answered only when those commits have arrived.
+ * @returns null, or the reason why this server cannot be sure.
+ */
+async function catchUp(server: DataServer, chain: ChainId): Promise<string | null> {
+  // Some of these reasons would make the read wait, and would then be hidden by its timeout.
+  const source = findSource(server, chain)
+  if (typeof source === 'string') return source
+  const answered = new Promise<string | null>((resolve) => {
+    server.tellTime()
+    const command = { type: 'scan', prefix: asKey(''), after: GREATEST_KEY, limit: 1 } as const
+    server.local.read(chain, command, (result) => resolve(result.type === 'failure' ? result.message : null))
+  })
+  const late = sleep(CATCH_UP_MS, 'the chain does not answer', { ref: false })
+  const problem = await Promise.race([answered, late])
+  if (problem === null || server.damage.reasonFor(chain) !== null) return problem
+  return `${server.id} cannot make sure that it has all writes of ${chain}: ${problem}`
+}
+
+/** Returns this server's replica of a chain, or the reason why it may not be copied now. */
+function findSource(server: DataServer, chain: ChainId): ReplicaHost | string {
+  const hosted = server.hosted(chain)
+  if (hosted === null) return `${server.id} has no replica of the chain "${chain}"`
+  const { serving, leaving, receivingSnapshot, members } = hosted.status
+  if (!serving || leaving || receivingSnapshot)
+    return `${server.id} does not serve ${chain}; ask another member`
+  const isOnlyCopy = !members.some((member) => member.serving && member.server !== server.id)
+  if (server.damage.reasonFor(chain) !== null && !isOnlyCopy)
+    return `the data of ${chain} on ${server.id} is damaged; ask another member`
+  if (hosted.status.refusedKeys)
+    return `the members of ${chain} differ in a key, and ${server.id} is not known to be right. See "Damaged data" in docs/OPERATIONS.md`
+  // Slots are moving from this chain to another one. That chain may already own them and have acknowledged
+  // writes to them, which this backup would lack.
+  return hosted.isHandingOver ? `${chain} is handing slots over; try again` : hosted
+}
+
+/** Returns this server's replica of a chain if it is a complete copy of any age, or the reason why it is not. */
+function findStaleSource(server: DataServer, chain: ChainId): ReplicaHost | string {
+  const hosted = server.hosted(chain)
+  const isComplete = hosted !== null && hosted.held !== null && !hosted.store.isReceivingSnapshot
+  return isComplete ? hosted : `${server.id} has no complete copy of the chain "${chain}"`
+}
+
+/** Like `begin`, but also refuses if the server is stopping and has closed its stores. */
+function tryBegin(...of: Parameters<typeof begin>): ReturnType<typeof begin> {
+  try {
+    return begin(...of)
+  } catch (error) {
+    return (error as Error).message
+  }
+}
+
+/** Opens a snapshot of a chain. @returns the snapshot, or the reason why there is none. */
+function begin(
+  server: DataServer,
+  clusterId: string,
+  name: string,
+  staleSlots: readonly SlotRange[] | null,
+): { head: HeaderWithSlots; snapshot: UncountedSnapshot; mustCountKeys: boolean } | string {
+  const isStale = staleSlots !== null
+  const hosted = (isStale ? findStaleSource : findSource)(server, asChainId(name))
+  if (typeof hosted === 'string') return hosted
+  const { holdsForeign = false } = hosted.status
+  const entries = isStale ? [...(hosted.uncommittedEntries?.() ?? [])] : []
+  const stored = hosted.store.openSnapshot()
+  if (stored === null) return `the store of ${server.id} cannot be copied while it serves`
+  const snapshot = isStale ? withLogEntries(stored, entries) : stored
+  const { epoch, seq } = snapshot.applied
+  const slots = staleSlots ?? hosted.config?.slots ?? []
+  return {
+    head: {
+      chain: name,
+      clusterId,
+      server: server.id,
+      epoch,
+      seq,
+      keys: stored.keyCount,
+      slots,
+      format: BACKUP_FORMAT_VERSION,
+      ...(isStale && { isStale }),
+    },
+    snapshot,
+    mustCountKeys: holdsForeign || isStale,
+  }
+}
+
+/**
+ * Streams the items, one block in each event loop iteration. After each block it pauses for as long as that
+ * block took, so that a backup uses at most half of one core.
+ */
+async function stream(
+  response: ServerResponse,
+  head: HeaderWithSlots,
+  snapshot: UncountedSnapshot,
+): Promise<number> {
+  const gone = new AbortController()
+  response.once('close', () => gone.abort(new Error('the reader has disconnected')))
+  response.write(encodeJsonBlock('chain', head))
+  let items = 0
+  const source = itemsToBackUp(snapshot, head.slots)
+  for (;;) {
+    const begunMs = performance.now()
+    const page = nextPage(source)
+    if (page === null) break
+    items += page.length
+    const block = encodeItemBlock(page)
+    const tookMs = performance.now() - begunMs
+    if (!response.write(block)) {
+      const signal = AbortSignal.any([gone.signal, AbortSignal.timeout(STALLED_MS)])
+      await once(response, 'drain', { signal })
+    }
+    await sleep(tookMs)
+    gone.signal.throwIfAborted()
+  }
+  return items
+}
+
+/**
+ * Reads all that a backup would hold. A damaged store does this first, so that the client gets nothing of a
+ * backup that cannot end.
+ */
+async function readWithoutSending(
+  response: ServerResponse,
+  { slots }: HeaderWithSlots,
+  snapshot: UncountedSnapshot,
+): Promise<void> {
+  const heartbeat = createHttpProcessingHeartbeat(response)
+  const source = itemsToBackUp(snapshot, slots)
+  for (let begunMs = performance.now(); nextPage(source) !== null; begunMs = performance.now()) {
+    await sleep(performance.now() - begunMs)
+    heartbeat()
+  }
+}
+
+/** Takes the items of one block. @returns null at the end. */
+function nextPage(source: Iterator<StoredItem | null, void>): StoredItem[] | null {
+  const page: StoredItem[] = []
+  for (let count = 0, bytes = 0; count < PAGE_ITEMS_MAX && bytes < ITEM_BLOCK_TARGET_BYTES; count++) {
+    const next = source.next()
+    if (next.done === true) return count === 0 ? null : page
+    if (next.value === null) continue
+    page.push(next.value)
+    bytes += next.value.key.length + next.value.value.length
+  }
+  return page
+}

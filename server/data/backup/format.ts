@@ -1,0 +1,297 @@
+/**
+ * The file format of a backup: a sequence of blocks, each with its own checksum, so that damage can be
+ * located.
+ *
+ *     file  = MAGIC head znodes* (chain items* chain-end)* end
+ *     block = u32 length of the payload, u8 type, payload, u32 CRC-32 of all that; little-endian
+ *     item  = u16 length of key, u32 length of value, f64 version, f64 expiry (ms, 0: never), key, value
+ *
+ * `head`, `znodes`, `chain`, `chain-end` and `end` are JSON. A server streams one chain, from `chain` to
+ * `chain-end`; the client adds the rest.
+ *
+ * A collection is an item with its type and size, which is followed by one item for each member, in the
+ * collection's order. Before format 3, a backup held the parts of collections as the store had them.
+ */
+
+import { crc32 } from 'node:zlib'
+import * as v from 'valibot'
+import type { StoredItem } from '../../../chain/store/clean-store.ts'
+import {
+  type CollectionRoot,
+  type CollectionType,
+  decodeCollectionRoot,
+  encodeCollectionRoot,
+  isReservedKey,
+  RESERVED_KEYS_START,
+} from '../../../protocol/collections.ts'
+import { asKey, asMillis, asSeq, NO_SEQ } from '../../../protocol/ids.ts'
+import {
+  countSchema,
+  parseJsonOrThrow,
+  type Schema,
+  type SchemaOutput,
+  slotRangesSchema,
+} from '../../../protocol/json.ts'
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../../protocol/limits.ts'
+
+export const BACKUP_MAGIC_BYTES = Buffer.from('CTNRYBK1', 'latin1')
+export const BACKUP_FORMAT_VERSION = 3
+/**
+ * The format of a file that is stale, or was taken during a restore. Its blocks are those of format 3. The
+ * number keeps releases that would overlook these warnings from reading it.
+ */
+export const BACKUP_FORMAT_WITH_WARNINGS = 4
+/** The HTTP status of a server that has too many backups running. */
+export const BACKUP_BUSY_STATUS = 429
+/** The HTTP trailer in which a server says why it has ended a chain early. Its text is URL-encoded. */
+export const BACKUP_ERROR_TRAILER = 'catenary-error'
+
+const BLOCK_TYPES = ['head', 'chain', 'items', 'chain-end', 'end', 'znodes'] as const
+type BlockType = (typeof BLOCK_TYPES)[number]
+
+/** One of the two steps of a restore: the keys, or the znodes with the users and settings. */
+export type RestorePart = SchemaOutput<typeof restorePartSchema>
+const restorePartSchema = v.variant('type', [
+  v.object({ type: v.literal('keys'), prefix: v.nullable(v.string()) }),
+  v.object({ type: v.literal('tree'), replaces: v.boolean() }),
+])
+
+export type UnfinishedRestore = SchemaOutput<typeof unfinishedRestoreSchema>
+export const unfinishedRestoreSchema = v.object({
+  /** The name of the file that is being restored. */
+  backup: v.string(),
+  /** The `begunAt` of that file. */
+  takenAt: v.string(),
+  part: restorePartSchema,
+})
+
+export type BackupHeader = SchemaOutput<typeof backupHeaderSchema>
+export const backupHeaderSchema = v.object({
+  /** The version of the file format. From version 2 on, a file may also contain the coordinators' znodes. */
+  format: v.picklist([1, 2, BACKUP_FORMAT_VERSION, BACKUP_FORMAT_WITH_WARNINGS]),
+  clusterId: v.string(),
+  /** An ISO 8601 time. */
+  begunAt: v.string(),
+  chains: v.array(v.string()),
+  /** Number of the coordinators' znodes. Absent: the backup has none. */
+  znodes: v.exactOptional(countSchema),
+  /** Number of znodes that could not be read. Absent or 0 if there are none. */
+  znodesLeftOut: v.exactOptional(countSchema),
+  /** Set if some chain had no member that could confirm its copy. */
+  isStale: v.exactOptional(v.literal(true)),
+  /** The chains of which a stale backup has found no copy. They are not among `chains`. */
+  chainsLeftOut: v.exactOptional(v.array(v.string())),
+  /** The restores into the cluster that had not ended. Absent if there were none. */
+  unfinishedRestores: v.exactOptional(v.array(unfinishedRestoreSchema)),
+})
+
+/** One znode of the coordinators. */
+export type SavedZnode = SchemaOutput<typeof savedZnodesSchema>[number]
+export const savedZnodesSchema = v.array(
+  v.object({
+    path: v.string(),
+    /** Data in base64. */
+    data: v.string(),
+    acl: v.array(v.object({ perms: v.number(), id: v.object({ scheme: v.string(), id: v.string() }) })),
+    version: v.number(),
+    /** Number of children that were ever created under this znode. */
+    creates: v.number(),
+  }),
+)
+
+/** The header of one chain in a backup. It says at which point of its log the chain was copied. */
+export type BackupChainHeader = SchemaOutput<typeof backupChainHeaderSchema>
+export const backupChainHeaderSchema = v.object({
+  chain: v.string(),
+  clusterId: v.string(),
+  server: v.string(),
+  epoch: countSchema,
+  seq: countSchema,
+  /**
+   * Number of keys that clients see. A collection, such as a hash, counts once, although each of its fields
+   * is a separate item in the file.
+   */
+  keys: countSchema,
+  /** The slots that the chain owned at that time. Absent in backups of older releases. */
+  slots: v.exactOptional(slotRangesSchema),
+  /** The format of the chain's items. Absent if the server had an earlier build, which sends parts. */
+  format: v.exactOptional(v.literal(BACKUP_FORMAT_VERSION)),
+  /** Set if the copy is not confirmed. `epoch` and `seq` then name an entry that may never commit. */
+  isStale: v.exactOptional(v.literal(true)),
+})
+
+export type BackupChainTrailer = SchemaOutput<typeof backupChainTrailerSchema>
+export const backupChainTrailerSchema = v.object({ chain: v.string(), items: countSchema })
+
+export type BackupTrailer = SchemaOutput<typeof backupTrailerSchema>
+export const backupTrailerSchema = v.object({
+  items: countSchema,
+  /** SHA-256 of every byte before this block, in hexadecimal digits. */
+  sha256: v.string(),
+})
+
+export interface BackupBlock {
+  readonly type: BlockType
+  readonly payload: Buffer
+  /** The whole block as it is in the file. */
+  readonly bytes: Buffer
+}
+
+const HEAD_BYTES = 5
+const CHECKSUM_BYTES = 4
+const ITEM_BYTES = 22
+/** The approximate size of the keys and values in one block of the backup file. */
+export const ITEM_BLOCK_TARGET_BYTES = 64 * 1024
+/**
+ * The largest payload of a block. It is above `ITEM_BLOCK_TARGET_BYTES`, because the item that crosses that size is
+ * still included.
+ */
+const PAYLOAD_BYTES_MAX =
+  2 * ITEM_BLOCK_TARGET_BYTES + ITEM_BYTES + KEY_BYTES_MAX + VALUE_BYTES_MAX + 65_536 * ITEM_BYTES
+
+/** The file is not a backup, or it is damaged. */
+export class BackupDamagedError extends Error {
+  constructor(message: string) {
+    super(message)
+    this.name = 'BackupDamagedError'
+  }
+}
+
+function encodeBlock(type: BlockType, payload: Uint8Array): Buffer {
+  const bytes = Buffer.allocUnsafe(HEAD_BYTES + payload.length + CHECKSUM_BYTES)
+  bytes.writeUInt32LE(payload.length, 0)
+  bytes.writeUInt8(BLOCK_TYPES.indexOf(type), 4)
+  bytes.set(payload, HEAD_BYTES)
+  const end = HEAD_BYTES + payload.length
+  bytes.writeUInt32LE(crc32(bytes.subarray(0, end)), end)
+  return bytes
+}
+
+export const encodeJsonBlock = (
+  type: BlockType,
+  data: BackupHeader | readonly SavedZnode[] | BackupChainHeader | BackupChainTrailer | BackupTrailer,
+): Buffer => encodeBlock(type, Buffer.from(JSON.stringify(data)))
+
+export function encodeItemBlock(items: readonly StoredItem[]): Buffer {
+  let length = 0
+  for (const { key, value } of items) length += ITEM_BYTES + key.length + value.length
+  const payload = Buffer.allocUnsafe(length)
+  let at = 0
+  for (const { key, value, version, expiresAtWallMs } of items) {
+    payload.writeUInt16LE(key.length, at)
+    payload.writeUInt32LE(value.length, at + 2)
+    payload.writeDoubleLE(version, at + 6)
+    payload.writeDoubleLE(expiresAtWallMs, at + 14)
+    at += ITEM_BYTES
+    at += payload.write(key, at, 'latin1')
+    payload.set(value, at)
+    at += value.length
+  }
+  return encodeBlock('items', payload)
+}
+
+/** @throws {BackupDamagedError} the lengths do not fit. */
+export function* decodeItemBlock(payload: Buffer): Generator<StoredItem, void> {
+  for (let at = 0; at < payload.length; ) {
+    if (at + ITEM_BYTES > payload.length) throw new BackupDamagedError('an item is cut off')
+    const keyFrom = at + ITEM_BYTES
+    const valueFrom = keyFrom + payload.readUInt16LE(at)
+    const end = valueFrom + payload.readUInt32LE(at + 2)
+    if (end > payload.length) throw new BackupDamagedError('an item is cut off')
+    yield {
+      key: asKey(payload.toString('latin1', keyFrom, valueFrom)),
+      value: payload.subarray(valueFrom, end),
+      version: asSeq(payload.readDoubleLE(at + 6)),
+      expiresAtWallMs: asMillis(payload.readDoubleLE(at + 14)),
+    }
+    at = end
+  }
+}
+
+/** Returns the item that begins a collection. Its value is a root that has only the type and the size. */
+export const buildCollectionHeaderItem = (
+  item: StoredItem,
+  { type, counts }: CollectionRoot,
+): StoredItem => ({
+  ...item,
+  value: encodeCollectionRoot({ type, born: NO_SEQ, counts: counts.slice(0, 1) }),
+})
+
+/** Returns the type of the collection that an item begins, or null for a plain value. */
+export const collectionTypeOfItem = ({ value }: StoredItem): CollectionType | null =>
+  decodeCollectionRoot(value)?.type ?? null
+
+/**
+ * Returns the item for one member. Its key is one that no client can write. The items of a list have no name,
+ * and a member of a sorted set has its score as text.
+ */
+export const buildCollectionMemberItem = (name: string, value: Uint8Array): StoredItem => ({
+  key: asKey(RESERVED_KEYS_START + name),
+  value,
+  version: NO_SEQ,
+  expiresAtWallMs: asMillis(0),
+})
+
+/** Returns the name of the member that an item holds, or null if the item is a key. */
+export const collectionMemberNameOfItem = ({ key }: StoredItem): string | null =>
+  key.startsWith(RESERVED_KEYS_START) ? key.slice(RESERVED_KEYS_START.length) : null
+
+/** Counts the items of a block, and the keys that clients see among them. */
+export function countItemsAndKeysInBlock(payload: Buffer): { readonly items: number; readonly keys: number } {
+  let [items, keys] = [0, 0]
+  for (const { key } of decodeItemBlock(payload)) {
+    items++
+    if (!isReservedKey(key)) keys++
+  }
+  return { items, keys }
+}
+
+/** Reads a block of JSON. @throws {BackupDamagedError} it does not fit the schema. */
+export function parseJsonBlock<Data>(schema: Schema<Data>, block: BackupBlock): Data {
+  const refuse = (problem: string) => new BackupDamagedError(`a block "${block.type}" is damaged: ${problem}`)
+  return parseJsonOrThrow(schema, block.payload.toString('utf8'), refuse)
+}
+
+/**
+ * Splits a stream into blocks. It keeps only one block in memory at a time.
+ * @param offset - position of the stream in the file, for error messages.
+ * @throws {BackupDamagedError} a checksum is wrong, or the stream ends within a block.
+ */
+export async function* readBlocks(
+  stream: AsyncIterable<Buffer>,
+  offset = 0,
+): AsyncGenerator<BackupBlock, void> {
+  let parts: Buffer[] = []
+  let held = 0
+  let at = offset
+  let wanted = HEAD_BYTES
+  for await (const chunk of stream) {
+    parts.push(chunk)
+    held += chunk.length
+    while (held >= wanted) {
+      const [first] = parts
+      const whole: Buffer = parts.length === 1 && first !== undefined ? first : Buffer.concat(parts)
+      parts = [whole]
+      const length = whole.readUInt32LE(0)
+      if (length > PAYLOAD_BYTES_MAX)
+        throw new BackupDamagedError(`the block at byte ${at} claims to have ${length} bytes: it is damaged`)
+      wanted = HEAD_BYTES + length + CHECKSUM_BYTES
+      if (held < wanted) break
+      const block = decodeBlock(whole.subarray(0, wanted), at)
+      at += wanted
+      held -= wanted
+      parts = held > 0 ? [whole.subarray(wanted)] : []
+      wanted = HEAD_BYTES
+      yield block
+    }
+  }
+  if (held > 0) throw new BackupDamagedError(`it ends inside the block at byte ${at}: it is incomplete`)
+}
+
+function decodeBlock(bytes: Buffer, at: number): BackupBlock {
+  const end = bytes.length - CHECKSUM_BYTES
+  const type = BLOCK_TYPES[bytes.readUInt8(4)]
+  if (crc32(bytes.subarray(0, end)) !== bytes.readUInt32LE(end) || type === undefined)
+    throw new BackupDamagedError(`the checksum of the block at byte ${at} is wrong: it is damaged`)
+  return { type, payload: bytes.subarray(HEAD_BYTES, end), bytes }
+}

@@ -1,0 +1,74 @@
+/**
+ * Reads what a backup holds of a chain. A collection is saved as its members, and not as its parts. So a
+ * backup does not depend on how collections are stored, and holds nothing that waits for its deletion.
+ */
+
+import type { StoredItem } from '../../../chain/store/clean-store.ts'
+import {
+  type CollectionRoot,
+  collectionPartKeyPrefix,
+  decodeCollectionRoot,
+  isReservedKey,
+  MEMBER_KEY_TYPE_TAGS,
+  MEMBER_NAME_HASH_BYTES,
+} from '../../../protocol/collections.ts'
+import { asKey, type Key } from '../../../protocol/ids.ts'
+import { iterateListItems } from '../../../protocol/list-layout.ts'
+import { PackedCollectionMembers } from '../../../protocol/packed-members.ts'
+import { rangesContainSlot, type SlotRange, slotOfKey } from '../../../protocol/slots.ts'
+import { iterateSortedSetMembers } from '../../../protocol/sorted-set-layout.ts'
+import type { UncountedSnapshot } from '../../../storage/durable-store.ts'
+import { buildCollectionHeaderItem, buildCollectionMemberItem } from './format.ts'
+
+type Member = readonly [name: string, value: Uint8Array]
+
+/**
+ * Yields the items of the backup in key order. It yields null for a key that it leaves out, so that the
+ * caller can pause among many such keys.
+ *
+ * @param slots - the chain's own. A move may have copied keys of other slots here, or left them behind.
+ * @throws {DamagedRowError} if a row is damaged or missing. A missing row shows only after the last item.
+ */
+export function* itemsToBackUp(
+  snapshot: UncountedSnapshot,
+  slots: readonly SlotRange[],
+): Generator<StoredItem | null, void> {
+  for (const item of snapshot.items()) {
+    if (item === null || isReservedKey(item.key) || !rangesContainSlot(slots, slotOfKey(item.key))) {
+      yield null
+      continue
+    }
+    const root = decodeCollectionRoot(item.value)
+    if (root === null) yield item
+    else {
+      yield buildCollectionHeaderItem(item, root)
+      for (const member of membersOf(snapshot, item.key, root))
+        yield member && buildCollectionMemberItem(...member)
+    }
+  }
+}
+
+function* membersOf(
+  snapshot: UncountedSnapshot,
+  key: Key,
+  root: CollectionRoot,
+): Generator<Member | null, void> {
+  const { type, body, counts } = root
+  const parts = collectionPartKeyPrefix(key, root.born)
+  const part = (suffix: string) => snapshot.get(asKey(parts + suffix))?.value ?? null
+  if (type === 'list') for (const item of iterateListItems(root, part)) yield ['', item]
+  else if (type === 'zset')
+    for (const { name, score } of iterateSortedSetMembers(root, part))
+      yield [name, Buffer.from(String(score))]
+  else if (body !== undefined) {
+    const packed = new PackedCollectionMembers(type, body, counts[0] ?? 0)
+    for (let i = 0; i < packed.size; i++) {
+      const { name, value } = packed.at(i)
+      yield [name, value]
+    }
+  } else {
+    const prefix = asKey(parts + MEMBER_KEY_TYPE_TAGS[type])
+    for (const item of snapshot.items(prefix))
+      yield item && [item.key.slice(prefix.length + MEMBER_NAME_HASH_BYTES), item.value]
+  }
+}

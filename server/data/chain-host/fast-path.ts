@@ -1,0 +1,46 @@
+import { readAtOnce, runAtOnce } from '../../../chain/extensions/fast-path/clean-reads.ts'
+import type { ProgramStoreView } from '../../../chain/extensions/programs/programs.ts'
+import { versionAtCommitPoint } from '../../../chain/extensions/slots/version-clock.ts'
+import type { Replica } from '../../../chain/state.ts'
+import type { VersionedValue } from '../../../protocol/commands.ts'
+import type { Key, Seq } from '../../../protocol/ids.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import type { FastReadPath } from '../hosting/replica-host.ts'
+
+/**
+ * Connects the listeners to the fast path of a chain's replica. A read here has no effect that needs a flush.
+ */
+export class ChainFastPath implements FastReadPath {
+  /** Whether a read was answered since the host last reset this flag. The server must then keep its lease. */
+  hasReaders = false
+  readonly #replica: Replica
+  readonly #keyCounters: ClusterView['keyCounters']
+
+  constructor(replica: Replica, { keyCounters }: ClusterView) {
+    this.#replica = replica
+    this.#keyCounters = keyCounters
+  }
+
+  get version(): Seq {
+    return versionAtCommitPoint(this.#replica)
+  }
+
+  read(key: Key): VersionedValue | null | undefined {
+    const found = readAtOnce(this.#replica, key)
+    if (found === undefined) return found
+    this.hasReaders = true
+    if (this.#keyCounters.size > 0) this.#count([key])
+    return found
+  }
+
+  run(keys: readonly Key[], run: (view: ProgramStoreView) => boolean): boolean {
+    if (!runAtOnce(this.#replica, keys, run)) return false
+    this.hasReaders = true
+    if (this.#keyCounters.size > 0) this.#count(keys)
+    return true
+  }
+
+  #count(keys: readonly Key[]): void {
+    for (const count of this.#keyCounters) count(keys)
+  }
+}

@@ -1,0 +1,157 @@
+import type { ReplicaEvent } from '../../../chain/events.ts'
+import { createReplica } from '../../../chain/extensions/create-replica.ts'
+import type { ListenEvent } from '../../../chain/extensions/early-answers/listeners.ts'
+import { isHeadWithKeyExpiringSoon } from '../../../chain/extensions/expiry/expiry.ts'
+import { countOwnedKeys, newestSlotHandover } from '../../../chain/extensions/slots/slot-owner.ts'
+import { isReplicaIdle, replicaStatus } from '../../../chain/extensions/status/replica-status.ts'
+import { queuedWriteCount } from '../../../chain/extensions/waiting-requests.ts'
+import { orIfDamaged } from '../../../chain/recovery/damage.ts'
+import { downstreamBytesInFlight, endOfSnapshotPause } from '../../../chain/recovery/snapshot-pace.ts'
+import type { Replica } from '../../../chain/state.ts'
+import { isServingHead } from '../../../chain/state.ts'
+import { step } from '../../../chain/step.ts'
+import { newestVersionOfKey } from '../../../chain/write-path.ts'
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import type { EarlyAnswer } from '../../../protocol/client-messages.ts'
+import type { Key, Millis, Seq, ServerId } from '../../../protocol/ids.ts'
+import type { ReplicaStatus } from '../../../protocol/status.ts'
+import type { TimerHandle } from '../../../protocol/timers.ts'
+import type { ReplicaHostOptions } from '../hosting/host-options.ts'
+import type { ReplicaHost } from '../hosting/replica-host.ts'
+import { ChainFastPath } from './fast-path.ts'
+import { type ChainHostEvent, ChainOutboxHost } from './outbox-host.ts'
+import { ReconfigurationLogger } from './reconfigurations.ts'
+
+/** Runs a replica of a chain in a data server (`--replication craq`, `chain`). The protocol is in chain/. */
+export class ChainHost extends ChainOutboxHost {
+  readonly replica: Replica
+  readonly fastPath: ChainFastPath | undefined
+  readonly #reconfigurations: ReconfigurationLogger
+  /** The last seq and the configuration at the last tick, to detect whether the replica is idle. */
+  #ticked: { readonly last: Seq; readonly config: ChainConfig | null } | null = null
+  #wasIdle = false
+  /** The time until which the last flush has held the log, or null. */
+  #heldUntilMs: Millis | null = null
+  #alarm: { readonly atMs: Millis; readonly timer: TimerHandle } | null = null
+
+  constructor(options: ReplicaHostOptions & { readonly tailReadsOnly?: boolean }) {
+    super(options)
+    this.replica = createReplica(options)
+    const {
+      view,
+      options: { hasFastPath = true },
+    } = options.server
+    this.fastPath = hasFastPath ? new ChainFastPath(this.replica, view) : undefined
+    this.#reconfigurations = new ReconfigurationLogger(options.self, options.server.environment.logger)
+  }
+
+  protected run(event: ChainHostEvent): void {
+    if (event.type === 'tick') {
+      this.#wasIdle = this.#isUnchanged && !isHeadWithKeyExpiringSoon(this.replica)
+      this.#ticked = { last: this.replica.log.last, config: this.replica.config }
+      this.#reconfigurations.tick(this.replica.nowMs)
+    } else if (event.type === 'config') this.#reconfigurations.heardWhy(event.config, event.reason ?? null)
+    this.stepCore(event)
+  }
+
+  protected stepCore(event: ReplicaEvent): void {
+    step(this.replica, event, this)
+  }
+
+  override flush(): void {
+    if (this.fastPath?.hasReaders) {
+      this.fastPath.hasReaders = false
+      this.noteReader()
+    }
+    this.#heldUntilMs = null
+    // Mutant: log-stays-held
+    this.server.log.release(this.chain)
+    super.flush()
+    this.#setAlarm()
+    this.#noteOnWay()
+    if (this.config !== null) this.#reconfigurations.look(this.replica)
+  }
+
+  listen(event: ListenEvent): void {
+    this.stepCore(event)
+  }
+
+  answerEarly(client: string, answer: EarlyAnswer): void {
+    const { outgoing } = this.server
+    if (!outgoing.isFull(client)) outgoing.toClient(client, answer)
+  }
+
+  holdLog(untilMs: Millis): void {
+    this.#heldUntilMs = untilMs
+    this.server.log.hold(this.chain)
+  }
+
+  /** Makes sure that the replica is flushed when the hold on its log or a pause of its snapshot ends. */
+  #setAlarm(): void {
+    const atMs = this.#heldUntilMs ?? endOfSnapshotPause(this.replica)
+    // The time shifts a little with each flush. A timer cannot be more precise than 1 ms, so keep it then.
+    if (atMs !== null && this.#alarm !== null && Math.abs(atMs - this.#alarm.atMs) < 1) return
+    this.#alarm?.timer.cancel()
+    this.#alarm = null
+    if (atMs === null) return
+    const timer = this.server.environment.timers.after(Math.round(atMs - this.replica.nowMs), () => {
+      this.#alarm = null
+      if (this.server.replicas.atPresentTime(this.chain) === this) this.touch()
+    })
+    this.#alarm = { atMs, timer }
+  }
+
+  maySend(to: ServerId): boolean {
+    this.#noteOnWay()
+    return this.server.sendQuotas.maySend(this.chain, to)
+  }
+
+  #noteOnWay(): void {
+    const { downstream } = this.replica
+    const bytes = downstream === null ? 0 : downstreamBytesInFlight(downstream)
+    this.server.sendQuotas.note(this.chain, downstream?.server ?? null, bytes)
+  }
+
+  get config(): ChainConfig | null {
+    return this.replica.config
+  }
+
+  get status(): ReplicaStatus {
+    return replicaStatus(this.replica)
+  }
+
+  override get keyCount(): number | null {
+    return orIfDamaged(() => countOwnedKeys(this.replica), null)
+  }
+
+  get isHandingOver(): boolean {
+    return orIfDamaged(() => newestSlotHandover(this.replica) !== null, true)
+  }
+
+  get delegationCount(): number {
+    return this.replica.delegations.count
+  }
+
+  get configurationCount(): number {
+    return this.#reconfigurations.count
+  }
+
+  get isIdle(): boolean {
+    return this.#wasIdle && this.#isUnchanged
+  }
+
+  get #isUnchanged(): boolean {
+    const { log, config } = this.replica
+    return this.#ticked?.last === log.last && this.#ticked.config === config && isReplicaIdle(this.replica)
+  }
+
+  newestSize(key: Key): number | null {
+    const { replica } = this
+    if (!isServingHead(replica) || queuedWriteCount(replica) > 0 || replica.damage !== null) return null
+    return orIfDamaged(() => newestVersionOfKey(replica, key)?.value.length ?? -1, null)
+  }
+}
+
+/** Returns a host's replica, for the simulator and tests. Returns null unless the host is a `ChainHost`. */
+export const getChainReplica = (host: ReplicaHost | null): Replica | null =>
+  host instanceof ChainHost ? host.replica : null

@@ -1,0 +1,286 @@
+import { trimLogToBytes } from '../../../chain/commit.ts'
+import type {
+  CacheDelegationHolder,
+  LogReadEvent,
+  ReplicaEvent,
+  ReplicaOutbox,
+  ResumedRequestEvent,
+  WriteAheadLogRecord,
+} from '../../../chain/events.ts'
+import type { EndedRecall } from '../../../chain/extensions/client-caches/cache-events.ts'
+import type { ScrubConditions } from '../../../chain/extensions/scrub/scrub-state.ts'
+import { hasCorruptLog } from '../../../chain/recovery/decode-failures.ts'
+import {
+  buildCheckpointRecords,
+  discardDamagedData,
+  restoreReplica,
+} from '../../../chain/recovery/restore.ts'
+import { isHead, type Replica } from '../../../chain/state.ts'
+import type { CrossChainRecipient } from '../../../protocol/chain-config.ts'
+import { findMember, servingMembers } from '../../../protocol/chain-config.ts'
+import type { ChainMessage } from '../../../protocol/chain-messages.ts'
+import type { ReplicaReport } from '../../../protocol/cluster.ts'
+import { CodecError } from '../../../protocol/codec/fields.ts'
+import type { Entry } from '../../../protocol/entry.ts'
+import {
+  asEpoch,
+  type ChainId,
+  type Epoch,
+  type Key,
+  type LogPosition,
+  NO_SEQ,
+  type RequestId,
+  type RowId,
+  type Seq,
+} from '../../../protocol/ids.ts'
+import type { SetAsideCause } from '../../../storage/damage-files.ts'
+import { BaseHost, type MessageCodec, type ProtocolEvent } from '../hosting/base-host.ts'
+import type { ReplicaHostOptions } from '../hosting/host-options.ts'
+import type { ReplicaHost } from '../hosting/replica-host.ts'
+
+/** The events that only a replica from chain/ handles. */
+type OwnEvent = ResumedRequestEvent | LogReadEvent | Extract<ReplicaEvent, { type: 'damaged-row' }>
+export type ChainHostEvent = ProtocolEvent<ChainMessage> | OwnEvent
+
+/** The servers' codec already knows the chain's messages, so they need no wrapping. */
+const CHAIN_MESSAGES: MessageCodec<ChainMessage> = {
+  pack: (message) => message,
+  unpack: (message) => {
+    if (message.type === 'encoded') throw new CodecError('a chain has no encoded messages')
+    return message
+  },
+}
+
+/**
+ * Implements the `ReplicaOutbox` of a `Replica` from chain/: it passes each effect directly to the part of the
+ * server that performs it. Primary/backup uses it too, because it is built from the same code.
+ */
+export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> implements ReplicaOutbox {
+  abstract readonly replica: Replica
+  /** Whether this iteration has had a reader that needs the server's lease, and one that wants to cache. */
+  #needsLease = false
+  #isCaching = false
+  #isDiscarding = false
+  #awaitsStore = false
+
+  constructor(options: ReplicaHostOptions) {
+    super(options, CHAIN_MESSAGES)
+  }
+
+  override step(event: ChainHostEvent): void {
+    if (needsLease(event, this.replica)) this.noteReader()
+    if (event.type === 'message' && event.message.type === 'snapshot-page')
+      for (const { key, value } of event.message.items) this.server.space.spend(key.length + value.length)
+    if (asksForDelegation(event) && isHead(this.replica)) this.#isCaching = true
+    super.step(event)
+    if (event.type !== 'tick') return
+    if (this.replica.damage !== null || this.replica.damagedRows.size > 0) this.#discardIfReplaced()
+  }
+
+  onDamagedRow(row: RowId, reason: string): void {
+    const { damagedRows } = this.replica
+    if (damagedRows.has(row)) return
+    this.run({ type: 'damaged-row', row, reason })
+    // Every flush may meet the same row, such as a record of a slot move. So only a new mark causes a flush.
+    if (damagedRows.has(row)) this.touch()
+  }
+
+  /**
+   * Deletes damaged data that will not be rebuilt, because other servers have brought the chain to full
+   * strength. Otherwise the mark would stay for ever.
+   */
+  #discardIfReplaced(): void {
+    const { replica, server } = this
+    const isReplaced = () => {
+      const wanted = Math.max(2, server.environment.savedState?.options?.replicationFactor ?? Infinity)
+      const { members = [], joining = null, epoch = 0 } = this.config ?? {}
+      // A configuration from the disk may be older than this replica's last time as a member.
+      if (epoch <= this.store.meta.memberEpoch) return false
+      const areOthers = members.every((member) => member.serving && member.server !== server.id)
+      return areOthers && joining === null && members.length >= wanted
+    }
+    if (this.#isDiscarding || !isReplaced()) return
+    if (replica.damage === null) return this.reportDamage('a row is damaged, and only members repair rows')
+    this.#isDiscarding = true
+    discardDamagedData(replica, this)
+    this.store
+      .flush()
+      .then(
+        () => {
+          this.#isDiscarding = false
+          if (!isReplaced() || replica.incoming !== null || replica.log.last > 0) return
+          replica.damage = null
+          server.damage.forget(this.chain)
+        },
+        (error) => server.failStorage(error),
+      )
+      .catch(server.environment.onBug)
+  }
+
+  /** Makes the next flush tell the server that it needs its lease. */
+  protected noteReader(): void {
+    this.#needsLease = true
+  }
+
+  override flush(): void {
+    if (this.#needsLease) this.server.options.onReader?.(this.#isCaching)
+    this.#needsLease = false
+    this.#isCaching = false
+    super.flush()
+  }
+
+  get held(): ReplicaHost['held'] {
+    const held = describeStoredData(this.replica)
+    const mayLackWrites = held?.damage !== undefined && this.server.damage.hasLostFiles(this.chain)
+    return mayLackWrites ? { ...held, mayLackWrites } : held
+  }
+
+  get writesOrdered(): number {
+    return this.replica.counters.writes
+  }
+
+  get loggedBytes(): number {
+    const { addedBytes, dirtyBytes } = this.replica.log
+    return addedBytes - dirtyBytes
+  }
+
+  get uncommittedBytes(): number {
+    return this.replica.log.dirtyBytes
+  }
+
+  *uncommittedEntries(): Generator<Entry, void> {
+    const { log } = this.replica
+    // The entries after an unreadable one may build on its writes.
+    const upTo = Math.min(log.last, (this.held?.unreadable ?? Infinity) - 1)
+    for (const entries of log.batchesAfter(log.commit.seq, upTo)) yield* entries
+  }
+
+  retain(bytesMax: number): void {
+    trimLogToBytes(this.replica, bytesMax)
+  }
+
+  restore(records: readonly WriteAheadLogRecord[]): void {
+    restoreReplica(this.replica, records, this)
+    this.server.environment.retainedLog?.onRestored(this.chain, this.replica.log.lastPosition)
+  }
+
+  readLog(range: { readonly after: Seq; readonly upTo: Seq }): void {
+    const { environment, replicas } = this.server
+    environment.retainedLog
+      ?.read(this.chain, range)
+      .then((batches) => {
+        if (replicas.atPresentTime(this.chain) === this) this.step({ type: 'log-read', batches })
+      })
+      .catch(environment.onBug)
+  }
+
+  restate(): readonly WriteAheadLogRecord[] | null {
+    return buildCheckpointRecords(this.replica)
+  }
+
+  tellChain(chain: ChainId, to: CrossChainRecipient, message: ChainMessage): void {
+    this.server.peers.tellChain(chain, to, message)
+  }
+
+  setStoreAside(cause: SetAsideCause, entries?: readonly Entry[]): boolean {
+    return this.server.damage.setAside(this.chain, cause, entries)
+  }
+
+  /**
+   * A replica checks only its own rows while its chain goes on without it. It does not while the chain is
+   * down, because it would forget the rows in which the members were tied, and no other member may know them.
+   */
+  get scrubsItself(): boolean {
+    const { config, self } = this.replica
+    return config === null || findMember(config, self) !== null || servingMembers(config).length === 0
+  }
+
+  get scrubConditions(): ScrubConditions {
+    return this.server.scrubs
+  }
+
+  reportDamage(reason: string): void {
+    this.server.damage.report(this.chain, reason)
+  }
+
+  reportRepair(): void {
+    this.server.damage.onRepaired(this.chain)
+  }
+
+  /**
+   * One batch is being written and the next one is filled, so a second batch that waits shows a slow disk.
+   */
+  isStoreBehind(): boolean {
+    this.#awaitsStore = this.store.waitingBatchCount > 1 || this.server.space.mustPause
+    return this.#awaitsStore
+  }
+
+  override onStoreFlushed(applied: LogPosition, memberEpoch: Epoch): void {
+    super.onStoreFlushed(applied, memberEpoch)
+    if (this.#awaitsStore) this.touch()
+  }
+
+  reportRow(row: RowId, state: 'damaged' | 'repaired' | 'replaced'): void {
+    this.server.damage.onRow(this.chain, row, state)
+    this.store.flush().catch((error) => this.server.failStorage(error))
+  }
+
+  isSynced(): boolean {
+    return this.server.durability.policy === 'sync'
+  }
+
+  defer(event: ResumedRequestEvent): void {
+    this.later(event.request, () => this.step(event))
+  }
+
+  recall(holder: CacheDelegationHolder, key: Key): void {
+    this.server.delegations.recall(holder, this.chain, key)
+  }
+
+  onRecallEnded(recall: EndedRecall): void {
+    this.server.delegations.onRecallEnded(recall)
+  }
+
+  onWriteHeld(request: RequestId): void {
+    this.server.native.onHeld(request)
+  }
+
+  report(report: ReplicaReport): void {
+    this.server.options.onReport(this.chain, report)
+  }
+}
+
+const asksForDelegation = (event: ChainHostEvent): boolean =>
+  event.type === 'read'
+    ? event.holder !== undefined
+    : event.type === 'changes' && event.sender?.mayDelegate === true
+
+/** Whether an event shows that the replica has a reader, for whom the server must keep its lease. */
+function needsLease(event: ChainHostEvent, replica: Replica): boolean {
+  if (event.type === 'read') return event.options.consistency.type !== 'eventual'
+  if (event.type === 'message')
+    return event.message.type === 'version-query' || event.message.type === 'slots-query'
+  return event.type === 'changes' || (event.type === 'tick' && replica.changefeed.waiting.count > 0)
+}
+
+/**
+ * Describes the replica's data on disk. The server puts this into its registration, so that the manager can
+ * restart the chain from it. Returns null if the replica is empty and never served, or if its snapshot is
+ * incomplete.
+ */
+export function describeStoredData(replica: Replica): ReplicaHost['held'] {
+  const { store, log, incoming, damage, servedAs } = replica
+  // A chain that was never written has no entry, but must also be able to restart after a power cut. And a
+  // power cut may cost a new member the record of its membership, but none of the entries that it confirmed.
+  const epoch = asEpoch(Math.max(store.meta.memberEpoch, log.lastPosition.epoch))
+  if (epoch === 0 || incoming !== null) return null
+  return {
+    epoch,
+    last: log.last,
+    lastEpoch: log.lastPosition.epoch,
+    commit: log.commit.seq,
+    ...(hasCorruptLog(replica) && { unreadable: replica.decodeFailure?.seq ?? NO_SEQ }),
+    ...(damage !== null && { damage }),
+    ...(servedAs !== null && { servedAs }),
+  }
+}

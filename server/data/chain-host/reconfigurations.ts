@@ -1,0 +1,137 @@
+/**
+ * Logs one line at the head for each new configuration of a chain: which servers left and joined, why, and
+ * for how long no write committed. The line is written when the first write of the new epoch has committed,
+ * or after `QUIET_MS` without a write.
+ */
+import { chainConfigSummary } from '../../../chain/configuration.ts'
+import type { Replica } from '../../../chain/state.ts'
+import { type ChainConfig, headOf } from '../../../protocol/chain-config.ts'
+import { type Epoch, NO_SEQ, type Seq, type ServerId } from '../../../protocol/ids.ts'
+import type { Logger } from '../../../runtime/logger.ts'
+
+/**
+ * A configuration change is logged together with how long writes were stalled. If no write commits within
+ * this time, it is logged without that duration.
+ */
+const QUIET_MS = 5000
+
+export class ReconfigurationLogger {
+  /** How many configurations the replica has adopted. */
+  count = 0
+  readonly #self: ServerId
+  readonly #logger: Logger
+  #config: ChainConfig | null = null
+  #commit: Seq = NO_SEQ
+  /** When the last entry committed, or null if none has since the process started. */
+  #committedMs: number | null = null
+  /** Since when entries have been waiting without any commit, or null if no entry waits. */
+  #waitingSinceMs: number | null = null
+  /** The configuration change that has not been logged yet. */
+  #open: {
+    readonly before: ChainConfig | null
+    readonly config: ChainConfig
+    readonly sinceMs: number
+  } | null = null
+  #why: { readonly epoch: Epoch; readonly reason: string } | null = null
+
+  constructor(self: ServerId, logger: Logger) {
+    this.#self = self
+    this.#logger = logger
+  }
+
+  /** Remembers why a configuration was written. The reason comes from its znode at the coordinators. */
+  heardWhy({ epoch }: ChainConfig, reason: string | null): void {
+    if (reason !== null) this.#why = { epoch, reason }
+  }
+
+  /** Updates the measurements after an iteration in which the replica handled events. */
+  look(replica: Replica): void {
+    const { config, log, nowMs } = replica
+    if (config !== null && config.epoch > (this.#config?.epoch ?? 0)) this.#adopted(config, nowMs)
+    const { seq } = log.commit
+    if (seq !== this.#commit) {
+      this.#close(nowMs)
+      this.#commit = seq
+      this.#committedMs = nowMs
+      this.#waitingSinceMs = log.last > seq ? nowMs : null
+    } else if (this.#waitingSinceMs === null && log.last > seq) this.#waitingSinceMs = nowMs
+  }
+
+  #adopted(config: ChainConfig, nowMs: number): void {
+    this.#close(null)
+    if (headOf(config)?.server === this.#self) this.#open = { before: this.#config, config, sinceMs: nowMs }
+    this.#config = config
+    this.count++
+  }
+
+  tick(nowMs: number): void {
+    if (this.#open !== null && nowMs - this.#open.sinceMs > QUIET_MS) this.#close(null)
+  }
+
+  /**
+   * Logs the pending change. @param committedMs - when the first write of the epoch committed, or null if
+   * none did.
+   */
+  #close(committedMs: number | null): void {
+    if (this.#open === null) return
+    const { before, config } = this.#open
+    this.#open = null
+    const why = this.#why?.epoch === config.epoch ? this.#why.reason : null
+    const stillMs =
+      committedMs === null || this.#committedMs === null ? null : Math.round(committedMs - this.#committedMs)
+    const waitedMs =
+      committedMs === null || this.#waitingSinceMs === null
+        ? null
+        : Math.round(committedMs - this.#waitingSinceMs)
+    const { left, joined } = difference(before, config)
+    this.#logger.info(
+      {
+        event: 'reconfiguration',
+        chain: config.chain,
+        epoch: config.epoch,
+        before: before === null ? null : chainConfigSummary(before),
+        after: chainConfigSummary(config),
+        left,
+        joined,
+        why,
+        writesStoodStillMs: stillMs,
+        oldestWriteWaitedMs: waitedMs,
+      },
+      storyOf({ before, config, left, joined, why, stillMs, waitedMs, committed: committedMs !== null }),
+    )
+  }
+}
+
+function difference(before: ChainConfig | null, { members }: ChainConfig) {
+  const names = members.map(({ server }) => server)
+  const earlier = before?.members.map(({ server }) => server) ?? []
+  return {
+    left: earlier.filter((server) => !names.includes(server)),
+    joined: before === null ? [] : names.filter((server) => !earlier.includes(server)),
+  }
+}
+
+function storyOf(told: {
+  readonly before: ChainConfig | null
+  readonly config: ChainConfig
+  readonly left: readonly ServerId[]
+  readonly joined: readonly ServerId[]
+  readonly why: string | null
+  readonly stillMs: number | null
+  readonly waitedMs: number | null
+  readonly committed: boolean
+}): string {
+  const { before, config, left, joined, why, stillMs, waitedMs, committed } = told
+  const parts = [
+    before === null
+      ? `is ${chainConfigSummary(config)}`
+      : `was ${chainConfigSummary(before)}, is ${chainConfigSummary(config)}`,
+    ...(left.length > 0 ? [`left: ${left.join(', ')}`] : []),
+    ...(joined.length > 0 ? [`joined: ${joined.join(', ')}`] : []),
+    ...(why === null ? [] : [`because ${why}`]),
+    ...(stillMs === null ? [] : [`no write was committed for ${stillMs} ms`]),
+    ...(waitedMs === null ? [] : [`the oldest that was under way waited ${waitedMs} ms`]),
+    ...(committed ? [] : ['no write was committed in it so far']),
+  ]
+  return `${config.chain}, epoch ${config.epoch}: ${parts.join('; ')}`
+}

@@ -1,0 +1,106 @@
+/**
+ * The server's part in client caches. A delegation lets a client answer reads of a key or a prefix by itself.
+ * Only the replicas know which keys are delegated to which clients.
+ */
+
+import type { CacheDelegationHolder } from '../../../chain/events.ts'
+import type { EndedRecall } from '../../../chain/extensions/client-caches/cache-events.ts'
+import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
+import { mayCachePrefix, type Principal } from '../../../protocol/access.ts'
+import type { ClientToServerMessage } from '../../../protocol/client-messages.ts'
+import type { CacheRefusal } from '../../../protocol/commands.ts'
+import type { ChainId, Key } from '../../../protocol/ids.ts'
+import { supportsFeature } from '../../../protocol/replication.ts'
+import type { ServerContext } from '../context.ts'
+import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
+import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
+import { SlowHolders } from './slow-holders.ts'
+
+const END_POLL_MS = 10
+
+export interface DataServerForDelegations extends ServerContext {
+  readonly outgoing: Pick<OutgoingMessageBatcher, 'toClient'>
+  readonly replicas: Pick<HostedReplicas, 'get' | 'values'>
+}
+
+export class CacheDelegationRelay {
+  readonly #server: DataServerForDelegations
+  readonly #slowHolders: SlowHolders
+  /** The longest time for which a client may answer reads of a key from its cache. */
+  readonly longestMs: number
+  #isEnding = false
+
+  constructor(server: DataServerForDelegations) {
+    this.#server = server
+    this.longestMs = server.options.limits?.delegationMs ?? CHAIN_LIMITS.delegationMs
+    this.#slowHolders = new SlowHolders({
+      delegationMs: this.longestMs,
+      nowMs: () => server.environment.clock.nowMs(),
+      onPause: (user) =>
+        server.environment.logger.warn(
+          { user },
+          'the caches of a user keep writes waiting: its new connections may not cache for a minute',
+        ),
+    })
+  }
+
+  /**
+   * Whether any client may still answer reads from its cache, with a permission (a delegation) from this
+   * server.
+   */
+  get mayExist(): boolean {
+    return [...this.#server.replicas.values()].some(({ delegationCount = 0 }) => delegationCount > 0)
+  }
+
+  /** Grants no more delegations, and resolves when all have expired. That takes at most `longestMs`. */
+  async end(): Promise<void> {
+    this.#isEnding = true
+    const { timers } = this.#server.environment
+    while (this.mayExist) await new Promise<void>((resolve) => timers.after(END_POLL_MS, resolve))
+  }
+
+  /** The users whose new connections may not cache now, because they have kept writes waiting. */
+  get pausedUsers(): string[] {
+    return this.#slowHolders.pausedUsers
+  }
+
+  /** Whether this server grants delegations at all. */
+  get areOffered(): boolean {
+    return !this.#isEnding && supportsFeature(this.#server.options.protocol, 'delegations')
+  }
+
+  /**
+   * Returns why a client may not get a delegation of these keys or prefixes, or null if it may. A write must
+   * wait for such a client, so the right to read is not enough.
+   */
+  refusalOf(client: string, principal: Principal, prefixes: readonly Key[]): CacheRefusal | null {
+    if (!prefixes.every((prefix) => mayCachePrefix(principal, prefix))) return 'no-grant'
+    return this.#slowHolders.refusalOf(principal, client)
+  }
+
+  /** Whether a message may return the delegations that were granted under this client's name. */
+  mayReturn(client: string, principal: Principal): boolean {
+    return principal.member || !this.#slowHolders.isOfOtherUser(principal, client)
+  }
+
+  /**
+   * Asks a client to return a delegation. If the client has disconnected, the write waits until the
+   * delegation expires.
+   */
+  recall({ client, call }: CacheDelegationHolder, chain: ChainId, key: Key): void {
+    this.#server.outgoing.toClient(client, { type: 'recall', call, chain, key })
+  }
+
+  onRecallEnded(recall: EndedRecall): void {
+    this.#slowHolders.onRecallEnded(recall)
+  }
+
+  onReturned(
+    client: string,
+    { call, chain, key }: ClientToServerMessage & { type: 'returned' },
+    principal: Principal,
+  ): void {
+    if (this.mayReturn(client, principal))
+      this.#server.replicas.get(chain)?.step({ type: 'returned', key, holder: { client, call } })
+  }
+}

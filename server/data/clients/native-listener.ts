@@ -1,0 +1,438 @@
+/**
+ * Handles clients that use Catenary's own (native) protocol and not Redis's. It passes each request to the
+ * replica of its chain, and sends exactly one reply for each.
+ */
+
+import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
+import { type Principal, sessionOwnerName, whyAccessDenied } from '../../../protocol/access.ts'
+import type { ClientToServerMessage } from '../../../protocol/client-messages.ts'
+import { keysOfCommand } from '../../../protocol/command-keys.ts'
+import type {
+  ChangefeedCommand,
+  ChangefeedPage,
+  Failure,
+  ReadCommand,
+  ReadResult,
+  WriteCommand,
+  WriteResult,
+} from '../../../protocol/commands.ts'
+import { ERRORS } from '../../../protocol/errors.ts'
+import type { ChainId, Key, RequestId } from '../../../protocol/ids.ts'
+import { bytesOfCommand } from '../../../protocol/message-bytes.ts'
+import type { DataServerStatus } from '../../../protocol/status.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import type { ServerContext } from '../context.ts'
+import type { CurrentIteration } from '../current-iteration.ts'
+import type { HealthMonitor } from '../health/health-monitor.ts'
+import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
+import { chainNotHostedFailure } from '../hosting/hosted-replicas.ts'
+import type { ReplicaHost } from '../hosting/replica-host.ts'
+import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
+import type { WorkQueue } from '../scheduler.ts'
+import type { CacheDelegationRelay } from './delegations.ts'
+import {
+  isReadLatencyCategory,
+  ListenerLatenciesAndFailures,
+  latencyCategoryOfRead,
+  latencyCategoryOfWrite,
+  STRONG_GET,
+} from './listener-times.ts'
+import { PendingReplicaRequests, type UserAwaitingReply, uncertainWriteFailure } from './pending-calls.ts'
+
+/** Most waiting requests of one user. It is a quarter of a replica's limit, so that other users have room. */
+const USER_WAITS_MAX = CHAIN_LIMITS.waitingReadsMax / 4
+/** Most waiting requests of all clients, in the replicas and in the scheduler. */
+const WAITS_MAX = 16 * CHAIN_LIMITS.waitingReadsMax
+/**
+ * Large requests count more against a user's limit of waiting requests: as one, plus one for each
+ * `BYTES_WEIGHT` bytes.
+ */
+const BYTES_WEIGHT = CHAIN_LIMITS.dirtyBytesMax / CHAIN_LIMITS.waitingReadsMax
+const TOO_MUCH_WAITS: Failure = {
+  type: 'failure',
+  code: 'OVERLOADED',
+  message: 'too many of your requests wait at this server; try again later',
+}
+
+const TOO_MUCH_UNREAD: Failure = {
+  type: 'failure',
+  code: 'OVERLOADED',
+  message: 'too many replies are waiting for you; read them, then try again',
+}
+
+function waitingUser(principal: Principal, message: ClientToServerMessage): UserAwaitingReply {
+  const bytes = 'command' in message ? bytesOfCommand(message.command) : 0
+  if (message.type === 'write') return { principal, weight: 1 + bytes / BYTES_WEIGHT, refusal: MAY_HEAR }
+  // Check the user's permissions again before the reply is sent. A read, and especially a watch, may wait so
+  // long that the permission is revoked meanwhile.
+  return {
+    principal,
+    weight: 1 + Math.floor(bytes / BYTES_WEIGHT),
+    refusal: () => whyAccessDenied(principal, message),
+  }
+}
+
+/**
+ * If the command runs a program, such as a Lua script, attaches the sender's permissions to it. A script can
+ * use keys that its request does not list, and those can be checked only while it runs.
+ */
+const sentBy = <Command extends ReadCommand | WriteCommand>(
+  { grants }: Principal,
+  command: Command,
+): Command => (command.type === 'call' ? { senderGrants: grants, ...command } : command)
+
+/**
+ * A permission check that never refuses. It is used for the reply to a write, so the user learns the outcome
+ * even if the permission was revoked meanwhile.
+ */
+const MAY_HEAR = () => null
+
+/** Whether a request is of no use at a server that is cut off. A watch would miss the chain's changes there. */
+const needsOtherServers = (message: ClientToServerMessage): boolean =>
+  message.type === 'read' ? message.options.consistency.type === 'strong' : 'command' in message
+
+const askAnother = (reason: string): Failure => ({
+  type: 'failure',
+  code: 'NOT_SERVING',
+  message: `${reason}; ask another server`,
+})
+
+export interface DataServerForNativeListener extends ServerContext {
+  readonly view: ClusterView
+  readonly iteration: Pick<CurrentIteration, 'schedule'>
+  readonly outgoing: OutgoingMessageBatcher
+  readonly replicas: Pick<HostedReplicas, 'get'>
+  readonly health: Pick<HealthMonitor, 'cutOff'>
+  readonly delegations: CacheDelegationRelay
+  /** Returns the scheduler's queue for a client's work. */
+  readonly queueOf: (client: string) => WorkQueue
+  readonly status: () => DataServerStatus
+}
+
+export class NativeProtocolListener {
+  readonly times = new ListenerLatenciesAndFailures()
+  readonly mapHolders: ClusterMapSubscribers
+  readonly #pending = new PendingReplicaRequests()
+  /**
+   * The clients that have already received the cluster map as part of an error reply in this event loop
+   * iteration. Further error replies to them omit the map.
+   */
+  readonly #redirected = new Set<string>()
+  readonly #server: DataServerForNativeListener
+  #statusOfIteration: string | null = null
+
+  constructor(server: DataServerForNativeListener) {
+    this.#server = server
+    this.mapHolders = new ClusterMapSubscribers(server.view, server.outgoing, () =>
+      server.environment.clock.nowMs(),
+    )
+  }
+
+  get pendingCount(): number {
+    return this.#pending.count
+  }
+
+  /** Handles one request. @param principal - the authenticated sender. */
+  onMessage(client: string, message: ClientToServerMessage, principal: Principal): void {
+    const refusal = principal.member ? null : whyAccessDenied(principal, message)
+    if (refusal !== null) return this.#forbid(client, message.call, refusal)
+    if (message.type === 'returned') return this.#server.delegations.onReturned(client, message, principal)
+    if (message.type === 'listen') return this.#onListen(client, message, principal)
+    // This client does not read its replies, and its connection is being closed. Drop the rest of its batch.
+    if (this.#server.outgoing.refuses(client)) return
+    const { call } = message
+    const { cutOff } = this.#server.health
+    if (cutOff !== null && needsOtherServers(message)) return this.#fail(client, call, askAnother(cutOff))
+    if (message.type === 'read' && this.#answersAtOnce(client, message)) return
+    const user = principal.member ? null : waitingUser(principal, message)
+    const isOverShare = user !== null && this.#pending.weightOf(principal) >= USER_WAITS_MAX
+    if (isOverShare || this.#pending.count >= WAITS_MAX) return this.#fail(client, call, TOO_MUCH_WAITS)
+    switch (message.type) {
+      case 'read': {
+        if (this.#server.outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
+        const hosted = this.#hostOf(client, message)
+        if (hosted === null) return
+        const { options } = message
+        // `lastMove` is the number of the last slot move that the client knows. Set it to 0 if it is absent,
+        // so that the replica always checks whether the client's cluster map is current. A scan with an
+        // outdated map could miss keys.
+        const command =
+          message.command.type === 'scan'
+            ? { lastMove: 0, ...message.command }
+            : sentBy(principal, message.command)
+        const kind = latencyCategoryOfRead(command, options.consistency)
+        const request = this.#pending.add(client, call, kind, this.times.stamp, user)
+        const event = { type: 'read', request, command, options } as const
+        const delegates = message.delegate === true && this.#mayDelegate(client, user, keysOfCommand(command))
+        hosted.step(delegates ? { holder: { client, call }, ...event } : event)
+        return
+      }
+      case 'write': {
+        const hosted = this.#hostOf(client, message)
+        if (hosted === null) return
+        const [{ identity }, command] = [message, sentBy(principal, message.command)]
+        const request = this.#pending.add(
+          client,
+          call,
+          latencyCategoryOfWrite(command),
+          this.times.stamp,
+          user,
+        )
+        hosted.step({ type: 'write', request, owner: sessionOwnerName(principal), identity, command })
+        return
+      }
+      case 'changes': {
+        const hosted = this.#hostOf(client, message)
+        if (hosted === null) return
+        const request = this.#pending.add(client, call, 0, 0, user)
+        const { prefix, mirror } = message.command
+        const event = { type: 'changes', request, command: { lastMove: 0, ...message.command } } as const
+        if (mirror === undefined || !this.#server.delegations.mayReturn(client, principal))
+          return hosted.step(event)
+        hosted.step({ sender: { client, mayDelegate: this.#mayDelegate(client, user, [prefix]) }, ...event })
+        return
+      }
+      case 'map-request':
+        return this.mapHolders.answer(client, call)
+      case 'status-request':
+        return this.#server.outgoing.toClient(client, {
+          type: 'status-reply',
+          call,
+          json: this.#statusText(),
+        })
+      case 'ticket-request': {
+        const { ticketOf, ca } = this.#server.options
+        const json = JSON.stringify({ ...ticketOf?.(principal), ca: ca?.() ?? null })
+        return this.#server.outgoing.toClient(client, { type: 'status-reply', call, json })
+      }
+    }
+  }
+
+  /** Whether a request may get a delegation of these keys or prefixes. If not, its reply tells a user why. */
+  #mayDelegate(client: string, user: UserAwaitingReply | null, prefixes: readonly Key[]): boolean {
+    const { delegations } = this.#server
+    if (user === null || !delegations.areOffered) return delegations.areOffered
+    const refusal = delegations.refusalOf(client, user.principal, prefixes)
+    if (refusal !== null) user.cacheRefusal = refusal
+    return refusal === null
+  }
+
+  #onListen(client: string, message: ClientToServerMessage & { type: 'listen' }, principal: Principal): void {
+    const { call, chain, session, isOn } = message
+    const owner = sessionOwnerName(principal)
+    this.#server.replicas.get(chain)?.listen?.({ type: 'listen', session, owner, client, call, isOn })
+  }
+
+  /** Tries the fast path for a strong read of one key. @returns whether it was answered. */
+  #answersAtOnce(client: string, read: ClientToServerMessage & { type: 'read' }): boolean {
+    const { command, options, call } = read
+    if (command.type !== 'get' || command.keys.length !== 1) return false
+    if (options.consistency.type !== 'strong' || read.delegate === true) return false
+    const { replicas, outgoing } = this.#server
+    const fastPath = replicas.get(read.chain)?.fastPath
+    if (fastPath === undefined || outgoing.isFull(client)) return false
+    const found = fastPath.read(command.keys[0] as Key)
+    if (found === undefined) return false
+    this.times.answered(STRONG_GET, this.times.stamp)
+    const result = { type: 'values', values: [found], committed: true, at: fastPath.version } as const
+    outgoing.toClient(client, { type: 'read-reply', call, result })
+    return true
+  }
+
+  /** Returns the status as JSON. It is computed at most once per iteration, however many clients ask. */
+  #statusText(): string {
+    this.#statusOfIteration ??= JSON.stringify(this.#server.status())
+    return this.#statusOfIteration
+  }
+
+  /**
+   * Refuses the requests of a client of another cluster. The client has an outdated address, or this server
+   * has taken over that address.
+   */
+  refuseCluster(client: string, messages: readonly ClientToServerMessage[], cluster: string): void {
+    const message = `it belongs to cluster "${this.#server.view.map.clusterId}", but the client first connected to "${cluster}"`
+    for (const { call } of messages)
+      if (!this.#server.outgoing.refuses(client))
+        this.#fail(client, call, { type: 'failure', code: 'OTHER_CLUSTER', message })
+  }
+
+  /** Tells a user that the request is not allowed. */
+  #forbid(client: string, call: number, message: string): void {
+    if (!this.#server.outgoing.refuses(client))
+      this.#fail(client, call, { type: 'failure', code: 'FORBIDDEN', message })
+  }
+
+  /**
+   * Returns the replica that must handle a command. If there is none, it sends the client a failure and
+   * returns null.
+   */
+  #hostOf(
+    client: string,
+    {
+      call,
+      chain,
+      command,
+    }: { call: number; chain: ChainId; command: ReadCommand | WriteCommand | ChangefeedCommand },
+  ): ReplicaHost | null {
+    const { replicas, view } = this.#server
+    const hosted = replicas.get(chain) ?? null
+    const refusal = hosted === null ? chainNotHostedFailure(chain) : view.refusalOf(chain, command)
+    if (refusal === null) return hosted
+    this.#fail(client, call, refusal)
+    return null
+  }
+
+  later(request: RequestId, piece: () => void): void {
+    const pending = this.#pending.get(request)
+    if (pending === null) return
+    this.#server.queueOf(pending.client).add(() => {
+      if (this.isWanted(request)) piece()
+    })
+  }
+
+  /** Whether the client still waits for the reply to this request. */
+  isWanted(request: RequestId): boolean {
+    const pending = this.#pending.get(request)
+    return pending !== null && !this.#server.outgoing.refuses(pending.client)
+  }
+
+  reply(request: RequestId, given: WriteResult | ReadResult | ChangefeedPage | Failure): void {
+    const pending = this.#pending.take(request)
+    if (pending === null) return // the client has disconnected
+    const { client, call } = pending
+    const cacheRefusal = pending.user?.cacheRefusal
+    const result = cacheRefusal === undefined ? given : { cacheRefusal, ...given }
+    if (result.type === 'failure') return this.#fail(client, call, result)
+    const refusal = pending.user?.refusal() ?? null
+    if (refusal !== null) return this.#forbid(client, call, refusal)
+    // Do not measure the latency of a watch, because it depends on when the next change happens.
+    if (result.type === 'changes')
+      return this.#server.outgoing.toClient(client, { type: 'changes-reply', call, result })
+    this.times.answered(pending.kind, pending.stamp)
+    if (result.type === 'values' || result.type === 'page') {
+      // Check again whether too many replies are queued for this client. Many of its reads may have waited
+      // for the tail, and now be answered together.
+      if (this.#server.outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
+      this.#server.outgoing.toClient(client, { type: 'read-reply', call, result })
+    } else this.#server.outgoing.toClient(client, { type: 'write-reply', call, result })
+  }
+
+  /** Tells a client that the head holds its write. It does nothing for a request of another listener. */
+  onHeld(request: RequestId): void {
+    const pending = this.#pending.get(request)
+    if (pending !== null) this.#server.outgoing.toClient(pending.client, { type: 'held', call: pending.call })
+  }
+
+  /** Fails every request that waits in a replica. The writes among them may still be applied. */
+  failWaiting(reason: string): void {
+    for (const { request, kind } of this.#pending.list()) {
+      this.reply(request, isReadLatencyCategory(kind) ? askAnother(reason) : uncertainWriteFailure(reason))
+      this.#server.iteration.schedule()
+    }
+  }
+
+  /**
+   * Sends an error to a client. If the client must ask another server, the error includes the cluster map,
+   * but only once per client and event loop iteration.
+   */
+  #fail(client: string, call: number, failure: Failure): void {
+    // A slot move has just ended, but this server has the new configuration of only one of the two chains.
+    // Delay the redirect until it has both. Otherwise the client would come back here, or ask a chain that
+    // does not have the slots yet.
+    if (failure.code === 'WRONG_CHAIN' && this.#server.view.isBetweenMaps)
+      return this.#server.view.afterMove(() => this.#fail(client, call, failure))
+    this.times.failed(failure.code)
+    // `POSITION_LOST` means that a watch cannot continue from its position. That error also includes the
+    // cluster map, because the cause may be a slot move, and a client that knows the move can continue.
+    const needsMap = ERRORS[failure.code].retry === 'after-refresh' || failure.code === 'POSITION_LOST'
+    const redirects = needsMap && !this.#redirected.has(client)
+    if (redirects) this.#redirected.add(client)
+    const map = redirects ? this.#server.view.map : null
+    this.#server.outgoing.toClient(client, { type: 'failed', call, failure, map })
+  }
+
+  endIteration(): void {
+    if (this.#redirected.size > 0) this.#redirected.clear()
+    this.#statusOfIteration = null
+  }
+
+  /** Forgets a client that has disconnected. Its writes may still be applied. */
+  onClientDown(client: string): void {
+    this.#pending.forgetClient(client)
+    this.mapHolders.forget(client)
+    this.#server.outgoing.forgetClient(client)
+  }
+}
+
+/**
+ * Most clients that are remembered for updates of the cluster map. A limit is needed because over NATS the
+ * server may not notice that a client is gone. At the limit, the client with the oldest map request is
+ * forgotten.
+ */
+const CLIENTS_MAX = 10_000
+/** Most maps that are sent in one iteration, so that many clients do not block the event loop. */
+const MAPS_AT_ONCE_MAX = 200
+/** A client that waits for a silent server asks for the map every second. */
+const WAITING_MS = 2_000
+
+/**
+ * Remembers the clients that have requested the map, and sends it again when a server is added or changes its
+ * address. So even an idle client learns of new servers before the last server that it knows is stopped.
+ *
+ * A client that has asked lately may be waiting for a failover. It gets the map again as soon as a chain has
+ * another head or tail.
+ */
+export class ClusterMapSubscribers {
+  readonly #view: ClusterView
+  readonly #outgoing: Pick<OutgoingMessageBatcher, 'toClient'>
+  readonly #nowMs: () => number
+  /** When each client last asked, oldest first. */
+  readonly #clients = new Map<string, number>()
+  #endChanges = 0
+  /** Clients that have not been sent the newest map yet. */
+  #outdated = new Set<string>()
+
+  constructor(view: ClusterView, outgoing: Pick<OutgoingMessageBatcher, 'toClient'>, nowMs: () => number) {
+    this.#nowMs = nowMs
+    this.#view = view
+    this.#outgoing = outgoing
+  }
+
+  /** Answers a client's request for the map. */
+  answer(client: string, call: number): void {
+    this.forget(client)
+    this.#clients.set(client, this.#nowMs())
+    if (this.#clients.size > CLIENTS_MAX) this.forget(this.#clients.keys().next().value ?? client)
+    this.#send(client, call)
+  }
+
+  forget(client: string): void {
+    this.#clients.delete(client)
+    this.#outdated.delete(client)
+  }
+
+  onAddressesChanged(): void {
+    this.#outdated = new Set(this.#clients.keys())
+  }
+
+  /** Sends the new map to some of the clients that have an outdated one. @returns whether others are left. */
+  sendNews(): boolean {
+    if (this.#endChanges !== this.#view.endChanges) {
+      this.#endChanges = this.#view.endChanges
+      const sinceMs = this.#nowMs() - WAITING_MS
+      for (const [client, askedAtMs] of this.#clients) if (askedAtMs >= sinceMs) this.#outdated.add(client)
+    }
+    if (this.#outdated.size === 0) return false
+    let sent = 0
+    for (const client of this.#outdated) {
+      this.#outdated.delete(client)
+      this.#send(client, 0)
+      if (++sent === MAPS_AT_ONCE_MAX) break
+    }
+    return this.#outdated.size > 0
+  }
+
+  #send(client: string, call: number): void {
+    this.#outgoing.toClient(client, { type: 'map-reply', call, map: this.#view.map })
+  }
+}

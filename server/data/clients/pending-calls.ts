@@ -1,0 +1,109 @@
+import type { Principal } from '../../../protocol/access.ts'
+import type { CacheRefusal, Failure } from '../../../protocol/commands.ts'
+import { asRequestId, type RequestId } from '../../../protocol/ids.ts'
+import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
+import type { RequestLatencyCategory } from './listener-times.ts'
+
+/** A request that a replica will answer. */
+interface PendingCall {
+  readonly request: RequestId
+  readonly client: string
+  /** The number that the client gave the request. */
+  readonly call: number
+  /** The kind of the request, as `ListenerLatenciesAndFailures` counts it. */
+  readonly kind: RequestLatencyCategory
+  readonly stamp: number
+  readonly user: UserAwaitingReply | null
+}
+
+/** A user who waits for an answer. */
+export interface UserAwaitingReply {
+  readonly principal: Principal
+  /**
+   * How much this request counts against the user's limit of waiting requests. A small request counts as
+   * about 1, and a large one as more.
+   */
+  readonly weight: number
+  /** Returns why the user may no longer receive the reply, or null if the user may. */
+  refusal(): string | null
+  /** Why the user gets no delegation with the reply, if the request has asked for one. */
+  cacheRefusal?: CacheRefusal
+}
+
+/** The answer to a write that a replica has taken, if nobody waits for its outcome any longer. */
+export const uncertainWriteFailure = (reason: string): Failure => ({
+  type: 'failure',
+  code: 'CONNECTION_LOST',
+  message: `${reason}; the write may have happened`,
+})
+
+const RING_SIZE = 4096
+
+/**
+ * The requests that wait for a replica's reply. Nearly all finish in the order in which they began, so a ring
+ * buffer holds most of them. Using a `Map` instead would make a read a tenth slower.
+ */
+export class PendingReplicaRequests {
+  readonly #ring: (PendingCall | null)[] = new Array<PendingCall | null>(RING_SIZE).fill(null)
+  /** The requests that are not in the ring buffer, because an older request still occupied their position. */
+  readonly #others = new ShortLivedEntryMap<RequestId, PendingCall>()
+  readonly #users = new ShortLivedEntryMap<Principal, number>()
+  #requests = 0
+  #count = 0
+
+  get count(): number {
+    return this.#count
+  }
+
+  /** Returns the total weight of a user's waiting requests, over all connections. */
+  weightOf(principal: Principal): number {
+    return this.#users.get(principal) ?? 0
+  }
+
+  add(
+    client: string,
+    call: number,
+    kind: RequestLatencyCategory = 0,
+    stamp = 0,
+    user: UserAwaitingReply | null = null,
+  ): RequestId {
+    const request = asRequestId(++this.#requests)
+    const index = request % RING_SIZE
+    this.#count++
+    if (user !== null) this.#users.set(user.principal, this.weightOf(user.principal) + user.weight)
+    if (this.#ring[index] === null) this.#ring[index] = { request, client, call, kind, stamp, user }
+    else this.#others.set(request, { request, client, call, kind, stamp, user })
+    return request
+  }
+
+  /** Returns a pending request, or null if its client has disconnected. */
+  get(request: RequestId): PendingCall | null {
+    const pending = this.#ring[request % RING_SIZE] ?? null
+    return pending?.request === request ? pending : (this.#others.get(request) ?? null)
+  }
+
+  take(request: RequestId): PendingCall | null {
+    const pending = this.get(request)
+    if (pending === null) return null
+    this.#count--
+    if (pending.user !== null) this.#relieve(pending.user)
+    if (this.#ring[request % RING_SIZE] === pending) this.#ring[request % RING_SIZE] = null
+    else this.#others.delete(request)
+    return pending
+  }
+
+  #relieve({ principal, weight }: UserAwaitingReply): void {
+    const left = this.weightOf(principal) - weight
+    if (left > 0) this.#users.set(principal, left)
+    else this.#users.delete(principal)
+  }
+
+  /** Lists all pending requests, in no particular order. */
+  list(): PendingCall[] {
+    return this.#count === 0 ? [] : [...this.#ring.filter((one) => one !== null), ...this.#others.values()]
+  }
+
+  forgetClient(client: string): void {
+    for (const pending of this.list()) if (pending.client === client) this.take(pending.request)
+  }
+}

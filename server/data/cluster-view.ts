@@ -1,0 +1,245 @@
+/** The configurations and addresses that this server knows, for its replicas, its links and its clients. */
+
+import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
+import type { ClusterMap, ServerAddressAndLocation, ServerRegistration } from '../../protocol/cluster.ts'
+import { keysOfCommand } from '../../protocol/command-keys.ts'
+import type { ChangefeedCommand, Failure, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
+import type { ChainId, Key, ServerId } from '../../protocol/ids.ts'
+import { mayGoBackToRelease04 } from '../../protocol/release-0-4.ts'
+import {
+  findUnsupportedFeature,
+  type ReplicationProtocolTraits,
+  supportsFeature,
+  unsupportedFeatureMessage,
+} from '../../protocol/replication.ts'
+import { rangesContainSlot, SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
+import type { Address } from '../../protocol/transport.ts'
+import type { DataServerEnvironment } from './environment.ts'
+
+export class ClusterView {
+  /**
+   * Callbacks that get the keys of every request, to count the load of each slot. They are in this class
+   * because the requests of all client protocols pass through its `refusalOf`.
+   */
+  readonly keyCounters = new Set<(keys: readonly Key[]) => void>()
+  /** Addresses of the http listeners. */
+  readonly httpListeners = new Map<ServerId, Address>()
+  readonly protocol: ReplicationProtocolTraits
+  /** Counts the configurations that have changed the head or the tail of a chain. */
+  endChanges = 0
+  /** Called after each newer configuration. */
+  onConfig: () => void = () => {}
+  readonly #clusterId: string
+  readonly #savedState: DataServerEnvironment['savedState']
+  readonly #chains = new Map<ChainId, ChainConfig>()
+  readonly #addresses = new Map<ServerId, ServerAddressAndLocation>()
+  /** Addresses of the Redis listeners. */
+  readonly #redis = new Map<ServerId, { host: string; port: number; replicaPort: number; isProxy: boolean }>()
+  #registered: readonly string[] = []
+  #map: ClusterMap | null = null
+  /** The configurations that the map for clients contains. */
+  readonly #shown = new Map<ChainId, ChainConfig>()
+  /** Callbacks that wait until the new configurations of both chains of a slot move are known. */
+  #waiting: (() => void)[] = []
+
+  constructor(
+    protocol: ReplicationProtocolTraits,
+    clusterId: string,
+    savedState?: DataServerEnvironment['savedState'],
+  ) {
+    this.protocol = protocol
+    this.#clusterId = clusterId
+    this.#savedState = savedState
+  }
+
+  /** Keeps the newest configuration of each chain. @returns whether this one is newer. */
+  learnConfig(config: ChainConfig): boolean {
+    const known = this.#chains.get(config.chain)
+    if (known !== undefined && known.epoch >= config.epoch) return false
+    if (known !== undefined && endsOf(known) !== endsOf(config)) this.endChanges++
+    this.#chains.set(config.chain, config)
+    this.#show()
+    this.onConfig()
+    return true
+  }
+
+  /**
+   * Updates the cluster map that clients get. At the end of a slot move, both chains get a new configuration,
+   * and the two arrive here one after the other. The map keeps both old configurations until both new ones
+   * have arrived. So every slot always has exactly one owner in the map.
+   */
+  #show(): void {
+    for (const config of this.#chains.values())
+      if (!this.#isHalf(config)) this.#shown.set(config.chain, config)
+    this.#map = null
+    if (!this.isBetweenMaps) for (const run of this.#waiting.splice(0)) run()
+  }
+
+  #isHalf({ moved }: ChainConfig): boolean {
+    const other = moved === undefined ? undefined : this.#chains.get(moved.with)
+    return moved !== undefined && other !== undefined && lastSlotMoveNumber(other) < moved.number
+  }
+
+  /**
+   * Whether a slot move between two chains has ended, but this server has received the new configuration of
+   * only one of them.
+   */
+  get isBetweenMaps(): boolean {
+    return this.chains.some((config) => this.#isHalf(config))
+  }
+
+  /**
+   * Calls `run` when the cluster map is up to date with every finished slot move, which means that it has the
+   * new configurations of both chains.
+   */
+  afterMove(run: () => void): void {
+    this.#waiting.push(run)
+  }
+
+  /**
+   * Records a server's addresses, and returns whether they have changed. The addresses are kept even after
+   * that server's registration has expired. They stay valid, because no server moves while the coordinators
+   * are down.
+   */
+  learnServer(registration: ServerRegistration): boolean {
+    const { server, host, port, zone, site, redisPort = 0, redisReplicaPort: replicaPort = 0 } = registration
+    this.httpListeners.set(server, { host, port: registration.httpPort })
+    const known = this.#addresses.get(server)
+    const listener = this.#redis.get(server)
+    const sameListener = (listener?.port ?? 0) === redisPort && (listener?.replicaPort ?? 0) === replicaPort
+    const samePlace = known?.zone === zone && known.site === site
+    if (redisPort === 0) this.#redis.delete(server)
+    else
+      this.#redis.set(server, {
+        host,
+        port: redisPort,
+        replicaPort,
+        isProxy: registration.isRedisProxy === true,
+      })
+    if (samePlace && known.host === host && known.port === port && sameListener) return false
+    this.#addresses.set(server, { host, port, zone, ...(site !== undefined && { site }) })
+    this.#map = null
+    return true
+  }
+
+  /** Notes which servers are registered now. */
+  learnRegistered(servers: readonly string[]): void {
+    const listed = () => this.#currentAddresses.map(([server]) => server).join()
+    const before = listed()
+    this.#registered = servers
+    if (listed() !== before) this.#map = null
+  }
+
+  /**
+   * The addresses for clients. A server that has left is left out once a registered one has its address, as
+   * after a machine was replaced. Otherwise all clients would dial it for ever, and reach the wrong server.
+   */
+  get #currentAddresses(): [ServerId, ServerAddressAndLocation][] {
+    const all = [...this.#addresses]
+    const registered = all.filter(([server]) => this.#registered.includes(server))
+    const members = this.chains.flatMap((config) => config.members.map(({ server }) => server))
+    const isReplaced = ([server, { host, port }]: (typeof all)[number]) =>
+      port !== 0 &&
+      !this.#registered.includes(server) &&
+      !members.includes(server) &&
+      registered.some(([, other]) => other.host === host && other.port === port)
+    return all.filter((entry) => !isReplaced(entry))
+  }
+
+  /** Whether a registration of `server` has ever been seen. */
+  knows(server: ServerId): boolean {
+    return this.#addresses.has(server)
+  }
+
+  /** The Redis listeners of all servers that have ever been seen. */
+  get redisListeners(): ReadonlyMap<ServerId, Address & { readonly isProxy: boolean }> {
+    return this.#redis
+  }
+
+  /** Returns where Redis clients reach a server; null if it has no such listener. */
+  redisAddress(server: ServerId): Address | null {
+    return this.#redis.get(server) ?? null
+  }
+
+  /**
+   * Returns the address of a server's second Redis port, or null if it has none. That port serves the chains
+   * in which the server is not the head.
+   */
+  redisReplicaAddress(server: ServerId): Address | null {
+    const { host = '', replicaPort = 0 } = this.#redis.get(server) ?? {}
+    return replicaPort === 0 ? null : { host, port: replicaPort }
+  }
+
+  config(chain: ChainId): ChainConfig | null {
+    return this.#chains.get(chain) ?? null
+  }
+
+  get chains(): readonly ChainConfig[] {
+    return [...this.#chains.values()]
+  }
+
+  /**
+   * The newest configuration of each chain that this server has seen, including those from before a restart.
+   */
+  get newestConfigs(): readonly ChainConfig[] {
+    const newest = new Map(this.#savedState?.configurations.map((config) => [config.chain, config]))
+    for (const config of this.#chains.values())
+      if (config.epoch >= (newest.get(config.chain)?.epoch ?? 0)) newest.set(config.chain, config)
+    return [...newest.values()]
+  }
+
+  /** Whether this server knows that the upgrade from 0.4.0 is unfinished. */
+  get mayGoBackToRelease04(): boolean {
+    const options = this.#savedState?.options
+    return options != null && mayGoBackToRelease04(options)
+  }
+
+  /** Whether this server has recorded on disk that a chain was removed. It never hosts that chain again. */
+  isRemoved(chain: ChainId): boolean {
+    return (
+      this.#savedState?.configurations.some((config) => config.chain === chain && config.removed) === true
+    )
+  }
+
+  get map(): ClusterMap {
+    const generation = this.#savedState?.options?.generation
+    if (this.#map?.generation !== generation) this.#map = null
+    this.#map ??= {
+      clusterId: this.#clusterId,
+      ...(generation !== undefined && { generation }),
+      readers: this.protocol.readers,
+      ...(this.protocol.writers === 'any' && { writers: 'any' }),
+      ...(supportsFeature(this.protocol, 'delegations') && { delegates: true }),
+      ...(this.protocol.answersEarly === true && { answersEarly: true }),
+      chains: [...this.#shown.values()],
+      addresses: Object.fromEntries(this.#currentAddresses),
+    }
+    return this.#map
+  }
+
+  /** Returns why a command must not be passed to the replica of this chain, or null if it may. */
+  refusalOf(chain: ChainId, command: ReadCommand | WriteCommand | ChangefeedCommand): Failure | null {
+    const missing = findUnsupportedFeature(this.protocol, command)
+    if (missing !== null)
+      return { type: 'failure', code: 'BAD_ARGUMENT', message: unsupportedFeatureMessage(missing) }
+    if (this.#owns(chain, command.type === 'changes' ? [] : keysOfCommand(command))) return null
+    return { type: 'failure', code: 'WRONG_CHAIN', message: `not all keys belong to ${chain}` }
+  }
+
+  /**
+   * Whether every key is in a slot that this chain owns or is receiving. A client with an old map may ask the
+   * wrong chain. For slots that are moving, the replica makes the final check.
+   */
+  #owns(chain: ChainId, keys: readonly Key[]): boolean {
+    const config = this.#chains.get(chain)
+    if (config === undefined) return false
+    if (this.keyCounters.size > 0) for (const count of this.keyCounters) count(keys)
+    const { moving } = config
+    const ranges = moving?.to === chain ? [...config.slots, ...moving.slots] : config.slots
+    const [only] = ranges
+    if (ranges.length === 1 && only?.[0] === 0 && only[1] === SLOT_COUNT - 1) return true
+    return keys.every((key) => rangesContainSlot(ranges, slotOfKey(key)))
+  }
+}
+
+const endsOf = ({ members }: ChainConfig): string => `${members[0]?.server} ${members.at(-1)?.server}`

@@ -1,0 +1,55 @@
+import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
+import type { ChainId, ServerId } from '../../../protocol/ids.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
+import { compactionLockPath } from '../../../runtime/compaction-znodes.ts'
+
+/**
+ * The lock that lets one member of a chain compact at a time, as one session of a server uses it. It only
+ * spreads the load: no data depends on it. Every method may throw a `CoordinatorError`, and may be repeated.
+ */
+export class CompactionLock {
+  readonly #client: CoordinatorClient
+  readonly #server: ServerId
+  /** The lock that this session has, or may have because the answer to its request was lost. */
+  #path: string | null = null
+
+  constructor(client: CoordinatorClient, server: ServerId) {
+    this.#client = client
+    this.#server = server
+  }
+
+  /** Takes the lock of a chain, without waiting. @returns null, or the server that has it. */
+  async take(chain: ChainId): Promise<string | null> {
+    await this.release()
+    const path = compactionLockPath(chain)
+    const held = await this.#read(path)
+    if (held !== null) return new TextDecoder().decode(held.data)
+    await this.#client.ensurePath(CLUSTER_ZNODE_PATHS.compactionLocks)
+    this.#path = path
+    try {
+      await this.#client.create(path, this.#server, { ephemeral: true })
+      return null
+    } catch (error) {
+      if (isCoordinatorError(error, 'NODE_EXISTS')) return 'another server'
+      throw error
+    }
+  }
+
+  /** Returns the lock, if this session has one. */
+  async release(): Promise<void> {
+    const path = this.#path
+    if (path === null) return
+    await this.#client.sync(path)
+    const held = await this.#read(path)
+    if (held?.stat.ephemeralOwner === this.#client.session.sessionId) await this.#client.delete(path)
+    this.#path = null
+  }
+
+  #read(path: string) {
+    return this.#client.getData(path).catch((error: unknown) => {
+      if (isCoordinatorError(error, 'NO_NODE')) return null
+      throw error
+    })
+  }
+}

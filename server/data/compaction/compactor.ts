@@ -1,0 +1,208 @@
+/**
+ * Compacts the stores of a server, one at a time: those that an operator has ordered, and then those whose
+ * file is mostly free. The replicas notice nothing of it, so it is the same for all replication protocols.
+ */
+import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
+import { CoordinatorError } from '../../../client/coordinator/errors.ts'
+import type { ChainId } from '../../../protocol/ids.ts'
+import type { TimerHandle } from '../../../protocol/timers.ts'
+import { asError } from '../../../runtime/as-error.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
+import { type CompactionReport, chainOfCompactionOrder } from '../../../runtime/compaction-znodes.ts'
+import { formatBinaryBytes } from '../../../runtime/number-text.ts'
+import type { CompactableFile, CompactionProgress } from '../../../storage/durable-store.ts'
+import type { DataServer } from '../data-server.ts'
+import { CompactionLock } from './compaction-lock.ts'
+import { CompactionPolicy, checkDiskRoomForCompaction } from './compaction-policy.ts'
+
+interface Order {
+  readonly chain: ChainId
+  report: CompactionReport
+  /** The report that the order's znode is known to hold, as JSON. */
+  published: string
+}
+
+/** What belongs to one session with the coordinators. */
+interface Session {
+  readonly client: CoordinatorClient
+  readonly lock: CompactionLock
+  /** The orders for this server, by the name of their znode. */
+  orders: ReadonlyMap<string, Order>
+  isLooking: boolean
+}
+
+interface Task {
+  readonly chain: ChainId
+  /** Null for an automatic compaction. */
+  readonly order: Order | null
+}
+
+const LOOK_EVERY_MS = 1000
+
+type DataServerForCompactor = Pick<DataServer, 'id' | 'environment' | 'replicas' | 'storageError'>
+
+export class Compactor {
+  readonly #server: DataServerForCompactor
+  readonly #policies = new WeakMap<CompactableFile, CompactionPolicy>()
+  readonly #timer: TimerHandle
+  #session: Session | null = null
+  /** The chain whose store is being compacted. */
+  #running: ChainId | null = null
+
+  constructor(server: DataServerForCompactor) {
+    this.#server = server
+    this.#timer = server.environment.timers.every(LOOK_EVERY_MS, this.#look)
+  }
+
+  /** Takes orders and locks through this session from now on. A compaction of an earlier one is abandoned. */
+  follow(client: CoordinatorClient): void {
+    const { id } = this.#server
+    const lock = new CompactionLock(client, id)
+    const session: Session = { client, lock, orders: new Map(), isLooking: false }
+    this.#session = session
+    client.watchChildren(CLUSTER_ZNODE_PATHS.compactionOrders, (names) => {
+      const orders = new Map<string, Order>()
+      for (const name of names ?? []) {
+        const chain = chainOfCompactionOrder(name, id)
+        if (chain === null) continue
+        const report = { state: 'waiting', reason: `${id} is about to begin` } as const
+        orders.set(name, session.orders.get(name) ?? { chain, report, published: '' })
+      }
+      session.orders = orders
+      if (orders.size > 0) this.#look()
+    })
+  }
+
+  /** Abandons the running compaction, and begins no other one. Closing its store waits for its end. */
+  stop(): void {
+    this.#timer.cancel()
+    this.#session = null
+  }
+
+  readonly #look = (): void => {
+    const due = this.#dueChains()
+    const session = this.#session
+    if (session === null || session.isLooking || session.client.state !== 'connected') return
+    session.isLooking = true
+    const { logger, onBug } = this.#server.environment
+    this.#beginNext(session, due)
+      .then(() => this.#publish(session))
+      .catch((error: unknown) => {
+        if (!(error instanceof CoordinatorError)) return onBug(error)
+        logger.debug({ err: error }, 'compaction: a request to the coordinators failed, and will be repeated')
+      })
+      .finally(() => {
+        session.isLooking = false
+      })
+  }
+
+  /** Lists the chains whose stores should be compacted without an order. */
+  #dueChains(): ChainId[] {
+    const { replicas, environment, storageError } = this.#server
+    if (environment.savedState?.options?.autoCompact === false || storageError !== null) return []
+    const nowMs = environment.clock.nowMs()
+    const due: ChainId[] = []
+    for (const [chain, hosted] of replicas) {
+      const { file } = hosted.store
+      if (file === undefined || !this.#policyOf(file).isDue(file.size, nowMs)) continue
+      if (!hosted.status.receivingSnapshot) due.push(chain) // a snapshot is about to fill the free pages
+    }
+    return due
+  }
+
+  #policyOf(file: CompactableFile): CompactionPolicy {
+    const policy = this.#policies.get(file) ?? new CompactionPolicy()
+    this.#policies.set(file, policy)
+    return policy
+  }
+
+  /** Begins the first task whose chain is not locked, and tells the waiting orders why they wait. */
+  async #beginNext(session: Session, due: readonly ChainId[]): Promise<void> {
+    const waiting = [...session.orders.values()].filter(({ report }) => report.state === 'waiting')
+    const tasks: Task[] = [
+      ...waiting.map((order) => ({ chain: order.chain, order })),
+      ...(this.#running === null ? due.map((chain) => ({ chain, order: null })) : []),
+    ]
+    if (this.#running === null) await session.lock.release()
+    for (const task of tasks) {
+      const reason = await this.#tryBegin(session, task)
+      if (reason !== null && task.order !== null) task.order.report = { state: 'waiting', reason }
+    }
+  }
+
+  /** @returns null if the task has begun, otherwise what it waits for. */
+  async #tryBegin(session: Session, task: Task): Promise<string | null> {
+    const { id, environment } = this.#server
+    const { chain } = task
+    if (this.#running !== null) return `${id} is compacting its store of ${this.#running}`
+    const holder = await session.lock.take(chain)
+    if (holder !== null) return `${holder} is compacting its store of ${chain}`
+    if (this.#session !== session) return 'the session with the coordinators has ended'
+    this.#running = chain
+    this.#carryOut(session, task).then(() => {
+      this.#running = null
+      this.#look()
+    }, environment.onBug)
+    return null
+  }
+
+  async #carryOut(session: Session, task: Task): Promise<void> {
+    const { chain, order } = task
+    const { id, replicas, environment, storageError } = this.#server
+    const tell = (report: CompactionReport) => {
+      if (order !== null) order.report = report
+    }
+    const store = replicas.get(chain)?.store
+    const file = store?.file
+    if (store === undefined || file === undefined)
+      return tell({ state: 'failed', reason: `${id} has no store of ${chain}` })
+    const fields = { event: 'compaction', chain, isOrdered: order !== null }
+    const begunMs = environment.clock.nowMs()
+    tell({ state: 'copying', percent: 0 })
+    try {
+      if (storageError !== null) throw storageError
+      await store.flush() // recent deletions may still be in memory only
+      const before = file.size
+      await file.compact((step) => {
+        this.#checkStep(session, task, file, step)
+        tell({ state: 'copying', percent: Math.floor(100 * step.share) })
+      })
+      const [beforeBytes, afterBytes] = [before.fileBytes, file.size.fileBytes]
+      const result = { beforeBytes, afterBytes, tookMs: Math.round(environment.clock.nowMs() - begunMs) }
+      if (order === null) this.#policyOf(file).onCompacted(before)
+      tell({ state: 'done', ...result })
+      const sizes = `from ${formatBinaryBytes(beforeBytes)} to ${formatBinaryBytes(afterBytes)}`
+      environment.logger.info({ ...fields, ...result }, `the store of ${chain} was compacted ${sizes}`)
+    } catch (error) {
+      const reason = asError(error).message
+      if (order === null) this.#policyOf(file).onFailed(environment.clock.nowMs())
+      tell({ state: 'failed', reason })
+      environment.logger.warn(fields, `the store of ${chain} was not compacted: ${reason}`)
+    }
+  }
+
+  /** @throws if the compaction must not go on. */
+  #checkStep(session: Session, { order }: Task, file: CompactableFile, step: CompactionProgress): void {
+    const { environment, storageError } = this.#server
+    const { state } = session.client
+    if (storageError !== null) throw storageError
+    // The lock has ended with the session, so another member may have begun.
+    if (this.#session !== session || state === 'expired' || state === 'closed')
+      throw new Error('the session with the coordinators has ended')
+    if (order !== null && ![...session.orders.values()].includes(order)) throw new Error('it was cancelled')
+    if (order === null && environment.savedState?.options?.autoCompact === false)
+      throw new Error('auto-compact was turned off')
+    const disk = environment.disk?.()
+    if (disk !== undefined)
+      checkDiskRoomForCompaction(disk, { usedBytes: file.size.usedBytes, copiedBytes: step.copiedBytes })
+  }
+
+  async #publish({ client, orders }: Session): Promise<void> {
+    for (const [name, order] of orders) {
+      const json = JSON.stringify(order.report)
+      if (json === order.published) continue
+      await client.setData(`${CLUSTER_ZNODE_PATHS.compactionOrders}/${name}`, json)
+      order.published = json
+    }
+  }
+}

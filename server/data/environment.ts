@@ -1,0 +1,132 @@
+/**
+ * The interfaces through which a data server uses clock, disk and network. `recoverDataServer` builds them
+ * on a real machine, or on a simulated one.
+ */
+
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
+import type { PeerMessageWithChainId } from '../../protocol/codec/chain-codec.ts'
+import type { ChainId, ServerId } from '../../protocol/ids.ts'
+import type { WorkSign } from '../../protocol/peer-messages.ts'
+import type { SuspendDetector } from '../../protocol/suspend-detector.ts'
+import type { Timers } from '../../protocol/timers.ts'
+import type { Address } from '../../protocol/transport.ts'
+import type { Logger } from '../../runtime/logger.ts'
+import type { ServerWal } from '../../storage/chain-log/chain-log.ts'
+import type { ChainRecordWriter, ChainWalRecord } from '../../storage/chain-log/chain-records.ts'
+import type { RetainedLog } from '../../storage/chain-log/retained-log.ts'
+import type { DamageStorage } from '../../storage/damage-files.ts'
+import type { DurableStore, DurableStoreCallbacks } from '../../storage/durable-store.ts'
+import type { DiskSpace } from '../../storage/files/disk-space.ts'
+
+export interface DataServerEnvironment {
+  /** The monotonic clock for leases, the wall clock, and the time of the machine's last suspension. */
+  readonly clock: Pick<SuspendDetector, 'nowMs' | 'wallMs' | 'wokeAtMs'>
+  /** A clock for measuring how long the clients' requests take. It is read very often. Default: `clock`. */
+  readonly stopwatchMs?: () => number
+  readonly timers: Timers
+  readonly logger: Logger
+  /** Calls `run` once, after all input of the current iteration has been handled, and never synchronously. */
+  readonly atIterationEnd: (run: () => void) => void
+  /** Handles an unexpected error of a background task. It must end the process. */
+  readonly onBug: (error: unknown) => void
+  /**
+   * Opens the write-ahead log. `records` is its content, and must be read to the end before the first append.
+   */
+  openWal(events: WalCallbacks): {
+    readonly wal: ServerWal
+    readonly writer: ChainRecordWriter
+    readonly records: Iterable<ChainWalRecord>
+  }
+  /** Keeps and reads the entries that have left memory. If absent, they cannot be read. */
+  readonly retainedLog?: RetainedLog
+  /** Names the chains that have a store here. */
+  storedChains(): Iterable<ChainId>
+  openStore(chain: ChainId, events: DurableStoreCallbacks): DurableStore
+  /** Deletes a store that is not open, if it exists. @throws if the disk fails. */
+  deleteStore(chain: ChainId): void
+  /** Keeps damage marks and replaced stores. If absent, neither is kept. */
+  readonly damage?: DamageStorage
+  /**
+   * Describes the disk that holds all data. The room of the retained log counts as free. If absent or
+   * undefined, there is always room.
+   */
+  disk?(): DiskSpace | undefined
+  /** The size of the write-ahead log on the disk. Default: 0. */
+  logBytes?(): number
+  /** Writes and syncs a few bytes in the background, to test the disk. Absent: the disk is not probed. */
+  probeDisk?(onEnded: () => void): void
+  /** Whether any store is writing to the disk. Default: false. */
+  isStoreWriting?(): boolean
+  /** The CPU time that this process has used so far, in milliseconds. Default: none. */
+  cpuMs?(): number
+  /** Stores on disk what this server knows about the cluster. If absent, nothing is stored. */
+  readonly savedState?: {
+    readonly options: ClusterOptions | null
+    readonly configurations: readonly ChainConfig[]
+    /**
+     * Stores a configuration in the background, after all earlier ones. `onStored` is called when it is
+     * durable, never synchronously, and not at all if the disk fails.
+     */
+    learn(config: ChainConfig, onStored: () => void): void
+  }
+  /** Returns the facts about this process that `status` reports. */
+  resources(): {
+    readonly version?: string
+    readonly residentBytes: number
+    readonly uptimeMs: number
+    readonly traffic?: TrafficAndSyncCounters
+  }
+}
+
+/** Counts what a server has sent to other servers, and the syncs of its log, since it started. */
+export interface TrafficAndSyncCounters {
+  /**
+   * The number of messages of the replication protocol. Several messages may be sent together in one payload.
+   */
+  readonly messages: number
+  readonly payloads: number
+  readonly bytes: number
+  readonly syncs: number
+}
+
+export interface WalCallbacks {
+  onDurable(): void
+  /** Called when a sync begins. @returns the function to call when it has ended. */
+  beginSync(): () => void
+  /** The log is damaged, and may have lost records of this chain. It is called while `records` is read. */
+  onDamage(chain: ChainId, reason: string): void
+  /** The disk has failed, so nothing more becomes durable. */
+  onFailure(error: Error): void
+}
+
+/** Sends the messages of an iteration. It may keep the arrays that it is given. */
+export interface MessageSender {
+  toServer(to: ServerId, items: readonly PeerMessageWithChainId[]): void
+  /** @returns false if this client has disconnected, or is too slow and is being disconnected. */
+  toClient(to: string, messages: readonly ServerToClientMessage[]): boolean
+  /** Returns how many bytes wait for this server or client. Absent: nothing ever waits. */
+  waitingBytes?(to: string): number
+  /** Returns how many bytes have arrived from this server. Absent: payloads always arrive in one piece. */
+  receivedBytes?(from: ServerId): number
+  /** See `Transport.excuseSilence`. */
+  excuseSilence?(server: ServerId): void
+  /** Pauses or resumes reading from a client. Absent if the network has no backpressure. */
+  setPaused?(client: string, isPaused: boolean): void
+  /** Breaks the link with a client that has sent something wrong, or too much. */
+  refuse?(client: string, reason: string): void
+  /** Sends everything of this iteration now. */
+  flush(): void
+  setAddress(server: ServerId, address: Address): void
+  close(): PromiseLike<void>
+}
+
+/** A second way to the other servers, which does not need this server's event loop. */
+export interface WorkSignCarrier extends Pick<MessageSender, 'setAddress'> {
+  send(server: ServerId, sign: WorkSign): void
+  /** Set if the server's own links cannot send while its event loop is held. */
+  readonly isOnlyWay: boolean
+  /** Notes that the event loop runs, so that a sign which is repeated later can say whether it is held. */
+  onTick?(): void
+}

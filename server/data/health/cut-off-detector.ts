@@ -1,0 +1,76 @@
+/**
+ * Decides whether this server is cut off: clients may still reach it, but it can finish none of their writes or
+ * strong reads, and no failover will change that (docs/architecture/health.md#a-server-that-is-cut-off).
+ *
+ * A wrong verdict fails requests that could have waited. It never causes a stale read or a lost write.
+ */
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import type { LinkHealth } from '../../../protocol/health.ts'
+import type { ServerId } from '../../../protocol/ids.ts'
+import type { ReplicationProtocolTraits } from '../../../protocol/replication.ts'
+import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
+
+/** What a server knows at one tick. */
+export interface Reachability {
+  readonly self: ServerId
+  readonly protocol: Pick<ReplicationProtocolTraits, 'members'>
+  readonly chains: readonly ChainConfig[]
+  /** The links that are probed. */
+  readonly links: ReadonlyMap<ServerId, { readonly sensor: { readonly health: LinkHealth | null } }>
+  /** Whether the coordinators have stored the newest health report, so that the manager knows these links. */
+  readonly isReported: boolean
+  /** The cluster's time of silence. */
+  readonly silenceMs: number
+}
+
+export class CutOffDetector {
+  /** For how long the chains have been blocked, while the coordinators have not taken the report of that. */
+  #unreportedMs = 0
+  /** For how long the manager has known that this server reaches no head, and has kept the heads. */
+  #overruledMs = 0
+
+  /**
+   * @param stepMs - the interval of the ticks. A pause of this process counts as one tick.
+   * @returns what this server cannot reach, or null if it is not cut off.
+   */
+  onTick(stepMs: number, known: Reachability): string | null {
+    const { self, links, isReported, silenceMs } = known
+    const chains = known.chains.filter(({ members }) => members.length > 0)
+    const own = chains.filter(({ members }) => members.some(({ server }) => server === self))
+    const missing = (own.length > 0 ? own : chains).map((chain) => blockingMembers(chain, known))
+    const isBlocked = missing.length > 0 && missing.every((members) => members.length > 0)
+    // A member that reaches the manager only has to wait: either it leaves the chain, or the others do.
+    const isFailoverDue =
+      known.protocol.members === 'managed' &&
+      (own.length > 0 || missing.flat().some(({ leaving }) => leaving))
+    this.#unreportedMs = isBlocked && !isReported ? this.#unreportedMs + stepMs : 0
+    if (!isBlocked || isFailoverDue) this.#overruledMs = 0
+    else if (isReported) this.#overruledMs += stepMs
+    if (!isBlocked) return null
+
+    const names = [...new Set(missing.flat().map(({ server }) => server))].join(', ')
+    const graceMs = HEALTH_SENSOR_PARAMETERS.cutOffSilences * silenceMs
+    if (this.#overruledMs >= graceMs) return `it does not reach ${names}`
+    // Among a majority of the servers, the coordinators are probably electing a leader, because theirs has
+    // died together with the silent member.
+    const silentCount = [...links.values()].filter(({ sensor }) => isSilent(sensor.health)).length
+    const isInMinority = silentCount > 0 && 2 * silentCount > links.size
+    const waitMs = isInMinority ? graceMs : Math.max(graceMs, HEALTH_SENSOR_PARAMETERS.cutOffInMajorityMs)
+    return this.#unreportedMs >= waitMs ? `it reaches neither ${names} nor the coordinators` : null
+  }
+}
+
+const isSilent = (link: LinkHealth | null): boolean => link !== null && link.state !== 'answers'
+
+/** Returns the members whose silence keeps this server from writing to a chain. */
+function blockingMembers({ members }: ChainConfig, { self, protocol, links, isReported }: Reachability) {
+  const silent = members.filter(({ server }) => {
+    const link = links.get(server)
+    // A server that has started without the coordinators knows nobody whom it could probe.
+    return server !== self && (link === undefined ? !isReported : isSilent(link.sensor.health))
+  })
+  // A protocol with fixed members needs only a majority of them.
+  if (protocol.members === 'fixed') return 2 * silent.length >= members.length ? silent : []
+  const isMember = members.some(({ server }) => server === self)
+  return isMember ? silent : silent.filter((member) => member === members[0])
+}

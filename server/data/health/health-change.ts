@@ -1,0 +1,40 @@
+import type { HealthReport, LinkHealth } from '../../../protocol/health.ts'
+import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
+
+/**
+ * What a report says that the published one does not.
+ * - `state`: a link, the disk or the clock has stopped working, or works again. The manager must know at once.
+ * - `numbers`: a duration has changed much, or another set of links is measured.
+ */
+export type HealthReportChangeKind = 'state' | 'numbers' | 'nothing'
+
+export function classifyHealthReportChange(
+  report: HealthReport,
+  published: HealthReport | null,
+): HealthReportChangeKind {
+  if (published?.incarnation !== report.incarnation || published.isDiskHung !== report.isDiskHung)
+    return 'state'
+  if (published.isClockWrong !== report.isClockWrong) return 'state'
+  const before = new Map<string, LinkHealth>(Object.entries(published.links))
+  const links = Object.entries(report.links)
+  let hasChanged =
+    links.length !== before.size ||
+    report.isBusy !== published.isBusy ||
+    differ(report.syncMs, published.syncMs) ||
+    differ(report.lagMs, published.lagMs) ||
+    differ(report.loadMs, published.loadMs)
+  for (const [server, link] of links) {
+    const old = before.get(server)
+    if (link.state !== (old?.state ?? 'answers')) return 'state'
+    hasChanged ||=
+      link.incarnation !== old?.incarnation ||
+      differ(link.roundTripMs, old.roundTripMs) ||
+      differ(link.shortestMs, old.shortestMs) ||
+      differ(link.jitterMs ?? 0, old.jitterMs ?? 0)
+  }
+  return hasChanged ? 'numbers' : 'nothing'
+}
+
+const differ = (aMs: number, bMs: number): boolean =>
+  Math.abs(aMs - bMs) >= HEALTH_SENSOR_PARAMETERS.newsMs &&
+  Math.max(aMs, bMs) >= HEALTH_SENSOR_PARAMETERS.newsFactor * Math.min(aMs, bMs)

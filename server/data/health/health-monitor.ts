@@ -1,0 +1,427 @@
+/**
+ * Connects a server's sensors to its clock, disk and network, and publishes what they find
+ * (docs/architecture/health.md). The server only measures. The manager decides who is to blame.
+ */
+
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import { type ClusterMap, type Durability, serverSilenceTimeoutMs } from '../../../protocol/cluster.ts'
+import type { HealthReport, LinkHealth } from '../../../protocol/health.ts'
+import { asMillis, type Incarnation, type ServerId } from '../../../protocol/ids.ts'
+import {
+  type HealthProbe,
+  type HealthProbeReply,
+  NO_CHAIN_ID,
+  type WorkSign,
+} from '../../../protocol/peer-messages.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import type { ServerContext } from '../context.ts'
+import type { CurrentIteration } from '../current-iteration.ts'
+import type { ChainConfigReceiver } from '../hosting/config-receiver.ts'
+import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
+import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
+import { type ClockSample, toClockSample, type WallClockSensor } from './clock-sensor.ts'
+import { CutOffDetector } from './cut-off-detector.ts'
+import { DiskHealthSensor } from './disk-sensor.ts'
+import { classifyHealthReportChange } from './health-change.ts'
+import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
+import { PeerLinkHealthSensor } from './link-sensor.ts'
+import { type ClockAndCpuTime, EventLoopSensor } from './loop-sensor.ts'
+import type { WorkSigns } from './work-signs.ts'
+
+interface Link {
+  readonly sensor: PeerLinkHealthSensor
+  isNeeded: boolean
+  /** The transport's count of the bytes from that server, as of the last tick. */
+  receivedBytes: number
+  clock: ClockSample | null
+  /** The last tick at which that count had grown. */
+  receivedAtMs: number
+  /** When the newest probe that has been answered was sent. */
+  answeredProbeMs: number
+}
+
+export interface DataServerForHealth extends ServerContext {
+  readonly view: ClusterView
+  readonly iteration: Pick<CurrentIteration, 'schedule'>
+  readonly outgoing: Pick<OutgoingMessageBatcher, 'toServer' | 'sender'>
+  readonly wallClock: WallClockSensor
+  readonly replicas: Pick<HostedReplicas, 'incarnation'>
+  readonly configs: Pick<ChainConfigReceiver, 'isWriting'>
+  readonly work: Pick<WorkSigns, 'send' | 'hasDelayed' | 'hasBurdened'>
+  readonly durability: () => Durability
+  /** Fails every request of a client that waits at this server. */
+  readonly failWaiting: (reason: string) => void
+  /** Called when another server says that long work keeps it from answering. */
+  readonly onBusy: (server: ServerId) => void
+}
+
+export class HealthMonitor {
+  readonly wallClock: WallClockSensor
+  readonly #server: DataServerForHealth
+  readonly #disk = new DiskHealthSensor()
+  readonly #loop = new EventLoopSensor()
+  readonly #cutOffDetector = new CutOffDetector()
+  /** A sentence that says why this server is cut off, or null if it is not. */
+  cutOff: string | null = null
+  /** Called when the server has become cut off, after its waiting requests have failed. */
+  onCutOff: () => void = () => {}
+  /** The links that are probed. */
+  readonly #links = new Map<ServerId, Link>()
+  /** The newest known incarnation of each other server. */
+  readonly #incarnations = new Map<ServerId, Incarnation>()
+  #registered: ReadonlySet<string> = new Set()
+  /** When each server was last heard while it was not registered. */
+  readonly #heardUnregisteredMs = new Map<ServerId, number>()
+  /** The map from which the links were chosen, or null if they must be chosen again. */
+  #chosenFrom: ClusterMap | null = null
+  #isSpare = false
+  /** The time from which the next tick is so late that the process must have been paused. */
+  #tickLateAtMs = Number.POSITIVE_INFINITY
+  #tickAtMs = Number.NEGATIVE_INFINITY
+  #pauseEndedMs = Number.NEGATIVE_INFINITY
+  #published: HealthReport | null = null
+  #publishedAtMs = 0
+
+  constructor(server: DataServerForHealth) {
+    this.#server = server
+    this.wallClock = server.wallClock
+  }
+
+  /** What this server has measured up to now. */
+  get report(): HealthReport {
+    const { id, replicas, durability } = this.#server
+    const links: [ServerId, LinkHealth][] = []
+    for (const [server, { sensor }] of this.#links) {
+      const { health } = sensor
+      if (health !== null) links.push([server, health])
+    }
+    return {
+      server: id,
+      incarnation: replicas.incarnation,
+      // With a weaker durability no write waits for a sync, so a slow disk does not slow the chain.
+      syncMs: durability() === 'sync' ? Math.round(this.#disk.syncMs) : 0,
+      isDiskHung: this.#disk.runningMs >= Math.max(HEALTH_SENSOR_PARAMETERS.hungMs, 4 * this.#silenceMs),
+      lagMs: Math.round(this.#loop.lagMs),
+      loadMs: Math.round(this.#loop.loadMs),
+      isBusy: this.#loop.isBusy,
+      ...(this.wallClock.isProvenWrong && { isClockWrong: true }),
+      links: Object.fromEntries(links),
+    }
+  }
+
+  /**
+   * Handles a tick of the server.
+   *
+   * @param stepMs - the interval that this tick ends.
+   * @param nextMs - the interval that it begins.
+   */
+  onTick(stepMs: number, nextMs: number): void {
+    const { options, outgoing, hasStorageFailed } = this.#server
+    if (options.onHealth === undefined || hasStorageFailed()) return
+    const nowMs = this.#nowMs
+    if (nowMs >= this.#tickLateAtMs) this.#pauseEndedMs = nowMs
+    this.#tickLateAtMs = nowMs + nextMs + HEALTH_SENSOR_PARAMETERS.pauseMs
+    this.#chooseLinks()
+    const silenceMs = this.#silenceMs
+    for (const [server, link] of this.#links) {
+      // A part of a large payload is a sign of life, too.
+      const receivedBytes = outgoing.sender.receivedBytes?.(server) ?? 0
+      if (receivedBytes > link.receivedBytes) {
+        link.sensor.onHeard()
+        link.receivedAtMs = nowMs
+      }
+      link.receivedBytes = receivedBytes
+      if (link.sensor.onTick({ stepMs, silenceMs, isNeeded: link.isNeeded })) this.#probe(server, link)
+    }
+    // Count the real time since the last tick, so that late ticks do not delay the report of a hung disk.
+    this.#watchDisk(
+      Math.min(nowMs - this.#tickAtMs, Math.max(stepMs, HEALTH_SENSOR_PARAMETERS.diskStepMsMax)),
+    )
+    this.#tickAtMs = nowMs
+    this.#watchLoop()
+    this.#voteOnClock()
+    this.#publish()
+    if (this.#server.options.noticesCutOff !== false) this.#watchCutOff(stepMs)
+  }
+
+  /** Fails the requests that wait while this server is cut off, so that their clients go elsewhere. */
+  #watchCutOff(stepMs: number): void {
+    const { id, view, options, environment, failWaiting } = this.#server
+    const reason = this.#cutOffDetector.onTick(stepMs, {
+      self: id,
+      protocol: options.protocol,
+      chains: view.chains,
+      links: this.#links,
+      isReported: options.isHealthReported?.() ?? true,
+      silenceMs: this.#silenceMs,
+    })
+    const wasCutOff = this.cutOff !== null
+    // Mutant: cut-off-unnoticed
+    this.cutOff = reason === null ? null : `${id} is cut off: ${reason}`
+    if (this.cutOff === null) {
+      if (wasCutOff) environment.logger.warn('this server is no longer cut off')
+      return
+    }
+    failWaiting(this.cutOff)
+    if (wasCutOff) return
+    environment.logger.error(`${this.cutOff}. It refuses clients until that ends`)
+    this.onCutOff()
+  }
+
+  #publish(): void {
+    const { report } = this
+    const nowMs = this.#nowMs
+    const news = classifyHealthReportChange(report, this.#published)
+    if (
+      news === 'nothing' ||
+      (news === 'numbers' && nowMs - this.#publishedAtMs < HEALTH_SENSOR_PARAMETERS.reportEveryMs)
+    )
+      return
+    if (this.#server.options.onHealth?.(report) !== true) return
+    this.#logDisk(report)
+    this.#logClock(report)
+    this.#published = report
+    this.#publishedAtMs = nowMs
+  }
+
+  // The disk and the event loop.
+
+  /** Notes the start of a sync. @returns the function to call when it has ended. */
+  beginSync(): () => void {
+    const beganMs = this.#nowMs
+    const onEnded = this.#disk.onSync()
+    return () => onEnded(this.#server.work.hasBurdened(beganMs) ? null : this.#nowMs - beganMs)
+  }
+
+  #watchDisk(stepMs: number): void {
+    const { environment, configs } = this.#server
+    const isWriting = configs.isWriting || environment.isStoreWriting?.() === true
+    if (this.#disk.onTick({ stepMs, isSpare: this.#isSpare, isWriting }))
+      environment.probeDisk?.(this.beginSync())
+  }
+
+  #logDisk({ isDiskHung }: HealthReport): void {
+    const { logger } = this.#server.environment
+    if (isDiskHung === (this.#published?.isDiskHung ?? false)) return
+    if (isDiskHung) logger.error({ runningMs: this.#disk.runningMs }, 'the disk hangs: a sync does not end')
+    else logger.warn('the disk answers again')
+  }
+
+  #watchLoop(): void {
+    const delayMs = this.#loop.onTick(this.#nowMs)
+    if (delayMs === null) return
+    const began = this.#loopTime()
+    const { environment, work } = this.#server
+    environment.timers.after(delayMs, () =>
+      this.#loop.onTimer(delayMs, began, this.#loopTime(), work.hasDelayed),
+    )
+  }
+
+  #loopTime(): ClockAndCpuTime {
+    return { nowMs: this.#nowMs, cpuMs: this.#server.environment.cpuMs?.() ?? 0 }
+  }
+
+  // The wall clock.
+
+  /** The newest sample of each other server's clock. */
+  get clockSamples(): ClockSample[] {
+    return [...this.#links.values()].flatMap(({ clock }) => clock ?? [])
+  }
+
+  #voteOnClock(): void {
+    const nowMs = this.#nowMs
+    this.wallClock.vote(nowMs, this.#server.environment.clock.wallMs)
+  }
+
+  #logClock({ isClockWrong }: HealthReport): void {
+    const { logger } = this.#server.environment
+    if (isClockWrong === this.#published?.isClockWrong) return
+    const aheadMs = Math.round(this.wallClock.offsetMs)
+    if (isClockWrong)
+      logger.error(
+        { aheadMs },
+        'this server’s clock is wrong: set it. Keys expire by the clocks of the other servers',
+      )
+    else logger.warn('the clock agrees with the others again')
+  }
+
+  // The other servers.
+
+  /** Notes which servers are registered. A server that has left the cluster is no longer probed. */
+  learnRegistered(servers: readonly string[]): void {
+    this.#registered = new Set(servers)
+    for (const server of servers) this.#heardUnregisteredMs.delete(server as ServerId)
+    this.#chosenFrom = null
+  }
+
+  /** Notes a server's incarnation. What was measured about another incarnation is forgotten. */
+  learnIncarnation(server: ServerId, incarnation: Incarnation): void {
+    if (server === this.#server.id || this.#incarnations.get(server) === incarnation) return
+    this.#incarnations.set(server, incarnation)
+    this.#links.delete(server)
+    this.#chosenFrom = null
+  }
+
+  /**
+   * Chooses whom to probe. All servers of a chain probe each other, so that a third one can tell which end of
+   * a broken link is at fault. A server in no chain and all others probe each other, too, so that the manager
+   * knows whether it would be a good member. A silent link is probed until it answers, whatever the chains are:
+   * 1. The head n1 is cut off. Its successor n2 leaves the chain, but stays a member of another one.
+   * 2. If both forgot their link, n2 would seem well, and join again. n3 would leave next, and n1 never.
+   */
+  #chooseLinks(): void {
+    const { id, view, options, work } = this.#server
+    if (this.#chosenFrom === view.map) return
+    this.#chosenFrom = view.map
+    const chains = view.chains.map(serversOf)
+    const inChains = new Set(chains.flat())
+    const inOwnChains = new Set(chains.filter((servers) => servers.includes(id)).flat())
+    const heads = new Set(view.chains.map(({ members }) => members[0]?.server))
+    this.#isSpare = !inChains.has(id)
+    for (const [server, incarnation] of this.#incarnations) {
+      const sharesChain = inOwnChains.has(server)
+      const isNeeded = sharesChain || (this.#isSpare && heads.has(server))
+      const known = this.#links.get(server)
+      const isOfInterest = this.#isSpare || !inChains.has(server) || known?.sensor.health?.state === 'silent'
+      if (!sharesChain && !(isOfInterest && this.#registered.has(server))) this.#links.delete(server)
+      else if (known !== undefined) known.isNeeded = isNeeded
+      else {
+        // The first sign opens the connection, so that it is ready when long work begins.
+        if (options.workSignCarrier?.isOnlyWay) work.send([server])
+        this.#links.set(server, {
+          sensor: new PeerLinkHealthSensor(incarnation, this.#nowMs),
+          isNeeded,
+          receivedBytes: 0,
+          clock: null,
+          receivedAtMs: Number.NEGATIVE_INFINITY,
+          answeredProbeMs: this.#nowMs,
+        })
+      }
+    }
+  }
+
+  /** Notes that a payload has arrived from a server. */
+  onHeard(from: ServerId): void {
+    this.#links.get(from)?.sensor.onHeard()
+    if (!this.#registered.has(from)) this.#heardUnregisteredMs.set(from, this.#nowMs)
+  }
+
+  onWorkSign({ server, incarnation, isResponsive }: WorkSign): void {
+    const link = this.#links.get(server)
+    if (link?.sensor.incarnation !== incarnation) return
+    link.sensor.onHeard()
+    link.receivedAtMs = this.#nowMs
+    // A server under steady load sends signs all the time. They must not keep a dead connection open.
+    if (isResponsive) return
+    this.#server.outgoing.sender.excuseSilence?.(server)
+    this.#server.onBusy(server)
+  }
+
+  /** The servers that this one probes, and that probe it. */
+  get probedServers(): Iterable<ServerId> {
+    return this.#links.keys()
+  }
+
+  /**
+   * Returns whether another server takes clients, as far as this one knows. A `silent` one may still have
+   * some. A server that has lost only the coordinators is `ready` for as long as it is heard.
+   */
+  presenceOf(server: ServerId): 'ready' | 'silent' | 'gone' {
+    const state = this.#links.get(server)?.sensor.health?.state
+    if (state === 'refuses') return 'gone'
+    if (this.#registered.has(server)) return state === 'silent' ? 'silent' : 'ready'
+    const heardMs = this.#heardUnregisteredMs.get(server) ?? Number.NEGATIVE_INFINITY
+    const isHeard =
+      state === 'answers' || this.#nowMs - heardMs < 2 * HEALTH_SENSOR_PARAMETERS.spareProbeEveryMs
+    return isHeard && state !== 'silent' ? 'ready' : 'gone'
+  }
+
+  #probe(server: ServerId, { sensor }: Link): void {
+    const { outgoing, iteration } = this.#server
+    outgoing.toServer(server, NO_CHAIN_ID, {
+      type: 'probe',
+      sentAt: asMillis(this.#nowMs),
+      wasQueued: this.#isSaturated(server),
+      isUnheard: sensor.isSilent,
+    })
+    iteration.schedule()
+  }
+
+  onProbe(from: ServerId, { sentAt, wasQueued, isUnheard }: HealthProbe): void {
+    const { outgoing, replicas, environment } = this.#server
+    const nowMs = this.#nowMs
+    outgoing.toServer(from, NO_CHAIN_ID, {
+      type: 'probe-reply',
+      sentAt,
+      wasQueued: wasQueued || this.#isSaturated(from) || this.#server.work.hasDelayed,
+      incarnation: replicas.incarnation,
+      clock: {
+        wallMs: asMillis(Math.max(0, environment.clock.wallMs)),
+        trustedMs: asMillis(this.wallClock.trustedMs(nowMs, environment.clock.wallMs)),
+      },
+    })
+    const link = this.#links.get(from)
+    if (link === undefined) return
+    // After a pause, the probes of all others say that they did not hear this server. That is no fault of the
+    // links, and passing it on would accuse the healthy servers.
+    const wasPaused =
+      nowMs >= this.#tickLateAtMs || nowMs - this.#pauseEndedMs < HEALTH_SENSOR_PARAMETERS.afterPauseMs
+    link.sensor.onProbe(isUnheard && !wasPaused)
+    if (isUnheard) this.#publish()
+  }
+
+  onProbeReply(from: ServerId, { sentAt, wasQueued, incarnation, clock }: HealthProbeReply): void {
+    this.learnIncarnation(from, incarnation)
+    const link = this.#links.get(from)
+    if (link === undefined) return
+    const nowMs = this.#nowMs
+    link.sensor.onAnswer(sentAt, nowMs, wasQueued || this.#server.work.hasDelayed)
+    if (clock !== undefined && nowMs - sentAt <= HEALTH_SENSOR_PARAMETERS.clockRoundTripMsMax)
+      link.clock = toClockSample(clock, nowMs)
+    link.answeredProbeMs = Math.max(link.answeredProbeMs, sentAt)
+  }
+
+  /**
+   * Returns the time up to which everything between this server and another one has arrived, while their link
+   * makes progress. A probe and its answer wait behind the same data as other messages. Returns null if the
+   * link makes no progress.
+   */
+  deliveredUntilMs(server: ServerId): number | null {
+    const link = this.#links.get(server)
+    if (link === undefined || link.sensor.health?.state === 'silent') return null
+    // After long work, this server has not read yet what has arrived meanwhile.
+    const isMoving =
+      this.#nowMs - link.receivedAtMs < HEALTH_SENSOR_PARAMETERS.progressMs || this.#server.work.hasDelayed
+    return isMoving ? link.answeredProbeMs : null
+  }
+
+  /** Handles a broken link. @param isRefused - whether nobody listens at the server's address. */
+  onDown(server: ServerId, isRefused: boolean): void {
+    const link = this.#links.get(server)
+    if (link === undefined) return
+    if (link.sensor.onDown(isRefused, this.#nowMs)) this.#probe(server, link)
+    if (isRefused) this.#publish()
+  }
+
+  /** Whether a server refuses connections, which shows that its process has ended. */
+  refuses(server: ServerId): boolean {
+    return this.#links.get(server)?.sensor.refuses === true
+  }
+
+  #isSaturated(server: ServerId): boolean {
+    return (
+      (this.#server.outgoing.sender.waitingBytes?.(server) ?? 0) > HEALTH_SENSOR_PARAMETERS.saturatedBytes
+    )
+  }
+
+  get #silenceMs(): number {
+    return serverSilenceTimeoutMs(this.#server.environment.savedState?.options ?? {})
+  }
+
+  get #nowMs(): number {
+    return this.#server.environment.clock.nowMs()
+  }
+}
+
+const serversOf = ({ members, joining }: ChainConfig): ServerId[] =>
+  [...members, ...(joining === null ? [] : [joining])].map(({ server }) => server)

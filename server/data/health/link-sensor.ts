@@ -1,0 +1,178 @@
+/**
+ * Decides when to probe one other server, and what the answers say about the link to it.
+ *
+ * Silence is counted in ticks, and not on the clock. A process that was paused gets one tick for the whole
+ * pause, so it does not blame the others for the time in which it could not hear them.
+ */
+import type { LinkHealth } from '../../../protocol/health.ts'
+import type { Incarnation } from '../../../protocol/ids.ts'
+import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
+import { RecentDurationSamples } from './recent-samples.ts'
+
+export interface PeerLinkHealthSensorInput {
+  /** The interval of the ticks. */
+  readonly stepMs: number
+  /** The cluster's time of silence. */
+  readonly silenceMs: number
+  /** Whether the two servers share a chain, or this one is a spare and the other one a head. */
+  readonly isNeeded: boolean
+}
+
+const SAMPLES = 5
+/** Jitter is remembered for longer, because it pauses by chance. */
+const JITTER_SAMPLES = 31
+/** The first samples may include the opening of connections, so only the shortest of them counts. */
+const FIRST_SAMPLES = 3
+/**
+ * A broken link is probed again at once, up to this many times in a row. A dying process closes its sockets
+ * one after the other, so the first new connection may still reach its listener.
+ */
+const REDIALS_MAX = 3
+/**
+ * A probe must stay unanswered for this many ticks. After a pause, the first tick may run before the process
+ * has read the answer, or even before it has sent the probe.
+ */
+const UNANSWERED_TICKS = 2
+
+export class PeerLinkHealthSensor {
+  readonly incarnation: Incarnation
+  #state: LinkHealth['state'] = 'answers'
+  #wasHeard = false
+  /** Whether the other server says that it does not hear this one. */
+  #isUnheard = false
+  #quietMs = 0
+  /** The ticks since the first probe that no sign of life has followed, or null if there is no such probe. */
+  #unansweredTicks: number | null = null
+  #sinceProbeMs = Number.POSITIVE_INFINITY
+  #redials = 0
+  /** Answers to probes that were sent before this time are ignored. */
+  #countsFromMs: number
+  #sampleCount = 0
+  #shortestMs = Number.POSITIVE_INFINITY
+  #roundTrips: RecentDurationSamples | null = null
+  /** The falls from each round trip to the next. Jitter causes many, and the end of a fault only one. */
+  readonly #falls = new RecentDurationSamples(JITTER_SAMPLES)
+
+  constructor(incarnation: Incarnation, nowMs: number) {
+    this.incarnation = incarnation
+    this.#countsFromMs = nowMs
+  }
+
+  /** Notes that something has arrived from the other server. Any traffic is a sign of life. */
+  onHeard(): void {
+    this.#wasHeard = true
+  }
+
+  /** Notes whether the other server hears this one, as its newest probe says. */
+  onProbe(isUnheard: boolean): void {
+    this.#isUnheard = isUnheard
+  }
+
+  /** Whether this server does not hear the other one. */
+  get isSilent(): boolean {
+    return this.#state === 'silent'
+  }
+
+  /** Whether nobody listens at the other server's address. */
+  get refuses(): boolean {
+    return this.#state === 'refuses'
+  }
+
+  /** @returns whether the caller must send a probe now. */
+  onTick(tick: PeerLinkHealthSensorInput): boolean {
+    const before = this.#state
+    this.#countSilence(tick)
+    this.#sinceProbeMs += tick.stepMs
+    if (this.#state === before && this.#sinceProbeMs < this.#probeEveryMs(tick)) return false
+    this.#sinceProbeMs = 0
+    this.#unansweredTicks ??= 0
+    return true
+  }
+
+  #countSilence({ stepMs, silenceMs }: PeerLinkHealthSensorInput): void {
+    if (this.#wasHeard) {
+      this.#wasHeard = false
+      this.#quietMs = 0
+      this.#unansweredTicks = null
+      if (this.#state === 'silent') this.#state = 'answers'
+    } else if (this.#unansweredTicks === null) {
+      // Nobody has asked the other server, so it may have had nothing to say.
+      this.#quietMs = Math.min(this.#quietMs + stepMs, HEALTH_SENSOR_PARAMETERS.quietMs)
+    } else {
+      this.#quietMs += stepMs
+      const allowedMs =
+        this.#sampleCount === 0
+          ? HEALTH_SENSOR_PARAMETERS.firstAnswerMs
+          : HEALTH_SENSOR_PARAMETERS.silenceRoundTrips * this.#roundTripMs
+      // Round to the nearest tick, so that a tiny round trip does not cost a whole one.
+      const isLate = this.#quietMs + stepMs / 2 >= silenceMs + allowedMs
+      if (++this.#unansweredTicks >= UNANSWERED_TICKS && isLate && this.#state === 'answers')
+        this.#state = 'silent'
+    }
+  }
+
+  #probeEveryMs({ isNeeded }: PeerLinkHealthSensorInput): number {
+    if (this.#state !== 'answers')
+      return isNeeded ? HEALTH_SENSOR_PARAMETERS.probeRetryMs : HEALTH_SENSOR_PARAMETERS.spareProbeEveryMs
+    const isInDoubt =
+      this.#quietMs >= HEALTH_SENSOR_PARAMETERS.quietMs && (isNeeded || this.#unansweredTicks !== null)
+    if (isInDoubt || this.#sampleCount < FIRST_SAMPLES) return HEALTH_SENSOR_PARAMETERS.quietMs
+    return isNeeded ? HEALTH_SENSOR_PARAMETERS.probeEveryMs : HEALTH_SENSOR_PARAMETERS.spareProbeEveryMs
+  }
+
+  /**
+   * Handles the answer to a probe.
+   *
+   * @param wasQueued - whether the probe or its answer waited behind bulk data.
+   */
+  onAnswer(sentAtMs: number, nowMs: number, wasQueued: boolean): void {
+    this.#wasHeard = true
+    if (sentAtMs < this.#countsFromMs || sentAtMs > nowMs) return
+    // All probes that were sent during one stall are answered together. They must count as one spike.
+    this.#countsFromMs = nowMs
+    this.#state = 'answers'
+    this.#isUnheard = false
+    this.#redials = 0
+    if (wasQueued) return
+    const ms = nowMs - sentAtMs
+    this.#shortestMs = Math.min(this.#shortestMs, ms)
+    this.#falls.add(Math.max(0, (this.#roundTrips?.newest ?? 0) - ms))
+    this.#roundTrips?.add(ms)
+    if (++this.#sampleCount === FIRST_SAMPLES)
+      this.#roundTrips = new RecentDurationSamples(SAMPLES, this.#shortestMs)
+  }
+
+  /**
+   * Handles a broken connection.
+   *
+   * @param isRefused - whether nobody listens at the server's address.
+   * @returns whether the caller must send a probe now, which opens a new connection.
+   */
+  onDown(isRefused: boolean, nowMs: number): boolean {
+    // If this incarnation has never answered, the refusal may be about the one before it.
+    if (this.#sampleCount === 0) return false
+    if (!isRefused) return this.#state === 'answers' && this.#redials++ < REDIALS_MAX
+    this.#state = 'refuses'
+    this.#countsFromMs = nowMs // the last answers of the dead process may still arrive
+    return false
+  }
+
+  get #roundTripMs(): number {
+    return this.#roundTrips?.median ?? this.#shortestMs
+  }
+
+  /** What is known about the link, or null if nothing is known yet. */
+  get health(): LinkHealth | null {
+    const state = this.#state === 'answers' && this.#isUnheard ? 'silent' : this.#state
+    if (state === 'answers' && this.#roundTrips === null) return null
+    const isMeasured = this.#sampleCount > 0
+    const jitterMs = Math.round(this.#falls.secondLongest)
+    return {
+      incarnation: this.incarnation,
+      state,
+      roundTripMs: isMeasured ? Math.round(this.#roundTripMs) : 0,
+      shortestMs: isMeasured ? Math.round(this.#shortestMs) : 0,
+      ...(jitterMs >= HEALTH_SENSOR_PARAMETERS.jitterMsMin && { jitterMs }),
+    }
+  }
+}

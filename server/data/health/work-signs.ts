@@ -1,0 +1,127 @@
+/**
+ * Tells the other servers and the coordinators that this server lives, while long work holds its event loop
+ * (docs/architecture/health.md#long-work). A sign is sent as the count of that work advances, and the sign
+ * thread repeats it only while the process uses CPU time. So a process that freezes falls silent as usual.
+ */
+
+import type { ServerId } from '../../../protocol/ids.ts'
+import { NO_CHAIN_ID, type WorkSign } from '../../../protocol/peer-messages.ts'
+import type { ServerContext } from '../context.ts'
+import type { CurrentIteration } from '../current-iteration.ts'
+import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
+import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
+
+/** The clock is read after this many units of work, each about a microsecond at a warm server. */
+const UNITS_PER_LOOK = 500
+const SIGN_EVERY_MS = 100
+/** Work is long if it has held one iteration of the event loop for this long. */
+const LONG_MS = 50
+/** The syncs that follow long work, or this much work in one iteration, are large and compete for the CPU. */
+const [BULK_UNITS, BULK_MS] = [8000, 2000]
+/** The number of ticks after long work within which the messages that waited for it are handled. */
+const DELAYED_TICKS = 2
+/** An event loop counts as held if it has not ticked for this long. */
+export const HELD_AFTER_MS = 1000
+
+export interface DataServerForWorkSigns extends ServerContext {
+  readonly iteration: Pick<CurrentIteration, 'schedule'>
+  readonly outgoing: Pick<OutgoingMessageBatcher, 'sender'>
+  readonly replicas: Pick<HostedReplicas, 'incarnation'>
+  /** Returns the servers that wait for signs of life from this one. */
+  readonly probedServers: () => Iterable<ServerId>
+}
+
+export class WorkSigns {
+  readonly #server: DataServerForWorkSigns
+  /** The work of this iteration, and how much of it was done when the clock was last read. */
+  #units = 0
+  #lookedAtUnits = 0
+  #bulkAtMs = Number.NEGATIVE_INFINITY
+  /** When the clock was first read in this iteration, or null. */
+  #beganMs: number | null = null
+  #sentAtMs = Number.NEGATIVE_INFINITY
+  #ticksSinceLongWork = DELAYED_TICKS
+  #tickedAtMs = Number.NEGATIVE_INFINITY
+
+  constructor(server: DataServerForWorkSigns) {
+    this.#server = server
+  }
+
+  /** Whether long work has just delayed this server, so that durations which end now say nothing about it. */
+  get hasDelayed(): boolean {
+    return this.#ticksSinceLongWork < DELAYED_TICKS
+  }
+
+  /** Whether a sync that began at this time says too little about the disk. */
+  hasBurdened(beganMs: number): boolean {
+    return this.hasDelayed || this.#bulkAtMs > beganMs - BULK_MS
+  }
+
+  /** Notes that work has advanced. It may be called in the middle of any step, but not while encoding. */
+  readonly advance = (units: number): void => {
+    this.#units += units
+    if (this.#units - this.#lookedAtUnits < UNITS_PER_LOOK) return
+    if (this.#beganMs === null) this.#server.iteration.schedule()
+    this.#look()
+  }
+
+  /**
+   * Notes that the next step of an iteration begins. It counts only in an iteration that has had much work.
+   */
+  nextStep(): void {
+    if (this.#beganMs !== null) this.#look()
+  }
+
+  endIteration(): void {
+    this.nextStep()
+    this.#units = 0
+    this.#lookedAtUnits = 0
+    this.#beganMs = null
+  }
+
+  onTick(): void {
+    this.#ticksSinceLongWork++
+    this.#tickedAtMs = this.#nowMs
+    this.#server.options.workSignCarrier?.onTick?.()
+  }
+
+  get #nowMs(): number {
+    const { environment } = this.#server
+    return environment.stopwatchMs?.() ?? environment.clock.nowMs()
+  }
+
+  #look(): void {
+    const { environment, options, probedServers } = this.#server
+    const nowMs = this.#nowMs
+    this.#lookedAtUnits = this.#units
+    this.#beganMs ??= nowMs
+    if (nowMs - this.#beganMs >= LONG_MS) this.#ticksSinceLongWork = 0
+    if (this.hasDelayed || this.#units >= BULK_UNITS) this.#bulkAtMs = environment.clock.nowMs()
+    if (nowMs - this.#sentAtMs < SIGN_EVERY_MS || options.onWorkSign === undefined) return
+    this.#sentAtMs = nowMs
+    // Mutant: work-is-silent
+    this.send(probedServers())
+    options.onWorkSign()
+  }
+
+  /** Sends a sign at once, and not at the end of the iteration. */
+  send(servers: Iterable<ServerId>): void {
+    const { id, options, outgoing, replicas } = this.#server
+    // The second way costs a thread, so a server that can do without it uses it only once it has had bulk
+    // work.
+    const isNeeded = options.workSignCarrier?.isOnlyWay || Number.isFinite(this.#bulkAtMs)
+    const other = isNeeded ? options.workSignCarrier : undefined
+    const own = other?.isOnlyWay ? null : outgoing.sender
+    const message: WorkSign = {
+      type: 'work-sign',
+      server: id,
+      incarnation: replicas.incarnation,
+      ...(this.#nowMs - this.#tickedAtMs < HELD_AFTER_MS && { isResponsive: true }),
+    }
+    for (const server of servers) {
+      own?.toServer(server, [{ chain: NO_CHAIN_ID, message }])
+      other?.send(server, message)
+    }
+    own?.flush()
+  }
+}

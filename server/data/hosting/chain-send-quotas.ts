@@ -1,0 +1,88 @@
+import type { ChainId, ServerId } from '../../../protocol/ids.ts'
+
+interface Link {
+  /** For each chain, the bytes of entries and snapshot pages that were sent and not yet confirmed. */
+  readonly onWay: Map<ChainId, number>
+  bytes: number
+  /** Chains that have more to send, the one that has waited longest first. */
+  readonly waiting: Set<ChainId>
+  /**
+   * The chain whose turn it is to send on this link, or null. While chains are waiting, only this one may
+   * send.
+   */
+  entitled: ChainId | null
+}
+
+/**
+ * Shares the link between two servers fairly among their common chains. A link breaks when its queue is full,
+ * so the chains have one common limit on the bytes in flight. While the total is below `bytesMax`, one more
+ * message may be sent. Waiting chains are served round robin, one message each.
+ */
+export class ChainSendQuotas {
+  readonly #bytesMax: number
+  readonly #links = new Map<ServerId, Link>()
+  /** The server to which each chain currently sends. */
+  readonly #targets = new Map<ChainId, ServerId>()
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax
+  }
+
+  /**
+   * Records how many unconfirmed bytes a chain has sent to server `to`. A chain sends entries to only one
+   * server at a time, so its count for a previous receiver is dropped.
+   */
+  note(chain: ChainId, to: ServerId | null, bytes: number): void {
+    const before = this.#targets.get(chain)
+    if (before !== undefined && before !== to) this.#forget(before, chain)
+    if (to === null) return
+    const link = this.#link(to)
+    this.#targets.set(chain, to)
+    link.bytes += bytes - (link.onWay.get(chain) ?? 0)
+    link.onWay.set(chain, bytes)
+  }
+
+  #forget(to: ServerId, chain: ChainId): void {
+    const link = this.#link(to)
+    this.#targets.delete(chain)
+    link.bytes -= link.onWay.get(chain) ?? 0
+    link.onWay.delete(chain)
+    link.waiting.delete(chain)
+  }
+
+  #link(to: ServerId): Link {
+    let link = this.#links.get(to)
+    if (link === undefined) {
+      link = { onWay: new Map(), bytes: 0, waiting: new Set(), entitled: null }
+      this.#links.set(to, link)
+    }
+    return link
+  }
+
+  /**
+   * Whether a chain may send one more `append` with entries, or one more snapshot page. If not, the chain
+   * waits until `next` returns it.
+   */
+  maySend(chain: ChainId, to: ServerId): boolean {
+    const link = this.#link(to)
+    const isNext = link.waiting.size === 0 || link.entitled === chain
+    link.entitled = null
+    if (isNext && link.bytes < this.#bytesMax) return true
+    link.waiting.add(chain)
+    return false
+  }
+
+  /** Returns a waiting chain that may send now, or null if there is none. */
+  next(): ChainId | null {
+    for (const link of this.#links.values()) {
+      link.entitled = null
+      if (link.waiting.size === 0) continue
+      const [chain] = link.waiting
+      if (chain === undefined || link.bytes >= this.#bytesMax) continue
+      link.waiting.delete(chain)
+      link.entitled = chain
+      return chain
+    }
+    return null
+  }
+}

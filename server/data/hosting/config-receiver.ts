@@ -1,0 +1,154 @@
+/**
+ * Stores a configuration before the server obeys it. If the coordinators lose their data, recovery asks all
+ * members of a chain, and must find every configuration that was ever used (docs/architecture/failover.md).
+ *
+ * The event loop does not wait for the disk. To the rest of the server it looks as if the configuration, and
+ * the chain's messages behind it, had arrived a little later.
+ */
+
+import { type ChainConfig, findMember } from '../../../protocol/chain-config.ts'
+import type { ChainId, ServerId } from '../../../protocol/ids.ts'
+import type { ReplicaMessage } from '../../../protocol/peer-messages.ts'
+import type { ServerContext } from '../context.ts'
+import type { SpaceMonitor } from '../space/space-monitor.ts'
+import type { HostedReplicas } from './hosted-replicas.ts'
+
+/** What waits until a configuration of one chain is on the disk. */
+interface Waiting {
+  epoch: number
+  /** Obeys the configuration. Null if it has come in a message, which is then the first of `messages`. */
+  obey: (() => void) | null
+  /**
+   * The chain's messages, in order. A neighbour with a quicker disk already sends in the new epoch, and the
+   * replica would drop that.
+   */
+  readonly messages: { readonly from: ServerId; readonly message: ReplicaMessage }[]
+  /** The servers whose messages did not fit into `messages`. */
+  readonly lost: Set<ServerId>
+  readonly onTaken: (() => void)[]
+}
+
+/** The most messages of one chain that wait. Further ones are lost, as on a broken link. */
+const MESSAGES_MAX = 4096
+const DONE = Promise.resolve()
+
+export interface DataServerForConfigs extends ServerContext {
+  readonly replicas: Pick<HostedReplicas, 'has' | 'atPresentTime' | 'stepChain'>
+  readonly space: Pick<SpaceMonitor, 'isDiskFull'>
+}
+
+export class ChainConfigReceiver {
+  readonly #server: DataServerForConfigs
+  /** The newest epoch of each chain that is on the disk. */
+  readonly #stored = new Map<ChainId, number>()
+  /** The newest epoch of each chain that is on the disk or is being written. */
+  readonly #begun: Map<ChainId, number>
+  readonly #waiting = new Map<ChainId, Waiting>()
+  #writeCount = 0
+
+  constructor(server: DataServerForConfigs) {
+    this.#server = server
+    for (const { chain, epoch } of server.environment.savedState?.configurations ?? [])
+      this.#stored.set(chain, epoch)
+    this.#begun = new Map(this.#stored)
+  }
+
+  get isWriting(): boolean {
+    return this.#writeCount > 0
+  }
+
+  /**
+   * Takes a configuration from the coordinators. Resolves when the server obeys it or a newer one. That does
+   * not happen while the disk hangs.
+   */
+  take(config: ChainConfig, obey: () => void): Promise<void> {
+    let waiting = this.#waiting.get(config.chain)
+    if (waiting === undefined || waiting.epoch <= config.epoch) {
+      // Mutant: obeyed-before-stored
+      if (!this.#mustWait(config)) {
+        obey()
+        this.#release(config.chain)
+        return DONE
+      }
+      waiting = this.#waitFor(config)
+      waiting.obey = obey
+    }
+    const { onTaken } = waiting
+    return new Promise((resolve) => onTaken.push(resolve))
+  }
+
+  /** Keeps a message for later if it must wait for a configuration. @returns false if it need not. */
+  holds(from: ServerId, chain: ChainId, message: ReplicaMessage): boolean {
+    let waiting = this.#waiting.size === 0 ? undefined : this.#waiting.get(chain)
+    if (waiting === undefined) {
+      if (message.type !== 'config' || message.config.chain !== chain) return false
+      if (!this.#server.replicas.has(chain) || !this.#mustWait(message.config)) return false
+      waiting = this.#waitFor(message.config)
+    }
+    if (waiting.messages.length < MESSAGES_MAX) waiting.messages.push({ from, message })
+    else waiting.lost.add(from)
+    return true
+  }
+
+  /** Begins to write a configuration to the disk, unless that has a newer one. */
+  store(config: ChainConfig): void {
+    const { chain, epoch } = config
+    const { environment, hasStorageFailed } = this.#server
+    if (epoch <= (this.#begun.get(chain) ?? -1) || environment.savedState === undefined || hasStorageFailed())
+      return
+    this.#begun.set(chain, epoch)
+    this.#writeCount++
+    environment.savedState.learn(config, () => {
+      this.#writeCount--
+      this.#stored.set(chain, epoch)
+      const waiting = this.#waiting.get(chain)
+      if (waiting === undefined || waiting.epoch > epoch) return
+      waiting.obey?.()
+      this.#release(chain)
+    })
+  }
+
+  /** Forgets everything that waits, because the server stops. */
+  close(): void {
+    this.#waiting.clear()
+  }
+
+  /**
+   * Whether a configuration must be stored first. One in which this server has no part need not. So a server
+   * whose disk hangs still learns that it was dropped, and sends its clients to the others.
+   */
+  #mustWait(config: ChainConfig): boolean {
+    const { id, environment, replicas, space } = this.#server
+    const { chain, epoch } = config
+    if (environment.savedState === undefined || epoch <= (this.#stored.get(chain) ?? -1)) return false
+    if (config.removed) return true
+    if (findMember(config, id) === null && config.joining?.server !== id) return false
+    return replicas.has(chain) || !space.isDiskFull // without room, the server refuses the chain
+  }
+
+  #waitFor(config: ChainConfig): Waiting {
+    const { chain, epoch } = config
+    const waiting = this.#waiting.get(chain) ?? {
+      epoch,
+      obey: null,
+      messages: [],
+      lost: new Set(),
+      onTaken: [],
+    }
+    waiting.epoch = epoch
+    this.#waiting.set(chain, waiting)
+    this.store(config)
+    return waiting
+  }
+
+  #release(chain: ChainId): void {
+    const waiting = this.#waiting.get(chain)
+    if (waiting === undefined) return
+    this.#waiting.delete(chain)
+    const { replicas } = this.#server
+    for (const { from, message } of waiting.messages)
+      if (!this.holds(from, chain, message)) replicas.atPresentTime(chain)?.receive(from, message)
+    for (const server of waiting.lost) replicas.stepChain(chain, { type: 'peer-down', server })
+    for (const resolve of waiting.onTaken) resolve()
+  }
+}

@@ -1,0 +1,186 @@
+/**
+ * Drives a data server (docs/architecture/server.md). All input of one iteration of the event loop goes to
+ * the replicas first. Then `end` performs the effects, in an order on which durability depends. So each peer
+ * gets one payload, and the log gets one write (group commit).
+ */
+
+import type { TimerHandle } from '../../protocol/timers.ts'
+import type { ChainWalManager, WalDurabilitySetting } from '../../storage/chain-log/chain-log.ts'
+import type { InProcessRequests } from './clients/local-calls.ts'
+import type { NativeProtocolListener } from './clients/native-listener.ts'
+import type { ServerContext } from './context.ts'
+import type { CurrentIteration } from './current-iteration.ts'
+import type { HealthMonitor } from './health/health-monitor.ts'
+import type { WorkSigns } from './health/work-signs.ts'
+import type { ChainSendQuotas } from './hosting/chain-send-quotas.ts'
+import type { DamageTracker } from './hosting/damage-tracker.ts'
+import type { HostedReplicas } from './hosting/hosted-replicas.ts'
+import type { ReplicaHost } from './hosting/replica-host.ts'
+import type { ReplicaLifecycle } from './hosting/replica-lifecycle.ts'
+import type { ScrubDriver } from './hosting/scrub-driver.ts'
+import type { OutgoingMessageBatcher } from './network/outgoing.ts'
+import type { PeerRouter } from './network/peers.ts'
+import type { ClientWorkScheduler } from './scheduler.ts'
+import type { SpaceMonitor } from './space/space-monitor.ts'
+
+/** After this many timer ticks in which no replica had anything to do, the server slows down its timer. */
+const IDLE_TICKS = 8
+/**
+ * An idle server's timer runs this many times slower than usual. The factor must stay small enough that a
+ * heartbeat is still sent within `4 * retryMs`.
+ */
+const RESTING_FACTOR = 4
+
+export interface DataServerForIteration extends ServerContext {
+  readonly iteration: CurrentIteration
+  readonly scheduler: ClientWorkScheduler
+  readonly outgoing: OutgoingMessageBatcher
+  readonly sendQuotas: ChainSendQuotas
+  readonly replicas: HostedReplicas
+  readonly damage: Pick<DamageTracker, 'tellReplicas' | 'onTick'>
+  readonly space: Pick<SpaceMonitor, 'look' | 'lookIfDue'>
+  readonly work: WorkSigns
+  readonly health: Pick<HealthMonitor, 'onTick'>
+  readonly peers: Pick<PeerRouter, 'deliverOwn' | 'onTick' | 'broadcast'>
+  readonly local: Pick<InProcessRequests, 'times' | 'onTick'>
+  readonly native: Pick<NativeProtocolListener, 'times' | 'mapHolders' | 'endIteration'>
+  readonly scrubs: ScrubDriver
+  readonly log: Pick<ChainWalManager, 'write' | 'writeHints'>
+  readonly durability: Pick<WalDurabilitySetting, 'policy'>
+  readonly lifecycle: Pick<ReplicaLifecycle, 'remember' | 'remove' | 'confirmDurable'>
+}
+
+export class ServerIterationDriver {
+  readonly #server: DataServerForIteration
+  #isOver = false
+  #ticker: TimerHandle | null = null
+  #tickMs = 0
+  #idleTicks = 0
+
+  constructor(server: DataServerForIteration) {
+    this.#server = server
+  }
+
+  /**
+   * Ends an event loop iteration. It runs the clients' queued requests, and then sends the messages and
+   * writes the log. If requests are left over from the last iteration, there is an extra round of sending and
+   * writing before they run, so that replication does not wait for that backlog.
+   */
+  end(): void {
+    if (this.#isOver) return
+    const { scheduler, iteration } = this.#server
+    if (scheduler.isBehind && iteration.hasTouched) this.#carryOut()
+    scheduler.runWaiting()
+    this.#server.damage.tellReplicas()
+    this.#server.space.lookIfDue()
+    iteration.endInput()
+    this.#carryOut()
+    scheduler.endIteration()
+    this.#server.work.endIteration()
+  }
+
+  /** Ends this iteration at once, and stops all further iterations and ticks. */
+  endLast(): void {
+    this.#carryOut()
+    this.#isOver = true
+    this.#ticker?.cancel()
+  }
+
+  /**
+   * Sends the iteration's messages, and then writes the log. In this order, the successor's fdatasync
+   * overlaps with ours (docs/architecture/chain.md). The order is safe, because a replica answers a write
+   * only after its record is durable, never in the same iteration.
+   */
+  #carryOut(): void {
+    const { iteration, durability, log, lifecycle, peers, work } = this.#server
+    const touched = iteration.takeTouched()
+    // With this policy the log is never synced, so a record counts as durable once it is written. The
+    // messages that are sent below may already report records as durable. So write the log before sending
+    // them.
+    if (durability.policy === 'never') log.write()
+    for (const { config } of touched) if (config !== null) lifecycle.remember(config)
+    work.nextStep()
+    this.#flushReplicas(touched)
+    peers.broadcast?.flush()
+    work.nextStep()
+    this.#send()
+    work.nextStep()
+    log.write()
+    // Apply committed entries to the stores only now, after the ack has been sent to the predecessor.
+    for (const { store } of touched) store.endIteration()
+    for (const { chain, config } of touched) if (config?.removed) lifecycle.remove(chain)
+    peers.deliverOwn()
+    if (this.#isResting && touched.some(({ isIdle }) => !isIdle)) this.#wake()
+    if (touched.some(this.#needsShorterTicks)) this.#tickEvery(1)
+  }
+
+  /** Lets each replica batch this iteration's output into one message for each neighbour. */
+  #flushReplicas(touched: readonly ReplicaHost[]): void {
+    const { replicas, sendQuotas, iteration } = this.#server
+    iteration.beginFlushing()
+    for (const hosted of touched) hosted.flush()
+    for (let next = sendQuotas.next(); next !== null; next = sendQuotas.next()) replicas.get(next)?.flush()
+  }
+
+  #send(): void {
+    const { outgoing, native, local, environment } = this.#server
+    if (native.mapHolders.sendNews()) this.#server.iteration.schedule()
+    outgoing.flush()
+    native.endIteration()
+    if (local.times.hasAnswers) local.times.endIteration(environment.clock.nowMs())
+    if (native.times.hasAnswers) native.times.endIteration(environment.clock.nowMs())
+  }
+
+  /**
+   * Starts the tick timer, which slows down while the server is idle. Ticks and heartbeats wake the process,
+   * and are nearly all the CPU cost of an idle server.
+   */
+  startTicks(): void {
+    this.#tickEvery(1)
+  }
+
+  #tickEvery(factor: number): void {
+    this.#ticker?.cancel()
+    this.#tickMs = factor * this.#usualTickMs
+    this.#ticker = this.#server.environment.timers.every(this.#tickMs, this.#onTick)
+  }
+
+  get #usualTickMs(): number {
+    const { options, replicas } = this.#server
+    let ms = options.tickMs ?? options.protocol.tickMs
+    for (const { tickMsMax } of replicas.values()) ms = Math.min(ms, tickMsMax ?? ms)
+    return ms
+  }
+
+  readonly #needsShorterTicks = ({ tickMsMax }: ReplicaHost): boolean =>
+    tickMsMax !== undefined && tickMsMax < this.#tickMs && !this.#isResting
+
+  readonly #onTick = (): void => {
+    const { options, log, replicas, lifecycle, health, scrubs } = this.#server
+    const stepMs = this.#tickMs
+    log.writeHints()
+    for (const { store } of replicas.values()) store.catchUp()
+    lifecycle.confirmDurable() // catches up if a slow store has delayed a confirmation
+    scrubs.onTick(stepMs)
+    this.#server.damage.onTick()
+    this.#server.space.look()
+    replicas.stepAll({ type: 'tick' })
+    replicas.forgetEntries()
+    if (options.rests === false || !replicas.areIdle || scrubs.order !== null) this.#wake()
+    else if (++this.#idleTicks === IDLE_TICKS) this.#tickEvery(RESTING_FACTOR)
+    health.onTick(stepMs, this.#tickMs)
+    this.#server.work.onTick()
+    this.#server.local.onTick(stepMs)
+    this.#server.peers.broadcast?.onTick(stepMs)
+    this.#server.peers.onTick(stepMs)
+  }
+
+  get #isResting(): boolean {
+    return this.#idleTicks >= IDLE_TICKS
+  }
+
+  #wake(): void {
+    if (this.#tickMs !== this.#usualTickMs) this.#tickEvery(1)
+    this.#idleTicks = 0
+  }
+}

@@ -1,0 +1,33 @@
+/** Holds the state that belongs to one session of a data server with the coordinators. */
+import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
+import type { ChainId, Incarnation } from '../../../protocol/ids.ts'
+import type { TimerHandle } from '../../../protocol/timers.ts'
+import type { ServerLease } from './lease.ts'
+import type { StatusReportPublisher } from './reports.ts'
+
+/**
+ * The state of one incarnation, which is one run of the server as the coordinators see it. An incarnation
+ * begins when a session is known to reach our own cluster, and ends with that session.
+ */
+export interface IncarnationState {
+  readonly client: CoordinatorClient
+  readonly number: Incarnation
+  readonly askedMs: number
+  /**
+   * The data version of the znode `/catenary/cluster` when this server last checked that it holds our
+   * cluster's id.
+   */
+  clusterVersion: number
+  registered: boolean
+  /** The registration as it was last written, or null if that is not known. */
+  published: string | null
+  refreshes: TimerHandle | null
+  /** Null until the incarnation has registered. */
+  lease: ServerLease | null
+  /** The error code of the last refused write. It is kept so that each refusal is logged only once. */
+  refusal: string | null
+  readonly watched: Set<string>
+  /** The chains whose newest readable configuration names this server, as a member or as the joiner. */
+  readonly ownChains: Set<ChainId>
+  readonly reports: StatusReportPublisher
+}

@@ -1,0 +1,282 @@
+/**
+ * A server's side of its read lease (docs/architecture/leases.md). The server renews the lease while it has
+ * readers, and returns it when they are gone or when the manager has raised its fence. It has one write in
+ * flight at a time, so it never takes the reply to a renewal after it has returned the lease.
+ */
+import type { CoordinatorClient, MultiStep } from '../../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
+import type { Incarnation } from '../../../protocol/ids.ts'
+import {
+  BASE_LEASE_MS,
+  HIGH_LATENCY_LEASE_MS_MAX,
+  LEASE_MS_MAX,
+  type LeaseFence,
+  type PublishedLease,
+} from '../../../protocol/leases.ts'
+import { CLOCK_DRIFT_FRACTION_MAX } from '../../../protocol/timers.ts'
+import {
+  incarnationPath,
+  leaseFenceFromJson,
+  leaseFencePath,
+  leaseMsFromJson,
+  leasePath,
+} from '../../../runtime/cluster-znodes.ts'
+import type { ControlPlaneEnvironment } from '../../../runtime/control-environment.ts'
+import { isConnectionOrSessionLost } from './coordinator-errors.ts'
+import type { DataServerForMembership } from './membership-options.ts'
+
+interface LeaseOptions {
+  readonly client: CoordinatorClient
+  readonly server: DataServerForMembership
+  readonly incarnation: Incarnation
+  /** See `MembershipOptions.steadyLeaseMs`. */
+  readonly steadyMs: number | undefined
+  readonly timers: ControlPlaneEnvironment['timers']
+  /** Reads the configurations of all chains. Resolves when the server's replicas have taken them. */
+  readonly takeConfigurations: () => Promise<void>
+  /** Called when the coordinators have refused a request. The lease tries again after a pause. */
+  readonly onRefused: (error: unknown) => void
+}
+
+/** A server keeps its lease for this long after its last reader. */
+const READERS_MS = 2_000
+/**
+ * A lease lasts at least this many round trips to the coordinators. It is renewed after half of its length,
+ * so a renewal may take 1.6 times as long as usual without a gap.
+ */
+const ROUND_TRIPS = 4
+/** The usual round trip is the median of this many, so that one slow renewal does not delay a failover. */
+const SAMPLES = 5
+/** How often a server that wants to return its lease looks whether its delegations have ended. */
+const DELEGATIONS_PAUSE_MS = 10
+const NEVER = Number.NEGATIVE_INFINITY
+
+const decoder = new TextDecoder()
+
+/** The lease of one incarnation. It covers what earlier incarnations have stated. */
+export class ServerLease {
+  readonly #options: LeaseOptions
+  readonly #server: DataServerForMembership
+  /** The fence as last read, or null if it may have changed since. */
+  #fence: (LeaseFence & { readonly version: number }) | null = null
+  #fenceChanges = 0
+  /** The latest end of a lease that was asked for, whether or not the answer came. */
+  #askedUntilMs = NEVER
+  /** The end of the lease that was stated before this incarnation began, or null until it has been read. */
+  #inheritedUntilMs: number | null = null
+  /** Whether the lease's znode is known to state no lease. */
+  #isReturned = false
+  #renewAtMs = NEVER
+  #readAtMs = NEVER
+  #cachedAtMs = NEVER
+  readonly #roundTripsMs: number[] = []
+  #isOver = false
+  #wake: () => void = () => {}
+
+  constructor(options: LeaseOptions) {
+    this.#options = options
+    this.#server = options.server
+  }
+
+  /**
+   * Notes that the server has a reader. A server without a lease asks for one at once.
+   * @param isCaching - whether the reader asks for a delegation, which needs a longer lease.
+   * @returns whether a renewal was started.
+   */
+  noteReader(isCaching: boolean): boolean {
+    const nowMs = this.#server.clock.nowMs()
+    const isFirst = nowMs - (isCaching ? this.#cachedAtMs : this.#readAtMs) >= READERS_MS
+    this.#readAtMs = nowMs
+    if (isCaching) this.#cachedAtMs = nowMs
+    if (!isFirst) return false
+    this.#renewAtMs = NEVER
+    this.#wake()
+    return true
+  }
+
+  /** Makes the server read its fence again, because it has changed or the connection is new. */
+  readonly lookAgain = (): void => {
+    this.#fence = null
+    this.#fenceChanges++
+    this.#wake()
+  }
+
+  /** Keeps the lease until `end` is called. Call it once, when the incarnation has registered. */
+  async run(): Promise<void> {
+    while (!this.#isOver) {
+      try {
+        await this.#step()
+      } catch (error) {
+        if (!isCoordinatorError(error)) throw error
+        this.#fence = null
+        if (error.code === 'BAD_VERSION') continue // the fence has changed
+        if (error.code === 'NO_NODE')
+          this.#inheritedUntilMs = null // an operator has deleted a znode
+        else if (!isConnectionOrSessionLost(error)) this.#options.onRefused(error)
+        // A new connection ends this pause, and it may have come already.
+        if (!isConnectionOrSessionLost(error) || this.#options.client.state !== 'connected')
+          await this.#sleep(BASE_LEASE_MS)
+      }
+    }
+  }
+
+  /** Stops renewing, and ends the lease. */
+  end(): void {
+    this.#isOver = true
+    this.#server.dropLease()
+    this.#wake()
+  }
+
+  /**
+   * Returns the lease of a server that stops, so that the manager need not wait. Call it after `end`, when
+   * the delegations have ended. It does not wait for the answer, because the coordinators may be down.
+   */
+  returnAtStop(): void {
+    if (!this.#isReturned && this.#mayReturn) this.#state(0, []).catch(() => {})
+  }
+
+  async #step(): Promise<void> {
+    const fence = this.#fence
+    if (this.#inheritedUntilMs === null) return this.#inherit()
+    if (fence === null) return this.#readFence()
+    const nowMs = this.#server.clock.nowMs()
+    const hasReaders = nowMs - this.#readAtMs < READERS_MS || this.#server.delegations?.mayExist === true
+    const isWanted = hasReaders || this.#options.steadyMs !== undefined
+    // Mutant: renewal-while-fenced
+    const isFenced = fence.isRaised
+    if (isFenced || !isWanted) return this.#return(fence.version)
+    return nowMs >= this.#renewAtMs ? this.#renew(fence.version) : this.#sleep(this.#renewAtMs - nowMs)
+  }
+
+  /**
+   * Reads what earlier incarnations have stated, because their clients may still cache keys. They can state
+   * nothing more: each statement checks the znode of its incarnation, and those znodes are gone.
+   */
+  async #inherit(): Promise<void> {
+    const { id, clock, delegationMs, seen = {} } = this.#server
+    // If the znode is missing although this server has been in a cluster, the coordinators have lost it.
+    const lost: PublishedLease = { ms: Object.keys(seen).length > 0 ? this.#lengthMs + delegationMs : 0 }
+    const { data } = await this.#readOrCreate(leasePath(id), lost)
+    const statedMs = leaseMsFromJson(decoder.decode(data))
+    // Mutant: restart-forgets-lease
+    const untilMs = clock.nowMs() + statedMs
+    this.#inheritedUntilMs = untilMs
+    this.#askedUntilMs = Math.max(this.#askedUntilMs, untilMs)
+    this.#isReturned = statedMs === 0
+  }
+
+  /**
+   * Reads the fence, and then the configurations. A fence may have been raised and lifted while this server
+   * was frozen. It must learn of the drop that happened meanwhile before it has a lease again.
+   */
+  async #readFence(): Promise<void> {
+    const changes = this.#fenceChanges
+    const lifted: LeaseFence = { isRaised: false }
+    const { data, stat } = await this.#readOrCreate(leaseFencePath(this.#server.id), lifted, this.lookAgain)
+    const { isRaised } = leaseFenceFromJson(decoder.decode(data))
+    if (this.#isOver) return
+    // Mutant: renewal-before-configuration
+    await this.#options.takeConfigurations()
+    if (changes === this.#fenceChanges) this.#fence = { isRaised, version: stat.version }
+  }
+
+  async #readOrCreate(path: string, content: LeaseFence | PublishedLease, watch?: () => void) {
+    const { client } = this.#options
+    const read = () => client.getData(path, watch && { watch })
+    try {
+      return await read()
+    } catch (error) {
+      if (!isCoordinatorError(error, 'NO_NODE')) throw error
+    }
+    try {
+      await client.create(path, JSON.stringify(content))
+    } catch (error) {
+      if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
+    }
+    return read()
+  }
+
+  /** The length of a lease without the time for delegations. */
+  get #lengthMs(): number {
+    const sorted = [...this.#roundTripsMs].sort((a, b) => a - b)
+    const usualMs = sorted[(sorted.length - 1) >> 1] ?? 0
+    return Math.min(
+      Math.max(this.#options.steadyMs ?? BASE_LEASE_MS, Math.ceil(ROUND_TRIPS * usualMs)),
+      HIGH_LATENCY_LEASE_MS_MAX,
+    )
+  }
+
+  async #renew(fenceVersion: number): Promise<void> {
+    const { clock, delegationMs } = this.#server
+    // Mutant: lease-from-the-reply
+    const sentAtMs = clock.nowMs()
+    const lengthMs = this.#lengthMs
+    const isCaching = sentAtMs - this.#cachedAtMs < READERS_MS
+    const wantedMs = Math.min(lengthMs + (isCaching ? delegationMs : 0), LEASE_MS_MAX)
+    // Mutant: earlier-lease-uncovered
+    const earlierMs = Math.ceil(this.#askedUntilMs - sentAtMs)
+    this.#askedUntilMs = Math.max(this.#askedUntilMs, sentAtMs + wantedMs)
+    this.#renewAtMs = sentAtMs + lengthMs / 2
+    this.#isReturned = false
+    // Mutant: renewal-ignores-fence
+    const checks = [this.#fenceCheck(fenceVersion)]
+    await this.#state(Math.max(wantedMs, earlierMs), checks)
+    if (this.#isOver || this.#server.storageError !== null) return
+    // Long work must not lengthen the lease, or a busy server that freezes would hold up its chain for
+    // longer.
+    if (this.#server.work?.hasDelayed !== true) this.#roundTripsMs.push(clock.nowMs() - sentAtMs)
+    if (this.#roundTripsMs.length > SAMPLES) this.#roundTripsMs.shift()
+    // Mutant: no-drift-margin
+    const usedShare = 1 - CLOCK_DRIFT_FRACTION_MAX
+    this.#server.renewLease(sentAtMs + wantedMs * usedShare, sentAtMs)
+  }
+
+  /** Stops the local reads, recalls the delegations, and then states the length 0. */
+  async #return(fenceVersion: number): Promise<void> {
+    if (this.#isReturned) return this.#sleep(null)
+    // Mutant: return-keeps-lease
+    this.#server.dropLease()
+    this.#renewAtMs = NEVER
+    if (!this.#mayReturn) return this.#sleep(DELEGATIONS_PAUSE_MS)
+    await this.#state(0, [this.#fenceCheck(fenceVersion)])
+    this.#askedUntilMs = NEVER
+    this.#isReturned = true
+  }
+
+  get #mayReturn(): boolean {
+    // Mutant: return-keeps-delegations
+    if (this.#server.delegations?.mayExist === true) return false
+    return this.#inheritedUntilMs !== null && this.#server.clock.nowMs() >= this.#inheritedUntilMs
+  }
+
+  #fenceCheck(version: number): MultiStep {
+    return { type: 'check', path: leaseFencePath(this.#server.id), version }
+  }
+
+  /** Writes the lease's length. A write that arrives after its incarnation has ended fails. */
+  async #state(ms: number, checks: readonly MultiStep[]): Promise<void> {
+    const { client, incarnation } = this.#options
+    const { id } = this.#server
+    const stated: PublishedLease = { ms }
+    // Mutant: statement-outlives-incarnation
+    const ofIncarnation: MultiStep[] = [
+      { type: 'check', path: incarnationPath(id, incarnation), version: -1 },
+    ]
+    await client.multi([
+      ...ofIncarnation,
+      ...checks,
+      { type: 'setData', path: leasePath(id), data: JSON.stringify(stated) },
+    ])
+  }
+
+  /** Resolves when something has changed, and at the latest after `ms`. */
+  #sleep(ms: number | null): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = ms === null ? null : this.#options.timers.after(Math.ceil(ms), resolve)
+      this.#wake = () => {
+        timer?.cancel()
+        resolve()
+      }
+    })
+  }
+}

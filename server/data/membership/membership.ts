@@ -1,0 +1,581 @@
+/**
+ * A data server's connection to the control plane. It keeps the session, lease, registration and reports, and
+ * watches the configurations and the other servers (docs/architecture/failover.md,
+ * docs/architecture/leases.md). No read or write waits for it.
+ */
+
+import type { Znode } from '../../../client/coordinator/api.ts'
+import { CoordinatorError } from '../../../client/coordinator/errors.ts'
+import { keepSessionAlive } from '../../../client/coordinator/session-client.ts'
+import { findMember } from '../../../protocol/chain-config.ts'
+import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
+import type { HealthReport } from '../../../protocol/health.ts'
+import { asChainId, type ChainId, type Incarnation, type ServerId } from '../../../protocol/ids.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../../protocol/versions.ts'
+import {
+  CLUSTER_ZNODE_PATHS,
+  chainConfigFromJson,
+  chainConfigPath,
+  changeReasonFromConfigJson,
+  clusterIdFromConfigJson,
+  clusterOptionsFromJson,
+  incarnationPath,
+  serverRegistrationFromJson,
+  serverRegistrationPath,
+} from '../../../runtime/cluster-znodes.ts'
+import type { ControlPlaneEnvironment } from '../../../runtime/control-environment.ts'
+import {
+  ClusterIdentityVerifier,
+  type ClusterVerifiedSession,
+  COORDINATOR_ACCESS_DENIED_MESSAGE,
+} from './cluster-verifier.ts'
+import { coordinatorErrorCode, isConnectionOrSessionLost } from './coordinator-errors.ts'
+import type { IncarnationState } from './incarnation.ts'
+import { ServerLease } from './lease.ts'
+import type { DataServerForMembership, MembershipOptions } from './membership-options.ts'
+import { StatusReportPublisher } from './reports.ts'
+
+const decoder = new TextDecoder()
+/** How often a server looks whether its registration has changed, or a report must be written again. */
+const REFRESH_MS = 500
+/** How many of its former incarnations a process names in its registration. */
+const FORMER_INCARNATIONS_MAX = 16
+
+export class ClusterMembershipAgent {
+  readonly #options: MembershipOptions
+  readonly #server: DataServerForMembership
+  readonly #environment: ControlPlaneEnvironment
+  readonly #logger: ControlPlaneEnvironment['logger']
+  readonly #ownTree: ClusterIdentityVerifier
+  #incarnation: IncarnationState | null = null
+  #formerIncarnations: Incarnation[] = []
+  #closed = false
+
+  constructor(options: MembershipOptions) {
+    this.#options = options
+    this.#server = options.server
+    this.#environment = options.environment
+    this.#logger = options.environment.logger
+    this.#ownTree = new ClusterIdentityVerifier(options)
+  }
+
+  /**
+   * Registers the server with the coordinators, as the given incarnation (the number of this run). If the
+   * session is lost later, the server registers again by itself, with a higher number.
+   */
+  start(incarnation: Incarnation): void {
+    this.#inBackground(this.#findTree(() => incarnation))
+  }
+
+  /**
+   * Connects to the coordinators of our own cluster, and then begins an incarnation. Meanwhile the server
+   * keeps serving its chains.
+   *
+   * @param admit - returns the number of the incarnation, or null if none can begin.
+   */
+  async #findTree(admit: () => Incarnation | Promise<Incarnation | null>): Promise<void> {
+    const found = await this.#ownTree.find()
+    if (found === null) return
+    this.#options.savedState?.learnOptions(found.options)
+    const incarnation = await admit()
+    if (this.#closed || incarnation === null) return found.client.close()
+    this.#beginIncarnation(found, incarnation)
+  }
+
+  #beginIncarnation({ client, askedMs, clusterVersion }: ClusterVerifiedSession, number: Incarnation): void {
+    const incarnation: IncarnationState = {
+      client,
+      number,
+      askedMs,
+      clusterVersion,
+      registered: false,
+      published: null,
+      refreshes: null,
+      lease: null,
+      refusal: null,
+      watched: new Set(),
+      ownChains: new Set(),
+      reports: new StatusReportPublisher({
+        client,
+        server: this.#server.id,
+        environment: this.#environment,
+        isCurrent: () => this.#isCurrent(incarnation),
+        onError: (error) => isConnectionOrSessionLost(error) || this.#onRefused(incarnation, error),
+      }),
+    }
+    this.#incarnation = incarnation
+    client.onState((state) => {
+      if (this.#incarnation !== incarnation) return
+      this.#logger.info({ state, session: client.session.sessionId.toString(16) }, 'coordinator session')
+      if (incarnation.registered) this.#server.setStanding(state === 'connected' ? state : 'disconnected')
+      if (state === 'connected') this.#onConnected(incarnation)
+      if (state === 'expired') this.#onExpired(incarnation, 'the session expired')
+    })
+    if (client.state === 'connected') this.#onConnected(incarnation)
+    if (client.state === 'expired') this.#onExpired(incarnation, 'the session expired')
+  }
+
+  #onConnected(incarnation: IncarnationState): void {
+    this.#watch(incarnation)
+    // Write the registration and all reports again. Coordinators that were restored from an old backup may
+    // know the session but lack its writes.
+    this.#inBackground(
+      incarnation.registered ? this.#publish(incarnation, 'anew') : this.#register(incarnation),
+    )
+    incarnation.reports.repeatAll()
+    incarnation.lease?.lookAgain()
+    incarnation.refreshes ??= this.#environment.timers.every(REFRESH_MS, () => {
+      this.#inBackground(this.#publish(incarnation, 'if changed'))
+      incarnation.reports.repeatUnconfirmed()
+    })
+  }
+
+  /**
+   * Ends this run of the server (its incarnation) on purpose, although its coordinator session has not
+   * expired. The lease is dropped first.
+   */
+  #giveUp(incarnation: IncarnationState, why: string): void {
+    this.#onExpired(incarnation, why)
+    this.#inBackground(incarnation.client.close())
+  }
+
+  /** Runs a task that is not awaited. The task handles its expected errors, so a rejection is a bug. */
+  #inBackground(work: Promise<void>): void {
+    work.catch(this.#environment.onBug)
+  }
+
+  /**
+   * Handles the expiry of the coordinator session. The lease cannot be renewed any more, so it ends
+   * now, and strong reads must check with the whole chain (by a barrier).
+   *
+   * The server does not leave its chains yet. It may have reached the coordinators of another cluster, which
+   * also report an unknown session as expired. It leaves only after it has found its own cluster again.
+   */
+  #onExpired(incarnation: IncarnationState, why: string): void {
+    this.#endIncarnation(incarnation)
+    this.#formerIncarnations = [...this.#formerIncarnations, incarnation.number].slice(
+      -FORMER_INCARNATIONS_MAX,
+    )
+    if (this.#closed || this.#server.storageError !== null) return
+    this.#logger.warn(`${why}: looking for the coordinators of this cluster`)
+    this.#inBackground(this.#findTree(() => this.#rejoin()))
+  }
+
+  /** Leaves all chains, and returns the number of a new incarnation. Returns null if the disk has failed. */
+  async #rejoin(): Promise<Incarnation | null> {
+    this.#server.loseSession()
+    let next: Incarnation
+    try {
+      next = await this.#options.nextIncarnation()
+    } catch (error) {
+      this.#onIncarnationNotStored(error as Error)
+      return null
+    }
+    if (this.#closed) return null
+    this.#logger.warn({ incarnation: next }, 'rejoining as a new incarnation')
+    this.#server.beginIncarnation(next)
+    return next
+  }
+
+  // Mutant: full-disk-ends-process
+  #onIncarnationNotStored(error: Error): void {
+    this.#server.failStorage(error)
+  }
+
+  #endIncarnation(incarnation: IncarnationState): void {
+    incarnation.refreshes?.cancel()
+    incarnation.lease?.end()
+    this.#server.setStanding('unregistered')
+    if (this.#incarnation === incarnation) this.#incarnation = null
+  }
+
+  get #path(): string {
+    return serverRegistrationPath(this.#server.id)
+  }
+
+  /**
+   * Returns the path of the ephemeral znode that stands for one run (incarnation) of this server. Writes to
+   * the server's registration check that this znode exists, so a delayed write of an earlier run fails.
+   */
+  #incarnationPath(incarnation: Incarnation): string {
+    return incarnationPath(this.#server.id, incarnation)
+  }
+
+  #registration(incarnation: IncarnationState): string {
+    const space = this.#server.space?.registered
+    const registration: ServerRegistration = {
+      ...this.#options.registration,
+      clusterId: this.#options.clusterId,
+      incarnation: incarnation.number,
+      ...(this.#formerIncarnations.length > 0 && { formerIncarnations: this.#formerIncarnations }),
+      holds: this.#server.holds,
+      ...(this.#server.seen !== undefined && { seen: this.#server.seen }),
+      sessionTimeoutMs: incarnation.client.session.timeoutMs,
+      ...(this.#options.sessionTimeoutMs === null && { followedTimeoutMs: incarnation.askedMs }),
+      draining: false,
+      ...(this.#server.isFull && { full: true }),
+      ...(space !== undefined && { space }),
+      protocolVersion: SUPPORTED_PROTOCOL_VERSIONS.newest,
+    }
+    return JSON.stringify(registration)
+  }
+
+  async #register(incarnation: IncarnationState): Promise<void> {
+    for (let tries = 0; this.#isCurrent(incarnation) && !incarnation.registered; tries++) {
+      const json = this.#registration(incarnation)
+      try {
+        await incarnation.client.multi([
+          { type: 'check', path: CLUSTER_ZNODE_PATHS.cluster, version: incarnation.clusterVersion },
+          { type: 'create', path: this.#incarnationPath(incarnation.number), data: null, ephemeral: true },
+          { type: 'create', path: this.#path, data: json, ephemeral: true },
+        ])
+        incarnation.published = json
+        this.#onRegistered(incarnation)
+      } catch (error) {
+        if (isConnectionOrSessionLost(error)) return // the next connection, or the next incarnation, tries again
+        if (coordinatorErrorCode(error) === 'NODE_EXISTS') await this.#makeRoom(incarnation)
+        // BAD_VERSION means that the znode with the cluster's id has changed. It needs no handling here,
+        // because the watch on that znode checks whether the coordinators still belong to our cluster.
+        else if (coordinatorErrorCode(error) !== 'NO_NODE' && coordinatorErrorCode(error) !== 'BAD_VERSION')
+          this.#onRefused(incarnation, error)
+        await this.#pause(Math.min(100 * (tries + 1), 1000))
+      }
+    }
+  }
+
+  /**
+   * Deletes the existing registration under this server's id, if an earlier incarnation of the same data
+   * directory wrote it. That incarnation is over, because this process holds the directory's lock, so there
+   * is no need to wait for its session to expire. A server with another directory, or with a copy of this
+   * one, may still be alive, so its registration stays.
+   *
+   * The earlier incarnation's znode is deleted too, and every write to a registration checks that znode.
+   * Otherwise:
+   * 1. n1 sends its registration to a coordinator with a slow link to the leader, and is killed.
+   * 2. Its next incarnation registers through another coordinator, joins, and serves.
+   * 3. The old write arrives. The registration now names the old incarnation, and the manager drops n1.
+   *
+   * Each write of the lease checks that znode too, so that it cannot shorten a lease of the next incarnation.
+   */
+  async #makeRoom(incarnation: IncarnationState): Promise<void> {
+    try {
+      const { data, stat } = await incarnation.client.getData(this.#path)
+      if (!this.#isCurrent(incarnation)) return // the znode may belong to our next session by now
+      const earlier = serverRegistrationFromJson(decoder.decode(data))
+      if (
+        stat.ephemeralOwner === incarnation.client.session.sessionId &&
+        earlier?.incarnation === incarnation.number
+      ) {
+        return this.#onRegistered(incarnation) // our create succeeded, but its reply was lost
+      }
+      if (earlier === null) {
+        this.#logger.error(
+          { znode: this.#path },
+          `${this.#path} is not a valid registration: delete it, so that this server can register`,
+        )
+        return
+      }
+      if (earlier.dataId !== this.#options.registration.dataId) {
+        this.#logger.error(
+          { id: this.#server.id, other: earlier },
+          'another server with a different data directory uses this id: give this server another --id, or stop that one',
+        )
+        return
+      }
+      const { copyId } = this.#options.registration
+      if ((earlier.copyId ?? copyId) !== copyId) return await this.#options.onOtherCopy?.(incarnation.client)
+      await incarnation.client.multi([
+        { type: 'delete', path: this.#incarnationPath(earlier.incarnation) },
+        { type: 'delete', path: this.#path, version: stat.version },
+      ])
+    } catch (error) {
+      if (!this.#isCurrent(incarnation)) return
+      if (coordinatorErrorCode(error) === 'NO_NODE') await this.#forgetIncarnationWithoutName(incarnation)
+      else if (!isConnectionOrSessionLost(error) && coordinatorErrorCode(error) !== 'BAD_VERSION')
+        this.#onRefused(incarnation, error)
+    }
+  }
+
+  /**
+   * Deletes the ephemeral znode of this run of the server, after an operator has deleted the server's
+   * registration.
+   */
+  async #forgetIncarnationWithoutName(incarnation: IncarnationState): Promise<void> {
+    try {
+      await incarnation.client.delete(this.#incarnationPath(incarnation.number))
+    } catch (error) {
+      if (!isConnectionOrSessionLost(error) && coordinatorErrorCode(error) !== 'NO_NODE')
+        this.#onRefused(incarnation, error)
+    }
+  }
+
+  #onRegistered(incarnation: IncarnationState): void {
+    incarnation.registered = true
+    if (!this.#isCurrent(incarnation)) return
+    this.#logger.info({ incarnation: incarnation.number }, 'registered')
+    this.#server.setStanding('connected')
+    if (incarnation.lease !== null) return
+    incarnation.lease = new ServerLease({
+      client: incarnation.client,
+      server: this.#server,
+      incarnation: incarnation.number,
+      steadyMs: this.#options.steadyLeaseMs,
+      timers: this.#environment.timers,
+      takeConfigurations: () => this.#takeConfigurations(incarnation),
+      onRefused: (error) => this.#onRefused(incarnation, error),
+    })
+    this.#inBackground(incarnation.lease.run())
+  }
+
+  /** Writes the registration again. An idle server's registration does not change, so it writes nothing. */
+  async #publish(incarnation: IncarnationState, when: 'anew' | 'if changed'): Promise<void> {
+    if (!incarnation.registered || !this.#isCurrent(incarnation)) return
+    const json = this.#registration(incarnation)
+    if (when === 'if changed' && json === incarnation.published) return
+    incarnation.published = json
+    try {
+      await incarnation.client.multi([
+        { type: 'check', path: this.#incarnationPath(incarnation.number), version: -1 },
+        { type: 'setData', path: this.#path, data: json },
+      ])
+    } catch (error) {
+      incarnation.published = null
+      if (isConnectionOrSessionLost(error)) return
+      if (coordinatorErrorCode(error) !== 'NO_NODE') return this.#onRefused(incarnation, error)
+      if (!incarnation.registered) return
+      incarnation.registered = false // an operator has deleted the registration
+      await this.#register(incarnation)
+    }
+  }
+
+  /** Tells the lease that a replica has a reader. See `ServerLease.noteReader`. */
+  noteReader(isCaching: boolean): boolean {
+    return this.#incarnation?.lease?.noteReader(isCaching) ?? false
+  }
+
+  /**
+   * Logs that the coordinators have refused a request, unless the last refusal had the same code. Possible
+   * causes are an ACL set by the manager, the secret of another cluster, or a quota. The server keeps
+   * retrying, because a server that holds data must not stop whatever the coordinators reply. Meanwhile it
+   * has no lease, so it answers strong reads only after checking with the whole chain.
+   */
+  #onRefused(incarnation: IncarnationState, error: unknown): void {
+    if (!(error instanceof CoordinatorError)) throw error
+    if (incarnation.refusal === error.code) return
+    incarnation.refusal = error.code
+    this.#logger.error(
+      error.code === 'NO_AUTH'
+        ? COORDINATOR_ACCESS_DENIED_MESSAGE
+        : `the coordinators refuse this server: ${error.message}`,
+    )
+  }
+
+  #isCurrent(incarnation: IncarnationState): boolean {
+    return this.#incarnation === incarnation && !this.#closed
+  }
+
+  #watch(incarnation: IncarnationState): void {
+    if (incarnation.watched.has('/')) return
+    incarnation.watched.add('/')
+    incarnation.client.watchData(CLUSTER_ZNODE_PATHS.cluster, (znode) => {
+      if (this.#isCurrent(incarnation)) this.#onCluster(incarnation, znode)
+    })
+    this.#options.onSession?.(incarnation.client)
+    incarnation.client.watchChildren(CLUSTER_ZNODE_PATHS.servers, (servers) => {
+      this.#server.learnRegistered?.(servers ?? [])
+      for (const id of servers ?? []) this.#inBackground(this.#lookAtServer(incarnation, id))
+      if (servers?.includes(this.#server.id) !== true) this.#inBackground(this.#publish(incarnation, 'anew'))
+    })
+    incarnation.client.watchChildren(CLUSTER_ZNODE_PATHS.chains, (chains) => {
+      for (const id of chains ?? []) this.#watchChain(incarnation, asChainId(id))
+    })
+  }
+
+  /**
+   * Handles a change of the znode that holds the cluster's id. If it now names another cluster, this server
+   * gives up its session. If it was only deleted, the server continues, because the other znodes are still
+   * those of our cluster.
+   */
+  #onCluster(incarnation: IncarnationState, znode: Znode | null): void {
+    if (znode === null) return this.#complain(CLUSTER_ZNODE_PATHS.cluster, 'is gone')
+    incarnation.clusterVersion = znode.stat.version
+    const options = clusterOptionsFromJson(decoder.decode(znode.data))
+    const owner = options?.clusterId ?? null
+    if (options !== null && owner === this.#options.clusterId) return this.#learnOptions(options)
+    if (owner === null) return this.#complain(CLUSTER_ZNODE_PATHS.cluster, 'has no valid cluster options')
+    this.#giveUp(incarnation, 'the coordinators no longer serve this cluster')
+  }
+
+  /** Stores the options of the cluster, which an operator may have changed. */
+  #learnOptions(options: ClusterOptions): void {
+    const { savedState } = this.#options
+    if ((options.generation ?? 0) < (savedState?.options?.generation ?? 0)) return
+    try {
+      savedState?.learnOptions(options)
+    } catch (error) {
+      this.#server.failStorage(error as Error)
+    }
+  }
+
+  /**
+   * Reads the registration of an unknown server that has sent us a message. Usually a watch event announces
+   * that server a moment later anyway. But coordinators that were restored from an old backup use old zxids
+   * again, and send no events for zxids that this session has already seen.
+   */
+  meet(server: ServerId): void {
+    if (this.#incarnation !== null) this.#inBackground(this.#lookAtServer(this.#incarnation, server))
+  }
+
+  /**
+   * Reads another server's registration when it appears. It sets no watch on the data, because a busy
+   * server rewrites its registration often.
+   */
+  async #lookAtServer(incarnation: IncarnationState, id: string): Promise<void> {
+    const path = serverRegistrationPath(id)
+    if (incarnation.watched.has(path)) return
+    incarnation.watched.add(path)
+    let registration: ServerRegistration | null | 'unread' = 'unread'
+    while (registration === 'unread' && this.#isCurrent(incarnation)) {
+      try {
+        registration = serverRegistrationFromJson(
+          decoder.decode((await incarnation.client.getData(path)).data),
+        )
+      } catch (error) {
+        // Retry the read after a lost connection. The coordinators announce a new server only once, so
+        // without a retry we would never learn its address, and could never reply to it.
+        if (
+          coordinatorErrorCode(error) !== 'CONNECTION_LOSS' &&
+          coordinatorErrorCode(error) !== 'SESSION_MOVED'
+        )
+          break
+      }
+    }
+    incarnation.watched.delete(path)
+    if (registration === 'unread' || !this.#isCurrent(incarnation)) return
+    // A registration under another server's name would direct messages to the wrong address.
+    if (registration?.server !== id) this.#complain(path, 'is not a registration of that server')
+    else this.#server.learnServer(registration)
+  }
+
+  #watchChain(incarnation: IncarnationState, chain: ChainId): void {
+    const path = chainConfigPath(chain)
+    if (incarnation.watched.has(path)) return
+    incarnation.watched.add(path)
+    incarnation.client.watchData(path, (znode) => {
+      if (znode === null) return
+      const taken = this.#takeChain(incarnation, chain, znode)
+      this.#inBackground(
+        taken.then((problem) => (problem === null ? undefined : this.#complain(path, problem))),
+      )
+    })
+  }
+
+  /**
+   * Passes a chain's configuration to the server. Resolves when its replica has taken it.
+   *
+   * @returns what is wrong with the znode, or null.
+   */
+  async #takeChain(incarnation: IncarnationState, chain: ChainId, { data }: Znode): Promise<string | null> {
+    if (!this.#isCurrent(incarnation)) return null
+    const json = decoder.decode(data)
+    const config = chainConfigFromJson(chain, json)
+    if (config === null) return 'is not a configuration of that chain'
+    if ((clusterIdFromConfigJson(json) ?? this.#options.clusterId) !== this.#options.clusterId)
+      return 'holds a configuration of another cluster'
+    const { id } = this.#server
+    if (findMember(config, id) !== null || config.joining?.server === id) incarnation.ownChains.add(chain)
+    else incarnation.ownChains.delete(chain)
+    await this.#server
+      .learnConfig(config, changeReasonFromConfigJson(json))
+      .catch((error: Error) => this.#server.failStorage(error))
+    return null
+  }
+
+  /**
+   * Reads the configurations of all chains now, because the watches may be behind. If the znode of one of
+   * this server's chains is invalid or gone, it may have dropped this server before. So this waits for its
+   * repair.
+   */
+  async #takeConfigurations(incarnation: IncarnationState): Promise<void> {
+    for (let tries = 0; this.#isCurrent(incarnation); tries++) {
+      const unread = await this.#takeChains(incarnation)
+      // Mutant: unreadable-configuration-trusted
+      const isComplete = unread.length === 0
+      if (isComplete) return
+      if (tries === 0)
+        this.#logger.error(
+          { znodes: unread.map(chainConfigPath) },
+          'a configuration cannot be read: strong reads are slower until it is corrected',
+        )
+      await this.#pause(REFRESH_MS)
+    }
+  }
+
+  /** Takes the configuration of every chain. @returns those of this server's chains that have none. */
+  async #takeChains(incarnation: IncarnationState): Promise<ChainId[]> {
+    const { client, ownChains } = incarnation
+    const chains = (await client.getChildren(CLUSTER_ZNODE_PATHS.chains)).map(asChainId)
+    const problems = await Promise.all(
+      chains.map(async (chain) =>
+        this.#takeChain(incarnation, chain, await client.getData(chainConfigPath(chain))),
+      ),
+    )
+    return [...ownChains].filter((chain) => problems[chains.indexOf(chain)] !== null)
+  }
+
+  /** Logs an invalid znode, which any client may have written. The server keeps using the earlier content. */
+  #complain(path: string, problem: string): void {
+    this.#logger.error({ znode: path }, `${path} ${problem}: ignored; correct or delete it`)
+  }
+
+  /** Sends a replica's report to the manager. The newest report replaces the earlier ones. */
+  report(chain: ChainId, report: ReplicaReport): void {
+    if (report.incarnation === this.#incarnation?.number) this.#incarnation.reports.send(chain, report)
+  }
+
+  /** Keeps the session alive during long work. It does not renew the lease. */
+  // Mutant: session-ends-in-long-work
+  keepAlive(): void {
+    if (this.#incarnation !== null) keepSessionAlive(this.#incarnation.client)
+  }
+
+  /** Publishes the server's health report. @returns false if its incarnation is not registered yet. */
+  reportHealth(report: HealthReport): boolean {
+    const incarnation = this.#incarnation
+    if (incarnation?.number !== report.incarnation || !incarnation.registered) return false
+    incarnation.reports.sendHealth(report)
+    return true
+  }
+
+  /** Whether a coordinator is connected, and the newest health report has been stored. */
+  get isHealthReported(): boolean {
+    const incarnation = this.#incarnation
+    return incarnation?.client.state === 'connected' && incarnation.reports.isHealthConfirmed
+  }
+
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.#environment.timers.after(ms, resolve)
+    })
+  }
+
+  /**
+   * Returns the lease and closes the session, so that the manager need wait for neither. The server must have
+   * stopped serving.
+   */
+  async stop(): Promise<void> {
+    this.#closed = true
+    await this.#ownTree.stop()
+    const incarnation = this.#incarnation
+    if (incarnation === null) return
+    this.#endIncarnation(incarnation)
+    await this.#server.delegations?.end()
+    incarnation.lease?.returnAtStop()
+    await incarnation.client.close()
+  }
+
+  /** Closes the session after a disk failure, so that the manager removes this server. */
+  async abandon(): Promise<void> {
+    await this.stop()
+  }
+}

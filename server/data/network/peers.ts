@@ -1,0 +1,96 @@
+/** Routes the messages between data servers: those of replicas, probes, and what Redis clients publish. */
+
+import { type CrossChainRecipient, resolveCrossChainRecipients } from '../../../protocol/chain-config.ts'
+import type { ChainId, ServerId } from '../../../protocol/ids.ts'
+import { NO_CHAIN_ID, type PeerMessage, type ReplicaMessage } from '../../../protocol/peer-messages.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import type { ServerContext } from '../context.ts'
+import type { CurrentIteration } from '../current-iteration.ts'
+import type { HealthMonitor } from '../health/health-monitor.ts'
+import type { ChainConfigReceiver } from '../hosting/config-receiver.ts'
+import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
+import type { OutgoingMessageBatcher } from './outgoing.ts'
+
+/**
+ * Redis pub/sub messages for another server are dropped while more than this many bytes are queued for that
+ * server. This protects the link, which breaks when four times as much is queued.
+ */
+const WAITING_BYTES_MAX = 16 * 1024 * 1024
+
+export interface DataServerForPeers extends Pick<ServerContext, 'id'> {
+  readonly view: ClusterView
+  readonly iteration: Pick<CurrentIteration, 'schedule'>
+  readonly outgoing: Pick<OutgoingMessageBatcher, 'toServer' | 'sender'>
+  readonly replicas: Pick<HostedReplicas, 'get' | 'atPresentTime'>
+  readonly configs: Pick<ChainConfigReceiver, 'holds'>
+  readonly health: Pick<HealthMonitor, 'onProbe' | 'onProbeReply' | 'onWorkSign'>
+}
+
+/** Orders what Redis clients publish (`broadcast.ts`). */
+export interface BroadcastDriver {
+  receive(from: ServerId, payload: Uint8Array): void
+  flush(): void
+  onTick(stepMs: number): void
+}
+
+export class PeerRouter {
+  broadcast: BroadcastDriver | null = null
+  /** Called with each message from the Redis listener of another server. */
+  onTold: (payload: Uint8Array, from: ServerId) => void = () => {}
+  /** Called at each tick of the server, with its interval, so that the Redis listener needs no timer. */
+  onTick: (stepMs: number) => void = () => {}
+  /** Called when another server says that long work keeps it from answering. */
+  onBusy: (server: ServerId) => void = () => {}
+  readonly #server: DataServerForPeers
+  /**
+   * Messages from one chain to another, where both the sending and the receiving replica are on this server.
+   */
+  readonly #own: { readonly chain: ChainId; readonly message: ReplicaMessage }[] = []
+
+  constructor(server: DataServerForPeers) {
+    this.#server = server
+  }
+
+  /** Handles a message from another server. A message for a chain without a replica here is dropped. */
+  receive(from: ServerId, chain: ChainId, message: PeerMessage): void {
+    const { health, configs, replicas } = this.#server
+    if (message.type === 'pubsub' && chain === NO_CHAIN_ID) this.onTold(message.payload, from)
+    else if (message.type === 'pubsub') this.broadcast?.receive(from, message.payload)
+    else if (message.type === 'probe') health.onProbe(from, message)
+    else if (message.type === 'probe-reply') health.onProbeReply(from, message)
+    else if (message.type === 'work-sign') health.onWorkSign(message)
+    else if (!configs.holds(from, chain, message)) replicas.get(chain)?.receive(from, message)
+  }
+
+  /** Sends a message to replicas of a chain whose members the sender does not know. */
+  tellChain(chain: ChainId, to: CrossChainRecipient, message: ReplicaMessage): void {
+    const { id, view, outgoing } = this.#server
+    for (const { server } of resolveCrossChainRecipients(to, view.config(chain)))
+      if (server === id) this.#own.push({ chain, message })
+      else outgoing.toServer(server, chain, message)
+  }
+
+  /**
+   * Delivers the messages that one chain has sent to another chain's replica on this same server. Any replies
+   * are sent in the next event loop iteration.
+   */
+  deliverOwn(): void {
+    const { id, replicas } = this.#server
+    for (const { chain, message } of this.#own.splice(0)) replicas.atPresentTime(chain)?.receive(id, message)
+  }
+
+  /**
+   * Sends a message to these servers or to all others, at most once, and in order while the link is up. It is
+   * for their broadcast if it names a chain, and otherwise for their Redis listeners. The message is dropped
+   * if the link is congested. Otherwise a fast publisher could break the link, which the chains also use.
+   */
+  tell(payload: Uint8Array, to?: readonly ServerId[], chain = NO_CHAIN_ID): void {
+    const { id, view, outgoing, iteration } = this.#server
+    for (const server of to ?? (Object.keys(view.map.addresses) as ServerId[])) {
+      const waiting = outgoing.sender.waitingBytes?.(server) ?? 0
+      if (server !== id && waiting <= WAITING_BYTES_MAX)
+        outgoing.toServer(server, chain, { type: 'pubsub', payload })
+    }
+    iteration.schedule()
+  }
+}

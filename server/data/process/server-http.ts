@@ -1,0 +1,66 @@
+/** Opens a data server's http listener, for health, readiness, metrics and backups. */
+
+import type { Logger } from 'pino'
+import { describeActor } from '../../../protocol/access.ts'
+import { formatRemoteAddress } from '../../../protocol/address.ts'
+import type { ClusterOptions } from '../../../protocol/cluster.ts'
+import type { DataServerStatus } from '../../../protocol/status.ts'
+import type { Address } from '../../../protocol/transport.ts'
+import { advertisedPort, type Binding, boundAddress } from '../../../runtime/binding.ts'
+import { type HttpListener, openHttpListener, type RouteHandler } from '../../../runtime/http/listener.ts'
+import type { LatencyHistogram } from '../../../runtime/latency.ts'
+import type { AccessControl } from '../../../runtime/security/access-control.ts'
+import type { ProcessTlsCertificates } from '../../../runtime/security/tls.ts'
+import type { KeyApi } from '../../http/key-api.ts'
+import { backupRoute } from '../backup/backup-listener.ts'
+import type { DataServer } from '../data-server.ts'
+import { createServerMetricsPage } from '../status/metrics.ts'
+import { whyServerNotReady, whyServerNotSynced } from '../status/readiness.ts'
+import { slotUsageRoutes } from '../status/slot-usage.ts'
+
+/** @throws if the port is taken. */
+export async function openServerHttpListener(options: {
+  readonly server: DataServer
+  readonly cluster: ClusterOptions
+  readonly listen: Address
+  readonly binding: Binding
+  readonly posts?: Readonly<Record<string, RouteHandler>> | undefined
+  readonly keys?: KeyApi | undefined
+  /** The answer to `/syncedz`. Default: `whyServerNotSynced`. */
+  readonly unsynced?: ((status: DataServerStatus, query: URLSearchParams) => string | null) | undefined
+  readonly guard: Pick<AccessControl, 'logins' | 'certificates'>
+  readonly tls: ProcessTlsCertificates | null
+  readonly syncTimes: LatencyHistogram
+  readonly logger: Logger
+}): Promise<HttpListener> {
+  const { server, cluster, listen, binding, guard, tls, syncTimes, logger } = options
+  const http = await openHttpListener({
+    ...boundAddress(binding, listen),
+    logins: guard.logins,
+    certificates: guard.certificates,
+    tls,
+    status: () => server.status(),
+    unhealthy: () => server.storageError?.message ?? null,
+    unready: () => whyServerNotReady(server.status()),
+    unsynced: (query) => (options.unsynced ?? whyServerNotSynced)(server.status(), query),
+    metrics: createServerMetricsPage(() => ({
+      status: server.status(),
+      syncTimes,
+      certificateSeconds: tls?.secondsLeft ?? null,
+    })),
+    posts: options.posts,
+    keys: options.keys,
+    onAdminRequest: ({ name, member }, { socket }, { path, query }) => {
+      if (path !== '/backup') return
+      const who = describeActor(member ? null : name, formatRemoteAddress(socket))
+      const chain = JSON.stringify(new URLSearchParams(query).get('chain'))
+      logger.warn({ audit: true }, `${who} asks to back up the chain ${chain}`)
+    },
+    routes: {
+      '/backup': backupRoute({ server, clusterId: cluster.clusterId, logger }),
+      ...slotUsageRoutes(server),
+    },
+  })
+  server.httpPort = advertisedPort(binding, http.port)
+  return http
+}

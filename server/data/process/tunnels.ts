@@ -1,0 +1,58 @@
+/**
+ * The server's end of the tunnels of commands (transport/tunnel.ts). A tunnel leads only to a port of this
+ * cluster, where its user has to log in again.
+ */
+import { connect } from 'node:net'
+import { pipeline } from 'node:stream'
+import { isAdmin, type Principal } from '../../../protocol/access.ts'
+import { formatAddress, parseHostPort } from '../../../protocol/address.ts'
+import type { Transport } from '../../../protocol/transport.ts'
+import { lookupForSocket as lookup } from '../../../transport/name-lookup.ts'
+import { Tunnel } from '../../../transport/tunnel.ts'
+import type { ClusterView } from '../cluster-view.ts'
+
+/** The most tunnels of one user. Their connections count as this server's at the target. */
+const TUNNELS_MAX = { admin: 64, other: 16 }
+
+interface TunnelParts {
+  readonly transport: () => Transport | undefined
+  readonly view: Pick<ClusterView, 'map' | 'httpListeners'>
+  readonly coordinators: () => readonly string[]
+}
+
+export class ServerTunnels {
+  readonly #parts: TunnelParts
+  readonly #open = new Map<string, { readonly tunnel: Tunnel; readonly user: string }>()
+
+  constructor(parts: TunnelParts) {
+    this.#parts = parts
+  }
+
+  onPayload(from: string, payload: Uint8Array, principal: Principal): void {
+    const known = this.#open.get(from)
+    if (known !== undefined) return known.tunnel.onPayload(payload)
+    const tunnel = new Tunnel((bytes) => this.#parts.transport()?.send(from, bytes)).on('error', () => {})
+    const target = parseHostPort(Buffer.from(payload.subarray(0, 300)).toString())
+    const refusal = this.#refusal(target === null ? '' : formatAddress(target), principal)
+    this.#open.set(from, { tunnel, user: principal.name })
+    if (target === null || refusal !== null) return void tunnel.destroy(new Error(refusal ?? ''))
+    pipeline(tunnel, connect({ ...target, lookup, noDelay: true }), tunnel, () => {})
+  }
+
+  onDown(peer: string): void {
+    this.#open.get(peer)?.tunnel.destroy()
+    this.#open.delete(peer)
+  }
+
+  #refusal(target: string, principal: Principal): string | null {
+    const { view, coordinators } = this.#parts
+    const isOperator = principal.member || isAdmin(principal)
+    const allowed = [
+      ...Object.values(view.map.addresses).map(formatAddress),
+      ...(isOperator ? [...view.httpListeners.values()].map(formatAddress).concat(coordinators()) : []),
+    ]
+    if (!allowed.includes(target)) return 'the forwarded server opens no tunnel to this address for this user'
+    const count = [...this.#open.values()].filter(({ user }) => user === principal.name).length
+    return count < TUNNELS_MAX[isOperator ? 'admin' : 'other'] ? null : 'this user has too many tunnels'
+  }
+}

@@ -1,0 +1,79 @@
+/** Computes how much room a disk has for each store (docs/architecture/space.md). It reads no file. */
+import type { SpaceLevel } from '../../../protocol/space.ts'
+import type { DiskSpace } from '../../../storage/files/disk-space.ts'
+
+export interface StoreSpaceUsage {
+  /** The size of the uncommitted entries, and of the changes that are not in the store's file yet. */
+  readonly pendingBytes: number
+  /** The size of the free pages in the store's file. Only this store can use them. */
+  readonly freePageBytes: number
+  /** How much the data has shrunk since new data last had to make the file longer. */
+  readonly shrunkBytes: number
+}
+
+export interface StoreRoom {
+  readonly level: SpaceLevel
+  /** How much the data may grow before it reaches the reserve. It is negative inside the reserve. */
+  readonly roomBytes: number
+  /** How many bytes of this chain may be uncommitted. It is a power of two, so that it seldom changes. */
+  readonly windowBytes: number
+}
+
+export class DiskRoom {
+  /** The room for a store that has no free pages. */
+  readonly roomBytes: number
+  readonly #disk: DiskSpace
+  readonly #logBytes: number
+  readonly #pendingBytes: number
+  readonly #storeCount: number
+
+  constructor(disk: DiskSpace, logBytes: number, stores: readonly StoreSpaceUsage[]) {
+    const { freeBytes, reserveBytes } = disk
+    const sum = (bytes: (store: StoreSpaceUsage) => number) =>
+      stores.reduce((total, store) => total + bytes(store), 0)
+    this.#disk = disk
+    this.#logBytes = logBytes
+    this.#pendingBytes = sum(({ pendingBytes }) => pendingBytes)
+    this.#storeCount = Math.max(1, stores.length)
+    // The log lives in the reserve. So the room does not change when a segment comes or goes.
+    const dataMayUseBytes = freeBytes + Math.min(logBytes, this.#logBytesMax) - reserveBytes
+    this.roomBytes = dataMayUseBytes - sum((store) => Math.max(0, store.pendingBytes - store.freePageBytes))
+  }
+
+  forStore({ pendingBytes, freePageBytes, shrunkBytes }: StoreSpaceUsage): StoreRoom {
+    const { freeBytes, reserveBytes } = this.#disk
+    const roomBytes = this.roomBytes + Math.max(0, freePageBytes - pendingBytes)
+    // Free pages may be of no use: a backup may hold them, or a large value may need them in a row. So half
+    // of the reserve must really be free. Deletes lower that bound, or they could not end this state.
+    const aboveFloorBytes = freeBytes - reserveBytes / 2 + Math.min(shrunkBytes, reserveBytes / 4)
+    const spareBytes = Math.min(roomBytes, aboveFloorBytes - this.#pendingBytes)
+    const shareBytes = Math.max(reserveBytes / 16, spareBytes / 4) / this.#storeCount
+    return {
+      level: aboveFloorBytes < 0 ? 'exhausted' : levelOfRoom(roomBytes, reserveBytes),
+      roomBytes,
+      windowBytes: 2 ** Math.max(0, Math.floor(Math.log2(shareBytes))),
+    }
+  }
+
+  /** Whether the stores should write their changes now, so that old segments of the log can be deleted. */
+  get needsFlush(): boolean {
+    return this.#logBytes > this.#logBytesMax / 2 || this.needsPause
+  }
+
+  /** Whether nothing more should commit until the stores have written their changes. */
+  get needsPause(): boolean {
+    const { freeBytes, reserveBytes } = this.#disk
+    const mayRunOut = this.#pendingBytes > Math.max(reserveBytes / 64, freeBytes - reserveBytes / 2)
+    return mayRunOut || this.#logBytes > this.#logBytesMax
+  }
+
+  get #logBytesMax(): number {
+    return this.#disk.reserveBytes / 4
+  }
+}
+
+function levelOfRoom(roomBytes: number, reserveBytes: number): SpaceLevel {
+  if (roomBytes >= reserveBytes) return 'ample'
+  if (roomBytes >= reserveBytes / 4) return 'enough'
+  return roomBytes > 0 ? 'low' : 'full'
+}

@@ -1,0 +1,231 @@
+/**
+ * Watches the room on a server's disk, and tells the replicas and the manager (docs/architecture/space.md).
+ * It looks at each tick, and also whenever the replicas have written a small part of the room.
+ */
+
+import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
+import type { ChainId } from '../../../protocol/ids.ts'
+import { isSpaceAtOrBelow, type RegisteredSpace, type SpaceLevel } from '../../../protocol/space.ts'
+import type { SpaceStatus } from '../../../protocol/status.ts'
+import { asError } from '../../../runtime/as-error.ts'
+import { RESERVE_BYTES_MAX, reserveShares, retainedLogBytesMax } from '../../../storage/directory/reserve.ts'
+import type { DiskSpace } from '../../../storage/files/disk-space.ts'
+import type { ServerContext } from '../context.ts'
+import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
+import type { ReplicaHost } from '../hosting/replica-host.ts'
+import { DiskRoom, type StoreRoom, type StoreSpaceUsage } from './room.ts'
+
+/** What the monitor remembers about one replica. */
+interface Track {
+  fileBytes: number
+  usedBytes: number
+  /** The greatest `usedBytes` since new data last made the file longer. */
+  peakUsedBytes: number
+  /** What the replica was last told. Null means that its disk sets no limit. */
+  told: StoreRoom | null
+}
+
+/** With this many reserves free, the size of the log does not matter and is not measured. */
+const PLENTY_RESERVES = 4
+/** While room is low, the stores write their changes this often, so that deletes soon free their pages. */
+const LOW_FLUSH_EVERY_MS = 500
+/** The least time between two log lines, because a disk at its limit changes its level often. */
+const LOG_EVERY_MS = 10_000
+
+export interface DataServerForSpace extends ServerContext {
+  readonly replicas: Pick<HostedReplicas, 'values' | 'stepChain'>
+  /** Called when `mustPause` has ended. */
+  readonly onPauseEnded: () => void
+}
+
+export class SpaceMonitor {
+  readonly #server: DataServerForSpace
+  readonly #tracks = new WeakMap<ReplicaHost, Track>()
+  /** The result of the last look. Null if the server has no disk to look at. */
+  #seen: {
+    readonly disk: DiskSpace
+    readonly room: DiskRoom
+    readonly stores: ReadonlyMap<ChainId, StoreRoom>
+  } | null = null
+  #bytesUntilLook = 0
+  #isFlushing = false
+  #mustPause = false
+  #flushedAtMs = Number.NEGATIVE_INFINITY
+  #logged = { isFull: false, atMs: Number.NEGATIVE_INFINITY }
+
+  constructor(server: DataServerForSpace) {
+    this.#server = server
+  }
+
+  /** Counts bytes that a replica is about to write to the disk. */
+  spend(bytes: number): void {
+    this.#bytesUntilLook -= bytes
+  }
+
+  /** Whether no further entry may be confirmed as durable, until the stores have written their changes. */
+  get mustPause(): boolean {
+    return this.#mustPause && this.#isFlushing
+  }
+
+  /** Most bytes of changes that may wait in memory to be written to the stores, for all chains together. */
+  get overlayBytesMax(): number {
+    return reserveShares(this.#seen?.disk.reserveBytes ?? RESERVE_BYTES_MAX).overlayBytes
+  }
+
+  /** Whether the disk has no room for another chain. */
+  get isDiskFull(): boolean {
+    const disk = this.measureDisk()
+    return disk !== null && disk.freeBytes < disk.reserveBytes
+  }
+
+  lookIfDue(): void {
+    if (this.#bytesUntilLook < 0) this.look()
+  }
+
+  /** Measures the room, and tells the replicas of changes. No replica may be in the middle of a step. */
+  look(): void {
+    const { environment, replicas, hasStorageFailed } = this.#server
+    this.#bytesUntilLook = Number.POSITIVE_INFINITY
+    if (hasStorageFailed()) return
+    const disk = this.measureDisk()
+    this.#limitRetainedLog(disk)
+    if (disk === null) return
+    const isPlenty = disk.freeBytes >= PLENTY_RESERVES * disk.reserveBytes
+    const usages = new Map(Array.from(replicas.values(), (hosted) => [hosted, this.#measure(hosted)]))
+    const room = new DiskRoom(disk, isPlenty ? 0 : (environment.logBytes?.() ?? 0), [...usages.values()])
+    const stores = new Map<ChainId, StoreRoom>()
+    for (const [hosted, usage] of usages) {
+      const storeRoom = room.forStore(usage)
+      stores.set(hosted.chain, storeRoom)
+      this.#tell(hosted, storeRoom)
+    }
+    this.#seen = { disk, room, stores }
+    this.#bytesUntilLook = Math.max(disk.reserveBytes / 64, room.roomBytes / 16)
+    this.#mustPause = room.needsPause
+    const level = this.#worstLevel
+    const isDue =
+      isSpaceAtOrBelow(level, 'low') && environment.clock.nowMs() - this.#flushedAtMs >= LOW_FLUSH_EVERY_MS
+    if (room.needsFlush || isDue) this.#flushStores()
+    this.#logChange(isSpaceAtOrBelow(level, 'full'), disk)
+  }
+
+  #limitRetainedLog(disk: DiskSpace | null): void {
+    const { environment, options } = this.#server
+    const bytesMax = disk === null ? Infinity : retainedLogBytesMax(disk, this.#storedBytes)
+    environment.retainedLog?.limitTo(Math.min(bytesMax, options.retainedLogBytesMax ?? Infinity))
+  }
+
+  get #storedBytes(): number {
+    let bytes = 0
+    for (const { store } of this.#server.replicas.values()) bytes += store.storedBytes
+    return bytes
+  }
+
+  /** Returns the free space, or null if it is not known. No replica may be in the middle of a step. */
+  measureDisk(): DiskSpace | null {
+    try {
+      return this.#server.environment.disk?.() ?? null
+    } catch (cause) {
+      // Writes to open files still succeed after the data directory was deleted, but nothing of them is kept.
+      // After any other error, the next write finds out whether the disk has failed.
+      if ((cause as { code?: unknown }).code === 'ENOENT')
+        this.#server.failStorage(new Error('the data directory was deleted', { cause }))
+      return null
+    }
+  }
+
+  #trackOf(hosted: ReplicaHost): Track {
+    const track = this.#tracks.get(hosted) ?? { fileBytes: 0, usedBytes: 0, peakUsedBytes: 0, told: null }
+    this.#tracks.set(hosted, track)
+    return track
+  }
+
+  #measure(hosted: ReplicaHost): StoreSpaceUsage {
+    const { store, uncommittedBytes = 0 } = hosted
+    const { fileBytes = 0, usedBytes = 0 } = store.file?.size ?? {}
+    const track = this.#trackOf(hosted)
+    const hasGrown = fileBytes > track.fileBytes && usedBytes > track.usedBytes
+    track.peakUsedBytes = Math.min(fileBytes, Math.max(usedBytes, hasGrown ? 0 : track.peakUsedBytes))
+    track.fileBytes = fileBytes
+    track.usedBytes = usedBytes
+    return {
+      pendingBytes: uncommittedBytes + store.unwrittenBytes,
+      freePageBytes: fileBytes - usedBytes,
+      shrunkBytes: track.peakUsedBytes - usedBytes,
+    }
+  }
+
+  #tell(hosted: ReplicaHost, room: StoreRoom): void {
+    const { id, replicas } = this.#server
+    const track = this.#trackOf(hosted)
+    const limit = room.level === 'ample' && room.windowBytes >= CHAIN_LIMITS.dirtyBytesMax ? null : room
+    if (limit?.level === track.told?.level && limit?.windowBytes === track.told?.windowBytes) return
+    track.told = limit
+    replicas.stepChain(hosted.chain, {
+      type: 'space',
+      limit: limit && { server: id, level: limit.level, windowBytes: limit.windowBytes },
+    })
+  }
+
+  #flushStores(): void {
+    const { replicas, environment } = this.#server
+    if (this.#isFlushing) return
+    this.#isFlushing = true
+    this.#flushedAtMs = environment.clock.nowMs()
+    Promise.all(Array.from(replicas.values(), ({ store }) => store.flush()))
+      .then(
+        () => {
+          const wasPaused = this.#mustPause
+          this.#isFlushing = false
+          if (wasPaused) this.#server.onPauseEnded()
+        },
+        (error) => this.#server.failStorage(asError(error)),
+      )
+      .catch(environment.onBug)
+  }
+
+  #logChange(isFull: boolean, disk: DiskSpace): void {
+    const { logger, clock } = this.#server.environment
+    if (isFull === this.#logged.isFull || clock.nowMs() - this.#logged.atMs < LOG_EVERY_MS) return
+    this.#logged = { isFull, atMs: clock.nowMs() }
+    if (isFull && disk.freeBytes === 0) logger.error(disk, 'the disk has no free bytes or inodes. Make room')
+    else if (isFull) logger.error(disk, 'the disk is full, except for its reserve. Delete keys, or make room')
+    else logger.warn(disk, 'the disk has room again')
+  }
+
+  get #worstLevel(): SpaceLevel {
+    let worst: SpaceLevel = 'ample'
+    for (const { level } of this.#seen?.stores.values() ?? [])
+      if (isSpaceAtOrBelow(level, worst)) worst = level
+    return worst
+  }
+
+  /** What the manager needs to know. Sizes are rounded, because each change is a write at the coordinators. */
+  get registered(): RegisteredSpace | undefined {
+    if (this.#seen === null) return undefined
+    const { disk, room, stores } = this.#seen
+    const rounded = (bytes: number) => {
+      const unit = Math.max(disk.reserveBytes / 16, 2 ** Math.floor(Math.log2(Math.abs(bytes) / 16)))
+      return Math.round(unit * Math.floor(bytes / unit))
+    }
+    const chains = Array.from(stores, ([chain, { level, roomBytes }]) => [
+      chain,
+      { level, roomBytes: rounded(roomBytes) },
+    ])
+    return {
+      reserveBytes: disk.reserveBytes,
+      roomBytes: rounded(room.roomBytes),
+      chains: Object.fromEntries(chains),
+    }
+  }
+
+  get status(): SpaceStatus | null {
+    if (this.#seen === null) return null
+    const { room, stores } = this.#seen
+    const rooms = Array.from(stores.values(), ({ roomBytes }) => roomBytes)
+    const roomBytes = Math.max(0, Math.round(rooms.length === 0 ? room.roomBytes : Math.min(...rooms)))
+    const level = this.#worstLevel
+    // The room is compared with our data, not with the disk: a small store on a crowded laptop has plenty.
+    return { level, roomBytes, isShort: level !== 'ample' || roomBytes < this.#storedBytes / 4 }
+  }
+}

@@ -1,0 +1,333 @@
+/** The metrics of a data server. docs/METRICS.md explains each one. */
+
+import { desiredChainLength } from '../../../protocol/cluster.ts'
+import type { LinkHealth } from '../../../protocol/health.ts'
+import { type DataServerStatus, type HostedReplicaStatus, msWithoutScrub } from '../../../protocol/status.ts'
+import type { LatencyHistogram } from '../../../runtime/latency.ts'
+import {
+  CERTIFICATE_METRICS,
+  type CertificateMetricsSource,
+} from '../../../runtime/metrics/certificate-metrics.ts'
+import {
+  defineCounter,
+  defineGauge,
+  type MetricFamily,
+  type MetricSample,
+  PrometheusMetricsPage,
+} from '../../../runtime/metrics/metric-page.ts'
+import { diskSpaceMetrics } from '../../../storage/files/disk-metrics.ts'
+import { whyServerNotSynced } from './readiness.ts'
+
+export interface ServerMetricsSource extends CertificateMetricsSource {
+  readonly status: DataServerStatus
+  readonly syncTimes: LatencyHistogram
+}
+
+export const createServerMetricsPage = (
+  look: () => ServerMetricsSource,
+): PrometheusMetricsPage<ServerMetricsSource> =>
+  new PrometheusMetricsPage(
+    [...REQUESTS, ...SERVER, ...HEALTH, ...CERTIFICATE_METRICS, ...REPLICAS, ...DAMAGE],
+    look,
+  )
+
+const REQUESTS: readonly MetricFamily<ServerMetricsSource>[] = [
+  {
+    type: 'histogram',
+    name: 'catenary_request_seconds',
+    help: 'Time from a request to its answer, by operation and, for reads, consistency; without failures',
+    times: ({ status }) =>
+      status.requests.map(({ listener, operation, consistency, ...times }) => [
+        { listener, operation, consistency },
+        times,
+      ]),
+  },
+  defineCounter(
+    'catenary_requests_failed_total',
+    'Refused requests by error code, with redirects',
+    ({ status }) =>
+      status.failures.map(({ listener, code, count }): MetricSample => [{ listener, code }, count]),
+  ),
+  defineCounter(
+    'catenary_redis_too_large_total',
+    'Redis requests that were refused because they would do too much work, by user',
+    ({ status }) => (status.refusedWork ?? []).map(({ user, count }): MetricSample => [{ user }, count]),
+  ),
+  defineGauge(
+    'catenary_requests_pending',
+    'Requests that are not answered yet',
+    ({ status }) => status.pendingRequests,
+  ),
+]
+
+const SERVER: readonly MetricFamily<ServerMetricsSource>[] = [
+  defineGauge('catenary_ready', '1 if /syncedz answers 200', ({ status }) =>
+    whyServerNotSynced(status) === null ? 1 : 0,
+  ),
+  ...diskSpaceMetrics<ServerMetricsSource>(({ status }) => status.disk),
+  defineGauge(
+    'catenary_disk_room_bytes',
+    'How much the data may grow before writes are refused; free pages of the stores count',
+    ({ status }) => status.space?.roomBytes ?? null,
+  ),
+  defineGauge('catenary_disk_short', '1 while the room for data is running out', ({ status }) =>
+    status.space ? Number(status.space.isShort) : null,
+  ),
+  defineGauge(
+    'catenary_storage_ok',
+    '0 after the disk has failed',
+    ({ status }) => +(status.storage === 'ok'),
+  ),
+  defineGauge(
+    'catenary_other_cluster',
+    '1 while the reached coordinators serve another cluster',
+    ({ status }) => (status.otherCluster === null ? 0 : 1),
+  ),
+  defineGauge(
+    'catenary_hears_coordinators',
+    '1 while this server is registered, and connected to a coordinator',
+    ({ status }) => +status.hearsCoordinators,
+  ),
+  defineGauge(
+    'catenary_lease_seconds',
+    'Time for which strong reads may still be answered here without the chain; 0 without a lease',
+    ({ status }) => status.leaseMs / 1000,
+  ),
+  defineGauge(
+    'catenary_lease_margin_seconds',
+    'Time that was left at the last renewal of the lease; below 0 if it had expired',
+    ({ status }) => status.leaseMarginMs / 1000,
+  ),
+  defineCounter('catenary_lease_expiries_total', 'Expired leases', ({ status }) => status.leaseExpiries),
+  {
+    type: 'histogram',
+    name: 'catenary_fsync_seconds',
+    help: 'Duration of each fdatasync of the log',
+    times: ({ syncTimes }) => [[{}, syncTimes.summary]],
+  },
+  defineGauge(
+    'catenary_log_unsynced_records',
+    'Records of the log that a power cut would lose',
+    ({ status }) => status.unsyncedRecords,
+  ),
+  ...(['messages', 'payloads', 'bytes'] as const).map((what) =>
+    defineCounter<ServerMetricsSource>(
+      `catenary_link_${what}_total`,
+      `Sent to other servers: ${what}. Several messages share a payload`,
+      ({ status }) => status.traffic?.[what] ?? 0,
+    ),
+  ),
+]
+
+/** Builds one row for each other server whose link has been measured. */
+const eachPeer =
+  (value: (link: LinkHealth) => number) =>
+  ({ status }: ServerMetricsSource): MetricSample[] =>
+    Object.entries(status.health?.links ?? {}).map(([peer, link]): MetricSample => [{ peer }, value(link)])
+
+const HEALTH: readonly MetricFamily<ServerMetricsSource>[] = [
+  defineGauge(
+    'catenary_typical_sync_seconds',
+    'Median of recent syncs, or the age of a running one; 0 unless the durability is sync',
+    ({ status }) => (status.health?.syncMs ?? 0) / 1000,
+  ),
+  defineGauge('catenary_disk_hung', '1 while a sync has not ended for seconds', ({ status }) =>
+    status.health?.isDiskHung ? 1 : 0,
+  ),
+  defineGauge(
+    'catenary_idle_lag_seconds',
+    'Median lag of the event loop while the process uses little CPU time',
+    ({ status }) => (status.health?.lagMs ?? 0) / 1000,
+  ),
+  defineGauge('catenary_busy', '1 while the process uses over a quarter of a core', ({ status }) =>
+    status.health?.isBusy ? 1 : 0,
+  ),
+  defineGauge(
+    'catenary_peer_answers',
+    '1 if the other server answers probes; 0 if it is silent or refuses connections',
+    eachPeer(({ state }) => (state === 'answers' ? 1 : 0)),
+  ),
+  defineGauge(
+    'catenary_peer_round_trip_seconds',
+    'Median of the recent round trips to the other server',
+    eachPeer(({ roundTripMs }) => roundTripMs / 1000),
+  ),
+]
+
+type OfReplica = (replica: HostedReplicaStatus) => number | boolean | undefined
+
+/** Builds one row for each replica that reports the value. */
+const each =
+  (value: OfReplica) =>
+  ({ status }: ServerMetricsSource): MetricSample[] =>
+    status.replicas.flatMap((replica): MetricSample[] => {
+      const number = value(replica)
+      return number === undefined ? [] : [[{ chain: replica.chain }, Number(number)]]
+    })
+
+const gaugeOfEach = (name: string, help: string, value: OfReplica) => defineGauge(name, help, each(value))
+const counterOfEach = (name: string, help: string, value: OfReplica) => defineCounter(name, help, each(value))
+
+/** Builds a gauge with one row for each replica that has a successor. */
+const gaugeOfLinks = (
+  name: string,
+  help: string,
+  value: (successor: NonNullable<HostedReplicaStatus['successor']>) => number,
+) =>
+  defineGauge(name, help, ({ status }: ServerMetricsSource) =>
+    status.replicas.flatMap(({ chain, successor }): MetricSample[] =>
+      successor ? [[{ chain, successor: successor.server }, value(successor)]] : [],
+    ),
+  )
+
+const REPLICAS: readonly MetricFamily<ServerMetricsSource>[] = [
+  defineGauge(
+    'catenary_replica_role',
+    '1 for the role of the replica: head, middle, tail, head and tail, joining, none',
+    ({ status }) => status.replicas.map(({ chain, role }): MetricSample => [{ chain, role }, 1]),
+  ),
+  gaugeOfEach('catenary_replica_serving', '1 if it serves', (of) => of.serving),
+  gaugeOfEach('catenary_chain_epoch', 'Number of the configuration', (of) => of.epoch),
+  gaugeOfEach(
+    'catenary_chain_serving_members',
+    'Serving members of that configuration',
+    (of) => of.members.filter(({ serving }) => serving).length,
+  ),
+  defineGauge('catenary_chain_wanted_members', 'Members that the chain should have', ({ status }) => {
+    const { cluster, replicas } = status
+    return cluster
+      ? replicas.map(({ chain }): MetricSample => [{ chain }, desiredChainLength(cluster, chain)])
+      : []
+  }),
+  counterOfEach(
+    'catenary_configurations_total',
+    'Configurations adopted since the start',
+    (of) => of.adoptedConfigurations,
+  ),
+  counterOfEach('catenary_commit_seq', 'Newest entry known to be committed', (of) => of.commit),
+  gaugeOfEach('catenary_dirty_entries', 'Entries that wait for their commit', (of) => of.dirty),
+  gaugeOfEach('catenary_keys', 'Keys in the store', (of) => of.keys),
+  gaugeOfEach('catenary_client_sessions', 'Clients whose results are stored', (of) => of.sessions),
+  counterOfEach('catenary_writes_total', 'Writes accepted by the head', (of) => of.counters.writes),
+  counterOfEach(
+    'catenary_local_reads_total',
+    'Strong reads answered locally',
+    (of) => of.counters.localReads,
+  ),
+  counterOfEach(
+    'catenary_version_queries_total',
+    'Version queries sent to the tail',
+    (of) => of.counters.versionQueries,
+  ),
+  counterOfEach(
+    'catenary_version_query_reads_total',
+    'Strong reads of dirty keys, which needed the tail',
+    (of) => of.counters.versionQueryReads,
+  ),
+  counterOfEach(
+    'catenary_barriers_total',
+    'Barriers, for reads without a lease',
+    (of) => of.counters.barriers,
+  ),
+  counterOfEach(
+    'catenary_barrier_reads_total',
+    'Strong reads that travelled the chain',
+    (of) => of.counters.barrierReads,
+  ),
+  gaugeOfEach(
+    'catenary_delegations',
+    'Keys and prefixes that clients may read from their own memory',
+    (of) => of.delegations,
+  ),
+  counterOfEach('catenary_recalls_total', 'Delegations that a write has had to wait for', (of) => of.recalls),
+  counterOfEach(
+    'catenary_delegation_wait_seconds_total',
+    'Time that writes waited for clients that cache their keys',
+    (of) => of.delegationWaitMs && of.delegationWaitMs / 1000,
+  ),
+  gaugeOfEach('catenary_reads_waiting', 'Reads that wait, mostly for the tail', (of) => of.waitingReads),
+  gaugeOfEach(
+    'catenary_store_backlog_bytes',
+    'Changes that are not in the file of the store yet',
+    (of) => of.storeBacklogBytes,
+  ),
+  gaugeOfEach('catenary_store_file_bytes', 'Size of the file of the store', (of) => of.file?.bytes),
+  gaugeOfEach(
+    'catenary_store_free_ratio',
+    'Share of the file of the store that is free, from 0 to 1',
+    (of) => of.file?.freeShare,
+  ),
+  gaugeOfEach(
+    'catenary_store_compacting',
+    '1 while the file of the store is compacted',
+    (of) => of.file && of.file.compactedShare !== null,
+  ),
+  counterOfEach(
+    'catenary_store_compactions_total',
+    'Finished compactions of the store',
+    (of) => of.file?.compactions,
+  ),
+  gaugeOfEach(
+    'catenary_receiving_snapshot',
+    '1 while it receives a copy of all data',
+    (of) => of.receivingSnapshot,
+  ),
+  gaugeOfEach(
+    'catenary_unreadable_entry',
+    'Seq of an entry, from a neighbour or its own log, that the replica cannot decode; 0 for another kind of message; absent if there is none',
+    (of) => of.unreadable?.seq,
+  ),
+  gaugeOfEach('catenary_suspects', '1 while it suspects a neighbour', (of) => Boolean(of.suspects)),
+  gaugeOfLinks(
+    'catenary_link_lag_entries',
+    'Entries that the successor is not known to have',
+    ({ lag }) => lag,
+  ),
+  gaugeOfLinks(
+    'catenary_link_hop_seconds',
+    'Smoothed time until the successor confirms an entry',
+    ({ hopMs }) => hopMs / 1000,
+  ),
+]
+
+const DAMAGE: readonly MetricFamily<ServerMetricsSource>[] = [
+  defineGauge('catenary_replica_damaged', '1 from the discovery of damage until the repair', ({ status }) => {
+    const marked = new Set(status.damage?.marks.map(({ chain }) => chain))
+    for (const { chain, damagedRows } of status.replicas) if (damagedRows) marked.add(chain)
+    const chains = new Set([...status.replicas.map(({ chain }) => chain), ...marked])
+    return Array.from(chains, (chain): MetricSample => [{ chain }, marked.has(chain) ? 1 : 0])
+  }),
+  defineCounter(
+    'catenary_damage_found_total',
+    'Replicas and single rows that were found damaged',
+    ({ status }) => status.damage?.found ?? 0,
+  ),
+  defineCounter(
+    'catenary_repairs_total',
+    'Damaged replicas that were rebuilt, and single rows that were repaired',
+    ({ status }) => status.damage?.repairs ?? 0,
+  ),
+  defineGauge(
+    'catenary_aside_folders',
+    'Folders with a store or a log that was set aside',
+    ({ status }) => status.damage?.aside.length ?? 0,
+  ),
+  defineGauge(
+    'catenary_aside_bytes',
+    'Size of the files that were set aside',
+    ({ status }) => status.damage?.aside.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0,
+  ),
+  gaugeOfEach('catenary_scrub_running', '1 while a scrub runs', (of) => of.scrub?.isRunning ?? false),
+  gaugeOfEach(
+    'catenary_scrub_ended_timestamp_seconds',
+    'When the last scrub ended; 0 if none has',
+    (of) => (of.scrub?.endedAtWallMs ?? 0) / 1000,
+  ),
+  defineGauge('catenary_scrub_age_seconds', 'Time without a finished scrub', (source) => {
+    const now = { uptimeMs: source.status.uptimeMs, wallMs: Date.now() }
+    return each((of) => msWithoutScrub(of, now) / 1000)(source)
+  }),
+  gaugeOfEach('catenary_scrub_differences', 'Listed rows in which the members differ', (of) =>
+    of.serving ? (of.scrub?.differences.length ?? 0) : 0,
+  ),
+]

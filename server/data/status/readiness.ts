@@ -1,0 +1,57 @@
+import { desiredChainLength } from '../../../protocol/cluster.ts'
+import type { ChainId } from '../../../protocol/ids.ts'
+import type { DataServerStatus } from '../../../protocol/status.ts'
+
+const NOT_REGISTERED = 'this server is not registered at the coordinators yet'
+
+/**
+ * Checks whether clients should be sent to a data server. `/readyz` reports this. A spare or a joining server
+ * is ready, because it forwards or redirects requests. So is a server that has lost only the coordinators.
+ *
+ * @returns null if the server is ready, otherwise the reason.
+ */
+export function whyServerNotReady(status: DataServerStatus): string | null {
+  const problem = whyUseless(status)
+  if (problem !== null) return problem
+  if (!status.admitted && !status.replicas.some(({ serving }) => serving))
+    return whyOtherCluster(status) ?? NOT_REGISTERED
+  const isServed = status.configurations.some(({ members }) => members.some(({ serving }) => serving))
+  return isServed ? null : 'no chain has a member that serves'
+}
+
+/**
+ * Checks whether a data server has caught up, and serves everything that it should. `/syncedz` reports this,
+ * and a rolling restart waits for it before it restarts the next server. A spare is synced if its disk has room.
+ *
+ * @returns null if the server is synced, otherwise the reason.
+ */
+export function whyServerNotSynced(status: DataServerStatus): string | null {
+  const problem = whyUseless(status) ?? whyOtherCluster(status)
+  if (problem !== null) return problem
+  if (!status.admitted) return NOT_REGISTERED
+  const wanted = (chain: ChainId) => (status.cluster === null ? 0 : desiredChainLength(status.cluster, chain))
+  for (const { chain, members, serving, leaving, role, epoch, holdsData, unreadable } of status.replicas) {
+    if (unreadable) return `${chain}: ${unreadable.text}`
+    if (role === 'joining') return `${chain}: joining, receiving a copy of the data`
+    if (members.some((member) => member.server === status.server)) {
+      if (leaving) return `${chain}: leaving`
+      if (!serving) return `${chain}: a member, not serving yet`
+    } else if (holdsData && epoch === 0) return `${chain}: its configuration is not known here yet`
+    else if (holdsData && members.filter((member) => member.serving).length < wanted(chain))
+      return `${chain}: it lacks members, and this server has not joined it yet`
+  }
+  const isSpare = status.replicas.every(({ role }) => role === 'none')
+  if (isSpare && status.isFull) return 'its disk is full: no chain can use it'
+  return null
+}
+
+function whyUseless(status: DataServerStatus): string | null {
+  if (status.storage !== 'ok') return `the disk failed: ${status.storage}`
+  if (status.health?.isDiskHung) return 'the disk hangs: a sync has not ended for seconds'
+  return status.cutOff ?? null
+}
+
+const whyOtherCluster = ({ otherCluster, clusterId }: DataServerStatus): string | null =>
+  otherCluster === null
+    ? null
+    : `the coordinators serve another cluster (${otherCluster}), not that of this server's data (${clusterId})`

@@ -1,0 +1,106 @@
+/** Counts the keys, bytes and requests of each slot when an operator requests it. */
+
+import type { ServerResponse } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
+import * as v from 'valibot'
+import { slotOfStoredKey } from '../../../chain/extensions/slots/slot-records.ts'
+import { isReservedKey } from '../../../protocol/collections.ts'
+import { asChainId, type Key } from '../../../protocol/ids.ts'
+import { countSchema } from '../../../protocol/json.ts'
+import { SLOT_COUNT, slotOfKey } from '../../../protocol/slots.ts'
+import type { RouteHandler } from '../../../runtime/http/listener.ts'
+import type { UncountedSnapshot } from '../../../storage/durable-store.ts'
+import type { DataServer } from '../data-server.ts'
+
+/** A list with one number for each slot. */
+export const countPerSlotSchema = v.array(countSchema)
+
+export type SlotSizes = v.InferOutput<typeof slotSizesSchema>
+/** The number of keys in each slot, and the bytes of its keys and values. */
+export const slotSizesSchema = v.object({ keys: countPerSlotSchema, bytes: countPerSlotSchema })
+
+/** Requests are counted for this long. */
+export const LOAD_SAMPLE_SECONDS = 3
+const PAGE_BYTES = 128 * 1024
+/** A smaller item counts as this large, so that a page has a limited number of items. */
+const ITEM_BYTES_MIN = 64
+const COUNTS_AT_ONCE_MAX = 4
+
+export const zeroForEachSlot = (): number[] => new Array<number>(SLOT_COUNT).fill(0)
+
+/**
+ * Counts the keys and bytes of each slot in a snapshot, using at most half of one core.
+ *
+ * @param onPage - called after each page. It may throw to abort the count.
+ */
+export async function measureSlotSizes(snapshot: UncountedSnapshot, onPage: () => void): Promise<SlotSizes> {
+  const [keys, bytes] = [zeroForEachSlot(), zeroForEachSlot()]
+  let [begunMs, readBytes] = [performance.now(), 0]
+  for (const item of snapshot.items()) {
+    const itemBytes = item === null ? 0 : item.key.length + item.value.length
+    const slot = item === null ? null : slotOfStoredKey(item.key)
+    if (item !== null && slot !== null) {
+      if (!isReservedKey(item.key)) keys[slot] = (keys[slot] ?? 0) + 1
+      bytes[slot] = (bytes[slot] ?? 0) + itemBytes
+    }
+    readBytes += Math.max(itemBytes, ITEM_BYTES_MIN)
+    if (readBytes < PAGE_BYTES) continue
+    await sleep(performance.now() - begunMs)
+    onPage()
+    begunMs = performance.now()
+    readBytes = 0
+  }
+  return { keys, bytes }
+}
+
+/**
+ * Returns a function that sends `102 Processing` at most once a second, and throws if the client has
+ * disconnected.
+ */
+export function createHttpProcessingHeartbeat(response: ServerResponse): () => void {
+  let toldMs = performance.now()
+  return () => {
+    if (response.destroyed) throw new Error('the reader has disconnected')
+    if (performance.now() - toldMs < 1000) return
+    toldMs = performance.now()
+    response.writeProcessing()
+  }
+}
+
+/** `/slot-sizes?chain=c0` answers with `SlotSizes`, and `/slot-load` with the requests for each slot. */
+export function slotUsageRoutes(server: DataServer): Record<string, RouteHandler> {
+  let running = 0
+  const route =
+    (count: (response: ServerResponse, query: URLSearchParams) => Promise<unknown>): RouteHandler =>
+    async (_, response, query) => {
+      try {
+        if (++running > COUNTS_AT_ONCE_MAX) throw new Error('slots are being counted here; try again later')
+        const json = JSON.stringify(await count(response, query))
+        response.writeHead(200, { 'content-type': 'application/json' }).end(json)
+      } catch (error) {
+        response.writeHead(503, { 'content-type': 'text/plain' }).end(`${(error as Error).message}\n`)
+      } finally {
+        running--
+      }
+    }
+  return {
+    '/slot-sizes': route(async (response, query) => {
+      const hosted = server.hosted(asChainId(query.get('chain') ?? ''))
+      const snapshot = hosted?.status.serving ? hosted.store.openSnapshot() : null
+      if (snapshot === null) throw new Error(`${server.id} does not serve that chain`)
+      return measureSlotSizes(snapshot, createHttpProcessingHeartbeat(response)).finally(() =>
+        snapshot.close(),
+      )
+    }),
+    '/slot-load': route(async () => {
+      const requests = zeroForEachSlot()
+      const count = (keys: readonly Key[]) => {
+        for (const slot of keys.map(slotOfKey)) requests[slot] = (requests[slot] ?? 0) + 1
+      }
+      server.view.keyCounters.add(count)
+      await sleep(LOAD_SAMPLE_SECONDS * 1000, undefined, { ref: false })
+      server.view.keyCounters.delete(count)
+      return requests
+    }),
+  }
+}

@@ -1,0 +1,50 @@
+import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
+import type { Client } from '../../client/index.ts'
+import type { Role } from '../../protocol/access.ts'
+import type { Key } from '../../protocol/ids.ts'
+import type { ETags } from './etags.ts'
+
+/** One admitted request for keys, with what its handler needs. */
+export interface KeyCall {
+  readonly request: IncomingMessage
+  readonly response: ServerResponse
+  /** The part of the URL after the question mark. */
+  readonly query: string
+  /** Aborts when the caller hangs up, and for a stream also when the server stops. */
+  readonly signal: AbortSignal
+  /** Returns the client that all requests share. @throws {StoreError} the cluster cannot be reached now. */
+  client(): Promise<Client>
+  /** Returns the ETags of that client's cluster. */
+  etags(client: Client): ETags
+  /** @throws {StoreError} `FORBIDDEN`, unless the caller has this role on the prefix at this moment. */
+  demand(role: Role, prefix: Key): void
+  /**
+   * Counts bytes that are in memory for this request, until it ends or `release` is called.
+   *
+   * @throws {StoreError} `OVERLOADED`: the caller's requests hold too much.
+   */
+  hold(bytes: number): void
+  release(): void
+}
+
+/** These keep a browser from storing, running or rendering an answer, and from handing it to another site. */
+const INERT_HEADERS = {
+  'cache-control': 'no-store',
+  'x-content-type-options': 'nosniff',
+  'content-security-policy': "sandbox; default-src 'none'",
+  'cross-origin-resource-policy': 'same-origin',
+}
+
+export const writeHead = (response: ServerResponse, status: number, headers: OutgoingHttpHeaders) =>
+  response.writeHead(status, { ...INERT_HEADERS, ...headers })
+
+export function sendJson(
+  response: ServerResponse,
+  status: number,
+  body: object,
+  headers: OutgoingHttpHeaders = {},
+): void {
+  const text = `${JSON.stringify(body)}\n`
+  const content = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(text) }
+  writeHead(response, status, { ...content, ...headers }).end(text)
+}

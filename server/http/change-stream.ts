@@ -1,0 +1,119 @@
+/**
+ * `GET /changes`: the changes of a prefix as server-sent events. The id of an event holds the position in
+ * each chain, so a stream can resume at any server.
+ */
+import { badArgumentError, parsePrefixArgument } from '../../client/arguments.ts'
+import type { Change, Watch } from '../../client/index.ts'
+import { isSeenField } from '../../client/saved-positions.ts'
+import { StoreError } from '../../protocol/errors.ts'
+import { errorToJson, isExpiryOnlyChange, keyChangeToJson } from '../../runtime/json-records.ts'
+import { type KeyCall, writeHead } from './call.ts'
+import { shortClusterId } from './etags.ts'
+import { jsonWithValue, sendPieces } from './long-answer.ts'
+import { Parameters } from './request.ts'
+
+type Positions = Readonly<Record<string, number>>
+
+/** A quiet stream sends its id this often. That keeps proxies from closing it, and keeps the id recent. */
+const HEARTBEAT_MS = 5_000
+/** The id after `POSITION_LOST`. A browser reconnects with it, gets the status 410, and gives up. */
+const LOST_ID = 'lost'
+const BEGIN_AGAIN = 'open a stream without an id, and then list the keys again'
+
+export async function streamChanges(call: KeyCall): Promise<void> {
+  const { request, response, signal } = call
+  const parameters = new Parameters(call.query, ['prefix', 'keysOnly'])
+  const prefix = parameters.bytes('prefix') ?? ''
+  const keysOnly = parameters.flag('keysOnly')
+  const demandRead = () => call.demand('read', parsePrefixArgument(prefix))
+  demandRead()
+  const client = await call.client()
+  const cluster = shortClusterId(client.clusterId)
+  const fromSeq = parseId(String(request.headers['last-event-id'] ?? ''), cluster)
+  const idLine = (positions: Positions) =>
+    `id: ${[cluster, ...Object.entries(positions).map(([chain, seq]) => `${chain}:${seq}`)].join(',')}\n`
+  function* eventsOf(changes: readonly [Change, Positions][]): Generator<string> {
+    for (const [change, after] of changes) {
+      const value = keysOnly || isExpiryOnlyChange(change) ? null : change.value
+      yield 'data: '
+      yield* jsonWithValue(keyChangeToJson(change, { keysOnly: true }), value)
+      yield `\n${idLine(after)}\n` // the id comes last, so a script that notes each id has its change
+    }
+  }
+  // A watch waits without a limit while a chain is down. This read fails then, so the caller gets an error.
+  await client.scan({ prefix, pageSize: 1, signal }).next()
+  const watch = client.watch(prefix, { signal, ...(fromSeq !== null && { fromSeq }) })
+  try {
+    await watch.ready()
+    writeHead(response, 200, { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' })
+    let { positions } = watch
+    response.write(`retry: 1000\nevent: ready\ndata: {}\n${idLine(positions)}\n`)
+    for (let page = watch.nextPage(); ; ) {
+      const changes = await orNullAfter(page, HEARTBEAT_MS)
+      demandRead()
+      if (changes?.length === 0) return void response.end()
+      if (changes === null) {
+        await call.client() // it throws if this server is cut off
+        positions = watch.positions
+        await sendPieces(call, [`${idLine(positions)}\n`])
+      } else {
+        for (const { key, field, value } of changes)
+          call.hold(key.length + (field?.length ?? 0) + (value?.length ?? 0))
+        const events = eventsOf(withPositions(changes, positions, watch))
+        positions = watch.positions
+        await sendPieces(call, events)
+        call.release()
+        page = watch.nextPage()
+      }
+    }
+  } catch (error) {
+    if (!response.headersSent || !(error instanceof StoreError)) throw error
+    const isLost = error.code === 'POSITION_LOST'
+    const shown = isLost
+      ? positionLostError('the changes since this id are no longer kept, or were rolled back')
+      : error
+    const id = isLost ? `id: ${LOST_ID}\n` : ''
+    response.end(signal.aborted ? '' : `event: failure\n${id}data: ${JSON.stringify(errorToJson(shown))}\n\n`)
+  } finally {
+    watch.close()
+  }
+}
+
+const positionLostError = (why: string) => new StoreError('POSITION_LOST', `${why}; ${BEGIN_AGAIN}`)
+
+function parseId(id: string, cluster: string): Positions | null {
+  if (id === '') return null
+  if (id === LOST_ID) throw positionLostError('this stream has missed changes')
+  if (!/^[\w-]+(,[\w-]+:[1-9]\d{0,14})+$/.test(id))
+    throw badArgumentError('Last-Event-ID: give the id of an earlier event')
+  const [origin, ...pairs] = id.split(',')
+  if (origin !== cluster) throw positionLostError('this id is from another cluster')
+  return Object.fromEntries(pairs.map((pair) => pair.split(':')).map(([chain, seq]) => [chain, Number(seq)]))
+}
+
+/**
+ * Pairs each change of a page with the positions from which a stream resumes after it. A position passes a
+ * log entry only with its last change, so a stream that breaks inside a transaction repeats the transaction.
+ */
+function withPositions(page: readonly Change[], before: Positions, { positions: end }: Watch) {
+  const lastOfEntry = new Map(page.map((change) => [`${change.chain} ${change.seq}`, change]))
+  // The entries that the watch has seen at the page's end vouch for all of its changes.
+  let positions: Positions = Object.fromEntries([
+    ...Object.entries(before).filter(([name]) => !isSeenField(name)),
+    ...Object.entries(end).filter(([name]) => isSeenField(name)),
+  ])
+  return page.map((change): [Change, Positions] => {
+    const { chain, seq } = change
+    const next = lastOfEntry.get(`${chain} ${seq}`) === change ? seq + 1 : seq
+    positions = { ...positions, [chain]: Math.min(next, end[chain] ?? next) }
+    return [change, positions]
+  })
+}
+
+async function orNullAfter<Value>(promise: Promise<Value>, ms: number): Promise<Value | null> {
+  let timer: NodeJS.Timeout | undefined
+  const late = new Promise<null>((resolve) => {
+    timer = setTimeout(resolve, ms, null)
+  })
+  return Promise.race([promise, late]).finally(() => clearTimeout(timer))
+}

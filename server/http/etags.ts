@@ -1,0 +1,57 @@
+import { badArgumentError } from '../../client/arguments.ts'
+
+/** Returns the name that a cluster has in ETags and in the ids of events. */
+export const shortClusterId = (clusterId: string): string => clusterId.slice(0, 8)
+
+/** An ETag of any cluster, or a bare version. A shell easily swallows the quotes, so they may be missing. */
+const ETAG = /^("?)(?:([\w-]+)-)?([1-9]\d{0,14})\1$/
+/** No key ever has this version. */
+const UNMATCHED_VERSION = Number.MAX_SAFE_INTEGER
+
+/**
+ * Writes and reads the ETags of one cluster, such as `"5f1c09ab-17"`. A version alone would not do, because
+ * a cluster that is restored from a backup counts its versions anew.
+ */
+export class ETags {
+  readonly #cluster: string
+  readonly #areBare: boolean
+
+  /**
+   * @param areBare - set while a node may run 0.4.0, which knows only bare versions. An ETag with the cluster
+   * matches even then, because another node may have heard first that the upgrade is finished.
+   */
+  constructor(clusterId: string, areBare: boolean) {
+    this.#cluster = shortClusterId(clusterId)
+    this.#areBare = areBare
+  }
+
+  /** Returns the ETag of a version without its quotes, as a listing shows it. */
+  unquoted(version: number): string {
+    return this.#areBare ? `${version}` : `${this.#cluster}-${version}`
+  }
+
+  quoted(version: number): string {
+    return `"${this.unquoted(version)}"`
+  }
+
+  /** Whether `If-Match` or `If-None-Match` names this version. A proxy may have marked the ETag as weak. */
+  namesVersion(header: string, version: number): boolean {
+    return (
+      header.trim() === '*' || header.split(',').some((tag) => this.#parse(tag.replace('W/', '')) === version)
+    )
+  }
+
+  /** Returns the version that `If-Match` demands of a write. @throws {StoreError} `BAD_ARGUMENT`. */
+  demandedVersion(header: string): number {
+    const version = this.#parse(header)
+    if (version === null) throw badArgumentError('If-Match: give a write one ETag, or *')
+    return version
+  }
+
+  #parse(tag: string): number | null {
+    const [, , cluster, digits] = ETAG.exec(tag.trim()) ?? []
+    if (digits === undefined) return null
+    const isOurs = cluster === undefined ? this.#areBare : cluster === this.#cluster
+    return isOurs ? Number(digits) : UNMATCHED_VERSION
+  }
+}

@@ -1,0 +1,203 @@
+/**
+ * Serves keys over HTTP (docs/HTTP.md). All requests share one native client, which finds the replicas and
+ * repeats a write safely. So the grants and the quotas of each caller are checked here.
+ */
+import { once } from 'node:events'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { badArgumentError } from '../../client/arguments.ts'
+import type { Client } from '../../client/index.ts'
+import { type Principal, sessionOwnerName, whyRoleMissing } from '../../protocol/access.ts'
+import { StoreError } from '../../protocol/errors.ts'
+import type { RequestTarget } from '../../runtime/http/guard.ts'
+import { errorToJson, httpStatusOfError } from '../../runtime/json-records.ts'
+import { unidentifiedConnectionsMax } from '../../transport/descriptor-limits.ts'
+import { UserQuotas } from '../../transport/user-quotas.ts'
+import { type KeyCall, sendJson } from './call.ts'
+import { streamChanges } from './change-stream.ts'
+import { ETags } from './etags.ts'
+import { listKeys } from './listing.ts'
+import { percentDecode } from './request.ts'
+import { deleteKey, getKey, putKey } from './single-key.ts'
+
+export interface KeyApiOptions {
+  /** Opens a client. It is called when one is first needed, and again after it has failed. */
+  readonly connect: () => Promise<Client>
+  /** Returns why this server should not be asked now, or null. Default: it may always be. */
+  readonly whyCutOff?: () => string | null
+  /** Whether an ETag is still a bare version, because a node may run 0.4.0. Default: it is not. */
+  readonly hasBareETags?: () => boolean
+  /** Handlers of further paths, for GET. */
+  readonly routes?: Handlers
+  /** Hears of an exception that is not a `StoreError`. Only its request fails. */
+  readonly onFault: (error: unknown) => void
+}
+
+type Handlers = Readonly<Record<string, (call: KeyCall) => Promise<void>>>
+
+/** The most unanswered requests, the most streams, and the most bytes that they hold together. */
+export const KEY_API_LIMITS = { requests: 1024, streams: 512, bytes: 128 * 1024 * 1024 }
+/** So many bytes of each call do not count, so large answers that nobody reads keep no small one out. */
+const UNCOUNTED_BYTES = 16 * 1024
+/** A server that stops waits this long for the requests that are under way. */
+const STOP_MS = 2_000
+
+export class KeyApi {
+  readonly #options: KeyApiOptions
+  readonly #requests = new UserQuotas(unidentifiedConnectionsMax(KEY_API_LIMITS.requests))
+  readonly #streams = new UserQuotas(unidentifiedConnectionsMax(KEY_API_LIMITS.streams))
+  readonly #bytes = new UserQuotas(KEY_API_LIMITS.bytes)
+  /** The calls that are under way, with a way to end those that are streams. */
+  readonly #running = new Map<Promise<void>, AbortController | null>()
+  /** Streams have their own client. One write makes a page for each, and no request waits behind those. */
+  readonly #clients = new Map<'requests' | 'streams', Promise<Client>>()
+  #isStopping = false
+
+  constructor(options: KeyApiOptions) {
+    this.#options = options
+  }
+
+  serves(path: string): boolean {
+    return /^\/(kv(\/|$)|changes$)/.test(path) || Object.hasOwn(this.#options.routes ?? {}, path)
+  }
+
+  /**
+   * Answers a request for a path that it `serves`. It never rejects.
+   *
+   * @param logIn - resolves with the caller, or rejects with a `StoreError`.
+   */
+  async answer(
+    request: IncomingMessage,
+    response: ServerResponse,
+    target: RequestTarget,
+    logIn: () => Promise<Principal>,
+  ): Promise<void> {
+    // Pipelined requests run one after the other. Node.js gives a response its socket when it is next.
+    if (response.socket === null) await new Promise((resolve) => response.once('socket', resolve))
+    try {
+      if (isFromOtherSite(request)) throw new StoreError('FORBIDDEN', 'a page of another site may not ask')
+      const principal = await logIn()
+      const route = this.#options.routes?.[target.path]
+      const handlers = route === undefined ? handlersOf(target.path) : { GET: route }
+      const handle = handlers[request.method ?? '']
+      if (handle === undefined) {
+        const allow = Object.keys(handlers).join(', ')
+        return sendJson(response, 405, errorToJson(badArgumentError(`use ${allow} here`)), { allow })
+      }
+      if (!request.socket.destroyed) await this.#run(handle, { request, response, target, principal })
+    } catch (error) {
+      this.#sendError(response, error)
+    }
+  }
+
+  /** Runs a handler within the quotas of its caller. They are given back when the answer has left. */
+  async #run(
+    handle: Handlers[string],
+    parts: {
+      request: IncomingMessage
+      response: ServerResponse
+      target: RequestTarget
+      principal: Principal
+    },
+  ): Promise<void> {
+    const { request, response, target, principal } = parts
+    const owner = sessionOwnerName(principal)
+    const isStream = handle === streamChanges
+    const quota = isStream ? this.#streams : this.#requests
+    if (!quota.take(owner))
+      throw new StoreError(
+        'OVERLOADED',
+        `you have too many ${isStream ? 'streams' : 'requests'} at this server`,
+      )
+    target.exempt()
+    let heldBytes = 0
+    const counted = (bytes: number) => Math.max(0, bytes - UNCOUNTED_BYTES)
+    const ending = new AbortController()
+    const closed = once(response, 'close').then(
+      () => response.writableFinished || ending.abort(),
+      () => ending.abort(),
+    )
+    const call: KeyCall = {
+      request,
+      response,
+      query: target.query,
+      signal: ending.signal,
+      client: () => this.#sharedClient(isStream ? 'streams' : 'requests'),
+      etags: ({ clusterId }) => new ETags(clusterId, this.#options.hasBareETags?.() ?? false),
+      demand: (role, prefix) => {
+        const refusal = whyRoleMissing(principal, role, [prefix])
+        if (refusal !== null) throw new StoreError('FORBIDDEN', refusal)
+      },
+      hold: (bytes) => {
+        const more = counted(heldBytes + bytes) - counted(heldBytes)
+        if (more > 0 && !this.#bytes.take(owner, more))
+          throw new StoreError('OVERLOADED', 'your requests at this server hold too many bytes')
+        heldBytes += bytes
+      },
+      release: () => {
+        this.#bytes.leave(owner, counted(heldBytes))
+        heldBytes = 0
+      },
+    }
+    const done = handle(call).catch((error: unknown) => this.#sendError(response, error))
+    this.#running.set(done, isStream ? ending : null)
+    await Promise.all([done, closed])
+    this.#running.delete(done)
+    call.release()
+    quota.leave(owner)
+  }
+
+  /** @throws {StoreError} with a definite outcome. */
+  async #sharedClient(use: 'requests' | 'streams'): Promise<Client> {
+    const { connect, whyCutOff } = this.#options
+    const refusal = this.#isStopping ? 'this server is stopping' : whyCutOff?.()
+    if (refusal) throw new StoreError('NOT_SERVING', `${refusal}; ask another server`)
+    const client =
+      this.#clients.get(use) ??
+      connect().catch((error: Error) => {
+        this.#clients.delete(use)
+        throw new StoreError('NOT_SERVING', error.message)
+      })
+    this.#clients.set(use, client)
+    return client
+  }
+
+  #sendError(response: ServerResponse, error: unknown): void {
+    if (!(error instanceof StoreError)) this.#options.onFault(error)
+    if (response.headersSent || !(error instanceof StoreError)) return void response.destroy()
+    sendJson(response, httpStatusOfError(error), errorToJson(error), HEADERS_OF_ERRORS[error.code])
+  }
+
+  /** Ends the streams, refuses new requests, and gives the others a moment to finish. */
+  async close(): Promise<void> {
+    this.#isStopping = true
+    for (const stream of this.#running.values()) stream?.abort()
+    await Promise.race([Promise.all(this.#running.keys()), sleep(STOP_MS, null, { ref: false })])
+    for (const client of this.#clients.values()) await (await client.catch(() => null))?.close()
+  }
+}
+
+export const HEADERS_OF_ERRORS: Partial<Record<StoreError['code'], Record<string, string>>> = {
+  UNAUTHENTICATED: { 'www-authenticate': 'Basic realm="catenary", charset="UTF-8"' },
+  OVERLOADED: { 'retry-after': '1' },
+}
+
+function handlersOf(path: string): Handlers {
+  if (path === '/changes') return { GET: streamChanges }
+  // A script whose variable for the key is empty asks for `/kv/`. It must not take a listing for a value.
+  if (path === '/kv') return { GET: listKeys, HEAD: listKeys }
+  const key = percentDecode(path.slice('/kv/'.length))
+  const get = (call: KeyCall) => getKey(call, key)
+  return { GET: get, HEAD: get, PUT: (call) => putKey(call, key), DELETE: (call) => deleteKey(call, key) }
+}
+
+/**
+ * Whether a browser sends this request for the page of another site. We send no CORS headers, so such a page
+ * could neither write nor read an answer. But it could learn from the status or the time whether a key
+ * exists.
+ */
+function isFromOtherSite({ headers }: IncomingMessage): boolean {
+  const { origin, host, 'sec-fetch-site': site } = headers
+  if (site !== undefined) return site !== 'same-origin' && site !== 'none'
+  return origin !== undefined && origin.replace(/^https?:\/\//, '') !== host
+}

@@ -1,0 +1,123 @@
+/** `GET /kv`: one page of the keys that begin with a prefix. */
+import { badArgumentError, parsePrefixArgument } from '../../client/arguments.ts'
+import type { Client, ScanItem } from '../../client/index.ts'
+import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
+import { percentEncode } from '../../protocol/percent-encoding.ts'
+import { bytesToJsonField } from '../../runtime/json-records.ts'
+import { type KeyCall, writeHead } from './call.ts'
+import type { ETags } from './etags.ts'
+import { jsonWithValue, sendPieces } from './long-answer.ts'
+import { Parameters } from './request.ts'
+
+const LIMIT = { usual: 100, max: 1000 }
+/** A page ends when it has this many bytes, or has taken this long to read, even if `limit` allows more. */
+const PAGE_BYTES = 1024 * 1024
+const PAGE_MS = 500
+/** After this many keys of one group, a new scan behind the group is cheaper than reading on. */
+const SKIPPED_KEYS_MAX = 32
+
+interface Listing {
+  readonly prefix: Buffer
+  readonly after: Buffer | undefined
+  /** The first of these bytes after the prefix ends the name of a group. */
+  readonly separators: Buffer
+  readonly limit: number
+}
+
+/** A key, or a group of keys if `item` is null. */
+interface Entry {
+  readonly name: Buffer
+  readonly item: ScanItem | null
+}
+
+export async function listKeys(call: KeyCall): Promise<void> {
+  const parameters = new Parameters(call.query, ['prefix', 'after', 'limit', 'keysOnly', 'separators'])
+  const listing = {
+    prefix: parameters.bytes('prefix') ?? Buffer.alloc(0),
+    after: parameters.bytes('after'),
+    separators: parameters.bytes('separators') ?? Buffer.alloc(0),
+    limit: parameters.wholeNumber('limit', LIMIT.max) ?? LIMIT.usual,
+  }
+  if (listing.separators.some((byte) => byte > 0x7f)) throw badArgumentError('separators: use only ASCII')
+  const keysOnly = parameters.flag('keysOnly')
+  call.demand('read', parsePrefixArgument(listing.prefix))
+  const client = await call.client()
+  const entries: Entry[] = []
+  const untilMs = performance.now() + PAGE_MS
+  let [bytes, last, hasMore] = [0, '', false]
+  for await (const entry of entriesOf(client, listing, call.signal)) {
+    hasMore =
+      entries.length === listing.limit || bytes >= PAGE_BYTES || (bytes > 0 && performance.now() > untilMs)
+    if (hasMore) break
+    const size = entry.name.length + (entry.item?.value.length ?? 0)
+    call.hold(size)
+    entries.push(entry)
+    bytes += size
+    last = percentEncode(entry.name)
+  }
+  call.demand('read', parsePrefixArgument(listing.prefix))
+  const kept = call.query.split('&').filter((pair) => !/^(after(=|$)|$)/.test(pair))
+  const next = hasMore ? `/kv?${[...kept, `after=${last}`].join('&')}` : null
+  writeHead(call.response, 200, { 'content-type': 'application/json' })
+  await sendPieces(call, pageToJson(entries, next, keysOnly, call.etags(client)))
+  call.response.end()
+}
+
+async function* entriesOf(client: Client, listing: Listing, signal: AbortSignal): AsyncGenerator<Entry> {
+  const { prefix, separators, limit } = listing
+  const pageSize = separators.length === 0 ? limit + 1 : 2 * SKIPPED_KEYS_MAX
+  let group = listing.after === undefined ? null : groupOf(listing.after, listing)
+  for (let isSkipping = true; isSkipping; ) {
+    const after = group === null ? listing.after : lastKeyOf(group)
+    let skipped = 0
+    isSkipping = false
+    for await (const item of client.scan({ prefix, pageSize, signal, ...(after?.length && { after }) })) {
+      const key = Buffer.from(item.keyBytes)
+      const name = groupOf(key, listing)
+      if (name !== null && group?.equals(name)) {
+        isSkipping = ++skipped === SKIPPED_KEYS_MAX
+        if (isSkipping) break
+      } else {
+        group = name
+        skipped = 0
+        yield name === null ? { name: key, item } : { name, item: null }
+      }
+    }
+  }
+}
+
+function groupOf(key: Buffer, { prefix, separators }: Listing): Buffer | null {
+  if (!prefix.equals(key.subarray(0, prefix.length))) return null
+  const end = key.findIndex((byte, i) => i >= prefix.length && separators.includes(byte))
+  return end < 0 ? null : key.subarray(0, end + 1)
+}
+
+const lastKeyOf = (group: Buffer): Buffer =>
+  Buffer.concat([group, Buffer.alloc(Math.max(0, KEY_BYTES_MAX - group.length), 0xff)])
+
+function* pageToJson(
+  entries: readonly Entry[],
+  next: string | null,
+  keysOnly: boolean,
+  etags: ETags,
+): Generator<string> {
+  yield '{"items":['
+  for (const [i, { name, item }] of entries.entries()) {
+    if (i > 0) yield ','
+    const value = item?.type === 'string' && !keysOnly ? item.value : null
+    yield* jsonWithValue(
+      item === null ? bytesToJsonField('prefix', name) : describeKey(name, item, etags),
+      value,
+    )
+  }
+  yield `],"next":${JSON.stringify(next)}}\n`
+}
+
+const describeKey = (key: Buffer, { type, size, version, expiresAt }: ScanItem, etags: ETags) => ({
+  ...bytesToJsonField('key', key),
+  type,
+  size,
+  version,
+  etag: etags.unquoted(version),
+  ...(expiresAt !== null && { expiresAt }),
+})

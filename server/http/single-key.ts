@@ -1,0 +1,77 @@
+/** `GET`, `PUT` and `DELETE` of `/kv/KEY`, with conditions on ETags (RFC 9110 §13). */
+import { badArgumentError, parseKeyArgument } from '../../client/arguments.ts'
+import type { WriteOutcome } from '../../client/index.ts'
+import { StoreError } from '../../protocol/errors.ts'
+import { MILLIS_MAX } from '../../protocol/limits.ts'
+import { writeOutcomeToJson } from '../../runtime/json-records.ts'
+import { type KeyCall, sendJson, writeHead } from './call.ts'
+import type { ETags } from './etags.ts'
+import { conditionOfWrite, Parameters, readValue } from './request.ts'
+
+export async function getKey(call: KeyCall, key: Buffer): Promise<void> {
+  const { request, response } = call
+  new Parameters(call.query, [])
+  call.demand('read', parseKeyArgument(key))
+  const client = await call.client()
+  const found = await client.get(key).catch((error: unknown) => {
+    if (!(error instanceof StoreError) || error.code !== 'WRONG_TYPE') throw error
+    throw new StoreError('WRONG_TYPE', 'the key holds a collection, such as a hash: use a Redis client')
+  })
+  call.demand('read', parseKeyArgument(key))
+  if (found === null) return sendJson(response, 404, { found: false })
+  const { value, version, expiresAt } = found
+  const etags = call.etags(client)
+  const headers = {
+    etag: etags.quoted(version),
+    ...(expiresAt !== null && { 'catenary-expires-at': expiresAt.toISOString() }),
+  }
+  const { 'if-match': match = '*', 'if-none-match': noneMatch = '' } = request.headers
+  if (!etags.namesVersion(match, version)) return sendJson(response, 412, { found: true, version }, headers)
+  if (etags.namesVersion(noneMatch, version)) return void writeHead(response, 304, headers).end()
+  call.hold(value.length)
+  const content = { 'content-type': 'application/octet-stream', 'content-length': value.length }
+  writeHead(response, 200, { ...headers, ...content }).end(value)
+}
+
+export async function putKey(call: KeyCall, key: Buffer): Promise<void> {
+  const { request, signal } = call
+  const parameters = new Parameters(call.query, ['expiresInMs', 'keepExpiry'])
+  const expiresInMs = parameters.wholeNumber('expiresInMs', MILLIS_MAX)
+  const options = {
+    signal,
+    keepExpiry: parameters.flag('keepExpiry'),
+    ...(expiresInMs !== undefined && { expiresInMs }),
+  }
+  call.demand('write', parseKeyArgument(key))
+  const etags = call.etags(await call.client())
+  const condition = conditionOfWrite(request, etags)
+  const value = await readValue(request, call.hold)
+  const client = await call.client()
+  call.demand('write', parseKeyArgument(key))
+  const outcome = await client.put(key, value, { ...condition, ...options })
+  sendOutcome(call, etags, outcome, outcome.applied ? outcome.version : outcome.current?.version)
+}
+
+export async function deleteKey(call: KeyCall, key: Buffer): Promise<void> {
+  new Parameters(call.query, [])
+  call.demand('write', parseKeyArgument(key))
+  const client = await call.client()
+  const etags = call.etags(client)
+  const { ifAbsent, ifPresent, ...condition } = conditionOfWrite(call.request, etags)
+  if (ifAbsent) throw badArgumentError('a DELETE cannot have If-None-Match')
+  const outcome = await client.delete(key, { signal: call.signal, ...condition })
+  const wasAbsent = outcome.applied && outcome.version === 0
+  if (ifPresent && wasAbsent) return sendOutcome(call, etags, { applied: false, current: null })
+  sendOutcome(call, etags, outcome, outcome.applied ? undefined : outcome.current?.version)
+}
+
+/** @param version - the version of the key after the request, if the key is present. */
+function sendOutcome({ response }: KeyCall, etags: ETags, outcome: WriteOutcome, version?: number): void {
+  const body = writeOutcomeToJson(outcome, { keysOnly: true })
+  sendJson(
+    response,
+    outcome.applied ? 200 : 412,
+    body,
+    version === undefined ? {} : { etag: etags.quoted(version) },
+  )
+}

@@ -1,0 +1,104 @@
+/**
+ * Asks each coordinator for its state with ZooKeeper's four-letter words `srvr` and `envi`, which need
+ * neither a majority nor a session.
+ */
+
+import { ADMISSION_PROBLEMS, type AdmissionProblem } from '../../../coordinator/process/status.ts'
+import { formatAddress } from '../../../protocol/address.ts'
+import type { Address } from '../../../protocol/transport.ts'
+import { dialSocket } from '../../../transport/dial-socket.ts'
+import { outboundTlsFailureText } from '../../../transport/tls-mistakes.ts'
+import type { TlsSource } from '../../../transport/tls-options.ts'
+
+const ANSWER_MS = 2000
+const ANSWER_BYTES_MAX = 4096
+
+class LateError extends Error {}
+
+export interface CoordinatorProbeResult {
+  /** `host:port` for clients. */
+  readonly client: string
+  readonly answers: boolean
+  /** Whether this coordinator knows a Raft leader, which means that a majority of the coordinators is up. */
+  readonly serves: boolean
+  readonly state: string
+  /** Set if only the time has run out. The coordinator may then run, and be busy or far away. */
+  readonly isLate?: true
+  /** Why it neither votes nor acknowledges. Absent if it does, or does not say. */
+  readonly admission?: AdmissionProblem
+}
+
+/** Asks all addresses. @returns their states in the same order. Each answer may take `answerMs`. */
+export const probeCoordinators = (
+  addresses: readonly Address[],
+  tls: TlsSource | null,
+  answerMs = ANSWER_MS,
+): Promise<CoordinatorProbeResult[]> =>
+  Promise.all(addresses.map((address) => lookAt(address, tls, answerMs)))
+
+async function lookAt(
+  address: Address,
+  tls: TlsSource | null,
+  answerMs: number,
+): Promise<CoordinatorProbeResult> {
+  const client = formatAddress(address)
+  const said = await ask(address, tls, 'srvr', answerMs)
+  if (said instanceof Error)
+    return {
+      client,
+      answers: false,
+      serves: false,
+      state: `does not answer: ${outboundTlsFailureText(said)}`,
+      ...(said instanceof LateError && { isLate: true }),
+    }
+  const mode = /^Mode: (\w+)/m.exec(said)?.[1]
+  if (mode !== undefined) return { client, answers: true, serves: true, state: mode }
+  if (!said.includes('not currently serving'))
+    return { client, answers: true, serves: true, state: 'answers' }
+  const told = (await fetchCoordinatorEnvironment(address, tls)).get('catenary.admission')
+  const admission = ADMISSION_PROBLEMS.find((problem) => problem === told)
+  if (admission === undefined)
+    return { client, answers: true, serves: false, state: 'answers, but has no leader' }
+  return {
+    client,
+    answers: true,
+    serves: false,
+    state: 'answers, but its directory is not admitted',
+    admission,
+  }
+}
+
+/** Returns what a coordinator reports about itself and its machine, by name. Empty if it reports nothing. */
+export async function fetchCoordinatorEnvironment(
+  address: Address,
+  tls: TlsSource | null,
+): Promise<ReadonlyMap<string, string>> {
+  const said = await ask(address, tls, 'envi')
+  const pairs = said instanceof Error ? [] : said.matchAll(/^([\w.]+)=(.*)$/gm)
+  return new Map([...pairs].map(([, name = '', value = '']) => [name, value]))
+}
+
+function ask(
+  address: Address,
+  tls: TlsSource | null,
+  word: 'srvr' | 'envi',
+  answerMs = ANSWER_MS,
+): Promise<string | Error> {
+  return new Promise((resolve) => {
+    const socket = dialSocket(address, tls)
+    let said = ''
+    const end = (result: string | Error) => {
+      clearTimeout(timer)
+      socket.destroy()
+      resolve(result)
+    }
+    const timer = setTimeout(() => end(new LateError(`no answer in ${answerMs / 1000} s`)), answerMs)
+    socket.on('error', end)
+    socket.on('close', () => end(said === '' ? new Error('it closed the connection') : said))
+    socket.on('data', (bytes) => {
+      said += bytes.toString('latin1')
+      if (said.length > ANSWER_BYTES_MAX) end(said)
+    })
+    socket.write(word)
+  })
+}

@@ -1,0 +1,178 @@
+/** Runs a node that has `--peers` and an empty directory, until it has founded a cluster or can join one. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
+import { formatAddress } from '../../protocol/address.ts'
+import { asError } from '../../runtime/as-error.ts'
+import { boundAddress } from '../../runtime/binding.ts'
+import { openHttpListener, type RouteHandler } from '../../runtime/http/listener.ts'
+import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
+import { readClusterMetadata } from './cluster/cluster-tree.ts'
+import type { NodeListeners } from './dial-back.ts'
+import {
+  type AuthenticatedJoinRequest,
+  authenticateJoinRequest,
+  JOIN_HTTP_PATH,
+  JOIN_REQUEST_BYTES_MAX,
+  type JoinDecision,
+  readHttpBody,
+} from './join-messages.ts'
+import { askPeers, describeAnswer, type Peers } from './peers.ts'
+import { removeNode } from './remove-node.ts'
+import { readEnsembleAndRoster, serverIdForNode } from './roster.ts'
+import { countWorkingCoordinators, withTemporarySession } from './sessions.ts'
+import { type JoinToken, PEER_TOKEN } from './token.ts'
+
+interface EmptyPeerParts {
+  readonly peers: Peers
+  readonly listening: NodeListeners
+  /** Writes the directory of a new cluster's first node. */
+  readonly found: () => void
+  /** Joins through the peer of this token, and writes the directory. */
+  readonly join: (token: JoinToken) => Promise<unknown>
+  readonly say: (text: string) => void
+}
+
+const PAUSE_MS = 1000
+const REMOVAL_MS = 30_000
+
+export class EmptyPeer {
+  readonly #parts: EmptyPeerParts
+  /** Once a node has met a cluster, it may be about to join it. So it never says again that it is empty. */
+  #state: 'empty' | 'joining' | 'founded' = 'empty'
+  #waitsFor = 'this node is starting'
+
+  constructor(parts: EmptyPeerParts) {
+    this.#parts = parts
+  }
+
+  /** Resolves when the directory has a node. Until then it says what it waits for, also at `/syncedz`. */
+  async run(): Promise<void> {
+    for (; ; await sleep(PAUSE_MS)) {
+      const token = await this.#listenUntilReadyToJoin()
+      if (token === null) return
+      // The listener is closed, because the peer dials back at all ports.
+      const hasJoined = await this.#parts.join(token).then(
+        () => true,
+        (error) => this.#waitFor(asError(error).message),
+      )
+      if (hasJoined) return
+    }
+  }
+
+  /** Returns the token for a join, or null if this node has founded the cluster. */
+  async #listenUntilReadyToJoin(): Promise<JoinToken | null> {
+    const { listening, peers } = this.#parts
+    const listener = await openHttpListener({
+      ...boundAddress(listening.binding, { host: listening.host, port: listening.ports['http-port'] }),
+      tls: peers.tls,
+      logins: { check: async () => 'refused' },
+      status: () => ({}),
+      metrics: { contentType: 'text/plain', text: async () => '' },
+      unhealthy: () => null,
+      unready: () => this.#waitsFor,
+      posts: { [JOIN_HTTP_PATH]: this.#onRequest },
+    })
+    try {
+      for (; this.#state !== 'founded'; await sleep(PAUSE_MS)) {
+        const token = await this.#prepareJoin().catch((error) => this.#waitFor(asError(error).message))
+        if (token) return token
+      }
+      return null
+    } finally {
+      await listener.close()
+    }
+  }
+
+  #waitFor(reason: string): false {
+    if (reason !== this.#waitsFor && this.#state !== 'founded') this.#parts.say(`Waiting to join: ${reason}.`)
+    this.#waitsFor = reason
+    return false
+  }
+
+  /** Finds the cluster, and removes the node that had this address there. @throws if that has to wait. */
+  async #prepareJoin(): Promise<JoinToken | null> {
+    const { peers } = this.#parts
+    const answers = await askPeers(peers)
+    if (this.#state === 'founded') return null
+    const members = answers.flatMap(({ verdict, token }) =>
+      'secret' in verdict && token ? { ...verdict, token } : [],
+    )
+    // Any peer may be the one that the join cannot get through.
+    const member = members[Math.floor(Math.random() * members.length)]
+    if (member === undefined) {
+      const others = answers.filter(({ verdict }) => !('isEmpty' in verdict)).map(describeAnswer)
+      throw new Error(
+        others.join('; ') || 'all peers are empty. For a new cluster, run `catenary node init` once',
+      )
+    }
+    this.#state = 'joining'
+    if (members.some(({ clusterId }) => clusterId !== member.clusterId))
+      throw new Error('the peers belong to several clusters: see `catenary health`')
+    const access = { ...deriveZnodeAuthAndAcl(peers.secret), tls: peers.tls.dial }
+    const cluster = { clusterId: member.clusterId, access }
+    const isDone = await withTemporarySession(
+      { ...cluster, members: member.coordinators, timeoutMs: REMOVAL_MS },
+      (client) => this.#removeFormerNodes(client, cluster),
+    )
+    if (isDone === null) throw new Error('the coordinators do not answer. A majority of them must run')
+    return member.token
+  }
+
+  async #removeFormerNodes(
+    client: CoordinatorClient,
+    cluster: Parameters<typeof countWorkingCoordinators>[1],
+  ): Promise<void> {
+    const { listening, say } = this.#parts
+    const { roster } = await readEnsembleAndRoster(client)
+    for (const { number, host, port = listening.ports.port, isRemoved } of roster) {
+      if (isRemoved || host !== listening.host || port !== listening.ports.port) continue
+      const name = serverIdForNode(number)
+      if ((await readClusterMetadata(client)).servers.has(name))
+        throw new Error(`${name} had this address, and still has its session`)
+      await removeNode(client, {
+        number,
+        yes: false,
+        countWorking: (rows) => countWorkingCoordinators(rows, cluster),
+        awaitDrain: async (describe) => {
+          const left = describe(await readClusterMetadata(client))
+          if (left !== null) throw new Error(left)
+        },
+      })
+      say(
+        `${name} had this address, and has lost its directory. It is removed, and this node takes its place.`,
+      )
+    }
+  }
+
+  readonly #onRequest: RouteHandler = async (request, response) => {
+    const text = (await readHttpBody(request, JOIN_REQUEST_BYTES_MAX)) ?? ''
+    const join = authenticateJoinRequest(text, {
+      secret: this.#parts.peers.secret,
+      cluster: PEER_TOKEN.cluster,
+    })
+    if (typeof join === 'string') return void response.writeHead(403, { connection: 'close' }).end(join)
+    response.end(join.reply(await this.#decide(join).catch((error) => ({ problem: asError(error).message }))))
+  }
+
+  async #decide({ application }: AuthenticatedJoinRequest): Promise<JoinDecision> {
+    const { peers, listening, found } = this.#parts
+    const checkEmpty = () => {
+      if (this.#state !== 'empty')
+        throw new Error(`it has ${this.#state === 'joining' ? 'met' : 'founded'} a cluster`)
+    }
+    checkEmpty()
+    if (!application.founds) return { isEmpty: true }
+    const own = formatAddress({ host: listening.host, port: listening.ports['http-port'] })
+    if (own !== peers.addresses.map(formatAddress)[0])
+      throw new Error(`only the first of its --peers may found a cluster, and it is ${own}`)
+    const others = (await askPeers(peers)).filter(({ verdict }) => !('isEmpty' in verdict))
+    if (others.length > 0)
+      throw new Error(
+        `not every peer has answered that it is empty. ${others.map(describeAnswer).join('; ')}`,
+      )
+    checkEmpty() // another request may have been faster
+    found()
+    this.#state = 'founded'
+    return { hasFounded: true }
+  }
+}

@@ -1,0 +1,230 @@
+/**
+ * Carries out this node's steps towards the wanted ensemble. It looks at the ensemble after every change,
+ * and remembers nothing about earlier steps. Each `reconfig` names the version that it was planned for, so of
+ * two nodes that want the last place, only one gets it.
+ */
+
+import type { Logger } from 'pino'
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { readClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
+import { configLineToEnsembleMember } from '../../coordinator/process/ask-members.ts'
+import {
+  type EnsembleConfigLine,
+  formatEnsembleConfigLine,
+  parseEnsembleConfig,
+  placeholderElectionPort,
+} from '../../coordinator/znodes/ensemble-rows.ts'
+import { ENSEMBLE_CONFIG_PATH } from '../../coordinator/znodes/reconfig.ts'
+import { bracketedHost } from '../../protocol/address.ts'
+import { unreachable } from '../../protocol/invariants.ts'
+import { asError } from '../../runtime/as-error.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
+import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
+import { directoryFormatFor } from '../../storage/directory/directory-format.ts'
+import { createDirectoryDurably } from '../../storage/files/node-storage.ts'
+import { childrenOf } from './cluster/cluster-tree.ts'
+import type { CoordinatorChildProcess } from './coordinator-child.ts'
+import {
+  chooseEnsembleReconcileAction,
+  coordinatorsToRemember,
+  type EnsembleReconcileAction,
+  type EnsembleView,
+  isSameCoordinator,
+} from './ensemble-step.ts'
+import type { NodeDirectory } from './node-directory.ts'
+import { addToRoster, OutdatedCopyError, readEnsembleAndRoster } from './roster.ts'
+import { countWorkingCoordinators } from './sessions.ts'
+
+interface KeeperParts {
+  readonly number: number
+  readonly client: CoordinatorClient
+  readonly access: CoordinatorSecurityOptions
+  readonly directory: NodeDirectory
+  readonly child: CoordinatorChildProcess
+  readonly logger: Logger
+  readonly say: (text: string) => void
+  /** Called once, when the roster says that an operator has removed this node. */
+  readonly onRemoved: () => void
+  /** Called once, when the roster says that the node has moved on with another copy of its directory. */
+  readonly onClone: (message: string) => void
+}
+
+const RETRY_MS = 500
+
+export class EnsembleReconciler {
+  /** The ensemble, as last read. */
+  seen: EnsembleView | null = null
+  /** The step that this node has yet to take, as of `seen`. */
+  #step: EnsembleReconcileAction | null = null
+  readonly #parts: KeeperParts
+  #timer: NodeJS.Timeout | undefined
+  #isWorking = false
+  #isDue = false
+  #isStopped = false
+  #complaint = ''
+
+  constructor(parts: KeeperParts) {
+    this.#parts = parts
+    parts.client.watchData(ENSEMBLE_CONFIG_PATH, (znode) => {
+      const config = znode && parseEnsembleConfig(new TextDecoder().decode(znode.data))
+      if (config === null || this.#isStopped) return
+      // Store the addresses at once, because a round may wait long for its `reconfig`.
+      this.#remember(config.rows)
+      void this.#work()
+    })
+    const onChange = () => void (this.#isStopped || this.#work())
+    for (const path of [CLUSTER_ZNODE_PATHS.nodes, CLUSTER_ZNODE_PATHS.cluster])
+      parts.client.watchData(path, onChange)
+    parts.client.watchChildren(CLUSTER_ZNODE_PATHS.drain, onChange)
+    parts.child.onLoss = onChange
+  }
+
+  /** Returns null if this node runs no coordinator and needs none, or if its coordinator has caught up. */
+  get whyUnsynced(): string | null {
+    const reason = this.#parts.child.whyUnsynced
+    if (reason !== null) return `its coordinator: ${reason}`
+    if (this.seen === null) return 'it has not read the members of the ensemble yet'
+    return this.#step === null ? null : 'the members of the ensemble are being changed'
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    clearTimeout(this.#timer)
+  }
+
+  #remember(rows: readonly EnsembleConfigLine[]): void {
+    const { directory, number } = this.#parts
+    try {
+      directory.update({ coordinators: coordinatorsToRemember(rows, { ...directory.state, number }) })
+    } catch (error) {
+      this.#complain(error) // the next round tries again
+    }
+  }
+
+  async #work(): Promise<void> {
+    this.#isDue = true
+    if (this.#isWorking) return
+    clearTimeout(this.#timer)
+    this.#isWorking = true
+    this.#isDue = false
+    const isDone = await this.#round().catch((error: unknown) => this.#complain(error))
+    this.#isWorking = false
+    if (this.#isStopped || (isDone && !this.#isDue)) return
+    this.#timer = setTimeout(() => void this.#work(), this.#isDue ? 0 : RETRY_MS)
+  }
+
+  /** Takes one step. Returns true if there was none to take. */
+  async #round(): Promise<boolean> {
+    const { client, directory, number } = this.#parts
+    try {
+      await addToRoster(client, directory.state)
+    } catch (error) {
+      if (!(error instanceof OutdatedCopyError) || this.#isStopped) throw error
+      this.stop()
+      this.#parts.onClone(error.message)
+    }
+    const { config, roster } = await readEnsembleAndRoster(client)
+    const [cluster, registered, drained] = await Promise.all([
+      readClusterOptions(client),
+      childrenOf(client, CLUSTER_ZNODE_PATHS.servers),
+      childrenOf(client, CLUSTER_ZNODE_PATHS.drain),
+    ])
+    if (this.#isStopped) return true
+    if (roster.some(({ id, isRemoved }) => id === directory.state.id && isRemoved)) {
+      directory.update({ isRemoved: true, coordinator: 'removed' })
+      this.stop()
+      this.#parts.onRemoved()
+      return true
+    }
+    const view = { rows: config.rows, roster, options: cluster?.options ?? {}, registered, drained }
+    const members = config.rows.map(configLineToEnsembleMember)
+    directory.update({
+      format: directoryFormatFor(view.options, directory.state.format),
+      coordinators: coordinatorsToRemember(config.rows, { ...directory.state, number }),
+      movedCoordinators: directory.state.movedCoordinators.filter(({ from }) =>
+        members.some((member) => isSameCoordinator(from, member)),
+      ),
+    })
+    const hasLostCoordinator = this.#parts.child.loss !== null
+    const step = chooseEnsembleReconcileAction(view, { ...directory.state, number, hasLostCoordinator })
+    this.seen = view
+    this.#step = step
+    if (step !== null) await this.#take(step, view, config.version)
+    return step === null
+  }
+
+  async #take(step: EnsembleReconcileAction, { rows }: EnsembleView, version: number): Promise<void> {
+    const { client, directory, child, say } = this.#parts
+    switch (step.type) {
+      case 'add':
+        return void (await client.reconfig({ joining: formatEnsembleConfigLine(this.#learnerRow), version }))
+      case 'move': {
+        const joining = formatEnsembleConfigLine({ ...this.#learnerRow, role: step.role })
+        return void (await client.reconfig({ joining, version }))
+      }
+      case 'start':
+        // A member without this directory counts as lost, also after a crash at this point.
+        createDirectoryDurably(directory.coordinatorPath, 0o700)
+        directory.update({ coordinator: 'member' })
+        return child.start()
+      case 'promote': {
+        // The leader promotes one learner at a time. If the second were dead, two voters would remain.
+        if ((await this.#countWorking(step.learners)) < step.learners.length) return
+        const joining = step.learners
+          .map((row) => formatEnsembleConfigLine({ ...row, role: 'participant' }))
+          .join(',')
+        return void (await client.reconfig({ joining, version }))
+      }
+      case 'remove': {
+        const voters = rows.filter(({ role }) => role === 'participant')
+        const others = voters.filter(({ number }) => number !== step.number)
+        if ((await this.#countWorking(others)) <= voters.length / 2) return
+        return void (await client.reconfig({ leaving: String(step.number), version }))
+      }
+      case 'retire': {
+        await child.stop()
+        const aside = directory.setCoordinatorAside()
+        directory.update({ coordinator: 'none' })
+        if (aside !== null)
+          say(
+            `This node's coordinator was removed from the ensemble, and has stopped. Its files are in ${aside}.`,
+          )
+        return
+      }
+      default:
+        return unreachable(step)
+    }
+  }
+
+  get #learnerRow(): EnsembleConfigLine {
+    const { host, ports } = this.#parts.directory.state
+    return {
+      number: this.#parts.number,
+      host: bracketedHost(host),
+      peerPort: ports['peer-port'],
+      electionPort: placeholderElectionPort(ports['peer-port']),
+      role: 'observer',
+      clientHost: bracketedHost(host),
+      clientPort: ports['coordinator-port'],
+    }
+  }
+
+  #countWorking(rows: readonly EnsembleConfigLine[]): Promise<number> {
+    const { access, directory } = this.#parts
+    return countWorkingCoordinators(rows, { access, clusterId: directory.state.clusterId })
+  }
+
+  /** Logs an error once. Races with other nodes and lost connections are normal. */
+  #complain(error: unknown): false {
+    const isNormal = isCoordinatorError(
+      error,
+      ...(['BAD_VERSION', 'RECONFIG_IN_PROGRESS', 'CONNECTION_LOSS', 'SESSION_EXPIRED', 'CLOSED'] as const),
+    )
+    const { message: reason } = asError(error)
+    if (isNormal || reason === this.#complaint) return false
+    this.#complaint = reason
+    this.#parts.logger.warn({ reason }, 'cannot check or update the members of the ensemble; trying again')
+    return false
+  }
+}

@@ -1,0 +1,262 @@
+/**
+ * Runs a whole store in this process: one coordinator, its manager, and the data servers n1, n2 and so on.
+ * They are the same parts as in a cluster, and talk to each other over loopback.
+ */
+
+import { randomUUID } from 'node:crypto'
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Logger } from 'pino'
+import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
+import { coordinator as openSession } from '../../../client/coordinator/client.ts'
+import {
+  changeClusterOptions,
+  createClusterZnode,
+  readClusterOptions,
+} from '../../../coordinator/manager-process/cluster-znode.ts'
+import { startCoordinatorProcess } from '../../../coordinator/process/coordinator-process.ts'
+import type { ClusterOptions } from '../../../protocol/cluster.ts'
+import { asChainId, asServerId, type ServerId } from '../../../protocol/ids.ts'
+import type { ChainResetOrder } from '../../../protocol/orders.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../../protocol/versions.ts'
+import {
+  chainConfigPath,
+  chainResetOrderPath,
+  serverRegistrationPath,
+} from '../../../runtime/cluster-znodes.ts'
+import { packageVersion } from '../../../runtime/package-version.ts'
+import type { ClusterSecret } from '../../../runtime/security/secret.ts'
+import type { TlsFilePaths } from '../../../runtime/security/tls.ts'
+import { LOCK_HOLDER_FILE, lockDirectory } from '../../../storage/directory/directory-lock.ts'
+import { areAllChainsFullyReplicated, areAllChainsServing } from '../cluster/chain-state.ts'
+import { type RunningDataServer, startDataServerInThisProcess } from '../process/server-process.ts'
+import { LOOPBACK_ADDRESS } from './forwarder.ts'
+import { LOCAL_STORE_REPLICAS_MAX } from './test-store-messages.ts'
+
+/** The ports for clients. All but `coordinator` are those of n1. */
+export type DevPorts = Readonly<Record<'native' | 'http' | 'redis' | 'coordinator', number>>
+
+interface DevStoreOptions {
+  /** Holds a data directory for each part. It is created if absent. */
+  readonly directory: string
+  /** The number of members of the chain. Default: as in the directory, and 1 for a new store. */
+  readonly replicas?: number | undefined
+  /** Default: free ports. The listeners that are not named here always take free ports. */
+  readonly ports?: DevPorts
+  /** Default: null, no authentication. */
+  readonly secret?: ClusterSecret | null
+  /** Default: null, no encryption. */
+  readonly tls?: TlsFilePaths | null
+  readonly logger: Logger
+}
+
+export interface DevStore {
+  readonly replicas: number
+  readonly ports: DevPorts
+  /** The http ports of the coordinator and of all data servers, by their names. */
+  readonly httpPorts: ReadonlyMap<string, number>
+  stop(): Promise<void>
+}
+
+type Stop = () => Promise<void>
+
+const COORDINATOR = 'coordinator-1'
+/** This file exists until the store has been ready for the first time. */
+const UNFINISHED_FILE = '.unfinished'
+const FREE_PORTS: DevPorts = { native: 0, http: 0, redis: 0, coordinator: 0 }
+
+/**
+ * The settings of a new store. All its members share one thread, so none can be silent or slow alone, and
+ * replacing one would not help. They all start together, so none that is missing will return.
+ */
+const NEW_STORE: Omit<ClusterOptions, 'clusterId'> = {
+  chainCount: 1,
+  replicationFactor: 1,
+  replication: 'craq',
+  durability: 'sync',
+  sessionTimeoutMs: 30_000,
+  silenceMs: 30_000,
+  demoteSlow: false,
+  aloneAfterMs: 3_000,
+}
+
+/**
+ * A start waits this long for members that are still copying data. They then finish while the store serves.
+ */
+const JOINS_MS_MAX = 3000
+const LOOK_MS = 5
+
+/**
+ * Starts a store, and resolves when it serves.
+ *
+ * @throws if the directory holds something else or is in use, a port is taken, or a log is corrupt.
+ */
+export async function startDevStore(options: DevStoreOptions): Promise<DevStore> {
+  const stops: Stop[] = []
+  const stop = async () => {
+    for (const one of stops.splice(0).reverse()) await one()
+  }
+  try {
+    return { ...(await startParts(options, stops)), stop }
+  } catch (error) {
+    await stop()
+    throw error
+  }
+}
+
+/** @param stops - gets a function for each part that has started. */
+async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit<DevStore, 'stop'>> {
+  const { directory, ports = FREE_PORTS, secret = null, tls = null, logger } = options
+  const isNew = mkdirSync(directory, { recursive: true }) !== undefined
+  const storedCount = countStoredServers(directory)
+  const lock = lockDirectory(directory)
+  stops.push(async () => lock.release())
+  if (isNew) writeFileSync(join(directory, '.gitignore'), '*\n')
+  if (!existsSync(join(directory, COORDINATOR))) writeFileSync(join(directory, UNFINISHED_FILE), '')
+  const partOf = (id: string) => ({
+    id,
+    dataPath: join(directory, id),
+    clusterName: 'catenary',
+    transport: 'tcp',
+    secret,
+    tls,
+    logger: logger.child({ part: id }),
+  })
+  const coordinator = await startCoordinatorProcess({
+    ...partOf(COORDINATOR),
+    members: [{ id: COORDINATOR, host: LOOPBACK_ADDRESS, peerPort: 0, clientPort: ports.coordinator }],
+    httpHost: LOOPBACK_ADDRESS,
+    httpPort: 0,
+    manager: null,
+  })
+  stops.push(coordinator.stop)
+  const address = `${LOOPBACK_ADDRESS}:${coordinator.ports.client}`
+  const { sessionTimeoutMs } = NEW_STORE
+  const session = openSession({ ...coordinator.access, servers: address, sessionTimeoutMs })
+  stops.push(() => session.close())
+  const cluster = await settleOptions(session, options.replicas)
+  const replicas = Math.min(cluster.replicationFactor, LOCAL_STORE_REPLICAS_MAX)
+  // Start every server that has a directory, even if fewer are wanted now. Any of them may be the only one
+  // with the newest writes. Those that the chain does not need become spares.
+  const ids = Array.from({ length: Math.max(replicas, storedCount) }, (_, i) => asServerId(`n${i + 1}`))
+  await Promise.all(ids.map((id) => forgetRegistration(session, id)))
+  const starts = ids.map((id, i) => {
+    const { native, http, redis } = i === 0 ? ports : FREE_PORTS
+    return startDataServerInThisProcess({
+      ...partOf(id),
+      host: LOOPBACK_ADDRESS,
+      port: native,
+      httpPort: http,
+      redisPort: redis,
+      redisReplicaPort: 0,
+      redisProxy: true,
+      servesKeysOverHttp: true,
+      zone: '',
+      sessionTimeoutMs: null,
+      coordinators: [address],
+      version: packageVersion(),
+    })
+  })
+  for (const start of await Promise.allSettled(starts))
+    if (start.status === 'fulfilled') stops.push(start.value.stop)
+  const servers = await Promise.all(starts)
+  // A new manager usually changes nothing for a session timeout, so that all servers can register and say
+  // what they know (`mayZnodesBeStale`). Here we know all servers, so we wait for them and not for the time.
+  while (!servers.every((server) => server.status().admitted)) await sleep(LOOK_MS)
+  const unfinished = join(directory, UNFINISHED_FILE)
+  if (existsSync(unfinished)) await resumeFirstStart(session, servers)
+  const manager = coordinator.manage({ options: cluster, limits: { graceMs: 0, quietMs: 0 } })
+  stops.push(() => manager.stop()) // it stops first, so that the chain keeps all its members
+  await untilReady(servers, { chainCount: cluster.chainCount, members: replicas })
+  rmSync(unfinished, { force: true })
+  await session.close()
+  const first = servers[0]?.ports
+  return {
+    replicas,
+    ports: {
+      native: first?.native ?? 0,
+      http: first?.http ?? 0,
+      redis: first?.redis ?? 0,
+      coordinator: coordinator.ports.client,
+    },
+    httpPorts: new Map([
+      [COORDINATOR, coordinator.ports.http],
+      ...servers.map(({ ports }, i) => [`n${i + 1}`, ports.http] as const),
+    ]),
+  }
+}
+
+/**
+ * Checks that a directory is empty or holds a store.
+ *
+ * @returns the highest number of a data server that has a directory in it, or 0.
+ */
+function countStoredServers(directory: string): number {
+  const ignored = ['lost+found', LOCK_HOLDER_FILE]
+  const names = readdirSync(directory).filter((name) => !name.startsWith('.') && !ignored.includes(name))
+  if (names.length > 0 && (!names.includes(COORDINATOR) || names.includes('coordinator-2')))
+    throw new Error(`${directory} is not empty, and holds no store of \`catenary dev\`: name another folder`)
+  return Math.max(0, ...names.map((name) => Number(/^n(\d)$/.exec(name)?.[1] ?? 0)))
+}
+
+/** Writes the options of a new store, or changes the number of replicas of an existing one. */
+async function settleOptions(
+  session: CoordinatorClient,
+  replicas: number | undefined,
+): Promise<ClusterOptions> {
+  const found = await readClusterOptions(session, () => {})
+  if (found === null) {
+    const options = {
+      ...NEW_STORE,
+      clusterId: randomUUID(),
+      replicationFactor: replicas ?? 1,
+      protocolVersion: SUPPORTED_PROTOCOL_VERSIONS.newest,
+    }
+    await createClusterZnode(session, options)
+    return options
+  }
+  if (found.options !== null && (replicas === undefined || replicas === found.options.replicationFactor))
+    return found.options
+  return changeClusterOptions(session, (now) => ({
+    replicationFactor: replicas ?? now.replicationFactor,
+    chainReplicas: {},
+  }))
+}
+
+/**
+ * Deletes the registration that a killed process has left, so that no server dials its old ports. That
+ * process is dead, because we hold the lock of its directory.
+ */
+async function forgetRegistration(session: CoordinatorClient, id: ServerId): Promise<void> {
+  if ((await session.exists(serverRegistrationPath(id))) !== null)
+    await session.delete(serverRegistrationPath(id))
+}
+
+/**
+ * Goes on after a first start that was killed when the chain existed, but was on no server's disk yet. The
+ * manager would wait for an operator, because it cannot tell that from a lost disk
+ * (docs/architecture/failover.md). We know that the store has never been ready, so we give the operator's
+ * order ourselves.
+ */
+async function resumeFirstStart(
+  session: CoordinatorClient,
+  servers: readonly RunningDataServer[],
+): Promise<void> {
+  const chain = asChainId('c0')
+  const isStored = servers.some((server) => server.status().replicas.some(({ heldEpoch }) => heldEpoch > 0))
+  if (isStored || (await session.exists(chainConfigPath(chain))) === null) return
+  const order: ChainResetOrder = { server: asServerId('n1'), incarnation: null }
+  if ((await session.exists(chainResetOrderPath(chain))) === null)
+    await session.create(chainResetOrderPath(chain), JSON.stringify(order))
+}
+
+async function untilReady(
+  servers: readonly RunningDataServer[],
+  wanted: Parameters<typeof areAllChainsFullyReplicated>[1],
+): Promise<void> {
+  const statuses = () => servers.map((server) => server.status())
+  while (!areAllChainsServing(statuses())) await sleep(LOOK_MS)
+  const untilMs = performance.now() + JOINS_MS_MAX
+  while (!areAllChainsFullyReplicated(statuses(), wanted) && performance.now() < untilMs) await sleep(LOOK_MS)
+}

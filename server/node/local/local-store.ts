@@ -1,0 +1,113 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { CoordinatorStatus } from '../../../coordinator/process/status.ts'
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import type { DataServerStatus, ReplicaStatus } from '../../../protocol/status.ts'
+import { areAllChainsFullyReplicated, newestChainConfigs } from '../cluster/chain-state.ts'
+import { NODE_PORT_OPTION_NAMES, type NodePorts } from '../node-directory.ts'
+import { findFreePorts } from '../process/free-ports.ts'
+import type { StoreProcess } from './store-process.ts'
+
+export interface LocalStoreOptions {
+  /** The directory that holds the logs. */
+  readonly directory: string
+  /** The path of the `catenary` program. */
+  readonly entry: string
+  /** The number of chains. Default: 1. */
+  readonly chains?: number
+  /** The number of members of a whole chain. Default: 3. */
+  readonly replication?: number
+  /** The time limit of each wait and of each command. */
+  readonly patienceMs?: number
+  readonly signal?: AbortSignal | undefined
+}
+
+export const PATIENCE_MS = 180_000
+export const POLL_MS = 100
+
+/**
+ * A store whose parts are child processes. This class observes them, waits for them and kills them.
+ * `LocalNodes` starts them as nodes, and `LocalCluster` as separate coordinators and data servers.
+ */
+export abstract class LocalStore<Process extends StoreProcess, Options extends LocalStoreOptions> {
+  readonly options: Options
+  readonly processes: readonly Process[]
+  /** The processes that have a data server. */
+  readonly servers: readonly Process[]
+  /** The processes that may have a coordinator. */
+  readonly coordinators: readonly Process[]
+
+  constructor(options: Options, parts: Record<'processes' | 'servers' | 'coordinators', readonly Process[]>) {
+    this.options = options
+    this.processes = parts.processes
+    this.servers = parts.servers
+    this.coordinators = parts.coordinators
+  }
+
+  /** Asks all data servers that are awake for their status. It is null if a server does not answer. */
+  serverStatuses(): Promise<(DataServerStatus | null)[]> {
+    return Promise.all(this.servers.filter(({ isAwake }) => isAwake).map((server) => server.status()))
+  }
+
+  /** Returns the chains, as far as the running servers know them. */
+  async chains(): Promise<ChainConfig[]> {
+    return [...newestChainConfigs(await this.serverStatuses()).values()].filter(({ removed }) => !removed)
+  }
+
+  /** Returns the status of a chain from its running member with the newest epoch. */
+  async chain(chain = 'c0'): Promise<ReplicaStatus | null> {
+    const replicas = (await this.serverStatuses()).flatMap((status) => status?.replicas ?? [])
+    return replicas.filter((replica) => replica.chain === chain).sort((a, b) => b.epoch - a.epoch)[0] ?? null
+  }
+
+  /** Returns the process whose coordinator has such a status, or null. */
+  async findCoordinator(is: (status: CoordinatorStatus) => boolean): Promise<Process | null> {
+    const awake = this.coordinators.filter(({ isAwake }) => isAwake)
+    const statuses = await Promise.all(awake.map((process) => process.coordinatorStatus()))
+    return awake[statuses.findIndex((status) => status !== null && is(status))] ?? null
+  }
+
+  /** Whether every chain has `members` members, which all serve in the same epoch. */
+  async isWhole(members = this.options.replication ?? 3): Promise<boolean> {
+    const chainCount = this.options.chains ?? 1
+    return areAllChainsFullyReplicated(await this.serverStatuses(), { chainCount, members })
+  }
+
+  untilWhole({ members, timeoutMs }: { members?: number; timeoutMs?: number } = {}): Promise<void> {
+    return this.until('all chains are whole', () => this.isWhole(members), timeoutMs)
+  }
+
+  until(what: string, holds: () => boolean | Promise<boolean>, timeoutMs?: number): Promise<void> {
+    const check = async () => {
+      if (await holds()) return
+      throw new Error(`waited in vain until ${what}; the logs are in ${this.options.directory}`)
+    }
+    return this.repeat(check, { everyMs: POLL_MS, timeoutMs })
+  }
+
+  /** Repeats an action until it does not throw. @throws its last error, when the time is over. */
+  async repeat<Result>(
+    action: () => Promise<Result>,
+    times: { everyMs?: number; timeoutMs?: number | undefined } = {},
+  ): Promise<Result> {
+    const { signal, patienceMs = PATIENCE_MS } = this.options
+    const { everyMs = 5 * POLL_MS, timeoutMs = patienceMs } = times
+    for (const endMs = performance.now() + timeoutMs; ; await sleep(everyMs, undefined, { signal })) {
+      try {
+        return await action()
+      } catch (error) {
+        if (performance.now() > endMs) throw error
+      }
+    }
+  }
+
+  async kill(): Promise<void> {
+    await Promise.all(this.processes.map((process) => process.kill()))
+  }
+}
+
+/** Returns ports that are free on loopback, for this many nodes. */
+export async function findFreeNodePorts(count: number): Promise<NodePorts[]> {
+  const free = await findFreePorts(count * NODE_PORT_OPTION_NAMES.length)
+  const take = () => Object.fromEntries(NODE_PORT_OPTION_NAMES.map((name) => [name, free.pop() ?? 0]))
+  return Array.from({ length: count }, () => take() as NodePorts)
+}

@@ -1,0 +1,466 @@
+/**
+ * Prepares a node's directory: for the first node, for one that joins, or for a restart. Every check comes
+ * before the first write, so an error leaves both the directory and the cluster as they were.
+ */
+
+import { randomBytes, randomUUID } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { readClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
+import { formatAddress } from '../../protocol/address.ts'
+import { checkEarlierUpgradeIsFinished } from '../../protocol/release-0-4.ts'
+import type { Address } from '../../protocol/transport.ts'
+import { type Binding, checkBoundPorts, replicaPortFor } from '../../runtime/binding.ts'
+import type { Logger } from '../../runtime/logger.ts'
+import {
+  ClusterSecret,
+  formatSecretFileText,
+  generateSecret,
+  parseSecretFileText,
+  readSecretFile,
+  TLS_SECRET_PREFIX,
+} from '../../runtime/security/secret.ts'
+import {
+  certificatesOfClusterCa,
+  openProcessTls,
+  type ProcessTlsCertificates,
+} from '../../runtime/security/tls.ts'
+import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
+import {
+  DIRECTORY_FORMAT_VERSION,
+  READABLE_DIRECTORY_FORMATS,
+} from '../../storage/directory/directory-format.ts'
+import { writeFileAtomically } from '../../storage/files/atomic-file.ts'
+import { nodeStorage } from '../../storage/files/node-storage.ts'
+import { askToJoinCluster, JoinTargetUnreachableError } from './ask-to-join.ts'
+import {
+  checkNodeReachesItself,
+  checkServerPortsFree,
+  classifyHost,
+  type NodeListeners,
+  withPortsListening,
+} from './dial-back.ts'
+import { EmptyPeer } from './empty-peer.ts'
+import { coordinatorOfNode, hasPortConflictWithNode } from './ensemble-step.ts'
+import {
+  DEFAULT_NODE_PORTS,
+  NODE_PORT_OPTION_NAMES,
+  type NodeDirectory,
+  type NodePorts,
+  type PersistedNodeState,
+  readSecretWordIn,
+  readTrimmedFile,
+} from './node-directory.ts'
+import { askFirstPeerToFound, type Peers } from './peers.ts'
+import { findFreePorts } from './process/free-ports.ts'
+import { readEnsembleAndRoster, serverIdForNode } from './roster.ts'
+import { coordinatorClientAddresses, withTemporarySession } from './sessions.ts'
+import {
+  CLUSTER_ID_BYTES,
+  type JoinToken,
+  newTokenRecord,
+  parseJoinToken,
+  type TokenRecord,
+} from './token.ts'
+
+export interface NodeAddressOptions {
+  readonly host: string
+  /**
+   * The ports that were given. 0 takes a free one. The others are those of the last start, or the defaults.
+   */
+  readonly ports: { readonly [Name in keyof NodePorts]?: number | undefined }
+  readonly binding: Binding
+}
+
+export interface NodeSetupOptions extends NodeAddressOptions {
+  /** The token, or a file that has it or will have it. A directory that has a node needs neither. */
+  readonly join: { readonly token: string } | { readonly file: string } | null
+  /**
+   * In place of `join`: the http ports of the other nodes, and the file with the secret that all of them
+   * have.
+   */
+  readonly peers: { readonly addresses: readonly Address[]; readonly secretFile: string } | null
+  /** A file in which the node keeps a valid token, or null. */
+  readonly tokenFile: string | null
+  /** Prints text for people. */
+  readonly say: (text: string) => void
+  readonly logger: Logger
+}
+
+const COORDINATORS_MS = 15_000
+const WAIT_MS = 500
+
+/**
+ * Prepares the directory of a new cluster's first node, and locks it. Returns the token for the other nodes.
+ * @param tls - the operator's certificates. Without them the cluster gets its own CA, unless it `isPlain`.
+ */
+export async function foundCluster(
+  directory: NodeDirectory,
+  options: NodeAddressOptions & { readonly isPlain: boolean; readonly logger: Logger },
+  tls: ProcessTlsCertificates | null,
+): Promise<string> {
+  if (directory.hasNode)
+    throw new Error(
+      `${directory.path} has a node already. \`catenary node\` starts it, and \`catenary node token\` prints a token`,
+    )
+  const listening = await checkNewNode(directory, options, tls)
+  const { host } = listening
+  const provided = existsSync(directory.secretFile) ? readSecretFile(directory.secretFile) : null
+  if (options.isPlain && provided?.tls)
+    throw new Error(`${directory.secretFile} may only be used with TLS: delete it, or leave out --insecure`)
+  if (provided !== null && (await isUnfitForNewCluster(provided)))
+    throw new Error(`${guessableSecretText(directory)}. Or delete the file, and this command makes one`)
+  const prefix = options.isPlain ? '' : TLS_SECRET_PREFIX
+  const secret = directory.readSecretWord() ?? prefix + generateSecret()
+  const needsCa = tls === null && !options.isPlain
+  const own = needsCa
+    ? await certificatesOfClusterCa(provided ?? new ClusterSecret(Buffer.from(secret)), host, options.logger)
+    : tls
+  await checkNodeReachesItself({ ...listening, tls: own })
+  const token = newTokenRecord()
+  createFirstNode(directory, { ...listening, tls: own }, { secret, firstTokens: [token] })
+  return directory.token(token)
+}
+
+/** Lets the first of the peers found a cluster. The node of this directory must be waiting for that. */
+export async function foundAmongPeers(
+  directory: NodeDirectory,
+  { host, addresses, logger }: Pick<Peers, 'host' | 'addresses'> & { readonly logger: Logger },
+  files: ProcessTlsCertificates | null,
+): Promise<void> {
+  if (directory.hasNode) throw new Error(`no cluster was founded: ${directory.path} has a node already`)
+  if (!existsSync(directory.secretFile))
+    throw new Error(
+      `no node waits in ${directory.path}: first start \`catenary node\` with --peers on all machines`,
+    )
+  const secret = readSecretFile(directory.secretFile)
+  const tls = files ?? (await certificatesOfClusterCa(secret, host, logger))
+  await askFirstPeerToFound({ addresses, host, secret, tls })
+}
+
+function createFirstNode(
+  directory: NodeDirectory,
+  listening: NodeListeners,
+  { secret, firstTokens }: { readonly secret: string; readonly firstTokens: TokenRecord[] },
+): void {
+  directory.create(
+    {
+      ...newState(listening),
+      format: DIRECTORY_FORMAT_VERSION,
+      cluster: randomBytes(CLUSTER_ID_BYTES).toString('hex'),
+      clusterId: null,
+      number: 1,
+      coordinator: 'founding',
+      coordinators: [coordinatorOfNode({ ...listening, number: 1 })],
+      firstTokens,
+    },
+    { secret, tls: listening.tls },
+  )
+}
+
+const guessableSecretText = ({ secretFile }: { readonly secretFile: string }): string =>
+  `${secretFile} was not made by \`catenary secret\`, and one handshake lets anybody guess a chosen secret offline. Use the output of \`echo "tls.$(catenary secret)"\``
+
+/**
+ * Whether a secret can be guessed. One that was kept from an earlier cluster, with that cluster's CA, passes:
+ * a restore needs the same CA, however weak the secret is, and `health` then warns.
+ */
+async function isUnfitForNewCluster(secret: ClusterSecret): Promise<boolean> {
+  if (!secret.isGuessable) return false
+  const { ClusterCa } = await import('../../runtime/security/cluster-ca.ts')
+  return new ClusterCa(secret).pem !== secret.tls?.ca
+}
+
+async function checkNewNode(
+  directory: NodeDirectory,
+  options: NodeAddressOptions,
+  tls: ProcessTlsCertificates | null,
+): Promise<NodeListeners> {
+  directory.checkEmpty()
+  await checkHost(options.host)
+  const ports = await newPorts(options)
+  checkBoundPorts(options.binding, allPortsOf(ports))
+  return { host: options.host, ports, binding: options.binding, tls }
+}
+
+/** A node whose disk was lost looks like a first one. So only `catenary node init` founds a cluster. */
+const emptyDirectoryError = ({ path }: NodeDirectory): Error =>
+  new Error(
+    [
+      `${path} has no node, and no token was given.`,
+      '  To join a cluster, add --join with a token that `catenary node token` prints on one of its nodes.',
+      '  If this node has lost its disk, first run `catenary node remove NAME` with its former name.',
+      '  To create a new cluster, run `catenary node init` once, with the same --data and --host.',
+    ].join('\n'),
+  )
+
+/**
+ * Joins a cluster, unless the directory has a node. Locks the directory, which has a `node.json` afterwards.
+ * Returns the node's certificates, which a new node may have got only by joining.
+ */
+export async function prepareNodeDirectory(
+  directory: NodeDirectory,
+  options: NodeSetupOptions,
+  tls: ProcessTlsCertificates | null,
+): Promise<ProcessTlsCertificates | null> {
+  if (directory.hasNode) return reopen(directory, options, tls).then(() => tls)
+  const { join, peers, say } = options
+  if (peers !== null) return awaitPeers(directory, { ...options, peers }, tls)
+  if (join === null) {
+    directory.checkEmpty()
+    throw emptyDirectoryError(directory)
+  }
+  tokenOf(join) // report a damaged token before any other problem
+  const listening = await checkNewNode(directory, options, tls)
+  for (let said = ''; ; await sleep(WAIT_MS)) {
+    const token = tokenOf(join)
+    let reason = `there is no file ${'file' in join ? join.file : ''} yet`
+    if (token !== null) checkTokenFile(options, token.cluster)
+    try {
+      if (token !== null) return await joinCluster(directory, token, listening, options.logger)
+    } catch (error) {
+      // With a file, all nodes may have been started at the same time.
+      if (!(error instanceof JoinTargetUnreachableError && 'file' in join)) throw error
+      reason = error.message
+    }
+    if (reason !== said) say(`Waiting to join: ${reason}.`)
+    said = reason
+  }
+}
+
+/** Waits until this node has founded a cluster on an operator's order, or has joined that of its peers. */
+async function awaitPeers(
+  directory: NodeDirectory,
+  options: NodeSetupOptions & { readonly peers: NonNullable<NodeSetupOptions['peers']> },
+  files: ProcessTlsCertificates | null,
+): Promise<ProcessTlsCertificates> {
+  const { host, logger, say } = options
+  const given = await checkNewNode(directory, options, files)
+  const secret = readSecretFile(options.peers.secretFile)
+  if (await isUnfitForNewCluster(secret)) throw new Error(guessableSecretText(options.peers))
+  let tls = files ?? (await certificatesOfClusterCa(secret, host, logger))
+  const listening = { ...given, tls }
+  await checkNodeReachesItself(listening)
+  // Commands on this machine, such as `node init`, read the secret and the CA from the directory.
+  const word = readSecretWordIn(options.peers.secretFile) ?? ''
+  directory.writeSecret(word, tls)
+  await new EmptyPeer({
+    peers: { addresses: options.peers.addresses, host, secret, tls },
+    listening,
+    found: () => createFirstNode(directory, listening, { secret: word, firstTokens: [] }),
+    join: async (token) => {
+      tls = (await joinCluster(directory, token, given, logger)) ?? tls
+    },
+    say,
+  }).run()
+  return tls
+}
+
+/**
+ * Makes sure that a node with `--peers` has the secret that it is given. It takes a new one only while the
+ * operator changes the secret of all nodes.
+ */
+export function adoptGivenSecret(
+  directory: NodeDirectory,
+  secretFile: string,
+  { isChanging }: { readonly isChanging: boolean },
+): void {
+  if (!directory.hasNode || directory.state.isRemoved) return
+  const { tls } = readSecretFile(secretFile)
+  const [given, own] = [readSecretWordIn(secretFile) ?? '', directory.readSecretWord()]
+  if (given === own) return
+  if (own !== null && !isChanging)
+    throw new Error(
+      `${secretFile} is not the secret that this node has used so far. If you are changing the secret of all nodes, give --former-secret-file`,
+    )
+  writeFileAtomically(nodeStorage, directory.secretFile, formatSecretFileText(given, tls))
+}
+
+/** Returns null if the token's file does not exist yet. */
+function tokenOf(join: NonNullable<NodeSetupOptions['join']>): JoinToken | null {
+  if ('token' in join) return parseJoinToken(join.token, '--join')
+  const text = readTrimmedFile(join.file)
+  return text === null ? null : parseJoinToken(text, `--join-file ${join.file}`)
+}
+
+/** @throws if `--token-file` would overwrite anything but a token of this cluster. */
+function checkTokenFile({ tokenFile }: NodeSetupOptions, cluster: string): void {
+  const text = tokenFile === null ? null : readTrimmedFile(tokenFile)
+  if (text === null || text === '') return
+  if (parseJoinToken(text, `--token-file would overwrite ${tokenFile}`).cluster !== cluster)
+    throw new Error(
+      `--token-file would overwrite ${tokenFile}, which has the token of another cluster. To join that cluster, give --join-file; otherwise delete the file`,
+    )
+}
+
+export const removedNodeText = ({ state, path }: NodeDirectory): string =>
+  `Node ${serverIdForNode(state.number ?? 0)} was removed from its cluster. To use this machine again, delete ${path}, and join with a token from one of the other nodes`
+
+/**
+ * A node with a wrong secret would run, but no other process would talk to it.
+ * @throws if the secret is missing, has changed although the operator has not announced that, or has
+ * changed to one that can be guessed.
+ */
+export function checkSecret(
+  directory: NodeDirectory,
+  { isChanging }: { readonly isChanging: boolean },
+): void {
+  if (!directory.hasNode || directory.state.isRemoved) return
+  const { secretFile, state } = directory
+  if (!existsSync(secretFile)) throw new Error(`${secretFile} is missing. Copy it from another node`)
+  if (state.secretHash === undefined || state.secretHash === directory.hashSecret()) return
+  if (isChanging && readSecretFile(secretFile).isGuessable) throw new Error(guessableSecretText(directory))
+  if (isChanging) return
+  throw new Error(
+    `${secretFile} is not the secret that this node has used so far. Copy it from another node. If you are changing the secret of all nodes, give --former-secret-file`,
+  )
+}
+
+/** Returns the ports of the last start, with those that the options change. */
+export function portsAfterRestart(state: PersistedNodeState, options: NodeAddressOptions): NodePorts {
+  const ports = { ...state.ports }
+  for (const name of NODE_PORT_OPTION_NAMES) ports[name] = options.ports[name] || ports[name]
+  checkBoundPorts(options.binding, allPortsOf(ports))
+  return ports
+}
+
+async function reopen(
+  directory: NodeDirectory,
+  options: NodeSetupOptions,
+  tls: ProcessTlsCertificates | null,
+): Promise<void> {
+  const { state, path } = directory
+  if (state.isRemoved) {
+    directory.deleteSecret(options.tokenFile) // the node may have crashed before it did that
+    throw new Error(removedNodeText(directory))
+  }
+  const token = options.join && tokenOf(options.join)
+  if (token !== null && token.cluster !== state.cluster)
+    throw new Error(
+      `${path} belongs to a node of another cluster than the token. Start it without the token, or name another directory`,
+    )
+  checkTokenFile(options, state.cluster)
+  const ports = portsAfterRestart(state, options)
+  // The ensemble's log has these three, and the other coordinators dial them.
+  const fixed = [
+    ['host', state.host, options.host],
+    ['coordinator-port', state.ports['coordinator-port'], ports['coordinator-port']],
+    ['peer-port', state.ports['peer-port'], ports['peer-port']],
+  ]
+  for (const [name, before, now] of fixed)
+    if (before !== now)
+      throw new Error(
+        `${path} belongs to a node with --${name} ${before}, not ${now}. If the node has moved, run \`catenary node move\` once, with the new options. A new node needs an empty directory`,
+      )
+  readSecretFile(directory.secretFile)
+  directory.lock()
+  await checkServerPortsFree({ ...options, ports, tls })
+  const binding = bindingText(options.binding)
+  // An ordinary restart does not depend on this check, because the network may not be up yet.
+  if (state.movedFrom !== null || binding !== (state.binding ?? binding))
+    await checkNodeReachesItself({ ...options, ports, tls })
+  const tlsFiles = tls?.files ?? null
+  if (state.tlsFiles !== null && tlsFiles === null)
+    options.say('This node has used --tls-cert before, and now uses the CA of its cluster again.')
+  const hasClusterCa = state.hasClusterCa || tls?.files === null
+  const secretHash = directory.hashSecret()
+  directory.update({ ports, usesTls: tls !== null, hasClusterCa, tlsFiles, binding, secretHash })
+  directory.writeSecret(directory.readSecretWord() ?? '', tls)
+}
+
+const bindingText = ({ host, ports }: Binding): string =>
+  [host ?? [], ...[...ports].map((pair) => pair.join(':')).sort()].flat().join(' ')
+
+export async function checkHost(host: string, option = '--host'): Promise<void> {
+  const kind = /^([\w.-]+|[\dA-Fa-f:.]+)$/.test(host) ? await classifyHost(host) : 'unknown'
+  if (kind === 'loopback' || kind === 'network') return
+  const problem =
+    kind === 'wildcard'
+      ? 'is a wildcard, to which nobody can connect'
+      : 'is neither an IP address nor a name that this machine can resolve'
+  throw new Error(
+    `${option} ${JSON.stringify(host)} ${problem}. Give the address under which the other nodes reach the machine`,
+  )
+}
+
+async function newPorts({ ports: given }: NodeAddressOptions): Promise<NodePorts> {
+  const ports = { ...DEFAULT_NODE_PORTS }
+  const free = await findFreePorts(NODE_PORT_OPTION_NAMES.filter((name) => given[name] === 0).length)
+  for (const name of NODE_PORT_OPTION_NAMES)
+    ports[name] = (given[name] === 0 ? free.pop() : given[name]) ?? ports[name]
+  return ports
+}
+
+const newState = ({ host, ports, binding, tls }: NodeListeners) =>
+  ({
+    format: READABLE_DIRECTORY_FORMATS[0], // until the node knows the version of its cluster
+    id: randomUUID(),
+    host,
+    ports,
+    usesTls: tls !== null,
+    hasClusterCa: tls?.files === null,
+    tlsFiles: tls?.files ?? null,
+    firstTokens: [],
+    binding: bindingText(binding),
+    isNew: true,
+    isRemoved: false,
+    movedCoordinators: [],
+    moveIds: [],
+    movedFrom: null,
+  }) satisfies Partial<PersistedNodeState>
+
+async function joinCluster(
+  directory: NodeDirectory,
+  token: JoinToken,
+  listening: NodeListeners,
+  logger: Logger,
+): Promise<ProcessTlsCertificates | null> {
+  const verdict = await withPortsListening(listening, (application) =>
+    askToJoinCluster(token, application, listening.tls),
+  )
+  const { clusterId, coordinators } = verdict
+  const { word, tls: requiredTls } = parseSecretFileText(verdict.secret)
+  if ((directory.readSecretWord() ?? word) !== word)
+    throw new Error(`${directory.secretFile} is the secret of another cluster. Name another directory`)
+  const secret = new ClusterSecret(Buffer.from(word), requiredTls)
+  const tls = listening.tls ?? (await openProcessTls(null, { secret, host: listening.host, logger }))
+  await checkNodeReachesItself({ ...listening, tls })
+  const access = { ...deriveZnodeAuthAndAcl(secret), ...(tls && { tls: tls.dial }) }
+  const cluster = await withTemporarySession(
+    { members: coordinators, clusterId, access, timeoutMs: COORDINATORS_MS },
+    async (client) => ({
+      ...(await readEnsembleAndRoster(client)),
+      options: (await readClusterOptions(client))?.options,
+    }),
+  )
+  if (cluster === null)
+    throw new JoinTargetUnreachableError(
+      `the coordinators ${coordinatorClientAddresses(coordinators).join(', ')} have not answered in ${COORDINATORS_MS / 1000} s. A majority of them must run, and this machine must reach them`,
+    )
+  if (cluster.options) checkEarlierUpgradeIsFinished(cluster.options)
+  const holder = cluster.config.rows.find((row) => hasPortConflictWithNode(listening, row))
+  if (holder !== undefined) {
+    const id = serverIdForNode(holder.number)
+    throw new Error(
+      `${formatAddress({ host: listening.host, port: holder.clientPort })} is the address of ${id}, a member of the cluster. ` +
+        `Start that node with its own --data. If its directory is lost for good, run \`catenary node remove ${id}\`, and then join again`,
+    )
+  }
+  directory.create(
+    {
+      ...newState({ ...listening, tls }),
+      cluster: verdict.cluster ?? token.cluster,
+      clusterId,
+      number: null,
+      coordinator: 'none',
+      coordinators,
+    },
+    { secret: word, tls },
+  )
+  return tls
+}
+
+const allPortsOf = (ports: NodePorts): number[] => [
+  ...Object.values(ports),
+  replicaPortFor(ports['redis-port']),
+]

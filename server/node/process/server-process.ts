@@ -1,0 +1,601 @@
+/** Starts the parts of a data server in order, and stops them in reverse. */
+
+import type { Logger } from 'pino'
+import { connect } from '../../../client/connect.ts'
+import { parseCoordinatorAddresses } from '../../../client/coordinator/addresses.ts'
+import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
+import { crashOnBug } from '../../../client/crash-on-bug.ts'
+import { formatAddress } from '../../../protocol/address.ts'
+import type { ClusterOptions } from '../../../protocol/cluster.ts'
+import { asServerId } from '../../../protocol/ids.ts'
+import { checkEarlierUpgradeIsFinished } from '../../../protocol/release-0-4.ts'
+import { REPLICATION_PROTOCOLS, type ReplicationProtocolName } from '../../../protocol/replication.ts'
+import type { DataServerStatus } from '../../../protocol/status.ts'
+import { checkClusterNodeOrSiteName, type TransportEvents } from '../../../protocol/transport.ts'
+import { asError } from '../../../runtime/as-error.ts'
+import {
+  advertisedPort,
+  BIND_AS_ADVERTISED,
+  type Binding,
+  boundAddress,
+  replicaPortFor,
+} from '../../../runtime/binding.ts'
+import { answerCloneChallenges, findRunningOriginal } from '../../../runtime/clone-znodes.ts'
+import { createClosedConnectionLogger } from '../../../runtime/closed-connection-logger.ts'
+import {
+  CLUSTER_ZNODE_PATHS,
+  chainStatusNotesFromJson,
+  clusterOptionsFromJson,
+} from '../../../runtime/cluster-znodes.ts'
+import type { ControlPlaneEnvironment } from '../../../runtime/control-environment.ts'
+import type { HttpListener, RouteHandler } from '../../../runtime/http/listener.ts'
+import { LatencyHistogram } from '../../../runtime/latency.ts'
+import {
+  type CoordinatorSource,
+  nodeControlPlaneEnvironment,
+  ownClusterSource,
+} from '../../../runtime/node-control-environment.ts'
+import { type AccessControl, createAccessControl } from '../../../runtime/security/access-control.ts'
+import {
+  clusterMemberCredentials,
+  createLinkAuthentication,
+  warnIfNatsBypassesLinkAuth,
+} from '../../../runtime/security/link-authentication.ts'
+import type { ClusterSecret } from '../../../runtime/security/secret.ts'
+import {
+  openProcessTls,
+  type ProcessTlsCertificates,
+  type TlsFilePaths,
+} from '../../../runtime/security/tls.ts'
+import { FSYNC_BY_DURABILITY } from '../../../storage/chain-log/chain-log.ts'
+import { openDataDirectory } from '../../../storage/directory/data-directory.ts'
+import { checkIsNoClone, directoryCopyId, markAsClone } from '../../../storage/directory/directory-copies.ts'
+import type { DataDirectory } from '../../../storage/directory/directory-identity.ts'
+import { isOutOfSpaceError } from '../../../storage/directory/reserve.ts'
+import { NoRoomToStartError, RestartWithRoom } from '../../../storage/directory/restart-with-room.ts'
+import { checkTransportName, openClientTransport } from '../../../transport/open-client.ts'
+import { ChainHost } from '../../data/chain-host/host.ts'
+import { Compactor } from '../../data/compaction/compactor.ts'
+import type { DataServer } from '../../data/data-server.ts'
+import type { ReplicationProtocol } from '../../data/hosting/host-options.ts'
+import {
+  COORDINATOR_ACCESS_DENIED_MESSAGE,
+  INITIAL_SESSION_TIMEOUT_MS,
+} from '../../data/membership/cluster-verifier.ts'
+import type { ClusterMembershipAgent } from '../../data/membership/membership.ts'
+import type { SavedClusterState } from '../../data/membership/saved-cluster-state.ts'
+import { attachBroadcast } from '../../data/network/broadcast.ts'
+import { openDataServer } from '../../data/process/open-data-server.ts'
+import { openServerHttpListener } from '../../data/process/server-http.ts'
+import { MembershipWiring, openSavedClusterState } from '../../data/wiring.ts'
+import { KeyApi } from '../../http/key-api.ts'
+import { createRedisAuthenticator } from '../../redis/access/user-logins.ts'
+import { nodeJsRedisListenerEnvironment } from '../../redis/listener/node-environment.ts'
+import { openRedisListener, type TcpRedisListener } from '../../redis/listener/node-listener.ts'
+import { createProgramRunner } from '../../redis/programs/program.ts'
+import { SharedProgramServices } from '../../redis/programs/program-host.ts'
+import { LocalReplicaRedisStore } from '../../redis/routing/local-store.ts'
+import { ProxyingRedisStore } from '../../redis/routing/proxy-store.ts'
+import { isPortFree } from './free-ports.ts'
+import { leaveRoomForBuffers } from './node-args.ts'
+import { SignThread } from './signs/sign-thread.ts'
+import { openStartListener, type StartListener } from './start-listener.ts'
+import { checkStoresAfterDeaths } from './store-check.ts'
+
+interface ServerProcessOptions {
+  readonly id: string
+  readonly dataPath: string
+  /** The host name under which peers and clients dial this server. */
+  readonly host: string
+  readonly port: number
+  readonly httpPort: number
+  /** Where the server listens. Default: at `host`, and at the ports of these options. */
+  readonly binding?: Binding
+  /** Handlers of POST requests at the http port, by path. They get every caller, also without a login. */
+  readonly posts?: Readonly<Record<string, RouteHandler>>
+  /**
+   * Whether the http port serves keys. It must then need a login, or listen on loopback. Default: false,
+   * because the http port of a separate server may be open to those who only monitor it.
+   */
+  readonly servesKeysOverHttp?: boolean
+  /** The answer to `/syncedz`. Default: that of a data server alone. */
+  readonly unsynced?: (status: DataServerStatus, query: URLSearchParams) => string | null
+  readonly zone: string
+  readonly site?: string | undefined
+  /** The timeout of the coordinator session. If null, the server uses the cluster's options. */
+  readonly sessionTimeoutMs: number | null
+  /** The longest time for which a client may cache a key. Default: that of the chain's limits. */
+  readonly delegationMs?: number
+  /** The longest time for which a head collects writes; 0 for never. Default: that of the chain's limits. */
+  readonly groupCommitMs?: number
+  /** Whether reads of clean keys may take the fast path. Default: true. */
+  readonly hasFastPath?: boolean
+  /**
+   * The longest time for which a change waits in memory before it goes to the store. Default: the store's.
+   */
+  readonly storeDelayMs?: number
+  readonly coordinators: readonly string[]
+  /** Given if the coordinators change. Default: they are always at `coordinators`. */
+  readonly coordinatorSource?: CoordinatorSource
+  readonly clusterName: string
+  readonly transport: string
+  /**
+   * The least fraction of its time that a busy replica spends on sending a snapshot to a joining replica.
+   * Default: `copyShare` of the chain's limits.
+   */
+  readonly joinRate?: number
+  /** Port of the Redis listener. 0 selects a free port, and null disables the listener. */
+  readonly redisPort?: number | null
+  /**
+   * The second Redis port, which serves the chains in which this server is not the head. It is opened only if
+   * this is a proxy, or there are several chains. Default: `replicaPortFor(redisPort)`.
+   */
+  readonly redisReplicaPort?: number | null
+  /** Whether the Redis listener forwards requests for keys of other servers. */
+  readonly redisProxy?: boolean
+  /** The cluster's secret. Default: null, which turns authentication by secret off. */
+  readonly secret?: ClusterSecret | null
+  /** Default: null, no listener and no link uses TLS, unless the secret asks for it. */
+  readonly tls?: TlsFilePaths | null
+  /** Further names for a certificate of the cluster's own CA. Default: none. */
+  readonly tlsNames?: readonly string[]
+  /** Whether the server is part of a node. Its Redis port then takes plain connections beside TLS. */
+  readonly isNode?: boolean
+  /** Version of this program, which the listeners report. */
+  readonly version?: string
+  readonly logger: Logger
+  /** Asks the caller to stop the server, because it is a clone. It has not registered, and never will. */
+  readonly onClone?: (message: string) => void
+  /** Returns the code of the replication protocol that the cluster's options name. Default: only CRAQ. */
+  readonly protocolNamed?: (name: ReplicationProtocolName) => ReplicationProtocol
+}
+
+export interface RunningDataServer {
+  /** Its ports. A port is null if there is no such listener. */
+  readonly ports: { readonly native: number | null; readonly http: number; readonly redis: number | null }
+  status(): DataServerStatus
+  stop(): Promise<void>
+}
+
+/**
+ * Starts a data server. Resolves once it listens. It takes part in chains when the manager gives it one.
+ * If its disk runs full to the last byte, it starts anew when there is room.
+ *
+ * @throws if the directory is another server's, a port is taken, the log is damaged and the protocol cannot
+ * rebuild a member, or SIGTERM came first.
+ */
+export async function startDataServerInThisProcess(
+  options: ServerProcessOptions,
+): Promise<RunningDataServer> {
+  leaveRoomForBuffers()
+  let newest: RunningDataServer
+  const { binding = BIND_AS_ADVERTISED, host, httpPort } = options
+  const listen = () => openStartListener(boundAddress(binding, { host, port: httpPort }))
+  let starting: StartListener | null = listen()
+  const restarts = new RestartWithRoom({
+    path: options.dataPath,
+    logger: options.logger,
+    start: async (onFailure) => {
+      const listener = starting ?? listen()
+      starting = null
+      newest = await startParts(options, onFailure, listener).finally(listener.close)
+      return newest
+    },
+    onFatal: crashOnBug,
+  })
+  const { ports } = await restarts.running
+  return { ports, status: () => newest.status(), stop: () => restarts.stop() }
+}
+
+async function startParts(
+  options: ServerProcessOptions,
+  onFailure: (error: Error) => void,
+  starting: StartListener,
+): Promise<RunningDataServer> {
+  const { id, logger, binding = BIND_AS_ADVERTISED, protocolNamed = onlyCraq } = options
+  checkOptions(options)
+  checkIsNoClone(options.dataPath)
+  const data = openDataDirectory({ path: options.dataPath, kind: 'server', id })
+  const secret = options.secret ?? null
+  const tls = await openProcessTls(options.tls ?? null, {
+    secret,
+    host: options.host,
+    names: options.tlsNames,
+    logger,
+  })
+  const guard = createAccessControl({ secret, tls, logger })
+  if (secret !== null) warnIfNatsBypassesLinkAuth(options.transport, logger)
+  const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
+  const source =
+    options.coordinatorSource ?? ownClusterSource(options.coordinators, () => data.clusterId, logger)
+  const signs = signThreadFor(options, tls)
+  const environment = nodeControlPlaneEnvironment(
+    logger,
+    access,
+    source,
+    tls === null ? undefined : signs.dial,
+  )
+  const closeAndThrow = async (cause: unknown): Promise<never> => {
+    await signs.close()
+    tls?.close()
+    data.close()
+    throw isOutOfSpaceError(cause) ? new NoRoomToStartError(asError(cause).message, { cause }) : cause
+  }
+  const { cluster, savedState, incarnation } = await beginIncarnation(options, environment, data).catch(
+    closeAndThrow,
+  )
+  const { durability, replication } = cluster
+  const protocol = protocolNamed(replication)
+  const maySetAside = protocol.rebuildsDamagedMembers === true
+  const recordCleanStop = await checkStoresAfterDeaths({ dataPath: data.path, maySetAside, logger })
+  const wiring = new MembershipWiring()
+  let redis: TcpRedisListener | null = null
+  const programs = new SharedProgramServices(nodeJsRedisListenerEnvironment, faultLines(logger, 'redis'))
+  const syncTimes = new LatencyHistogram()
+  const server = await openDataServer({
+    id: asServerId(id),
+    data,
+    savedState,
+    incarnation,
+    clusterName: options.clusterName,
+    clusterId: cluster.clusterId,
+    fsync: FSYNC_BY_DURABILITY[durability],
+    ...(options.storeDelayMs !== undefined && { store: { batchDelayMs: options.storeDelayMs } }),
+    protocol,
+    hasFastPath: options.hasFastPath ?? true,
+    limits: {
+      ...(options.joinRate !== undefined && { copyShare: options.joinRate }),
+      ...(options.delegationMs !== undefined && { delegationMs: options.delegationMs }),
+      ...(options.groupCommitMs !== undefined && { batchIntervalMsMax: options.groupCommitMs }),
+    },
+    programRunner: createProgramRunner(programs),
+    transport: options.transport,
+    listen: { host: options.host, port: options.port },
+    binding,
+    ...(secret !== null && { proof: createLinkAuthentication(secret, guard.users) }),
+    tls,
+    certificates: guard.certificates,
+    coordinators: options.coordinatorSource?.addresses ?? (() => options.coordinators),
+    ticketOf: (principal) => guard.tickets?.issue(principal) ?? null,
+    ca: () => tls?.ca ?? null,
+    hasGuessableSecret: secret?.isGuessable ?? false,
+    ...(options.isNode && { nodeStatus: () => ({ plainRedisLogins: redis?.plainLogins ?? 0 }) }),
+    refusedWork: () => redis?.refusedWork.byUser ?? [],
+    logger,
+    syncTimes,
+    ...wiring.callbacks(crashOnBug, onFailure),
+    onWorkSign: () => wiring.agent?.keepAlive(),
+    workSignCarrier: signs.carrier(cluster.clusterId),
+  })
+  programs.onWork = server.work.advance
+  programs.settings = () => savedState.options ?? {}
+  attachBroadcast(server) // a member passes published messages on, even if it has no Redis port
+  await starting.close()
+  const keys = options.servesKeysOverHttp ? createKeyApi(options, server, tls) : undefined
+  const http: HttpListener = await openServerHttpListener({
+    server,
+    cluster,
+    listen: { host: options.host, port: options.httpPort },
+    binding,
+    posts: options.posts,
+    keys,
+    unsynced: options.unsynced,
+    guard,
+    tls,
+    syncTimes,
+    logger,
+  })
+  const takesPlain = () => options.isNode === true && !tls?.mutual && savedState.options?.plainRedis !== false
+  redis = await openRedis(options, server, cluster.chainCount, { guard, tls, takesPlain, programs })
+  const compactor = new Compactor(server)
+  const copy = { server: id, copyId: directoryCopyId(data.path), host: options.host }
+  const watch = watchersOf(guard, server, compactor)
+  wiring.join(incarnation, {
+    server,
+    data,
+    savedState,
+    coordinators: options.coordinators,
+    sessionTimeoutMs: options.sessionTimeoutMs,
+    registration: registrationOf(options, { server, redis, copyId: copy.copyId }),
+    onSession: (session) => {
+      watch(session)
+      answerCloneChallenges(session, copy, (host) => logger.warn(`a clone of ${id} at ${host} was refused`))
+    },
+    onOtherCopy: async (session) => {
+      const original = await findRunningOriginal(session, copy)
+      if (original === null) return
+      const message = markAsClone(data.path, original)
+      await wiring.agent?.abandon()
+      options.onClone?.(message)
+    },
+    onOptions: ({ plainRedis }) => {
+      if (plainRedis === false) redis?.closePlainConnections()
+      redis?.onSettingsChanged()
+    },
+    environment,
+  })
+  const membership = wiring.agent
+  logger.info(
+    { id, address: server.address, http: http.port, redis: redis?.port ?? null, durability, replication },
+    'data server is up',
+  )
+  return {
+    ports: { native: server.address?.port ?? null, http: http.port, redis: redis?.port ?? null },
+    status: () => server.status(),
+    stop: () =>
+      stopAll(
+        { server, membership, compactor, redis, keys, http, signs, tls, data, savedState, logger },
+        recordCleanStop,
+      ),
+  }
+}
+
+function signThreadFor(
+  { transport, clusterName: cluster, secret = null }: ServerProcessOptions,
+  tls: ProcessTlsCertificates | null,
+): SignThread {
+  const credentials = secret === null ? null : clusterMemberCredentials(secret)
+  return new SignThread({ transport, cluster, ...(credentials && { credentials }) }, tls?.dial ?? null)
+}
+
+/** Validates names and addresses before the server's data directory is created. */
+function checkOptions(options: ServerProcessOptions): void {
+  checkClusterNodeOrSiteName('node', options.id)
+  checkClusterNodeOrSiteName('cluster', options.clusterName)
+  if (options.site !== undefined) checkClusterNodeOrSiteName('site', options.site)
+  checkTransportName(options.transport)
+  parseCoordinatorAddresses(options.coordinators)
+}
+
+function registrationOf(
+  { host, zone, site, binding = BIND_AS_ADVERTISED }: ServerProcessOptions,
+  parts: Pick<Parts, 'server' | 'redis'> & { readonly copyId: string },
+) {
+  const { server, redis, copyId } = parts
+  return {
+    host,
+    zone,
+    ...(site !== undefined && { site }),
+    copyId,
+    port: server.address?.port ?? 0,
+    httpPort: server.httpPort,
+    redisPort: advertisedPort(binding, redis?.port ?? 0),
+    redisReplicaPort: advertisedPort(binding, redis?.replicaPort ?? 0),
+    ...(redis?.proxies && { isRedisProxy: true }),
+  }
+}
+
+/**
+ * Sets the other watches of each new session: on the users, on orders to compact and to scrub, and on the
+ * manager's notes for the server's status.
+ */
+const watchersOf =
+  (guard: AccessControl, server: DataServer, compactor: Compactor) => (session: CoordinatorClient) => {
+    compactor.follow(session)
+    session.watchData(CLUSTER_ZNODE_PATHS.scrubOrder, (znode) => {
+      server.scrubs.order = znode === null ? null : Buffer.from(znode.data).toString('utf8', 0, 64)
+    })
+    guard.users?.follow(session)
+    session.watchData(CLUSTER_ZNODE_PATHS.notes, (znode) => {
+      const notes = znode === null ? [] : chainStatusNotesFromJson(Buffer.from(znode.data).toString('utf8'))
+      server.managerNotes = { zxid: znode?.stat.mzxid ?? 0, notes }
+    })
+  }
+
+interface Parts {
+  readonly server: DataServer
+  readonly membership: ClusterMembershipAgent | null
+  readonly compactor: Compactor
+  readonly redis: TcpRedisListener | null
+  readonly keys: KeyApi | undefined
+  readonly http: HttpListener
+  readonly signs: SignThread
+  readonly tls: ProcessTlsCertificates | null
+  readonly data: DataDirectory
+  readonly savedState: SavedClusterState
+  readonly logger: Logger
+}
+
+async function stopAll(parts: Parts, recordCleanStop: () => void): Promise<void> {
+  const { server, membership, compactor, redis, keys, http, signs, tls, data, savedState, logger } = parts
+  compactor.stop()
+  await keys?.close()
+  // The next head cannot begin while a client caches keys of this one. So go on serving until none does.
+  await server.delegations.end()
+  server.loseSession() // stop serving before the session is closed
+  await membership?.stop()
+  await redis?.close()
+  await server.stop()
+  if (server.storageError === null) await savedState.flush()
+  recordCleanStop()
+  await http.close()
+  await signs.close()
+  tls?.close()
+  data.close()
+  logger.info('data server has stopped')
+}
+
+/** Its client logs in as a process of the cluster, and learns the other servers from this one. */
+function createKeyApi(
+  { transport, clusterName: cluster, secret = null, site, logger }: ServerProcessOptions,
+  server: DataServer,
+  tls: ProcessTlsCertificates | null,
+): KeyApi {
+  return new KeyApi({
+    connect: () =>
+      connect({
+        servers: [server.address === null ? server.id : formatAddress(server.address)],
+        transport,
+        cluster,
+        ...(site !== undefined && { site }),
+        ...(secret !== null && clusterMemberCredentials(secret)),
+        ...(tls !== null && { tls: tls.dial }),
+      }),
+    whyCutOff: () => server.health.cutOff,
+    hasBareETags: () => server.view.mayGoBackToRelease04,
+    onFault: faultLines(logger, 'http'),
+  })
+}
+
+async function openRedis(
+  options: ServerProcessOptions,
+  server: DataServer,
+  chainCount: number,
+  {
+    guard,
+    tls,
+    takesPlain,
+    programs,
+  }: {
+    readonly guard: AccessControl
+    readonly tls: ProcessTlsCertificates | null
+    readonly takesPlain: () => boolean
+    readonly programs: SharedProgramServices
+  },
+): Promise<TcpRedisListener | null> {
+  const { redisPort = null, redisProxy = false, secret = null, host, logger } = options
+  const { transport, clusterName: cluster, site, binding = BIND_AS_ADVERTISED } = options
+  if (redisPort === null) return null
+  const local = new LocalReplicaRedisStore(server)
+  const { address } = server
+  const replica = boundAddress(binding, { host, port: options.redisReplicaPort ?? replicaPortFor(redisPort) })
+  // Clients learn a proxy's second port from the sentinels, so it need not be the usual one.
+  const isTaken =
+    redisProxy && options.redisReplicaPort == null && !(await isPortFree(replica.port, replica.host))
+  if (isTaken)
+    logger.warn(`port ${replica.port} is taken, so Redis clients read from replicas at a free port`)
+  const security = {
+    ...(secret !== null && { credentials: clusterMemberCredentials(secret) }),
+    ...(tls !== null && { tls: tls.dial }),
+  }
+  const dial = (self: string, events: TransportEvents) =>
+    openClientTransport({ transport, self, cluster, events, ...security })
+  return openRedisListener({
+    programs,
+    store: redisProxy
+      ? new ProxyingRedisStore({ local, address, site, environment: programs.environment, dial })
+      : local,
+    ...boundAddress(binding, { host, port: redisPort }),
+    replicaPort: isTaken ? 0 : redisProxy || chainCount > 1 ? replica.port : null,
+    proxies: redisProxy,
+    access: createRedisAuthenticator(guard),
+    tls,
+    takesPlain,
+    version: options.version ?? '',
+    onProtocolError: createClosedConnectionLogger(logger, 'redis: connection closed'),
+    onAudit: (line) => logger.warn({ audit: true }, line),
+    onBug: crashOnBug,
+  })
+}
+
+/**
+ * Logs exceptions that have aborted a request. The lines are rate-limited, because a client can repeat its
+ * request.
+ */
+function faultLines(logger: Logger, listener: 'redis' | 'http'): (error: unknown) => void {
+  const log = createClosedConnectionLogger(
+    logger,
+    `${listener}: a request has failed because of a bug; please report it`,
+    1,
+  )
+  return (error) => log('a client', (error instanceof Error && error.stack) || String(error))
+}
+
+function onlyCraq(name: ReplicationProtocolName): ReplicationProtocol {
+  if (name !== 'craq')
+    throw new Error(`the cluster uses the protocol ${name}, which only \`catenary server\` runs`)
+  return { ...REPLICATION_PROTOCOLS.craq, makeHost: (options) => new ChainHost(options) }
+}
+
+/**
+ * Makes the first writes of a start: the cluster's options, and a new incarnation.
+ *
+ * @throws if the directory belongs to another cluster and remembers nothing of this one.
+ */
+async function beginIncarnation(
+  options: ServerProcessOptions,
+  environment: ControlPlaneEnvironment,
+  data: DataDirectory,
+) {
+  const savedState = openSavedClusterState(data)
+  const cluster = await clusterOptions(options, environment, savedState.options)
+  if (savedState.options === null) checkEarlierUpgradeIsFinished(cluster)
+  data.adoptCluster(cluster.clusterId)
+  savedState.learnOptions(cluster)
+  await savedState.flush()
+  return { cluster, savedState, incarnation: data.nextIncarnation() }
+}
+
+const sessionOf = ({ coordinators, sessionTimeoutMs }: ServerProcessOptions) => ({
+  servers: coordinators,
+  sessionTimeoutMs: sessionTimeoutMs ?? INITIAL_SESSION_TIMEOUT_MS,
+})
+
+/**
+ * At its start, a server waits this long for the coordinators. If it has stored its cluster's options
+ * earlier, it then starts without the coordinators.
+ */
+const PATIENCE_MS = 5000
+
+/**
+ * Waits until the cluster's first manager has written the options. A server that has belonged to the cluster
+ * before also starts without the coordinators. It serves nothing until they admit it, but it can report which
+ * data it has.
+ */
+async function clusterOptions(
+  options: ServerProcessOptions,
+  { openSession }: Pick<ControlPlaneEnvironment, 'openSession'>,
+  remembered: ClusterOptions | null,
+): Promise<ClusterOptions> {
+  const client = openSession(sessionOf(options))
+  let isLate = false
+  const patience = setTimeout(() => {
+    isLate = remembered !== null
+    if (isLate) void client.close() // this aborts the pending request
+  }, PATIENCE_MS)
+  const waiting = setInterval(() => {
+    options.logger.warn(
+      { coordinators: options.coordinators },
+      'waiting for the coordinators and the cluster options',
+    )
+  }, 5000)
+  let complainedOf = -1
+  let shutOut = false
+  try {
+    for (;;) {
+      const found = await client.getData(CLUSTER_ZNODE_PATHS.cluster).catch((error: unknown) => {
+        if (isCoordinatorError(error, 'NO_AUTH') && !shutOut)
+          options.logger.error(COORDINATOR_ACCESS_DENIED_MESSAGE)
+        shutOut ||= isCoordinatorError(error, 'NO_AUTH')
+        return null
+      })
+      const cluster = found === null ? null : clusterOptionsFromJson(Buffer.from(found.data).toString('utf8'))
+      // If the coordinators serve another cluster or an older generation, start with the options that this
+      // server has stored. The class `ClusterMembershipAgent` handles the mismatch later.
+      if (cluster !== null) {
+        const isOurs = cluster.clusterId === remembered?.clusterId
+        const isCurrent = isOurs && (cluster.generation ?? 0) >= (remembered.generation ?? 0)
+        return isCurrent ? cluster : (remembered ?? cluster)
+      }
+      if (isLate && remembered !== null) {
+        options.logger.warn(
+          { coordinators: options.coordinators },
+          'no coordinator answers: this server started with its saved cluster options. It serves nothing until they admit it',
+        )
+        return remembered
+      }
+      if (found !== null && found.stat.version !== complainedOf) {
+        complainedOf = found.stat.version
+        options.logger.error(
+          `${CLUSTER_ZNODE_PATHS.cluster} has no valid cluster options: waiting until it is corrected`,
+        )
+      }
+      await new Promise((resolve) => setTimeout(resolve, 100))
+    }
+  } finally {
+    clearInterval(waiting)
+    clearTimeout(patience)
+    await client.close()
+  }
+}

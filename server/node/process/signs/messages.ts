@@ -1,0 +1,31 @@
+/** The messages between a data server and its thread for signs of life (`sign-thread.ts`). */
+import type { Address } from '../../../../protocol/transport.ts'
+import type { OpenTransportOptions } from '../../../../transport/open-client.ts'
+import type { TlsOptions } from '../../../../transport/tls-options.ts'
+
+export type SignThreadOptions = Pick<OpenTransportOptions, 'transport' | 'cluster' | 'credentials'> & {
+  readonly tls: TlsOptions | null
+  /** Shared memory in which the main thread counts its ticks. */
+  readonly ticks: Int32Array
+}
+
+export type ToSignThread =
+  /** The process has a new certificate. */
+  | { readonly type: 'tls'; readonly tls: TlsOptions }
+  | {
+      readonly type: 'sign'
+      readonly server: string
+      readonly address: Address | null
+      /** The sign in both its forms. The thread chooses one each time that it sends the sign. */
+      readonly payloads: { readonly held: Uint8Array; readonly responsive: Uint8Array }
+    }
+  /** These concern one connection to a coordinator, which has the number `socket`. */
+  | { readonly type: 'dial'; readonly socket: number; readonly address: Address }
+  | { readonly type: 'write'; readonly socket: number; readonly bytes: Uint8Array }
+  | { readonly type: 'keep-alive'; readonly socket: number; readonly ping: Uint8Array }
+  | { readonly type: 'destroy'; readonly socket: number }
+
+export type FromSignThread =
+  | { readonly type: 'connect'; readonly socket: number }
+  | { readonly type: 'data'; readonly socket: number; readonly bytes: Uint8Array }
+  | { readonly type: 'close'; readonly socket: number; readonly reason: string }

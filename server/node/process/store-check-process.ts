@@ -1,0 +1,40 @@
+/** The child process of store-check.ts. It opens each store that it is sent, reads rows, and writes once. */
+import { CORE_LIMITS } from '../../../chain/limits.ts'
+import { DamagedRowError } from '../../../chain/store/clean-store.ts'
+import type { RowId } from '../../../protocol/ids.ts'
+import { asError } from '../../../runtime/as-error.ts'
+import { isDiskFull } from '../../../storage/files/disk-space.ts'
+import { openLmdbStore } from '../../../storage/lmdb/lmdb-store.ts'
+import type { StoreCheckMessage, StoreCheckRequest } from './store-check.ts'
+
+const send = (message: StoreCheckMessage) => new Promise((resolve) => process.send?.(message, resolve))
+
+async function check({ path, near }: StoreCheckRequest): Promise<StoreCheckMessage> {
+  try {
+    const reasons: string[] = []
+    const rows = new Set<RowId>()
+    const store = openLmdbStore({
+      path,
+      onDamage: (reason, where) => {
+        if (where?.row == null) reasons.push(reason)
+        else if (rows.size <= CORE_LIMITS.damagedRowsMax) rows.add(where.row)
+      },
+    })
+    try {
+      for (const _ of store.checkRows(near)) await send({ type: 'progress' })
+      // Only a write reads LMDB's list of free pages. This one stores the same position again, and leaves the
+      // damaged values to the server, which repairs them.
+      const damagedRows = [...new Set([...(store.meta.damagedRows ?? []), ...rows])]
+      if (store.meta.applied.seq > 0 && !isDiskFull(path)) store.setMeta({ damagedRows })
+    } finally {
+      await store.close()
+    }
+    const [reason] = reasons
+    return reason === undefined ? { type: 'sound' } : { type: 'damaged', reason }
+  } catch (error) {
+    return { type: error instanceof DamagedRowError ? 'damaged' : 'unknown', reason: asError(error).message }
+  }
+}
+
+process.on('message', (request: StoreCheckRequest) => void check(request).then(send))
+process.on('disconnect', () => process.exit())

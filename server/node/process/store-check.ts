@@ -1,0 +1,161 @@
+/**
+ * Some damage makes LMDB end the process, or hang, so that a server would die again after every restart. A
+ * process cannot tell whether its predecessor has crashed or was killed. So it finds out by trying
+ * (docs/architecture/damage.md):
+ * 1. After two deaths in a row, the stores note the keys that they are about to read or write.
+ * 2. At the next start, a child process opens each store, and reads the rows around its last keys.
+ * 3. Only if that ends the child, the store is to blame.
+ */
+
+import { type ChildProcess, spawn } from 'node:child_process'
+import fs from 'node:fs'
+import { join } from 'node:path'
+import { asChainId, type ChainId } from '../../../protocol/ids.ts'
+import type { Logger } from '../../../runtime/logger.ts'
+import { DamageFiles } from '../../../storage/damage-files.ts'
+import { namesIn } from '../../../storage/files/directories.ts'
+import { diskSpaceAt } from '../../../storage/files/disk-space.ts'
+import { nodeFiles, nodeStorage } from '../../../storage/files/node-storage.ts'
+import { checkFileLength } from '../../../storage/lmdb/file-length.ts'
+import { lmdbStoreFiles } from '../../../storage/lmdb/file-replacement.ts'
+import { beginNotingKeys, type LastKey, takeLastKeys } from '../../../storage/lmdb/last-keys.ts'
+import { resolvePackageFilePath } from './package-file.ts'
+
+/** `unknown` means that the store was not read, for a reason that does not blame its file. */
+type Verdict =
+  | { readonly type: 'sound' }
+  | { readonly type: 'damaged' | 'fatal' | 'unknown'; readonly reason: string }
+
+export type StoreCheckMessage = Verdict | { readonly type: 'progress' }
+
+export interface StoreCheckRequest {
+  readonly path: string
+  /** The keys around which the child reads. If null, it reads all rows. */
+  readonly near: readonly LastKey[] | null
+}
+
+interface StoreCheckOptions {
+  /** The data directory, which this process has locked. No store in it may be open. */
+  readonly dataPath: string
+  /** Whether the protocol rebuilds a damaged member. If not, a store is only marked, and never moved. */
+  readonly maySetAside: boolean
+  readonly logger: Logger
+}
+
+/** Holds the number of starts since the last clean stop or long run. */
+const STARTS_FILE = 'unfinished-runs'
+const DEATHS_BEFORE_CHECK = 2
+/** After this long, a run is not part of a crash loop. A scrub goes on much sooner after a start. */
+const LONG_RUN_MS = 15 * 60_000
+/** A child that reads nothing for this long is taken to be in an endless loop. */
+const SILENCE_MS_MAX = 120_000
+/** An operator or a supervisor sends these signals, often to a whole group of processes. */
+const STOP_SIGNALS: readonly string[] = ['SIGINT', 'SIGTERM', 'SIGHUP']
+
+/**
+ * Checks all stores if the last two runs have died, and otherwise those that seem to be cut short.
+ *
+ * @returns the function to call after a clean stop. Until then, this run counts as dead.
+ */
+export async function checkStoresAfterDeaths(options: StoreCheckOptions): Promise<() => void> {
+  const { dataPath, logger } = options
+  const file = join(dataPath, STARTS_FILE)
+  const deaths = fs.existsSync(file) ? Number(fs.readFileSync(file, 'utf8')) || 0 : 0
+  const hasDiedTwice = deaths >= DEATHS_BEFORE_CHECK
+  await checkStores(options, hasDiedTwice)
+  const countStarts = (count: number) => {
+    try {
+      // This needs no sync, because it only has to outlast the process.
+      fs.writeFileSync(file, `${count}\n`)
+      for (const [, path] of storesIn(dataPath))
+        if (count > DEATHS_BEFORE_CHECK) beginNotingKeys(path)
+        else takeLastKeys(path)
+    } catch (err) {
+      logger.warn({ err }, `cannot write ${file}`) // a full disk must not prevent the start
+    }
+  }
+  countStarts(deaths + 1)
+  const longRun = setTimeout(() => countStarts(1), LONG_RUN_MS).unref()
+  return () => {
+    clearTimeout(longRun)
+    fs.rmSync(file, { force: true })
+  }
+}
+
+function storesIn(dataPath: string): (readonly [ChainId, string])[] {
+  const folder = join(dataPath, 'chains')
+  return namesIn(nodeFiles, folder).map((name) => [asChainId(name), join(folder, name)])
+}
+
+async function checkStores(
+  { dataPath, maySetAside, logger }: StoreCheckOptions,
+  hasDiedTwice: boolean,
+): Promise<void> {
+  const storePath = (chain: string) => join(dataPath, 'chains', chain)
+  const disk = () => diskSpaceAt(dataPath)
+  const stores = lmdbStoreFiles(storePath, () => {})
+  const files = new DamageFiles({ environment: nodeStorage, path: dataPath, stores, disk })
+  let child: ChildProcess | null = null
+  for (const [chain, path] of storesIn(dataPath)) {
+    const [length, lastKeys] = [checkFileLength(path), takeLastKeys(path)]
+    if (!hasDiedTwice && length === 'whole') continue
+    const near = length === 'cut-short' ? null : lastKeys
+    const why = length === 'whole' ? 'this server has died twice in a row' : 'a file seems to be cut short'
+    child ??= spawn(process.execPath, [resolvePackageFilePath('dist/bundle/store-check-process.js')], {
+      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+    })
+    logger.warn(
+      { event: 'store-check', chain, childPid: child.pid },
+      `${why}, so a child process ${near === null ? 'reads' : 'tries'} the store of ${chain} first`,
+    )
+    const verdict = await askChild(child, { path, near })
+    if (verdict.type === 'sound') continue
+    await endChild(child) // the damage may have corrupted its memory, and another store would get the blame
+    child = null
+    const { type, reason } = verdict
+    if (type === 'unknown') {
+      logger.warn({ chain }, `the store of ${chain} was not checked: ${reason}`)
+      continue
+    }
+    logger.error({ event: 'damaged', chain }, `${chain} is damaged on this server: ${reason}`)
+    try {
+      files.mark(chain, reason)
+      // A store with a damaged row stays, because it may be the last copy of its other rows.
+      if (type === 'damaged' || !maySetAside) continue
+      const kept = files.setAside(chain, 'unopenable', [])
+      logger.warn({ event: 'set-aside', chain, path: kept }, `the old store of ${chain} is kept in ${kept}`)
+    } catch (err) {
+      logger.error({ err, chain }, `${chain}: cannot record the damage`) // the other chains may still serve
+    }
+  }
+  if (child !== null) await endChild(child)
+}
+
+function askChild(child: ChildProcess, request: StoreCheckRequest): Promise<Verdict> {
+  return new Promise((resolve) => {
+    const end = (verdict: Verdict) => {
+      clearTimeout(silence)
+      child.off('message', onMessage).off('exit', onExit).off('error', onError)
+      resolve(verdict)
+    }
+    const onMessage = (message: StoreCheckMessage) =>
+      message.type === 'progress' ? silence.refresh() : end(message)
+    const onExit = (status: number | null, signal: string | null) =>
+      end({
+        type: signal === null || STOP_SIGNALS.includes(signal) ? 'unknown' : 'fatal',
+        reason: `the process that read the store ended with ${signal ?? `status ${status}`}`,
+      })
+    const onError = ({ message }: Error) => end({ type: 'unknown', reason: message })
+    const silence = setTimeout(
+      () => end({ type: 'fatal', reason: 'the process that read the store hung' }),
+      SILENCE_MS_MAX,
+    )
+    child.on('message', onMessage).on('exit', onExit).on('error', onError)
+    child.send?.(request, () => {}) // if the child has died, its exit says why
+  })
+}
+
+async function endChild(child: ChildProcess): Promise<void> {
+  if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return
+  await new Promise((resolve) => child.once('exit', resolve).kill('SIGKILL'))
+}

@@ -1,0 +1,122 @@
+/** Polls a node's status, and reports when it is ready, and whenever the cluster's redundancy changes. */
+
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
+import { configLineToEnsembleMember } from '../../coordinator/process/ask-members.ts'
+import type { EnsembleConfigLine } from '../../coordinator/znodes/ensemble-rows.ts'
+import { formatAddress } from '../../protocol/address.ts'
+import { type ChainConfig, servingMembers } from '../../protocol/chain-config.ts'
+import { desiredChainLength } from '../../protocol/cluster.ts'
+import type { DataServerStatus } from '../../protocol/status.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
+import type { TlsSource } from '../../transport/tls-options.ts'
+import { whyServerNotReady, whyServerNotSynced } from '../data/status/readiness.ts'
+import { probeCoordinators } from './cluster/coordinator-probe.ts'
+import type { EnsembleReconciler } from './ensemble-reconciler.ts'
+import { redundancyText } from './redundancy-text.ts'
+import { serverIdForNode } from './roster.ts'
+import { type WelcomeOptions, welcomeText } from './welcome-text.ts'
+
+interface ReporterParts extends WelcomeOptions {
+  readonly status: () => DataServerStatus
+  readonly client: CoordinatorClient
+  readonly keeper: Pick<EnsembleReconciler, 'seen'>
+  readonly tls: TlsSource | null
+  readonly say: (text: string) => void
+}
+
+const STARTING_MS = 50
+const RUNNING_MS = 1000
+/** A node that is not ready after this time says what it waits for. */
+export const NOT_READY_REPORT_DELAY_MS = 10_000
+
+/** Starts to report. Returns the function that stops it. */
+export function startReadinessReporter(parts: ReporterParts): () => void {
+  const { client, directory, say } = parts
+  const startedMs = performance.now()
+  let registered: readonly string[] = []
+  let isReady = false
+  let said = ''
+  let isStopped = false
+  const sayOnce = (line: string) => {
+    if (line !== said && !isStopped) say(line)
+    said = line
+  }
+  const look = async () => {
+    if (directory.state.isRemoved) return
+    const status = parts.status()
+    const reason = isReady ? null : whyNodeServerNotSynced(status)
+    if (reason !== null && performance.now() - startedMs > NOT_READY_REPORT_DELAY_MS)
+      sayOnce(`Not ready yet: ${reason}.`)
+    if (reason === null && !isReady) {
+      isReady = true
+      const { host, ports, isNew } = directory.state
+      const role = isMember(status) ? '' : ', as a spare'
+      say(`Node ${status.server} is ready at ${formatAddress({ host, port: ports.port })}${role}.`)
+      if (isNew) say(welcomeText(parts))
+      try {
+        directory.update({ isNew: false })
+      } catch {
+        // A full disk must not end the node. The next start only prints the welcome text again.
+      }
+    }
+    const { seen } = parts.keeper
+    if (isReady && !status.hearsCoordinators) sayOnce('Cluster: this node does not reach the coordinators.')
+    else if (isReady && seen !== null && registered.includes(status.server)) {
+      const known = registered
+      if (redundancyText(status, seen, known) !== said)
+        sayOnce(redundancyText(status, seen, known, await findIdleCoordinators(seen.rows, known, parts.tls)))
+    }
+    if (!isStopped) timer = setTimeout(look, isReady ? RUNNING_MS : STARTING_MS)
+  }
+  client.watchChildren(CLUSTER_ZNODE_PATHS.servers, (servers) => {
+    registered = servers ?? []
+  })
+  let timer = setTimeout(look)
+  return () => {
+    isStopped = true
+    clearTimeout(timer)
+  }
+}
+
+/**
+ * Returns the numbers of the coordinators that follow no leader although their node runs. An emptied one is
+ * among them from its start, when it does not know yet that the others refuse it.
+ */
+async function findIdleCoordinators(
+  rows: readonly EnsembleConfigLine[],
+  registered: readonly string[],
+  tls: TlsSource | null,
+): Promise<number[]> {
+  const running = rows.filter(({ number }) => registered.includes(serverIdForNode(number)))
+  const probes = await probeCoordinators(
+    running.map(configLineToEnsembleMember).map(({ host, clientPort }) => ({ host, port: clientPort })),
+    tls,
+  )
+  return running.flatMap(({ number }, i) => (probes[i]?.serves ? [] : number))
+}
+
+const isMember = ({ server, configurations }: DataServerStatus): boolean =>
+  configurations.some(({ members }) => members.some((member) => member.server === server))
+
+/** Returns null if the server serves, or is a spare because enough members of every chain serve. */
+export function whyNodeServerNotSynced(status: DataServerStatus): string | null {
+  const { configurations, cluster } = status
+  const reason = whyServerNotSynced(status)
+  if (reason !== null || isMember(status)) return reason
+  const isShort = (chain: ChainConfig) =>
+    cluster === null ||
+    (!chain.removed && servingMembers(chain).length < desiredChainLength(cluster, chain.chain))
+  return configurations.length === 0 || configurations.some(isShort) ? 'waiting for a place in a chain' : null
+}
+
+/**
+ * Whether the server reaches no working coordinator, and lacks nothing else. `/syncedz?or-serving` accepts
+ * that, because it happens to all nodes at once, and a Service would lose all its pods.
+ *
+ * While the coordinators work, a node whose own coordinator fails is not accepted. That keeps a disruption
+ * budget from giving up a second coordinator.
+ */
+export const servesWithoutCoordinators = (status: DataServerStatus): boolean =>
+  !status.hearsCoordinators &&
+  whyServerNotReady(status) === null &&
+  whyNodeServerNotSynced({ ...status, admitted: true }) === null

@@ -1,0 +1,329 @@
+/** Starts the parts of a node in order, and stops them in reverse (docs/architecture/nodes.md). */
+
+import { existsSync } from 'node:fs'
+import { isIP } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
+import { asKey } from '../../protocol/ids.ts'
+import { checkClusterNodeOrSiteName } from '../../protocol/transport.ts'
+import { asError } from '../../runtime/as-error.ts'
+import { boundAddress } from '../../runtime/binding.ts'
+import { foreignCoordinatorRefusal, openClusterSession } from '../../runtime/cluster-session.ts'
+import { CLUSTER_ZNODE_PATHS, clusterIdInZnodeData, userZnodePath } from '../../runtime/cluster-znodes.ts'
+import type { CoordinatorSource } from '../../runtime/node-control-environment.ts'
+import { packageVersion } from '../../runtime/package-version.ts'
+import { newPasswordRecord } from '../../runtime/security/passwords.ts'
+import { readSecretFile } from '../../runtime/security/secret.ts'
+import { userToJson } from '../../runtime/security/user-znode.ts'
+import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
+import { waitForInodes } from '../../storage/directory/restart-with-room.ts'
+import { writeFileAtomically } from '../../storage/files/atomic-file.ts'
+import { nodeStorage } from '../../storage/files/node-storage.ts'
+import { joinRequestRoute } from './admission.ts'
+import { CoordinatorChildProcess, type CoordinatorChildProcessOptions } from './coordinator-child.ts'
+import { classifyHost } from './dial-back.ts'
+import { EnsembleReconciler } from './ensemble-reconciler.ts'
+import { JOIN_HTTP_PATH } from './join-messages.ts'
+import { FIRST_USERS, NodeDirectory, readTrimmedFile } from './node-directory.ts'
+import { openNodeTls } from './node-tls.ts'
+import {
+  adoptGivenSecret,
+  checkSecret,
+  type NodeSetupOptions,
+  portsAfterRestart,
+  prepareNodeDirectory,
+  removedNodeText,
+} from './prepare.ts'
+import { startDataServerInThisProcess } from './process/server-process.ts'
+import { openStartListener } from './process/start-listener.ts'
+import { refuseIfClone, refuseIfClusterHasOtherCopy } from './refuse-clone.ts'
+import {
+  NOT_READY_REPORT_DELAY_MS,
+  servesWithoutCoordinators,
+  startReadinessReporter,
+  whyNodeServerNotSynced,
+} from './reporter.ts'
+import { addToRoster, markRemovedInRoster, serverIdForNode } from './roster.ts'
+import { coordinatorClientAddresses, retryOnSessionLossOrMissingZnode } from './sessions.ts'
+import { JOIN_TOKEN_TTL_MS, newTokenRecord } from './token.ts'
+import { recordToken } from './token-list.ts'
+
+interface NodeOptions extends Omit<NodeSetupOptions, 'logger'>, CoordinatorChildProcessOptions {
+  readonly dataPath: string
+  /** False if the Redis port serves clients of Redis Cluster. */
+  readonly isRedisProxy: boolean
+  readonly zone: string
+  readonly site: string | undefined
+  /** Asks the caller to stop the node, because an operator has removed it. */
+  readonly requestStop: () => void
+  /** Asks the caller to stop the node, because it has turned out to be a clone after its start. */
+  readonly onClone: (message: string) => void
+}
+
+/** How long a removed node tries to confirm that it has deleted the secret. */
+const CONFIRM_MS = 10_000
+
+/**
+ * Starts a node, which first joins a cluster if its directory is empty. Resolves once the data server
+ * listens.
+ * @throws if the node cannot start. The caller must then end the process, which also ends the coordinator.
+ */
+export async function startNode(options: NodeOptions): Promise<{ stop(): Promise<void> }> {
+  const { logger, say, site, host, binding } = options
+  if (site !== undefined) checkClusterNodeOrSiteName('site', site)
+  if (options.formerSecretFile !== null) readSecretFile(options.formerSecretFile)
+  const directory = new NodeDirectory(options.dataPath)
+  directory.closeToGroup()
+  const change = { isChanging: options.formerSecretFile !== null }
+  if (options.peers !== null) adoptGivenSecret(directory, options.peers.secretFile, change)
+  checkSecret(directory, change)
+  const knownTls = await openNodeTls(directory, options)
+  await answerChecksDuring(directory, options, async () => {
+    await waitForInodes({ path: directory.path, logger })
+    await refuseIfClone(directory, { host }, knownTls)
+  })
+  const tls = await prepareNodeDirectory(directory, options, knownTls)
+  const { tlsFiles } = directory.state
+  if (options.tlsNames.length > 0 && tls?.files !== null)
+    throw new Error(
+      '--tls-names is for the certificates of the cluster’s own CA, which this node does not use',
+    )
+
+  const isLoopback = (await classifyHost(host)) === 'loopback'
+  if (isLoopback && isIP(host) === 0 && host !== 'localhost')
+    say(
+      `The name ${host} is a loopback address here, so no other machine reaches this node. Correct /etc/hosts.`,
+    )
+
+  const secret = readSecretFile(directory.secretFile)
+  const access = { ...deriveZnodeAuthAndAcl(secret), ...(tls && { tls: tls.dial }) }
+  const source = coordinatorSourceOf(directory, options)
+  const child = new CoordinatorChildProcess(directory, { ...options, tls: tlsFiles })
+  const role = directory.state.coordinator
+  if (role === 'founding' || role === 'member') child.start()
+  const client = openClusterSession(
+    { servers: source.addresses, renewExpired: true, ...access },
+    source.refusalOf,
+  )
+  const patience = setTimeout(() => say(waitingText(directory)), NOT_READY_REPORT_DELAY_MS)
+  if (directory.state.movedFrom !== null)
+    await answerChecksDuring(directory, options, () => finishMove(client, directory))
+  if (role === 'founding')
+    await answerChecksDuring(directory, options, () => finishFounding(client, directory))
+  const number =
+    directory.state.number ??
+    (await retryOnSessionLossOrMissingZnode(() => addToRoster(client, directory.state)))
+  clearTimeout(patience)
+  directory.update({ number })
+  const onRemoved = async () => {
+    await child.stop() // it would need the secret for a restart
+    await giveUpSecret(client, directory, options)
+    say(`${removedNodeText(directory)}.`)
+    options.requestStop()
+  }
+  const keeper = new EnsembleReconciler({
+    number,
+    client,
+    access,
+    directory,
+    child,
+    logger,
+    say,
+    onRemoved,
+    onClone: options.onClone,
+  })
+
+  const { ports } = directory.state
+  const admission = joinRequestRoute({ directory, client, tls, logger })
+  const server = await startDataServerInThisProcess({
+    id: serverIdForNode(number),
+    dataPath: directory.serverPath,
+    host,
+    binding,
+    port: ports.port,
+    httpPort: ports['http-port'],
+    posts: { [JOIN_HTTP_PATH]: admission },
+    // A node that has just started gets no exception, so a rolling update waits for its coordinator.
+    unsynced: (status, query) =>
+      query.has('or-serving') &&
+      keeper.seen !== null &&
+      child.hasCaughtUp &&
+      servesWithoutCoordinators(status)
+        ? null
+        : (whyNodeServerNotSynced(status) ?? keeper.whyUnsynced),
+    redisPort: ports['redis-port'],
+    redisProxy: options.isRedisProxy,
+    zone: options.zone,
+    site,
+    sessionTimeoutMs: null,
+    coordinators: source.addresses(),
+    coordinatorSource: source,
+    clusterName: 'catenary',
+    transport: 'tcp',
+    secret,
+    tls: tlsFiles,
+    tlsNames: options.tlsNames,
+    isNode: true,
+    servesKeysOverHttp: true,
+    version: packageVersion(),
+    logger,
+    onClone: options.onClone,
+  })
+  const stopTokens = keepTokenFile(directory, client, options)
+  const { status } = server
+  // systemd sets this variable if the output goes to its journal.
+  const showsToken = options.tokenFile === null && process.env['JOURNAL_STREAM'] === undefined
+  const node = { status, client, keeper, directory, tls: tls?.dial ?? null }
+  const stopReports = startReadinessReporter({
+    ...options,
+    ...node,
+    isLoopback,
+    showsToken,
+    hasPeers: options.peers !== null,
+  })
+  return {
+    stop: async () => {
+      stopReports()
+      stopTokens()
+      keeper.stop()
+      // The server leaves its chains first, for which it may need this node's coordinator.
+      await Promise.all([server.stop(), client.close()])
+      await child.stop()
+      tls?.close()
+      directory.close()
+      say(`Node ${serverIdForNode(number)} has stopped.`)
+    },
+  }
+}
+
+/**
+ * Answers `/healthz` while a step of the start waits. A new node does so only once it has its number, so that
+ * a script which starts the next node after that answer knows the names that the nodes get.
+ */
+async function answerChecksDuring(
+  directory: NodeDirectory,
+  options: NodeOptions,
+  step: () => Promise<void>,
+): Promise<void> {
+  if (!directory.hasNode || directory.state.number === null) return step()
+  const port = portsAfterRestart(directory.state, options)['http-port']
+  const listener = openStartListener(boundAddress(options.binding, { host: options.host, port }))
+  await step().finally(listener.close)
+}
+
+function coordinatorSourceOf(directory: NodeDirectory, { logger }: NodeOptions): CoordinatorSource {
+  const complaints = new Set<string>()
+  return {
+    addresses: () => coordinatorClientAddresses(directory.state.coordinators),
+    refusalOf(theirs, address) {
+      const refusal = foreignCoordinatorRefusal(directory.state.clusterId, theirs)
+      const complaint = `the coordinator at ${address} is skipped: ${refusal}`
+      if (refusal !== null && !complaints.has(complaint)) logger.warn(complaint)
+      complaints.add(complaint)
+      return refusal
+    },
+  }
+}
+
+/** Deletes the secret of a removed node, and tells `catenary node remove` so, which waits for that. */
+async function giveUpSecret(
+  client: CoordinatorClient,
+  directory: NodeDirectory,
+  { tokenFile, say }: NodeOptions,
+): Promise<void> {
+  try {
+    directory.deleteSecret(tokenFile)
+  } catch (error) {
+    return say(`Delete ${directory.secretFile}, because it opens the cluster: ${asError(error).message}`)
+  }
+  say(`This node has deleted ${directory.secretFile}, and keeps its data.`)
+  const passwords = FIRST_USERS.map(({ name }) => directory.passwordFile(name)).filter(existsSync)
+  if (passwords.length > 0)
+    say(
+      `The first passwords may have no other copy, so they stay. Move ${passwords.join(' and ')} elsewhere.`,
+    )
+  const confirmed = retryOnSessionLossOrMissingZnode(() =>
+    markRemovedInRoster(client, directory.state.number ?? 0, { hasDeletedSecret: true }),
+  )
+  // Without the confirmation, the operator is only told to replace the secret.
+  await Promise.race([confirmed.catch(() => {}), sleep(CONFIRM_MS, null, { ref: false })])
+}
+
+function waitingText({ state }: NodeDirectory): string {
+  const addresses = coordinatorClientAddresses(state.coordinators)
+  const names = state.coordinators.map(({ id }, i) => `${id} at ${addresses[i]}`)
+  const text = `Not ready yet: waiting for the coordinators ${names.join(', ')}.`
+  if (state.movedFrom === null) return text
+  return `${text} If one of these addresses is outdated, stop all nodes, and run \`catenary node move\` on each, with all new addresses in --nodes.`
+}
+
+/**
+ * Enters the node's new address into the roster, once no other copy of its directory runs, and raises the
+ * cluster's generation above that of the directory which may have stayed behind. Only then does the node give
+ * that address to the ensemble, and start its server.
+ */
+async function finishMove(client: CoordinatorClient, directory: NodeDirectory): Promise<void> {
+  if (directory.state.coordinator !== 'founding')
+    await retryOnSessionLossOrMissingZnode(async () => {
+      await refuseIfClusterHasOtherCopy(client, directory, directory.state.host)
+      await addToRoster(client, directory.state)
+      await changeClusterOptions(client, ({ generation = 0 }) => ({ generation: generation + 1 }))
+    })
+  directory.update({ movedFrom: null })
+}
+
+/**
+ * Creates the roster, the first users and the first tokens. A start that was interrupted here does it again.
+ */
+async function finishFounding(client: CoordinatorClient, directory: NodeDirectory): Promise<void> {
+  const users = await Promise.all(
+    FIRST_USERS.map(async ({ name, role }) => {
+      const password = readTrimmedFile(directory.passwordFile(name))
+      if (password === null)
+        throw new Error(`${directory.passwordFile(name)} is missing: write a new password into that file`)
+      const record = await newPasswordRecord(password)
+      return { name, json: userToJson({ grants: [{ role, prefix: asKey('') }], record }) }
+    }),
+  )
+  const { firstTokens, host } = directory.state
+  await retryOnSessionLossOrMissingZnode(async () => {
+    const { data } = await client.getData(CLUSTER_ZNODE_PATHS.cluster) // fails until the manager has created it
+    directory.update({ clusterId: clusterIdInZnodeData(data) })
+    await addToRoster(client, directory.state)
+    await client.ensurePath(CLUSTER_ZNODE_PATHS.users)
+    for (const { name, json } of users)
+      await client.create(userZnodePath(name), json).catch((error: unknown) => {
+        if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
+      })
+    for (const token of firstTokens) await recordToken(client, { ...token, host })
+  })
+  directory.update({ coordinator: 'member' })
+}
+
+/**
+ * Writes a token to `tokenFile` now, and again long before it expires. Returns the function that stops this.
+ */
+function keepTokenFile(
+  directory: NodeDirectory,
+  client: CoordinatorClient,
+  { tokenFile, host, logger }: NodeOptions,
+): () => void {
+  if (tokenFile === null) return () => {}
+  let timer: NodeJS.Timeout | undefined
+  const write = async () => {
+    const record = newTokenRecord()
+    try {
+      await retryOnSessionLossOrMissingZnode(() => recordToken(client, { ...record, host }))
+      if (directory.state.isRemoved) return
+      writeFileAtomically(nodeStorage, tokenFile, `${directory.token(record)}\n`)
+    } catch (error) {
+      if (isCoordinatorError(error, 'CLOSED')) return
+      logger.error({ reason: asError(error).message }, `--token-file ${tokenFile} cannot be written`)
+    }
+    timer = setTimeout(write, JOIN_TOKEN_TTL_MS / 4).unref()
+  }
+  void write()
+  return () => clearTimeout(timer)
+}

@@ -1,0 +1,195 @@
+/**
+ * Permissions at this listener. Users have roles on key prefixes, and refusals use the error messages of
+ * Redis's ACLs.
+ */
+
+import { hasRoleOnPrefix, isAdmin, type Principal, type Role } from '../../../protocol/access.ts'
+import { asKey, type Key } from '../../../protocol/ids.ts'
+import { extractCommandKeys, fullCommandName, type RedisCommand } from '../command.ts'
+import {
+  type RedisClientState,
+  SUBSCRIPTION_KIND_BY_COMMAND,
+  SUBSCRIPTION_KINDS,
+  type SubscriptionKind,
+} from '../connection/client-state.ts'
+import { DATABASE_COUNT, databaseKeyPrefix } from '../keys/databases.ts'
+import { globLiteralPrefix } from '../keys/glob.ts'
+import { isOfSentinel } from '../peers/sentinel-channels.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+
+/** The reason why a command is not allowed. */
+interface Refusal {
+  /** The error for the client. */
+  readonly text: string
+  /** The reply of ACL DRYRUN. */
+  readonly dryRun: string
+}
+
+const EVERYTHING = asKey('')
+/** The prefix of the per-key event channels, for each database number. */
+const KEYSPACES = Array.from({ length: DATABASE_COUNT }, (_, database) => `__keyspace@${database}__:`)
+/** The channel that carries the invalidations of client-side caching in RESP2. */
+export const CACHE_INVALIDATION_CHANNEL = '__redis__:invalidate'
+/** The prefix of all channels of keyspace events. */
+const EVENTS = '__key'
+
+/** Commands that show other users or change the server. */
+const FOR_ADMINS = new Set([
+  'acl|deluser',
+  'acl|dryrun',
+  'acl|getuser',
+  'acl|list',
+  'acl|load',
+  'acl|log',
+  'acl|save',
+  'acl|setuser',
+  'acl|users',
+  'client|kill',
+  'client|list',
+  'client|unblock',
+  'client|unpause',
+  'config|resetstat',
+  'config|rewrite',
+  'config|set',
+  'debug',
+  'module|load',
+  'module|unload',
+  'script|flush',
+])
+/** The commands that change the server, or delete all keys. */
+const AUDITED = new Set([
+  'client|kill',
+  'config|resetstat',
+  'config|set',
+  'flushall',
+  'flushdb',
+  'script|flush',
+])
+const AUDITED_NAMES = new Set([...AUDITED].map((name) => name.split('|')[0]))
+/**
+ * Commands that need the right to read every key. KEYS and SCAN do not, because they omit unreadable keys.
+ */
+const OVER_EVERYTHING = new Set(['dbsize', 'randomkey', 'cluster|countkeysinslot', 'cluster|getkeysinslot'])
+
+/** Checks whether a user may run a command. @returns the refusal, or null if the command is allowed. */
+export function findPermissionRefusal(
+  principal: Principal,
+  command: RedisCommand,
+  args: RespRequestArguments,
+): Refusal | null {
+  if (isAdmin(principal)) return null
+  const name = fullCommandName(command, args)
+  if (FOR_ADMINS.has(name)) return refusedCommand(name)
+  if (OVER_EVERYTHING.has(name))
+    return hasRoleOnPrefix(principal, 'read', EVERYTHING) ? null : refusedCommand(name)
+  if (name === 'flushall' || name === 'flushdb')
+    return hasRoleOnPrefix(principal, 'write', name === 'flushdb' ? asKey(args.area) : EVERYTHING)
+      ? null
+      : refusedCommand(name)
+  if (command.flags.includes('pubsub')) return refusalOfChannels(principal, command, args)
+  const keys = extractCommandKeys(command, args)
+  if (keys.length === 0) return null
+  const role: Role = command.flags.includes('write') ? 'write' : 'read'
+  const key = keys.find((each) => !hasRoleOnPrefix(principal, role, each))
+  if (key === undefined) return null
+  // If the user has this role on no key at all, the error names the command instead of the key.
+  return holds(principal, role) ? refusedKey(key) : refusedCommand(name)
+}
+
+/**
+ * Returns the name of a command that belongs in the audit, such as `CONFIG SET`, or null. Its arguments are
+ * left out, because they may hold a password.
+ */
+export function auditedCommandName(command: RedisCommand, args: RespRequestArguments): string | null {
+  if (!AUDITED_NAMES.has(command.name)) return null
+  const name = fullCommandName(command, args)
+  return AUDITED.has(name) ? name.replace('|', ' ').toUpperCase() : null
+}
+
+const holds = (principal: Principal, role: Role): boolean =>
+  principal.grants.some(({ prefix }) => hasRoleOnPrefix(principal, role, prefix))
+
+function refusalOfChannels(
+  principal: Principal,
+  command: RedisCommand,
+  args: RespRequestArguments,
+): Refusal | null {
+  const { name } = command
+  if (name === 'publish' || name === 'spublish')
+    return mayPublish(principal, args.text(1)) ? null : refusedChannel(args.text(1))
+  const kind = SUBSCRIPTION_KIND_BY_COMMAND[name]
+  if (kind === undefined) return null
+  const refused = args.texts(1).find((channel) => !maySubscribe(principal, kind, channel))
+  return refused === undefined ? null : refusedChannel(refused)
+}
+
+/** Whether a request only asks a sentinel, or subscribes to its events. */
+export function isSentinelQuestion({ name }: RedisCommand, args: RespRequestArguments): boolean {
+  const kind = SUBSCRIPTION_KIND_BY_COMMAND[name]
+  return kind === undefined ? name === 'sentinel' : args.texts(1).every((each) => isOfSentinel(kind, each))
+}
+
+/**
+ * True if a user may publish to a channel. That needs the same permission as a key with the channel's name.
+ * On the channels for keyspace events or invalidations a user could forge events, so these need the right to
+ * write every key.
+ */
+export const mayPublish = (principal: Principal, channel: string): boolean =>
+  hasRoleOnPrefix(
+    principal,
+    'write',
+    channel.startsWith(EVENTS) || channel === CACHE_INVALIDATION_CHANNEL ? EVERYTHING : asKey(channel),
+  )
+
+export function maySubscribe(principal: Principal, kind: SubscriptionKind, channel: string): boolean {
+  // Every user may subscribe to invalidations, because a client receives them only for keys that it may read.
+  if (kind === 'channels' && channel === CACHE_INVALIDATION_CHANNEL) return true
+  if (isOfSentinel(kind, channel)) return true
+  const begins = kind === 'patterns' ? globLiteralPrefix(channel) : channel
+  return hasRoleOnPrefix(principal, 'read', areaOfEvents(begins, kind === 'patterns') ?? asKey(begins))
+}
+
+/**
+ * Finds out which keys a subscription could reveal through keyspace events. `begins` is the channel name, or
+ * the literal beginning of a pattern.
+ * @returns the common prefix of these keys, or null if the subscription gets no keyspace events.
+ */
+function areaOfEvents(begins: string, isPattern: boolean): Key | null {
+  for (const [database, keyspace] of KEYSPACES.entries())
+    if (begins.startsWith(keyspace)) return asKey(databaseKeyPrefix(database) + begins.slice(keyspace.length))
+  const mayBeOne = begins.startsWith(EVENTS) || (isPattern && EVENTS.startsWith(begins))
+  return mayBeOne ? EVERYTHING : null
+}
+
+/** Whether a user may keep the subscriptions of a client. */
+export function mayStaySubscribed(principal: Principal, { subscriptions }: RedisClientState): boolean {
+  if (isAdmin(principal)) return true
+  for (const kind of SUBSCRIPTION_KINDS)
+    for (const channel of subscriptions[kind]) if (!maySubscribe(principal, kind, channel)) return false
+  return true
+}
+
+/** Returns the prefixes under `prefix` that the user may read, in sorted order. */
+export function permittedReadPrefixesUnder(principal: Principal | null, prefix: Key): readonly Key[] {
+  if (principal === null) return []
+  if (hasRoleOnPrefix(principal, 'read', prefix)) return [prefix]
+  const inside = principal.grants.map((grant) => grant.prefix).filter((area) => area.startsWith(prefix))
+  return inside.sort().filter((area, i) => !inside.slice(0, i).some((wider) => area.startsWith(wider)))
+}
+
+/** Whether KEYS and SCAN show this key to a user. */
+export const mayListKey = (principal: Principal | null, key: Key): boolean =>
+  principal !== null && hasRoleOnPrefix(principal, 'read', key)
+
+const refusedCommand = (name: string): Refusal => ({
+  text: `NOPERM this user has no permissions to run the '${name}' command`,
+  dryRun: `This user has no permissions to run the '${name}' command`,
+})
+const refusedKey = (key: Key): Refusal => ({
+  text: 'NOPERM this user has no permissions to access one of the keys used as arguments',
+  dryRun: `This user has no permissions to access the '${key}' key`,
+})
+const refusedChannel = (channel: string): Refusal => ({
+  text: 'NOPERM this user has no permissions to access one of the channels used as arguments',
+  dryRun: `This user has no permissions to access the '${channel}' channel`,
+})

@@ -1,0 +1,30 @@
+/** Logins of the cluster's users at the Redis listener. */
+import { Socket } from 'node:net'
+import type { AccessControl } from '../../../runtime/security/access-control.ts'
+import { DEFAULT_USER, type RedisAuthenticator, UNRESTRICTED_AUTHENTICATOR } from './logins.ts'
+
+export function createRedisAuthenticator({
+  users,
+  logins,
+  certificates,
+}: Omit<AccessControl, 'tree'>): RedisAuthenticator {
+  if (users === null) return UNRESTRICTED_AUTHENTICATOR
+  return {
+    initial: null,
+    ...(certificates !== null && {
+      identify: (socket) => {
+        if (!(socket instanceof Socket)) return null
+        const who = certificates.principalOf(socket)
+        return typeof who === 'string' ? null : who
+      },
+    }),
+    login: async (given, password, remote) => {
+      // Many clients cannot send a user's name, at least not to a sentinel.
+      const meansApp = given === DEFAULT_USER && !users.list().some(({ name }) => name === DEFAULT_USER)
+      const name = meansApp ? 'app' : given
+      return logins === null ? 'refused' : logins.check({ name, password, remote, listener: 'redis' })
+    },
+    users: () => users.list(),
+    onChange: (listener) => void users.onChange(listener),
+  }
+}

@@ -1,0 +1,328 @@
+import type { StoredItem } from '../../../chain/store/clean-store.ts'
+import {
+  type CollectionRoot,
+  MEMBER_KEY_TYPE_TAGS,
+  MEMBER_NAME_HASH_BYTES,
+  PACKED_COLLECTION_BYTES_MAX,
+  PACKED_COLLECTION_MEMBERS_MAX,
+} from '../../../protocol/collections.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import { type PackedCollectionMember, PackedCollectionMembers } from '../../../protocol/packed-members.ts'
+import { FINISHED_COMMAND_ITERATOR } from '../command.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import { fitsCompactEncoding } from './encodings.ts'
+import {
+  CollectionPartKeys,
+  checkCollectionPartKeyLength,
+  EMPTY_MEMBER_VALUE,
+  findCollectionRoot,
+  hashMemberName,
+  memberKeySuffix,
+  scanCollectionMemberPages,
+} from './parts.ts'
+
+export type HashOrSetType = 'hash' | 'set'
+
+/** What a reply lists of each member. A set has only names. */
+export type MemberReplyContent = 'names' | 'values' | 'both'
+
+/** If a command removes all members, and they are more than this, the head deletes their parts later. */
+const DELETED_MAX = 1000
+/** To pick random members, a collection up to this size is read completely. */
+const SHUFFLED_MAX = 256
+/** To pick a random member, we read this many members from a random position on, and choose one of them. */
+const NEIGHBOURS = 16
+/**
+ * Random members are picked at no more than this many positions, because each position costs a range scan. If
+ * more members are wanted, each position gives several.
+ */
+const RUNS_MAX = 1000
+/** If at least one in this many members is wanted, all are read. Random positions would often repeat. */
+const WHOLE_SHARE = 3
+
+/**
+ * A hash or a set, as one command reads and changes it. Call `close` after any change.
+ *
+ * It begins packed (`protocol/packed-members.ts`). Once it outgrows its root, each member is a part, for
+ * good. In both forms, members are ordered by a numeric hash of their names, called their position. A
+ * position is the cursor of a scan, which so survives the change of form, and a random position leads to a
+ * random member.
+ */
+export class HashOrSetCollection {
+  readonly type: HashOrSetType
+  /** Number of members. */
+  size: number
+  readonly #keyspace: ProgramKeyspace
+  readonly #key: Key
+  readonly #root: CollectionRoot
+  readonly #parts: CollectionPartKeys
+  /** The members if the collection is packed, or null if each of them is a part. */
+  #packed: PackedCollectionMembers | null
+  /** Whether Redis would still use its compact encoding. It never switches back. */
+  #isCompact: boolean
+  #deleted = 0
+
+  constructor(keyspace: ProgramKeyspace, key: Key, root: CollectionRoot) {
+    this.type = root.type === 'hash' ? 'hash' : 'set'
+    this.size = root.counts[0] ?? 0
+    this.#keyspace = keyspace
+    this.#key = key
+    this.#root = root
+    this.#parts = new CollectionPartKeys(key, root.born)
+    this.#packed =
+      root.body === undefined ? null : new PackedCollectionMembers(this.type, root.body, this.size)
+    this.#isCompact = root.counts[1] === 0
+  }
+
+  get(name: string): Uint8Array | null {
+    const packed = this.#packed
+    if (packed === null) return this.#keyspace.item(this.#keyOfMember(name))?.value ?? null
+    this.#keyspace.spendOnItem(name.length)
+    const found = packed.find(name, hashMemberName(name))
+    return found < 0 ? null : packed.valueAt(found)
+  }
+
+  /** Writes the value of a field into a reply, or null. A packed value is copied as it is stored. */
+  replyValue(name: string, reply: ReplyWriter): void {
+    const packed = this.#packed
+    if (packed === null) return reply.bulkOrNull(this.get(name))
+    this.#keyspace.spendOnItem(name.length)
+    const found = packed.find(name, hashMemberName(name))
+    if (found < 0) reply.null()
+    else reply.rawOf(packed.body, packed.nameEndOf(found), packed.startOf(found + 1))
+  }
+
+  /** @returns whether the member is new. @throws {ReplyError} its name is too long. */
+  set(name: string, value: Uint8Array): boolean {
+    const key = checkCollectionPartKeyLength(this.#keyOfMember(name))
+    const isNew = this.#setPacked(key, name, value) ?? this.#setPart(key, value)
+    if (isNew) this.size++
+    this.#isCompact &&= fitsCompactEncoding(this.type, { size: this.size, name, value })
+    return isNew
+  }
+
+  /** @returns whether the member is new, or null if it has to be a part. The collection is then unpacked. */
+  #setPacked(key: Key, name: string, value: Uint8Array): boolean | null {
+    const packed = this.#packed
+    if (packed === null) return null
+    const member = { name, value, position: hashMemberName(name) }
+    const found = packed.find(name, member.position)
+    const bytes = packed.bytesWith(found, member)
+    if (bytes > PACKED_COLLECTION_BYTES_MAX || (found < 0 && packed.size === PACKED_COLLECTION_MEMBERS_MAX)) {
+      for (const each of this.members())
+        this.#keyspace.moveItem(this.#keyOfMember(each.name), new Uint8Array(each.value))
+      this.#packed = null
+      return null
+    }
+    this.#keyspace.spendOnItem(bytes)
+    this.#packed = packed.with(found, member)
+    this.#keyspace.note(key, value, found >= 0)
+    return found < 0
+  }
+
+  #setPart(key: Key, value: Uint8Array): boolean {
+    const isNew = this.#keyspace.item(key) === null
+    this.#keyspace.putItem(key, value)
+    return isNew
+  }
+
+  /** @returns whether there was such a member. */
+  delete(name: string): boolean {
+    const [packed, key] = [this.#packed, this.#keyOfMember(name)]
+    if (packed === null) {
+      if (this.#keyspace.item(key) === null) return false
+      this.#deleted++
+      this.#keyspace.deleteItem(key)
+    } else {
+      const found = packed.find(name, hashMemberName(name))
+      this.#keyspace.spendOnItem(found < 0 ? name.length : packed.body.length)
+      if (found < 0) return false
+      this.#packed = packed.without(found)
+      this.#keyspace.note(key, null, true)
+    }
+    this.size--
+    return true
+  }
+
+  /** Replaces whatever a key holds by a copy in the same form. @throws {ReplyError} a name is too long. */
+  copyTo(key: Key): void {
+    const keyspace = this.#keyspace
+    keyspace.delete(key)
+    const copy = new HashOrSetCollection(keyspace, key, { ...this.#root, born: keyspace.seq })
+    for (const { name, value } of this.members()) {
+      const part = checkCollectionPartKeyLength(copy.#keyOfMember(name))
+      if (this.#packed === null) keyspace.putItem(part, value)
+      else keyspace.note(part, value, false)
+    }
+    copy.close()
+  }
+
+  /**
+   * Yields the members from the given position on.
+   *
+   * @param wanted - how many members the caller expects to take. Default: all.
+   */
+  *members(position = 0, wanted = this.size): Generator<PackedCollectionMember, void> {
+    const packed = this.#packed
+    if (packed !== null) {
+      for (let i = packed.firstFrom(position); i < packed.size; i++) {
+        const member = packed.at(i)
+        this.#keyspace.spendOnItem(member.name.length)
+        yield member
+      }
+      return
+    }
+    const nameAt = this.#parts.prefix.length + 1 + MEMBER_NAME_HASH_BYTES
+    for (const page of this.#pages(position, wanted))
+      for (const { key, value } of page) {
+        const name = key.slice(nameAt)
+        yield { name, value, position: hashMemberName(name) }
+      }
+  }
+
+  /**
+   * Writes all members into a reply, without its header. @returns the steps that are left to do, between
+   * which a long read can pause.
+   */
+  list(listed: MemberReplyContent, reply: ReplyWriter): IterableIterator<void> {
+    const packed = this.#packed
+    if (packed === null) return this.#listParts(listed, reply)
+    const { body, size } = packed
+    this.#keyspace.spendOnEachByte(body.length)
+    if (listed === 'both' || this.type === 'set') reply.rawOf(body, packed.startOf(0), body.length)
+    else
+      for (let i = 0; i < size; i++)
+        if (listed === 'names') reply.rawOf(body, packed.startOf(i), packed.nameEndOf(i))
+        else reply.rawOf(body, packed.nameEndOf(i), packed.startOf(i + 1))
+    return FINISHED_COMMAND_ITERATOR
+  }
+
+  *#listParts(listed: MemberReplyContent, reply: ReplyWriter): Generator<void, void> {
+    const nameAt = this.#parts.prefix.length + 1 + MEMBER_NAME_HASH_BYTES
+    for (const page of this.#pages(0, this.size)) {
+      for (const { key, value } of page) {
+        if (listed !== 'values') reply.text(key.slice(nameAt))
+        if (listed !== 'names') reply.bulk(value)
+      }
+      yield
+    }
+  }
+
+  #pages(position: number, wanted: number): Iterable<readonly StoredItem[]> {
+    return scanCollectionMemberPages(this.#keyspace, this.#parts.of(MEMBER_KEY_TYPE_TAGS[this.type]), {
+      position,
+      wanted,
+      most: this.size,
+    })
+  }
+
+  /**
+   * Picks random members, which are distinct unless `repeats` is set.
+   *
+   * @param random - returns a number in [0, 1).
+   */
+  draw(count: number, random: () => number, repeats = false): readonly PackedCollectionMember[] {
+    const packed = this.#packed
+    if (packed !== null) {
+      // Repeats share their decoded member. Thousands of copies of a long name would fill the heap.
+      if (repeats) return drawFrom([...this.members()], count, random, repeats)
+      const indexes = Array.from({ length: packed.size }, (_, index) => index)
+      return drawFrom(indexes, count, random, repeats).map((index) => packed.at(index))
+    }
+    const runs = Math.min(count, RUNS_MAX)
+    if (this.size <= Math.max(SHUFFLED_MAX, runs * NEIGHBOURS, count * WHOLE_SHARE))
+      return drawFrom([...this.members()], count, random, repeats)
+    const drawn: PackedCollectionMember[] = []
+    const names = new Set<string>()
+    while (drawn.length < count)
+      for (const member of this.#drawRun(Math.min(Math.ceil(count / runs), count - drawn.length), random)) {
+        if (repeats || !names.has(member.name)) drawn.push(member)
+        names.add(member.name)
+      }
+    return count === runs ? drawn : drawFrom(drawn, count, random, false)
+  }
+
+  /**
+   * Picks `length` adjacent members at a random position in the hash order. It first skips a random number of
+   * members. Otherwise it would favour those whose hash follows a large gap.
+   */
+  #drawRun(length: number, random: () => number): PackedCollectionMember[] {
+    const skipped = Math.floor(random() * NEIGHBOURS)
+    const read: PackedCollectionMember[] = []
+    for (let position = Math.floor(random() * 2 ** 32); ; position = 0)
+      for (const member of this.members(position, skipped + length - read.length))
+        if (read.push(member) === skipped + length) return read.slice(skipped)
+  }
+
+  /**
+   * Removes the given members, which must exist and be distinct, and calls `close`. If this empties a large
+   * collection, only its root is deleted now, and the members are deleted later.
+   */
+  removeAll(names: readonly string[]): void {
+    if (names.length === 0) return
+    if (names.length === this.size && this.size > DELETED_MAX) return this.#keyspace.delete(this.#key)
+    for (const name of names) this.delete(name)
+    this.close()
+  }
+
+  /** Writes the root, or deletes the collection if it has no members. */
+  close(): void {
+    if (this.size === 0) {
+      this.#keyspace.delete(this.#key)
+      if (this.#deleted > DELETED_MAX) this.#keyspace.forgetParts(this.#parts.prefix)
+      return
+    }
+    const { type, born } = this.#root
+    const body = this.#packed?.body
+    const counts = [this.size, Number(!this.#isCompact)]
+    this.#keyspace.putRoot(this.#key, { type, born, counts, body, isPacked: body !== undefined })
+  }
+
+  #keyOfMember(name: string): Key {
+    return this.#parts.of(MEMBER_KEY_TYPE_TAGS[this.type] + memberKeySuffix(name))
+  }
+}
+
+/**
+ * Opens the collection at a key, or returns null if the key is absent. @throws {ReplyError} the key holds
+ * another type.
+ */
+export function openHashOrSet(
+  keyspace: ProgramKeyspace,
+  key: Key,
+  type: HashOrSetType,
+): HashOrSetCollection | null {
+  const root = findCollectionRoot(keyspace, key, type)
+  return root === null ? null : new HashOrSetCollection(keyspace, key, root)
+}
+
+/** Opens the collection at a key, or creates one. @throws {ReplyError} the key holds another type. */
+export const openOrCreateHashOrSet = (
+  keyspace: ProgramKeyspace,
+  key: Key,
+  type: HashOrSetType,
+): HashOrSetCollection =>
+  new HashOrSetCollection(
+    keyspace,
+    key,
+    findCollectionRoot(keyspace, key, type) ?? {
+      type,
+      born: keyspace.seq,
+      counts: [0, 0],
+      body: EMPTY_MEMBER_VALUE,
+    },
+  )
+
+/** Picks random items, which are distinct unless `repeats` is set. It may change `all`. */
+function drawFrom<Item>(all: Item[], count: number, random: () => number, repeats: boolean): Item[] {
+  const drawn: Item[] = []
+  while (drawn.length < count && all.length > 0) {
+    const at = Math.floor(random() * all.length)
+    drawn.push(all[at] as Item)
+    if (repeats) continue
+    all[at] = all.at(-1) as Item
+    all.pop()
+  }
+  return drawn
+}

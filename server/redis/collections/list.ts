@@ -1,0 +1,226 @@
+import type { CollectionRoot } from '../../../protocol/collections.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import {
+  encodedItemsBytes,
+  encodeListItems,
+  isLargeItemAt,
+  itemEndOffset,
+  itemOffset,
+} from '../../../protocol/list-layout.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { decodeLatin1, encodeLatin1 } from '../resp/numbers.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import { ListItemStorage } from './list-items.ts'
+import { findCollectionRoot } from './parts.ts'
+import { scheduleTrimCleanup, type TrimmedPartsDeleter } from './trims.ts'
+
+export type ListEnd = 'left' | 'right'
+
+/** The number of the first item of a new list. It leaves room to grow in both directions. */
+const MIDDLE = 2 ** 52
+/**
+ * The most items that are removed from an end, or renumbered, with a note for each in the command's entry. A
+ * larger removal is finished in the background, and a larger renumbering is not shown to watchers.
+ */
+const NOTED_MAX = 1000
+
+/**
+ * A Redis list, as commands read and change it. Indices begin at 0, and a range excludes its `to`. Call
+ * `close` after any change.
+ */
+export class RedisList {
+  readonly #keyspace: ProgramKeyspace
+  readonly #items: ListItemStorage
+
+  constructor(keyspace: ProgramKeyspace, key: Key, root: CollectionRoot) {
+    this.#keyspace = keyspace
+    this.#items = new ListItemStorage(keyspace, key, root)
+  }
+
+  get size(): number {
+    return this.#items.end - this.#items.first
+  }
+
+  between(from: number, to: number): Uint8Array[] {
+    return this.#items.read(this.#items.first + from, this.#items.first + to)
+  }
+
+  /**
+   * Writes the items of a range into a reply, but only as far as one chunk reaches.
+   * @returns the index at which to continue.
+   */
+  replySome(from: number, to: number, reply: ReplyWriter): number {
+    const items = this.#items
+    const number = items.first + from
+    const count = Math.min(to - from, items.endOfChunk(number) - number)
+    const run = items.runAt(number)
+    const { bytes } = run
+    let at = itemOffset(run, number)
+    let copied = at
+    for (let i = 0; i < count; i++) {
+      const next = itemEndOffset(bytes, at)
+      if (isLargeItemAt(bytes, at)) {
+        reply.rawOf(bytes, copied, at)
+        reply.bulk(items.largeItem(number + i))
+        copied = next
+      }
+      at = next
+    }
+    reply.rawOf(bytes, copied, at)
+    return from + count
+  }
+
+  /** Yields the indices of the items that equal `item`, among the `itemsMax` that are nearest to an end. */
+  *indicesOf(item: Uint8Array, begin: ListEnd, itemsMax = this.size): Generator<number, void> {
+    const items = this.#items
+    const wanted = new Uint8Array(encodedItemsBytes([item], items.inlineMax))
+    encodeListItems([item], items.inlineMax, wanted, 0)
+    const count = Math.min(itemsMax, this.size)
+    let low = begin === 'left' ? items.first : items.end - count
+    for (let high = low + count; low < high; ) {
+      const from = begin === 'left' ? low : Math.max(low, items.startOfChunk(high - 1))
+      const to = Math.min(high, items.endOfChunk(from))
+      const found = this.#matches(wanted, from, to)
+      // A chunk knows only the length of a large item.
+      for (const number of begin === 'left' ? found : found.reverse())
+        if (item.length <= items.inlineMax || Buffer.compare(items.largeItem(number), item) === 0)
+          yield number - items.first
+      if (begin === 'left') low = to
+      else high = from
+    }
+  }
+
+  /** Returns the numbers, from a range within one chunk, whose items are encoded as `wanted`. */
+  #matches(wanted: Uint8Array, from: number, to: number): number[] {
+    const run = this.#items.runAt(from)
+    const { bytes } = run
+    const found: number[] = []
+    for (
+      let number = from, at = itemOffset(run, from);
+      number < to;
+      number++, at = itemEndOffset(bytes, at)
+    ) {
+      let same = 0
+      while (same < wanted.length && bytes[at + same] === wanted[same]) same++
+      if (same === wanted.length) found.push(number)
+    }
+    this.#keyspace.spendOnEachByte(bytes.length)
+    this.#keyspace.spend(found.length / 8)
+    return found
+  }
+
+  /** Adds items at an end, one after the other. */
+  push(end: ListEnd, added: readonly Uint8Array[]): void {
+    const items = this.#items
+    if (this.size === 0) items.keep(MIDDLE, MIDDLE)
+    const [next, step] = end === 'left' ? [items.first - 1, -1] : [items.end, 1]
+    for (const [i, item] of added.entries()) items.note(next + i * step, item, false)
+    if (end === 'left') items.write(items.first - added.length, added.toReversed())
+    else items.write(items.end, added)
+  }
+
+  /** Removes items from an end, one after the other. @returns them in that order. */
+  pop(end: ListEnd, count: number): Uint8Array[] {
+    const taken =
+      end === 'left' ? this.between(0, count) : this.between(this.size - count, this.size).reverse()
+    this.drop(end, count)
+    return taken
+  }
+
+  /** Removes items from an end. It takes constant time for more than `NOTED_MAX` items. */
+  drop(end: ListEnd, count: number): void {
+    const items = this.#items
+    const from = end === 'left' ? items.first : items.end - count
+    const to = from + count
+    if (end === 'left') items.keep(to, items.end)
+    else items.keep(items.first, from)
+    if (count <= NOTED_MAX) return this.#release(from, to)
+    if (this.size === 0) return // the list is deleted, and its tombstone covers all parts
+    // Only full chunks are left to the background. At least one item is removed now, so that the entry shows
+    // watchers what kind of change it is.
+    const [low, high] = [items.endOfChunk(from), items.startOfChunk(to)]
+    this.#release(from, low)
+    this.#release(high, to)
+    scheduleTrimCleanup(this.#keyspace, items.key, items.born, jobOf(low, high))
+  }
+
+  #release(from: number, to: number): void {
+    for (let number = from; number < to; number++) this.#items.note(number, null, true)
+    this.#items.release(from, to)
+  }
+
+  /** Replaces existing items, from an index on. */
+  set(index: number, items: readonly Uint8Array[]): void {
+    const from = this.#items.first + index
+    if (items.length <= NOTED_MAX)
+      for (const [i, item] of items.entries()) this.#items.note(from + i, item, true)
+    this.#items.write(from, items)
+  }
+
+  /** Adds an item before an index. It renumbers the items on the shorter side. */
+  insert(index: number, item: Uint8Array): void {
+    const items = this.#items
+    const isLeft = index < this.size - index
+    const all = isLeft ? [...this.between(0, index), item] : [item, ...this.between(index, this.size)]
+    if (all.length > NOTED_MAX) {
+      items.write(isLeft ? items.first - 1 : items.first + index, all)
+      return items.note(items.first + index, item, true)
+    }
+    this.set(isLeft ? 0 : index, isLeft ? all.slice(1) : all.slice(0, -1))
+    this.push(isLeft ? 'left' : 'right', isLeft ? all.slice(0, 1) : all.slice(-1))
+  }
+
+  /** Removes the items at these ascending indices. It renumbers those between and on the shorter side. */
+  remove(indices: readonly number[]): void {
+    const [low, high] = [indices[0] ?? 0, (indices.at(-1) ?? 0) + 1]
+    const isLeft = high < this.size - low
+    const from = isLeft ? 0 : low
+    let gone = 0
+    const kept = this.between(from, isLeft ? high : this.size).filter((_, i) => {
+      if (indices[gone] !== from + i) return true
+      gone++
+      return false
+    })
+    if (isLeft) this.drop('left', gone)
+    this.set(from, kept)
+    if (!isLeft) this.drop('right', gone)
+  }
+
+  close(): void {
+    this.#items.close()
+  }
+}
+
+/**
+ * Opens the list at a key, or returns null if the key is absent. @throws {ReplyError} it has another type.
+ */
+export function openList(keyspace: ProgramKeyspace, key: Key): RedisList | null {
+  const root = findCollectionRoot(keyspace, key, 'list')
+  return root === null ? null : new RedisList(keyspace, key, root)
+}
+
+/** Opens the list at a key, or creates one. @throws {ReplyError} the key has another type. */
+export const openOrCreateList = (keyspace: ProgramKeyspace, key: Key): RedisList =>
+  openList(keyspace, key) ?? new RedisList(keyspace, key, { type: 'list', born: keyspace.seq, counts: [] })
+
+/** Replaces whatever a key holds by a list of these items. */
+export function replaceKeyWithList(keyspace: ProgramKeyspace, key: Key, items: readonly Uint8Array[]): void {
+  keyspace.delete(key)
+  const list = openOrCreateList(keyspace, key)
+  list.push('right', items)
+  list.close()
+}
+
+/** Encodes the job of a large trim: the range of numbers that its chunks cover. */
+const jobOf = (from: number, to: number): Uint8Array => encodeLatin1(`${from} ${to}`)
+
+export const deleteTrimmedListItems: TrimmedPartsDeleter = (keyspace, key, root, job, budget) => {
+  const items = new ListItemStorage(keyspace, key, root)
+  let [from = 0, to = 0] = decodeLatin1(job).split(' ').map(Number)
+  do {
+    const count = Math.max(1, items.deleteTrimmed(from))
+    budget.spend(count * key.length, count)
+    from = items.endOfChunk(from)
+  } while (from < to && !budget.isSpent)
+  return from < to ? jobOf(from, to) : null
+}

@@ -1,0 +1,112 @@
+/**
+ * What the types of collections share: how they find their root and their parts (`protocol/collections.ts`).
+ */
+import type { StoredItem } from '../../../chain/store/clean-store.ts'
+import {
+  type CollectionRoot,
+  type CollectionType,
+  collectionPartKeyPrefix,
+  decodeCollectionRoot,
+} from '../../../protocol/collections.ts'
+import { asKey, type Key, type Seq } from '../../../protocol/ids.ts'
+import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { mixBits } from '../resp/numbers.ts'
+import { ERR_WRONG_TYPE, ReplyError } from '../resp/reply-error.ts'
+
+/** The empty value, for members that have only a name, such as the members of a set. */
+export const EMPTY_MEMBER_VALUE = new Uint8Array(0)
+export const ERR_MEMBER_NAME_TOO_LONG = 'ERR the name of a member and its key are too long together'
+
+/** The most parts that one range scan reads. A long read can pause only between two scans. */
+const PAGE = 256
+
+/**
+ * Returns the root at a key, or null if the key is absent. @throws {ReplyError} the key holds another type.
+ */
+export function findCollectionRoot(
+  keyspace: ProgramKeyspace,
+  key: Key,
+  type: CollectionType,
+): CollectionRoot | null {
+  const found = keyspace.item(key)
+  if (found === null) return null
+  const root = decodeCollectionRoot(found.value)
+  if (root?.type !== type) throw new ReplyError(ERR_WRONG_TYPE)
+  return root
+}
+
+/** The keys of one collection's parts. Their prefix is built late, because a packed read needs none. */
+export class CollectionPartKeys {
+  readonly #key: Key
+  readonly #born: Seq
+  #prefix: Key | null = null
+
+  constructor(key: Key, born: Seq) {
+    this.#key = key
+    this.#born = born
+  }
+
+  get prefix(): Key {
+    this.#prefix ??= collectionPartKeyPrefix(this.#key, this.#born)
+    return this.#prefix
+  }
+
+  of(suffix: string): Key {
+    return asKey(this.prefix + suffix)
+  }
+}
+
+/**
+ * Returns the key of a part that is to be written or noted. The limit also holds for a member of a packed
+ * collection, which may need a part at any time.
+ *
+ * @throws {ReplyError} the key is too long.
+ */
+export function checkCollectionPartKeyLength(key: Key): Key {
+  if (key.length > KEY_BYTES_MAX) throw new ReplyError(ERR_MEMBER_NAME_TOO_LONG)
+  return key
+}
+
+/**
+ * Yields the parts of members from a position on, page by page. The first page has `wanted` parts, and later
+ * ones grow.
+ *
+ * @param prefix - what the keys of these parts have before the position.
+ * @param options.most - there are no more parts than this.
+ */
+export function* scanCollectionMemberPages(
+  keyspace: ProgramKeyspace,
+  prefix: Key,
+  { position, wanted, most }: { readonly position: number; readonly wanted: number; readonly most: number },
+): Generator<readonly StoredItem[], void> {
+  let after = position === 0 ? null : asKey(prefix + positionText(position))
+  // A scan begins after a key, and the member with the empty name may have exactly that key.
+  if (after !== null && position === hashMemberName('')) {
+    const first = keyspace.item(after)
+    if (first !== null) yield [{ key: after, ...first }]
+  }
+  for (let [left, limit] = [most, wanted]; left > 0; limit *= 4) {
+    const page = keyspace.itemsFrom(prefix, after, Math.min(limit, left, PAGE))
+    after = page.at(-1)?.key ?? null
+    if (after === null) return
+    left -= page.length
+    yield page
+  }
+}
+
+/** Returns the end of the key of a member's part: its position and its name. */
+export const memberKeySuffix = (name: string): string => positionText(hashMemberName(name)) + name
+
+const positionText = (position: number): string =>
+  String.fromCharCode(position >>> 24, (position >>> 16) & 0xff, (position >>> 8) & 0xff, position & 0xff)
+
+/**
+ * Returns a non-zero 32-bit hash. It is FNV-1a with an extra mixing step, because FNV-1a alone gives close
+ * values for similar names.
+ */
+export function hashMemberName(name: string): number {
+  let hash = 0x811c9dc5
+  for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193)
+  return mixBits(hash) || 1
+}

@@ -1,0 +1,441 @@
+/**
+ * Redis's sorted sets. The members are ordered by a tree (counted-tree.ts). Its top node is the body of the
+ * set's root, and its other nodes are parts. Until that node is first split, the set is packed. From then on,
+ * each member also has a *score part*, which finds its score by its name.
+ *
+ * The tree alone decides who is a member. A large trim takes whole subtrees out of it, and leaves the score
+ * parts of their members to be deleted in the background. Until then these parts are *stale*, so each score
+ * part that is read has to be checked against the tree.
+ */
+import type { BackgroundStepBudget } from '../../../../chain/extensions/background/budget.ts'
+import {
+  type CollectionRoot,
+  MEMBER_KEY_TYPE_TAGS,
+  MEMBER_NAME_HASH_BYTES,
+  PACKED_COLLECTION_BYTES_MAX,
+  PACKED_COLLECTION_MEMBERS_MAX,
+} from '../../../../protocol/collections.ts'
+import type { Key } from '../../../../protocol/ids.ts'
+import { KEY_BYTES_MAX } from '../../../../protocol/limits.ts'
+import type { PackedCollectionMember } from '../../../../protocol/packed-members.ts'
+import {
+  type ScoredMember,
+  throwMissingTreeNode,
+  treeNodeKeySuffix,
+} from '../../../../protocol/sorted-set-layout.ts'
+import type { ProgramKeyspace } from '../../programs/program-keyspace.ts'
+import { decodeLatin1, encodeLatin1 } from '../../resp/numbers.ts'
+import { ReplyError } from '../../resp/reply-error.ts'
+import { fitsCompactEncoding } from '../encodings.ts'
+import {
+  CollectionPartKeys,
+  EMPTY_MEMBER_VALUE,
+  ERR_MEMBER_NAME_TOO_LONG,
+  findCollectionRoot,
+  hashMemberName,
+  memberKeySuffix,
+  scanCollectionMemberPages,
+} from '../parts.ts'
+import { hasPendingTrimCleanup, scheduleTrimCleanup } from '../trims.ts'
+import { CountedBTree, type TreeNodeSizeLimits, type TreeNodeStore } from './counted-tree.ts'
+import { decodeTreeNodeIds, encodeTreeNodeIds, TreeNode } from './tree-node.ts'
+
+/** A range of zero-based ranks. `to` is exclusive. */
+export interface RankRange {
+  readonly from: number
+  readonly to: number
+}
+
+export interface ScannedMember extends PackedCollectionMember {
+  /** True if a trim has removed the member, so that a scan must not return it. */
+  readonly isStale?: boolean
+}
+
+/**
+ * Each change writes one node of each level to the log, so nodes are small. Leaves are smaller still, because
+ * a command with thousands of members may change two leaves for each of them, and must fit into one entry.
+ */
+const LIMITS: TreeNodeSizeLimits = {
+  leafBytesMax: 768,
+  innerBytesMax: 1024,
+  onlyLeaf: { bytesMax: PACKED_COLLECTION_BYTES_MAX, membersMax: PACKED_COLLECTION_MEMBERS_MAX },
+}
+
+/** A trim of more members than this leaves most of their score parts to the background. */
+const DELETED_MAX = 1000
+/** The units of work for changing the tree, or for a random access to it, besides those for its nodes. */
+const COST_OF_DESCENT = 0.5
+/** The units of work for a member that is read in order. */
+const COST_OF_VISIT = 0.4
+
+/** The most bytes that follow the letter in the key of a node or of a trim's job. */
+export const TREE_NODE_ID_BYTES_MAX = 7
+
+/** Parses the value of a score part. The score is stored as text, so that watchers of the key can read it. */
+export const parseStoredScore = (value: Uint8Array): number => Number(decodeLatin1(value))
+const scoreValue = (score: number): Uint8Array => encodeLatin1(String(score))
+
+export const compareByScore = (a: ScoredMember, b: ScoredMember): number =>
+  a.score === b.score ? (a.name < b.name ? -1 : 1) : a.score < b.score ? -1 : 1
+
+/** A sorted set, as one command reads and changes it. */
+export class SortedSet {
+  /** Number of members. */
+  size: number
+  readonly #keyspace: ProgramKeyspace
+  readonly #key: Key
+  readonly #root: CollectionRoot
+  readonly #tree: CountedBTree
+  readonly #parts: CollectionPartKeys
+  /** Whether Redis would still use its compact encoding. It never switches back. */
+  #isCompact: boolean
+  /** Whether score parts may be stale. Undefined until it is looked up, if the root says that they may be. */
+  #hasStale: boolean | undefined
+  #deleted = 0
+
+  constructor(keyspace: ProgramKeyspace, key: Key, root: CollectionRoot) {
+    const [size = 0, isLoose = 0, lastId = 0, wasTrimmed = 0] = root.counts
+    this.#keyspace = keyspace
+    this.#key = key
+    this.#root = root
+    this.#parts = new CollectionPartKeys(key, root.born)
+    this.size = size
+    this.#isCompact = isLoose === 0
+    this.#hasStale = wasTrimmed === 0 ? false : undefined
+    const kept = keyspace.bufferAt(key)
+    this.#tree =
+      kept instanceof CountedBTree
+        ? kept
+        : new CountedBTree(this.#nodes(), LIMITS, new TreeNode(root.body ?? throwMissingTreeNode()), lastId)
+  }
+
+  #nodes(): TreeNodeStore {
+    return {
+      read: (id) =>
+        this.#keyspace.item(this.#parts.of(treeNodeKeySuffix(id)))?.value ?? throwMissingTreeNode(),
+      write: (id, bytes) => {
+        const part = this.#parts.of(treeNodeKeySuffix(id))
+        return bytes === null ? this.#keyspace.deleteItem(part) : this.#keyspace.putItem(part, bytes)
+      },
+    }
+  }
+
+  /** @throws {ReplyError} the name is too long for a member of this set. */
+  checkName(name: string): void {
+    // The keys of all other parts must fit, too.
+    if (
+      this.#parts.prefix.length + 1 + Math.max(MEMBER_NAME_HASH_BYTES + name.length, TREE_NODE_ID_BYTES_MAX) >
+      KEY_BYTES_MAX
+    )
+      throw new ReplyError(ERR_MEMBER_NAME_TOO_LONG)
+  }
+
+  /** Returns the score of a member, or null if there is no such member. */
+  score(name: string): number | null {
+    const { top } = this.#tree
+    if (top.height === 0) {
+      this.#keyspace.spend(COST_OF_DESCENT)
+      const index = top.indexOf(name)
+      return index < 0 ? null : top.score(index)
+    }
+    const score = this.#scoreInPart(name)
+    return score === null || this.#isStale({ name, score }) ? null : score
+  }
+
+  /** Counts the members that are less than the given one. A name of null is greater than every name. */
+  countBelow(score: number, name: string | null): number {
+    this.#spendOnDescent(name ?? '')
+    return this.#tree.countBelow(score, name)
+  }
+
+  /** Returns the member that has `rank` members before it. It must exist. */
+  at(rank: number): ScoredMember {
+    this.#keyspace.spend(COST_OF_DESCENT)
+    const { leaf, index } = this.#tree.seek(rank)
+    return leaf.scored(index)
+  }
+
+  /** Calls `visit` with the entries of a range that each leaf has, the last leaf first if `isReverse`. */
+  visit(
+    { from, to }: RankRange,
+    isReverse: boolean,
+    visit: (leaf: TreeNode, first: number, end: number) => void,
+  ): void {
+    this.#keyspace.spend((to - from) * COST_OF_VISIT)
+    for (let left = to - from; left > 0; ) {
+      const { leaf, index } = this.#tree.seek(isReverse ? from + left - 1 : to - left)
+      const count = Math.min(left, isReverse ? index + 1 : leaf.count - index)
+      const first = isReverse ? index + 1 - count : index
+      visit(leaf, first, first + count)
+      left -= count
+    }
+  }
+
+  /** Returns the members of a range of ranks, the least first. */
+  slice(ranks: RankRange): ScoredMember[] {
+    const found: ScoredMember[] = []
+    this.visit(ranks, false, (leaf, first, end) => found.push(...leaf.slice(first, end)))
+    return found
+  }
+
+  /** Yields all members, the least first. It reads a leaf only when the caller has come to it. */
+  *inOrder(): Generator<ScoredMember, void> {
+    for (let rank = 0; rank < this.size; ) {
+      const { leaf } = this.#tree.seek(rank)
+      this.#keyspace.spend(leaf.count * COST_OF_VISIT)
+      yield* leaf.slice()
+      rank += leaf.count
+    }
+  }
+
+  /** Returns all members in the order of a scan. */
+  #byPosition(): readonly ScoredMember[] {
+    return this.slice({ from: 0, to: this.size })
+      .map(({ name, score }) => ({ name, score, position: hashMemberName(name) }))
+      .sort((a, b) => a.position - b.position || (a.name < b.name ? -1 : 1))
+  }
+
+  /**
+   * Yields the members from the given position on, for a scan. Positions depend only on names, so a cursor
+   * stays valid whatever happens to the tree. Stale score parts are yielded, too, and are marked. So a page
+   * of the scan can end among a million of them.
+   *
+   * @param wanted - how many members the caller expects to take.
+   */
+  *members(position: number, wanted: number): Generator<ScannedMember, void> {
+    if (this.#tree.top.height === 0)
+      return yield* this.#byPosition()
+        .map(memberOf)
+        .filter((each) => each.position >= position)
+    const prefix = this.#parts.of(MEMBER_KEY_TYPE_TAGS.zset)
+    for (const page of scanCollectionMemberPages(this.#keyspace, prefix, {
+      position,
+      wanted,
+      most: Infinity,
+    }))
+      for (const { key, value } of page) {
+        const name = key.slice(prefix.length + MEMBER_NAME_HASH_BYTES)
+        const isStale = this.#isStale({ name, score: parseStoredScore(value) })
+        yield { name, value, position: hashMemberName(name), isStale }
+      }
+  }
+
+  /**
+   * Picks random members, which are distinct unless `repeats` is set.
+   *
+   * @param random - returns a number in [0, 1).
+   */
+  draw(count: number, random: () => number, repeats = false): readonly PackedCollectionMember[] {
+    const drawn: PackedCollectionMember[] = []
+    // This is a Fisher-Yates shuffle of the ranks. It stores only those that have changed their place.
+    const moved = new Map<number, number>()
+    for (let left = this.size; drawn.length < count && left > 0; ) {
+      const at = Math.floor(random() * left)
+      drawn.push(memberOf(this.at(moved.get(at) ?? at)))
+      if (!repeats) moved.set(at, moved.get(--left) ?? left)
+    }
+    return drawn
+  }
+
+  /**
+   * Adds a member, or gives it another score. Changes of the tree cannot be undone, so a command must pass
+   * all its new names to `checkName` before its first change.
+   *
+   * @param old - what `score` returns for the member.
+   */
+  set(name: string, score: number, old: number | null): void {
+    const wasPacked = this.#isPacked
+    this.#record(name, score, old !== null)
+    this.#spendOnDescent(name)
+    if (old !== null) this.#tree.remove({ name, score: old })
+    this.#tree.insert({ name, score: score + 0 }) // This turns -0 into 0.
+    if (wasPacked && !this.#isPacked)
+      for (const each of this.inOrder())
+        this.#keyspace.moveItem(this.#partOf(each.name), scoreValue(each.score))
+  }
+
+  /**
+   * Fills a new set, and writes it. The names must be distinct. Watchers are shown them in the given order.
+   *
+   * @throws {ReplyError} a name is too long.
+   */
+  fill(members: readonly ScoredMember[]): void {
+    for (const { name } of members) this.checkName(name)
+    this.#keyspace.spend(members.length * COST_OF_DESCENT)
+    this.#tree.fill(members.map(({ name, score }) => ({ name, score: score + 0 })).sort(compareByScore))
+    for (const { name, score } of members) this.#record(name, score, false)
+    this.#tree.flush()
+    this.#keyspace.putRoot(this.#key, this.#newRoot())
+  }
+
+  /** Replaces the value of another key by a copy. @throws {ReplyError} a name is too long for that key. */
+  copyTo(key: Key): void {
+    this.#keyspace.delete(key)
+    const copy = newSortedSet(this.#keyspace, key)
+    copy.#isCompact = this.#isCompact
+    copy.fill(this.#byPosition())
+  }
+
+  /** @returns whether there was such a member. */
+  delete(name: string): boolean {
+    const score = this.score(name)
+    if (score === null) return false
+    this.#spendOnDescent(name)
+    this.#tree.remove({ name, score })
+    this.#record(name, null, true)
+    return true
+  }
+
+  /** Removes a range of ranks, and calls `close`. Watchers are shown the greatest first if `isReverse`. */
+  removeRanks(ranks: RankRange, isReverse = false): void {
+    const count = ranks.to - ranks.from
+    if (count === 0) return
+    if (count === this.size && count > DELETED_MAX) return this.#keyspace.delete(this.#key)
+    if (count > DELETED_MAX) this.#trim(ranks)
+    else {
+      const members = this.slice(ranks)
+      for (const { name } of isReverse ? members.reverse() : members) this.#record(name, null, true)
+      const { subtrees } = this.#tree.removeRanks(ranks.from, ranks.to)
+      while (subtrees.length > 0) this.#dismantleLast(subtrees)
+    }
+    this.close()
+  }
+
+  /** Takes a large range out of the tree, and leaves the subtrees within it to `cleanUp`. */
+  #trim({ from, to }: RankRange): void {
+    const size = this.size - (to - from)
+    // At least one member is deleted at once. Otherwise watchers would be shown a change of the key itself.
+    this.delete(this.at(from).name)
+    const { members, subtrees } = this.#tree.removeRanks(from, to - 1)
+    for (const { name } of members) this.#record(name, null, true)
+    scheduleTrimCleanup(this.#keyspace, this.#key, this.#root.born, encodeTreeNodeIds(subtrees))
+    this.size = size
+    this.#hasStale = true
+  }
+
+  /**
+   * Runs one background step of a trim. It deletes nodes of the removed subtrees, and the stale score parts
+   * of their members.
+   *
+   * @returns the rest of the job, or null if it is done.
+   */
+  cleanUp(job: Uint8Array, budget: BackgroundStepBudget): Uint8Array | null {
+    const subtrees = decodeTreeNodeIds(job)
+    do {
+      const node = this.#dismantleLast(subtrees)
+      budget.spend(this.#parts.prefix.length + node.byteLength)
+      for (const { name } of node.height === 0 ? node.slice() : []) {
+        const [part, score] = [this.#partOf(name), this.#scoreInPart(name)]
+        // The member may have been added again since the trim, even with the same score.
+        if (score !== null && !this.#tree.has({ name, score })) this.#keyspace.deleteItem(part)
+        budget.spend(part.length)
+      }
+    } while (subtrees.length > 0 && !budget.isSpent)
+    this.#tree.flush()
+    return subtrees.length === 0 ? null : encodeTreeNodeIds(subtrees)
+  }
+
+  /** Deletes the top node of the last subtree, and puts its children in its place. @returns that node. */
+  #dismantleLast(subtrees: number[]): TreeNode {
+    const node = this.#tree.dismantle(subtrees.pop() as number)
+    if (node.height > 0) for (let i = node.count - 1; i >= 0; i--) subtrees.push(node.child(i))
+    return node
+  }
+
+  /**
+   * Writes the root, or deletes an empty set. Call this after any change, when the command can no longer
+   * fail. The changed nodes are written at the end of the batch of commands.
+   */
+  close(): void {
+    if (this.size > 0) return this.#keyspace.putRoot(this.#key, this.#newRoot(), this.#tree)
+    this.#keyspace.delete(this.#key)
+    if (this.#deleted > DELETED_MAX) this.#keyspace.forgetParts(this.#parts.prefix)
+  }
+
+  #newRoot(): CollectionRoot {
+    const { top, lastId } = this.#tree
+    const counts = [this.size, Number(!this.#isCompact), lastId, Number(this.#mayHaveStale())]
+    return {
+      type: 'zset',
+      born: this.#root.born,
+      counts,
+      body: top.memory.subarray(0, top.byteLength),
+      isPacked: this.#isPacked,
+    }
+  }
+
+  /** Counts the change of a member, and writes its score part or a note. A score of null removes it. */
+  #record(name: string, score: number | null, existed: boolean): void {
+    const [part, value] = [this.#partOf(name), score === null ? null : scoreValue(score)]
+    if (this.#isPacked) this.#keyspace.note(part, value, existed)
+    else if (value === null) this.#keyspace.deleteItem(part)
+    else this.#keyspace.putItem(part, value)
+    if (value === null) this.#deleted++
+    this.size += Number(value !== null) - Number(existed)
+    if (!existed)
+      this.#isCompact &&= fitsCompactEncoding('zset', { size: this.size, name, value: EMPTY_MEMBER_VALUE })
+  }
+
+  #spendOnDescent(name: string): void {
+    this.#keyspace.spendOnItem(name.length * this.#tree.top.height, COST_OF_DESCENT)
+  }
+
+  #scoreInPart(name: string): number | null {
+    const part = this.#keyspace.item(this.#partOf(name))
+    return part === null ? null : parseStoredScore(part.value)
+  }
+
+  /** Whether the score part with this content belongs to a member that a trim has removed. */
+  #isStale(member: ScoredMember): boolean {
+    return this.#mayHaveStale() && !this.#tree.has(member)
+  }
+
+  #mayHaveStale(): boolean {
+    this.#hasStale ??= hasPendingTrimCleanup(this.#keyspace, this.#key, this.#root.born)
+    return this.#hasStale
+  }
+
+  get #isPacked(): boolean {
+    return this.#tree.lastId === 0
+  }
+
+  #partOf(name: string): Key {
+    return this.#parts.of(MEMBER_KEY_TYPE_TAGS.zset + memberKeySuffix(name))
+  }
+}
+
+/** Opens the sorted set at a key, or returns null if the key is absent. @throws {ReplyError} another type. */
+export function openSortedSet(keyspace: ProgramKeyspace, key: Key): SortedSet | null {
+  const root = findCollectionRoot(keyspace, key, 'zset')
+  return root === null ? null : new SortedSet(keyspace, key, root)
+}
+
+/** Creates an empty sorted set for a key that is absent. */
+export const newSortedSet = (keyspace: ProgramKeyspace, key: Key): SortedSet =>
+  new SortedSet(keyspace, key, {
+    type: 'zset',
+    born: keyspace.seq,
+    counts: [],
+    body: TreeNode.empty(0).toBytes(),
+  })
+
+/**
+ * Replaces the value of a key by a sorted set of members with distinct names, or deletes it if there are
+ * none.
+ *
+ * @throws {ReplyError} a name is too long.
+ */
+export function replaceKeyWithSortedSet(
+  keyspace: ProgramKeyspace,
+  key: Key,
+  members: readonly ScoredMember[],
+): void {
+  keyspace.delete(key)
+  if (members.length > 0) newSortedSet(keyspace, key).fill(members)
+}
+
+const memberOf = ({ name, score }: ScoredMember): PackedCollectionMember => ({
+  name,
+  value: scoreValue(score),
+  position: hashMemberName(name),
+})

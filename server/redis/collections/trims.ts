@@ -1,0 +1,76 @@
+/**
+ * Records the work that a large trim leaves for the background (`chain/extensions/collections/trims.ts`).
+ *
+ * The work consists of *jobs*, whose bytes only the collection's type understands. Each job is a part of the
+ * collection, so it is deleted with the collection. The jobs are numbered from 0, and the collection's trim
+ * record holds their count.
+ */
+import type { BackgroundStepBudget } from '../../../chain/extensions/background/budget.ts'
+import {
+  type CollectionRoot,
+  collectionPartKeyPrefix,
+  encodeSortableNumber,
+  trimRecordKey,
+} from '../../../protocol/collections.ts'
+import { asKey, type Key, type Seq } from '../../../protocol/ids.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { decodeLatin1, encodeLatin1 } from '../resp/numbers.ts'
+
+/**
+ * Deletes some of the parts that a job names, until the budget is spent. It must check each part against
+ * `root`, which is the newest one, because a later command may have put the part to use again. It must be
+ * deterministic, and must not write the root.
+ *
+ * @returns the rest of the job, or null if the job is done.
+ */
+export type TrimmedPartsDeleter = (
+  keyspace: ProgramKeyspace,
+  key: Key,
+  root: CollectionRoot,
+  job: Uint8Array,
+  budget: BackgroundStepBudget,
+) => Uint8Array | null
+
+const JOB = 'j'
+
+const jobKey = (key: Key, born: Seq, index: number): Key =>
+  asKey(collectionPartKeyPrefix(key, born) + JOB + encodeSortableNumber(index))
+
+function jobCount(keyspace: ProgramKeyspace, key: Key, born: Seq): number {
+  const record = keyspace.item(trimRecordKey(key, born))
+  return record === null ? 0 : Number(decodeLatin1(record.value))
+}
+
+function setJobCount(keyspace: ProgramKeyspace, key: Key, born: Seq, count: number): void {
+  if (count === 0) keyspace.deleteItem(trimRecordKey(key, born))
+  else keyspace.putItem(trimRecordKey(key, born), encodeLatin1(String(count)))
+}
+
+/** Whether a collection may still have parts that a trim has made unreachable. It takes one lookup. */
+export const hasPendingTrimCleanup = (keyspace: ProgramKeyspace, key: Key, born: Seq): boolean =>
+  jobCount(keyspace, key, born) > 0
+
+/** Adds a job for the `TrimmedPartsDeleter` of the collection's type. */
+export function scheduleTrimCleanup(keyspace: ProgramKeyspace, key: Key, born: Seq, job: Uint8Array): void {
+  const count = jobCount(keyspace, key, born)
+  keyspace.putItem(jobKey(key, born, count), job)
+  setJobCount(keyspace, key, born, count + 1)
+}
+
+/** Runs one step of a collection's latest job. */
+export function runTrimCleanupStep(
+  keyspace: ProgramKeyspace,
+  key: Key,
+  root: CollectionRoot,
+  clean: TrimmedPartsDeleter,
+  budget: BackgroundStepBudget,
+): void {
+  const count = jobCount(keyspace, key, root.born)
+  const at = jobKey(key, root.born, count - 1)
+  // A job is missing if one transaction has created, trimmed, deleted and again created the collection.
+  const job = keyspace.item(at)
+  const rest = job === null ? null : clean(keyspace, key, root, job.value, budget)
+  if (rest === null) keyspace.deleteItem(at)
+  else keyspace.putItem(at, rest)
+  setJobCount(keyspace, key, root.born, rest === null ? count - 1 : count)
+}

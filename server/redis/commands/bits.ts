@@ -1,0 +1,171 @@
+/** Commands on the bits of a value. The first bit is the highest of the first byte, as in Redis. */
+
+import { VALUE_BYTES_MAX } from '../../../protocol/limits.ts'
+import {
+  KEY_SPEC_FIRST_ARGUMENT,
+  type KeyspaceCommandHandler,
+  type RedisCommand,
+  readKeyArgument,
+} from '../command.ts'
+import { changes, replaces } from '../programs/command-events.ts'
+import { EXPIRY_NEVER, EXPIRY_UNCHANGED } from '../programs/program-keyspace.ts'
+import { parseInt64OrNull, parseIntegerArgument } from '../resp/numbers.ts'
+import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+
+const EMPTY = new Uint8Array(0)
+/** Greatest offset of a bit that Redis allows. */
+const OFFSET_MAX = 2 ** 32 - 1
+
+export const bitAt = (value: Uint8Array, at: number): number => ((value[at >> 3] ?? 0) >> (7 - (at & 7))) & 1
+
+function offsetAt(args: RespRequestArguments, most: number): number {
+  const offset = parseInt64OrNull(args.text(2))
+  if (offset !== null && offset >= 0n && offset <= most) return Number(offset)
+  throw new ReplyError('ERR bit offset is not an integer or out of range')
+}
+
+const setBit: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const offset = offsetAt(args, VALUE_BYTES_MAX * 8 - 1)
+  const wanted = args.text(3)
+  if (wanted !== '0' && wanted !== '1') throw new ReplyError('ERR bit is not an integer or out of range')
+  const key = readKeyArgument(args, 1)
+  const before = keyspace.get(key)?.value ?? EMPTY
+  const at = Math.floor(offset / 8)
+  const mask = 1 << (7 - (offset % 8))
+  const value = new Uint8Array(Math.max(before.length, at + 1))
+  value.set(before)
+  const byte = value[at] ?? 0
+  value[at] = wanted === '1' ? byte | mask : byte & ~mask
+  if (value[at] !== before[at]) keyspace.put(key, value, EXPIRY_UNCHANGED)
+  reply.integer((byte & mask) === 0 ? 0 : 1)
+}
+
+/** Positions of bits, both included. The range is empty if `first` is greater than `last`. */
+interface Range {
+  readonly first: number
+  readonly last: number
+}
+
+/** Parses a range from the arguments at `index`: its start, its end, and its unit (BYTE or BIT). */
+function rangeOf(args: RespRequestArguments, index: number, bytes: number): Range {
+  if (args.count <= index) return { first: 0, last: bytes * 8 - 1 }
+  const start = parseIntegerArgument(args, index)
+  const unit = args.count > index + 2 ? args.upper(index + 2) : 'BYTE'
+  if (unit !== 'BYTE' && unit !== 'BIT') throwSyntaxError()
+  const [size, bits] = unit === 'BIT' ? [bytes * 8, 1] : [bytes, 8]
+  const end = args.count > index + 1 ? parseIntegerArgument(args, index + 1) : size - 1
+  const position = (at: number) => Math.max(0, at < 0 ? size + at : at)
+  // BITCOUNT treats the range as empty if both ends are negative and start is after end. It checks this
+  // before they are clamped to the length of the value; BITPOS does not.
+  if (args.lower(0) === 'bitcount' && start < 0 && end < 0 && start > end) return { first: 1, last: 0 }
+  return { first: position(start) * bits, last: (Math.min(position(end), size - 1) + 1) * bits - 1 }
+}
+
+/** Number of set bits for each value of a byte. */
+const COUNTS = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll('0', '').length)
+
+/** The work on a long value is counted as it advances, for this many bytes at a time. */
+const COUNTED_AT_ONCE = 64 * 1024
+
+const bitCount: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const value = keyspace.get(readKeyArgument(args, 1))?.value ?? null
+  if (value === null) return reply.integer(0)
+  if (args.count === 3 || args.count > 5) throwSyntaxError()
+  const { first, last } = rangeOf(args, 2, value.length)
+  let count = 0
+  for (let at = first; at <= last; ) {
+    if (at === first || at % (8 * COUNTED_AT_ONCE) === 0)
+      keyspace.spendOnEachByte(Math.min(COUNTED_AT_ONCE, (last - at) / 8))
+    if (at % 8 === 0 && at + 7 <= last) {
+      count += COUNTS[value[at >> 3] ?? 0] ?? 0
+      at += 8
+    } else count += bitAt(value, at++)
+  }
+  reply.integer(count)
+}
+
+const bitPosition: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const wanted = parseIntegerArgument(args, 2)
+  if (wanted !== 0 && wanted !== 1) throw new ReplyError('ERR The bit argument must be 1 or 0.')
+  const value = keyspace.get(readKeyArgument(args, 1))?.value ?? null
+  if (value === null) return reply.integer(wanted === 1 ? -1 : 0)
+  if (args.count > 6) throwSyntaxError()
+  const { first, last } = rangeOf(args, 3, value.length)
+  const dull = wanted === 1 ? 0 : 0xff
+  for (let at = first; at <= last; ) {
+    if (at > first && at % (8 * COUNTED_AT_ONCE) === 0) keyspace.spendOnEachByte(COUNTED_AT_ONCE)
+    if (at % 8 === 0 && value[at >> 3] === dull) at += 8
+    else if (bitAt(value, at) === wanted) return reply.integer(at)
+    else at++
+  }
+  // No matching bit was found. If the client searches for a 0 and gave no end, Redis pretends that zeros
+  // follow the value, and returns the first position after it.
+  reply.integer(wanted === 0 && args.count < 5 && first <= last ? value.length * 8 : -1)
+}
+
+const OPERATIONS: Readonly<Record<string, (a: number, b: number) => number>> = {
+  AND: (a, b) => a & b,
+  OR: (a, b) => a | b,
+  XOR: (a, b) => a ^ b,
+}
+
+const bitOperation: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const name = args.upper(1)
+  const operation = OPERATIONS[name]
+  if (operation === undefined && name !== 'NOT') throwSyntaxError()
+  if (name === 'NOT' && args.count !== 4)
+    throw new ReplyError('ERR BITOP NOT must be called with a single source key.')
+  const sources: Uint8Array[] = []
+  for (let i = 3; i < args.count; i++) sources.push(keyspace.get(readKeyArgument(args, i))?.value ?? EMPTY)
+  const length = sources.reduce((most, source) => Math.max(most, source.length), 0)
+  keyspace.spendBytes(length)
+  const result = new Uint8Array(length)
+  result.set(sources[0] ?? EMPTY)
+  for (const source of operation === undefined ? sources : sources.slice(1))
+    for (let at = 0; at < length; at++) {
+      if (at % COUNTED_AT_ONCE === 0) keyspace.spendOnEachByte(Math.min(COUNTED_AT_ONCE, length - at))
+      const byte = source[at] ?? 0
+      result[at] = operation === undefined ? ~byte : operation(result[at] as number, byte)
+    }
+  if (length === 0) keyspace.delete(readKeyArgument(args, 2))
+  else keyspace.put(readKeyArgument(args, 2), result, EXPIRY_NEVER)
+  reply.integer(length)
+}
+
+const READ = { group: 'bitmap', keys: KEY_SPEC_FIRST_ARGUMENT, flags: ['readonly'] } as const
+const WRITE = { ...READ, flags: ['write', 'denyoom'] } as const
+
+export const BIT_COMMANDS: readonly RedisCommand[] = [
+  {
+    ...WRITE,
+    name: 'setbit',
+    arity: 4,
+    summary: 'Sets a bit and reads the one before.',
+    events: changes('setbit'),
+    run: setBit,
+  },
+  {
+    ...READ,
+    flags: ['readonly', 'fast'],
+    name: 'getbit',
+    arity: 3,
+    summary: 'Reads a bit.',
+    run: (keyspace, args, reply) => {
+      const offset = offsetAt(args, OFFSET_MAX)
+      const value = keyspace.get(readKeyArgument(args, 1))?.value ?? EMPTY
+      reply.integer(offset < value.length * 8 ? bitAt(value, offset) : 0)
+    },
+  },
+  { ...READ, name: 'bitcount', arity: -2, summary: 'Counts the set bits.', run: bitCount },
+  { ...READ, name: 'bitpos', arity: -3, summary: 'Finds the first such bit.', run: bitPosition },
+  {
+    ...WRITE,
+    name: 'bitop',
+    arity: -4,
+    keys: { first: 2, last: -1, step: 1 },
+    summary: 'Combines values bit by bit.',
+    events: replaces('set'),
+    run: bitOperation,
+  },
+]

@@ -1,0 +1,148 @@
+/** Commands that hashes, sets and sorted sets have in common. */
+import type { Key } from '../../../protocol/ids.ts'
+import { type HashOrSetCollection, type HashOrSetType, openHashOrSet } from '../collections/hash-or-set.ts'
+import type { ScannedMember } from '../collections/sorted/sorted-set.ts'
+import { type KeyspaceCommandHandler, readKeyArgument } from '../command.ts'
+import { matchesGlob, readGlobPatternArgument } from '../keys/glob.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { parseInt64OrNull, parseIntegerArgument } from '../resp/numbers.ts'
+import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+
+/** What scans and random picks need of a collection. */
+interface Members extends Pick<HashOrSetCollection, 'draw'> {
+  members(position: number, wanted: number): Iterable<ScannedMember>
+}
+
+/**
+ * Describes how the commands of one collection type put a member's value into a reply. That value is a
+ * field's value in a hash, and a score in a sorted set.
+ */
+export interface CollectionTypeAdapter {
+  /** Opens the collection at a key, or returns null. @throws {ReplyError} the key holds another type. */
+  readonly open: (keyspace: ProgramKeyspace, key: Key) => Members | null
+  /**
+   * The option with which HRANDFIELD or ZRANDMEMBER also returns values, such as WITHVALUES. Absent for sets,
+   * whose members have no values.
+   */
+  readonly option?: string
+  readonly show?: (value: Uint8Array, reply: ReplyWriter) => void
+  /** Converts the value of a member to the string that a scan returns. */
+  readonly bytes?: (value: Uint8Array) => Uint8Array
+}
+
+/** Parses a non-negative integer argument. @throws {ReplyError} the argument is not such an integer. */
+export function parseCountArgument(
+  args: RespRequestArguments,
+  index: number,
+  refusal = 'ERR value is out of range, must be positive',
+): number {
+  const count = parseInt64OrNull(args.text(index))
+  if (count === null || count < 0n) throw new ReplyError(refusal)
+  return Number(count)
+}
+
+/** Implements HLEN or SCARD. */
+export const memberCountHandler =
+  (type: HashOrSetType): KeyspaceCommandHandler =>
+  (keyspace, args, reply) =>
+    reply.integer(openHashOrSet(keyspace, readKeyArgument(args, 1), type)?.size ?? 0)
+
+/** Implements HEXISTS or SISMEMBER. */
+export const memberExistsHandler =
+  (type: HashOrSetType): KeyspaceCommandHandler =>
+  (keyspace, args, reply) =>
+    reply.integer(openHashOrSet(keyspace, readKeyArgument(args, 1), type)?.get(args.text(2)) ? 1 : 0)
+
+/** Implements HDEL or SREM. */
+export const removeMembersHandler =
+  (type: HashOrSetType): KeyspaceCommandHandler =>
+  (keyspace, args, reply) => {
+    const collection = openHashOrSet(keyspace, readKeyArgument(args, 1), type)
+    const count = collection === null ? 0 : args.texts(2).filter((name) => collection.delete(name)).length
+    if (count > 0) collection?.close()
+    reply.integer(count)
+  }
+
+/** The maximum number of random members when repetitions are allowed. Redis has no such limit. */
+const REPEATED_MAX = 10_000
+
+/**
+ * Implements HRANDFIELD, SRANDMEMBER or ZRANDMEMBER: key [count [option]]. With a negative count, a member
+ * may be returned several times.
+ */
+export const randomMembersHandler =
+  ({ open, option, show }: CollectionTypeAdapter): KeyspaceCommandHandler =>
+  (keyspace, args, reply) => {
+    const draw = (count: number, repeats = false) =>
+      open(keyspace, readKeyArgument(args, 1))?.draw(count, () => keyspace.random(), repeats) ?? []
+    if (args.count === 2) return reply.textOrNull(draw(1)[0]?.name)
+    if (option === undefined && args.count > 3) throwSyntaxError()
+    const count = parseIntegerArgument(args, 2)
+    const withValues = args.count > 3
+    if (args.count > 4 || (withValues && args.upper(3) !== option)) throwSyntaxError()
+    if (count < -REPEATED_MAX || (withValues && count >= 2 ** 62))
+      throw new ReplyError('ERR value is out of range')
+    const picked = draw(Math.abs(count), count < 0)
+    // With a negative count, a member can be returned many times although it was read only once. Count the
+    // work for each copy, so that the work limit also bounds this reply.
+    if (count < 0)
+      for (const { name, value } of picked)
+        keyspace.spendOnItem(name.length + (withValues ? value.length : 0))
+    const isNested = withValues && reply.protocol === 3
+    reply.array(withValues && !isNested ? 2 * picked.length : picked.length)
+    for (const { name, value } of picked) {
+      if (isNested) reply.array(2)
+      reply.text(name)
+      if (withValues) show?.(value, reply)
+    }
+  }
+
+const COUNT = 10
+/** A scan returns fewer members than requested once their total size reaches this limit. */
+const SCANNED_BYTES = 1024 * 1024
+
+/**
+ * Implements HSCAN, SSCAN or ZSCAN: key cursor [MATCH pattern] [COUNT n]. The cursor is the position of the
+ * next member.
+ */
+export const scanMembersHandler =
+  ({ open, bytes }: CollectionTypeAdapter): KeyspaceCommandHandler =>
+  (keyspace, args, reply) => {
+    const cursor = args.text(2)
+    if (!/^\d{1,20}$/.test(cursor)) throw new ReplyError('ERR invalid cursor')
+    const collection = open(keyspace, readKeyArgument(args, 1))
+    let [pattern, count]: [string | null, number] = [null, COUNT]
+    // Redis reads the options only if the key exists.
+    for (let i = 3; i < args.count && collection !== null; i += 2) {
+      const option = args.upper(i)
+      if (i + 1 >= args.count) throwSyntaxError()
+      if (option === 'MATCH') pattern = readGlobPatternArgument(args, i + 1)
+      else if (option === 'COUNT') count = parseIntegerArgument(args, i + 1)
+      else throwSyntaxError()
+    }
+    if (count < 1) throwSyntaxError()
+    const shown: (string | Uint8Array)[] = []
+    let [next, seen, last, seenBytes] = [0, 0, 0, 0]
+    const members = collection?.members(Number(cursor) % 2 ** 32, count + 1) ?? []
+    for (const { name, value, position, isStale } of members) {
+      // End the page only where the position (the hash of a member's name) changes. The cursor is a position,
+      // so it could not point between two members with the same hash.
+      if ((seen >= count || seenBytes >= SCANNED_BYTES) && position !== last) {
+        next = position
+        break
+      }
+      last = position
+      seen++
+      seenBytes += name.length + value.length
+      keyspace.spendOnEachByte((pattern?.length ?? 0) * name.length)
+      if (isStale || (pattern !== null && !matchesGlob(pattern, name))) continue
+      shown.push(name)
+      if (bytes !== undefined) shown.push(bytes(value))
+    }
+    reply.array(2)
+    reply.text(String(next))
+    reply.array(shown.length)
+    for (const each of shown) typeof each === 'string' ? reply.text(each) : reply.bulk(each)
+  }

@@ -1,0 +1,290 @@
+/** Commands on keys of any type, and on their time to live. */
+
+import { decodeCollectionRoot } from '../../../protocol/collections.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import { copyKey } from '../collections/copy-key.ts'
+import { redisEncodingName } from '../collections/encodings.ts'
+import { estimateKeyMemoryBytes } from '../collections/memory-usage.ts'
+import {
+  KEY_SPEC_ALL_ARGUMENTS,
+  KEY_SPEC_FIRST_ARGUMENT,
+  KEY_SPEC_FIRST_TWO_ARGUMENTS,
+  type KeyspaceCommandHandler,
+  type RedisCommand,
+  readKeyArgument,
+  readKeyArguments,
+} from '../command.ts'
+import { databaseKeyPrefix } from '../keys/databases.ts'
+import { changes, type EventRule, replaces } from '../programs/command-events.ts'
+import { absoluteExpiryTime, EXPIRY_NEVER, type ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { parseIntegerArgument } from '../resp/numbers.ts'
+import { ERR_NO_SUCH_KEY, ReplyError, throwSyntaxError, wrongArityMessage } from '../resp/reply-error.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import { parseExpiryArgument } from './set-options.ts'
+
+const READ = { flags: ['readonly', 'fast'], group: 'generic' } as const
+const WRITE = { flags: ['write', 'fast'], group: 'generic' } as const
+
+const remove: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const found = [...new Set(readKeyArguments(args, 1))].filter((key) => keyspace.item(key) !== null)
+  for (const key of found) keyspace.delete(key)
+  reply.integer(found.length)
+}
+
+const count = (name: string): RedisCommand => ({
+  ...READ,
+  name,
+  arity: -2,
+  keys: KEY_SPEC_ALL_ARGUMENTS,
+  joins: 'counts',
+  summary: 'Counts the keys that exist.',
+  run: (keyspace, args, reply) =>
+    reply.integer(readKeyArguments(args, 1).filter((key) => keyspace.item(key) !== null).length),
+})
+
+/** Implements TTL, PTTL, EXPIRETIME or PEXPIRETIME. `toReply` computes the reply from the time of expiry. */
+const timeOf = (name: string, toReply: (atWallMs: number, nowMs: number) => number): RedisCommand => ({
+  ...READ,
+  name,
+  arity: 2,
+  keys: KEY_SPEC_FIRST_ARGUMENT,
+  summary: 'Reads when a key expires.',
+  run: (keyspace, args, reply) => {
+    const value = keyspace.item(readKeyArgument(args, 1))
+    if (value === null) reply.integer(-2)
+    else reply.integer(value.expiresAtWallMs === 0 ? -1 : toReply(value.expiresAtWallMs, keyspace.wallMs))
+  },
+})
+
+/**
+ * Parses the options of EXPIRE. @returns a function that tells whether one expiry time may replace another.
+ */
+function conditionIn(args: RespRequestArguments): (now: number, next: number) => boolean {
+  const given = new Set(args.texts(3).map((option) => option.toUpperCase()))
+  for (const option of args.texts(3))
+    if (!/^(NX|XX|GT|LT)$/i.test(option)) throw new ReplyError(`ERR Unsupported option ${option}`)
+  const [nx, xx, gt, lt] = [given.has('NX'), given.has('XX'), given.has('GT'), given.has('LT')]
+  if (nx && (xx || gt || lt))
+    throw new ReplyError('ERR NX and XX, GT or LT options at the same time are not compatible')
+  if (gt && lt) throw new ReplyError('ERR GT and LT options at the same time are not compatible')
+  // A key without a time to live (0) counts as one that expires last.
+  return (now, next) => (now === 0 ? !xx && !gt : !nx && !(gt && next <= now) && !(lt && next >= now))
+}
+
+const expire = (name: string, unitMs: number, relative: boolean): RedisCommand => ({
+  ...WRITE,
+  name,
+  arity: -3,
+  keys: KEY_SPEC_FIRST_ARGUMENT,
+  summary: 'Sets the time to live of a key.',
+  events: replaces('expire'),
+  run: (keyspace, args, reply) => {
+    const { wallMs } = keyspace
+    const [key, expiry] = [
+      readKeyArgument(args, 1),
+      parseExpiryArgument(args, 2, { unitMs, relative }, { wallMs, name }),
+    ]
+    const allows = args.count > 3 ? conditionIn(args) : () => true
+    const old = keyspace.item(key)
+    const applies = old !== null && allows(old.expiresAtWallMs, absoluteExpiryTime(expiry, wallMs))
+    if (applies) keyspace.expire(key, expiry)
+    reply.integer(applies ? 1 : 0)
+  },
+})
+
+function rename(keyspace: ProgramKeyspace, args: RespRequestArguments, onlyIfFree: boolean): boolean {
+  const [from, to] = [readKeyArgument(args, 1), readKeyArgument(args, 2)]
+  if (keyspace.item(from) === null) throw new ReplyError(ERR_NO_SUCH_KEY)
+  if (onlyIfFree && keyspace.item(to) !== null) return false
+  if (from === to) return true
+  copyKey(keyspace, from, to)
+  keyspace.delete(from)
+  return true
+}
+
+const eventsOfRename: EventRule = (_, args) => [
+  [readKeyArgument(args, 1), ['rename_from']],
+  [readKeyArgument(args, 2), ['rename_to']],
+]
+
+const copy: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  let replace = false
+  for (let i = 3; i < args.count; i++) {
+    const option = args.upper(i)
+    if (option === 'REPLACE') replace = true
+    else if (option === 'DB' && i + 1 < args.count) {
+      i++
+      if (databaseKeyPrefix(parseIntegerArgument(args, i)) !== args.area)
+        throw new ReplyError('ERR DB index is out of range')
+    } else throwSyntaxError()
+  }
+  const [from, to] = [readKeyArgument(args, 1), readKeyArgument(args, 2)]
+  if (from === to) throw new ReplyError('ERR source and destination objects are the same')
+  if (keyspace.item(from) === null || (!replace && keyspace.item(to) !== null)) return reply.integer(0)
+  copyKey(keyspace, from, to)
+  reply.integer(1)
+}
+
+const OBJECT_HELP = [
+  'OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:',
+  'ENCODING <key>',
+  '    Return the kind of internal representation used in order to store the value',
+  '    associated with a <key>.',
+  'FREQ <key>',
+  '    Return the access frequency index of the <key>. The returned integer is',
+  '    proportional to the logarithm of the recent access frequency of the key.',
+  'IDLETIME <key>',
+  '    Return the idle time of the <key>, that is the approximated number of',
+  '    seconds elapsed since the last access to the key.',
+  'REFCOUNT <key>',
+  '    Return the number of references of the value associated with the specified',
+  '    <key>.',
+  'HELP',
+  '    Prints this help.',
+]
+
+const object: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const subcommand = args.upper(1)
+  if (subcommand === 'HELP' && args.count === 2) return reply.lines(OBJECT_HELP)
+  const known = ['ENCODING', 'FREQ', 'IDLETIME', 'REFCOUNT'].includes(subcommand)
+  if (!known) throw new ReplyError(`ERR unknown subcommand '${args.text(1)}'. Try OBJECT HELP.`)
+  if (args.count !== 3) throw new ReplyError(wrongArityMessage(`object|${args.lower(1)}`))
+  const found = keyspace.item(readKeyArgument(args, 2))
+  if (found === null) return reply.null()
+  if (subcommand === 'ENCODING') reply.text(redisEncodingName(found.value))
+  else if (subcommand === 'FREQ')
+    throw new ReplyError(
+      'ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.',
+    )
+  else reply.integer(subcommand === 'REFCOUNT' ? 1 : 0)
+}
+
+/** The number of members that MEMORY USAGE looks at by default, as in Redis. */
+const SAMPLES = 5
+
+const memory: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  if (args.upper(1) !== 'USAGE')
+    throw new ReplyError(`ERR unknown subcommand '${args.text(1)}'. Try MEMORY HELP.`)
+  if (args.count < 3) throw new ReplyError(wrongArityMessage('memory|usage'))
+  if (args.count === 4 || args.count > 5 || (args.count === 5 && args.upper(3) !== 'SAMPLES'))
+    throwSyntaxError()
+  const samples = args.count === 5 ? parseIntegerArgument(args, 4) : SAMPLES
+  if (samples < 0) throwSyntaxError()
+  const bytes = estimateKeyMemoryBytes(keyspace, readKeyArgument(args, 2), samples)
+  if (bytes === null) reply.null()
+  else reply.integer(bytes)
+}
+
+const type: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const found = keyspace.item(readKeyArgument(args, 1))
+  reply.simple(found === null ? 'none' : (decodeCollectionRoot(found.value)?.type ?? 'string'))
+}
+
+const thirdIsKey = (args: RespRequestArguments): Key[] => (args.count > 2 ? [readKeyArgument(args, 2)] : [])
+
+export const KEY_COMMANDS: readonly RedisCommand[] = [
+  {
+    ...WRITE,
+    name: 'del',
+    arity: -2,
+    keys: KEY_SPEC_ALL_ARGUMENTS,
+    joins: 'counts',
+    summary: 'Deletes keys.',
+    events: replaces('del'),
+    run: remove,
+  },
+  {
+    ...WRITE,
+    name: 'unlink',
+    arity: -2,
+    keys: KEY_SPEC_ALL_ARGUMENTS,
+    joins: 'counts',
+    summary: 'Deletes keys.',
+    events: replaces('del'),
+    run: remove,
+  },
+  count('exists'),
+  count('touch'),
+  {
+    ...READ,
+    name: 'type',
+    arity: 2,
+    keys: KEY_SPEC_FIRST_ARGUMENT,
+    summary: 'Reads the type of a value.',
+    run: type,
+  },
+  timeOf('ttl', (at, now) => Math.floor((Math.max(0, at - now) + 500) / 1000)),
+  timeOf('pttl', (at, now) => Math.max(0, at - Math.floor(now))),
+  timeOf('expiretime', (at) => Math.floor((at + 500) / 1000)),
+  timeOf('pexpiretime', (at) => at),
+  expire('expire', 1000, true),
+  expire('pexpire', 1, true),
+  expire('expireat', 1000, false),
+  expire('pexpireat', 1, false),
+  {
+    ...WRITE,
+    name: 'persist',
+    arity: 2,
+    keys: KEY_SPEC_FIRST_ARGUMENT,
+    summary: 'Removes the time to live.',
+    events: changes('persist'),
+    run: (keyspace, args, reply) => {
+      const old = keyspace.item(readKeyArgument(args, 1))
+      const had = old !== null && old.expiresAtWallMs !== 0
+      if (had) keyspace.expire(readKeyArgument(args, 1), EXPIRY_NEVER)
+      reply.integer(had ? 1 : 0)
+    },
+  },
+  {
+    ...WRITE,
+    flags: ['write'],
+    name: 'rename',
+    arity: 3,
+    keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
+    summary: 'Gives a value another key.',
+    events: eventsOfRename,
+    run: (keyspace, args, reply) => {
+      rename(keyspace, args, false)
+      reply.ok()
+    },
+  },
+  {
+    ...WRITE,
+    name: 'renamenx',
+    arity: 3,
+    keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
+    summary: 'Gives a value another key, if that one is free.',
+    events: eventsOfRename,
+    run: (keyspace, args, reply) => reply.integer(rename(keyspace, args, true) ? 1 : 0),
+  },
+  {
+    ...WRITE,
+    flags: ['write', 'denyoom'],
+    name: 'copy',
+    arity: -3,
+    keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
+    summary: 'Copies a value to another key.',
+    events: replaces('copy_to'),
+    run: copy,
+  },
+  {
+    name: 'object',
+    arity: -2,
+    flags: ['readonly'],
+    keysOf: thirdIsKey,
+    group: 'generic',
+    summary: 'Reads how a value is stored.',
+    subcommands: ['encoding', 'freq', 'idletime', 'refcount', 'help'],
+    run: object,
+  },
+  {
+    name: 'memory',
+    arity: -2,
+    flags: ['readonly'],
+    keysOf: thirdIsKey,
+    group: 'server',
+    summary: 'Estimates the memory of a key.',
+    subcommands: ['usage'],
+    run: memory,
+  },
+]

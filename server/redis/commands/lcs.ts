@@ -1,0 +1,126 @@
+/** The longest common subsequence of two values. */
+import { isCollectionRoot } from '../../../protocol/collections.ts'
+import {
+  KEY_SPEC_FIRST_TWO_ARGUMENTS,
+  type KeyspaceCommandHandler,
+  type RedisCommand,
+  readKeyArgument,
+} from '../command.ts'
+import { parseIntegerArgument } from '../resp/numbers.ts'
+import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+
+/**
+ * The maximum number of cells in the table that LCS computes, which is the product of the lengths of the two
+ * values. With this limit, other clients wait at most about 10 ms.
+ */
+const CELLS_MAX = 4 * 1024 * 1024
+/** The number of table cells that can be computed in the time of one key lookup. */
+const CELLS_PER_LOOKUP = 50
+const EMPTY = new Uint8Array(0)
+
+interface Match {
+  /** The first and last index of the match in the first value (`a`) and in the second value (`b`). */
+  readonly a: [number, number]
+  readonly b: [number, number]
+}
+
+function readOptions(args: RespRequestArguments) {
+  let [length, indexes, withLength, least] = [false, false, false, 0]
+  for (let i = 3; i < args.count; i++) {
+    const option = args.upper(i)
+    if (option === 'LEN') length = true
+    else if (option === 'IDX') indexes = true
+    else if (option === 'WITHMATCHLEN') withLength = true
+    else if (option === 'MINMATCHLEN' && i + 1 < args.count)
+      least = Math.max(0, parseIntegerArgument(args, ++i))
+    else throwSyntaxError()
+  }
+  if (length && indexes)
+    throw new ReplyError('ERR If you want both the length and indexes, please just use IDX.')
+  return { length, indexes, withLength, least }
+}
+
+function table(a: Uint8Array, b: Uint8Array): Uint32Array {
+  const width = b.length + 1
+  if ((a.length + 1) * width > CELLS_MAX)
+    throw new ReplyError('ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len')
+  const cells = new Uint32Array((a.length + 1) * width)
+  for (let i = 1; i <= a.length; i++) {
+    const [row, above] = [i * width, (i - 1) * width]
+    for (let j = 1; j <= b.length; j++) {
+      const same = a[i - 1] === b[j - 1]
+      cells[row + j] = same
+        ? (cells[above + j - 1] as number) + 1
+        : Math.max(cells[above + j] as number, cells[row + j - 1] as number)
+    }
+  }
+  return cells
+}
+
+/**
+ * Walks backwards through the table `cells`, and returns the longest common subsequence and its matching
+ * ranges.
+ */
+function trace(a: Uint8Array, b: Uint8Array, cells: Uint32Array) {
+  const width = b.length + 1
+  let [i, j, at] = [a.length, b.length, cells[a.length * width + b.length] as number]
+  const found = new Uint8Array(at)
+  const matches: Match[] = []
+  let open: Match | null = null
+  while (i > 0 && j > 0) {
+    if (a[i - 1] === b[j - 1]) {
+      found[--at] = a[i - 1] as number
+      if (open !== null && open.a[0] === i && open.b[0] === j) {
+        open.a[0]--
+        open.b[0]--
+      } else {
+        open = { a: [i - 1, i - 1], b: [j - 1, j - 1] }
+        matches.push(open)
+      }
+      i--
+      j--
+    } else if ((cells[(i - 1) * width + j] as number) > (cells[i * width + j - 1] as number)) i--
+    else j--
+  }
+  return { found, matches }
+}
+
+const run: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const [a = EMPTY, b = EMPTY] = [1, 2].map((i) => keyspace.item(readKeyArgument(args, i))?.value ?? EMPTY)
+  if (isCollectionRoot(a) || isCollectionRoot(b))
+    throw new ReplyError('ERR The specified keys must contain string values')
+  const options = readOptions(args)
+  const cells = table(a, b)
+  keyspace.spend((a.length * b.length) / CELLS_PER_LOOKUP)
+  const length = cells[cells.length - 1] as number
+  if (options.length) return reply.integer(length)
+  const { found, matches } = trace(a, b, cells)
+  if (!options.indexes) return reply.bulk(found)
+  const shown = matches.filter(({ a: [first, last] }) => last - first + 1 >= options.least)
+  reply.map(2)
+  reply.text('matches')
+  reply.array(shown.length)
+  for (const match of shown) {
+    reply.array(options.withLength ? 3 : 2)
+    for (const [first, last] of [match.a, match.b]) {
+      reply.array(2)
+      reply.integer(first)
+      reply.integer(last)
+    }
+    if (options.withLength) reply.integer(match.a[1] - match.a[0] + 1)
+  }
+  reply.pairs({ len: length })
+}
+
+export const LCS_COMMANDS: readonly RedisCommand[] = [
+  {
+    name: 'lcs',
+    arity: -3,
+    flags: ['readonly'],
+    keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
+    group: 'string',
+    summary: 'Longest common subsequence of two values.',
+    run,
+  },
+]

@@ -1,0 +1,270 @@
+/** PUBLISH, SUBSCRIBE and related commands. */
+
+import { asKey } from '../../../protocol/ids.ts'
+import { mayPublish, mayStaySubscribed, maySubscribe } from '../access/permissions.ts'
+import type { KeyspaceCommandHandler, RedisCommand, RedisRequest } from '../command.ts'
+import {
+  type RedisClientState,
+  SUBSCRIPTION_KIND_BY_COMMAND,
+  type SubscriptionKind,
+} from '../connection/client-state.ts'
+import type { RedisListenerServices, RedisSession, SessionCommand } from '../connection/session.ts'
+import { matchesGlob, readGlobPatternArgument } from '../keys/glob.ts'
+import { type ListenerTask, serveEverywhere } from '../peers/everywhere.ts'
+import type { WorkMeter } from '../programs/work-meter.ts'
+import {
+  canMatchKeyspaceEventChannel,
+  canMatchPublishedChannel,
+  encodePubSubMessageForServers,
+} from '../pubsub/channels.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import { commandWithSubcommands, type Subcommand, type SubcommandTable } from './subcommands.ts'
+
+/** The maximum number of subscriptions of each kind for one connection. */
+const SUBSCRIPTIONS_MAX = 10_000
+/**
+ * The units of work for looking at a name or a subscriber, and the characters that are compared for one unit.
+ */
+const [COST_OF_NAME, COST_OF_SUBSCRIBER, COMPARISONS_PER_UNIT] = [1 / 4, 1 / 64, 256]
+
+/**
+ * Resolves when the subscriptions among these requests may be confirmed: published messages arrive, and the
+ * change feed has begun if they ask for keyspace events. Returns null if there is no need to wait.
+ */
+export function untilSubscribable(
+  { changes, channels }: RedisListenerServices,
+  requests: readonly RedisRequest<Pick<RedisCommand, 'name'>>[],
+): Promise<unknown> | null {
+  const isAskedFor = (matches: typeof canMatchPublishedChannel) =>
+    requests.some(({ command, args }) => {
+      const kind = SUBSCRIPTION_KIND_BY_COMMAND[command.name]
+      return kind !== undefined && args.texts(1).some((name) => matches(kind, name))
+    })
+  const begun = isAskedFor(canMatchKeyspaceEventChannel) ? changes.untilBegun() : null
+  const current = isAskedFor(canMatchPublishedChannel) ? channels.untilCurrent() : null
+  return begun === null && current === null ? null : Promise.all([begun, current])
+}
+
+function confirm(
+  session: RedisSession,
+  word: string,
+  name: string | null,
+  kind: SubscriptionKind,
+  reply: ReplyWriter,
+): void {
+  const { channels, patterns, shardChannels } = session.subscriptions
+  reply.push(3)
+  reply.text(word)
+  reply.textOrNull(name)
+  reply.integer(kind === 'shardChannels' ? shardChannels.size : channels.size + patterns.size)
+}
+
+function subscribe(name: string, kind: SubscriptionKind): SessionCommand {
+  const subscribeAll = (session: RedisSession, args: RespRequestArguments, reply: ReplyWriter): void => {
+    const { listener, subscriptions } = session
+    const added: string[] = []
+    try {
+      for (const channel of args.texts(1)) {
+        if (kind === 'shardChannels') checkShard(listener, channel)
+        const isNew = !subscriptions[kind].has(channel)
+        if (isNew && subscriptions[kind].size >= SUBSCRIPTIONS_MAX)
+          throw new ReplyError(`ERR a connection has at most ${SUBSCRIPTIONS_MAX} subscriptions of a kind`)
+        listener.channels.subscribe(session, kind, channel)
+        if (isNew) added.push(channel)
+        if (canMatchPublishedChannel(kind, channel)) session.noteUseOfData()
+        confirm(session, name, channel, kind, reply)
+      }
+    } catch (error) {
+      // Undo the subscriptions that this command has already added. The client gets only the error and no
+      // confirmation, so it expects no messages from these channels.
+      for (const channel of added) listener.channels.unsubscribe(session, kind, channel)
+      throw error
+    }
+  }
+  return {
+    name,
+    arity: -2,
+    flags: ['pubsub', 'noscript', 'loading', 'stale'],
+    group: 'pubsub',
+    summary: 'Subscribes to channels.',
+    serve: (session, args, reply, mayWait) => {
+      const { listener } = session
+      const begun = mayWait ? untilSubscribable(listener, [{ command: { name }, args }]) : null
+      if (begun === null) return subscribeAll(session, args, reply)
+      return begun.then(() => (later) => {
+        listener.answer(later, () => subscribeAll(session, args, later))
+        // The user may have lost the permission for these channels while we waited.
+        if (session.principal === null || !mayStaySubscribed(session.principal, session)) session.kill()
+      })
+    },
+  }
+}
+
+const unsubscribe = (name: string, kind: SubscriptionKind): SessionCommand => ({
+  name,
+  arity: -1,
+  flags: ['pubsub', 'noscript', 'loading', 'stale'],
+  group: 'pubsub',
+  summary: 'Ends subscriptions.',
+  serve: (session, args, reply) => {
+    const names = args.count > 1 ? args.texts(1) : [...session.subscriptions[kind]]
+    if (names.length === 0) confirm(session, name, null, kind, reply)
+    for (const channel of names) {
+      session.listener.channels.unsubscribe(session, kind, channel)
+      confirm(session, name, channel, kind, reply)
+    }
+  },
+})
+
+/**
+ * A shard channel belongs to a slot, like a key. @throws {ReplyError} no replica at this server has that
+ * slot.
+ */
+const checkShard = (listener: RedisListenerServices, channel: string) =>
+  listener.routeFor({ readOnly: true }, { flags: [] }, [asKey(channel)])
+
+const mayKnow = ({ principal }: RedisSession, kind: SubscriptionKind, name: string): boolean =>
+  principal !== null && maySubscribe(principal, kind, name)
+
+/** Counts subscribers. A cluster client sees each of a server's two ports as a node of its own. */
+function countAtPort(
+  clients: ReadonlySet<RedisClientState> | undefined,
+  asker: RedisSession | null,
+  meter: WorkMeter,
+): number {
+  if (clients === undefined || asker === null || asker.listener.proxies) return clients?.size ?? 0
+  meter.spend(clients.size * COST_OF_SUBSCRIBER)
+  let count = 0
+  for (const { follows } of clients) if (follows === asker.follows) count++
+  return count
+}
+
+/** Lists the channels or patterns that have subscribers, and whose names match `pattern`. */
+const LIST_NAMES: ListenerTask<{ kind: SubscriptionKind; pattern: string }, string[]> = {
+  name: 'list-subscriptions',
+  run({ channels }, { kind, pattern }, meter, asker) {
+    const names: string[] = []
+    for (const [name, clients] of channels.subscribersOf(kind)) {
+      meter.spend(COST_OF_NAME + (pattern.length * name.length) / COMPARISONS_PER_UNIT)
+      if ((pattern === '*' || matchesGlob(pattern, name)) && countAtPort(clients, asker, meter) > 0)
+        names.push(name)
+    }
+    return names
+  },
+}
+
+const COUNT_SUBSCRIBERS: ListenerTask<{ kind: SubscriptionKind; names: string[] }, number[]> = {
+  name: 'count-subscribers',
+  run: ({ channels }, { kind, names }, meter, asker) =>
+    names.map((name) => countAtPort(channels.subscribersOf(kind).get(name), asker, meter)),
+}
+
+export const PUB_SUB_TASKS = [LIST_NAMES, COUNT_SUBSCRIBERS]
+
+/**
+ * Creates a subcommand that shows the names with subscribers, except those that the user may not subscribe
+ * to.
+ */
+const listed = (
+  kind: SubscriptionKind,
+  arity: number,
+  show: (names: string[], reply: ReplyWriter) => void,
+): Subcommand => ({
+  arity,
+  serve: (session, args, reply, mayWait) => {
+    const input = { kind, pattern: args.count > 2 ? readGlobPatternArgument(args, 2) : '*' }
+    return serveEverywhere(session, { task: LIST_NAMES, input, mayWait }, reply, (lists, to) =>
+      show(
+        [...new Set(lists.flat())].filter((name) => mayKnow(session, kind, name)),
+        to,
+      ),
+    )
+  },
+})
+
+const counted = (kind: SubscriptionKind): Subcommand => ({
+  arity: -2,
+  serve: (session, args, reply, mayWait) => {
+    const names = args.texts(2)
+    // A name that the user may not know is not sent to the other servers.
+    const asked = names.map((name) => (mayKnow(session, kind, name) ? name : ''))
+    return serveEverywhere(
+      session,
+      { task: COUNT_SUBSCRIBERS, input: { kind, names: asked }, mayWait },
+      reply,
+      (lists, to) => {
+        to.array(2 * names.length)
+        for (const [i, name] of names.entries()) {
+          to.text(name)
+          to.integer(
+            mayKnow(session, kind, name) ? lists.reduce((sum, counts) => sum + (counts[i] ?? 0), 0) : 0,
+          )
+        }
+      },
+    )
+  },
+})
+
+const PUBSUB: SubcommandTable = {
+  channels: listed('channels', -2, (names, reply) => reply.texts(names)),
+  shardchannels: listed('shardChannels', -2, (names, reply) => reply.texts(names)),
+  numsub: counted('channels'),
+  shardnumsub: counted('shardChannels'),
+  numpat: listed('patterns', 2, (names, reply) => reply.integer(names.length)),
+}
+
+/**
+ * Publishes from a script. The message is sent only after the script has committed, so the reply always
+ * reports 0 receivers.
+ */
+const publishLater =
+  (kind: 'channels' | 'shardChannels'): KeyspaceCommandHandler =>
+  (keyspace, args, reply) => {
+    const channel = args.text(1)
+    if (keyspace.user === null) throw new ReplyError('ERR only a client of Redis can publish in a script')
+    if (!mayPublish(keyspace.user, channel))
+      throw new ReplyError(
+        "ERR The user executing the script can't publish to the channel mentioned in the command",
+      )
+    keyspace.publish(encodePubSubMessageForServers(kind, channel, args.bytes(2)))
+    reply.integer(0)
+  }
+
+const publishing = (kind: 'channels' | 'shardChannels'): Pick<SessionCommand, 'message' | 'run'> => ({
+  message: (listener, args) => {
+    if (kind === 'shardChannels') checkShard(listener, args.text(1))
+    return encodePubSubMessageForServers(kind, args.text(1), args.bytes(2))
+  },
+  run: publishLater(kind),
+})
+
+const PUBLISH = { arity: 3, flags: ['pubsub', 'loading', 'stale', 'fast'], group: 'pubsub' } as const
+
+export const PUB_SUB_COMMANDS: readonly SessionCommand[] = [
+  subscribe('subscribe', 'channels'),
+  subscribe('psubscribe', 'patterns'),
+  subscribe('ssubscribe', 'shardChannels'),
+  unsubscribe('unsubscribe', 'channels'),
+  unsubscribe('punsubscribe', 'patterns'),
+  unsubscribe('sunsubscribe', 'shardChannels'),
+  {
+    ...PUBLISH,
+    name: 'publish',
+    summary: 'Sends a message to all subscribers of a channel.',
+    ...publishing('channels'),
+  },
+  {
+    ...PUBLISH,
+    name: 'spublish',
+    summary: 'Sends a message to all subscribers at the chain of the channel.',
+    ...publishing('shardChannels'),
+  },
+  {
+    ...commandWithSubcommands('pubsub', PUBSUB),
+    flags: ['pubsub', 'loading', 'stale'],
+    group: 'pubsub',
+    summary: 'Shows the subscriptions.',
+  },
+]

@@ -1,0 +1,310 @@
+/**
+ * Commands on the whole keyspace, such as KEYS and SCAN. keyspace.ts decides which keys a connection sees.
+ */
+
+import type { RawChainScanItem } from '../../../client/scan.ts'
+import { sleep } from '../../../client/sleep.ts'
+import { decodeCollectionRoot } from '../../../protocol/collections.ts'
+import type { WriteResult } from '../../../protocol/commands.ts'
+import { StoreError } from '../../../protocol/errors.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import { intersectRanges, mergeRanges, SLOT_COUNT } from '../../../protocol/slots.ts'
+import { mayListKey } from '../access/permissions.ts'
+import {
+  type DeferredReply,
+  type RedisSession,
+  reportsRedisReplicaRole,
+  type SessionCommand,
+} from '../connection/session.ts'
+import { globLiteralPrefix, matchesGlob, readGlobPatternArgument } from '../keys/glob.ts'
+import {
+  chainRoutesVisibleToSession,
+  fetchKeyCount,
+  KEYS_PER_SCAN_PAGE,
+  localKeyCount,
+  readErrorToReplyError,
+  SCAN_RETRY_TIMEOUT_MS,
+  scanKeysOfAllDatabases,
+  scanKeysOfSelectedDatabase,
+  slotsVisibleToSession,
+} from '../keys/key-listing.ts'
+import {
+  hashScanResumeKey,
+  resumeKeyHashInCursor,
+  type ScanCursorTable,
+  type ScanPosition,
+} from '../keys/scan-cursors.ts'
+import { readScanCursor, readScanOptions } from '../keys/scan-options.ts'
+import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
+import { NO_KEY_EVENTS } from '../programs/command-events.ts'
+import { parseInt64OrNull } from '../resp/numbers.ts'
+import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
+import { ReplyWriter } from '../resp/reply-writer.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import { callStoreAsPromise } from '../routing/client-adapter.ts'
+import { countKeysInScript, listKeysInScript, scanInScript } from './script-listings.ts'
+
+const DELETE_KEYS = 500
+const DELETE_RETRY_MS = 50
+/**
+ * The page size when searching for the key at which a SCAN continues. It is small, because that key is nearly
+ * always close to the last position that this server remembers.
+ */
+const NEAR_KEYS = 64
+/** Longest reply of KEYS. */
+const KEYS_BYTES_MAX = REDIS_LISTENER_LIMITS.outputBytesMax / 2
+
+const nameOf = ({ area }: RedisSession, key: Key): string => key.slice(area.length)
+
+/** A key and its chain, without the value, which may be large. */
+type Found = Pick<RawChainScanItem, 'chain' | 'key'>
+
+/** Takes the first keys of a scan. */
+async function firstOf(scan: AsyncIterable<RawChainScanItem>, count: number): Promise<Found[]> {
+  const found: Found[] = []
+  if (count > 0) for await (const { chain, key } of scan) if (found.push({ chain, key }) >= count) break
+  return found
+}
+
+async function keys(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
+  const pattern = readGlobPatternArgument(args, 1)
+  // The reply is written incrementally, because a million keys would block the event loop for too long.
+  const found = new ReplyWriter(256)
+  let [count, bytes] = [0, 0]
+  for await (const { key } of scanKeysOfSelectedDatabase(session, {
+    slots: slotsVisibleToSession(session),
+    prefix: globLiteralPrefix(pattern),
+  })) {
+    const name = nameOf(session, key)
+    if (!matchesGlob(pattern, name) || !mayListKey(session.principal, key)) continue
+    found.text(name)
+    count++
+    bytes += key.length + 16
+    if (bytes > KEYS_BYTES_MAX) throw new ReplyError('ERR too many keys for one reply; use SCAN')
+  }
+  return (reply) => {
+    reply.array(count)
+    if (count > 0) reply.relay(found.written)
+  }
+}
+
+/**
+ * Searches for the key at which a SCAN continues. The cursor contains only a hash of that key, `anchor`.
+ * @returns the position before that key, or null if the key was deleted.
+ */
+async function findAnchor(
+  session: RedisSession,
+  start: ScanPosition,
+  anchor: number,
+): Promise<ScanPosition | null> {
+  let { after } = start
+  for await (const { key } of scanKeysOfSelectedDatabase(session, {
+    ...start,
+    hasCursor: true,
+    count: after === null ? KEYS_PER_SCAN_PAGE : NEAR_KEYS,
+  })) {
+    if (hashScanResumeKey(key) === anchor) return { slots: start.slots, after }
+    after = key
+  }
+  return null
+}
+
+/**
+ * Finds the position at which a SCAN continues. The scan restarts if another server answered the previous
+ * page, and the key that the cursor points to has been deleted. It then returns some keys twice, which SCAN
+ * allows, but misses none.
+ */
+async function positionOf(
+  session: RedisSession,
+  cursor: string,
+  cursors: ScanCursorTable,
+): Promise<ScanPosition> {
+  const shown = slotsVisibleToSession(session)
+  if (cursor === '0') return { slots: shown, after: null }
+  const last = cursors.lastOf(cursor)
+  if (last?.isExact === true) return last.position
+  // A failover may have made this server the head of more chains since the scan began. So also accept a
+  // cursor that covers only one of its chains.
+  const ofChains = session.listener.proxies
+    ? []
+    : chainRoutesVisibleToSession(session).map(({ config }) => mergeRanges(config.slots))
+  const fitting = [shown, ...ofChains].filter((slots) => cursors.isOf(cursor, slots))
+  if (fitting.length === 0) {
+    const hint = session.listener.topology.routes.length > 1 && !session.listener.proxies
+    throw new ReplyError(
+      `ERR invalid cursor${hint ? ': it belongs to another shard. Scan each master by itself' : ''}`,
+    )
+  }
+  const start = { slots: mergeRanges(fitting.flat()), after: null }
+  const near =
+    last &&
+    (await findAnchor(session, { ...start, after: last.position.after }, resumeKeyHashInCursor(cursor)))
+  return near ?? (await findAnchor(session, start, resumeKeyHashInCursor(cursor))) ?? start
+}
+
+async function scan(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
+  const { listener, principal } = session
+  if (principal === null) return sayPage('0', [])
+  const cursor = readScanCursor(args)
+  const { pattern, count, type } = readScanOptions(args)
+  const cursors = listener.cursorsOf(principal)
+  const position = await positionOf(session, cursor, cursors)
+  const shown: string[] = []
+  let { after } = position
+  let left = Math.min(count, KEYS_PER_SCAN_PAGE)
+  const range = { ...position, count: left + 1, hasCursor: true }
+  for await (const { key, value } of scanKeysOfSelectedDatabase(session, range)) {
+    if (left-- === 0) return sayPage(cursors.add(cursor, { slots: position.slots, after }, key), shown)
+    after = key
+    const name = nameOf(session, key)
+    const isWanted = type === null || type === (decodeCollectionRoot(value.value)?.type ?? 'string')
+    if (isWanted && (pattern === null || matchesGlob(pattern, name)) && mayListKey(principal, key))
+      shown.push(name)
+  }
+  return sayPage('0', shown)
+}
+
+const sayPage =
+  (cursor: string, shown: readonly string[]): DeferredReply =>
+  (reply) => {
+    reply.array(2)
+    reply.text(cursor)
+    reply.texts(shown)
+  }
+
+/** Implements RANDOMKEY. It picks only among the first `KEYS_PER_SCAN_PAGE` keys. */
+async function randomKey(session: RedisSession): Promise<DeferredReply> {
+  const first = await firstOf(
+    scanKeysOfSelectedDatabase(session, { slots: slotsVisibleToSession(session) }),
+    KEYS_PER_SCAN_PAGE,
+  )
+  const picked = first[Math.floor(session.listener.environment.rng.next() * first.length)]
+  return (reply) => reply.textOrNull(picked === undefined ? null : nameOf(session, picked.key))
+}
+
+async function countKeys(session: RedisSession): Promise<DeferredReply> {
+  const total = session.area === '' ? await fetchKeyCount(session) : null
+  let scanned = 0
+  if (total === null)
+    for await (const _ of scanKeysOfSelectedDatabase(session, { slots: slotsVisibleToSession(session) }))
+      scanned++
+  return (reply) => reply.integer(total ?? scanned)
+}
+
+function countInTransaction(session: RedisSession, reply: ReplyWriter): void {
+  const total = localKeyCount(session)
+  if (total === null)
+    throw new ReplyError('ERR slots have just moved: for a moment, DBSIZE only works outside MULTI')
+  reply.integer(total)
+}
+
+/**
+ * Deletes keys page by page. This is not atomic, and a key that is set meanwhile may stay. If slots move
+ * between the read of a page and its deletion, that page is read again.
+ */
+async function flush(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
+  if (args.count > 2 || (args.count === 2 && !/^(a?sync)$/i.test(args.text(1)))) throwSyntaxError()
+  if (!session.listener.proxies && reportsRedisReplicaRole(session))
+    throw new ReplyError("READONLY You can't write against a read only replica.")
+  const keysOf = args.lower(0) === 'flushall' ? scanKeysOfAllDatabases : scanKeysOfSelectedDatabase
+  const slots = slotsVisibleToSession(session)
+  const { timers } = session.listener.environment
+  let after: Key | null = null
+  let advancedAtMs = timers.nowMs()
+  let hasBegun = false
+  try {
+    for (;;) {
+      const page: Found[] = await firstOf(keysOf(session, { slots, after, count: DELETE_KEYS }), DELETE_KEYS)
+      if (page.length === 0) return withCacheFlush(session, (reply) => reply.ok())
+      hasBegun = true
+      try {
+        await deleteKeys(session, page)
+        after = page.at(-1)?.key ?? null
+        advancedAtMs = timers.nowMs()
+      } catch (error) {
+        if (!isMoved(error) || timers.nowMs() - advancedAtMs > SCAN_RETRY_TIMEOUT_MS) throw error
+        await sleep(timers, DELETE_RETRY_MS)
+      }
+    }
+  } catch (cause) {
+    const error = readErrorToReplyError(session.listener, cause)
+    if (!hasBegun || !(error instanceof ReplyError)) throw error
+    const text = `UNCERTAIN some keys may be left: ${error.message.replace(/^[A-Z]+ /, '')}`
+    return withCacheFlush(session, (reply) => session.listener.refuse(reply, text))
+  }
+}
+
+/** Tells a tracking client to flush its cache, right after the reply. Redis does so with NOLOOP, too. */
+function withCacheFlush(session: RedisSession, answer: DeferredReply): DeferredReply {
+  return (reply) => {
+    answer(reply)
+    session.listener.tracking.invalidateAll(session)
+  }
+}
+
+const isMoved = (error: unknown): boolean =>
+  error instanceof StoreError && (error.code === 'WRONG_CHAIN' || error.code === 'CROSS_CHAIN')
+
+/** @throws {StoreError} a deletion failed. No other deletion is in flight then. */
+async function deleteKeys({ listener: { store } }: RedisSession, found: readonly Found[]): Promise<void> {
+  for (const chain of new Set(found.map((each) => each.chain))) {
+    const writes = found
+      .filter((each) => each.chain === chain)
+      .map(({ key }) => ({ type: 'delete' as const, key }))
+    const command = { type: 'transaction', compares: [], reads: [], writes } as const
+    await callStoreAsPromise<WriteResult>(store, (done) => store.write(chain, command, done))
+  }
+}
+
+/** Runs CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT. */
+export async function scanKeysInSlot(session: RedisSession, args: RespRequestArguments): Promise<Key[]> {
+  const slot = Number(parseInt64OrNull(args.text(2)) ?? -1n)
+  if (slot < 0 || slot >= SLOT_COUNT) throw new ReplyError('ERR Invalid slot')
+  const most = args.count > 3 ? Number(parseInt64OrNull(args.text(3)) ?? -1n) : Number.POSITIVE_INFINITY
+  if (most < 0) throw new ReplyError('ERR Invalid number of keys')
+  const slots = intersectRanges(slotsVisibleToSession(session), [[slot, slot]])
+  return (await firstOf(scanKeysOfSelectedDatabase(session, { slots }), most)).map(({ key }) => key)
+}
+
+const SCAN = { flags: ['readonly'], group: 'generic', isQueued: () => false } as const
+const FLUSH = {
+  flags: ['write'],
+  group: 'server',
+  arity: -1,
+  events: NO_KEY_EVENTS,
+  isQueued: () => false,
+} as const
+
+export const SCAN_COMMANDS: readonly SessionCommand[] = [
+  {
+    ...SCAN,
+    name: 'keys',
+    arity: 2,
+    summary: 'Finds the keys that match a pattern.',
+    serve: keys,
+    run: listKeysInScript,
+  },
+  {
+    ...SCAN,
+    name: 'scan',
+    arity: -2,
+    summary: 'Reads the next keys of a scan.',
+    serve: scan,
+    run: scanInScript,
+  },
+  { ...SCAN, name: 'randomkey', arity: 1, summary: 'Picks any key.', serve: randomKey },
+  {
+    name: 'dbsize',
+    arity: 1,
+    flags: ['readonly', 'fast'],
+    group: 'server',
+    summary: 'Counts the keys.',
+    // A proxy refuses this command in a transaction, where it cannot wait for other servers.
+    isQueued: ({ proxies }) => !proxies,
+    serve: (session, _, reply, mayWait) =>
+      mayWait ? countKeys(session) : countInTransaction(session, reply),
+    run: countKeysInScript,
+  },
+  { ...FLUSH, name: 'flushall', summary: 'Deletes every key.', serve: flush },
+  { ...FLUSH, name: 'flushdb', summary: 'Deletes every key of a database.', serve: flush },
+]

@@ -1,0 +1,140 @@
+/**
+ * KEYS, SCAN and DBSIZE inside a script. The script sees one chain, so they need a cluster of one chain, or
+ * at a proxy a pattern that begins with a `{tag}`. They show the keys that the user may read, with the
+ * script's own changes, and each key counts as work.
+ */
+import { decodeCollectionRoot } from '../../../protocol/collections.ts'
+import { asKey, type Key } from '../../../protocol/ids.ts'
+import { mayListKey, permittedReadPrefixesUnder } from '../access/permissions.ts'
+import type { KeyspaceCommandHandler } from '../command.ts'
+import { greatestKeyInDatabase, isOutsideDefaultDatabase } from '../keys/databases.ts'
+import { matchesGlob, readGlobPatternArgument, splitGlob } from '../keys/glob.ts'
+import { readScanCursor, readScanOptions } from '../keys/scan-options.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { sha1 } from '../programs/sha1.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+
+const PAGE_KEYS = 256
+const COST_OF_CURSOR = 2
+const CURSORS_MAX = 1024
+const NEEDS_ONE_CHAIN =
+  'ERR a script may use KEYS, SCAN and DBSIZE only in a cluster of one chain, or at a proxy with a pattern that begins with a {tag}'
+
+interface Range {
+  /** The prefix of the selected database. */
+  readonly area: string
+  readonly prefix?: string
+  readonly after?: Key | null
+  readonly pageKeys?: number
+}
+
+/** Yields the keys of a database in byte order. @throws {ReplyError} the script may not list keys. */
+function* keysOf(keyspace: ProgramKeyspace, range: Range): Generator<Key, void> {
+  const { area, pageKeys: limit = PAGE_KEYS } = range
+  const { reach } = keyspace
+  // All keys that begin with a whole tag are in its slot, so that beginning stands for them.
+  const [tagged] = /^[^{]*\{[^}]+\}/.exec(area + (range.prefix ?? '')) ?? []
+  if (reach?.isOfProxy && tagged !== undefined) reach.undeclared.use(asKey(tagged))
+  else if (!reach?.undeclared.isOnlyChain) throw new ReplyError(NEEDS_ONE_CHAIN)
+  reach.undeclared.useAll()
+  const skipsOthers = reach.isOfProxy && area === ''
+  for (const prefix of permittedReadPrefixesUnder(
+    reach.users.at(-1) ?? null,
+    asKey(area + (range.prefix ?? '')),
+  )) {
+    let after = range.after ?? null
+    if (after !== null && !after.startsWith(prefix)) {
+      if (prefix < after) continue
+      after = null
+    }
+    do {
+      const { keys, last } = keyspace.keysFrom({ prefix, after, limit })
+      for (const key of keys)
+        if (
+          !(skipsOthers && isOutsideDefaultDatabase(key)) &&
+          reach.users.every((user) => mayListKey(user, key))
+        )
+          yield key
+      after =
+        last !== null && skipsOthers && isOutsideDefaultDatabase(last) ? greatestKeyInDatabase(last) : last
+    } while (after !== null)
+  }
+}
+
+/** Matches a name that is known to begin with the pattern's prefix. */
+function matches(
+  keyspace: ProgramKeyspace,
+  { prefix, rest }: ReturnType<typeof splitGlob>,
+  name: string,
+): boolean {
+  keyspace.spendOnEachByte(rest.length * (name.length - prefix.length))
+  return matchesGlob(rest, name.slice(prefix.length))
+}
+
+export const listKeysInScript: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const { area } = args
+  const pattern = splitGlob(readGlobPatternArgument(args, 1))
+  const names = Array.from(keysOf(keyspace, { area, prefix: pattern.prefix }), (key) =>
+    key.slice(area.length),
+  )
+  reply.texts(names.filter((name) => matches(keyspace, pattern, name)))
+}
+
+export const countKeysInScript: KeyspaceCommandHandler = (keyspace, { area }, reply) => {
+  let count = 0
+  for (const _ of keysOf(keyspace, { area })) count++
+  reply.integer(count)
+}
+
+/** Returns the cursor that leads to a key. It has at most 14 digits, which Lua prints exactly. */
+function cursorOf(keyspace: ProgramKeyspace, key: Key): string {
+  keyspace.spendOnItem(key.length, COST_OF_CURSOR)
+  return String(1 + Number.parseInt(sha1(key).slice(0, 11), 16))
+}
+
+/**
+ * Finds the key after which a scan goes on. A cursor that this server does not know is searched for. If its
+ * key has been deleted, the scan begins again: it then shows keys twice, which SCAN allows, and misses none.
+ */
+function positionOf(keyspace: ProgramKeyspace, cursor: string, range: Range): Key | null {
+  const known = cursor === '0' ? null : keyspace.programServices.scanCursors.get(cursor)
+  if (known !== undefined) return known
+  let after: Key | null = null
+  for (const key of keysOf(keyspace, range)) {
+    if (cursorOf(keyspace, key) === cursor) return after
+    after = key
+  }
+  return null
+}
+
+export const scanInScript: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const { area } = args
+  const cursor = readScanCursor(args)
+  const { pattern, count, type } = readScanOptions(args)
+  const glob = splitGlob(pattern ?? '*')
+  const range = { area, prefix: glob.prefix }
+  let after = positionOf(keyspace, cursor, range)
+  let [next, left] = ['0', count]
+  const shown: string[] = []
+  for (const key of keysOf(keyspace, { ...range, after, pageKeys: Math.min(count + 1, PAGE_KEYS) })) {
+    if (left-- === 0) {
+      next = cursorOf(keyspace, key)
+      const { scanCursors } = keyspace.programServices
+      scanCursors.delete(next)
+      scanCursors.set(next, after)
+      if (scanCursors.size > CURSORS_MAX) scanCursors.delete(scanCursors.keys().next().value ?? '')
+      break
+    }
+    after = key
+    const name = key.slice(area.length)
+    if (matches(keyspace, glob, name) && (type === null || type === typeAt(keyspace, key))) shown.push(name)
+  }
+  reply.array(2)
+  reply.text(next)
+  reply.texts(shown)
+}
+
+function typeAt(keyspace: ProgramKeyspace, key: Key): string {
+  const value = keyspace.item(key)?.value
+  return (value && decodeCollectionRoot(value)?.type) ?? 'string'
+}

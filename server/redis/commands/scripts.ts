@@ -1,0 +1,242 @@
+/** Lua scripts. The head runs a script atomically, and the chain replicates the resulting changes. */
+
+import { type Principal, sessionOwnerName } from '../../../protocol/access.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import { MULTI_GET_BYTES_MAX } from '../../../protocol/limits.ts'
+import { findPermissionRefusal } from '../access/permissions.ts'
+import { ScriptKeyGuard } from '../access/script-keys.ts'
+import {
+  extractCommandKeys,
+  hasValidArity,
+  isWriteCommand,
+  type RedisCommand,
+  readKeyArguments,
+} from '../command.ts'
+import type { SessionCommand } from '../connection/session.ts'
+import { parseScriptFlags } from '../lua/shebang.ts'
+import { askOthersIfPossible, runTaskHere, serveEverywhere } from '../peers/everywhere.ts'
+import {
+  FLUSH_SCRIPTS,
+  HAS_SCRIPTS,
+  KEEP_SCRIPT,
+  mayFindScriptElsewhere,
+  SCRIPT_HASH_LENGTH,
+} from '../peers/shared-scripts.ts'
+import { NO_KEY_EVENTS } from '../programs/command-events.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { runCommandInProgram } from '../programs/run-command.ts'
+import type { ScriptCacheAndInterpreter } from '../programs/script-cache.ts'
+import { sha1 } from '../programs/sha1.ts'
+import { tooMuchLua, WorkMeter } from '../programs/work-meter.ts'
+import { parseIntegerArgument } from '../resp/numbers.ts'
+import { BatchAbortedError, ReplyError } from '../resp/reply-error.ts'
+import { ReplyWriter } from '../resp/reply-writer.ts'
+import { RespRequestArguments } from '../resp/request-reader.ts'
+import { alwaysFailingSubcommand, commandWithSubcommands, type SubcommandTable } from './subcommands.ts'
+
+/** Finds the command that a request names; null if there is none. */
+type Find = (args: RespRequestArguments) => RedisCommand | null
+
+/** The buffer for the replies to the commands that the running script calls. */
+const inner = new ReplyWriter(undefined, MULTI_GET_BYTES_MAX)
+
+/** The keys that a script was given. @throws {ReplyError} their number is wrong. */
+function keysGiven(args: RespRequestArguments): Key[] {
+  const count = parseIntegerArgument(args, 2)
+  if (count < 0) throw new ReplyError("ERR Number of keys can't be negative")
+  if (count > args.count - 3) throw new ReplyError("ERR Number of keys can't be greater than number of args")
+  return readKeyArguments(args, 3, count)
+}
+
+/**
+ * Returns a script's KEYS, leaving out empty strings, because an empty key cannot exist in the store. The
+ * library django-cacheops passes an empty prefix as one of the KEYS.
+ */
+const keysDeclared = (args: RespRequestArguments): Key[] =>
+  keysGiven(args).filter((_, i) => args.length(3 + i) > 0)
+
+/** Converts EVALSHA to EVAL, because the head of the chain may not know the script. */
+function asEval(
+  args: RespRequestArguments,
+  source: string | undefined,
+  isReadOnly: boolean,
+): RespRequestArguments | null {
+  if (source === undefined) return null
+  const complete = RespRequestArguments.of([isReadOnly ? 'eval_ro' : 'eval', source, ...args.texts(2)])
+  complete.area = args.area
+  return complete
+}
+
+/** The units of work for a command that a script may not call. */
+const COST_OF_REFUSAL = 12
+
+function run(
+  keyspace: ProgramKeyspace,
+  args: RespRequestArguments,
+  reply: ReplyWriter,
+  mayWrite: boolean,
+  find: Find,
+): void {
+  const { scripts } = keyspace.programServices
+  const source = args.text(1)
+  const given = keysGiven(args)
+  const allowed = new ScriptKeyGuard(keysDeclared(args), keyspace)
+  const { area } = args
+  const writes = mayWrite && parseScriptFlags(source)?.has('no-writes') !== true
+  const call = (request: RespRequestArguments, protocol: 2 | 3): Uint8Array => {
+    request.area = area
+    inner.rewind(0)
+    inner.protocol = protocol
+    try {
+      runCommandInProgram(
+        keyspace,
+        { command: checked(find(request), request, allowed, writes), args: request },
+        inner,
+      )
+    } catch (error) {
+      if (!(error instanceof ReplyError) || error instanceof BatchAbortedError) throw error
+      keyspace.spend(COST_OF_REFUSAL)
+      inner.error(error.message)
+    }
+    return inner.memory
+  }
+  const isAllowed = (request: RespRequestArguments) => {
+    request.area = area
+    return mayRun(keyspace.user, find(request), request)
+  }
+  const words = args.texts(3)
+  const script = { source, keys: words.slice(0, given.length), args: words.slice(given.length), isAllowed }
+  scripts.interpreter.run(script, call, reply, keyspace.beginScript())
+}
+
+/**
+ * Returns whether a user may run a command from a script, or null if there is no such command. `user` is null
+ * if the script was not sent through a Redis listener. Every command is then allowed, except those that
+ * publish messages.
+ */
+function mayRun(
+  user: Principal | null,
+  command: RedisCommand | null,
+  args: RespRequestArguments,
+): boolean | null {
+  if (command === null) return null
+  if (user === null) return !isMessage(command)
+  try {
+    return findPermissionRefusal(user, command, args) === null
+  } catch (error) {
+    // The keys cannot be determined from these arguments, so no key can be forbidden.
+    if (error instanceof ReplyError) return true
+    throw error
+  }
+}
+
+/** Checks the command that a script calls. @throws {ReplyError} this script may not call it. */
+function checked(
+  command: RedisCommand | null,
+  args: RespRequestArguments,
+  keys: ScriptKeyGuard,
+  mayWrite: boolean,
+): RedisCommand {
+  if (command === null) throw new ReplyError('ERR Unknown Redis command called from script')
+  if (!hasValidArity(command, args))
+    throw new ReplyError('ERR Wrong number of args calling Redis command from script')
+  if (command.flags.includes('noscript') || command.run === undefined)
+    throw new ReplyError('ERR This Redis command is not allowed from script')
+  if ((isWriteCommand(command) || isMessage(command)) && !mayWrite)
+    throw new ReplyError('ERR Write commands are not allowed from read-only scripts.')
+  for (const key of extractCommandKeys(command, args))
+    keys.admit(key, isWriteCommand(command) ? 'write' : 'read')
+  return command
+}
+
+const isMessage = ({ flags }: RedisCommand): boolean => flags.includes('pubsub')
+
+function evaluation(name: string, find: Find): RedisCommand {
+  const [isHash, isReadOnly] = [name.includes('sha'), name.endsWith('_ro')]
+  return {
+    name,
+    arity: -3,
+    flags: isReadOnly ? ['readonly', 'noscript', 'movablekeys'] : ['write', 'noscript', 'movablekeys'],
+    group: 'scripting',
+    summary: isHash ? 'Runs a script that the server knows by its hash.' : 'Runs a script.',
+    keysOf: keysDeclared,
+    events: NO_KEY_EVENTS,
+    ...(!isHash && {
+      remember: (args: RespRequestArguments, scripts: ScriptCacheAndInterpreter) =>
+        scripts.remember(args.text(1)),
+    }),
+    ...(isHash && {
+      complete: (args: RespRequestArguments, scripts: ScriptCacheAndInterpreter) =>
+        asEval(args, scripts.sourceOf(args.lower(1)), isReadOnly),
+    }),
+    run: (keyspace, args, reply) => {
+      // If the server had known the hash, it would have replaced EVALSHA by EVAL with the script's text. So
+      // an EVALSHA that gets here names an unknown script.
+      if (isHash) throw new ReplyError('NOSCRIPT No matching script. Please use EVAL.')
+      run(keyspace, args, reply, !isReadOnly, find)
+    },
+  }
+}
+
+/** A longer script is not sent to the other proxies until they ask for it. */
+const SENT_SCRIPT_BYTES_MAX = 256 * 1024
+
+const SCRIPT: SubcommandTable = {
+  load: {
+    arity: 3,
+    serve: ({ listener, principal, multi }, args, reply) => {
+      const { programServices } = listener
+      const input = { source: args.text(2), owner: principal === null ? '' : sessionOwnerName(principal) }
+      programServices.scripts.interpreter.load(
+        input.source,
+        multi.meter ?? new WorkMeter(programServices, tooMuchLua),
+      )
+      const isSent =
+        listener.proxies &&
+        input.source.length <= SENT_SCRIPT_BYTES_MAX &&
+        programServices.scripts.sourceOf(sha1(args.bytes(2))) === undefined
+      reply.text(programServices.scripts.keep(input.source, input.owner))
+      if (isSent) listener.peerRequests.tellProxies(KEEP_SCRIPT.name, input)
+    },
+  },
+  exists: {
+    arity: -3,
+    serve: (session, args, reply, mayWait) => {
+      const { listener } = session
+      const hashes = args
+        .texts(2)
+        .map((hash) => (hash.length === SCRIPT_HASH_LENGTH ? hash.toLowerCase() : ''))
+      const show = (others: boolean[][]) => (to: ReplyWriter) => {
+        const lists = [runTaskHere(listener, HAS_SCRIPTS, hashes, session), ...others]
+        to.array(hashes.length)
+        for (const i of hashes.keys()) to.integer(lists.some((has) => has[i]) ? 1 : 0)
+      }
+      if (!mayWait || !hashes.some((hash) => mayFindScriptElsewhere(listener, hash))) return show([])(reply)
+      return askOthersIfPossible(listener, HAS_SCRIPTS, hashes).then(show)
+    },
+  },
+  flush: {
+    arity: -2,
+    serve: (session, args, reply, mayWait) => {
+      if (args.count > 3 || (args.count === 3 && !/^(a?sync)$/i.test(args.text(2))))
+        throw new ReplyError('ERR SCRIPT FLUSH only support SYNC|ASYNC option')
+      return serveEverywhere(session, { task: FLUSH_SCRIPTS, input: null, mayWait }, reply, (_, to) =>
+        to.ok(),
+      )
+    },
+  },
+  kill: alwaysFailingSubcommand(2, 'NOTBUSY No scripts in execution right now.'),
+}
+
+export const createLuaScriptCommands = (find: Find): readonly SessionCommand[] => [
+  ...['eval', 'evalsha', 'eval_ro', 'evalsha_ro'].map((name) => evaluation(name, find)),
+  {
+    ...commandWithSubcommands('script', SCRIPT),
+    remember: (args, scripts) => {
+      if (args.count === 3 && args.lower(1) === 'load') scripts.remember(args.text(2))
+    },
+    flags: ['noscript'],
+    group: 'scripting',
+    summary: 'Keeps scripts, so that EVALSHA needs only their hash.',
+  },
+]

@@ -1,0 +1,331 @@
+/** Unions, intersections and differences of sets and sorted sets. */
+
+import { decodeCollectionRoot } from '../../../protocol/collections.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import type { PackedCollectionMember } from '../../../protocol/packed-members.ts'
+import type { ScoredMember } from '../../../protocol/sorted-set-layout.ts'
+import { openHashOrSet, openOrCreateHashOrSet } from '../collections/hash-or-set.ts'
+import { EMPTY_MEMBER_VALUE } from '../collections/parts.ts'
+import { compareByScore, replaceKeyWithSortedSet, SortedSet } from '../collections/sorted/sorted-set.ts'
+import {
+  KEY_SPEC_ALL_ARGUMENTS,
+  type KeyspaceCommandHandler,
+  type RedisCommand,
+  readKeyArgument,
+  readKeyArguments,
+} from '../command.ts'
+import { replaces } from '../programs/command-events.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { parseIntegerArgument, parseScoreOrNaN } from '../resp/numbers.ts'
+import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import { parseCountArgument } from './collection-handlers.ts'
+import { replyWithScoredMembers } from './sorted-sets.ts'
+
+type Operation = 'union' | 'inter' | 'diff'
+type Aggregate = (a: number, b: number) => number
+
+/** What the operations need of a set or a sorted set. */
+interface Operand {
+  readonly size: number
+  score(name: string): number | null
+  /** @param wanted - how many members the caller expects to take. Default: all. */
+  inOrder(wanted?: number): Iterable<ScoredMember>
+}
+
+interface Source {
+  /** Null if the key is absent, which counts as an empty set. */
+  readonly members: Operand | null
+  readonly weight: number
+}
+
+const sum: Aggregate = (a, b) => orZero(a + b)
+const AGGREGATES: Readonly<Record<string, Aggregate>> = { SUM: sum, MIN: Math.min, MAX: Math.max }
+/** Replaces NaN by 0. NaN results from adding opposite infinities, or from multiplying an infinity by 0. */
+const orZero = (number: number): number => (Number.isNaN(number) ? 0 : number)
+
+const weighted = ({ weight }: Source, score: number): number => orZero(weight * score)
+
+/** Opens a plain set, whose members all have the score 1. @throws {ReplyError} the key holds another type. */
+function plainAt(keyspace: ProgramKeyspace, key: Key): Operand | null {
+  const set = openHashOrSet(keyspace, key, 'set')
+  return (
+    set && {
+      size: set.size,
+      score: (name) => (set.get(name) === null ? null : 1),
+      inOrder: (wanted) => scoredOf(set.members(0, wanted)),
+    }
+  )
+}
+
+function* scoredOf(members: Iterable<PackedCollectionMember>): Generator<ScoredMember, void> {
+  for (const { name } of members) yield { name, score: 1 }
+}
+
+/** Opens a sorted or a plain set. @throws {ReplyError} the key holds another type. */
+function operandAt(keyspace: ProgramKeyspace, key: Key): Operand | null {
+  const found = keyspace.item(key)
+  if (found === null) return null
+  const root = decodeCollectionRoot(found.value)
+  return root?.type === 'zset' ? new SortedSet(keyspace, key, root) : plainAt(keyspace, key)
+}
+
+/** A member's name and its score. */
+type Entry = readonly [string, number]
+
+/** Computes the union, intersection or difference of the source sets, as a map from member to score. */
+function combine(operation: Operation, sources: readonly Source[], aggregate = sum): Map<string, number> {
+  if (operation === 'union') return union(sources, aggregate)
+  return new Map(operation === 'inter' ? intersection(sources, aggregate) : difference(sources))
+}
+
+function union(sources: readonly Source[], aggregate: Aggregate): Map<string, number> {
+  const found = new Map<string, number>()
+  for (const source of sources)
+    for (const { name, score: own } of source.members?.inOrder() ?? []) {
+      const score = weighted(source, own)
+      const other = found.get(name)
+      found.set(name, other === undefined ? score : aggregate(other, score))
+    }
+  return found
+}
+
+/** Yields the common members. It reads the smallest set, and looks up its members in the others. */
+function* intersection(
+  sources: readonly Source[],
+  aggregate: Aggregate,
+  wanted = Infinity,
+): Generator<Entry, void> {
+  const [smallest, ...others] = [...sources].sort((a, b) => sizeOf(a) - sizeOf(b))
+  if (smallest === undefined) return
+  for (const { name, score: own } of smallest.members?.inOrder(wanted) ?? []) {
+    let score = weighted(smallest, own)
+    const isCommon = others.every((other) => {
+      const held = other.members?.score(name) ?? null
+      if (held !== null) score = aggregate(score, weighted(other, held))
+      return held !== null
+    })
+    if (isCommon) yield [name, score]
+  }
+}
+
+/** Counts the common members, and stops at `limit`. */
+function countCommon(sources: readonly Source[], limit: number): number {
+  let count = 0
+  for (const _ of intersection(sources, sum, limit)) if (++count === limit) break
+  return count
+}
+
+/**
+ * Yields the members that only the first set has, with their scores. Another set is read whole if it is not
+ * larger than the first one, and is otherwise asked for each member. So no set costs more than its size.
+ */
+function* difference([first, ...others]: readonly Source[]): Generator<Entry, void> {
+  if (first === undefined) return
+  const larger = others.filter((other) => sizeOf(other) > sizeOf(first))
+  const inSmaller = union(
+    others.filter((other) => sizeOf(other) <= sizeOf(first)),
+    sum,
+  )
+  for (const { name, score: own } of first.members?.inOrder() ?? [])
+    if (!inSmaller.has(name) && larger.every(({ members }) => members?.score(name) === null))
+      yield [name, weighted(first, own)]
+}
+
+const sizeOf = ({ members }: Source): number => members?.size ?? 0
+
+/**
+ * Reads a count of keys at argument `at`, and the keys after it. @throws {ReplyError} the count is invalid.
+ */
+function keysCounted(args: RespRequestArguments, at: number): Key[] {
+  const count = parseIntegerArgument(args, at)
+  if (count < 1) throw new ReplyError(`ERR at least 1 input key is needed for '${args.lower(0)}' command`)
+  if (count > args.count - at - 1) throwSyntaxError()
+  return readKeyArguments(args, at + 1, count)
+}
+
+interface Options {
+  readonly weights: readonly number[]
+  readonly aggregate: Aggregate
+  readonly withScores: boolean
+  readonly limit: number
+}
+
+type Allowed = 'WEIGHTS' | 'AGGREGATE' | 'WITHSCORES' | 'LIMIT'
+
+/** Reads the options from `at` on. @throws {ReplyError} they are wrong, or not allowed here. */
+function optionsIn(
+  args: RespRequestArguments,
+  at: number,
+  count: number,
+  allowed: readonly Allowed[],
+): Options {
+  let weights: number[] = []
+  let [aggregate, withScores, limit] = [sum, false, Infinity]
+  for (let i = at; i < args.count; i++) {
+    const option = allowed.find((each) => each === args.upper(i))
+    const left = args.count - i - 1
+    if (option === 'WITHSCORES') withScores = true
+    else if (option === 'WEIGHTS' && left >= count) {
+      weights = Array.from({ length: count }, (_, at) => parseScoreOrNaN(args.text(i + 1 + at)))
+      if (weights.some(Number.isNaN)) throw new ReplyError('ERR weight value is not a float')
+      i += count
+    } else if (option === 'AGGREGATE' && left >= 1)
+      aggregate = AGGREGATES[args.upper(++i)] ?? throwSyntaxError()
+    else if (option === 'LIMIT' && left >= 1)
+      limit = parseCountArgument(args, ++i, "ERR LIMIT can't be negative") || Infinity
+    else throwSyntaxError()
+  }
+  return { weights, aggregate, withScores, limit }
+}
+
+const inOrderOf = (scores: ReadonlyMap<string, number>): ScoredMember[] =>
+  Array.from(scores, ([name, score]) => ({ name, score })).sort(compareByScore)
+
+/** The units of work that are counted for sorting and returning one member of the result. */
+const COST_OF_SORTED = 2
+
+/**
+ * Opens the sorted or plain sets of a request, and reads its options. Argument `at` is the number of sets.
+ */
+function sortedSources(
+  keyspace: ProgramKeyspace,
+  args: RespRequestArguments,
+  { at, allowed }: { at: number; allowed: readonly Allowed[] },
+): { readonly sources: readonly Source[]; readonly options: Options } {
+  const keys = keysCounted(args, at)
+  const found = keys.map((key) => operandAt(keyspace, key))
+  const options = optionsIn(args, at + 1 + keys.length, keys.length, allowed)
+  return { sources: found.map((members, i) => ({ members, weight: options.weights[i] ?? 1 })), options }
+}
+
+/** Computes the union, intersection or difference of the sets that `sortedSources` opens. */
+function combineSorted(
+  keyspace: ProgramKeyspace,
+  args: RespRequestArguments,
+  { operation, ...form }: { operation: Operation; at: number; allowed: readonly Allowed[] },
+): { readonly scores: Map<string, number>; readonly options: Options } {
+  const { sources, options } = sortedSources(keyspace, args, form)
+  const scores = combine(operation, sources, options.aggregate)
+  keyspace.spend(scores.size * COST_OF_SORTED)
+  return { scores, options }
+}
+
+const MIXED: readonly Allowed[] = ['WEIGHTS', 'AGGREGATE']
+
+/** Implements ZUNION, ZINTER or ZDIFF. */
+const sorted = (operation: Operation): RedisCommand => ({
+  name: `z${operation}`,
+  arity: -3,
+  flags: ['readonly'],
+  group: 'sorted-set',
+  keysOf: (args) => keysCounted(args, 1),
+  summary: 'Combines sorted sets.',
+  run: (keyspace, args, reply) => {
+    const allowed: readonly Allowed[] = operation === 'diff' ? ['WITHSCORES'] : [...MIXED, 'WITHSCORES']
+    const { scores, options } = combineSorted(keyspace, args, { operation, at: 1, allowed })
+    replyWithScoredMembers(inOrderOf(scores), reply, options)
+  },
+})
+
+/** Implements ZUNIONSTORE, ZINTERSTORE or ZDIFFSTORE. */
+const sortedStore = (operation: Operation): RedisCommand => ({
+  name: `z${operation}store`,
+  arity: -4,
+  flags: ['write', 'denyoom'],
+  group: 'sorted-set',
+  keysOf: (args) => [readKeyArgument(args, 1), ...keysCounted(args, 2)],
+  summary: 'Combines sorted sets and stores the result.',
+  events: replaces(`z${operation}store`),
+  run: (keyspace, args, reply) => {
+    const allowed = operation === 'diff' ? [] : MIXED
+    const { scores } = combineSorted(keyspace, args, { operation, at: 2, allowed })
+    replaceKeyWithSortedSet(keyspace, readKeyArgument(args, 1), inOrderOf(scores))
+    reply.integer(scores.size)
+  },
+})
+
+const countSorted: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const { sources, options } = sortedSources(keyspace, args, { at: 1, allowed: ['LIMIT'] })
+  reply.integer(countCommon(sources, options.limit))
+}
+
+const plainSources = (keyspace: ProgramKeyspace, keys: readonly Key[]): Source[] =>
+  keys.map((key) => ({ members: plainAt(keyspace, key), weight: 1 }))
+
+const combinePlain = (
+  keyspace: ProgramKeyspace,
+  operation: Operation,
+  keys: readonly Key[],
+): Map<string, number> => combine(operation, plainSources(keyspace, keys))
+
+/** Implements SUNION, SINTER or SDIFF. */
+const plain = (name: string, operation: Operation): RedisCommand => ({
+  name,
+  arity: -2,
+  flags: ['readonly'],
+  group: 'set',
+  keys: KEY_SPEC_ALL_ARGUMENTS,
+  summary: 'Reads the members that are in any, all, or only the first of the sets.',
+  run: (keyspace, args, reply) =>
+    reply.textSet([...combinePlain(keyspace, operation, readKeyArguments(args, 1)).keys()]),
+})
+
+/** Implements SUNIONSTORE, SINTERSTORE or SDIFFSTORE. */
+const plainStore = (operation: Operation): RedisCommand => ({
+  name: `s${operation}store`,
+  arity: -3,
+  flags: ['write', 'denyoom'],
+  group: 'set',
+  keys: KEY_SPEC_ALL_ARGUMENTS,
+  summary: 'Combines sets and stores the result.',
+  events: replaces(`s${operation}store`),
+  run: (keyspace, args, reply) => {
+    const found = combinePlain(keyspace, operation, readKeyArguments(args, 2))
+    const key = readKeyArgument(args, 1)
+    keyspace.delete(key)
+    const set = openOrCreateHashOrSet(keyspace, key, 'set')
+    for (const name of found.keys()) set.set(name, EMPTY_MEMBER_VALUE)
+    if (found.size > 0) set.close()
+    reply.integer(found.size)
+  },
+})
+
+/** Reads the keys of SINTERCARD, whose errors differ from those of ZINTERCARD. */
+function keysOfCount(args: RespRequestArguments): Key[] {
+  const count = parseCountArgument(args, 1, 'ERR numkeys should be greater than 0')
+  if (count === 0) throw new ReplyError('ERR numkeys should be greater than 0')
+  if (count > args.count - 2) throw new ReplyError("ERR Number of keys can't be greater than number of args")
+  return readKeyArguments(args, 2, count)
+}
+
+const countPlain: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const keys = keysOfCount(args)
+  const { limit } = optionsIn(args, 2 + keys.length, 0, ['LIMIT'])
+  reply.integer(countCommon(plainSources(keyspace, keys), limit))
+}
+
+const COUNT = { arity: -3, flags: ['readonly'], summary: 'Counts common members.' } as const
+
+export const SET_ALGEBRA_COMMANDS: readonly RedisCommand[] = [
+  plain('sinter', 'inter'),
+  plain('sunion', 'union'),
+  plain('sdiff', 'diff'),
+  plainStore('inter'),
+  plainStore('union'),
+  plainStore('diff'),
+  { ...COUNT, name: 'sintercard', group: 'set', keysOf: keysOfCount, run: countPlain },
+  sorted('inter'),
+  sorted('union'),
+  sorted('diff'),
+  sortedStore('inter'),
+  sortedStore('union'),
+  sortedStore('diff'),
+  {
+    ...COUNT,
+    name: 'zintercard',
+    group: 'sorted-set',
+    keysOf: (args) => keysCounted(args, 1),
+    run: countSorted,
+  },
+]

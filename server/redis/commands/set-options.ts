@@ -1,0 +1,89 @@
+/** Options of SET: its condition, and the time at which the value expires. */
+import type { Expiry, WriteCondition } from '../../../protocol/commands.ts'
+import { asMillis } from '../../../protocol/ids.ts'
+import { MILLIS_MAX } from '../../../protocol/limits.ts'
+import { EXPIRY_NEVER, EXPIRY_UNCHANGED } from '../programs/program-keyspace.ts'
+import { clampExpiryTime, parseInt64Argument } from '../resp/numbers.ts'
+import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+
+interface SetOptions {
+  readonly condition: WriteCondition | null
+  readonly expiry: Expiry
+  readonly get: boolean
+}
+
+const PLAIN: SetOptions = { condition: null, expiry: EXPIRY_NEVER, get: false }
+
+/** How a time to live is given: in seconds or milliseconds, from now or since 1970. */
+export interface ExpiryArgumentFormat {
+  readonly unitMs: number
+  readonly relative: boolean
+}
+
+const TIMES: Readonly<Record<string, ExpiryArgumentFormat>> = {
+  EX: { unitMs: 1000, relative: true },
+  PX: { unitMs: 1, relative: true },
+  EXAT: { unitMs: 1000, relative: false },
+  PXAT: { unitMs: 1, relative: false },
+}
+
+export const isExpiryOption = (option: string): boolean => option in TIMES
+
+/** @throws {ReplyError} an option is unknown, or excluded by another one. */
+export function parseSetCommandOptions(
+  args: RespRequestArguments,
+  first: number,
+  wallMs: number,
+  name = 'set',
+): SetOptions {
+  if (args.count <= first) return PLAIN
+  let condition: WriteCondition | null = null
+  let expiry: Expiry | null = null
+  let get = false
+  for (let i = first; i < args.count; i++) {
+    const option = args.upper(i)
+    const time = TIMES[option]
+    if (time !== undefined && expiry === null && i + 1 < args.count) {
+      i++
+      expiry = parsePositiveExpiry(args, i, time, { wallMs, name })
+    } else if ((option === 'NX' || option === 'XX') && condition === null)
+      condition = { type: option === 'NX' ? 'absent' : 'present' }
+    else if (option === 'KEEPTTL' && expiry === null) expiry = EXPIRY_UNCHANGED
+    else if (option === 'GET') get = true
+    else if (option !== (condition?.type === 'absent' ? 'NX' : 'XX')) throwSyntaxError()
+  }
+  return { condition, expiry: expiry ?? EXPIRY_NEVER, get }
+}
+
+/** @throws {ReplyError} the time is not positive, or has more than 64 bits. */
+export function parsePositiveExpiry(
+  args: RespRequestArguments,
+  index: number,
+  unit: ExpiryArgumentFormat,
+  call: { readonly wallMs: number; readonly name: string },
+): Exclude<Expiry, { type: 'keep' }> {
+  if (parseInt64Argument(args, index) <= 0n)
+    throw new ReplyError(`ERR invalid expire time in '${call.name}' command`)
+  return parseExpiryArgument(args, index, unit, call)
+}
+
+/**
+ * Parses an expiry argument. A relative time stays relative, and the head adds it to its own clock. This
+ * server's clock is used only to refuse the values that Redis would refuse. A negative time becomes a time
+ * far in the past.
+ *
+ * @throws {ReplyError} the time has more than 64 bits.
+ */
+export function parseExpiryArgument(
+  args: RespRequestArguments,
+  index: number,
+  { unitMs, relative }: ExpiryArgumentFormat,
+  { wallMs, name }: { readonly wallMs: number; readonly name: string },
+): Exclude<Expiry, { type: 'keep' }> {
+  const ms = parseInt64Argument(args, index) * BigInt(unitMs)
+  clampExpiryTime(ms, name) // the time alone must fit, too
+  const at = clampExpiryTime(ms + BigInt(relative ? Math.floor(wallMs) : 0), name)
+  if (relative && ms > 0n) return { type: 'span', ms: asMillis(Math.min(Number(ms), MILLIS_MAX)) }
+  return { type: 'set', atWallMs: asMillis(relative ? 1 : Math.max(1, at)) }
+}

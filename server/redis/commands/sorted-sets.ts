@@ -1,0 +1,252 @@
+/** Commands on the members of sorted sets. `sorted-ranges.ts` has those on ranges. */
+
+import type { ScoredMember } from '../../../protocol/sorted-set-layout.ts'
+import {
+  newSortedSet,
+  openSortedSet,
+  parseStoredScore,
+  type RankRange,
+  type SortedSet,
+} from '../collections/sorted/sorted-set.ts'
+import {
+  KEY_SPEC_FIRST_ARGUMENT,
+  type KeyspaceCommandHandler,
+  type RedisCommand,
+  readKeyArgument,
+} from '../command.ts'
+import { changes, eachKey } from '../programs/command-events.ts'
+import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { encodeLatin1, formatDouble, parseScoreOrNaN } from '../resp/numbers.ts'
+import { ERR_NOT_FLOAT, ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import {
+  type CollectionTypeAdapter,
+  parseCountArgument,
+  randomMembersHandler,
+  scanMembersHandler,
+} from './collection-handlers.ts'
+
+const SORTED = { group: 'sorted-set', keys: KEY_SPEC_FIRST_ARGUMENT } as const
+const READ = { ...SORTED, flags: ['readonly', 'fast'] } as const
+const READ_ALL = { ...SORTED, flags: ['readonly'] } as const
+const ADD = { ...SORTED, flags: ['write', 'denyoom', 'fast'] } as const
+const REMOVE = { ...SORTED, flags: ['write', 'fast'] } as const
+
+const stored = (keyspace: ProgramKeyspace, args: RespRequestArguments): SortedSet | null =>
+  openSortedSet(keyspace, readKeyArgument(args, 1))
+
+const OPTIONS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'] as const
+type Option = (typeof OPTIONS)[number]
+const isOption = (text: string): text is Option => (OPTIONS as readonly string[]).includes(text)
+
+interface Addition {
+  readonly options: ReadonlySet<Option>
+  readonly pairs: readonly ScoredMember[]
+}
+
+/** Reads the arguments of ZADD from the third on. @throws {ReplyError} they contradict each other. */
+function additionIn(args: RespRequestArguments, given: readonly Option[]): Addition {
+  const options = new Set(given)
+  let at = 2
+  for (let option = args.upper(at); at < args.count && isOption(option); option = args.upper(++at))
+    options.add(option)
+  const count = args.count - at
+  if (count === 0 || count % 2 !== 0) throwSyntaxError()
+  const has = (option: Option) => options.has(option)
+  if (has('NX') && has('XX'))
+    throw new ReplyError('ERR XX and NX options at the same time are not compatible')
+  if (Number(has('GT')) + Number(has('LT')) + Number(has('NX')) > 1)
+    throw new ReplyError('ERR GT, LT, and/or NX options at the same time are not compatible')
+  if (has('INCR') && count > 2)
+    throw new ReplyError('ERR INCR option supports a single increment-element pair')
+  const pairs: ScoredMember[] = []
+  for (; at < args.count; at += 2) pairs.push({ score: scoreIn(args.text(at)), name: args.text(at + 1) })
+  return { options, pairs }
+}
+
+function scoreIn(text: string): number {
+  const score = parseScoreOrNaN(text)
+  if (Number.isNaN(score)) throw new ReplyError(ERR_NOT_FLOAT)
+  return score
+}
+
+/** Returns a member's new score after ZADD, or null if the options forbid the change. */
+function scoreAfter(old: number | null, score: number, options: ReadonlySet<Option>): number | null {
+  if (options.has(old === null ? 'XX' : 'NX')) return null
+  if (old === null) return score
+  const next = options.has('INCR') ? old + score : score
+  if (Number.isNaN(next)) throw new ReplyError('ERR resulting score is not a number (NaN)')
+  return (options.has('GT') && next <= old) || (options.has('LT') && next >= old) ? null : next
+}
+
+/** Implements ZADD and, with INCR as a given option, ZINCRBY. */
+const add =
+  (...given: readonly Option[]): KeyspaceCommandHandler =>
+  (keyspace, args, reply) => {
+    const { options, pairs } = additionIn(args, given)
+    const zset = stored(keyspace, args) ?? newSortedSet(keyspace, readKeyArgument(args, 1))
+    if (!options.has('XX')) for (const { name } of pairs) zset.checkName(name)
+    let [added, changed] = [0, 0]
+    let last: number | null = null
+    for (const { name, score } of pairs) {
+      const old = zset.score(name)
+      last = scoreAfter(old, score, options)
+      if (last === null || last === old) continue
+      zset.set(name, last, old)
+      if (old === null) added++
+      else changed++
+    }
+    if (added + changed > 0) zset.close()
+    if (!options.has('INCR')) reply.integer(options.has('CH') ? added + changed : added)
+    else if (last === null) reply.null()
+    else reply.double(last)
+  }
+
+const showScore = (score: number | null, reply: ReplyWriter): void =>
+  score === null ? reply.null() : reply.double(score)
+
+const getScores: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const zset = stored(keyspace, args)
+  reply.array(args.count - 2)
+  for (const name of args.texts(2)) showScore(zset?.score(name) ?? null, reply)
+}
+
+const remove: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const zset = stored(keyspace, args)
+  const count = zset === null ? 0 : args.texts(2).filter((name) => zset.delete(name)).length
+  if (count > 0) zset?.close()
+  reply.integer(count)
+}
+
+const size: KeyspaceCommandHandler = (keyspace, args, reply) =>
+  reply.integer(stored(keyspace, args)?.size ?? 0)
+
+const rank =
+  (isReverse: boolean): KeyspaceCommandHandler =>
+  (keyspace, args, reply) => {
+    const zset = stored(keyspace, args)
+    const name = args.text(2)
+    const score = zset?.score(name) ?? null
+    if (zset === null || score === null) return reply.null()
+    const before = zset.countBelow(score, name)
+    reply.integer(isReverse ? zset.size - 1 - before : before)
+  }
+
+/** Implements ZPOPMIN and ZPOPMAX: key [count]. */
+const pop =
+  (isReverse: boolean): KeyspaceCommandHandler =>
+  (keyspace, args, reply) => {
+    if (args.count > 3) throwSyntaxError()
+    const hasCount = args.count === 3
+    const count = hasCount ? parseCountArgument(args, 2) : 1
+    const zset = stored(keyspace, args)
+    if (zset === null) return reply.array(0)
+    const from = isReverse ? Math.max(0, zset.size - count) : 0
+    const ranks = { from, to: Math.min(zset.size, from + count) }
+    replyWithRankRange(zset, ranks, reply, { withScores: true, isReverse }, hasCount && reply.protocol === 3)
+    zset.removeRanks(ranks, isReverse)
+  }
+
+/** Writes members, each with its score if wanted. @param isNested - each pair is an array of its own. */
+export function replyWithScoredMembers(
+  members: readonly ScoredMember[],
+  reply: ReplyWriter,
+  { withScores }: { readonly withScores: boolean },
+  isNested = reply.protocol === 3,
+): void {
+  reply.array(withScores && !isNested ? 2 * members.length : members.length)
+  for (const { name, score } of members) {
+    if (withScores && isNested) reply.array(2)
+    reply.text(name)
+    if (withScores) reply.double(score)
+  }
+}
+
+/** Writes a range of ranks as `replyWithScoredMembers` would. It copies the names straight from the leaves. */
+export function replyWithRankRange(
+  zset: SortedSet,
+  ranks: RankRange,
+  reply: ReplyWriter,
+  { withScores, isReverse }: { readonly withScores: boolean; readonly isReverse: boolean },
+  isNested = reply.protocol === 3,
+): void {
+  reply.array((ranks.to - ranks.from) * (withScores && !isNested ? 2 : 1))
+  zset.visit(ranks, isReverse, (leaf, first, end) => {
+    for (let i = first; i < end; i++) {
+      const index = isReverse ? first + end - 1 - i : i
+      if (withScores && isNested) reply.array(2)
+      reply.bulkOf(leaf.memory, leaf.nameStart(index), leaf.nameEnd(index))
+      if (withScores) reply.double(leaf.score(index))
+    }
+  })
+}
+
+const LOOK: CollectionTypeAdapter = {
+  open: openSortedSet,
+  option: 'WITHSCORES',
+  show: (value, reply) => reply.double(parseStoredScore(value)),
+  bytes: (value) => encodeLatin1(formatDouble(parseStoredScore(value))),
+}
+
+const isIncr = (word: string, i: number, words: readonly string[]): boolean =>
+  /^incr$/i.test(word) && words.slice(0, i).every((option) => /^(nx|xx|gt|lt|ch)$/i.test(option))
+
+/** INCR is an option only in a request with one score and one member. */
+const eventsOfAdd = eachKey((_, args) => [
+  args.count <= 9 && args.texts(2).slice(0, -2).some(isIncr) ? 'zincr' : 'zadd',
+])
+
+export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
+  { ...ADD, name: 'zadd', arity: -4, summary: 'Gives members a score.', events: eventsOfAdd, run: add() },
+  {
+    ...ADD,
+    name: 'zincrby',
+    arity: 4,
+    summary: 'Adds to the score of a member.',
+    events: changes('zincr'),
+    run: add('INCR'),
+  },
+  { ...REMOVE, name: 'zrem', arity: -3, summary: 'Deletes members.', events: changes('zrem'), run: remove },
+  { ...READ, name: 'zcard', arity: 2, summary: 'Counts the members.', run: size },
+  {
+    ...READ,
+    name: 'zscore',
+    arity: 3,
+    summary: 'Reads the score of a member.',
+    run: (keyspace, args, reply) => showScore(stored(keyspace, args)?.score(args.text(2)) ?? null, reply),
+  },
+  { ...READ, name: 'zmscore', arity: -3, summary: 'Reads the scores of members.', run: getScores },
+  { ...READ, name: 'zrank', arity: 3, summary: 'Counts the members before one.', run: rank(false) },
+  { ...READ, name: 'zrevrank', arity: 3, summary: 'Counts the members after one.', run: rank(true) },
+  {
+    ...REMOVE,
+    name: 'zpopmin',
+    arity: -2,
+    summary: 'Takes the members with the least scores.',
+    events: changes('zpopmin'),
+    run: pop(false),
+  },
+  {
+    ...REMOVE,
+    name: 'zpopmax',
+    arity: -2,
+    summary: 'Takes the members with the greatest scores.',
+    events: changes('zpopmax'),
+    run: pop(true),
+  },
+  {
+    ...READ_ALL,
+    name: 'zrandmember',
+    arity: -2,
+    summary: 'Reads random members.',
+    run: randomMembersHandler(LOOK),
+  },
+  {
+    ...READ_ALL,
+    name: 'zscan',
+    arity: -3,
+    summary: 'Lists some members at a time.',
+    run: scanMembersHandler(LOOK),
+  },
+]

@@ -1,0 +1,266 @@
+/** Commands on string values. */
+
+import { conditionHolds } from '../../../chain/commands/evaluate.ts'
+import { isCollectionRoot } from '../../../protocol/collections.ts'
+import type { Expiry, VersionedValue } from '../../../protocol/commands.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import { VALUE_BYTES_MAX } from '../../../protocol/limits.ts'
+import {
+  KEY_SPEC_ALL_ARGUMENTS,
+  KEY_SPEC_FIRST_ARGUMENT,
+  KEY_SPEC_KEY_VALUE_PAIRS,
+  type KeyspaceCommandHandler,
+  type RedisCommand,
+  readKeyArgument,
+} from '../command.ts'
+import { changes, type EventRule, eachKey, replaces } from '../programs/command-events.ts'
+import { EXPIRY_NEVER, EXPIRY_UNCHANGED, type ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { parseIntegerArgument } from '../resp/numbers.ts'
+import { ERR_VALUE_TOO_LONG, ReplyError, throwSyntaxError, wrongArityMessage } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import { isExpiryOption, parsePositiveExpiry, parseSetCommandOptions } from './set-options.ts'
+
+const STRING = { group: 'string', keys: KEY_SPEC_FIRST_ARGUMENT } as const
+const READ = { ...STRING, flags: ['readonly', 'fast'] } as const
+const RANGE = { ...STRING, flags: ['readonly'], arity: 4, summary: 'Reads a part of a value.' } as const
+const WRITE = { ...STRING, flags: ['write', 'denyoom'] } as const
+const FAST = { ...STRING, flags: ['write', 'denyoom', 'fast'] } as const
+const TAKE = { ...STRING, flags: ['write', 'fast'] } as const
+
+const EMPTY = new Uint8Array(0)
+
+export const replyWithValue = (found: VersionedValue | null, reply: ReplyWriter): void =>
+  reply.bulkOrNull(found?.value ?? null)
+
+const bytesOf = (keyspace: ProgramKeyspace, key: Key): Uint8Array => keyspace.get(key)?.value ?? EMPTY
+
+const get: KeyspaceCommandHandler = (keyspace, args, reply) =>
+  replyWithValue(keyspace.get(readKeyArgument(args, 1)), reply)
+
+const length: KeyspaceCommandHandler = (keyspace, args, reply) =>
+  reply.integer(bytesOf(keyspace, readKeyArgument(args, 1)).length)
+
+const set: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const { condition, expiry, get } = parseSetCommandOptions(args, 3, keyspace.wallMs)
+  const key = readKeyArgument(args, 1)
+  const old = get ? keyspace.get(key) : keyspace.item(key)
+  const applies = condition === null || conditionHolds(condition, old)
+  if (applies) keyspace.put(key, args.bytes(2), expiry)
+  if (get) replyWithValue(old, reply)
+  else if (applies) reply.ok()
+  else reply.null()
+}
+
+/** Implements SETEX and PSETEX. */
+/** A value whose time has passed already is never stored. Redis stores it, and finds it expired later. */
+const eventsOfSetWithExpiry = eachKey(({ exists }) =>
+  exists ? ['set', 'expire'] : ['set', 'expire', 'expired'],
+)
+
+const eventsOfSet: EventRule = (changed, args) =>
+  (args.texts(3).some((word) => /^[EP]X(AT)?$/i.test(word)) ? eventsOfSetWithExpiry : changes('set'))(
+    changed,
+    args,
+  )
+
+const eventsOfGetEx: EventRule = (changed, args) =>
+  replaces(args.upper(2) === 'PERSIST' ? 'persist' : 'expire')(changed, args)
+
+/** A key that is named twice has two events. */
+const eventsOfSetAll: EventRule = (_, args) =>
+  Array.from({ length: (args.count - 1) / 2 }, (_, i) => [readKeyArgument(args, 1 + 2 * i), ['set']])
+
+const setWithTime = (name: string, unitMs: number): RedisCommand => ({
+  ...WRITE,
+  name,
+  arity: 4,
+  summary: 'Sets a value and its time to live.',
+  events: eventsOfSetWithExpiry,
+  run: (keyspace, args, reply) => {
+    const expiry = parsePositiveExpiry(args, 2, { unitMs, relative: true }, { wallMs: keyspace.wallMs, name })
+    keyspace.put(readKeyArgument(args, 1), args.bytes(3), expiry)
+    reply.ok()
+  },
+})
+
+const getAndSet: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  get(keyspace, args, reply)
+  keyspace.put(readKeyArgument(args, 1), args.bytes(2), EXPIRY_NEVER)
+}
+
+const getAndDelete: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  get(keyspace, args, reply)
+  keyspace.delete(readKeyArgument(args, 1))
+}
+
+/** Finds the positions of the keys of MSET and MSETNX. @throws {ReplyError} a key has no value. */
+function pairsIn(args: RespRequestArguments): number[] {
+  if (args.count % 2 === 0) throw new ReplyError(wrongArityMessage(args.lower(0)))
+  return Array.from({ length: (args.count - 1) / 2 }, (_, i) => 1 + 2 * i)
+}
+
+function putAll(keyspace: ProgramKeyspace, args: RespRequestArguments): void {
+  for (const i of pairsIn(args)) keyspace.put(readKeyArgument(args, i), args.bytes(i + 1), EXPIRY_NEVER)
+}
+
+const setAll: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  putAll(keyspace, args)
+  reply.ok()
+}
+
+const setAllIfAbsent: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const applies = pairsIn(args).every((i) => keyspace.item(readKeyArgument(args, i)) === null)
+  if (applies) putAll(keyspace, args)
+  reply.integer(applies ? 1 : 0)
+}
+
+const append: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const key = readKeyArgument(args, 1)
+  const before = bytesOf(keyspace, key)
+  reply.integer(overwrite(keyspace, key, before, before.length, args.bytes(2)))
+}
+
+/** Overwrites a part of a value, and extends the value if necessary. @returns the new length. */
+function overwrite(
+  keyspace: ProgramKeyspace,
+  key: Key,
+  before: Uint8Array,
+  offset: number,
+  part: Uint8Array,
+): number {
+  if (offset + part.length > VALUE_BYTES_MAX) throw new ReplyError(ERR_VALUE_TOO_LONG)
+  const value = new Uint8Array(Math.max(before.length, offset + part.length))
+  value.set(before)
+  value.set(part, offset)
+  keyspace.put(key, value, EXPIRY_UNCHANGED)
+  return value.length
+}
+
+const setRange: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const offset = parseIntegerArgument(args, 2)
+  if (offset < 0) throw new ReplyError('ERR offset is out of range')
+  const key = readKeyArgument(args, 1)
+  const before = bytesOf(keyspace, key)
+  const part = args.bytes(3)
+  reply.integer(part.length === 0 ? before.length : overwrite(keyspace, key, before, offset, part))
+}
+
+const getWithExpiry: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const key = readKeyArgument(args, 1)
+  const option = args.count > 2 ? args.upper(2) : ''
+  const persists = option === 'PERSIST' && args.count === 3
+  const hasTime = args.count === 4 && isExpiryOption(option)
+  if (args.count > 2 && !persists && !hasTime) throwSyntaxError()
+  const old = keyspace.get(key)
+  if (old === null) return reply.null()
+  let expiry: Expiry | null = persists ? EXPIRY_NEVER : null
+  if (hasTime) expiry = parseSetCommandOptions(args, 2, keyspace.wallMs, 'getex').expiry
+  reply.bulk(old.value)
+  const isTheSame = expiry?.type === 'set' && expiry.atWallMs === old.expiresAtWallMs
+  if (expiry !== null && !isTheSame) keyspace.put(key, old.value, expiry)
+}
+
+const getRange: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const [first, last] = [parseIntegerArgument(args, 2), parseIntegerArgument(args, 3)]
+  const value = bytesOf(keyspace, readKeyArgument(args, 1))
+  const { length } = value
+  if (first < 0 && last < 0 && first > last) return reply.bulk(EMPTY)
+  const start = Math.max(0, first < 0 ? length + first : first)
+  const end = Math.min(length - 1, Math.max(0, last < 0 ? length + last : last))
+  reply.bulk(start > end || length === 0 ? EMPTY : value.subarray(start, end + 1))
+}
+
+const getAll: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  reply.array(args.count - 1)
+  for (let i = 1; i < args.count; i++) {
+    const value = keyspace.item(readKeyArgument(args, i))?.value ?? null
+    reply.bulkOrNull(value !== null && isCollectionRoot(value) ? null : value)
+  }
+}
+
+export const STRING_COMMANDS: readonly RedisCommand[] = [
+  { ...READ, name: 'get', arity: 2, summary: 'Reads a value.', run: get },
+  { ...READ, name: 'strlen', arity: 2, summary: 'Length of a value.', run: length },
+  {
+    ...READ,
+    name: 'mget',
+    arity: -2,
+    keys: KEY_SPEC_ALL_ARGUMENTS,
+    joins: 'values',
+    summary: 'Reads values at one moment.',
+    run: getAll,
+  },
+  { ...RANGE, name: 'getrange', run: getRange },
+  { ...RANGE, name: 'substr', run: getRange },
+  { ...WRITE, name: 'set', arity: -3, summary: 'Sets a value.', events: eventsOfSet, run: set },
+  {
+    ...FAST,
+    name: 'setnx',
+    arity: 3,
+    summary: 'Sets a value if there is none.',
+    events: changes('set'),
+    run: setAllIfAbsent,
+  },
+  setWithTime('setex', 1000),
+  setWithTime('psetex', 1),
+  {
+    ...FAST,
+    name: 'getset',
+    arity: 3,
+    summary: 'Sets a value and reads the one before.',
+    events: changes('set'),
+    run: getAndSet,
+  },
+  {
+    ...TAKE,
+    name: 'getdel',
+    arity: 2,
+    summary: 'Reads a value and deletes it.',
+    events: replaces('del'),
+    run: getAndDelete,
+  },
+  {
+    ...TAKE,
+    name: 'getex',
+    arity: -2,
+    summary: 'Reads a value, sets its expiry.',
+    events: eventsOfGetEx,
+    run: getWithExpiry,
+  },
+  {
+    ...WRITE,
+    name: 'mset',
+    arity: -3,
+    keys: KEY_SPEC_KEY_VALUE_PAIRS,
+    joins: 'ok',
+    summary: 'Sets several values at once.',
+    events: eventsOfSetAll,
+    run: setAll,
+  },
+  {
+    ...WRITE,
+    name: 'msetnx',
+    arity: -3,
+    keys: KEY_SPEC_KEY_VALUE_PAIRS,
+    summary: 'Sets several values if none of them exists.',
+    events: eventsOfSetAll,
+    run: setAllIfAbsent,
+  },
+  {
+    ...FAST,
+    name: 'append',
+    arity: 3,
+    summary: 'Adds to the end of a value.',
+    events: changes('append'),
+    run: append,
+  },
+  {
+    ...WRITE,
+    name: 'setrange',
+    arity: 4,
+    summary: 'Overwrites a part of a value.',
+    events: changes('setrange'),
+    run: setRange,
+  },
+]

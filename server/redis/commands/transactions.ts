@@ -1,0 +1,290 @@
+import { asSeq, type Key } from '../../../protocol/ids.ts'
+import { COMMAND_KEY_BYTES_MAX, totalKeyCostBytes } from '../../../protocol/limits.ts'
+import type { WatchedVersion } from '../../../protocol/programs.ts'
+import { supportsFeature } from '../../../protocol/replication.ts'
+import { findPermissionRefusal } from '../access/permissions.ts'
+import {
+  extractCommandKeys,
+  fullCommandName,
+  isWriteCommand,
+  KEY_SPEC_ALL_ARGUMENTS,
+  type KeyspaceCommandHandler,
+  type RedisCommand,
+  type RedisRequest,
+  readKeyArguments,
+} from '../command.ts'
+import type {
+  DeferredReply,
+  ExecutedBatchResult,
+  RedisSession,
+  SessionCommand,
+  SessionCommandHandler,
+} from '../connection/session.ts'
+import { fetchKeyCount } from '../keys/key-listing.ts'
+import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
+import { ARGUMENTS_PER_UNIT, WorkMeter } from '../programs/work-meter.ts'
+import { isNextReadCachedByClient } from '../pubsub/tracking.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import { RespRequestArguments } from '../resp/request-reader.ts'
+import { untilSubscribable } from './pub-sub.ts'
+
+const tooLong = (unitsMax: number) =>
+  `ERR the commands of this transaction that are not on keys have reached the limit of ${unitsMax} units of work; this one was not carried out. Send it outside MULTI`
+const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
+
+/**
+ * Reads the version of each key for WATCH, or 0 for an absent key. They are followed by the commit point and
+ * the last slot move, if the replica remembers deletions. This reply is not sent to the client.
+ */
+const readVersions: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const versions = readKeyArguments(args, 1).map((key) => keyspace.item(key)?.version ?? 0)
+  const { absentKeys } = keyspace
+  reply.simple(`${versions.join(' ')}${absentKeys === null ? '' : `,${keyspace.seq},${absentKeys.lastMove}`}`)
+}
+
+/** Returns what `readVersions`, the first request of `done`, has read. It writes no reply. */
+function versionsIn(done: ExecutedBatchResult, reply: ReplyWriter): WatchedVersion[] {
+  const begun = reply.length
+  done.show(0, reply)
+  const [versions = '', at, lastMove] = reply.written.toString('latin1', begun + 1).split(',')
+  reply.rewind(begun)
+  const absent = at === undefined ? null : { version: Number(at), lastMove: Number(lastMove) }
+  return versions.split(' ').map((version) => (Number(version) === 0 ? absent : asSeq(Number(version))))
+}
+
+const seqIfPresent = (version: WatchedVersion): number | null =>
+  typeof version === 'number' ? version : null
+
+function watch(session: RedisSession, args: RespRequestArguments): void {
+  const { multi } = session
+  if (multi.isOpen) throw new ReplyError('ERR WATCH inside MULTI is not allowed')
+  const keys = readKeyArguments(args, 1)
+  // Limit the total size of the watched keys, because EXEC has to send all of them in one command.
+  const fresh = keys.filter((key) => !multi.watched.has(key))
+  if (multi.watchedBytes + totalKeyCostBytes(fresh) > COMMAND_KEY_BYTES_MAX)
+    throw new ReplyError(`ERR the keys that a connection watches have at most ${COMMAND_KEY_BYTES_MAX} bytes`)
+  const show = (done: ExecutedBatchResult, reply: ReplyWriter) => {
+    const versions = versionsIn(done, reply)
+    for (const [i, key] of keys.entries()) multi.watch(key, versions[i] ?? null)
+    // EXEC compares with these versions, so the client must not go on to read older ones from its cache.
+    // Mutant: watch-overtakes-invalidation
+    if (session.tracking !== null)
+      session.listener.tracking.invalidate(session, keys, versions.map(seqIfPresent))
+    reply.ok()
+  }
+  session.pipeline.addTransaction({
+    requests: [{ command: WATCH, args }],
+    watched: new Map(),
+    isTracked: false,
+    show,
+  })
+}
+
+/** Returns the keys of a read that were absent at their WATCH, at a replica that remembers no deletions. */
+export const watchedKeysThatWereAbsent = (
+  { multi }: RedisSession,
+  command: RedisCommand,
+  args: RespRequestArguments,
+): Key[] =>
+  isWriteCommand(command)
+    ? []
+    : extractCommandKeys(command, args).filter((key) => multi.watched.get(key) === null)
+
+/**
+ * Runs a read together with a check of whether its `absent` keys exist by now. With Raft, the replicas
+ * remember no deletions, so EXEC alone would miss this:
+ *
+ * 1. The client watches x, which is absent.
+ * 2. Another client creates x, and our client reads it.
+ * 3. x is deleted. EXEC finds x absent again, although the transaction rests on the value that was read.
+ *
+ * The pipeline must be empty.
+ */
+export function submitReadWithAbsentKeyCheck(
+  session: RedisSession,
+  read: RedisRequest,
+  absent: readonly Key[],
+): void {
+  session.pipeline.addTransaction({
+    requests: [{ command: WATCH, args: RespRequestArguments.of(['watch', ...absent]) }, read],
+    watched: new Map(),
+    isTracked: isNextReadCachedByClient(session),
+    show: (done, reply) => {
+      const versions = versionsIn(done, reply)
+      for (const [i, key] of absent.entries())
+        if (typeof versions[i] === 'number') session.multi.noteChange(key)
+      done.show(1, reply)
+    },
+  })
+}
+
+/**
+ * Some queued commands cannot wait inside the transaction, so EXEC waits for them first. A subscription
+ * waits as it does outside MULTI. DBSIZE counts the keys of this server's
+ * replicas, and a strong read makes those commit every acknowledged write.
+ */
+const execWhenReady: SessionCommandHandler = (session) => {
+  const { multi, listener } = session
+  const begun = untilSubscribable(listener, multi.calls)
+  const counts = !multi.isSpoilt && multi.calls.some(({ command }) => command.name === 'dbsize')
+  const counted =
+    counts && supportsFeature(listener.store.view.protocol, 'scan') ? fetchKeyCount(session) : null
+  if (begun === null && counted === null) return exec(session)
+  return Promise.all([begun, counted]).then(
+    (): DeferredReply => () => exec(session),
+    (error: unknown) => {
+      multi.clear()
+      throw error
+    },
+  )
+}
+
+function exec(session: RedisSession): void {
+  const { multi } = session
+  if (!multi.isOpen) throw new ReplyError('ERR EXEC without MULTI')
+  const { calls, isSpoilt } = multi
+  const watched = new Map(multi.watched)
+  multi.clear()
+  if (isSpoilt) throw new ReplyError(EXEC_ABORT)
+  refuseWhatHasChanged(session, calls)
+  // Cache the scripts of queued SCRIPT LOAD commands now. EXEC runs the commands on keys before any SCRIPT
+  // LOAD, but an EVALSHA in the same transaction may already need the script.
+  for (const { command, args } of calls)
+    if (command.serve !== undefined) command.remember?.(args, session.listener.programServices.scripts)
+  const messages: Uint8Array[] = []
+  const refusals = new Map<RedisRequest, ReplyError>()
+  for (const call of calls)
+    try {
+      if (call.command.message !== undefined) messages.push(call.command.message(session.listener, call.args))
+    } catch (error) {
+      if (!(error instanceof ReplyError)) throw error
+      refusals.set(call, error)
+    }
+  session.pipeline.addTransaction({
+    requests: calls.filter(({ command }) => command.serve === undefined && command.message === undefined),
+    watched,
+    isTracked: isNextReadCachedByClient(session) || calls.some(mayBeginTracking),
+    messages,
+    show: (done, reply, receivers) => showAll(session, { calls, refusals, done, receivers }, reply),
+  })
+}
+
+interface ExecutedTransaction {
+  readonly calls: readonly RedisRequest<SessionCommand>[]
+  /** The messages that were not published, and why. */
+  readonly refusals: ReadonlyMap<RedisRequest, ReplyError>
+  readonly done: ExecutedBatchResult
+  readonly receivers: readonly number[]
+}
+
+const mayBeginTracking = ({ command, args }: RedisRequest): boolean =>
+  ['client|tracking', 'client|caching'].includes(fullCommandName(command, args))
+
+/**
+ * Writes the reply of EXEC. The queued commands on keys have already run, and the messages are published. The
+ * other queued commands, which concern the connection or the server, are executed here.
+ */
+function showAll(
+  session: RedisSession,
+  { calls, refusals, done, receivers }: ExecutedTransaction,
+  reply: ReplyWriter,
+): void {
+  reply.array(calls.length)
+  const begun = reply.length
+  const meter = new WorkMeter(session.listener.programServices, tooLong)
+  session.multi.meter = meter
+  let [shown, published] = [0, 0]
+  for (const call of calls)
+    session.listener.answer(reply, () => {
+      const { command, args } = call
+      if (refusals.has(call)) throw refusals.get(call)
+      if (command.message !== undefined) return reply.integer(receivers[published++] ?? 0)
+      if (command.serve === undefined) return done.show(shown++, reply)
+      if (reply.length - begun > REDIS_LISTENER_LIMITS.outputBytesMax)
+        throw new ReplyError(
+          `ERR the replies of a transaction have at most ${REDIS_LISTENER_LIMITS.outputBytesMax} bytes`,
+        )
+      meter.spend(
+        (command.flags.includes('fast') && command.name !== 'client' ? 1 : COST_OF_SLOW_COMMAND) +
+          args.count / ARGUMENTS_PER_UNIT,
+      )
+      const before = reply.length
+      command.serve(session, args, reply, false)
+      meter.units += (reply.length - before) / REPLY_BYTES_PER_UNIT // the next command is refused, not this one
+    })
+  meter.rest()
+  session.multi.meter = null
+  session.caching = null
+}
+
+/** The units of work for a command such as INFO, and the bytes of its reply that count as one more. */
+const [COST_OF_SLOW_COMMAND, REPLY_BYTES_PER_UNIT] = [100, 32]
+
+/** Checks permissions once more, because they may have changed. @throws {ReplyError} one is missing. */
+function refuseWhatHasChanged({ principal }: RedisSession, calls: readonly RedisRequest[]): void {
+  for (const { command, args } of calls) {
+    const refusal = principal === null ? null : findPermissionRefusal(principal, command, args)
+    if (refusal !== null)
+      throw new ReplyError(
+        `NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. This command is no longer allowed for the following reason: ${refusal.dryRun}`,
+      )
+  }
+}
+
+const FLAGS = ['noscript', 'loading', 'stale', 'fast', 'allow_busy'] as const
+const BASE = { group: 'transactions', flags: FLAGS } as const
+
+const WATCH: SessionCommand = {
+  ...BASE,
+  name: 'watch',
+  arity: -2,
+  keys: KEY_SPEC_ALL_ARGUMENTS,
+  summary: 'EXEC does nothing if one of these keys changes before it.',
+  serve: watch,
+  run: readVersions,
+}
+
+export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
+  WATCH,
+  {
+    ...BASE,
+    name: 'unwatch',
+    arity: 1,
+    summary: 'Forgets what is watched.',
+    serve: ({ multi }, _, reply) => {
+      multi.unwatch()
+      reply.ok()
+    },
+  },
+  {
+    ...BASE,
+    name: 'multi',
+    arity: 1,
+    summary: 'Begins a transaction.',
+    serve: ({ multi }, _, reply) => {
+      if (multi.isOpen) throw new ReplyError('ERR MULTI calls can not be nested')
+      multi.isOpen = true
+      reply.ok()
+    },
+  },
+  {
+    ...BASE,
+    name: 'exec',
+    arity: 1,
+    flags: ['noscript', 'loading', 'stale'],
+    summary: 'Carries a transaction out.',
+    serve: execWhenReady,
+  },
+  {
+    ...BASE,
+    name: 'discard',
+    arity: 1,
+    summary: 'Forgets a transaction.',
+    serve: ({ multi }, _, reply) => {
+      if (!multi.isOpen) throw new ReplyError('ERR DISCARD without MULTI')
+      multi.clear()
+      reply.ok()
+    },
+  },
+]

@@ -1,0 +1,82 @@
+import type { Principal } from '../../../protocol/access.ts'
+import { databaseKeyPrefix } from '../keys/databases.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+
+/** The options of CLIENT TRACKING for one connection. */
+export interface ClientTrackingOptions {
+  /** The id of the connection that receives the invalidations, or null if this connection receives them. */
+  readonly redirect: number | null
+  /**
+   * If true, the client gets invalidations for all keys with one of the prefixes, even keys that it has not
+   * read.
+   */
+  readonly broadcast: boolean
+  readonly prefixes: readonly string[]
+  /**
+   * `in`: only reads after CLIENT CACHING YES are tracked. `out`: all reads are tracked, except those after
+   * CLIENT CACHING NO.
+   */
+  readonly opt: 'in' | 'out' | null
+  readonly noLoop: boolean
+}
+
+export const SUBSCRIPTION_KINDS = ['channels', 'patterns', 'shardChannels'] as const
+/** The kind of a subscription. */
+export type SubscriptionKind = (typeof SUBSCRIPTION_KINDS)[number]
+
+export const SUBSCRIPTION_KIND_BY_COMMAND: Readonly<Record<string, SubscriptionKind>> = {
+  subscribe: 'channels',
+  psubscribe: 'patterns',
+  ssubscribe: 'shardChannels',
+}
+
+/**
+ * Holds a Redis client's settings, and sends it messages. Pub/sub and client-side caching use only this part
+ * of a connection.
+ */
+export abstract class RedisClientState {
+  name = ''
+  /** The version of RESP. */
+  protocol: 2 | 3 = 2
+  /** The prefix of all keys in the selected database; empty for database 0. */
+  area = databaseKeyPrefix(0)
+  /** True if the client has sent READONLY. */
+  readOnly = false
+  /** The options of CLIENT TRACKING, or null if tracking is off. */
+  tracking: ClientTrackingOptions | null = null
+  /** True if an invalidation was lost, because the connection that it was redirected to had closed. */
+  isRedirectBroken = false
+  /**
+   * The argument of the last CLIENT CACHING command. It decides whether the keys that the next command reads
+   * are tracked for client-side caching.
+   */
+  caching: 'yes' | 'no' | null = null
+  readonly subscriptions: Readonly<Record<SubscriptionKind, Set<string>>> = {
+    channels: new Set(),
+    patterns: new Set(),
+    shardChannels: new Set(),
+  }
+  /** The client's address and port. */
+  abstract readonly remote: string
+  abstract principal: Principal | null
+  abstract readonly closed: boolean
+  /**
+   * True if the client is connected to this server's second Redis port. There the server appears as a Redis
+   * replica: a proxy for all chains, and another server for the chains of which it is not the head.
+   */
+  abstract readonly follows: boolean
+
+  /** Closes the connection soon, and logs the reason. */
+  abstract giveUp(reason: string): void
+
+  /** Sends a message that is not a reply to a request, such as a pub/sub message. */
+  abstract say(write: (reply: ReplyWriter) => void): void
+
+  /** Sends the messages that `say` has left for the end of this iteration of the event loop. */
+  abstract sendDeferredReplies(): void
+
+  get isSubscribed(): boolean {
+    const { channels, patterns, shardChannels } = this.subscriptions
+    return channels.size + patterns.size + shardChannels.size > 0
+  }
+}

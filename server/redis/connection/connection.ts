@@ -1,0 +1,670 @@
+/**
+ * One client connection. Its requests are executed in order, as in Redis. Commands on keys go through the
+ * connection's pipeline. Any other command waits until all earlier requests have been answered.
+ */
+
+import type { Principal } from '../../../protocol/access.ts'
+import { formatRemoteAddress } from '../../../protocol/address.ts'
+import type { BufferMemoryLimit } from '../../../transport/buffer-memory-limit.ts'
+import { adviceIfPeerUsesTls } from '../../../transport/tls-mistakes.ts'
+import type { WorkQueue } from '../../data/scheduler.ts'
+import { extractCommandKeys, type RedisCommand } from '../command.ts'
+import { submitReadWithAbsentKeyCheck, watchedKeysThatWereAbsent } from '../commands/transactions.ts'
+import { databaseKeyPrefix } from '../keys/databases.ts'
+import type { ClientSocket } from '../listener/environment.ts'
+import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
+import type { ReplyBursts } from '../listener/reply-bursts.ts'
+import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
+import type { UnauthenticatedClientLimiter } from '../listener/unauthenticated-clients.ts'
+import { fetchScript, mayFindScriptElsewhere } from '../peers/shared-scripts.ts'
+import { ARGUMENTS_PER_UNIT, BYTES_PER_UNIT } from '../programs/work-meter.ts'
+import { lookUpCommand } from '../registry.ts'
+import { ReplyError, RespProtocolError } from '../resp/reply-error.ts'
+import { ReplyWriter } from '../resp/reply-writer.ts'
+import { isHttpRequest, type RespRequestArguments, RespRequestReader } from '../resp/request-reader.ts'
+import { RedisClientState } from './client-state.ts'
+import { MultiExecState } from './multi-state.ts'
+import { CommandPipeline } from './pipeline.ts'
+import {
+  checkCommandAllowedWhileSubscribed,
+  type DeferredReply,
+  type RedisListenerServices,
+  type RedisSession,
+  type SessionCommand,
+  type SessionCommandHandler,
+} from './session.ts'
+import { answerGets } from './short-reads.ts'
+
+const QUIT_GRACE_MS = 500
+/** Among cheap reads, the time slice is checked after this many bytes of requests. */
+const UNCHECKED_BYTES = 4096
+/** Longer replies are sent at once. To copy them would cost more than a burst saves. */
+const DEFERRED_BYTES_MAX = 4000
+const TOO_MANY_OF_USER = 'max number of clients of this user reached'
+
+/** The parts of a listener that a connection needs, besides those that commands may use. */
+export interface RedisConnectionServices extends RedisListenerServices {
+  /**
+   * The reply buffer that all connections share. One connection sends its replies before the next one writes.
+   */
+  readonly reply: ReplyWriter
+  readonly bursts: ReplyBursts
+  readonly unauthenticated: UnauthenticatedClientLimiter
+  /** Counts the replies that clients have not read yet. */
+  readonly memoryLimit: BufferMemoryLimit
+  /** Bytes that have arrived in all connections and wait to be handled. */
+  inputBytes: number
+  admit(connection: RedisClientConnection, command: RedisCommand, args: RespRequestArguments): void
+  audit(connection: RedisClientConnection, command: RedisCommand, args: RespRequestArguments): void
+  takeConnectionSlot(connection: RedisClientConnection, principal: Principal | null): boolean
+  onClosed(connection: RedisClientConnection): void
+  onProtocolError(remote: string, reason: string): void
+}
+
+export class RedisClientConnection extends RedisClientState implements RedisSession {
+  readonly id: number
+  readonly listener: RedisConnectionServices
+  readonly remote: string
+  readonly isEncrypted: boolean
+  readonly local: string
+  readonly follows: boolean
+  readonly openedMs: number
+  lastCommand = 'NULL'
+  lastActiveMs: number
+  readonly multi = new MultiExecState<SessionCommand>()
+  readonly pipeline: CommandPipeline
+  readonly queue: WorkQueue
+  readonly #socket: ClientSocket
+  #principal: Principal | null
+  readonly #reader = new RespRequestReader(REDIS_LISTENER_LIMITS)
+  #task = false
+  #answer: DeferredReply | null = null
+  /** The next request, while it waits for earlier requests to finish. */
+  #held: RespRequestArguments | null = null
+  #hasAskedForScript = false
+  #usesData = false
+  #broken: string | null = null
+  /** Whether the client has closed its sending side. */
+  #hasSentAll = false
+  /** Whether the connection ends once the requests that have begun are answered. */
+  #takesNoMore = false
+  #ending = false
+  #closed = false
+  #working = false
+  #paused = false
+  /**
+   * True while this connection has yielded to other connections, and waits for the scheduler to resume it.
+   */
+  #isQueued = false
+  #countedInput = 0
+  /** Whether input has just arrived, and has needed nothing but the fast path so far. */
+  #isOnFastPath = false
+  /** The replies that wait for the listener's next burst. */
+  #deferred: Buffer | null = null
+  /** The messages that wait for that burst. Either they or replies wait, and never both. */
+  #pushed: ReplyWriter | null = null
+  /**
+   * Which replies are sent, as set by CLIENT REPLY. CLIENT REPLY SKIP sets `none-yet`. That becomes
+   * `all-but-next` for the following request, whose reply is left out.
+   */
+  #replies: 'all' | 'none' | 'all-but-next' | 'none-yet' = 'all'
+
+  constructor(
+    listener: RedisConnectionServices,
+    socket: ClientSocket,
+    { id, follows }: { id: number; follows: boolean },
+  ) {
+    super()
+    this.listener = listener
+    this.id = id
+    this.follows = follows
+    this.#socket = socket
+    this.openedMs = listener.environment.timers.nowMs()
+    this.lastActiveMs = this.openedMs
+    this.queue = listener.store.scheduler.queue(() => this.#work())
+    this.#principal = listener.access.initial
+    this.pipeline = new CommandPipeline(this, this.#reader, () => {
+      if (!this.#working) this.queue.wake()
+    })
+    this.remote = formatRemoteAddress(socket)
+    this.isEncrypted = socket.encrypted === true
+    this.local = formatRemoteAddress({ remoteAddress: socket.localAddress, remotePort: socket.localPort })
+    socket.on('data', (chunk: Buffer) => this.#onData(chunk))
+    socket.on('drain', () => this.queue.wake())
+    socket.on('timeout', () => this.giveUp('it sends requests and reads no replies'))
+    socket.on('end', () => this.#onSentAll())
+    socket.on('close', () => this.#onHangUp())
+    this.#expectLogin()
+  }
+
+  /** Limits the time for the login. A client that has logged in may be silent for days. */
+  #expectLogin(): void {
+    if (this.principal !== null) return
+    this.listener.unauthenticated.add(this, (reason) => {
+      if (this.principal === null) this.giveUp(reason)
+    })
+  }
+
+  /**
+   * The user who logged in, or the user named in the TLS certificate. The certificate is checked on each
+   * call, because its user may be created after the connection opens.
+   */
+  get principal(): Principal | null {
+    if (this.#principal !== null || this.#closed) return this.#principal
+    const known = this.listener.access.identify?.(this.#socket) ?? null
+    if (known === null || this.listener.takeConnectionSlot(this, known)) this.#principal = known
+    else this.giveUp(TOO_MANY_OF_USER)
+    return this.#principal
+  }
+
+  /** @throws {ReplyError} the user has too many connections. */
+  set principal(principal: Principal | null) {
+    if (!this.listener.takeConnectionSlot(this, principal)) throw new ReplyError(`ERR ${TOO_MANY_OF_USER}`)
+    if (principal !== this.#principal) this.listener.tracking.onRightsChanged(this)
+    this.#principal = principal
+    if (principal === null) this.#expectLogin()
+    else this.listener.unauthenticated.forget(this)
+  }
+
+  get inputBytes(): number {
+    return (
+      this.#reader.pendingBytes + (this.#held?.byteLength ?? 0) + this.multi.bytes + this.multi.watchedBytes
+    )
+  }
+
+  get closed(): boolean {
+    return this.#closed
+  }
+
+  get heldBytes(): number {
+    return this.#socket.writableLength
+  }
+
+  /**
+   * Logs the reason and closes the connection. It does so in a later iteration of the event loop, because the
+   * caller may be in the middle of its work.
+   */
+  giveUp(reason: string): void {
+    this.listener.environment.nextIteration(() => {
+      if (this.#closed) return
+      this.listener.onProtocolError(this.remote, reason)
+      this.kill()
+    })
+  }
+
+  #onData(chunk: Buffer): void {
+    if (this.#closed || this.#ending || this.#takesNoMore || this.#broken !== null) return
+    this.lastActiveMs = this.listener.environment.timers.nowMs()
+    const mistake = this.lastCommand === 'NULL' ? adviceIfPeerUsesTls(chunk) : null
+    if (mistake !== null) return this.giveUp(mistake)
+    this.listener.statistics.inputBytes += chunk.length
+    this.#reader.push(chunk)
+    this.#isQueued = true
+    this.#isOnFastPath = true
+    this.queue.run()
+    this.#isOnFastPath = false
+    if (this.#isQueued) this.#balance()
+  }
+
+  /**
+   * Handles the client's half-close. Requests that have arrived are still executed and answered, and then the
+   * connection is closed.
+   */
+  #onSentAll(): void {
+    this.#hasSentAll = true
+    // The client may have closed the connection completely. We would notice that only when we send a reply,
+    // and there may be no reply to send. So set a timeout.
+    this.#socket.setTimeout(REDIS_LISTENER_LIMITS.deadlockMs)
+    this.queue.wake()
+  }
+
+  /** Handles a disconnect. A write that the client sent just before disconnecting is still executed. */
+  #onHangUp(): void {
+    this.queue.isAbandoned = true
+    if (!this.#isQueued) this.#closeUnlessWriting()
+  }
+
+  /** Requests may wait behind a write, for example one that the head holds. They still get their turn. */
+  #closeUnlessWriting(): void {
+    const hasRequests = this.#held !== null || this.#reader.pendingBytes > 0 || this.pipeline.isSplitting
+    if (!(hasRequests && this.pipeline.isWriting)) this.#onClose()
+  }
+
+  #onClose(): void {
+    if (this.#closed) return
+    this.#closed = true
+    this.queue.isAbandoned = true
+    this.listener.unauthenticated.forget(this)
+    this.pipeline.clear()
+    this.#held = null
+    this.multi.clear()
+    this.listener.inputBytes -= this.#countedInput
+    this.#countedInput = 0
+    if (this.#usesData) this.listener.sentinel.countDataConnection(this, -1)
+    this.listener.onClosed(this)
+  }
+
+  noteUseOfData(): void {
+    if (this.#usesData || this.follows || this.#closed) return
+    this.#usesData = true
+    this.listener.sentinel.countDataConnection(this, 1)
+  }
+
+  /** Handles requests and writes replies, as far as possible now. */
+  #work(): void {
+    if (this.#closed) return
+    this.#isQueued = false
+    const { reply } = this.listener
+    const { takenBytes } = this.#reader
+    this.#working = true
+    reply.protocol = this.protocol
+    try {
+      this.#loop(reply)
+    } catch (error) {
+      // This error cannot be attributed to one command. So we no longer know which requests were executed or
+      // answered, and the connection cannot continue.
+      reply.rewind(0)
+      this.kill()
+      this.listener.programServices.errorFor(error)
+    } finally {
+      this.#working = false
+      this.#flush(reply)
+      if (this.queue.isAbandoned && !this.#hasMissedTurn(takenBytes)) this.#closeUnlessWriting()
+      this.#balance()
+    }
+  }
+
+  /** Whether the time slice has ended before the next request, which may be a write, as on a busy machine. */
+  #hasMissedTurn(takenBytesBefore: number): boolean {
+    return this.#isQueued && !this.pipeline.hasMore && this.#reader.takenBytes === takenBytesBefore
+  }
+
+  #loop(reply: ReplyWriter): void {
+    for (let checkAtByte = -1, wasAnswered = false; ; ) {
+      if (!this.#advance(reply) || this.#ending || !this.#skip(reply)) return
+      const isFull = reply.length > REDIS_LISTENER_LIMITS.flushBytes
+      if (isFull) this.#flush(reply)
+      // A read that was answered at once, or has only joined a batch, has cost less than these two checks.
+      if (!(wasAnswered || this.pipeline.isGathering) || isFull || this.#reader.takenBytes > checkAtByte) {
+        checkAtByte = this.#reader.takenBytes + UNCHECKED_BYTES
+        // The loop continues at the socket's `drain` event.
+        if (this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputPauseBytes) return
+        if (this.queue.isOver) return this.#rest()
+      }
+      wasAnswered = this.#answersGets(reply)
+      if (wasAnswered || this.pipeline.hasMore) continue
+      const { shortReadCount } = this.pipeline
+      const args = this.#held ?? this.#next()
+      if (args !== null && this.#replies === 'none-yet') this.#replies = 'all-but-next'
+      if (args === null) {
+        if (!this.pipeline.close()) return this.#endIfOver(reply)
+      } else if (this.#take(args, reply)) {
+        this.#held = null
+        wasAnswered = this.pipeline.shortReadCount > shortReadCount
+        this.#isOnFastPath &&= wasAnswered
+      } else {
+        this.#held = args === this.#held ? args : args.keep()
+        if (!this.pipeline.close()) return
+      }
+    }
+  }
+
+  /** Answers the `GET`s that come next, unless a mode of this connection needs the usual path for them. */
+  #answersGets(reply: ReplyWriter): boolean {
+    const { multi, listener } = this
+    if (this.#held !== null || !this.pipeline.isClear || this.#broken !== null || this.#takesNoMore)
+      return false
+    // Mutant: get-ignores-modes
+    if (multi.isOpen || multi.watched.size > 0 || this.tracking !== null) return false
+    if (this.#replies !== 'all' || this.isSubscribed) return false
+    const count = callMarkingErrorsFatal(() => answerGets(this, this.#reader, reply))
+    if (count === 0) return false
+    listener.statistics.commands += count
+    this.lastCommand = 'get'
+    this.noteUseOfData()
+    return true
+  }
+
+  /**
+   * Pauses this connection so that others can run. One small packet can contain requests that need hours of
+   * work.
+   */
+  #rest(): void {
+    this.#isQueued = true
+    this.queue.wake()
+  }
+
+  /**
+   * Discards the reply of the request that follows CLIENT REPLY SKIP.
+   * @returns false if that request has not finished yet.
+   */
+  #skip(reply: ReplyWriter): boolean {
+    if (this.#replies !== 'all-but-next' || this.#held !== null) return true
+    this.pipeline.close()
+    if (this.pipeline.hasMore) return true
+    if (!this.#isIdle) return false
+    reply.rewind(0)
+    this.#replies = 'all'
+    return true
+  }
+
+  /**
+   * Sets the mode of CLIENT REPLY. Replies to earlier requests are still sent, and CLIENT REPLY ON gets a
+   * reply. SKIP has no effect while replies are off.
+   */
+  setReplies(mode: 'all' | 'none' | 'skip-next'): void {
+    if (mode === 'skip-next' && this.#replies === 'none') return
+    const { reply } = this.listener
+    if (mode === 'all') reply.rewind(this.#isSilent ? 0 : reply.length)
+    else this.#flush(reply)
+    this.#replies = mode === 'skip-next' ? 'none-yet' : mode
+  }
+
+  get #isSilent(): boolean {
+    return this.#replies === 'none' || this.#replies === 'all-but-next'
+  }
+
+  #next(): RespRequestArguments | null {
+    if (this.#broken !== null || this.#takesNoMore) return null
+    this.#reader.isUnauthenticated = this.principal === null
+    this.#reader.args.area = this.area
+    try {
+      return this.#reader.next() ? this.#reader.args : null
+    } catch (error) {
+      if (!(error instanceof RespProtocolError)) throw error
+      this.#broken = error.message
+      return null
+    }
+  }
+
+  /** Ends the connection if no further request can come, and all have been answered. */
+  #endIfOver(reply: ReplyWriter): void {
+    if (!this.#isIdle) return
+    if (this.#broken !== null) {
+      this.listener.statistics.protocolErrors++
+      this.listener.refuse(reply, `ERR Protocol error: ${this.#broken}`)
+      this.listener.onProtocolError(this.remote, this.#broken)
+    }
+    if (this.#broken !== null || this.#hasSentAll || this.#takesNoMore) this.end()
+  }
+
+  /** Whether no request is being executed. */
+  get #isIdle(): boolean {
+    return this.pipeline.isEmpty && !this.#task
+  }
+
+  /**
+   * Writes the available replies, and sends pending reads to the store. @returns false if the next request
+   * has to wait.
+   */
+  #advance(reply: ReplyWriter): boolean {
+    if (this.#answer !== null) {
+      const answer = this.#answer
+      this.#answer = null
+      this.#task = false
+      reply.protocol = this.protocol
+      this.listener.answer(reply, () => answer(reply))
+    }
+    return !this.#task && this.pipeline.advance(reply)
+  }
+
+  /**
+   * Executes a request or passes it to the pipeline. @returns false if it has to wait for earlier requests.
+   */
+  #take(args: RespRequestArguments, reply: ReplyWriter): boolean {
+    let admitted: RedisCommand | null = null
+    this.listener.programServices.onWork(args.count / ARGUMENTS_PER_UNIT + args.byteLength / BYTES_PER_UNIT)
+    try {
+      const command = lookUpCommand(args)
+      this.listener.admit(this, command, args)
+      checkCommandAllowedWhileSubscribed(this, command, args)
+      admitted = command
+      if (command.serve === undefined) this.noteUseOfData()
+      if (command.complete !== undefined && this.#waitsForScript(args)) return false
+      // While the connection is not idle, such a command waits, and comes here again.
+      if (command.serve !== undefined && this.#isIdle) this.listener.audit(this, command, args)
+      if (this.multi.isOpen && !MultiExecState.isAtOnce(command))
+        return this.#isIdle && this.#queue(command, args, reply)
+      const done =
+        command.serve === undefined
+          ? this.#add(command, args, reply)
+          : this.#serve(command.name, command.serve, args, reply)
+      if (!done) return false
+      if (this.lastCommand !== command.name) this.lastCommand = command.name
+      return this.#taken(command.name === 'client')
+    } catch (error) {
+      if (!(error instanceof ReplyError)) throw error
+      const { message } = error
+      if (!this.#isIdle)
+        return message.startsWith('MOVED ') && this.pipeline.refuseNext(message) && this.#taken(false)
+      if (isHttpRequest(args)) {
+        this.listener.onProtocolError(
+          this.remote,
+          'it sent an HTTP request, which may be a cross-protocol attack from a web page',
+        )
+        this.kill()
+        return true
+      }
+      const atOnce = admitted !== null && MultiExecState.isAtOnce(admitted)
+      this.listener.refuse(reply, atOnce ? message : this.multi.refuse(args, message))
+      return this.#taken(false)
+    }
+  }
+
+  /** Lets an EVALSHA wait, once, while this proxy asks the other servers for its script. */
+  #waitsForScript(args: RespRequestArguments): boolean {
+    if (this.#hasAskedForScript || !this.listener.proxies) return false
+    const hash = args.lower(1)
+    if (!mayFindScriptElsewhere(this.listener, hash)) return false
+    if (!this.#isIdle) return true
+    this.#hasAskedForScript = true
+    this.#start(fetchScript(this.listener, hash).then(() => () => {}))
+    return true
+  }
+
+  /**
+   * Counts a request in the statistics, and clears the choice made with CLIENT CACHING. That choice applies
+   * only to the next command other than CLIENT, or to the whole next transaction.
+   */
+  #taken(isClient: boolean): true {
+    this.listener.statistics.commands++
+    this.#hasAskedForScript = false
+    if (!isClient && !this.multi.isOpen) this.caching = null
+    return true
+  }
+
+  /**
+   * Passes a message or a command on keys to the pipeline. @returns false if it has to wait for earlier
+   * requests.
+   */
+  #add(command: SessionCommand, args: RespRequestArguments, reply: ReplyWriter): boolean {
+    const { message } = command
+    if (message !== undefined) return this.pipeline.addMessage(() => message(this.listener, args))
+    const absent = this.multi.watched.size === 0 ? null : watchedKeysThatWereAbsent(this, command, args)
+    if (absent === null || absent.length === 0) return this.pipeline.add(command, args, reply)
+    if (!this.#isIdle) return false
+    submitReadWithAbsentKeyCheck(this, { command, args: args.keep() }, absent)
+    return true
+  }
+
+  /** Queues a command until EXEC. @throws {ReplyError} it cannot be part of this transaction. */
+  #queue(command: SessionCommand, args: RespRequestArguments, reply: ReplyWriter): true {
+    if (command.isQueued?.(this.listener) === false)
+      throw new ReplyError('ERR Command not allowed inside a transaction')
+    const keys = extractCommandKeys(command, args)
+    if (keys.length > 0) this.listener.routeFor(this, command, keys)
+    this.multi.queue({ command, args: args.keep() })
+    reply.simple('QUEUED')
+    return true
+  }
+
+  /**
+   * Executes a command that concerns the connection or the server, after all earlier requests have been
+   * answered.
+   */
+  #serve(
+    name: string,
+    serve: SessionCommandHandler,
+    args: RespRequestArguments,
+    reply: ReplyWriter,
+  ): boolean {
+    if (!this.#isIdle) return false
+    // A client that has switched replies off still gets push messages, which include subscription
+    // confirmations.
+    if (this.#isSilent && name.endsWith('subscribe')) {
+      this.say((message) => {
+        const task = serve(this, args.keep(), message, true)
+        if (task instanceof Promise) this.#start(task.then((answer) => () => this.say(answer)))
+      })
+      return true
+    }
+    const begun = reply.length
+    try {
+      const task = serve(this, args.keep(), reply, true)
+      if (task instanceof Promise) this.#start(task)
+    } catch (error) {
+      reply.rewind(begun)
+      throw this.listener.programServices.errorFor(error)
+    }
+    return true
+  }
+
+  #start(task: Promise<DeferredReply>): void {
+    this.#task = true
+    const end = (answer: DeferredReply) => {
+      this.#answer = answer
+      this.queue.wake()
+    }
+    const fail = (error: unknown) => {
+      const { message } = this.listener.programServices.errorFor(error)
+      end((reply) => this.listener.refuse(reply, message))
+    }
+    task.then(end, fail).catch(this.listener.onBug)
+  }
+
+  #flush(reply: ReplyWriter): void {
+    if (reply.length === 0) return
+    if (this.#isSilent) return reply.reset(false)
+    if (!this.#closed && !this.#socket.destroyed) {
+      this.listener.statistics.outputBytes += reply.length
+      this.sendDeferredReplies()
+      if (this.#isOnFastPath && reply.length <= DEFERRED_BYTES_MAX) return this.#defer(reply)
+      this.#socket.write(reply.written)
+    }
+    // The kernel nearly always accepts all bytes immediately. If it has not, the socket still needs this
+    // buffer, so we must not reuse it.
+    reply.reset(this.#socket.writableLength > 0)
+    if (this.#socket.writableLength > 0) this.listener.memoryLimit.look(this)
+  }
+
+  #defer(reply: ReplyWriter): void {
+    this.#deferred = Buffer.allocUnsafe(reply.length)
+    reply.memory.copy(this.#deferred, 0, 0, reply.length)
+    reply.reset(false)
+    this.listener.bursts.add(this)
+  }
+
+  /** Sends the replies or messages that wait for a burst. Whatever else is written must follow them. */
+  sendDeferredReplies(): void {
+    const pushed = this.#pushed
+    const bytes = pushed?.written ?? this.#deferred
+    this.#deferred = null
+    this.#pushed = null
+    if (bytes === null || this.#socket.destroyed) return
+    this.#socket.write(bytes)
+    if (pushed !== null && this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputBytesMax) this.kill()
+    else if (this.#socket.writableLength > 0 && !this.#closed) this.listener.memoryLimit.look(this)
+  }
+
+  /**
+   * Applies backpressure: stops reading from the socket while too many bytes of requests wait, and resumes
+   * later. It also updates the total of such bytes for all connections.
+   */
+  #balance(): void {
+    if (this.#closed) return
+    const bytes = this.inputBytes
+    this.listener.inputBytes += bytes - this.#countedInput
+    this.#countedInput = bytes
+    if (
+      this.listener.inputBytes > REDIS_LISTENER_LIMITS.inputBytesMax &&
+      bytes > REDIS_LISTENER_LIMITS.inputBytesMax / REDIS_LISTENER_LIMITS.connectionsMax
+    ) {
+      this.listener.onProtocolError(
+        this.remote,
+        'too many bytes of requests wait in all connections together',
+      )
+      return this.kill()
+    }
+    const isUnread = this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputPauseBytes
+    const blocked = this.#held !== null || !this.#isIdle || this.#isQueued || isUnread
+    const bytesMax = isUnread ? REDIS_LISTENER_LIMITS.pipelineBytesMax : REDIS_LISTENER_LIMITS.inputPauseBytes
+    const pause = this.#ending || (blocked && bytes > bytesMax)
+    if (pause === this.#paused) return
+    this.#paused = pause
+    this.#socket.setTimeout((pause && isUnread) || this.#hasSentAll ? REDIS_LISTENER_LIMITS.deadlockMs : 0)
+    if (pause) this.#socket.pause()
+    else this.#socket.resume()
+  }
+
+  say(write: (reply: ReplyWriter) => void): void {
+    if (this.#closed || this.#ending) return
+    // Earlier replies may still be in the shared reply buffer. Append the message there, so that it does not
+    // overtake them.
+    if (this.#working && !this.#isSilent) return write(this.listener.reply)
+    if (this.#pushed === null) this.sendDeferredReplies()
+    const reply = this.#pushed ?? new ReplyWriter(256)
+    const begun = reply.length
+    reply.protocol = this.protocol
+    try {
+      write(reply)
+    } catch (error) {
+      reply.rewind(begun)
+      throw error
+    }
+    if (reply.length === 0) return
+    this.#pushed = reply
+    if (reply.length > REDIS_LISTENER_LIMITS.flushBytes) this.sendDeferredReplies()
+    else if (begun === 0) this.listener.bursts.add(this)
+  }
+
+  reset(): void {
+    this.multi.clear()
+    this.name = ''
+    this.protocol = 2
+    if (this.#replies === 'none') this.setReplies('all')
+    this.readOnly = false
+    this.area = databaseKeyPrefix(0)
+    this.listener.tracking.end(this)
+    this.principal = this.listener.access.initial
+    this.listener.channels.forget(this)
+  }
+
+  /**
+   * Answers the requests that have begun, and then closes the connection. Many clients send unanswered
+   * requests again over their next connection, so a write that may have happened must get its error first.
+   */
+  endAfterReplies(): void {
+    this.#takesNoMore = true
+    this.#held = null
+    this.queue.wake()
+  }
+
+  end(): void {
+    if (this.#ending) return
+    this.#ending = true
+    this.listener.environment.nextIteration(() => {
+      this.sendDeferredReplies()
+      this.#socket.end()
+      if (this.#hasSentAll) return // the socket closes once the last reply has left
+      // Discard what the client still sends, so that it cannot keep the connection open.
+      this.#socket.resume()
+      this.listener.environment.timers.after(QUIT_GRACE_MS, () => this.#socket.destroy())
+    })
+  }
+
+  kill(): void {
+    this.sendDeferredReplies()
+    this.#socket.destroy()
+    this.#onClose()
+  }
+}

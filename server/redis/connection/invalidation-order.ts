@@ -1,0 +1,57 @@
+/**
+ * Decides which invalidations a tracking connection gets around the reply to a batch. They cannot be left to
+ * the change feed, because the client would then read its cache between the reply and the invalidation.
+ *
+ * The order is that of Redis. What others have changed is invalidated before the reply. What the batch has
+ * changed is invalidated right after the reply, which may carry the older value.
+ */
+
+import { ERRORS } from '../../../protocol/errors.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import { isWriteCommand } from '../command.ts'
+import type { AtomicRequestBatch, BatchOutcome } from '../programs/store-operations.ts'
+import type { RedisSession } from './session.ts'
+
+/** Returns the keys that the writes of a batch name. A script may also change others. */
+export const keysNamedByWrites = ({ requests }: AtomicRequestBatch): Key[] => [
+  ...new Set(requests.flatMap(({ command, keys }) => (isWriteCommand(command) ? keys : []))),
+]
+
+/** Invalidates the keys of which the reply may reveal that somebody else has changed them. */
+export function trackBeforeReply(
+  session: RedisSession,
+  batch: AtomicRequestBatch,
+  outcome: BatchOutcome,
+): void {
+  const { tracking } = session.listener
+  // Mutant: abort-overtakes-invalidation
+  if (outcome.type === 'changed') tracking.invalidate(session, [...(batch.watched?.keys() ?? [])])
+  if (!batch.requests.some(({ command }) => isWriteCommand(command))) return
+  const named = keysNamedByWrites(batch)
+  if (outcome.type !== 'done') return tracking.endWrite(session, named, null)
+  const changed = new Set(outcome.changed)
+  tracking.endWrite(session, named, { keys: changed, seq: outcome.at })
+  if (session.tracking?.noLoop) return
+  // A DEL changes nothing if another client was faster. Still, its client must not see the value again.
+  const unchanged = named.filter((key) => !changed.has(key))
+  tracking.invalidate(session, unchanged)
+}
+
+/** Records what the client has read, and invalidates what the batch has changed or may have changed. */
+export function trackAfterReply(
+  session: RedisSession,
+  batch: AtomicRequestBatch,
+  outcome: BatchOutcome,
+): void {
+  const { tracking } = session.listener
+  if (outcome.type === 'done') {
+    if (batch.isTracked) tracking.note(session, outcome.read, outcome.at)
+    // Mutant: reply-overtakes-invalidation
+    if (!session.tracking?.noLoop) tracking.invalidate(session, outcome.changed)
+  } else if (outcome.type === 'failure' && ERRORS[outcome.code].outcome === 'indefinite') {
+    // NOLOOP does not apply, because the client cannot know what these keys hold now.
+    if (batch.requests.some(({ command }) => command.group === 'scripting' && isWriteCommand(command)))
+      tracking.invalidateAll(session)
+    else tracking.invalidate(session, keysNamedByWrites(batch))
+  }
+}

@@ -1,0 +1,94 @@
+/** The commands that a connection has queued since MULTI, and the keys that it watches. */
+
+import { asSeq, type Key } from '../../../protocol/ids.ts'
+import { totalKeyCostBytes } from '../../../protocol/limits.ts'
+import type { WatchedVersion } from '../../../protocol/programs.ts'
+import type { RedisCommand, RedisRequest } from '../command.ts'
+import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
+import type { WorkMeter } from '../programs/work-meter.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+
+/** The estimated memory overhead of a queued command, in addition to its arguments. */
+const CALL_BYTES = 256
+
+/** Commands that are never queued: they are executed immediately, even inside MULTI. */
+const AT_ONCE = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset'])
+
+/** A version that no key has. A key that is watched with it counts as changed. */
+const CHANGED = asSeq(Number.MAX_SAFE_INTEGER)
+
+export class MultiExecState<Known extends RedisCommand> {
+  isOpen = false
+  /** Counts the work of the commands that the listener itself runs for EXEC. Null outside EXEC. */
+  meter: WorkMeter | null = null
+  /** True if a command could not be queued. EXEC then fails. */
+  isSpoilt = false
+  calls: RedisRequest<Known>[] = []
+  bytes = 0
+  #argumentCount = 0
+  readonly watched = new Map<Key, WatchedVersion>()
+  watchedBytes = 0
+
+  static isAtOnce(command: RedisCommand): boolean {
+    return AT_ONCE.has(command.name)
+  }
+
+  /**
+   * Records that a request was refused, so that the open transaction, if any, fails at EXEC. If the refused
+   * request is EXEC itself, the transaction ends.
+   *
+   * @returns the error for the client.
+   */
+  refuse(args: RespRequestArguments, error: string): string {
+    if (this.isOpen) this.isSpoilt = true
+    if (args.length(0) !== 'exec'.length || args.lower(0) !== 'exec') return error
+    this.clear()
+    return `EXECABORT Transaction discarded because of: ${error.replace(/^ERR /, '')}`
+  }
+
+  /** Queues a command. @throws {ReplyError} the transaction would be too long. */
+  queue(call: RedisRequest<Known>): void {
+    const bytes = this.bytes + CALL_BYTES + call.args.byteLength
+    if (bytes > REDIS_LISTENER_LIMITS.queuedBytesMax)
+      throw new ReplyError(`ERR a transaction has at most ${REDIS_LISTENER_LIMITS.queuedBytesMax} bytes`)
+    const argumentCount = this.#argumentCount + call.args.count
+    if (
+      this.calls.length >= REDIS_LISTENER_LIMITS.queuedMax ||
+      argumentCount > REDIS_LISTENER_LIMITS.argumentsMax
+    )
+      throw new ReplyError(
+        `ERR a transaction has at most ${REDIS_LISTENER_LIMITS.queuedMax} commands with ${REDIS_LISTENER_LIMITS.argumentsMax} arguments together`,
+      )
+    this.bytes = bytes
+    this.#argumentCount = argumentCount
+    this.calls.push(call)
+  }
+
+  /** A key that is watched already keeps its first version. */
+  watch(key: Key, version: WatchedVersion): void {
+    if (this.watched.has(key)) return
+    this.watched.set(key, version)
+    this.watchedBytes += totalKeyCostBytes([key])
+  }
+
+  /** Records that a watched key has changed, so that EXEC does nothing whatever becomes of the key. */
+  noteChange(key: Key): void {
+    this.watched.set(key, CHANGED)
+  }
+
+  unwatch(): void {
+    this.watched.clear()
+    this.watchedBytes = 0
+  }
+
+  /** Ends the transaction, and forgets the watched keys. */
+  clear(): void {
+    this.isOpen = false
+    this.isSpoilt = false
+    this.calls = []
+    this.bytes = 0
+    this.#argumentCount = 0
+    this.unwatch()
+  }
+}

@@ -1,0 +1,615 @@
+/**
+ * The only path from a connection to the keys. A short read may be answered at once (`short-reads.ts`). Any
+ * other command on keys, alone or in a transaction, becomes part of a batch. `#send` passes every batch to
+ * the store, and `#show` writes every reply.
+ *
+ * Requests are executed in order, but share the chain's round trips. Consecutive reads form one batch, and so
+ * see one snapshot. Consecutive writes are in flight together, and small reads may be between them.
+ * Consecutive published messages are in flight together, too.
+ */
+
+import type {
+  Failure,
+  ReadCommand,
+  ReadResult,
+  WriteCommand,
+  WriteResult,
+} from '../../../protocol/commands.ts'
+import { ERRORS } from '../../../protocol/errors.ts'
+import { type ChainId, type Key, NO_SEQ } from '../../../protocol/ids.ts'
+import { checkKeySizes, extractCommandKeys, isWriteCommand, type RedisCommand } from '../command.ts'
+import type { ReplyMemoryReservation } from '../listener/reply-memory.ts'
+import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
+import {
+  type AtomicRequestBatch,
+  type BatchOutcome,
+  batchToStoreReadCommand,
+  batchToStoreWriteCommand,
+  copyReadRequest,
+  type RedisRequestWithKeys,
+  runKeylessBatch,
+  storeResultToBatchOutcome,
+} from '../programs/store-operations.ts'
+import { isNextReadCachedByClient } from '../pubsub/tracking.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import type { OrderedWriteQueue } from '../routing/redis-store.ts'
+import type { RedisChainRoute } from '../routing/topology.ts'
+import { keysNamedByWrites, trackAfterReply, trackBeforeReply } from './invalidation-order.ts'
+import { isRefusalOfWork, withAdvice } from './refusal-advice.ts'
+import { type ConnectionInputOffsets, PipelinedWriteOrderGuard } from './refused-writes.ts'
+import type { ExecutedBatchResult, RedisListenerServices, RedisSession, RedisTransaction } from './session.ts'
+import { answerShortRead } from './short-reads.ts'
+import { SplitRequest } from './split-request.ts'
+import { failureToRedisError } from './store-errors.ts'
+
+interface GrowingWork extends AtomicRequestBatch {
+  readonly requests: RedisRequestWithKeys[]
+  readonly keys: Key[]
+}
+
+/** A group of requests that passes through the pipeline together. */
+interface Batch extends GrowingWork {
+  /** Null if the requests name no key. This server then runs them locally. */
+  readonly chain: ChainId | null
+  /** If true, the batch is ordered among the writes at the head. Otherwise any replica can answer it. */
+  readonly isAtHead: boolean
+  readonly transaction: RedisTransaction | null
+  isSent: boolean
+  outcome: BatchOutcome | null
+  /** The number of receivers of each message of the transaction. */
+  receivers: readonly number[]
+  /**
+   * Accounts for the memory of a read's result until its reply is written, because that memory is limited for
+   * all connections together.
+   */
+  held: ReplyMemoryReservation | null
+  /** The error replies for the refused requests that directly follow this batch. */
+  refusals: string[] | null
+}
+
+const REFUSALS_IN_ROW_MAX = 16
+const NONE = [] as const
+const NO_WORK: GrowingWork = { requests: [], keys: [], watched: null, isTracked: false }
+const NOTHING_EXECUTED: ExecutedBatchResult = {
+  type: 'done',
+  count: 0,
+  at: NO_SEQ,
+  messages: NONE,
+  read: NONE,
+  changed: NONE,
+  show: () => {},
+}
+const NO_WATCHED_KEYS: RedisTransaction['watched'] = new Map()
+
+export class CommandPipeline {
+  readonly #session: RedisSession
+  readonly #listener: RedisListenerServices
+  readonly #answered: () => void
+  readonly #lane: OrderedWriteQueue
+  readonly #refused: PipelinedWriteOrderGuard
+  /**
+   * The batches that accept no more requests, oldest first. Either they are all writes or all messages,
+   * which have already been sent, or they are all reads, which are sent one batch at a time.
+   */
+  #batches: Batch[] = []
+  /** The batch that further reads may join. */
+  #growing: Batch | null = null
+  /** The request whose parts run now, one at a time. No other request is under way then. */
+  #split: SplitRequest | null = null
+  #readKeysMax: number = REDIS_LISTENER_LIMITS.readKeysFirst
+  /** The number of reads that were sent to the head since the last write. */
+  #readsInRow = 0
+  /** The number of reads that `add` has answered at once. */
+  shortReadCount = 0
+
+  /** `answered` is called from inside the store, so it must not call the store. */
+  constructor(session: RedisSession, input: ConnectionInputOffsets, answered: () => void) {
+    this.#session = session
+    this.#listener = session.listener
+    this.#answered = answered
+    this.#lane = session.listener.store.openLane()
+    this.#refused = new PipelinedWriteOrderGuard(input)
+  }
+
+  get isEmpty(): boolean {
+    return this.#growing === null && this.#batches.length === 0
+  }
+
+  /** Whether a write or a message waits for its outcome. */
+  get isWriting(): boolean {
+    return this.#batches.some((batch) => (batch.isAtHead || batch.chain === null) && batch.outcome === null)
+  }
+
+  /** Whether a split request is under way, whose further parts would be lost if the connection closed now. */
+  get isSplitting(): boolean {
+    return this.#split !== null
+  }
+
+  /** Whether the last request was a read that further reads may join. */
+  get isGathering(): boolean {
+    return this.#growing !== null
+  }
+
+  /**
+   * Whether the next read has no request to follow: none is under way, and no client is about to retry one.
+   */
+  get isClear(): boolean {
+    // Mutant: short-read-overtakes
+    if (!this.isEmpty) return false
+    return this.#refused.isEmpty
+  }
+
+  /** Whether `advance` has more to do. */
+  get hasMore(): boolean {
+    const first = this.#batches[0]
+    return first !== undefined && (!first.isSent || first.outcome !== null)
+  }
+
+  clear(): void {
+    for (const { held } of this.#batches) held?.end()
+    this.#batches = []
+    this.#growing = null
+    this.#split = null
+  }
+
+  /**
+   * Adds a command on keys to the pipeline.
+   *
+   * @returns false if it has to wait for earlier requests.
+   * @throws {ReplyError} another server has to answer it, or no server can.
+   */
+  add(command: RedisCommand, args: RespRequestArguments, reply: ReplyWriter): boolean {
+    const keys = extractCommandKeys(command, args)
+    if (keys.length === 0)
+      return this.isEmpty && this.#startAlone(this.#workOf({ command, args: args.keep(), keys }), null)
+    if (command.joins !== undefined && this.#mustSplit({ command, args, keys })) {
+      if (!this.isEmpty) return false
+      this.#split = new SplitRequest(
+        { command, args: args.keep(), keys },
+        isNextReadCachedByClient(this.#session),
+      )
+      this.#continueSplit(this.#split, reply)
+      return true
+    }
+    const { chain, isWriter } = this.#route(command, keys)
+    const last = this.#batches.at(-1)
+    if (isWriteCommand(command)) {
+      if (!this.#mayGoToHead(chain)) return false
+      this.#readsInRow = 0
+    } else if (last?.isAtHead) {
+      // This read directly follows a write, so the client believes that this server is the head (the Redis
+      // master) for the key. This server is not the head, so redirect the client, which then updates its slot
+      // map.
+      if (!isWriter && !this.#session.readOnly && !this.#listener.proxies)
+        throw new ReplyError(this.#listener.topology.redirection(keys[0] as Key))
+      if (!this.#isSmallRead(command, chain, keys) || !this.#mayGoToHead(chain)) return false
+      this.#readsInRow++
+    } else {
+      // Mutant: short-read-untracked
+      const isTracked = isNextReadCachedByClient(this.#session)
+      if (
+        isTracked ||
+        !this.isClear ||
+        !answerShortRead(this.#session, { command, args, keys, chain }, reply)
+      )
+        return this.#addRead(command, args, keys, chain)
+      this.shortReadCount++
+      return true
+    }
+    return this.#start(batchOf(this.#workOf({ command, args, keys }), chain, true))
+  }
+
+  /**
+   * Publishes a message, as a transaction without commands.
+   *
+   * @returns false if it has to wait for earlier requests.
+   * @throws {ReplyError} `encode` has refused it.
+   */
+  addMessage(encode: () => Uint8Array): boolean {
+    const last = this.#batches.at(-1)
+    const hasRoom =
+      this.#batches.length < REDIS_LISTENER_LIMITS.writesMax && !this.#listener.store.peers.broadcast.isBusy
+    if (this.#growing !== null || (last !== undefined && !(isMessage(last) && hasRoom))) return false
+    const batch = batchOf(NO_WORK, null, false, {
+      requests: NONE,
+      watched: NO_WATCHED_KEYS,
+      isTracked: false,
+      messages: [encode()],
+      show: showReceivers,
+    })
+    this.#batches.push(batch)
+    this.#end(batch, NOTHING_EXECUTED)
+    return true
+  }
+
+  /** Adds a transaction. The pipeline must be empty. @throws {ReplyError} see `add`. */
+  addTransaction(transaction: RedisTransaction): void {
+    const { watched, isTracked } = transaction
+    const requests = transaction.requests.map(({ command, args }) => ({
+      command,
+      args,
+      keys: extractCommandKeys(command, args),
+    }))
+    const keys = [...new Set([...requests.flatMap((request) => request.keys), ...watched.keys()])]
+    checkKeySizes(keys)
+    this.#startAlone({ requests, keys, watched, isTracked }, transaction)
+  }
+
+  /**
+   * Stops adding reads to the current batch, so that it can be sent.
+   * @returns false if there is no such batch.
+   */
+  close(): boolean {
+    if (this.#growing === null) return false
+    this.#batches.push(this.#growing)
+    this.#growing = null
+    return true
+  }
+
+  /**
+   * Queues an error reply after the replies of the pending writes, so that later requests need not wait for
+   * these writes. Otherwise, after slots have moved, each `MOVED` in a pipeline would cost the time of one
+   * commit.
+   *
+   * @returns false if the request has to wait.
+   */
+  refuseNext(text: string): boolean {
+    const last = this.#batches.at(-1)
+    if (!last?.isAtHead) return false
+    last.refusals ??= []
+    if (last.refusals.length >= REFUSALS_IN_ROW_MAX) return false
+    last.refusals.push(text)
+    return true
+  }
+
+  /**
+   * Sends the next batch of reads, and writes the available replies until the buffer needs flushing.
+   *
+   * @returns false if no further request may be added until the store has answered.
+   */
+  advance(reply: ReplyWriter): boolean {
+    const batches = this.#batches
+    const first = batches[0]
+    if (first === undefined) return true
+    if (!first.isSent) this.#send(first)
+    if (this.#split !== null)
+      return first.outcome !== null && this.#endPart(this.#split, first, first.outcome, reply)
+    if (first.outcome === null) return first.isAtHead ? first.transaction === null : isMessage(first)
+    if (maySucceedApart(first, first.outcome)) {
+      first.held?.end()
+      const { requests, chain, isTracked } = first
+      batches.splice(0, 1, ...requests.map((request) => batchOf(this.#workOf(request, isTracked), chain)))
+      return true
+    }
+    let shown = 0
+    for (const batch of batches) {
+      if (batch.outcome === null || reply.length > REDIS_LISTENER_LIMITS.outputPauseBytes) break
+      shown++
+      this.#answer(batch, batch.outcome, reply)
+    }
+    batches.splice(0, shown)
+    if (shown > 0 && first.outcome.type === 'done' && first.outcome.count < first.requests.length)
+      batches.unshift(restOf(first, first.outcome.count))
+    return true
+  }
+
+  #mustSplit({ command, args, keys }: RedisRequestWithKeys): boolean {
+    const { proxies, topology, programServices } = this.#listener
+    if (!proxies || !topology.areApart(keys)) return false
+    return command.joins !== 'ok' || (programServices.settings().splitMset === true && args.count % 2 === 1)
+  }
+
+  /** Queues the next part of a split request, or writes its reply. */
+  #continueSplit(split: SplitRequest, reply: ReplyWriter): void {
+    this.#answerSplit(split, reply, () => {
+      if (split.isDone) {
+        this.#split = null
+        return split.show(reply)
+      }
+      const part = split.nextPart(this.#listener.topology)
+      const { chain } = this.#route(part.command, part.keys)
+      this.#batches.push(batchOf(this.#workOf(part, split.isTracked), chain, isWriteCommand(part.command)))
+    })
+  }
+
+  #endPart(split: SplitRequest, part: Batch, outcome: BatchOutcome, reply: ReplyWriter): true {
+    this.#batches.shift()
+    if (this.#session.tracking !== null) {
+      trackBeforeReply(this.#session, part, outcome)
+      split.endedParts.push({ part, outcome })
+    }
+    const hasMoved = outcome.type === 'failure' && /^(WRONG|CROSS)_CHAIN$/.test(outcome.code)
+    if (hasMoved && split.mayRetry()) part.held?.end()
+    else {
+      const begun = reply.length
+      this.#show(part, outcome, reply)
+      const shown = Buffer.from(reply.written.subarray(begun))
+      reply.rewind(begun)
+      this.#answerSplit(split, reply, () => split.take(shown))
+    }
+    if (this.#split !== null) this.#continueSplit(split, reply)
+    if (this.#split === null)
+      for (const ended of split.endedParts) trackAfterReply(this.#session, ended.part, ended.outcome)
+    return true
+  }
+
+  /**
+   * Runs a step of a split request. An error ends the request, and is definite only if no part has written.
+   */
+  #answerSplit(split: SplitRequest, reply: ReplyWriter, step: () => void): void {
+    try {
+      step()
+    } catch (error) {
+      if (!(error instanceof ReplyError)) throw error
+      this.#split = null
+      const hasWritten = split.hasBegun && isWriteCommand(split.command)
+      reply.error(
+        hasWritten ? `UNCERTAIN only some of the keys were changed: ${error.message}` : error.message,
+      )
+    }
+  }
+
+  /** @throws {ReplyError} another server has the keys, or the request must not overtake a refused write. */
+  #route(command: Pick<RedisCommand, 'flags'>, keys: readonly Key[]): RedisChainRoute {
+    this.#listener.programServices.onWork(keys.length)
+    this.#refused.check(keys)
+    try {
+      return this.#listener.routeFor(this.#session, command, keys)
+    } catch (error) {
+      if (error instanceof ReplyError && isWriteCommand(command))
+        this.#refused.note(error.message, keys[0] as Key)
+      throw error
+    }
+  }
+
+  #workOf(request: RedisRequestWithKeys, tracked = isNextReadCachedByClient(this.#session)): GrowingWork {
+    return { requests: [request], keys: [...request.keys], watched: null, isTracked: tracked }
+  }
+
+  /**
+   * Sends requests to their chain as a batch of their own. The pipeline must be empty. Requests without keys
+   * run at this server.
+   */
+  #startAlone(work: GrowingWork, transaction: RedisTransaction | null): true {
+    if (work.keys.length > 0) {
+      // If any request writes, route all of them like that write, to the head. The head can answer the reads
+      // too.
+      const write = work.requests.find(({ command }) => isWriteCommand(command))?.command
+      const { chain } = this.#route(write ?? { flags: [] }, work.keys)
+      return this.#start(batchOf(work, chain, write !== undefined, transaction))
+    }
+    const outcome = runKeylessBatch(work, this.#session)
+    if (typeof outcome === 'string') return this.#startAlone({ ...work, keys: [outcome] }, transaction)
+    const batch = batchOf(work, null, false, transaction)
+    this.#batches.push(batch)
+    this.#end(batch, outcome)
+    return true
+  }
+
+  /**
+   * Sends a batch immediately, because its request's arguments are still in the input buffer, which will be
+   * reused.
+   */
+  #start(batch: Batch): true {
+    this.#send(batch)
+    this.#batches.push(batch)
+    return true
+  }
+
+  #addRead(command: RedisCommand, args: RespRequestArguments, keys: Key[], chain: ChainId): boolean {
+    const batch = this.#growing
+    if (batch === null) {
+      this.#growing = batchOf(this.#workOf(copyReadRequest(command, args, keys)), chain)
+      return true
+    }
+    // An EVALSHA may expand to a script of megabytes, so it starts a new batch.
+    if (batch.chain !== chain || command.complete !== undefined) return false
+    if (batch.keys.length + keys.length > this.#readKeysMax) return false
+    if (batch.isTracked !== isNextReadCachedByClient(this.#session)) return false
+    batch.requests.push(copyReadRequest(command, args, keys))
+    for (const key of keys) batch.keys.push(key)
+    return true
+  }
+
+  /** True if a request may be sent to the head now, while earlier writes are still in flight. */
+  #mayGoToHead(chain: ChainId): boolean {
+    const last = this.#batches.at(-1)
+    if (last === undefined) return this.#growing === null
+    // A user with too many writes in flight gets only one write at a time per connection. This leaves room
+    // for other users.
+    if (this.#listener.writesOnWay.isFull(this.#session.principal)) return false
+    return (
+      last.isAtHead && this.#lane.mayFollow(chain) && this.#batches.length < REDIS_LISTENER_LIMITS.writesMax
+    )
+  }
+
+  /**
+   * True if this is a read of one small value, which may be sent to the head between pipelined writes.
+   * Otherwise the read waits for the earlier writes, and the later writes wait for the read. An application
+   * that mixes reads and writes on one connection would then get only one write per round trip.
+   */
+  #isSmallRead({ flags, group }: RedisCommand, chain: ChainId, keys: readonly Key[]): boolean {
+    const readsOneValue =
+      keys.length === 1 && flags.includes('fast') && (group === 'string' || group === 'generic')
+    if (!readsOneValue || this.#readsInRow >= REDIS_LISTENER_LIMITS.readsBehindWriteMax) return false
+    const bytes = this.#listener.store.sizeAtHead(chain, keys[0] as Key)
+    return bytes !== null && bytes <= REDIS_LISTENER_LIMITS.bytesBehindWriteMax
+  }
+
+  /** Gives a batch to the store. @throws {ReplyError} it is malformed or too long, and was not sent. */
+  #send(batch: Batch): void {
+    const session = this.#session
+    const { store, writesOnWay, heldReplies } = this.#listener
+    const chain = batch.chain as ChainId
+    batch.isSent = true
+    this.#listener.programServices.onWork(batch.keys.length)
+    if (batch.isAtHead) {
+      const command = batchToStoreWriteCommand(batch, session)
+      const user = session.principal
+      writesOnWay.add(user, 1)
+      if (session.tracking !== null) this.#listener.tracking.beginWrite(session, keysNamedByWrites(batch))
+      return this.#lane.write(chain, command, (result) => {
+        writesOnWay.add(user, -1)
+        this.#onResult(batch, command, withoutDoubt(batch, result))
+      })
+    }
+    const command = batchToStoreReadCommand(batch, session)
+    store.read(chain, command, (result) => {
+      // A connection that was closed meanwhile must not hold memory.
+      if (session.closed) return
+      batch.held = heldReplies.begin()
+      this.#onResult(batch, command, batch.held.values(result))
+    })
+  }
+
+  /**
+   * Handles the store's result for a batch. A replica calls this in the middle of its own work. So an error
+   * that concerns only this connection must not be thrown to the caller.
+   */
+  #onResult(
+    batch: Batch,
+    command: ReadCommand | WriteCommand,
+    result: ReadResult | WriteResult | Failure,
+  ): void {
+    try {
+      this.#end(batch, storeResultToBatchOutcome(command, result))
+    } catch (error) {
+      this.#session.giveUp(this.#listener.programServices.errorFor(error).message)
+    }
+  }
+
+  /**
+   * Publishes the messages of a finished batch, for which its reply waits. This happens even if the client has
+   * disconnected.
+   */
+  #end(batch: Batch, outcome: BatchOutcome): void {
+    if (outcome.type !== 'done') return this.#settle(batch, outcome)
+    const own = batch.transaction?.messages ?? NONE
+    if (outcome.messages.length + own.length === 0) return this.#settle(batch, outcome)
+    this.#listener.channels.publish([...outcome.messages, ...own], (result) => {
+      if (!Array.isArray(result)) return this.#settle(batch, batch.isAtHead ? unpublished(result) : result)
+      batch.receivers = result.slice(outcome.messages.length)
+      this.#settle(batch, outcome)
+    })
+  }
+
+  #settle(batch: Batch, outcome: BatchOutcome): void {
+    batch.outcome = outcome
+    this.#answered()
+  }
+
+  /** Writes the replies of a batch together with their invalidations, and the refusals that follow it. */
+  // Mutant: multi-untracked
+  #answer(batch: Batch, outcome: BatchOutcome, reply: ReplyWriter): void {
+    const session = this.#session
+    if (session.tracking !== null) trackBeforeReply(session, batch, outcome)
+    this.#show(batch, outcome, reply)
+    if (session.tracking !== null) trackAfterReply(session, batch, outcome)
+    if (batch.refusals !== null) for (const text of batch.refusals) this.#listener.refuse(reply, text)
+  }
+
+  /** Writes the replies of a batch. */
+  #show(batch: Batch, outcome: BatchOutcome, reply: ReplyWriter): void {
+    const listener = this.#listener
+    const { requests, transaction } = batch
+    const begun = reply.length
+    if (outcome.type === 'refused') this.#refuse(reply, outcome.reason, requests)
+    else if (outcome.type === 'failure')
+      for (const { keys } of transaction === null && requests.length > 1 ? requests : [batch])
+        this.#showFailure(batch, keys[0] ?? null, outcome, reply)
+    else if (outcome.type === 'changed') reply.nullArray()
+    else if (transaction !== null)
+      listener.answer(reply, () => transaction.show(outcome, reply, batch.receivers))
+    else for (let i = 0; i < outcome.count; i++) this.#showOne(batch, i, outcome, reply)
+    if (batch.held === null) return
+    batch.held.end()
+    if (reply.length - begun > REDIS_LISTENER_LIMITS.readBytesWanted)
+      this.#readKeysMax = Math.ceil(this.#readKeysMax / 2)
+    else if (this.#readKeysMax < REDIS_LISTENER_LIMITS.readKeysMax) this.#readKeysMax *= 2
+  }
+
+  #showFailure({ requests }: Batch, key: Key | null, failure: Failure, reply: ReplyWriter): void {
+    const text = failureToRedisError(failure, key, this.#listener.topology)
+    if (key !== null && requests.some(({ command }) => isWriteCommand(command))) this.#refused.note(text, key)
+    this.#refuse(reply, text, requests)
+  }
+
+  #refuse(reply: ReplyWriter, error: string, requests: Batch['requests']): void {
+    if (isRefusalOfWork(error)) this.#listener.refusedWork.note(this.#session.principal?.name ?? '')
+    this.#listener.refuse(reply, withAdvice(error, requests))
+  }
+
+  #showOne({ requests }: Batch, index: number, done: ExecutedBatchResult, reply: ReplyWriter): void {
+    const begun = reply.length
+    this.#listener.answer(reply, () => done.show(index, reply))
+    if (requests[index]?.command.name !== 'get') return
+    if (reply.isNullAt(begun)) this.#listener.statistics.misses++
+    else this.#listener.statistics.hits++
+  }
+}
+
+function batchOf(
+  { requests, keys, watched, isTracked }: GrowingWork,
+  chain: ChainId | null,
+  isAtHead = false,
+  transaction: RedisTransaction | null = null,
+): Batch {
+  const isSent = chain === null
+  return {
+    requests,
+    keys,
+    watched,
+    isTracked,
+    chain,
+    isAtHead,
+    transaction,
+    isSent,
+    outcome: null,
+    receivers: NONE,
+    held: null,
+    refusals: null,
+  }
+}
+
+const showReceivers: RedisTransaction['show'] = (_, reply, [count = 0]) => reply.integer(count)
+
+const isMessage = ({ transaction }: Batch): boolean => transaction?.show === showReceivers
+
+/** The answer to a request that has written, and whose messages have failed. It must not be repeated. */
+const unpublished = ({ message }: Failure): Failure => ({
+  type: 'failure',
+  code: 'CONNECTION_LOST',
+  message: `the keys are written, but the messages are not acknowledged: ${message}`,
+})
+
+/** Creates a batch of the reads that the replica has not answered yet. */
+function restOf({ requests: all, chain, isTracked }: Batch, answered: number): Batch {
+  const requests = all.slice(answered)
+  return batchOf({ requests, keys: requests.flatMap(({ keys }) => keys), watched: null, isTracked }, chain)
+}
+
+/**
+ * True if a failed batch of reads should be retried as separate reads. The batch may have failed only because
+ * the reads were too much work together, or because one of them has a bad key or a slot that has moved.
+ */
+function maySucceedApart({ requests, transaction }: Batch, outcome: BatchOutcome): boolean {
+  if (transaction !== null || requests.length === 1) return false
+  if (outcome.type !== 'failure') return outcome.type === 'refused'
+  return outcome.code === 'WRONG_CHAIN' || ERRORS[outcome.code].retry === 'never'
+}
+
+/**
+ * If a batch has only reads and fails with an unknown outcome, converts that failure to one that clients may
+ * retry. A read has no effect, so a retry is always safe.
+ */
+function withoutDoubt({ requests }: Batch, result: WriteResult | Failure): WriteResult | Failure {
+  const isInDoubt = result.type === 'failure' && ERRORS[result.code].outcome === 'indefinite'
+  if (!isInDoubt || requests.some(({ command }) => isWriteCommand(command))) return result
+  return {
+    type: 'failure',
+    code: 'OVERLOADED',
+    message: 'the head has changed while this read was under way',
+  }
+}

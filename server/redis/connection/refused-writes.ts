@@ -1,0 +1,75 @@
+/**
+ * After a write is refused, also refuses the later requests of the same pipeline. Clients retry a request
+ * after MOVED, CLUSTERDOWN or TRYAGAIN, so the writes could otherwise be reordered:
+ * 1. `SET k 1` is answered TRYAGAIN, because the head is overloaded.
+ * 2. The head recovers, and executes `SET k 2` of the same pipeline.
+ * 3. The client retries `SET k 1`.
+ *
+ * This applies to the requests that had already arrived when the refusal was written. A request that arrives
+ * later may be the retry.
+ */
+import type { Key } from '../../../protocol/ids.ts'
+import { slotOfKey } from '../../../protocol/slots.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+
+/** Positions in the bytes that a connection has received. */
+export interface ConnectionInputOffsets {
+  readonly receivedBytes: number
+  /** The end of the request that is being handled. */
+  readonly takenBytes: number
+}
+
+interface Refusal {
+  readonly text: string
+  /**
+   * The refusal also applies to later requests that end at or before this byte offset in the connection's
+   * input.
+   */
+  readonly untilByte: number
+}
+
+/**
+ * The key in `#bySlot` for a refusal that applies to all slots, such as TRYAGAIN. The client retries the
+ * refused write over the same connection, where all requests must stay in order.
+ */
+const ALL_SLOTS = -1
+
+export class PipelinedWriteOrderGuard {
+  readonly #input: ConnectionInputOffsets
+  readonly #bySlot = new Map<number, Refusal>()
+  /**
+   * The byte offset in the connection's input after which requests are accepted again, whatever their slot.
+   */
+  #untilByte = 0
+
+  constructor(input: ConnectionInputOffsets) {
+    this.#input = input
+  }
+
+  /**
+   * Records that a write of this key was answered with the error `text`. If clients retry after that error,
+   * requests that have already arrived must not overtake the retry (see `check`).
+   */
+  note(text: string, key: Key): void {
+    const isForSlot = text.startsWith('MOVED ') || text.startsWith('CLUSTERDOWN ')
+    if (!isForSlot && !text.startsWith('TRYAGAIN ')) return
+    this.#untilByte = this.#input.receivedBytes
+    this.#bySlot.set(isForSlot ? slotOfKey(key) : ALL_SLOTS, { text, untilByte: this.#untilByte })
+  }
+
+  /** Whether `check` lets every request pass. */
+  get isEmpty(): boolean {
+    return this.#bySlot.size === 0
+  }
+
+  /** @throws {ReplyError} the current request would overtake a write that its client is going to retry. */
+  check(keys: readonly Key[]): void {
+    if (this.#bySlot.size === 0) return
+    const { takenBytes } = this.#input
+    if (takenBytes > this.#untilByte) return this.#bySlot.clear()
+    for (const slot of [...keys.map(slotOfKey), ALL_SLOTS]) {
+      const refusal = this.#bySlot.get(slot)
+      if (refusal !== undefined && takenBytes <= refusal.untilByte) throw new ReplyError(refusal.text)
+    }
+  }
+}

@@ -1,0 +1,217 @@
+/**
+ * The interfaces through which a Redis command uses its client's connection (the session) and the listener.
+ */
+
+import type { Principal } from '../../../protocol/access.ts'
+import type { ChainId, Key, Seq } from '../../../protocol/ids.ts'
+import type { ProgramSideEffects, WatchedKeyVersions } from '../../../protocol/programs.ts'
+import type { WorkQueue } from '../../data/scheduler.ts'
+import type { RedisAuthenticator } from '../access/logins.ts'
+import { fullCommandName, type RedisCommand, type RedisRequest } from '../command.ts'
+import type { ScanCursorTable } from '../keys/scan-cursors.ts'
+import type { RedisListenerEnvironment } from '../listener/environment.ts'
+import type { PendingReplyMemory } from '../listener/reply-memory.ts'
+import type { RedisConfigValues } from '../listener/settings.ts'
+import type { RedisInfoCounters, RefusedWork } from '../listener/statistics.ts'
+import type { PeerRequests } from '../peers/peer-requests.ts'
+import type { Sentinel } from '../peers/sentinel.ts'
+import type { SharedProgramServices } from '../programs/program-host.ts'
+import type { KeyChangeFeedFollower } from '../pubsub/change-follower.ts'
+import type { PubSubBroker } from '../pubsub/channels.ts'
+import type { ClientCacheTracking } from '../pubsub/tracking.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import type { RedisStore } from '../routing/redis-store.ts'
+import type { RedisChainRoute, RedisClusterTopology } from '../routing/topology.ts'
+import type { RedisClientState } from './client-state.ts'
+import type { MultiExecState } from './multi-state.ts'
+import type { InFlightWriteCounter } from './writes-in-flight.ts'
+
+/** Writes the reply of an asynchronous command that has ended. */
+export type DeferredReply = (reply: ReplyWriter) => void
+
+/**
+ * Executes a command that concerns the connection or the server. It writes the reply, or throws a
+ * `ReplyError`. If it has to wait, it returns a promise of its answer. In a transaction `mayWait` is false,
+ * and it must not wait.
+ */
+export type SessionCommandHandler = Serving<void> | Serving<Promise<DeferredReply>>
+type Serving<Result> = (
+  session: RedisSession,
+  args: RespRequestArguments,
+  reply: ReplyWriter,
+  mayWait: boolean,
+) => Result
+
+/**
+ * A Redis command as a connection sees it. If it has `serve`, the connection executes it itself. If it has
+ * `message`, it is published. Otherwise it is a command on keys, and is sent to a replica.
+ */
+export type SessionCommand = RedisCommand & {
+  readonly serve?: SessionCommandHandler
+  /** Encodes the message that the request publishes. @throws {ReplyError} it is refused. */
+  readonly message?: (listener: RedisListenerServices, args: RespRequestArguments) => Uint8Array
+  /** Whether it may be part of a transaction. Default: it may. */
+  readonly isQueued?: (listener: RedisListenerServices) => boolean
+}
+
+/**
+ * The outcome of a batch of requests that was executed. Individual requests may still have failed, each with
+ * its own error reply.
+ */
+export interface ExecutedBatchResult extends ProgramSideEffects {
+  readonly type: 'done'
+  /**
+   * The number of replies. It may be less than the number of requests, because a batch of independent reads
+   * can stop early.
+   */
+  readonly count: number
+  /** The commit point (a seq of the chain's log) whose state the replies show. */
+  readonly at: Seq
+  /** Writes the reply to one of the requests. Throws `ReplyError` if that is an error. */
+  show(index: number, reply: ReplyWriter): void
+}
+
+/**
+ * Commands on keys that run atomically and have one combined reply: the queued commands of an EXEC, or a
+ * WATCH.
+ */
+export interface RedisTransaction {
+  readonly requests: readonly RedisRequest[]
+  readonly watched: WatchedKeyVersions
+  /** True if the client may cache what these commands read. */
+  readonly isTracked: boolean
+  /** The messages to publish after the commands have been executed. Default: none. */
+  readonly messages?: readonly Uint8Array[]
+  /**
+   * Writes the combined reply. It is called only if the commands were executed.
+   *
+   * @param receivers - the number of receivers of each of `messages`.
+   */
+  show(done: ExecutedBatchResult, reply: ReplyWriter, receivers: readonly number[]): void
+}
+
+export interface RedisSession extends RedisClientState {
+  readonly id: number
+  readonly isEncrypted: boolean
+  readonly local: string
+  readonly openedMs: number
+  readonly lastCommand: string
+  readonly lastActiveMs: number
+  readonly inputBytes: number
+  /** Bytes of replies that the client has not read. */
+  readonly heldBytes: number
+  readonly multi: MultiExecState<SessionCommand>
+  readonly pipeline: { addTransaction(transaction: RedisTransaction): void }
+  readonly listener: RedisListenerServices
+  /** Gives this connection its share of the server's time. */
+  readonly queue: WorkQueue
+  /** Tells the sentinels that this connection uses keys or channels, so that they keep its address here. */
+  noteUseOfData(): void
+  /** Switches replies on or off, as CLIENT REPLY asks for. */
+  setReplies(mode: 'all' | 'none' | 'skip-next'): void
+  /** Returns to the state of a new connection. */
+  reset(): void
+  /** Closes the connection after the replies that are written. */
+  end(): void
+  /** Closes the connection immediately. */
+  kill(): void
+  /** Closes the connection soon, and logs the reason. */
+  giveUp(reason: string): void
+}
+
+export interface RedisListenerServices {
+  readonly environment: RedisListenerEnvironment
+  readonly programServices: SharedProgramServices
+  readonly store: RedisStore
+  readonly topology: RedisClusterTopology
+  readonly access: RedisAuthenticator
+  readonly statistics: RedisInfoCounters
+  readonly refusedWork: RefusedWork
+  /** Counts the keys of each database (`keys/key-counts.ts`). */
+  readonly keyCounts: {
+    get(session: RedisSession, mayScan: boolean): Promise<ReadonlyMap<string, number> | null>
+  }
+  plainLogins: number
+  readonly settings: RedisConfigValues
+  readonly version: string
+  /** True if the listener forwards requests for keys of other servers. */
+  readonly proxies: boolean
+  /** True if clients may ask the sentinel without a login. */
+  readonly hasOpenSentinel: boolean
+  readonly port: number
+  readonly sessions: Iterable<RedisSession>
+  readonly sessionCount: number
+  /**
+   * Returns a user's SCAN cursors. They are kept per user, so that one user's scans cannot evict those of
+   * another.
+   */
+  cursorsOf(principal: Principal): ScanCursorTable
+  readonly commands: ReadonlyMap<string, SessionCommand>
+  readonly channels: PubSubBroker
+  readonly peerRequests: PeerRequests
+  readonly sentinel: Sentinel
+  readonly heldReplies: PendingReplyMemory
+  readonly writesOnWay: InFlightWriteCounter
+  readonly events: { classes: string }
+  readonly tracking: ClientCacheTracking
+  readonly changes: KeyChangeFeedFollower
+  /** Called with an error that is a bug of ours. */
+  readonly onBug: (error: unknown) => void
+  wallMs(): number
+  /** Returns the chain of a key, or null unless `routeFor` would let this server answer a read of it. */
+  chainForRead(client: { readOnly: boolean }, key: Key): ChainId | null
+  /** Answers with an error, and counts it. */
+  refuse(reply: ReplyWriter, text: string): void
+  /**
+   * Calls `write`, which writes one reply. If it throws a `ReplyError`, the error replaces its partial
+   * output.
+   */
+  answer(reply: ReplyWriter, write: () => void): void
+  /** Finds the chain of these keys. @throws {ReplyError} another server has to answer, or no server can. */
+  routeFor(
+    client: { readOnly: boolean },
+    command: Pick<RedisCommand, 'flags'>,
+    keys: readonly Key[],
+  ): RedisChainRoute
+}
+
+/** Whether clients see this server as a replica. */
+export const reportsRedisReplicaRole = ({
+  listener,
+  follows,
+}: Pick<RedisSession, 'listener' | 'follows'>): boolean =>
+  follows || (!listener.proxies && !listener.topology.leadsAny)
+
+/**
+ * Returns the mode that this server reports to clients. A proxy reports `standalone`: it answers for all
+ * keys, so its clients must not switch to their cluster mode.
+ */
+export const reportedRedisMode = ({ proxies }: RedisListenerServices): string =>
+  proxies ? 'standalone' : 'cluster'
+
+/** Whether this is a proxy in a cluster that has other servers. */
+export const isProxyWithPeers = ({ proxies, store }: RedisListenerServices): boolean =>
+  proxies && store.peers.list().length > 0
+
+/** @throws {ReplyError} this is a proxy, which refuses cluster commands as a standalone server does. */
+export function requireClusterMode({ proxies }: RedisListenerServices): void {
+  if (proxies) throw new ReplyError('ERR This instance has cluster support disabled')
+}
+
+/**
+ * Refuses most commands while a RESP2 client is subscribed, because it cannot distinguish a reply from a
+ * message.
+ */
+export function checkCommandAllowedWhileSubscribed(
+  session: RedisSession,
+  command: RedisCommand,
+  args: RespRequestArguments,
+): void {
+  if (session.protocol === 3 || !session.isSubscribed) return
+  if (/^([ps]?(un)?subscribe|ping|quit|reset)$/.test(command.name)) return
+  throw new ReplyError(
+    `ERR Can't execute '${fullCommandName(command, args)}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
+  )
+}

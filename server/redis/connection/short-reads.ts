@@ -1,0 +1,111 @@
+/**
+ * The fast path of Redis reads. A short read of clean keys runs straight into the connection's reply, from
+ * the bytes of its request. It needs no batch and no program. Whatever is unusual is left to the pipeline,
+ * which runs the command again.
+ */
+
+import type { ProgramStoreView } from '../../../chain/extensions/programs/programs.ts'
+import { hasRoleOnPrefix } from '../../../protocol/access.ts'
+import { isCollectionRoot } from '../../../protocol/collections.ts'
+import { asKey, type ChainId, type Key } from '../../../protocol/ids.ts'
+import { keysAreLeadingArguments, type RedisCommand } from '../command.ts'
+import { replyWithValue } from '../commands/strings.ts'
+import { callMarkingErrorsFatal, isFatalStoreError } from '../listener/fatal-errors.ts'
+import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
+import { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { ERR_WRONG_TYPE } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import type { RespRequestArguments, RespRequestReader } from '../resp/request-reader.ts'
+import type { RedisSession } from './session.ts'
+
+/** A read with more arguments is not short, whatever its command is. */
+const ARGUMENTS_MAX = 64
+/** `answerGets` stops after this many, so that the connection can check its time slice. */
+const GETS_MAX = 128
+
+/** A read whose rights have been checked, and whose keys belong to one chain. */
+interface RoutedRead {
+  readonly command: RedisCommand
+  readonly args: RespRequestArguments
+  readonly keys: readonly Key[]
+  readonly chain: ChainId
+}
+
+/**
+ * Answers the `GET`s at the front of a connection's input, from their bytes. The connection must have no
+ * request under way, and no state that changes what a read does. It stops at a key that needs more than a
+ * value: a refusal, a redirection or a wait.
+ *
+ * @returns how many it has answered.
+ */
+export function answerGets(session: RedisSession, reader: RespRequestReader, reply: ReplyWriter): number {
+  const { listener, principal, area } = session
+  const { store, statistics } = listener
+  let count = 0
+  while (principal !== null && count < GETS_MAX && reply.length <= REDIS_LISTENER_LIMITS.flushBytes) {
+    const name = reader.peekGet()
+    if (name === null) break
+    const key = asKey(area === '' ? name : area + name)
+    // Mutant: get-without-grant
+    if (!hasRoleOnPrefix(principal, 'read', key)) break
+    const chain = listener.chainForRead(session, key)
+    const found = chain === null ? undefined : store.fastPath.readAtOnce(chain, key)
+    if (found === undefined) break
+    reader.skipGet()
+    count++
+    if (found === null) statistics.misses++
+    else statistics.hits++
+    if (found !== null && isCollectionRoot(found.value)) listener.refuse(reply, ERR_WRONG_TYPE)
+    else replyWithValue(found, reply)
+  }
+  return count
+}
+
+/**
+ * Answers a read if it is short and this server's replica can answer it at once. All earlier requests of the
+ * connection must have been answered.
+ *
+ * @returns false if nothing was written to `reply`.
+ */
+export function answerShortRead(session: RedisSession, read: RoutedRead, reply: ReplyWriter): boolean {
+  const { store } = session.listener
+  const { command, args, keys, chain } = read
+  if (!isShort(command) || args.count > ARGUMENTS_MAX) return false
+  const begun = reply.length
+  const run = (view: ProgramStoreView) => runCommand(session, read, view, reply)
+  if (callMarkingErrorsFatal(() => store.fastPath.runAtOnce(chain, keys, run))) return true
+  reply.rewind(begun)
+  return false
+}
+
+/**
+ * Whether a command only reads, and takes a time that hardly depends on the size of a collection. A `GET`
+ * that gets here was left over by `answerGets`.
+ */
+const isShort = ({ name, flags, run, steps }: RedisCommand): boolean =>
+  name !== 'get' &&
+  run !== undefined &&
+  steps === undefined &&
+  flags.includes('fast') &&
+  flags.includes('readonly')
+
+/** @returns false if the command has failed. */
+function runCommand(
+  { principal, listener: { programServices } }: RedisSession,
+  { command, args, keys }: RoutedRead,
+  view: ProgramStoreView,
+  reply: ReplyWriter,
+): boolean {
+  const keyspace = new ProgramKeyspace(view, 0, principal, programServices)
+  const { leadingKeys } = args
+  if (keysAreLeadingArguments(command)) args.leadingKeys = keys
+  try {
+    command.run?.(keyspace, args, reply)
+    return true
+  } catch (error) {
+    if (isFatalStoreError(error)) throw error // the view ends a run in this way, too
+    return false
+  } finally {
+    args.leadingKeys = leadingKeys
+  }
+}

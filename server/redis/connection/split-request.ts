@@ -1,0 +1,97 @@
+/**
+ * Runs a command such as MGET or DEL at a proxy, although its keys are in several chains. Each chain gets the
+ * same command with its own keys, one after the other. So each part is atomic, and the whole is not.
+ */
+import type { Key } from '../../../protocol/ids.ts'
+import { MULTI_GET_BYTES_MAX } from '../../../protocol/limits.ts'
+import type { RedisCommand } from '../command.ts'
+import type { AtomicRequestBatch, BatchOutcome, RedisRequestWithKeys } from '../programs/store-operations.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import { RespRequestArguments } from '../resp/request-reader.ts'
+import type { RedisClusterTopology } from '../routing/topology.ts'
+
+/** How often a request is split anew, because slots have moved while a part was under way. */
+const RETRIES_MAX = 3
+
+export class SplitRequest {
+  readonly command: RedisCommand
+  /** Whether the client may cache what it reads. */
+  readonly isTracked: boolean
+  /**
+   * The parts that have ended, if the client uses tracking. They are tracked once the whole reply is written,
+   * so that no invalidation overtakes the older value in that reply.
+   */
+  readonly endedParts: { readonly part: AtomicRequestBatch; readonly outcome: BatchOutcome }[] = []
+  readonly #whole: RedisRequestWithKeys
+  /** The indexes of the keys that are not done yet, and of those among them that are under way. */
+  #left: readonly number[]
+  #part: readonly number[] = []
+  /** The reply's element for each key. */
+  readonly #values: Buffer[] = []
+  #bytes = 0
+  #sum = 0
+  #retries = 0
+
+  /** The request's arguments must stay as they are until it has ended. */
+  constructor(whole: RedisRequestWithKeys, isTracked: boolean) {
+    this.isTracked = isTracked
+    this.command = whole.command
+    this.#whole = whole
+    this.#left = [...whole.keys.keys()]
+  }
+
+  get isDone(): boolean {
+    return this.#left.length === 0
+  }
+
+  get hasBegun(): boolean {
+    return this.#left.length < this.#whole.keys.length
+  }
+
+  /** Counts a further attempt of a part that has had no effect. @returns whether it is allowed. */
+  mayRetry(): boolean {
+    return this.#retries++ < RETRIES_MAX
+  }
+
+  /** Returns the request for the first key that is left, and for all that belong to it now. */
+  nextPart(topology: RedisClusterTopology): RedisRequestWithKeys {
+    const { command, args: all, keys } = this.#whole
+    const owners = this.#left.map((index) => topology.ownerOf(keys[index] as Key))
+    this.#part = this.#left.filter((_, i) => owners[i] === owners[0])
+    const step = command.keys?.step ?? 1
+    const wordsOf = (index: number) => Array.from({ length: step }, (_, i) => all.text(1 + index * step + i))
+    const args = RespRequestArguments.of([command.name, ...this.#part.flatMap(wordsOf)])
+    args.area = all.area
+    return { command, args, keys: this.#part.map((index) => keys[index] as Key) }
+  }
+
+  /** Takes the reply to the last part. @throws {ReplyError} it is an error, or all replies are too long. */
+  take(reply: Buffer): void {
+    if (reply.toString('latin1', 0, 1) === '-') throw new ReplyError(reply.toString('latin1', 1).trimEnd())
+    this.#bytes += reply.length
+    if (this.#bytes > MULTI_GET_BYTES_MAX)
+      throw new ReplyError(`ERR the replies have more than ${MULTI_GET_BYTES_MAX} bytes`)
+    const part = new Set(this.#part)
+    this.#left = this.#left.filter((index) => !part.has(index))
+    if (this.command.joins === 'counts') this.#sum += Number(reply.toString('latin1', 1))
+    if (this.command.joins !== 'values') return
+    // Each element of the array is a bulk string, or a null without a length of its own.
+    let start = reply.indexOf('\n') + 1
+    for (const index of this.#part) {
+      const headEnd = reply.indexOf('\n', start) + 1
+      const length = Number.parseInt(reply.toString('latin1', start + 1, headEnd), 10)
+      const end = length >= 0 ? headEnd + length + 2 : headEnd
+      this.#values[index] = reply.subarray(start, end)
+      start = end
+    }
+  }
+
+  /** Writes the reply that the command would have had in one chain. */
+  show(reply: ReplyWriter): void {
+    if (this.command.joins === 'counts') return reply.integer(this.#sum)
+    if (this.command.joins !== 'values') return reply.ok()
+    reply.array(this.#values.length)
+    for (const value of this.#values) reply.relay(value, 0, value.length)
+  }
+}

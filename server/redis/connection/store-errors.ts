@@ -1,0 +1,24 @@
+/** Turns failures of the store into errors that Redis clients know how to handle. */
+import type { Failure } from '../../../protocol/commands.ts'
+import { ERRORS } from '../../../protocol/errors.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import { ERR_CROSS_SLOT, ERR_VALUE_TOO_LONG } from '../resp/reply-error.ts'
+import type { RedisClusterTopology } from '../routing/topology.ts'
+
+/**
+ * Clients retry a request after MOVED, CLUSTERDOWN or TRYAGAIN, so these errors are sent only if the request
+ * had no effect. A write with an unknown outcome gets UNCERTAIN, which no client retries automatically.
+ */
+export function failureToRedisError(
+  { code, message }: Failure,
+  key: Key | null,
+  topology: RedisClusterTopology,
+): string {
+  if (ERRORS[code].retry === 'after-refresh')
+    return key === null ? `CLUSTERDOWN ${message}` : topology.redirection(key)
+  if (code === 'OVERLOADED') return message.startsWith('OOM ') ? message : `TRYAGAIN ${message}`
+  if (code === 'CROSS_CHAIN') return ERR_CROSS_SLOT
+  if (code === 'TOO_LARGE') return /value would have/.test(message) ? ERR_VALUE_TOO_LONG : `ERR ${message}`
+  if (ERRORS[code].outcome === 'indefinite') return `UNCERTAIN ${message}`
+  return `ERR ${message}`
+}

@@ -1,0 +1,39 @@
+/**
+ * Redis's numbered databases: SELECT 1, or `/1` in a URL. They exist only if the listener answers for all
+ * chains; cluster clients have database 0 alone, as in Redis. The keys of database 1 begin with `redis-db-1/`
+ * in the store. Database 0 holds all other keys.
+ */
+import { asKey, type Key } from '../../../protocol/ids.ts'
+import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
+
+export const DATABASE_COUNT = 16
+const NAME = 'redis-db-'
+
+/** The prefix of all keys of a database. */
+export const databaseKeyPrefix = (database: number): Key => asKey(database === 0 ? '' : `${NAME}${database}/`)
+
+/** The keys of all databases other than 0 begin with this prefix. Some keys of database 0 may do so, too. */
+export const NUMBERED_DATABASE_PREFIX = asKey(NAME)
+
+/** Whether a key belongs to a database other than 0. */
+export const isOutsideDefaultDatabase = (key: Key): boolean =>
+  key.startsWith(NAME) && splitDatabaseKey(key).database !== '0'
+
+/**
+ * Returns the greatest possible key in the same database as `key`, so that a scan can skip the rest of that
+ * database. `key` must not belong to database 0.
+ */
+export const greatestKeyInDatabase = (key: Key): Key =>
+  asKey(databaseKeyPrefix(Number(splitDatabaseKey(key).database)).padEnd(KEY_BYTES_MAX, '\xff'))
+
+/**
+ * Splits a stored key into its database number and its name in that database. A key with an invalid number,
+ * such as `redis-db-99/a`, belongs to database 0.
+ */
+export function splitDatabaseKey(key: Key): { readonly database: string; readonly name: string } {
+  const match = key.startsWith(NAME) ? /^redis-db-([1-9]\d?)\//.exec(key) : null
+  const [area = '', database = '0'] = match ?? []
+  return Number(database) < DATABASE_COUNT
+    ? { database, name: key.slice(area.length) }
+    : { database: '0', name: key }
+}

@@ -1,0 +1,206 @@
+/**
+ * Lists and counts the keys that a connection can see. A client of a proxy sees all keys. Any other client
+ * sees only the keys of some of this server's chains. The keys are read with the client library's scan, which
+ * continues correctly when slots move.
+ */
+import { nextPageCursor, type RawChainScanItem, scanAllChains } from '../../../client/scan.ts'
+import { type ChainConfig, lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
+import type { ReadCommand, ReadResult } from '../../../protocol/commands.ts'
+import { ERRORS, StoreError } from '../../../protocol/errors.ts'
+import { asKey, type ChainId, type Key } from '../../../protocol/ids.ts'
+import { GREATEST_KEY } from '../../../protocol/limits.ts'
+import {
+  ALL_SLOTS,
+  intersectRanges,
+  rangesContainRanges,
+  rangesContainSlot,
+  type SlotRange,
+  slotOfKey,
+} from '../../../protocol/slots.ts'
+import { permittedReadPrefixesUnder } from '../access/permissions.ts'
+import {
+  type RedisListenerServices,
+  type RedisSession,
+  reportsRedisReplicaRole,
+} from '../connection/session.ts'
+import { failureToRedisError } from '../connection/store-errors.ts'
+import { ERR_SLOT_NOT_SERVED, ReplyError } from '../resp/reply-error.ts'
+import {
+  callStoreAsPromise,
+  createLiveClusterMapForScan,
+  ownedSlotRanges,
+} from '../routing/client-adapter.ts'
+import type { RedisChainRoute } from '../routing/topology.ts'
+import { greatestKeyInDatabase, isOutsideDefaultDatabase, NUMBERED_DATABASE_PREFIX } from './databases.ts'
+
+export interface KeyScanRange {
+  readonly slots: readonly SlotRange[]
+  /** Only keys with this prefix are read. Default: all keys. */
+  readonly prefix?: string
+  /** The scan starts after this key. Default: at the first key. */
+  readonly after?: Key | null
+  /** An estimate of how many keys the caller will take. Default: all. */
+  readonly count?: number
+  /**
+   * True if `slots` comes from a client's SCAN cursor. If these slots have moved to another server, a retry
+   * with the same cursor cannot succeed.
+   */
+  readonly hasCursor?: boolean
+}
+
+export const KEYS_PER_SCAN_PAGE = 1000
+/**
+ * A command such as SCAN retries while slots move between chains. It gives up if the chains still report a
+ * move after this long.
+ */
+export const SCAN_RETRY_TIMEOUT_MS = 10_000
+const PAGE_KEYS_MIN = 16
+const ALL = asKey('')
+
+/** Returns the chains whose keys this connection sees in commands such as KEYS and SCAN. */
+export function chainRoutesVisibleToSession(
+  session: Pick<RedisSession, 'listener' | 'follows'>,
+): readonly RedisChainRoute[] {
+  const { routes } = session.listener.topology
+  if (session.listener.proxies) return routes
+  return routes.filter(({ isHead, isReader }) =>
+    reportsRedisReplicaRole(session) ? isReader && !isHead : isHead,
+  )
+}
+
+export const slotsVisibleToSession = (
+  session: Pick<RedisSession, 'listener' | 'follows'>,
+): readonly SlotRange[] =>
+  session.listener.proxies
+    ? ALL_SLOTS
+    : ownedSlotRanges(chainRoutesVisibleToSession(session).map(({ config }) => config))
+
+/** Finds the chains that have these slots now. @throws {ReplyError} this server cannot read all of them. */
+function chainsOf(
+  { store, proxies }: RedisListenerServices,
+  { slots, hasCursor = false }: KeyScanRange,
+): ChainConfig[] {
+  const owners = store.chains.filter((config) => intersectRanges(config.slots, slots).length > 0)
+  if (!rangesContainRanges(ownedSlotRanges(owners), slots)) throw new ReplyError(ERR_SLOT_NOT_SERVED)
+  if (proxies || owners.every(({ members }) => members.some(({ server }) => server === store.id)))
+    return owners
+  if (hasCursor) throw new ReplyError('ERR some slots have left this server during the scan; begin it again')
+  throw new ReplyError('TRYAGAIN some slots have just left this server')
+}
+
+const readPage = (
+  { store }: RedisListenerServices,
+  chain: ChainId,
+  command: ReadCommand,
+): Promise<ReadResult> => callStoreAsPromise<ReadResult>(store, (done) => store.read(chain, command, done))
+
+/**
+ * Converts a store error during a read, which is safe to retry, to an error reply. Other errors are returned
+ * unchanged.
+ */
+export function readErrorToReplyError({ topology }: RedisListenerServices, error: unknown): unknown {
+  if (!(error instanceof StoreError)) return error
+  const { message } = error
+  const code = ERRORS[error.code].outcome === 'indefinite' ? 'OVERLOADED' : error.code
+  return new ReplyError(failureToRedisError({ type: 'failure', code, message }, null, topology))
+}
+
+/** Reads the keys of all databases in byte order, under their names in the store. */
+export async function* scanKeysOfAllDatabases(
+  session: Pick<RedisSession, 'listener' | 'queue' | 'closed'>,
+  range: KeyScanRange,
+): AsyncGenerator<RawChainScanItem> {
+  const { listener, queue } = session
+  const { slots, after: from = null, count = KEYS_PER_SCAN_PAGE } = range
+  const prefix = asKey(range.prefix ?? '')
+  // Keys are spread evenly, so each chain is asked for a little more than its share.
+  const share = Math.ceil((1.5 * count) / Math.max(1, chainsOf(listener, range).length))
+  const limit = Math.min(count, Math.max(PAGE_KEYS_MIN, share))
+  const scan = scanAllChains(
+    createLiveClusterMapForScan(listener.store, () => chainsOf(listener, range).map(({ chain }) => chain)),
+    (chain, after, lastMove) => readPage(listener, chain, { type: 'scan', prefix, after, limit, lastMove }),
+    { timers: listener.environment.timers, patienceMs: SCAN_RETRY_TIMEOUT_MS, from },
+  )
+  try {
+    for await (const item of scan) {
+      if (queue.isOver) await queue.pause()
+      if (session.closed) return
+      if (slots === ALL_SLOTS || rangesContainSlot(slots, slotOfKey(item.key))) yield item
+    }
+  } catch (error) {
+    throw readErrorToReplyError(listener, error)
+  }
+}
+
+/**
+ * Reads the keys of the session's database in byte order. It examines only keys that the user may read, so
+ * that neither cursors nor timing reveal how many other keys exist.
+ */
+export async function* scanKeysOfSelectedDatabase(
+  session: RedisSession,
+  range: KeyScanRange,
+): AsyncGenerator<RawChainScanItem> {
+  const skipsOthers = session.listener.proxies && session.area === ''
+  let after = range.after ?? null
+  for (const prefix of permittedReadPrefixesUnder(
+    session.principal,
+    asKey(session.area + (range.prefix ?? '')),
+  )) {
+    if (after !== null && prefix < after && !after.startsWith(prefix)) continue
+    for (let other: Key | null = null; ; after = greatestKeyInDatabase(other)) {
+      other = null
+      for await (const item of scanKeysOfAllDatabases(session, { ...range, prefix, after })) {
+        if (skipsOthers && isOutsideDefaultDatabase(item.key)) {
+          other = item.key
+          break
+        }
+        yield item
+      }
+      if (other === null) break
+    }
+  }
+}
+
+/**
+ * Asks the chains for their key counts, without reading all keys. Returns null if a chain does not know its
+ * count because slots are moving.
+ *
+ * @param databases - with `only-0`, it also returns null if another database has keys.
+ */
+export async function fetchKeyCount(
+  session: Pick<RedisSession, 'listener' | 'follows'>,
+  databases: 'only-0' | 'all' = 'only-0',
+): Promise<number | null> {
+  const { listener } = session
+  const looksForOthers = listener.proxies && databases === 'only-0'
+  const countIn = async (config: ChainConfig) => {
+    const pageOf = (prefix: Key, after: Key | null) => {
+      const command = { type: 'scan', prefix, after, limit: 1, lastMove: lastSlotMoveNumber(config) } as const
+      return readPage(listener, config.chain, command).catch((error: unknown) => {
+        if (error instanceof StoreError && error.code === 'WRONG_CHAIN') return null
+        throw readErrorToReplyError(listener, error)
+      })
+    }
+    const [page, numbered] = await Promise.all([
+      pageOf(ALL, GREATEST_KEY),
+      looksForOthers ? pageOf(NUMBERED_DATABASE_PREFIX, null) : null,
+    ])
+    const hasOthers = looksForOthers && (numbered?.type !== 'page' || nextPageCursor(numbered) !== null)
+    return page?.type !== 'page' || hasOthers ? null : (page.keyCount ?? null)
+  }
+  return sumOf(await Promise.all(chainsOf(listener, { slots: slotsVisibleToSession(session) }).map(countIn)))
+}
+
+/**
+ * Returns the number of keys according to this server's own replicas, or null if they do not know it. It may
+ * lack acknowledged writes whose acks are on their way here, unless `fetchKeyCount` has just been answered.
+ */
+export function localKeyCount(session: RedisSession): number | null {
+  if (session.listener.proxies) return null
+  return sumOf(
+    chainRoutesVisibleToSession(session).map(({ chain }) => session.listener.store.keyCount(chain)),
+  )
+}
+
+const sumOf = (counts: readonly (number | null)[]): number | null =>
+  counts.reduce<number | null>((sum, count) => (sum === null || count === null ? null : sum + count), 0)

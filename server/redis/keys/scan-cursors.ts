@@ -1,0 +1,80 @@
+/**
+ * Cursors of SCAN. They are 53-bit integers, because some clients store them as doubles. From high bits to
+ * low, a cursor contains:
+ *
+ * - a hash of the next key, the *anchor*. With it, any server that has the keys can find the position;
+ * - a hash of the user and of the scanned slots. So an invented cursor is nearly always refused, and so is
+ *   the cursor of another shard. Otherwise a client that asks a different shard for each page would never
+ *   finish;
+ * - the number of the scan, under which a server remembers its last position.
+ */
+import type { ClientRng } from '../../../client/core/events.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import { formatSlotRanges, type SlotRange } from '../../../protocol/slots.ts'
+import { sha1 } from '../programs/sha1.ts'
+
+/** The position of a scan. It names no chain, so it stays valid when slots move. */
+export interface ScanPosition {
+  /**
+   * The hash slots that the scan covers: those whose keys the client's connection could see when the scan
+   * began.
+   */
+  readonly slots: readonly SlotRange[]
+  /** The last key that was returned, or null at the start. */
+  readonly after: Key | null
+}
+
+/** The number of scans that are remembered for each user. */
+const SCANS = 2 ** 11
+const SCOPES = 2 ** 9
+const ANCHORS = 2 ** 33
+
+const hashOf = (text: string, bound: number): number =>
+  Number.parseInt(sha1(Buffer.from(text, 'latin1')).slice(0, 12), 16) % bound
+
+export class ScanCursorTable {
+  readonly #owner: string
+  readonly #rng: ClientRng
+  readonly #scans = new Map<number, { readonly cursor: string; readonly position: ScanPosition }>()
+
+  /** `owner` is the name of the user to whom the cursors belong. */
+  constructor(owner: string, rng: ClientRng) {
+    this.#rng = rng
+    this.#owner = owner
+  }
+
+  /**
+   * Creates the cursor for the next page.
+   * @param before - the cursor that the client sent.
+   * @param next - the key that follows `position`.
+   */
+  add(before: string, position: ScanPosition, next: Key): string {
+    const scan = before === '0' ? 1 + Math.floor(this.#rng.next() * (SCANS - 1)) : Number(before) % SCANS
+    const cursor = String((hashScanResumeKey(next) * SCOPES + this.#scopeOf(position.slots)) * SCANS + scan)
+    this.#scans.set(scan, { cursor, position })
+    return cursor
+  }
+
+  /** Whether a cursor may belong to a scan of these slots by this user. */
+  isOf(cursor: string, slots: readonly SlotRange[]): boolean {
+    const number = Number(cursor)
+    return number <= Number.MAX_SAFE_INTEGER && Math.floor(number / SCANS) % SCOPES === this.#scopeOf(slots)
+  }
+
+  /**
+   * Returns the position that a SCAN had when this server last answered it, or null if the scan is not
+   * remembered. `isExact` is true if no other server has answered a page of it since then.
+   */
+  lastOf(cursor: string): { readonly position: ScanPosition; readonly isExact: boolean } | null {
+    const last = this.#scans.get(Number(cursor) % SCANS)
+    return last === undefined ? null : { position: last.position, isExact: last.cursor === cursor }
+  }
+
+  #scopeOf(slots: readonly SlotRange[]): number {
+    return hashOf(`${this.#owner}/${formatSlotRanges(slots)}`, SCOPES)
+  }
+}
+
+export const hashScanResumeKey = (next: Key): number => hashOf(next, ANCHORS)
+
+export const resumeKeyHashInCursor = (cursor: string): number => Math.floor(Number(cursor) / SCANS / SCOPES)

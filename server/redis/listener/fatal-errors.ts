@@ -1,0 +1,26 @@
+/**
+ * Distinguishes exceptions that must stop the server from those that only fail a request. An exception in a
+ * Redis command is harmless, because the command collects its changes in a private buffer. An exception in
+ * the store is fatal, because it may leave the store half changed. A damaged row only fails its request, but
+ * it passes through commands and scripts in the same way, so that none of them goes on without the row.
+ */
+import { DamagedRowError } from '../../../chain/store/clean-store.ts'
+import { InvariantViolation } from '../../../protocol/invariants.ts'
+
+const ofStore = new WeakSet<object>()
+
+/** Calls the store or a replica, and marks any exception from it as fatal. */
+export function callMarkingErrorsFatal<T>(call: () => T): T {
+  try {
+    return call()
+  } catch (thrown) {
+    const error = thrown instanceof Object ? thrown : new Error(String(thrown))
+    ofStore.add(error)
+    throw error
+  }
+}
+
+export const isFatalStoreError = (error: unknown): boolean =>
+  error instanceof InvariantViolation ||
+  error instanceof DamagedRowError ||
+  (error instanceof Object && ofStore.has(error))

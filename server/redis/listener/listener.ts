@@ -1,0 +1,395 @@
+/**
+ * The Redis listener of a data server. It speaks RESP2 and RESP3, and presents the cluster as a Redis
+ * Cluster. Its requests to the store take the same path as those of native clients.
+ */
+
+import { describeActor, type Principal, sessionOwnerName } from '../../../protocol/access.ts'
+import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
+import { SLOT_COUNT } from '../../../protocol/slots.ts'
+import { BufferMemoryLimit } from '../../../transport/buffer-memory-limit.ts'
+import { MAIN_CONNECTION_SHARE, UserQuotas } from '../../../transport/user-quotas.ts'
+import { type RedisAuthenticator, UNRESTRICTED_AUTHENTICATOR } from '../access/logins.ts'
+import {
+  auditedCommandName,
+  findPermissionRefusal,
+  isSentinelQuestion,
+  mayStaySubscribed,
+} from '../access/permissions.ts'
+import { fullCommandName, isWriteCommand, type RedisCommand } from '../command.ts'
+import { RedisClientConnection, type RedisConnectionServices } from '../connection/connection.ts'
+import { InFlightWriteCounter } from '../connection/writes-in-flight.ts'
+import { DatabaseKeyCounts } from '../keys/key-counts.ts'
+import { ScanCursorTable } from '../keys/scan-cursors.ts'
+import { runTaskHere } from '../peers/everywhere.ts'
+import { decodeListenerMessage } from '../peers/messages.ts'
+import { PeerRequests } from '../peers/peer-requests.ts'
+import { Sentinel } from '../peers/sentinel.ts'
+import type { SharedProgramServices } from '../programs/program-host.ts'
+import { KeyChangeFeedFollower } from '../pubsub/change-follower.ts'
+import { PubSubBroker } from '../pubsub/channels.ts'
+import { KeyspaceEventPublisher } from '../pubsub/keyspace-events.ts'
+import { ClientCacheTracking } from '../pubsub/tracking.ts'
+import { LISTENER_TASKS, REDIS_COMMANDS_BY_NAME } from '../registry.ts'
+import { ReplyError, ReplyTooLongError } from '../resp/reply-error.ts'
+import { ReplyWriter } from '../resp/reply-writer.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import type { RedisStore } from '../routing/redis-store.ts'
+import { type RedisChainRoute, RedisClusterTopology } from '../routing/topology.ts'
+import type { ClientSocket, RedisListenerEnvironment } from './environment.ts'
+import { ReplyBursts } from './reply-bursts.ts'
+import { PendingReplyMemory } from './reply-memory.ts'
+import { buildRedisConfigValues, REDIS_LISTENER_LIMITS, type RedisConfigValues } from './settings.ts'
+import { RedisInfoCounters, RefusedWork } from './statistics.ts'
+import { UnauthenticatedClientLimiter, type UnauthenticatedClientLimits } from './unauthenticated-clients.ts'
+
+/** Matches the other commands that clients send over a connection to a sentinel. */
+const CONNECTION_UPKEEP = /^(ping|p?unsubscribe|client\|set(name|info))$/
+
+export interface RedisListenerCoreOptions {
+  readonly store: RedisStore
+  readonly host: string
+  /**
+   * The state for running batches of Redis commands (programs), such as the script cache. The listener shares
+   * it with this server's replicas.
+   */
+  readonly programs: SharedProgramServices
+  /** If true, requests for keys of other servers are forwarded. By default the client is redirected. */
+  readonly proxies?: boolean
+  readonly access?: RedisAuthenticator
+  /** Default: 10,000. Each user has a quota of those that the others leave free (`UserQuotas`). */
+  readonly connectionsMax?: number
+  /**
+   * Limits for connections that have not logged in. Default: 1000 connections, with 10 s for each to log in.
+   */
+  readonly unauthenticated?: UnauthenticatedClientLimits
+  /** Bytes of replies that all clients together may leave unread. Default: 256 MiB. */
+  readonly unreadBytesMax?: number
+  /** Bytes that unfinished replies of all connections together may hold. Default: 256 MiB. */
+  readonly heldRepliesBytesMax?: number
+  /** The memory limit for tracking the keys that caching clients have read. Default: 256 MiB. */
+  readonly trackedBytesMax?: number
+  /** Version of Catenary. */
+  readonly version: string
+  readonly onProtocolError: (remote: string, reason: string) => void
+  /** Gets a line for each command of an admin that changes the server or deletes all keys. */
+  readonly onAudit?: (line: string) => void
+  /** Called with a violated invariant or an error of the store. The server must not go on. */
+  readonly onBug: (error: unknown) => void
+}
+
+/**
+ * The Redis listener, independent of real sockets. node-listener.ts or the simulator passes sockets to
+ * `accept`.
+ */
+export class RedisListenerCore implements RedisConnectionServices {
+  readonly environment: RedisListenerEnvironment
+  readonly programServices: SharedProgramServices
+  /** The port that clients use. The code that opens the socket sets it. */
+  port = 0
+  readonly store: RedisStore
+  readonly topology: RedisClusterTopology
+  readonly access: RedisAuthenticator
+  readonly statistics = new RedisInfoCounters()
+  /**
+   * The number of passwords that were accepted without TLS. Unlike the statistics, no client can reset it.
+   */
+  plainLogins = 0
+  readonly refusedWork: RefusedWork
+  readonly writesOnWay = new InFlightWriteCounter()
+  readonly version: string
+  readonly proxies: boolean
+  readonly commands = REDIS_COMMANDS_BY_NAME
+  readonly reply = new ReplyWriter()
+  readonly bursts: ReplyBursts
+  inputBytes = 0
+  readonly onProtocolError: (remote: string, reason: string) => void
+  readonly onBug: (error: unknown) => void
+  /** True if the cluster has no users. Every request is then allowed without a check. */
+  readonly #isOpen: boolean
+  readonly #cursors = new WeakMap<Principal, ScanCursorTable>()
+  readonly channels: PubSubBroker
+  readonly peerRequests: PeerRequests
+  readonly keyCounts: DatabaseKeyCounts
+  readonly sentinel: Sentinel
+  readonly changes: KeyChangeFeedFollower
+  readonly events: KeyspaceEventPublisher
+  readonly tracking: ClientCacheTracking
+  readonly memoryLimit: BufferMemoryLimit
+  readonly unauthenticated: UnauthenticatedClientLimiter
+  readonly heldReplies: PendingReplyMemory
+  readonly #connectionSlots: UserQuotas
+  /** For each logged-in connection, the user whose quota it counts against. */
+  readonly #owners = new Map<RedisClientConnection, string>()
+  readonly #options: RedisListenerCoreOptions
+  readonly #connections = new Map<number, RedisClientConnection>()
+  /** The ids of clients count up from a random number, so that no two servers give out the same one. */
+  #nextId: number
+  /** Becomes true once this server knows which server has each hash slot. It never becomes false again. */
+  #knowsCluster = false
+
+  constructor(options: RedisListenerCoreOptions) {
+    this.#options = options
+    this.programServices = options.programs
+    this.environment = options.programs.environment
+    this.refusedWork = new RefusedWork(this.environment.timers)
+    this.bursts = new ReplyBursts(this.environment)
+    this.memoryLimit = new BufferMemoryLimit(options.unreadBytesMax ?? REDIS_LISTENER_LIMITS.unreadBytesMax)
+    this.heldReplies = new PendingReplyMemory(
+      options.heldRepliesBytesMax ?? REDIS_LISTENER_LIMITS.heldRepliesBytesMax,
+    )
+    this.#connectionSlots = new UserQuotas(
+      options.connectionsMax ?? REDIS_LISTENER_LIMITS.connectionsMax,
+      MAIN_CONNECTION_SHARE,
+    )
+    const { unauthenticatedMax: countMax, loginTimeoutMs: timeoutMs } = REDIS_LISTENER_LIMITS
+    this.unauthenticated = new UnauthenticatedClientLimiter(
+      options.unauthenticated ?? { countMax, timeoutMs },
+      this.environment.timers,
+    )
+    this.store = options.store
+    this.topology = new RedisClusterTopology(options.store)
+    this.access = options.access ?? UNRESTRICTED_AUTHENTICATOR
+    const { store } = options
+    this.#nextId = this.#randomStart()
+    this.channels = new PubSubBroker(store, this.environment, this.#randomStart())
+    this.peerRequests = new PeerRequests(store, this.#randomStart(), (name, input) =>
+      this.#runTask(name, input),
+    )
+    this.sentinel = new Sentinel(store, this.channels, this.environment.timers)
+    this.proxies = options.proxies ?? false
+    this.keyCounts = new DatabaseKeyCounts(this)
+    this.changes = new KeyChangeFeedFollower(this)
+    this.events = new KeyspaceEventPublisher(this)
+    this.tracking = new ClientCacheTracking({
+      listener: this,
+      find: (id) => this.#connections.get(id) ?? null,
+      bytesMax: options.trackedBytesMax ?? REDIS_LISTENER_LIMITS.trackedBytesMax,
+    })
+    this.changes.listeners.push(this.events, this.tracking)
+    store.peers.listen({
+      onTold: (payload, from) => this.#onTold(payload, from),
+      onTick: (ms) => this.#onTick(ms),
+    })
+    options.store.onCutOff = () => {
+      for (const connection of this.#connections.values()) connection.endAfterReplies()
+    }
+    this.#isOpen = this.access === UNRESTRICTED_AUTHENTICATOR
+    this.access.onChange((principal, change) => this.#onAccessChanged(principal, change))
+    this.version = options.version
+    this.onProtocolError = options.onProtocolError
+    this.onBug = options.onBug
+  }
+
+  /**
+   * Returns a number below 2^52. Counting up from two of them, a million steps meet with a chance of 1 in 2
+   * billion.
+   */
+  #randomStart(): number {
+    return 1 + Number(Buffer.from(this.environment.randomBytes(8)).readBigUInt64BE() >> 12n)
+  }
+
+  #onTold(payload: Uint8Array, from: ServerId): void {
+    const message = decodeListenerMessage(payload)
+    if (message === null) this.channels.onMessage(payload)
+    else if (message.type === 'counts') this.channels.remote.onCounts(from, message)
+    else if (message.type === 'sentinel') this.sentinel.onReport(from, message)
+    else if (message.type === 'request') this.peerRequests.onRequest(from, message)
+    else this.peerRequests.onAnswer(from, message)
+  }
+
+  #onTick(stepMs: number): void {
+    this.channels.onTick(stepMs)
+    this.peerRequests.onTick(stepMs)
+    if (this.proxies) this.sentinel.onTick()
+  }
+
+  /** Carries out a task for the listener of another server. @throws {ReplyError} it has failed. */
+  #runTask(name: string, input: unknown): unknown {
+    const task = LISTENER_TASKS.get(name)
+    if (task === undefined)
+      throw new ReplyError(`ERR ${this.store.id} runs a version that lacks this command`)
+    try {
+      return runTaskHere(this, task, input, null)
+    } catch (error) {
+      throw this.programServices.errorFor(error)
+    }
+  }
+
+  get settings(): RedisConfigValues {
+    const { port, proxies } = this
+    return buildRedisConfigValues({ host: this.#options.host, port, proxies, events: this.events.classes })
+  }
+
+  get sessions(): Iterable<RedisClientConnection> {
+    return this.#connections.values()
+  }
+
+  get sessionCount(): number {
+    return this.#connections.size
+  }
+
+  cursorsOf(principal: Principal): ScanCursorTable {
+    const cursors = this.#cursors.get(principal) ?? new ScanCursorTable(principal.name, this.environment.rng)
+    this.#cursors.set(principal, cursors)
+    return cursors
+  }
+
+  wallMs(): number {
+    return this.environment.wallMs()
+  }
+
+  /**
+   * Serves a new connection. `follows` is true if it arrived at the second (replica) port.
+   *
+   * A server that has just started and knows no chains yet refuses clients, so that they ask another server.
+   * Otherwise they would cache an empty cluster map, and some clients never refresh it.
+   */
+  accept(socket: ClientSocket, follows: boolean): void {
+    this.#knowsCluster ||= this.topology.slotsAssigned === SLOT_COUNT
+    if (!this.#knowsCluster) return void socket.destroy()
+    const connection = new RedisClientConnection(this, socket, { id: this.#nextId++, follows })
+    this.#connections.set(connection.id, connection)
+  }
+
+  /**
+   * Counts a connection against a user's quota, or releases it if `principal` is null. @returns false if the
+   * user has too many connections.
+   */
+  takeConnectionSlot(connection: RedisClientConnection, principal: Principal | null): boolean {
+    const before = this.#owners.get(connection)
+    const owner = principal === null ? undefined : sessionOwnerName(principal)
+    if (owner === before) return true
+    if (owner !== undefined && !this.#connectionSlots.take(owner)) return false
+    if (before !== undefined) this.#connectionSlots.leave(before)
+    if (owner === undefined) this.#owners.delete(connection)
+    else this.#owners.set(connection, owner)
+    return true
+  }
+
+  onClosed(connection: RedisClientConnection): void {
+    this.takeConnectionSlot(connection, null)
+    this.memoryLimit.forget(connection)
+    this.channels.forget(connection)
+    this.tracking.end(connection)
+    this.#connections.delete(connection.id)
+  }
+
+  /** @throws {ReplyError} the client has to log in first, or may not do this, or this server is cut off. */
+  admit(connection: RedisClientConnection, command: RedisCommand, args: RespRequestArguments): void {
+    const { principal } = connection
+    const { cutOff } = this.store
+    if (cutOff !== null) {
+      // Clients ask the next sentinel if the connection breaks at its login or its question, but not after an
+      // error. Perl's client does so only at the login.
+      if (principal === null || command.name === 'sentinel') connection.kill()
+      else connection.endAfterReplies()
+      throw new ReplyError(`CLUSTERDOWN ${cutOff}; ask another server`)
+    }
+    if (principal !== null && this.#isOpen) return
+    if (principal === null) return this.#admitWithoutLogin(connection, command, args)
+    const refusal = findPermissionRefusal(principal, command, args)
+    if (refusal !== null) throw new ReplyError(refusal.text)
+  }
+
+  #admitWithoutLogin(
+    connection: RedisClientConnection,
+    command: RedisCommand,
+    args: RespRequestArguments,
+  ): void {
+    if (command.flags.includes('no_auth')) return
+    const isQuestion = this.proxies && isSentinelQuestion(command, args)
+    if (this.hasOpenSentinel && isQuestion) return this.unauthenticated.stopTimer(connection)
+    if (this.hasOpenSentinel && CONNECTION_UPKEEP.test(fullCommandName(command, args))) return
+    const advice =
+      ' Log in, or let clients ask the sentinels without that: catenary settings --open-sentinel on'
+    throw new ReplyError(`NOAUTH Authentication required.${isQuestion ? advice : ''}`)
+  }
+
+  get hasOpenSentinel(): boolean {
+    return this.proxies && this.programServices.settings().openSentinel === true
+  }
+
+  /** Closes the subscriptions without a login if the cluster's settings no longer allow them. */
+  onSettingsChanged(): void {
+    for (const connection of this.hasOpenSentinel ? [] : [...this.#connections.values()])
+      if (connection.principal === null && connection.isSubscribed) connection.kill()
+  }
+
+  /** Logs a command that is about to change the server, or to delete all keys. */
+  audit(
+    { principal, remote }: RedisClientConnection,
+    command: RedisCommand,
+    args: RespRequestArguments,
+  ): void {
+    const audited = auditedCommandName(command, args)
+    if (audited === null || principal === null || this.#isOpen) return
+    const who = describeActor(principal.member ? null : principal.name, remote)
+    this.#options.onAudit?.(`${who} asks to run ${audited}`)
+  }
+
+  /**
+   * Closes the connections of a removed user, and connections with a subscription that is no longer
+   * permitted.
+   */
+  #onAccessChanged(principal: Principal, change: 'grants' | 'gone'): void {
+    for (const connection of [...this.#connections.values()]) {
+      if (connection.principal !== principal) continue
+      if (change === 'gone' || !mayStaySubscribed(principal, connection)) connection.kill()
+      else this.tracking.onRightsChanged(connection)
+    }
+  }
+
+  /**
+   * Finds the chain of these keys.
+   *
+   * @throws {ReplyError} `MOVED` if another server has to answer, `CLUSTERDOWN` if none can.
+   */
+  routeFor(
+    client: { readOnly: boolean },
+    command: Pick<RedisCommand, 'flags'>,
+    keys: readonly Key[],
+  ): RedisChainRoute {
+    const { topology } = this
+    const route = topology.routeOf(keys, !this.proxies)
+    if (route.isWriter || this.proxies) return route
+    if (!isWriteCommand(command) && this.#readsAsReplica(client, route)) return route
+    this.statistics.redirections++
+    throw new ReplyError(topology.redirection(keys[0] as Key))
+  }
+
+  chainForRead(client: { readOnly: boolean }, key: Key): ChainId | null {
+    const route = this.topology.routeOfKey(key)
+    if (route === null) return null
+    return route.isWriter || this.proxies || this.#readsAsReplica(client, route) ? route.chain : null
+  }
+
+  /**
+   * A server that is the head of any chain appears as a Redis master, and clients never send READONLY to a
+   * master. So such a server answers reads of its other chains even without READONLY.
+   */
+  #readsAsReplica({ readOnly }: { readOnly: boolean }, { isReader }: RedisChainRoute): boolean {
+    return isReader && (readOnly || this.topology.leadsAny)
+  }
+
+  refuse(reply: ReplyWriter, text: string): void {
+    this.statistics.countError(text)
+    reply.error(text)
+  }
+
+  answer(reply: ReplyWriter, write: () => void): void {
+    const begun = reply.length
+    try {
+      write()
+    } catch (error) {
+      if (error instanceof ReplyTooLongError) throw error
+      reply.rewind(begun)
+      this.refuse(reply, this.programServices.errorFor(error).message)
+    }
+  }
+
+  async close(): Promise<void> {
+    for (const connection of [...this.#connections.values()]) connection.kill()
+    this.changes.close()
+    await this.store.close?.()
+  }
+}

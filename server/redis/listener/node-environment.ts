@@ -1,0 +1,32 @@
+import { randomBytes } from 'node:crypto'
+import { getHeapStatistics } from 'node:v8'
+import { residentBytes } from '../../../runtime/resident-bytes.ts'
+import { nodeEventLoop } from '../../../transport/node-timers.ts'
+import type { ProcessInfo, RedisListenerEnvironment } from './environment.ts'
+
+/**
+ * Gives the Redis listener the real timers, clocks and random numbers of Node.js. The simulator passes its
+ * own instead.
+ */
+export const nodeJsRedisListenerEnvironment: RedisListenerEnvironment = {
+  ...nodeEventLoop,
+  rng: { next: () => Math.random() },
+  randomBytes: (count) => randomBytes(count),
+  processFacts,
+}
+
+function processFacts(): ProcessInfo {
+  const { used_heap_size: heapUsed, total_heap_size: heapTotal } = getHeapStatistics()
+  const { user, system } = process.cpuUsage()
+  return {
+    pid: process.pid,
+    os: `${process.platform} ${process.arch}`,
+    executable: process.execPath,
+    uptimeSeconds: Math.floor(process.uptime()),
+    residentBytes: residentBytes(),
+    heapUsedBytes: heapUsed,
+    heapBytes: heapTotal,
+    userCpuSeconds: user / 1e6,
+    systemCpuSeconds: system / 1e6,
+  }
+}

@@ -1,0 +1,41 @@
+import type { EventLoop } from '../../../protocol/timers.ts'
+
+/** Beyond this many connections, a burst would only keep their clients waiting. */
+const CONNECTIONS_MAX = 32
+
+interface ConnectionWithReplies {
+  sendDeferredReplies(): void
+}
+
+/**
+ * Sends the replies to short reads of many connections one right after the other, as Redis does. If each
+ * reply were sent at once, a client with many connections would fall asleep between two of them. To wake it
+ * again costs the server more than the read.
+ */
+export class ReplyBursts {
+  readonly #loop: Pick<EventLoop, 'nextIteration'>
+  #connections: ConnectionWithReplies[] = []
+  #isPlanned = false
+
+  constructor(loop: Pick<EventLoop, 'nextIteration'>) {
+    this.#loop = loop
+  }
+
+  /** Lets a connection send its replies, at the latest when this iteration of the event loop ends. */
+  add(connection: ConnectionWithReplies): void {
+    if (this.#connections.push(connection) >= CONNECTIONS_MAX) return this.#send()
+    if (!this.#isPlanned) this.#loop.nextIteration(this.#endIteration)
+    this.#isPlanned = true
+  }
+
+  readonly #endIteration = (): void => {
+    this.#isPlanned = false
+    this.#send()
+  }
+
+  #send(): void {
+    const connections = this.#connections
+    this.#connections = []
+    for (const connection of connections) connection.sendDeferredReplies()
+  }
+}

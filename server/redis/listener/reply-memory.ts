@@ -1,0 +1,64 @@
+import type { Failure, ReadResult } from '../../../protocol/commands.ts'
+
+/**
+ * Counts the memory of replies that cannot be sent yet, for all connections together: values that were read,
+ * and replies of transactions that wait for their commit. Replies that were sent but not yet read by the
+ * client are counted by `BufferMemoryLimit` instead.
+ */
+export class PendingReplyMemory {
+  readonly #bytesMax: number
+  #bytes = 0
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax
+  }
+
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  begin(): ReplyMemoryReservation {
+    return new ReplyMemoryReservation(this)
+  }
+
+  /**
+   * Adds `bytes`, which may be negative. @returns a failure if that would exceed the limit. The count then
+   * stays unchanged.
+   */
+  add(bytes: number): Failure | null {
+    if (this.#bytes + bytes > this.#bytesMax) {
+      const message = `OOM the replies of all clients together have more than ${this.#bytesMax} bytes; try again later`
+      return { type: 'failure', code: 'OVERLOADED', message }
+    }
+    this.#bytes += bytes
+    return null
+  }
+}
+
+/** Tracks the memory of one request's reply until it is sent. */
+export class ReplyMemoryReservation {
+  readonly #all: PendingReplyMemory
+  #bytes = 0
+
+  constructor(all: PendingReplyMemory) {
+    this.#all = all
+  }
+
+  /**
+   * Adds the size of the values in a read result to the memory held by unsent replies. That memory is
+   * limited, because many reads may complete at once.
+   * @returns the result, or a failure if the limit is exceeded.
+   */
+  values(result: ReadResult | Failure): ReadResult | Failure {
+    if (result.type !== 'values') return result
+    const bytes = result.values.reduce((sum, value) => sum + (value?.value.length ?? 0), 0)
+    const failure = this.#all.add(bytes - this.#bytes)
+    if (failure === null) this.#bytes = bytes
+    return failure ?? result
+  }
+
+  end(): void {
+    this.#all.add(-this.#bytes)
+    this.#bytes = 0
+  }
+}

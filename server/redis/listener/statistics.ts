@@ -1,0 +1,59 @@
+import type { Timers } from '../../../protocol/timers.ts'
+
+/** The counters that INFO shows. */
+export class RedisInfoCounters {
+  connectionsReceived = 0
+  connectionsRejected = 0
+  commands = 0
+  errors = 0
+  inputBytes = 0
+  outputBytes = 0
+  hits = 0
+  misses = 0
+  redirections = 0
+  protocolErrors = 0
+  readonly errorCodes = new Map<string, number>()
+
+  countError(text: string): void {
+    this.errors++
+    const blank = text.indexOf(' ')
+    const code = (blank < 0 ? text : text.slice(0, blank)).slice(0, 32)
+    if (this.errorCodes.size < 128 || this.errorCodes.has(code))
+      this.errorCodes.set(code, (this.errorCodes.get(code) ?? 0) + 1)
+  }
+
+  reset(): void {
+    Object.assign(this, new RedisInfoCounters())
+  }
+}
+
+/** A user is named for this long after its last refusal. */
+const REFUSAL_SHOWN_MS = 3_600_000
+
+/**
+ * Counts the requests that were refused as too large. Applications often hide that error from their users.
+ */
+export class RefusedWork {
+  readonly #timers: Pick<Timers, 'nowMs'>
+  readonly #byUser = new Map<string, { readonly count: number; readonly lastAtMs: number }>()
+
+  constructor(timers: Pick<Timers, 'nowMs'>) {
+    this.#timers = timers
+  }
+
+  note(user: string): void {
+    this.#byUser.set(user, {
+      count: (this.#byUser.get(user)?.count ?? 0) + 1,
+      lastAtMs: this.#timers.nowMs(),
+    })
+  }
+
+  /** The counts since the start of the process. */
+  get byUser(): { user: string; count: number; isRecent: boolean }[] {
+    return Array.from(this.#byUser, ([user, { count, lastAtMs }]) => ({
+      user,
+      count,
+      isRecent: this.#timers.nowMs() - lastAtMs < REFUSAL_SHOWN_MS,
+    }))
+  }
+}

@@ -1,0 +1,281 @@
+/**
+ * One Lua instance with its memory. A script that has done too much work is ended by a JavaScript exception.
+ * Lua's `pcall` cannot catch that exception, and the instance is unusable afterwards.
+ */
+
+import { VALUE_BYTES_MAX } from '../../../protocol/limits.ts'
+import { BYTES_PER_UNIT, type WorkMeter } from '../programs/work-meter.ts'
+import { ScriptLimitError } from '../resp/reply-error.ts'
+import {
+  addToFunctionTable,
+  instantiateLua,
+  type LuaCApi,
+  type LuaFunction,
+  type LuaWasmInstance,
+} from './web-assembly.ts'
+
+/** Lua's pseudo-indexes, which look like stack positions but refer to other tables. */
+export const LUA_REGISTRY_INDEX = -10_000
+export const LUA_GLOBALS_INDEX = -10_002
+export const upvalueIndex = (index: number) => LUA_GLOBALS_INDEX - index
+
+export const LUA_TYPE = {
+  none: -1,
+  nil: 0,
+  boolean: 1,
+  light: 2,
+  number: 3,
+  string: 4,
+  table: 5,
+  function: 6,
+} as const
+/** `LUA_MULTRET`: tells `lua_pcall` to return all results. */
+export const LUA_ALL_RESULTS = -1
+
+/**
+ * The longest string that JavaScript accepts from a script or creates for it. Built-in JavaScript functions
+ * cannot be interrupted, so their input must be limited.
+ */
+const TEXT_BYTES_MAX = VALUE_BYTES_MAX + 1024 * 1024
+/** Longest error or status; the rest is cut off. */
+const LINE_BYTES_MAX = 64 * 1024
+
+/** The first byte of compiled code. */
+const COMPILED = '\x1b'
+
+const FIRST_SCRATCH_BYTES = 64 * 1024
+const SHORT_BYTES = 64
+
+export class LuaVm {
+  readonly api: LuaCApi
+  /**
+   * The main Lua thread. Coroutines are threads too, so each function receives the calling thread as an
+   * argument.
+   */
+  readonly main: number
+  /** The whole memory of the instance. The buffer is replaced when the memory grows. */
+  buffer: Buffer
+  /**
+   * The number of scripts that this instance has run. Libraries use it to notice that a new script has begun,
+   * and then reset their settings.
+   */
+  scripts = 0
+  /** Counts the work of the current script. Null between two scripts. */
+  meter: WorkMeter | null = null
+  readonly #instance: LuaWasmInstance
+  #words: Uint32Array
+  #scratch: number
+  #scratchBytes = FIRST_SCRATCH_BYTES
+  /** The address at which Lua writes the length of a string. */
+  readonly #lengthAt: number
+  readonly #names = new Map<string, number>()
+
+  constructor(memoryBytesMax: number) {
+    this.#instance = instantiateLua({
+      memoryBytesMax,
+      hasGrown: () => this.#view(),
+      spend: (units) => this.spend(units),
+    })
+    const { api, memory } = this.#instance
+    this.api = api
+    this.buffer = Buffer.from(memory.buffer)
+    this.#words = new Uint32Array(memory.buffer)
+    this.main = api.luaL_newstate()
+    // The default panic handler would print to a file.
+    api.lua_atpanic(this.main, 0)
+    this.#scratch = api.malloc(FIRST_SCRATCH_BYTES)
+    this.#lengthAt = api.malloc(4)
+  }
+
+  get memoryBytes(): number {
+    return this.buffer.length
+  }
+
+  #view(): void {
+    const { buffer } = this.#instance.memory
+    this.buffer = Buffer.from(buffer)
+    this.#words = new Uint32Array(buffer)
+  }
+
+  /** Prepares the next script. */
+  begin(meter: WorkMeter): void {
+    this.scripts++
+    this.meter = meter
+    meter.spend(0)
+  }
+
+  /** Counts units of work. @throws {BatchAbortedError} the script has done too much. */
+  spend(units: number): void {
+    this.meter?.spend(units)
+  }
+
+  /** Counts the work of copying or hashing bytes. */
+  spendBytes(bytes: number): void {
+    this.meter?.spend(bytes / BYTES_PER_UNIT)
+  }
+
+  /**
+   * Must be called before JavaScript works on a string. @throws {ScriptLimitError} the string is too long.
+   */
+  checkSize(bytes: number): void {
+    if (bytes > TEXT_BYTES_MAX)
+      throw new ScriptLimitError(
+        `ERR the script needs a string of more than ${TEXT_BYTES_MAX} bytes; no key was changed`,
+      )
+  }
+
+  /** Makes functions callable from Lua. @returns the address of the first; the others follow. */
+  addFunctions(functions: readonly LuaFunction[]): number {
+    return addToFunctionTable(this.#instance.table, functions)
+  }
+
+  /** Returns the C function at this stack index. */
+  functionAt(thread: number, index: number): LuaFunction {
+    return this.#instance.table.get(this.api.lua_tocfunction(thread, index))
+  }
+
+  /** Returns the address of a permanent, zero-terminated copy of a text. Use it for constants only. */
+  name(text: string): number {
+    let at = this.#names.get(text)
+    if (at === undefined) {
+      at = this.api.malloc(text.length + 1)
+      this.buffer.write(`${text}\0`, at, 'latin1')
+      this.#names.set(text, at)
+    }
+    return at
+  }
+
+  /** Returns the address of a scratch buffer, for bytes that are passed to Lua immediately. */
+  #room(bytes: number): number {
+    if (bytes > SHORT_BYTES) this.spendBytes(bytes)
+    if (bytes > this.#scratchBytes) {
+      this.api.free(this.#scratch)
+      this.#scratch = this.api.malloc(bytes)
+      this.#scratchBytes = this.#scratch === 0 ? 0 : bytes
+      if (this.#scratch === 0) throw new ScriptLimitError('ERR not enough memory for the script')
+    }
+    return this.#scratch
+  }
+
+  /** Pushes a string; each character stands for one byte. */
+  pushText(thread: number, text: string): void {
+    const { length } = text
+    this.checkSize(length)
+    const at = this.#room(length)
+    const { buffer } = this
+    if (length <= SHORT_BYTES) for (let i = 0; i < length; i++) buffer[at + i] = text.charCodeAt(i)
+    else buffer.write(text, at, 'latin1')
+    this.api.lua_pushlstring(thread, at, length)
+  }
+
+  /** Pushes `count` repetitions of a text as one string. */
+  pushRepeated(thread: number, text: string, count: number): void {
+    const length = text.length * count
+    this.checkSize(length)
+    const at = this.#room(length)
+    if (length > 0) this.buffer.fill(text, at, at + length, 'latin1')
+    this.api.lua_pushlstring(thread, at, length)
+  }
+
+  /**
+   * Compiles source text and pushes the resulting function, or an error. Bytecode is refused, because Lua
+   * does not verify it.
+   *
+   * @param name - the chunk name. It begins with `@`, or with `=` if error messages should show it unchanged.
+   * @returns 0 for success.
+   */
+  compile(thread: number, source: string, name: string): number {
+    // With a leading space, Lua treats bytecode as source text, and reports a syntax error.
+    const text = source.startsWith(COMPILED) ? ` ${source}` : source
+    const at = this.#room(text.length + name.length + 1)
+    this.buffer.write(`${text}${name}\0`, at, 'latin1')
+    return this.api.luaL_loadbuffer(thread, at, text.length, at + text.length)
+  }
+
+  pushBytes(thread: number, bytes: Uint8Array, start: number, end: number): void {
+    const length = end - start
+    const at = this.#room(length)
+    const { buffer } = this
+    if (length <= SHORT_BYTES) for (let i = 0; i < length; i++) buffer[at + i] = bytes[start + i] as number
+    else buffer.set(bytes.subarray(start, end), at)
+    this.api.lua_pushlstring(thread, at, length)
+  }
+
+  /**
+   * Returns the address of a string on the stack, converting a number to a string first. Returns 0 for any
+   * other type. The address stays valid as long as Lua can reach the string.
+   */
+  string(thread: number, index: number): number {
+    return this.api.lua_tolstring(thread, index, this.#lengthAt)
+  }
+
+  /** Returns the address of a string argument. For any other type, it raises an error in the script. */
+  argument(thread: number, index: number): number {
+    return this.api.luaL_checklstring(thread, index, this.#lengthAt)
+  }
+
+  /** Length of the string that `string` or `argument` has found last. */
+  get stringLength(): number {
+    return this.#words[this.#lengthAt >>> 2] as number
+  }
+
+  /** Reads a string as text with one character for each byte. */
+  text(thread: number, index: number): string {
+    const at = this.string(thread, index)
+    return at === 0 ? '' : this.#read(at, this.stringLength)
+  }
+
+  argumentText(thread: number, index: number): string {
+    const at = this.argument(thread, index)
+    return this.#read(at, this.stringLength)
+  }
+
+  /** Reads a string that becomes an error or a status. */
+  line(thread: number, index: number): string {
+    const at = this.string(thread, index)
+    return at === 0 ? '' : this.#read(at, Math.min(this.stringLength, LINE_BYTES_MAX))
+  }
+
+  #read(at: number, length: number): string {
+    this.checkSize(length)
+    this.spendBytes(length)
+    return this.buffer.toString('latin1', at, at + length)
+  }
+
+  /** Reads a zero-terminated string from the memory. */
+  textAt(at: number): string {
+    return this.#read(at, Math.min(this.buffer.indexOf(0, at) - at, LINE_BYTES_MAX))
+  }
+
+  /** Returns Lua's name for the type of a value on the stack. */
+  typeName(thread: number, index: number): string {
+    return this.textAt(this.api.lua_typename(thread, this.api.lua_type(thread, index)))
+  }
+
+  /** Reads a 32-bit integer in the memory. */
+  integerAt(at: number): number {
+    return this.buffer.readInt32LE(at)
+  }
+
+  /** Raises a Lua error whose message begins with the location in the script. */
+  fail(thread: number, message: string): never {
+    this.api.luaL_where(thread, 1)
+    this.pushText(thread, message)
+    this.api.lua_concat(thread, 2)
+    return this.raise(thread)
+  }
+
+  /** Raises the error on top of the stack. */
+  raise(thread: number): never {
+    this.api.lua_error(thread)
+    throw new Error('lua_error has returned')
+  }
+
+  /** Raises a "bad argument" error, in the format of Lua's own library. */
+  refuse(thread: number, argument: number, message: string): never {
+    const at = this.#room(message.length + 1)
+    this.buffer.write(`${message}\0`, at, 'latin1')
+    this.api.luaL_argerror(thread, argument, at)
+    throw new Error('luaL_argerror has returned')
+  }
+}

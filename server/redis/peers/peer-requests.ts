@@ -1,0 +1,154 @@
+/**
+ * Lets a proxy ask the Redis listeners of all other servers, for commands such as PUBSUB. A request ends when
+ * each of them has answered or has left the cluster. So a silent server makes it wait, and in the end fail.
+ */
+import { toServerIds } from '../../../protocol/chain-config.ts'
+import type { ServerId } from '../../../protocol/ids.ts'
+import type { WorkQueue } from '../../data/scheduler.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { RedisStore } from '../routing/redis-store.ts'
+import { encodeListenerMessage, type ListenerMessage } from './messages.ts'
+
+const RESEND_MS = 1000
+const DEADLINE_MS = 10_000
+/** Requests and answers share the links with the chains, so they must not fill them. */
+const [REQUEST_BYTES_MAX, ANSWER_BYTES_MAX] = [1024 * 1024, 12 * 1024 * 1024]
+const PENDING_BYTES_MAX = 8 * 1024 * 1024
+const [REMEMBERED_MAX, REMEMBERED_BYTES_MAX] = [20_000, 100]
+
+/** Some listeners have not answered in time. */
+export class PeersSilentError extends Error {}
+
+interface Pending {
+  readonly payload: Uint8Array
+  readonly waitsFor: Set<ServerId>
+  readonly outputs: unknown[]
+  readonly skipsSilent: boolean
+  waitedMs: number
+  readonly resolve: (outputs: unknown[]) => void
+  readonly reject: (error: Error) => void
+}
+
+export class PeerRequests {
+  readonly #store: RedisStore
+  readonly #answer: (name: string, input: unknown) => unknown
+  /** The answers to other servers share the event loop with this server's clients. */
+  readonly #queue: WorkQueue
+  readonly #pending = new Map<number, Pending>()
+  #pendingBytes = 0
+  /**
+   * The short answers of the last one or two deadlines, so that a repeated request is not carried out again.
+   */
+  #answered = [new Map<string, Uint8Array>(), new Map<string, Uint8Array>()] as const
+  #answeredMs = 0
+  #lastId: number
+
+  /**
+   * @param firstId - a random number, so that a late answer to an earlier process fits no request.
+   * @param answer - carries out the request of another server. It throws `ReplyError` to refuse it.
+   */
+  constructor(store: RedisStore, firstId: number, answer: (name: string, input: unknown) => unknown) {
+    this.#store = store
+    this.#lastId = firstId
+    this.#answer = answer
+    this.#queue = store.scheduler.queue()
+  }
+
+  /**
+   * Sends a request to all other listeners, and repeats it until they answer.
+   *
+   * @param skipsSilent - whether the answers of the ready listeners are enough.
+   * @throws {PeersSilentError | ReplyError} some have not answered, or one has refused.
+   */
+  ask(name: string, input: unknown, skipsSilent = false): Promise<unknown[]> {
+    const id = ++this.#lastId
+    const payload = encodeListenerMessage({ type: 'request', id, name, input })
+    const waitsFor = this.#awaited(skipsSilent)
+    if (waitsFor.size === 0) return Promise.resolve([])
+    if (payload.length > REQUEST_BYTES_MAX)
+      return Promise.reject(
+        new ReplyError(`ERR a request to all nodes has at most ${REQUEST_BYTES_MAX} bytes; ask for less`),
+      )
+    if (this.#pendingBytes + payload.length > PENDING_BYTES_MAX)
+      return Promise.reject(new ReplyError('TRYAGAIN too many requests wait for the other nodes'))
+    this.#pendingBytes += payload.length
+    this.#store.peers.tell(payload, [...waitsFor])
+    return new Promise((resolve, reject) =>
+      this.#pending.set(id, { payload, waitsFor, outputs: [], skipsSilent, waitedMs: 0, resolve, reject }),
+    )
+  }
+
+  /** Sends a request to the other proxies, and waits for nothing. */
+  tellProxies(name: string, input: unknown): void {
+    const proxies = this.#store.peers.list().filter(({ isProxy }) => isProxy)
+    if (proxies.length === 0) return
+    const payload = encodeListenerMessage({ type: 'request', id: 0, name, input })
+    this.#store.peers.tell(payload, toServerIds(proxies))
+  }
+
+  #awaited(skipsSilent: boolean): Set<ServerId> {
+    const peers = this.#store.peers.list().filter(({ isReady }) => isReady || !skipsSilent)
+    return new Set(peers.map(({ server }) => server))
+  }
+
+  onRequest(from: ServerId, { id, name, input }: Extract<ListenerMessage, { type: 'request' }>): void {
+    this.#queue.add(() => {
+      if (id === 0) return void this.#answerTo(id, name, input)
+      const [key, [newer, older]] = [`${from} ${id}`, this.#answered]
+      const answer = newer.get(key) ?? older.get(key) ?? this.#answerTo(id, name, input)
+      if (answer.length <= REMEMBERED_BYTES_MAX && newer.size < REMEMBERED_MAX)
+        newer.set(key, new Uint8Array(answer))
+      this.#store.peers.tell(answer, [from])
+    })
+  }
+
+  #answerTo(id: number, name: string, input: unknown): Uint8Array {
+    try {
+      const answer = encodeListenerMessage({ type: 'answer', id, output: this.#answer(name, input) })
+      if (answer.length <= ANSWER_BYTES_MAX) return answer
+      throw new ReplyError(
+        `ERR the answer of ${this.#store.id} has more than ${ANSWER_BYTES_MAX} bytes; ask for less`,
+      )
+    } catch (error) {
+      if (!(error instanceof ReplyError)) throw error
+      return encodeListenerMessage({ type: 'answer', id, error: error.message })
+    }
+  }
+
+  onAnswer(from: ServerId, { id, output, error }: Extract<ListenerMessage, { type: 'answer' }>): void {
+    const pending = this.#pending.get(id)
+    if (pending?.waitsFor.delete(from) !== true) return
+    pending.outputs.push(output)
+    if (error !== undefined) this.#end(id, pending, new ReplyError(error))
+    else if (pending.waitsFor.size === 0) this.#end(id, pending, null)
+  }
+
+  onTick(stepMs: number): void {
+    this.#answeredMs += stepMs
+    if (this.#answeredMs >= DEADLINE_MS) {
+      this.#answered = [new Map(), this.#answered[0]]
+      this.#answeredMs = 0
+    }
+    if (this.#pending.size === 0) return
+    const [present, ready] = [this.#awaited(false), this.#awaited(true)]
+    for (const [id, pending] of this.#pending) {
+      const { waitsFor, payload } = pending
+      const isDue =
+        Math.floor((pending.waitedMs + stepMs) / RESEND_MS) > Math.floor(pending.waitedMs / RESEND_MS)
+      pending.waitedMs += stepMs
+      for (const server of waitsFor)
+        if (!(pending.skipsSilent ? ready : present).has(server)) waitsFor.delete(server)
+        else if (isDue) this.#store.peers.tell(payload, [server])
+      if (waitsFor.size === 0) this.#end(id, pending, null)
+      else if (pending.waitedMs >= DEADLINE_MS || this.#store.cutOff !== null)
+        this.#end(id, pending, new PeersSilentError(`no answer has come from ${[...waitsFor].join(', ')}`))
+    }
+  }
+
+  #end(id: number, pending: Pending, error: Error | null): void {
+    this.#pending.delete(id)
+    this.#pendingBytes -= pending.payload.length
+    if (error === null) pending.resolve(pending.outputs)
+    else pending.reject(error)
+  }
+}

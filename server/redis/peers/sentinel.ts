@@ -1,0 +1,230 @@
+/**
+ * Lets a proxy answer as a Redis Sentinel. Every proxy can serve every request, so each client address may
+ * have another master. Clients close even busy connections when they are told another one. So the proxies
+ * report to each other which addresses use their data, and all follow these rules:
+ *
+ * 1. An address keeps the ready proxy at which it has had data connections for the longest time.
+ * 2. Any other address gets a proxy that has been ready for a while, by a rendezvous hash.
+ * 3. Subscribers hear of a new master only when theirs has failed.
+ */
+
+import { toServerIds } from '../../../protocol/chain-config.ts'
+import type { ServerId } from '../../../protocol/ids.ts'
+import type { Timers } from '../../../protocol/timers.ts'
+import type { Address } from '../../../protocol/transport.ts'
+import type { RedisClientState } from '../connection/client-state.ts'
+import { sha1 } from '../programs/sha1.ts'
+import type { PubSubBroker } from '../pubsub/channels.ts'
+import { encodeLatin1 } from '../resp/numbers.ts'
+import type { RedisPeer, RedisStore } from '../routing/redis-store.ts'
+import { encodeListenerMessage, type SentinelReport } from './messages.ts'
+
+/** The name of the master. It is the one in the examples of Redis and of its clients. */
+export const MASTER_NAME = 'mymaster'
+
+/** A proxy gets new addresses once it has been ready for this long. */
+const SETTLED_MS = 10_000
+const REPORT_EVERY_MS = 1000
+/** A changed report waits this long for each of its addresses, so that long ones are sent less often. */
+const REPORT_MS_PER_ADDRESS = 0.1
+/** After a pause of this length, the clients may have left. A new sentinel waits as long for reports. */
+const PAUSE_MS = 2000
+
+type Client = Pick<RedisClientState, 'remote'>
+
+export type SentinelNode = Pick<RedisPeer, 'server' | 'address'>
+
+/** The times since which a proxy has been ready, and each address has had data connections there. */
+interface Tenure {
+  readonly readySinceMs: number
+  readonly addresses: ReadonlyMap<string, { readonly sinceMs: number }>
+}
+
+type ReadyNode = SentinelNode & Tenure
+
+export class Sentinel {
+  readonly #store: RedisStore
+  readonly #channels: PubSubBroker
+  readonly #timers: Pick<Timers, 'nowMs'>
+  readonly #addresses = new Map<string, { sinceMs: number; connections: number }>()
+  /** The last report of each other proxy. Null if it has said that it is not ready. */
+  readonly #reports = new Map<ServerId, Tenure | null>()
+  /** The end of the last known failure of each proxy, this one included. Its earlier times do not count. */
+  readonly #failedAtMs = new Map<ServerId, number>()
+  /** The ready proxies at the last tick. */
+  #known: readonly ReadyNode[] = []
+  #tickedAtMs = Number.NEGATIVE_INFINITY
+  #reportedAtMs = Number.NEGATIVE_INFINITY
+  #hasNews = false
+  readonly #waiting: (() => void)[] = []
+
+  constructor(store: RedisStore, channels: PubSubBroker, timers: Pick<Timers, 'nowMs'>) {
+    this.#store = store
+    this.#channels = channels
+    this.#timers = timers
+  }
+
+  /** The other proxies, silent ones included. */
+  get others(): RedisPeer[] {
+    return this.#store.peers.list().filter(({ isProxy }) => isProxy)
+  }
+
+  /** The second ports of the ready proxies, at which they appear as replicas. */
+  get replicas(): SentinelNode[] {
+    return this.#ready.flatMap(({ server }) => {
+      const address = this.#store.view.redisReplicaAddress(server)
+      return address === null ? [] : [{ server, address }]
+    })
+  }
+
+  /** Returns the master of a client, or null if this server knows none. */
+  masterOf(client: Client): SentinelNode | null {
+    return chooseMaster(this.#ready, hostOf(client), this.#timers.nowMs())
+  }
+
+  /** Resolves when this sentinel knows where the clients are. Returns null if it does already. */
+  untilInformed(): Promise<void> | null {
+    this.#noticePause()
+    return this.#isInformed ? null : new Promise((resolve) => this.#waiting.push(resolve))
+  }
+
+  /** Counts a connection to the master's port when it first uses data (1), and when it then closes (-1). */
+  countDataConnection(client: Client, change: 1 | -1): void {
+    const host = hostOf(client)
+    const known = this.#addresses.get(host) ?? { sinceMs: this.#timers.nowMs(), connections: 0 }
+    this.#hasNews ||= known.connections === 0 || known.connections + change === 0
+    known.connections += change
+    if (known.connections === 0) this.#addresses.delete(host)
+    else this.#addresses.set(host, known)
+  }
+
+  onReport(from: ServerId, { readyMs, addresses, wantsReport }: SentinelReport): void {
+    this.#noticePause()
+    const [nowMs, before] = [this.#timers.nowMs(), this.#reports.get(from)?.addresses]
+    const tenures = addresses.map(([host, ageMs]) => {
+      // Reports are delayed by varying times. That must not change which of two tenures is the longer one.
+      const [known, sinceMs] = [before?.get(host), nowMs - ageMs]
+      return [host, known && Math.abs(known.sinceMs - sinceMs) < PAUSE_MS ? known : { sinceMs }] as const
+    })
+    const tenure = readyMs === null ? null : { readySinceMs: nowMs - readyMs, addresses: new Map(tenures) }
+    this.#reports.set(from, tenure)
+    this.#hasNews ||= wantsReport
+    this.#endWaiting()
+  }
+
+  onTick(): void {
+    this.#noticePause()
+    const [before, ready, nowMs] = [this.#known, this.#ready, this.#timers.nowMs()]
+    const isAmong = (nodes: readonly ReadyNode[], node: SentinelNode) =>
+      nodes.some((other) => other.server === node.server && textOf(other) === textOf(node))
+    const failed = before.filter((node) => !isAmong(ready, node))
+    const returned = ready.filter((node) => !isAmong(before, node))
+    this.#known = ready
+    for (const { server } of failed) this.#reports.delete(server)
+    for (const { server } of [...failed, ...returned.filter(({ server }) => this.#failedAtMs.has(server))])
+      this.#failedAtMs.set(server, nowMs)
+    if (failed.length + returned.length > 0) this.#announce(before, failed, returned)
+    this.#report(ready.find(({ server }) => server === this.#store.id))
+    this.#endWaiting()
+  }
+
+  /** Treats the start of this process, and a long pause of it, as a failure that has just ended. */
+  #noticePause(): void {
+    const nowMs = this.#timers.nowMs()
+    if (nowMs - this.#tickedAtMs >= PAUSE_MS) {
+      this.#failedAtMs.set(this.#store.id, nowMs)
+      this.#reports.clear()
+      this.#hasNews = true
+    }
+    this.#tickedAtMs = nowMs
+  }
+
+  get #isInformed(): boolean {
+    const { id, view } = this.#store
+    if (this.#timers.nowMs() - (this.#failedAtMs.get(id) ?? 0) >= PAUSE_MS) return true
+    const knowsMembers = view.chains.every(({ members }) => members.every(({ server }) => view.knows(server)))
+    return knowsMembers && this.others.every(({ server, isReady }) => !isReady || this.#reports.has(server))
+  }
+
+  #endWaiting(): void {
+    if (this.#waiting.length > 0 && this.#isInformed) for (const resolve of this.#waiting.splice(0)) resolve()
+  }
+
+  get #ready(): ReadyNode[] {
+    const { id, view, cutOff } = this.#store
+    const address = cutOff === null ? view.redisAddress(id) : null
+    const others = this.others.filter(({ server, isReady }) => isReady && this.#reports.get(server) !== null)
+    return [...(address === null ? [] : [{ server: id, address }]), ...others].map(({ server, address }) => {
+      const { readySinceMs = -Infinity, addresses = server === id ? this.#addresses : new Map() } =
+        this.#reports.get(server) ?? {}
+      const failedAtMs = this.#failedAtMs.get(server) ?? -Infinity
+      return { server, address, addresses, readySinceMs: Math.max(readySinceMs, failedAtMs) }
+    })
+  }
+
+  #report(self: ReadyNode | undefined): void {
+    const nowMs = this.#timers.nowMs()
+    const waitMs = this.#hasNews ? this.#addresses.size * REPORT_MS_PER_ADDRESS : REPORT_EVERY_MS
+    const { others } = this
+    if (nowMs - this.#reportedAtMs < waitMs || others.length === 0) return
+    this.#reportedAtMs = nowMs
+    this.#hasNews = false
+    const report = encodeListenerMessage({
+      type: 'sentinel',
+      readyMs: self === undefined ? null : nowMs - self.readySinceMs,
+      addresses: Array.from(this.#addresses, ([host, { sinceMs }]) => [host, nowMs - sinceMs]),
+      wantsReport: !this.#isInformed,
+    })
+    this.#store.peers.tell(report, toServerIds(others))
+  }
+
+  #announce(
+    before: readonly ReadyNode[],
+    failed: readonly ReadyNode[],
+    returned: readonly ReadyNode[],
+  ): void {
+    const nowMs = this.#timers.nowMs()
+    this.#hasNews = true
+    for (const client of this.#channels.receiversOf(['+switch-master', '+sdown', '+slave'])) {
+      const tell = (channel: string, text: string) =>
+        this.#channels.tellOne(client, channel, encodeLatin1(text))
+      const old = chooseMaster(before, hostOf(client), nowMs)
+      const master = chooseMaster(this.#known, hostOf(client), nowMs)
+      if (master === null) continue
+      if (old !== null && failed.includes(old)) {
+        // node-redis does not hear `+switch-master`, and asks again after any of the other events.
+        tell('+sdown', `master ${MASTER_NAME} ${textOf(old)}`)
+        tell('+switch-master', `${MASTER_NAME} ${textOf(old)} ${textOf(master)}`)
+      }
+      for (const node of [...failed, ...returned]) {
+        const address = this.#store.view.redisReplicaAddress(node.server)
+        if (address === null) continue
+        const text = `slave ${nameOfReplica(address)} ${textOf({ address })} @ ${MASTER_NAME} ${textOf(master)}`
+        tell(failed.includes(node) ? '+sdown' : '+slave', text)
+      }
+    }
+  }
+}
+
+export const nameOfReplica = ({ host, port }: Address): string => `${host}:${port}`
+
+const textOf = ({ address }: Pick<SentinelNode, 'address'>): string => `${address.host} ${address.port}`
+
+/** A listener on an IPv6 socket sees an IPv4 client as `[::ffff:10.0.0.1]:port`. */
+const hostOf = ({ remote }: Client): string => remote.replace(/^\[?(?:::ffff:)?(.*?)\]?:\d+$/, '$1')
+
+function chooseMaster(nodes: readonly ReadyNode[], host: string, nowMs: number): ReadyNode | null {
+  const sinceMsAt = ({ addresses, readySinceMs }: ReadyNode) =>
+    Math.max(addresses.get(host)?.sinceMs ?? Infinity, readySinceMs)
+  const [kept] = nodes
+    .filter(({ addresses }) => addresses.has(host))
+    .sort((a, b) => sinceMsAt(a) - sinceMsAt(b))
+  if (kept !== undefined) return kept
+  const settled = nodes.filter(({ readySinceMs }) => nowMs - readySinceMs >= SETTLED_MS)
+  let [best, bestScore]: [ReadyNode | null, string] = [null, '']
+  for (const node of settled.length > 0 ? settled : nodes) {
+    const score = sha1(`${host} ${node.server}`)
+    if (score > bestScore) [best, bestScore] = [node, score]
+  }
+  return best
+}

@@ -1,0 +1,136 @@
+/**
+ * Tells the proxies how many subscribers this listener has, so that their PUBLISH can count them without
+ * asking. A changed count is sent at once. Messages may be lost, so each second a *sweep* repeats some more
+ * of the counts. At the end of a sweep, the receiver forgets the names that it has not been told again.
+ */
+import { toServerIds } from '../../../protocol/chain-config.ts'
+import type { ServerId } from '../../../protocol/ids.ts'
+import type { EventLoop } from '../../../protocol/timers.ts'
+import { SUBSCRIPTION_KINDS, type SubscriptionKind } from '../connection/client-state.ts'
+import { matchesGlob } from '../keys/glob.ts'
+import { sha1 } from '../programs/sha1.ts'
+import type { RedisPeerLinks } from '../routing/redis-store.ts'
+import { encodeListenerMessage, type ListenerMessage, type SubscriberCount } from './messages.ts'
+
+const SWEEP_EVERY_MS = 1000
+const COUNTS_PER_MESSAGE = 2000
+/** The counts of a server are forgotten if it has sent none for this long. */
+const FORGET_MS = 5000
+/** Most names of one kind that are kept for one server. */
+const NAMES_MAX = 200_000
+/** The patterns of one server are compared with a channel only up to this many characters. */
+const COMPARISONS_MAX = 200_000
+
+/** Long names of channels travel as their hashes. */
+const shortName = (kind: SubscriptionKind, name: string): string =>
+  kind === 'patterns' || name.length < 40 ? name : sha1(name)
+
+/** The subscribers at this server. */
+type Subscribers = Readonly<Record<SubscriptionKind, ReadonlyMap<string, { readonly size: number }>>>
+
+export class SubscriberCountSender {
+  readonly #subscribers: Subscribers
+  readonly #peers: RedisPeerLinks
+  readonly #loop: EventLoop
+  #changed: (readonly [SubscriptionKind, string])[] = []
+  #sweep: number
+  #rest: Iterator<readonly [SubscriptionKind, string]> | null = null
+  #sinceSweepMs = 0
+
+  /** @param firstSweep - a random number, which tells this process's sweeps from those of an earlier one. */
+  constructor(subscribers: Subscribers, peers: RedisPeerLinks, loop: EventLoop, firstSweep: number) {
+    this.#subscribers = subscribers
+    this.#peers = peers
+    this.#loop = loop
+    this.#sweep = firstSweep
+  }
+
+  /** Notes a new count. Beyond what one message holds, it is left to the sweep. */
+  onChanged(kind: SubscriptionKind, name: string): void {
+    if (this.#changed.length === COUNTS_PER_MESSAGE || this.#changed.push([kind, name]) > 1) return
+    this.#loop.nextIteration(() => this.#send(this.#changed.splice(0), false))
+  }
+
+  onTick(stepMs: number): void {
+    this.#sinceSweepMs += stepMs
+    if (this.#sinceSweepMs < SWEEP_EVERY_MS) return
+    this.#sinceSweepMs = 0
+    if (this.#rest === null && SUBSCRIPTION_KINDS.every((kind) => this.#subscribers[kind].size === 0)) return
+    if (this.#rest === null) this.#sweep++
+    const rest = this.#rest ?? this.#names()
+    const names: (readonly [SubscriptionKind, string])[] = []
+    for (let next = rest.next(); !next.done && names.push(next.value) < COUNTS_PER_MESSAGE; )
+      next = rest.next()
+    this.#rest = names.length < COUNTS_PER_MESSAGE ? null : rest
+    this.#send(names, this.#rest === null)
+  }
+
+  *#names(): Generator<readonly [SubscriptionKind, string], void> {
+    for (const kind of SUBSCRIPTION_KINDS)
+      for (const name of this.#subscribers[kind].keys()) yield [kind, name]
+  }
+
+  #send(names: readonly (readonly [SubscriptionKind, string])[], endsSweep: boolean): void {
+    const proxies = this.#peers.list().filter(({ isProxy, isReady }) => isProxy && isReady)
+    if (proxies.length === 0) return
+    const counts = names.map(
+      ([kind, name]): SubscriberCount => [
+        kind,
+        shortName(kind, name),
+        this.#subscribers[kind].get(name)?.size ?? 0,
+      ],
+    )
+    const payload = encodeListenerMessage({ type: 'counts', counts, sweep: this.#sweep, endsSweep })
+    this.#peers.tell(payload, toServerIds(proxies))
+  }
+}
+
+interface ServerCounts
+  extends Readonly<Record<SubscriptionKind, Map<string, { count: number; sweep: number }>>> {
+  silentMs: number
+}
+
+/** The subscribers at other servers, as far as they have been reported. */
+export class RemoteSubscriberCounts {
+  readonly #servers = new Map<ServerId, ServerCounts>()
+
+  onCounts(from: ServerId, { counts, sweep, endsSweep }: Extract<ListenerMessage, { type: 'counts' }>): void {
+    const known = this.#servers.get(from) ?? {
+      channels: new Map(),
+      patterns: new Map(),
+      shardChannels: new Map(),
+      silentMs: 0,
+    }
+    this.#servers.set(from, known)
+    known.silentMs = 0
+    for (const [kind, name, count] of counts)
+      if (count === 0) known[kind].delete(name)
+      else if (known[kind].size < NAMES_MAX || known[kind].has(name)) known[kind].set(name, { count, sweep })
+    for (const kind of endsSweep ? SUBSCRIPTION_KINDS : [])
+      for (const [name, told] of known[kind]) if (told.sweep !== sweep) known[kind].delete(name)
+  }
+
+  onTick(stepMs: number): void {
+    for (const [server, known] of this.#servers) {
+      known.silentMs += stepMs
+      if (known.silentMs > FORGET_MS) this.#servers.delete(server)
+    }
+  }
+
+  /** Counts the clients of other servers that get a message on this channel. */
+  receiversOf(kind: 'channels' | 'shardChannels', channel: string): number {
+    if (this.#servers.size === 0) return 0
+    const name = shortName(kind, channel)
+    let receivers = 0
+    for (const known of this.#servers.values()) {
+      receivers += known[kind].get(name)?.count ?? 0
+      let comparisons = 0
+      for (const [pattern, { count }] of kind === 'channels' ? known.patterns : []) {
+        comparisons += (pattern.length + 1) * (channel.length + 1)
+        if (comparisons > COMPARISONS_MAX) break
+        if (matchesGlob(pattern, channel)) receivers += count
+      }
+    }
+    return receivers
+  }
+}

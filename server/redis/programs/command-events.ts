@@ -1,0 +1,38 @@
+/** The rules with which commands name their keyspace events as Redis 7 does. */
+
+import type { Key } from '../../../protocol/ids.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import type { ChangedKey } from './key-changes.ts'
+
+/**
+ * Returns the events of a command that has succeeded, in their order.
+ *
+ * @param changed - the keys that it has changed, in that order. There is at least one.
+ */
+export type EventRule = (
+  changed: readonly ChangedKey[],
+  args: RespRequestArguments,
+) => readonly (readonly [key: Key, names: readonly string[]])[]
+
+/** Creates the rule of a command that treats all its keys alike. */
+export const eachKey =
+  (namesOf: (changed: ChangedKey, args: RespRequestArguments) => readonly string[]): EventRule =>
+  (changed, args) =>
+    changed.map((each) => [each.key, namesOf(each, args)])
+
+/** Creates the rule of a command that changes a value. A collection that becomes empty is deleted, too. */
+export function changes(name: string): EventRule {
+  const [kept, emptied] = [[name], [name, 'del']]
+  return eachKey(({ exists }) => (exists ? kept : emptied))
+}
+
+/** Creates the rule of a command that either does what its event says, or deletes the key. */
+export const replaces = (name: string): EventRule =>
+  eachKey(({ existed, exists }) => (exists ? [name] : existed ? ['del'] : []))
+
+/** The rule of a command that changes no key by itself. The commands of a script have their own events. */
+export const NO_KEY_EVENTS: EventRule = () => []
+
+/** Returns `del` if a command has taken the last member of this key. */
+export const deletionOf = (key: Key, changed: readonly ChangedKey[]): string[] =>
+  changed.some((each) => each.key === key && !each.exists) ? ['del'] : []

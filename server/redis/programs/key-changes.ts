@@ -1,0 +1,153 @@
+import { SortedList } from '../../../chain/store/sorted-list.ts'
+import {
+  changefeedHintKey,
+  decodeCollectionPartKey,
+  hideFromChangefeedHintKey,
+  isReservedKey,
+} from '../../../protocol/collections.ts'
+import type { Mutation, VersionedValue } from '../../../protocol/commands.ts'
+import { asMillis, type Key } from '../../../protocol/ids.ts'
+
+/** A key that one command has changed. */
+export interface ChangedKey {
+  readonly key: Key
+  readonly existed: boolean
+  exists: boolean
+}
+
+/** What a batch of commands has done to one key. */
+interface Change {
+  /** The item to store, null to delete it, or undefined if the store does not change. */
+  readonly item: VersionedValue | null | undefined
+  /** The value that watchers are shown, null for a deletion, or undefined if they are shown nothing. */
+  readonly shown: Uint8Array | null | undefined
+  /** Whether watchers knew the member before the batch. If undefined, they did if the store has the key. */
+  readonly existed: boolean | undefined
+}
+
+/**
+ * The changes that a batch of Redis commands has made so far, and that become the writes of one entry. For a
+ * member of a collection, what is stored can differ from what watchers are shown (see the notes in
+ * `protocol/collections.ts`).
+ */
+export class PendingKeyChanges {
+  /** The changes, in the order in which watchers are shown them. */
+  readonly #byKey = new Map<Key, Change>()
+  /** The undo log of the current command: the previous entry of `#byKey` for each change. */
+  #before: { readonly key: Key; readonly change: Change | undefined }[] = []
+  /** The keys of `#byKey` in byte order. It is built when the first range is read. */
+  #sorted: SortedList<Key> | null = null
+
+  get size(): number {
+    return this.#byKey.size
+  }
+
+  get keys(): Iterable<Key> {
+    return this.#byKey.keys()
+  }
+
+  /** Returns the new item of a key, null if it was deleted, or undefined if it is unchanged. */
+  item(key: Key): VersionedValue | null | undefined {
+    return this.#byKey.get(key)?.item
+  }
+
+  /** Stores or deletes an item, and shows that to watchers. */
+  write(key: Key, item: VersionedValue | null): void {
+    const before = this.#byKey.get(key)
+    // A part that was written without being shown holds a member that was stored elsewhere until then.
+    const existed = before?.shown === undefined && before?.item != null ? true : before?.existed
+    this.#change(key, before, { item, shown: item?.value ?? null, existed })
+  }
+
+  /** Stores or deletes an item, and shows nothing. */
+  writeSilently(key: Key, item: VersionedValue | null): void {
+    const before = this.#byKey.get(key)
+    this.#change(key, before, { item, shown: before?.shown, existed: before?.existed })
+  }
+
+  /** Shows a change of a member to watchers, and stores nothing. */
+  note(key: Key, shown: Uint8Array | null, existed: boolean): void {
+    const before = this.#byKey.get(key)
+    const isFirst = before?.shown === undefined
+    this.#change(key, before, { item: before?.item, shown, existed: isFirst ? existed : before.existed })
+  }
+
+  /** Records that watchers knew a changed member before the batch, so that they are shown its removal. */
+  markKnown(key: Key): void {
+    const before = this.#byKey.get(key)
+    if (before?.existed === false) this.#change(key, before, { ...before, existed: true })
+  }
+
+  /** Discards the change of a key. */
+  forget(key: Key): void {
+    this.#change(key, this.#byKey.get(key), undefined)
+  }
+
+  /** Keeps the changes of a command that has succeeded. */
+  keep(): void {
+    if (this.#before.length > 0) this.#before = []
+  }
+
+  /** Rolls back the changes of a command that has failed. */
+  undo(): void {
+    for (const { key, change } of this.#before.reverse()) this.#set(key, change)
+    this.#before = []
+  }
+
+  #change(key: Key, before: Change | undefined, change: Change | undefined): void {
+    this.#before.push({ key, change: before })
+    // A key takes its place in the order when it is first shown.
+    if (before !== undefined && before.shown === undefined) this.#byKey.delete(key)
+    this.#set(key, change)
+  }
+
+  #set(key: Key, change: Change | undefined): void {
+    if (change === undefined) {
+      this.#byKey.delete(key)
+      this.#sorted?.delete(key)
+    } else {
+      this.#byKey.set(key, change)
+      this.#sorted?.add(key)
+    }
+  }
+
+  /** Yields the changed keys that begin with `prefix` and are greater than `after`, in byte order. */
+  *keysFrom(prefix: Key, after: Key | null): Generator<Key, void> {
+    if (this.#sorted === null) {
+      this.#sorted = new SortedList((a, b) => a < b)
+      for (const key of this.#byKey.keys()) this.#sorted.add(key)
+    }
+    for (const key of this.#sorted.from(after ?? prefix)) {
+      if (!key.startsWith(prefix)) return
+      if (key !== after) yield key
+    }
+  }
+
+  /**
+   * Returns the writes and notes that are needed. A part that was created and deleted again is left out. The
+   * deletion of such a key stays, because it aborts a WATCH.
+   */
+  mutations(isStored: (key: Key) => boolean): Mutation[] {
+    const mutations: Mutation[] = []
+    for (const [key, { item, shown, existed }] of this.#byKey) {
+      const isWritten = item !== undefined && (item !== null || !isReservedKey(key) || isStored(key))
+      if (isWritten) mutations.push(mutationOf(key, item?.value ?? null, item?.expiresAtWallMs))
+      const isShown =
+        shown !== undefined && (shown !== null || (existed ?? (item === null ? isWritten : isStored(key))))
+      if (isShown && isWritten && isSame(shown, item?.value ?? null)) continue
+      if ((!isShown && !isWritten) || decodeCollectionPartKey(key)?.type == null) continue
+      mutations.push(
+        isShown
+          ? mutationOf(changefeedHintKey(key), shown)
+          : mutationOf(hideFromChangefeedHintKey(key), null),
+      )
+    }
+    return mutations
+  }
+}
+
+const mutationOf = (key: Key, value: Uint8Array | null, atWallMs = asMillis(0)): Mutation =>
+  value === null ? { type: 'delete', key } : { type: 'put', key, value, expiry: { type: 'set', atWallMs } }
+
+const isSame = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
+  a === b || (a !== null && b !== null && Buffer.compare(a, b) === 0)

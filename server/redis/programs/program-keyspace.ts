@@ -1,0 +1,460 @@
+import type {
+  AbsentKeyHistory,
+  ProgramPageOptions,
+  ProgramStoreView,
+} from '../../../chain/extensions/programs/programs.ts'
+import type { Principal } from '../../../protocol/access.ts'
+import {
+  type CollectionRoot,
+  collectionPartKeyPrefix,
+  decodeCollectionRoot,
+  encodeCollectionRoot,
+  isCollectionRoot,
+  isReservedKey,
+} from '../../../protocol/collections.ts'
+import { type Expiry, isExpired, type Mutation, type VersionedValue } from '../../../protocol/commands.ts'
+import { asMillis, type Key, type Millis, type Seq } from '../../../protocol/ids.ts'
+import type { KeyEvent } from '../../../protocol/key-events.ts'
+import { MILLIS_MAX, MULTI_GET_BYTES_MAX, SCRIPT_WORK_UNITS } from '../../../protocol/limits.ts'
+import type { UndeclaredKeyPolicy } from '../access/script-keys.ts'
+import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
+import { mixBits } from '../resp/numbers.ts'
+import { BatchAbortedError, ERR_WRONG_TYPE, ReplyError } from '../resp/reply-error.ts'
+import { type ChangedKey, PendingKeyChanges } from './key-changes.ts'
+import type { SharedProgramServices } from './program-host.ts'
+import { BYTES_PER_UNIT, tooMuchLua, tooMuchWork, WorkMeter } from './work-meter.ts'
+
+const ZERO = asMillis(0)
+export const EXPIRY_NEVER = { type: 'set', atWallMs: ZERO } as const satisfies Expiry
+export const EXPIRY_UNCHANGED: Expiry = { type: 'keep' }
+
+/** Returns the absolute expiry time for a write that happens at `wallMs`. */
+export const absoluteExpiryTime = (expiry: Exclude<Expiry, { type: 'keep' }>, wallMs: number): Millis =>
+  expiry.type === 'set' ? expiry.atWallMs : asMillis(Math.min(Math.ceil(wallMs + expiry.ms), MILLIS_MAX))
+
+/** The units of work for accessing a key (`work-meter.ts`). */
+const COST_OF_KEY = 2
+/**
+ * The units of work for accessing one item of a collection, such as a hash field. It costs more than a plain
+ * key, because the item's longer key has to be built.
+ */
+const COST_OF_PART = 3
+/** The units of work for changing one item. They include logging, sending and applying the change. */
+const COST_OF_CHANGE = 3
+/** The units of work for each item that a range scan visits. */
+const COST_OF_WALKED = 1.2
+/** The units of work for each page of a range scan, in addition to those for its items. */
+const COST_OF_PAGE = 8
+/** A calculation that examines each byte of a value counts one unit of work for this many bytes. */
+const CALCULATED_PER_UNIT = 256
+/** The units of work for publishing a pub/sub message, which is sent to all servers and subscribers. */
+const COST_OF_MESSAGE = 12
+/** The units of work for a key that a listing only passes. */
+const COST_OF_PASSED = 1 / 8
+
+/** Parts of a collection that stay decoded in memory, so that a batch of commands writes each only once. */
+interface PartBuffer {
+  /** Writes the changed parts. */
+  flush(): void
+}
+
+type Item = VersionedValue & { readonly key: Key }
+
+/**
+ * The keys as one batch of Redis commands (a program) sees them: the replica's state, plus the changes that
+ * the batch has made so far.
+ */
+export class ProgramKeyspace {
+  #state: ProgramStoreView
+  readonly #seed: number
+  readonly #programServices: SharedProgramServices | null
+  /**
+   * The Redis user who sent the commands. Null if they did not come through a Redis listener; they then
+   * cannot publish pub/sub messages.
+   */
+  readonly user: Principal | null
+  /**
+   * The pub/sub messages that the commands have published. They are sent only after the commands' changes
+   * have committed.
+   */
+  readonly messages: Uint8Array[] = []
+  /**
+   * The keys that commands have read, for a client with client-side caching. Null if reads are not tracked.
+   */
+  read: Set<Key> | null = null
+  /**
+   * The rules for the keys that a Lua script may use besides those that it declares in KEYS. Null if it may
+   * use no others.
+   */
+  reach: UndeclaredKeyPolicy | null = null
+  /** The keyspace events of the commands that have ended. */
+  readonly events: KeyEvent[] = []
+  /** The keys that the running command has changed, in that order. */
+  changedByCommand: ChangedKey[] = []
+  #messageBytes = 0
+  readonly #changes = new PendingKeyChanges()
+  #buffers: Map<Key, { readonly root: Uint8Array; readonly buffer: PartBuffer }> | null = null
+  readonly #meter: WorkMeter
+  #luaMeter: WorkMeter | null = null
+  #draws = 0
+
+  /** `seed` varies the results of `random`. Only a batch of read-only commands may have a seed. */
+  constructor(
+    state: ProgramStoreView,
+    seed = 0,
+    user: Principal | null = null,
+    programServices: SharedProgramServices | null = null,
+  ) {
+    this.#programServices = programServices
+    this.#state = state
+    this.#seed = seed
+    this.user = user
+    this.#meter = new WorkMeter(programServices, tooMuchWork, !state.isRepeated)
+  }
+
+  /**
+   * The server that runs this batch of commands (the program). @throws if this `ProgramKeyspace` only wraps
+   * values that were already read, and so has no server.
+   */
+  get programServices(): SharedProgramServices {
+    if (this.#programServices === null) throw new Error('only a program can walk collections and run scripts')
+    return this.#programServices
+  }
+
+  /**
+   * Raises the limit of this batch to that for scripts. The commands that they call count like any others.
+   *
+   * @returns the meter for what the scripts calculate. Its limit is half of the other.
+   */
+  beginScript(): WorkMeter {
+    if (this.#luaMeter !== null) return this.#luaMeter
+    this.#meter.unitsMax = this.programServices.settings().scriptWork ?? SCRIPT_WORK_UNITS
+    this.#luaMeter = new WorkMeter(this.programServices, tooMuchLua)
+    this.#luaMeter.unitsMax = Math.floor(this.#meter.unitsMax / 2)
+    return this.#luaMeter
+  }
+
+  /** Null if the replica remembers no deletions. */
+  get absentKeys(): AbsentKeyHistory | null {
+    return this.#state.absentKeys?.() ?? null
+  }
+
+  /** The version that every key written by this batch of commands will get. */
+  get seq(): Seq {
+    return this.#state.seq
+  }
+
+  /** The clock that decides what has expired. */
+  get wallMs(): Millis {
+    return this.#state.wallMs
+  }
+
+  /**
+   * Returns a random number from 0 to 1. Without a seed, it depends only on the replica's state. That matters
+   * under quorum replication, where every replica runs the command and must get the same number.
+   */
+  random(): number {
+    const draw = Math.imul(++this.#draws, 0x9e3779b1)
+    return mixBits(this.#seed ^ this.#state.seq ^ Math.floor(this.wallMs) ^ draw) / 2 ** 32
+  }
+
+  /** The units of work so far. */
+  get cost(): number {
+    return this.#meter.units + (this.#luaMeter?.units ?? 0)
+  }
+
+  /** Reports the last work to the server. Call it when the batch ends or pauses. */
+  rest(): void {
+    this.#meter.rest()
+    this.#luaMeter?.rest()
+  }
+
+  /** Lets a paused read go on with another view of the store. */
+  resumeOn({ newest, newestFrom }: Pick<ProgramStoreView, 'newest' | 'newestFrom'>): void {
+    this.#state = { seq: this.seq, wallMs: this.wallMs, newest, newestFrom }
+  }
+
+  /**
+   * Counts `cost` units of work, each about a microsecond.
+   * @throws {BatchAbortedError} the batch of commands has exceeded its work limit.
+   */
+  spend(cost: number): void {
+    this.#meter.spend(cost)
+  }
+
+  /**
+   * Counts the work of copying `bytes` bytes.
+   * @throws {BatchAbortedError} the batch of commands has exceeded its work limit.
+   */
+  spendBytes(bytes: number): void {
+    this.spend(Math.floor(bytes / BYTES_PER_UNIT))
+  }
+
+  /**
+   * Counts the work of a calculation that examines each of `bytes` bytes, toward the request's work limit.
+   */
+  spendOnEachByte(bytes: number): void {
+    this.spend(bytes / CALCULATED_PER_UNIT)
+  }
+
+  /** Counts the work of handling one item of the given size, toward the request's work limit. */
+  spendOnItem(bytes: number, cost = 1): void {
+    this.spend(cost + Math.floor(bytes / BYTES_PER_UNIT))
+  }
+
+  /**
+   * Queues a pub/sub message, which is sent after the commit.
+   * @throws {BatchAbortedError} the batch of commands publishes too much.
+   */
+  publish(message: Uint8Array): void {
+    this.spend(COST_OF_MESSAGE)
+    this.#messageBytes += message.length
+    if (this.#messageBytes > MULTI_GET_BYTES_MAX)
+      throw new BatchAbortedError('ERR this request publishes too much at once; no key was changed')
+    this.messages.push(message)
+  }
+
+  /** Keeps the changes of a command that has succeeded. */
+  keep(): void {
+    this.#changes.keep()
+    if (this.changedByCommand.length > 0) this.changedByCommand = []
+  }
+
+  /** Rolls back the changes of a command that has failed. */
+  undo(): void {
+    this.#changes.undo()
+    this.changedByCommand = []
+  }
+
+  /** Changes a key that clients see. */
+  #changeKey(key: Key, before: VersionedValue | null, now: VersionedValue | null): void {
+    this.#change(key, now)
+    const last = this.changedByCommand.at(-1)
+    if (last?.key === key) last.exists = now !== null
+    else this.changedByCommand.push({ key, existed: before !== null, exists: now !== null })
+  }
+
+  #change(key: Key, now: VersionedValue | null): void {
+    this.#spendOnChange(key, now?.value)
+    this.#changes.write(key, now)
+  }
+
+  #spendOnChange(key: Key, value?: Uint8Array | null): void {
+    this.spendOnItem(key.length + (value?.length ?? 0), COST_OF_CHANGE)
+  }
+
+  /** Reads a plain value. @throws {ReplyError} the key holds a collection. */
+  get(key: Key): VersionedValue | null {
+    return requireStringValue(this.item(key))
+  }
+
+  /**
+   * Reads the stored item at a key without checking its type. It may be a string, the header (root) of a
+   * collection, or a part of a collection, such as a hash field.
+   */
+  item(key: Key): VersionedValue | null {
+    const changed = this.#changes.item(key)
+    const item = changed === undefined ? this.#stored(key) : changed
+    this.spendOnItem(key.length + (item?.value.length ?? 0), isReservedKey(key) ? COST_OF_PART : COST_OF_KEY)
+    return item
+  }
+
+  #stored(key: Key): VersionedValue | null {
+    return callMarkingErrorsFatal(() => this.#state.newest(key))
+  }
+
+  /**
+   * Sets a string value.
+   * @throws {ReplyError} the value begins with the bytes that mark a collection's header (its root).
+   */
+  put(key: Key, value: Uint8Array, expiry: Expiry): void {
+    refuseRoot(value)
+    const before = this.item(key)
+    const expiresAtWallMs =
+      expiry.type === 'keep' ? (before?.expiresAtWallMs ?? ZERO) : absoluteExpiryTime(expiry, this.wallMs)
+    this.#replace(key, before, { value, expiresAtWallMs })
+  }
+
+  /** Sets when a key expires, whatever it holds. */
+  expire(key: Key, expiry: Exclude<Expiry, { type: 'keep' }>): void {
+    const before = this.item(key)
+    const expiresAtWallMs = absoluteExpiryTime(expiry, this.wallMs)
+    if (before !== null) this.#replace(key, before, { value: before.value, expiresAtWallMs })
+  }
+
+  delete(key: Key): void {
+    const before = this.item(key)
+    if (before !== null) this.#replace(key, before, null)
+  }
+
+  #replace(key: Key, before: VersionedValue | null, now: Omit<VersionedValue, 'version'> | null): void {
+    const isPast = now !== null && now.expiresAtWallMs !== 0 && now.expiresAtWallMs <= this.wallMs
+    const next =
+      now === null || isPast
+        ? null
+        : { value: now.value, version: this.#state.seq, expiresAtWallMs: now.expiresAtWallMs }
+    const root = before === null ? null : decodeCollectionRoot(before.value)
+    if (
+      root?.born === this.#state.seq &&
+      (next === null || decodeCollectionRoot(next.value)?.born !== root.born)
+    )
+      this.forgetParts(collectionPartKeyPrefix(key, root.born))
+    this.#changeKey(key, before, next)
+  }
+
+  /**
+   * Discards the buffered changes to the members (parts) of a deleted collection. They are not needed,
+   * because the head deletes the stored members later.
+   */
+  forgetParts(prefix: Key): void {
+    for (const part of [...this.#changes.keysFrom(prefix, null)]) {
+      this.#spendOnChange(part)
+      this.#changes.forget(part)
+    }
+  }
+
+  /**
+   * Writes the root of a collection.
+   *
+   * @param buffer - holds changed parts that belong to this root. Later commands of the batch get it from
+   * `bufferAt`, and it is flushed at the end if this is still the root. `undo` cannot restore a buffer, so a
+   * command must not fail once it has changed or set one.
+   */
+  putRoot(key: Key, root: CollectionRoot, buffer?: PartBuffer): void {
+    const before = this.item(key)
+    const expiresAtWallMs = before?.expiresAtWallMs ?? ZERO
+    const value = encodeCollectionRoot(root)
+    this.#changeKey(key, before, { value, version: this.#state.seq, expiresAtWallMs })
+    if (buffer === undefined) return
+    this.#buffers ??= new Map()
+    this.#buffers.set(key, { root: value, buffer })
+  }
+
+  /** Returns the buffer that was given with the current root of a key, if any. */
+  bufferAt(key: Key): PartBuffer | undefined {
+    const kept = this.#buffers?.get(key)
+    return kept !== undefined && kept.root === this.#changes.item(key)?.value ? kept.buffer : undefined
+  }
+
+  /** Stores a part of a collection. If the part is a member, watchers are shown the change. */
+  putItem(key: Key, value: Uint8Array): void {
+    this.#change(key, { value, version: this.#state.seq, expiresAtWallMs: ZERO })
+  }
+
+  deleteItem(key: Key): void {
+    this.#change(key, null)
+  }
+
+  /**
+   * Stores a part, or deletes it if `value` is null, and shows watchers nothing. It is for a member that only
+   * moves into or out of a part of its own.
+   */
+  moveItem(key: Key, value: Uint8Array | null): void {
+    this.#spendOnChange(key, value)
+    const item = value === null ? null : { value, version: this.#state.seq, expiresAtWallMs: ZERO }
+    this.#changes.writeSilently(key, item)
+  }
+
+  /**
+   * Shows watchers the change of a member that has no part of its own. Nothing is stored. The collection's
+   * root must be written too.
+   *
+   * @param key - the key that the member would have as a part.
+   * @param value - its new value, or null if it was removed.
+   * @param existed - whether the collection had the member before this change.
+   */
+  note(key: Key, value: Uint8Array | null, existed: boolean): void {
+    this.#spendOnChange(key, value)
+    this.#changes.note(key, value, existed)
+  }
+
+  /** Corrects the note of a new member: watchers still know a trimmed member under the same key. */
+  markKnown(key: Key): void {
+    this.#changes.markKnown(key)
+  }
+
+  /**
+   * Reads a page of items, in byte order, that begin with `prefix` and are greater than `after`. Only an
+   * empty page means that there are no more, because the store also returns short pages if the values are
+   * large.
+   */
+  itemsFrom(prefix: Key, after: Key | null, limit: number): readonly Item[] {
+    for (let from = after; ; ) {
+      const page = { prefix, after: from, limit }
+      const stored = callMarkingErrorsFatal(() => this.#state.newestFrom(page))
+      this.spend(COST_OF_PAGE + COST_OF_WALKED * stored.length)
+      for (const { key, value } of stored) this.spendBytes(key.length + value.length)
+      if (this.#changes.size === 0) return stored
+      const last = stored.at(-1)?.key ?? null
+      const items = stored.filter(({ key }) => this.#changes.item(key) === undefined)
+      const itemsMax = items.length + limit
+      // Merge in the items that this batch of commands has changed. Leave out those after `last`, the end of
+      // this page, because they belong to a later page.
+      for (const key of this.#changes.keysFrom(prefix, from)) {
+        if (items.length === itemsMax || (last !== null && key > last)) break
+        const now = this.#changes.item(key)
+        this.spend(COST_OF_WALKED)
+        if (now != null) items.push({ key, ...now })
+      }
+      if (items.length > 0 || last === null)
+        return items.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit)
+      from = last
+    }
+  }
+
+  /**
+   * Reads a page of the keys that clients see, in byte order. `last` is the key after which the next page
+   * begins, or null if this is the last one.
+   *
+   * @throws {ReplyError} this replica cannot list keys.
+   */
+  keysFrom(page: ProgramPageOptions): { readonly keys: Key[]; readonly last: Key | null } {
+    const state = this.#state
+    const stored = callMarkingErrorsFatal(() => state.keysFrom?.(page))
+    if (stored === undefined) throw new ReplyError('ERR a write cannot list keys with this --replication')
+    this.spend(COST_OF_PAGE + COST_OF_PASSED * stored.passed)
+    const keys: Key[] = []
+    for (const item of stored.items) {
+      const { key, value } = item
+      this.spendOnItem(key.length + value.length, COST_OF_WALKED)
+      if (this.#changes.item(key) !== undefined) continue
+      // A lookup lets the replica decide about a key that is past its time.
+      if (!isExpired(item, this.wallMs) || this.item(key) !== null) keys.push(key)
+    }
+    const last = stored.items.at(-1)?.key ?? null
+    for (const key of this.#changes.keysFrom(page.prefix, page.after)) {
+      if (last !== null && key > last) break
+      this.spend(COST_OF_PASSED)
+      if (!isReservedKey(key) && this.#changes.item(key)) keys.push(key)
+    }
+    return { keys: keys.sort(), last }
+  }
+
+  /** The keys that commands have changed, even if a later command reverted the change. */
+  get changed(): Key[] {
+    return [...this.#changes.keys].filter((key) => !isReservedKey(key))
+  }
+
+  /** The writes that are needed, one for each key. */
+  get mutations(): Mutation[] {
+    for (const key of this.#buffers?.keys() ?? []) this.bufferAt(key)?.flush()
+    return this.#changes.mutations((key) => this.#stored(key) !== null)
+  }
+}
+
+/**
+ * Refuses a string value that begins with the bytes that mark a collection's header (its root). Otherwise a
+ * client could forge a collection.
+ */
+function refuseRoot(value: Uint8Array): void {
+  if (isCollectionRoot(value)) throw new ReplyError('ERR the value begins with eight bytes that are reserved')
+}
+
+/**
+ * Returns `found` unchanged if it is a string value or null.
+ * @throws {ReplyError} the key holds a collection, such as a hash.
+ */
+export function requireStringValue(found: VersionedValue | null): VersionedValue | null {
+  if (found !== null && isCollectionRoot(found.value)) throw new ReplyError(ERR_WRONG_TYPE)
+  return found
+}

@@ -1,0 +1,385 @@
+/**
+ * Runs Redis commands as programs: batches of commands that a replica executes atomically. A program that
+ * writes runs at the head, on the newest versions. A read-only program runs at any replica, at one commit
+ * point. A program is encoded as the requests that the client sent.
+ */
+
+import type {
+  PausedProgram,
+  ProgramOutcome,
+  ProgramRunner,
+  ProgramStoreView,
+} from '../../../chain/extensions/programs/programs.ts'
+import { type AccessGrant, type Principal, UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
+import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
+import { collectionPartKeyPrefix, decodeCollectionRoot } from '../../../protocol/collections.ts'
+import type { ProgramCall } from '../../../protocol/commands.ts'
+import { type Key, NO_SEQ } from '../../../protocol/ids.ts'
+import { MULTI_GET_BYTES_MAX, PAYLOAD_BYTES_MAX } from '../../../protocol/limits.ts'
+import {
+  encodeProgram,
+  encodeProgramRefusal,
+  encodeProgramReplies,
+  type ProgramFlags,
+  readProgramAccessGrants,
+  readProgramFlags,
+  readWatchedKeyVersions,
+  WATCHED_KEY_CHANGED_ANSWER,
+  type WatchedKeyVersions,
+  type WatchedVersion,
+  withAccessedKeys,
+  withPublishedMessages,
+} from '../../../protocol/programs.ts'
+import type { UndeclaredKeyPolicy } from '../access/script-keys.ts'
+import { computeTrimCleanupMutations } from '../collections/trim-cleaners.ts'
+import { extractCommandKeys, isWriteCommand, type RedisRequest, readKeyArgument } from '../command.ts'
+import type { RedisListenerServices, RedisSession } from '../connection/session.ts'
+import { DATABASE_COUNT, databaseKeyPrefix } from '../keys/databases.ts'
+import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
+import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
+import { lookUpCommand } from '../registry.ts'
+import { ReplyError, ReplyTooLongError } from '../resp/reply-error.ts'
+import { ReplyWriter } from '../resp/reply-writer.ts'
+import { RespRequestArguments } from '../resp/request-reader.ts'
+import type { SharedProgramServices } from './program-host.ts'
+import { ProgramKeyspace } from './program-keyspace.ts'
+import { runCommandInProgram, runSteps } from './run-command.ts'
+import type { ScriptCacheAndInterpreter } from './script-cache.ts'
+
+/**
+ * The properties of a client's connection that affect the replies to its commands, such as its RESP version
+ * and its user.
+ */
+type Asker = Pick<RedisSession, 'protocol' | 'principal'> & {
+  readonly listener: Pick<RedisListenerServices, 'programServices' | 'proxies'>
+}
+
+interface ProgramOptions extends Pick<ProgramFlags, 'reportsKeys' | 'mayEndEarly'> {
+  /** The keys of the requests, and the watched keys. By default they are extracted from the requests. */
+  readonly keys?: readonly Key[]
+  readonly watched?: WatchedKeyVersions | null
+}
+
+const NOTHING_WATCHED: WatchedKeyVersions = new Map()
+
+/**
+ * A program made of requests whose keys all belong to one chain. It is encoded only if it is sent to another
+ * process; a local replica runs the object directly. The requests must not change before the program has run
+ * or been encoded.
+ */
+export class RedisProgram implements ProgramCall {
+  readonly type = 'call'
+  readonly keys: readonly Key[]
+  readonly requests: readonly RedisRequest[]
+  readonly mode: ProgramFlags
+  readonly user: Principal | null
+  readonly watched: WatchedKeyVersions
+
+  constructor(
+    given: readonly RedisRequest[],
+    { protocol, principal, listener }: Asker,
+    options: ProgramOptions = {},
+  ) {
+    const { keys = keysOfAll(given), watched, reportsKeys = false, mayEndEarly = false } = options
+    // Repeated keys do no harm, but count toward the limit on the keys of one command.
+    this.keys = keys.length <= REDIS_LISTENER_LIMITS.readKeysMax ? keys : [...new Set(keys)]
+    this.requests = completedAll(given, listener.programServices.scripts)
+    this.mode = { protocol, reportsKeys, mayEndEarly, isOfProxy: listener.proxies }
+    this.user = principal
+    this.watched = watched ?? NOTHING_WATCHED
+  }
+
+  get payload(): Uint8Array {
+    const { keys, mode, watched, user } = this
+    const requests = this.requests.map(({ args }) => args)
+    return encodeProgram(requests, { keys, watched, grants: user?.grants, ...mode }).payload
+  }
+}
+
+const keysOfAll = (requests: readonly RedisRequest[]): readonly Key[] =>
+  requests.flatMap(({ command, args }) => extractCommandKeys(command, args))
+
+/**
+ * When EVALSHA is replaced by its script, the script counts as at least this many bytes toward the
+ * transaction's size limit, because the replacement itself takes time.
+ */
+const SCRIPT_BYTES_MIN = 4096
+
+/** Expands each EVALSHA to its script. @throws {ReplyError} the expanded requests are too long together. */
+function completedAll(
+  given: readonly RedisRequest[],
+  scripts: ScriptCacheAndInterpreter,
+): readonly RedisRequest[] {
+  let bytes = 0
+  return given.map((request, i) => {
+    const whole = completed(request, scripts)
+    // The first request is not counted, so that a single EVALSHA is never refused for its size.
+    if (i > 0 && whole !== request) bytes += Math.max(whole.args.byteLength, SCRIPT_BYTES_MIN)
+    if (bytes > REDIS_LISTENER_LIMITS.queuedBytesMax)
+      throw new ReplyError(
+        `ERR the scripts of a transaction have at most ${REDIS_LISTENER_LIMITS.queuedBytesMax} bytes together`,
+      )
+    return whole
+  })
+}
+
+function completed(request: RedisRequest, scripts: ScriptCacheAndInterpreter): RedisRequest {
+  request.command.remember?.(request.args, scripts)
+  const args = request.command.complete?.(request.args, scripts) ?? null
+  return args === null ? request : { command: lookUpCommand(args), args }
+}
+
+/** @throws {CodecError | ReplyError} the request is malformed, or is not allowed in a program. */
+function readRequest(reader: FieldReader): RedisRequest {
+  const args = new RespRequestArguments()
+  args.area = reader.name()
+  if (args.area.length > databaseKeyPrefix(DATABASE_COUNT).length)
+    throw new CodecError('there is no such database')
+  for (let left = reader.listLength(); left > 0; left--) {
+    const start = reader.count()
+    // Overlapping arguments could be much longer in total than the encoded request.
+    if (start < (args.ends.at(-1) ?? 0)) throw new CodecError('an argument begins inside another one')
+    args.add(start, start + reader.count())
+  }
+  const { buffer, byteOffset, length } = reader.bytes()
+  args.buffer = Buffer.from(buffer, byteOffset, length)
+  if (args.ends.some((end) => end > length)) throw new CodecError('an argument ends after its request')
+  return { command: lookUpCommand(args), args }
+}
+
+/** Creates the function that a server's replicas call to run a batch of Redis commands (a program). */
+export function createProgramRunner(programServices: SharedProgramServices): ProgramRunner {
+  return (call, state) => runProgram(call, state, programServices)
+}
+
+/**
+ * Runs a batch of Redis commands (a program) atomically. If the batch throws, the error becomes its reply and
+ * nothing is changed. Only failures of the store are thrown to the caller.
+ */
+export function runProgram(
+  call: ProgramCall,
+  state: ProgramStoreView,
+  programServices: SharedProgramServices,
+): ProgramOutcome {
+  try {
+    if (state.trimBudget !== undefined)
+      return {
+        writes: computeTrimCleanupMutations(call.keys, state, state.trimBudget),
+        reply: new Uint8Array(0),
+      }
+    programServices.onWork(call.keys.length)
+    const program = call instanceof RedisProgram ? call : decodeProgram(call, state)
+    for (const [key, version] of program.watched) {
+      programServices.onWork(COST_OF_WATCHED)
+      if (callMarkingErrorsFatal(() => hasChanged(state, key, version)))
+        return { writes: [], reply: WATCHED_KEY_CHANGED_ANSWER }
+    }
+    return runRequests(program, state, programServices, reachOf(call, program, state))
+  } catch (error) {
+    return refusalFor(error, programServices)
+  }
+}
+
+/**
+ * The units of work for a watched key. They do not count toward the limit, because WATCH has one of its own.
+ */
+const COST_OF_WATCHED = 2
+
+function hasChanged(state: ProgramStoreView, key: Key, watched: WatchedVersion): boolean {
+  const version = state.newest(key)?.version ?? null
+  if (watched === null || typeof watched === 'number') return version !== watched
+  return version !== null || (state.absentKeys?.().mayHaveExisted(key, watched) ?? true)
+}
+
+function refusalFor(error: unknown, programServices: SharedProgramServices): ProgramOutcome {
+  const message =
+    error instanceof CodecError
+      ? `ERR invalid program: ${error.message}`
+      : programServices.errorFor(error).message
+  return { writes: [], reply: encodeProgramRefusal(Buffer.from(message)) }
+}
+
+const userWith = (grants: readonly AccessGrant[]): Principal => ({
+  ...UNRESTRICTED_PRINCIPAL,
+  member: false,
+  grants,
+})
+
+/**
+ * Determines which keys a Lua script may use besides those that it declares in KEYS. A proxy sends the
+ * permissions of its Redis user along with the commands, but any other sender could forge such permissions.
+ * So both the Redis user and the sender must have permission for a key.
+ */
+function reachOf(
+  call: ProgramCall,
+  { user, mode: { isOfProxy = false } }: Omit<RedisProgram, keyof ProgramCall>,
+  { undeclared }: ProgramStoreView,
+): UndeclaredKeyPolicy | null {
+  const sender = call instanceof RedisProgram ? user : call.senderGrants && userWith(call.senderGrants)
+  if (!sender || undeclared === undefined) return null
+  return { undeclared, users: user === null || user === sender ? [sender] : [sender, user], isOfProxy }
+}
+
+/**
+ * Limits for decoding a batch of Redis commands (a program). They are needed because any client of Catenary's
+ * own protocol can send one, and decoding happens before the work limit applies. They still allow the largest
+ * transaction that a Redis listener accepts, with its watched keys, scripts and permissions.
+ */
+const PROGRAM_LIMITS = {
+  itemsMax: REDIS_LISTENER_LIMITS.argumentsMax + 3 * REDIS_LISTENER_LIMITS.queuedMax,
+  keyBytesMax: PAYLOAD_BYTES_MAX,
+}
+const PROGRAM_BYTES_MAX = 2 * REDIS_LISTENER_LIMITS.queuedBytesMax + PAYLOAD_BYTES_MAX
+
+/** @throws {CodecError | ReplyError} the program is malformed, or may not run here. */
+function decodeProgram(
+  { keys, payload }: ProgramCall,
+  state: ProgramStoreView,
+): Omit<RedisProgram, keyof ProgramCall> {
+  if (payload.length > PROGRAM_BYTES_MAX) throw new CodecError(`more than ${PROGRAM_BYTES_MAX} bytes`)
+  const reader = new FieldReader(payload)
+  reader.limit(PROGRAM_LIMITS)
+  const mode = readProgramFlags(reader)
+  const watched = readWatchedKeyVersions(reader)
+  const count = reader.listLength()
+  if (count > REDIS_LISTENER_LIMITS.queuedMax)
+    throw new CodecError(`more than ${REDIS_LISTENER_LIMITS.queuedMax} requests`)
+  const requests = Array.from({ length: count }, () => readRequest(reader))
+  if (state.isRepeated) refuseScripts(requests)
+  const grants = readProgramAccessGrants(reader)
+  const given = new Set(keys)
+  // The sender's permissions were checked only for the keys that it declared in `keys`, so refuse any other
+  // key. That includes watched keys, because watching reveals whether a key has changed.
+  const isForeign = (key: Key) => !given.has(key)
+  const hasForeign = ({ command, args }: RedisRequest) => extractCommandKeys(command, args).some(isForeign)
+  if ([...watched.keys()].some(isForeign) || requests.some(hasForeign))
+    throw new ReplyError('ERR a program may only use the keys that it names')
+  const user = grants === null ? null : userWith(grants)
+  return { requests, mode, watched, user }
+}
+
+/**
+ * Refuses Lua scripts under quorum replication, where every replica runs the commands itself and must get the
+ * same result. Scripts are not deterministic: their work and their memory depend on earlier scripts, and
+ * they can see memory addresses.
+ *
+ * @throws {ReplyError} one of the requests is a script.
+ */
+function refuseScripts(requests: readonly RedisRequest[]): void {
+  if (requests.some(({ command }) => command.group === 'scripting'))
+    throw new ReplyError(
+      'ERR a write cannot run scripts with --replication raft or raft-lease; no key was changed',
+    )
+}
+
+/**
+ * A batch of independent reads stops early after this many units of work (a few milliseconds), so that other
+ * clients are served before its remaining reads.
+ */
+const EARLY_END_COST = 4000
+
+/** The buffer for replies. Every batch of commands reuses it. */
+const replies = new ReplyWriter(undefined, MULTI_GET_BYTES_MAX)
+
+/**
+ * Runs the Redis commands of one batch in order, and collects their replies and writes.
+ * @throws {ReplyError} the whole batch is refused.
+ */
+function runRequests(
+  { requests, mode, user }: Omit<RedisProgram, keyof ProgramCall>,
+  state: ProgramStoreView,
+  programServices: SharedProgramServices,
+  reach: UndeclaredKeyPolicy | null,
+): ProgramOutcome {
+  // Whether the reply may become part of a log entry. That can happen even if the batch only reads, because a
+  // client can send read-only commands to the head as a write.
+  const isLogged = state.isRepeated || requests.some(({ command }) => isWriteCommand(command))
+  const keyspace = new ProgramKeyspace(
+    state,
+    isLogged ? 0 : Math.floor(programServices.environment.rng.next() * 2 ** 32),
+    user,
+    programServices,
+  )
+  keyspace.reach = reach
+  if (mode.reportsKeys) keyspace.read = new Set()
+  replies.reset(false)
+  replies.protocol = mode.protocol
+  const ends: number[] = []
+  // Only the first of a batch of independent reads may pause. The batch then ends with it.
+  let pausesAtCost = state.mayPause && mode.mayEndEarly ? programServices.readSliceUnits : undefined
+  try {
+    for (const request of requests) {
+      const steps = runCommandInProgram(keyspace, request, replies, pausesAtCost)
+      if (steps !== null) return new PausedRead(keyspace, request, steps).pause()
+      pausesAtCost = undefined
+      ends.push(replies.length)
+      if (
+        mode.mayEndEarly &&
+        (keyspace.cost > EARLY_END_COST || replies.length > REDIS_LISTENER_LIMITS.readBytesWanted)
+      )
+        break
+    }
+    return outcomeOf(keyspace, encodeProgramReplies(replies.written, ends))
+  } finally {
+    keyspace.rest()
+  }
+}
+
+function outcomeOf(keyspace: ProgramKeyspace, answer: Uint8Array): ProgramOutcome {
+  const reported =
+    keyspace.read === null ? answer : withAccessedKeys(answer, [...keyspace.read], keyspace.changed)
+  return {
+    writes: keyspace.mutations,
+    reply: withPublishedMessages(reported, keyspace.messages),
+    events: keyspace.events,
+  }
+}
+
+/** A read of one large collection between two of its pieces (`chain/extensions/programs/long-reads.ts`). */
+class PausedRead implements PausedProgram {
+  readonly prefix: Key
+  bytes = 0
+  readonly #keyspace: ProgramKeyspace
+  readonly #steps: Iterator<void>
+  readonly #protocol = replies.protocol
+  /** The reply so far. The steps write into the shared buffer, which other programs use in between. */
+  readonly #written: Buffer[] = []
+
+  constructor(keyspace: ProgramKeyspace, { args }: RedisRequest, steps: Iterator<void>) {
+    const key = readKeyArgument(args, 1)
+    const root = decodeCollectionRoot(keyspace.item(key)?.value ?? NO_REPLY)
+    this.prefix = collectionPartKeyPrefix(key, root?.born ?? NO_SEQ)
+    this.#keyspace = keyspace
+    this.#steps = steps
+  }
+
+  pause(): ProgramOutcome {
+    this.#keepWritten()
+    return { writes: [], reply: NO_REPLY, paused: this }
+  }
+
+  resume(state: Parameters<PausedProgram['resume']>[0]): ProgramOutcome {
+    const keyspace = this.#keyspace
+    keyspace.resumeOn(state)
+    replies.reset(false)
+    replies.protocol = this.#protocol
+    try {
+      const untilCost = state.mayPause ? keyspace.cost + keyspace.programServices.readSliceUnits : Infinity
+      if (!runSteps(keyspace, this.#steps, untilCost)) return this.pause()
+      this.#keepWritten()
+      return outcomeOf(keyspace, encodeProgramReplies(Buffer.concat(this.#written), [this.bytes]))
+    } catch (error) {
+      return refusalFor(error, keyspace.programServices)
+    } finally {
+      keyspace.rest()
+    }
+  }
+
+  #keepWritten(): void {
+    this.bytes += replies.length
+    if (this.bytes > MULTI_GET_BYTES_MAX) throw new ReplyTooLongError(MULTI_GET_BYTES_MAX)
+    this.#written.push(Buffer.from(replies.written))
+  }
+}
+
+const NO_REPLY = new Uint8Array(0)

@@ -1,0 +1,180 @@
+/**
+ * Converts Redis requests to one command of the store, and converts its result to Redis replies. In general,
+ * the requests become a *program*: a batch that a replica runs atomically. The most frequent requests have a
+ * fast path: GET becomes the store's `get`, and SET becomes its `put`. The pipeline handles both cases in the
+ * same way.
+ */
+
+import type {
+  Failure,
+  ReadCommand,
+  ReadResult,
+  WriteCommand,
+  WriteResult,
+} from '../../../protocol/commands.ts'
+import { asKey, asMillis, type Key, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
+import {
+  decodeAnswerWithJoinedReplies,
+  decodeProgramSideEffects,
+  programAnswerBytesFromResult,
+  type WatchedKeyVersions,
+} from '../../../protocol/programs.ts'
+import { keysAreLeadingArguments, type RedisCommand, type RedisRequest } from '../command.ts'
+import { parseSetCommandOptions } from '../commands/set-options.ts'
+import { replyWithValue } from '../commands/strings.ts'
+import type { ExecutedBatchResult, RedisSession } from '../connection/session.ts'
+import { BatchAbortedError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import { RespRequestArguments } from '../resp/request-reader.ts'
+import { RedisProgram, runProgram } from './program.ts'
+import { EXPIRY_NEVER, requireStringValue } from './program-keyspace.ts'
+
+/** A request whose keys are known. */
+export interface RedisRequestWithKeys extends RedisRequest {
+  readonly keys: readonly Key[]
+}
+
+/** Requests that are executed atomically. */
+export interface AtomicRequestBatch {
+  readonly requests: readonly RedisRequestWithKeys[]
+  /** The keys of all requests, and those that are watched. */
+  readonly keys: readonly Key[]
+  /** The watched keys, or null if this is not a transaction. */
+  readonly watched: WatchedKeyVersions | null
+  /** True if the client may cache what the requests read. */
+  readonly isTracked: boolean
+}
+
+export type BatchOutcome =
+  | ExecutedBatchResult
+  /** A watched key had changed, so nothing was done. */
+  | { readonly type: 'changed' }
+  /** The whole batch of requests was refused with this error. */
+  | { readonly type: 'refused'; readonly reason: string }
+  | Failure
+
+const NONE = [] as const
+const NO_ARGUMENTS = new RespRequestArguments()
+
+/**
+ * Copies a read request so that it can be sent later. A GET needs only its key, so its arguments are not
+ * copied.
+ */
+export function copyReadRequest(
+  command: RedisCommand,
+  given: RespRequestArguments,
+  keys: readonly Key[],
+): RedisRequestWithKeys {
+  if (command.name === 'get') return { command, args: NO_ARGUMENTS, keys }
+  const args = given.share()
+  if (keysAreLeadingArguments(command)) args.leadingKeys = keys
+  return { command, args, keys }
+}
+
+export function batchToStoreReadCommand(work: AtomicRequestBatch, session: RedisSession): ReadCommand {
+  const onlyGets = work.watched === null && work.requests.every(({ args }) => args === NO_ARGUMENTS)
+  return onlyGets
+    ? { type: 'get', keys: work.keys }
+    : programOf(work, work.requests.map(withArguments), session)
+}
+
+const withArguments = (request: RedisRequestWithKeys): RedisRequest =>
+  request.args === NO_ARGUMENTS
+    ? { command: request.command, args: RespRequestArguments.of(['get', ...request.keys]) }
+    : request
+
+/**
+ * Converts Redis requests to one write command of the store. The command does not refer to the connection's
+ * input buffer, so that buffer may be reused.
+ * @throws {ReplyError} SET has invalid options.
+ */
+export function batchToStoreWriteCommand(work: AtomicRequestBatch, session: RedisSession): WriteCommand {
+  if (work.watched !== null) return programOf(work, work.requests, session)
+  const { command, args, keys } = work.requests[0] as RedisRequestWithKeys
+  const options = command.name === 'set' ? parseSetCommandOptions(args, 3, session.listener.wallMs()) : null
+  // The events of a `put` follow from what it stores. With KEEPTTL, or a time in the past, Redis has others.
+  if (options?.get === false && (options.expiry.type === 'span' || options.expiry === EXPIRY_NEVER)) {
+    const { expiry, condition } = options
+    return { type: 'put', key: keys[0] as Key, value: args.bytes(2), expiry, condition }
+  }
+  return programOf(work, [{ command, args: args.keep() }], session)
+}
+
+function programOf(
+  { keys, watched, isTracked }: AtomicRequestBatch,
+  requests: readonly RedisRequest[],
+  session: RedisSession,
+) {
+  const reportsKeys = isTracked || session.tracking !== null
+  return new RedisProgram(requests, session, { keys, watched, reportsKeys, mayEndEarly: watched === null })
+}
+
+/**
+ * Runs requests that declare no key, such as a script that only calculates.
+ *
+ * @returns the outcome, or the first key that a script tried to use. In that case the run was stopped, and
+ * must be repeated at the chain of that key.
+ */
+export function runKeylessBatch(work: AtomicRequestBatch, session: RedisSession): BatchOutcome | Key {
+  const { listener } = session
+  const wanted: Key[] = []
+  const use = (key: Key) => {
+    wanted.push(key)
+    throw new BatchAbortedError('ERR the script needs a key')
+  }
+  // A script that lists keys without a tag runs only where there is one chain, so any key routes it.
+  const undeclared = { isOnlyChain: listener.topology.isOneChain, use, useAll: () => use(asKey('*')) }
+  const state = {
+    newest: () => null,
+    newestFrom: () => [],
+    seq: NO_SEQ,
+    wallMs: asMillis(listener.wallMs()),
+    undeclared,
+  }
+  const { reply } = runProgram(programOf(work, work.requests, session), state, listener.programServices)
+  return wanted[0] ?? outcomeOfProgram(reply, NO_SEQ)
+}
+
+export function storeResultToBatchOutcome(
+  command: ReadCommand | WriteCommand,
+  result: ReadResult | WriteResult | Failure,
+): BatchOutcome {
+  if (result.type === 'failure') return result
+  if (result.type === 'refused') {
+    const prefix = result.code === 'DISK_FULL' ? 'OOM command not allowed when' : 'ERR'
+    return { type: 'refused', reason: `${prefix} ${result.message}` }
+  }
+  const at = 'at' in result ? result.at : 'version' in result ? result.version : NO_SEQ
+  if (result.type === 'unmatched')
+    return { type: 'done', count: 1, at, messages: NONE, read: NONE, changed: NONE, show: showNull }
+  if (command.type === 'put')
+    return { type: 'done', count: 1, at, messages: NONE, read: NONE, changed: [command.key], show: showOk }
+  if (command.type !== 'get' || result.type !== 'values')
+    return outcomeOfProgram(programAnswerBytesFromResult(result), at)
+  const show = (index: number, reply: ReplyWriter) =>
+    replyWithValue(requireStringValue(result.values[index] ?? null), reply)
+  return {
+    type: 'done',
+    count: command.keys.length,
+    at,
+    messages: NONE,
+    read: command.keys,
+    changed: NONE,
+    show,
+  }
+}
+
+const showNull = (_: number, reply: ReplyWriter): void => reply.null()
+const showOk = (_: number, reply: ReplyWriter): void => reply.ok()
+
+function outcomeOfProgram(bytes: Uint8Array, at: Seq): BatchOutcome {
+  const answer = decodeAnswerWithJoinedReplies(bytes)
+  if (answer.type === 'changed') return answer
+  if (answer.type === 'refused')
+    return { type: 'refused', reason: Buffer.from(answer.reason).toString('latin1') }
+  const { messages, read, changed } = decodeProgramSideEffects(bytes)
+  const { joined, bounds } = answer
+  const show = (index: number, reply: ReplyWriter) =>
+    reply.relay(joined, bounds[index] ?? 0, bounds[index + 1] ?? 0)
+  return { type: 'done', count: bounds.length - 1, at, messages, read, changed, show }
+}

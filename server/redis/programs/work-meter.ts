@@ -1,0 +1,96 @@
+/**
+ * Bounds the work of one request by counting it, so that the same request gets the same answer on a fast and
+ * on a slow machine. One unit is about a microsecond of CPU time at a warm server.
+ */
+import type { Timers } from '../../../protocol/timers.ts'
+import { BatchAbortedError } from '../resp/reply-error.ts'
+
+/** The most units of work for the commands of one request without scripts. */
+export const WORK_UNITS_MAX = 128_000
+/** Reading this many arguments counts as one unit of work. */
+export const ARGUMENTS_PER_UNIT = 4
+/** Copying this many bytes counts as one unit of work. */
+export const BYTES_PER_UNIT = 1024
+
+/**
+ * Returns the error for a request that has reached a limit. The listener adds advice (`refusal-advice.ts`).
+ */
+type Refusal = (unitsMax: number) => string
+
+export const tooMuchWork: Refusal = (unitsMax) =>
+  `ERR this request reads or writes too much at once: the limit is ${unitsMax} units of work; no key was changed`
+export const tooMuchLua: Refusal = (unitsMax) =>
+  `ERR the script was stopped: Lua and its libraries may do ${unitsMax} units of work in one request; no key was changed`
+
+/** The server is told of the progress after this many units. */
+const UNITS_PER_REPORT = 500
+/**
+ * A request is given up after this long. Nothing counts the wait for a disk, and a request that reads
+ * thousands of pages from a failing one would otherwise hold its chain for hours.
+ */
+const LAST_GUARD_MS = 30_000
+const ERR_LAST_GUARD = `TRYAGAIN the disk or the CPU of this server delayed the request for ${LAST_GUARD_MS / 1000} s; no key was changed`
+
+/** The server that does the work. */
+export interface WorkHost {
+  readonly environment: { readonly timers: Pick<Timers, 'nowMs'> }
+  /** Called as work advances, with the units since the last call. */
+  onWork(units: number): void
+}
+
+export class WorkMeter {
+  /** The work so far. */
+  units = 0
+  /** The limit. It may be raised while the work is under way. */
+  unitsMax = WORK_UNITS_MAX
+  readonly #host: WorkHost | null
+  readonly #refusal: Refusal
+  readonly #hasLastGuard: boolean
+  #reportedUnits = 0
+  #nextReportUnits = UNITS_PER_REPORT
+  #beganMs: number | null = null
+
+  /**
+   * @param refusal - the error for a request that exceeds the limit.
+   * @param hasLastGuard - false if other replicas run the same request, because all must get the same result.
+   */
+  constructor(host: WorkHost | null, refusal = tooMuchWork, hasLastGuard = true) {
+    this.#host = host
+    this.#refusal = refusal
+    this.#hasLastGuard = hasLastGuard
+  }
+
+  /** Counts work. @throws {BatchAbortedError} the request has exceeded its limit. */
+  spend(units: number): void {
+    this.units += units
+    if (this.units > this.#nextReportUnits) this.#check()
+  }
+
+  /** Tells the server of work that is about to begin, and that does not count against the request. */
+  announce(units: number): void {
+    this.#host?.onWork(units)
+  }
+
+  /** Tells the server of the work that it does not know yet. Call it when the request ends or pauses. */
+  rest(): void {
+    this.#report()
+    this.#beganMs = null
+  }
+
+  #check(): void {
+    if (this.units > this.unitsMax) throw new BatchAbortedError(this.#refusal(this.unitsMax))
+    this.#nextReportUnits = Math.min(this.units + UNITS_PER_REPORT, this.unitsMax)
+    this.#report()
+    if (this.#host === null || !this.#hasLastGuard) return
+    const nowMs = this.#host.environment.timers.nowMs()
+    this.#beganMs ??= nowMs
+    if (nowMs - this.#beganMs > LAST_GUARD_MS) throw new BatchAbortedError(ERR_LAST_GUARD)
+  }
+
+  #report(): void {
+    // Work beyond the limit was refused before it was done.
+    const units = Math.min(this.units, this.unitsMax)
+    this.#host?.onWork(units - this.#reportedUnits)
+    this.#reportedUnits = units
+  }
+}

@@ -1,0 +1,233 @@
+/**
+ * Keyspace events. The log entry of a Redis command holds its events (`protocol/key-events.ts`). Those of any
+ * other write follow from its changes: `set`, `expire` (a value with a time to live was set), `del` or
+ * `expired`. A server that is the head of some chains sends only the events of these chains, so that a client
+ * that subscribes at all masters gets each event once.
+ *
+ * Redis has no message that reports a gap in the events. So a subscriber that may have missed an event is
+ * disconnected.
+ */
+
+import type { ChangeFeedItem, DecodedChange } from '../../../client/chain-feed.ts'
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import { type CollectionType, isCollectionRoot } from '../../../protocol/collections.ts'
+import type { ChainId, Key } from '../../../protocol/ids.ts'
+import { decodeKeyEvents, KEY_EVENTS_CHANGE_KEY, type KeyEvent } from '../../../protocol/key-events.ts'
+import { rangesContainRanges } from '../../../protocol/slots.ts'
+import type { RedisListenerServices } from '../connection/session.ts'
+import { splitDatabaseKey } from '../keys/databases.ts'
+import { encodeLatin1 } from '../resp/numbers.ts'
+import { ownedSlotRanges } from '../routing/client-adapter.ts'
+import type { KeyChangeListener } from './change-follower.ts'
+
+/**
+ * Subscribers of keyspace events are disconnected if the change feed of a chain has not been confirmed as
+ * complete for this long. An ordinary failover takes less time, so it does not disconnect them.
+ */
+const SILENCE_MS = 6_000
+/** The units of work for publishing an event. One entry may have tens of thousands. */
+const COST_OF_EVENT = 4
+
+/** Classes of `notify-keyspace-events`, in the order in which Redis shows them. */
+const CLASSES = 'g$lshzxetdn'
+const ALL_CLASSES = 'g$lshzxetd'
+/** The class of each event that does not begin with the letter of its class. */
+const CLASS_OF: Readonly<Record<string, string>> = {
+  ...classOf('$', 'set setrange setbit append incrby incrbyfloat'),
+  ...classOf('g', 'del expire persist rename_from rename_to copy_to restore'),
+  ...classOf('l', 'rpush rpop'),
+  expired: 'x',
+}
+
+function classOf(letter: string, events: string): Record<string, string> {
+  return Object.fromEntries(events.split(' ').map((event) => [event, letter]))
+}
+
+/** The events that a log entry holds, and the keys whose changes they describe. */
+interface RecordedEvents {
+  readonly seq: number
+  readonly described: ReadonlySet<Key>
+  readonly expired: ReadonlySet<Key>
+}
+
+/** The events for a new member of a collection, and for a deleted one. */
+const MEMBER_EVENTS: Readonly<Record<CollectionType, readonly [string, string]>> = {
+  hash: ['hset', 'hdel'],
+  set: ['sadd', 'srem'],
+  zset: ['zadd', 'zrem'],
+  list: ['rpush', 'lpop'],
+}
+
+function eventsOf({ field, type, value, expiresAtWallMs }: DecodedChange): readonly string[] {
+  if (field !== null && type !== null && type !== 'string')
+    return [MEMBER_EVENTS[type][value === null ? 1 : 0]]
+  if (value === null) return [expiresAtWallMs === 0 ? 'del' : 'expired']
+  if (isCollectionRoot(value)) return [expiresAtWallMs === 0 ? 'persist' : 'expire']
+  return expiresAtWallMs === 0 ? ['set'] : ['set', 'expire']
+}
+
+/** Sorts event classes into Redis's order. Returns null if a character is not a valid class. */
+export function normalizeKeyspaceEventFlags(text: string): string | null {
+  if (!/^[Ag$lshzxeKEtmdn]*$/.test(text)) return null
+  const given = new Set(text.replace('A', ALL_CLASSES))
+  const isAll = [...ALL_CLASSES].every((name) => given.has(name))
+  const shown = (names: string) => [...names].filter((name) => given.has(name)).join('')
+  return `${isAll ? 'A' : shown(CLASSES)}${shown('KEm')}`
+}
+
+type EventsListener = Pick<
+  RedisListenerServices,
+  'changes' | 'channels' | 'programServices' | 'environment' | 'proxies' | 'store' | 'topology'
+>
+
+export class KeyspaceEventPublisher implements KeyChangeListener {
+  /** The value of `notify-keyspace-events`. */
+  classes: string
+  readonly #listener: EventsListener
+  /** The chains whose events this server was sending at the last tick. */
+  #before: readonly ChainConfig[] = []
+  /** The time when the subscribers were last disconnected, or when the first one subscribed. */
+  #sinceMs = 0
+  readonly wantsEvents = true
+  /** The events of each chain's last entry that had any. */
+  readonly #recorded = new Map<ChainId, RecordedEvents>()
+  /** The last change of each chain. */
+  readonly #last = new Map<ChainId, DecodedChange>()
+
+  constructor(listener: EventsListener) {
+    this.#listener = listener
+    this.classes = listener.changes.isSupported ? 'AKE' : ''
+    listener.channels.onEventsWanted = () => {
+      this.#before = this.#reported
+      this.#sinceMs = listener.environment.timers.nowMs()
+      listener.changes.begin()
+    }
+  }
+
+  get isListening(): boolean {
+    return this.#listener.channels.eventsWanted
+  }
+
+  /** The chains whose events this server sends. A proxy sends those of all chains, and of all databases. */
+  get #reported(): readonly ChainConfig[] {
+    const { proxies, store, topology } = this.#listener
+    if (proxies) return store.chains.filter(({ removed }) => !removed)
+    const { routes, leadsAny } = topology
+    return routes
+      .filter(({ isHead, isReader }) => isReader && (isHead || !leadsAny))
+      .map(({ config }) => config)
+  }
+
+  onChanges(items: readonly ChangeFeedItem[]): void {
+    if (!this.isListening) return
+    const reported = this.#listener.proxies ? null : this.#checkReported()
+    for (const { chain, change } of items) {
+      const events =
+        change.key === KEY_EVENTS_CHANGE_KEY
+          ? this.#recordedIn(chain, change)
+          : this.#impliedBy(chain, change)
+      if (reported?.some((config) => config.chain === chain) ?? true)
+        for (const event of events) this.#tell(event)
+    }
+  }
+
+  #recordedIn(chain: ChainId, { value, seq }: DecodedChange): readonly KeyEvent[] {
+    const events = value === null ? [] : decodeKeyEvents(value)
+    const keysOf = (isExpired: boolean) =>
+      new Set(events.filter(({ name }) => (name === 'expired') === isExpired).map(({ key }) => key))
+    this.#recorded.set(chain, { seq, described: keysOf(false), expired: keysOf(true) })
+    return events
+  }
+
+  /** Returns the events of a change that the recorded ones do not describe. */
+  #impliedBy(chain: ChainId, change: DecodedChange): readonly KeyEvent[] {
+    const { key, seq, value } = change
+    const [last, recorded] = [this.#last.get(chain), this.#recorded.get(chain)]
+    this.#last.set(chain, change)
+    if (
+      recorded?.seq === seq &&
+      (recorded.described.has(key) || (value === null && recorded.expired.has(key)))
+    )
+      return []
+    // A write produces only one event, even if it changes many fields.
+    return last !== undefined && isSameEvent(last, change)
+      ? []
+      : eventsOf(change).map((name) => ({ key, name }))
+  }
+
+  onLost(chain: ChainId | null): void {
+    if (chain === null || this.#before.some((config) => config.chain === chain))
+      this.#disconnect('some of them were lost')
+  }
+
+  /**
+   * Called when the change feed begins to cover more slots. Existing subscribers have missed the earlier
+   * keyspace events of these slots, so they are disconnected. A server that is not a proxy disconnects them
+   * only if it sends the events of the chain `added`.
+   */
+  onBegun(added: ChainId | null): void {
+    if (this.#listener.proxies || this.#reported.some(({ chain }) => chain === added))
+      this.#disconnect('it has subscribed before this server followed all its chains')
+  }
+
+  onTick(): void {
+    const { changes, environment } = this.#listener
+    const reported = this.#checkReported()
+    if (environment.timers.nowMs() - this.#sinceMs < SILENCE_MS) return
+    if (reported.length === 0) this.#disconnect('this server is in no chain')
+    else if (changes.silentMs(reported) >= SILENCE_MS) this.#disconnect('some chain does not confirm them')
+  }
+
+  /**
+   * Returns the chains whose keyspace events this server sends now. If it no longer sends the events of some
+   * slots, it disconnects the subscribers, because they would miss these events.
+   */
+  #checkReported(): readonly ChainConfig[] {
+    const reported = this.#reported
+    if (
+      !this.#listener.proxies &&
+      !rangesContainRanges(ownedSlotRanges(reported), ownedSlotRanges(this.#before))
+    )
+      this.#disconnect('another server reports some of them now')
+    this.#before = reported
+    return reported
+  }
+
+  #disconnect(reason: string): void {
+    const { changes, channels, environment } = this.#listener
+    this.#sinceMs = environment.timers.nowMs()
+    // Disconnect nobody if keyspace events are off. A subscriber of the pattern `*` then expects only
+    // published messages, so it misses nothing.
+    if (!changes.isSupported || !/[KE]/.test(this.classes)) return
+    // Mutant: silent-subscriber
+    for (const client of channels.eventSubscribers) client.giveUp(`it would miss keyspace events: ${reason}`)
+  }
+
+  #tell({ key, name: event }: KeyEvent): void {
+    const { channels, proxies, programServices } = this.#listener
+    programServices.onWork(COST_OF_EVENT)
+    const { database, name } = proxies ? splitDatabaseKey(key) : { database: '0', name: key }
+    if (!this.classes.includes('A') && !this.classes.includes(CLASS_OF[event] ?? event.charAt(0))) return
+    if (this.classes.includes('K'))
+      channels.tell({
+        kind: 'channels',
+        channel: `__keyspace@${database}__:${name}`,
+        payload: encodeLatin1(event),
+      })
+    if (this.classes.includes('E'))
+      channels.tell({
+        kind: 'channels',
+        channel: `__keyevent@${database}__:${event}`,
+        payload: encodeLatin1(name),
+      })
+  }
+}
+
+/**
+ * True if both changes belong to one event: the same log entry changed fields of the same hash in the same
+ * way.
+ */
+function isSameEvent(one: DecodedChange, other: DecodedChange): boolean {
+  if (one.field === null || other.field === null || one.seq !== other.seq) return false
+  return one.key === other.key && one.type === other.type && (one.value === null) === (other.value === null)
+}

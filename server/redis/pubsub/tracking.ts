@@ -1,0 +1,393 @@
+/**
+ * Redis's client-side caching: a client caches what it has read, and receives an invalidation when a key
+ * changes. This server remembers which connection read which key at which commit, and follows the change
+ * feed. If it may have missed a change, it tells the clients to flush their caches.
+ *
+ * The keys that a connection itself writes or watches do not wait for the feed
+ * (`connection/invalidation-order.ts`).
+ */
+
+import type { ChangeFeedItem } from '../../../client/chain-feed.ts'
+import { sessionOwnerName, UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import type { EventLoop } from '../../../protocol/timers.ts'
+import { UserQuotas } from '../../../transport/user-quotas.ts'
+import { CACHE_INVALIDATION_CHANNEL, mayListKey } from '../access/permissions.ts'
+import type { ClientTrackingOptions, RedisClientState } from '../connection/client-state.ts'
+import { splitDatabaseKey } from '../keys/databases.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { KeyChangeFeedFollower, KeyChangeListener } from './change-follower.ts'
+import { UnansweredWrites } from './unanswered-writes.ts'
+
+/** True if the client caches what its next command reads. */
+export function isNextReadCachedByClient({ tracking, caching }: RedisClientState): boolean {
+  if (tracking === null) return false
+  return tracking.opt === 'in' ? caching === 'yes' : caching !== 'no'
+}
+
+/** The estimated memory overhead of one reader of a key, in addition to the key. */
+const READER_BYTES = 250
+/** The limit for the prefixes of all connections together. Every change is compared with every prefix. */
+const PREFIX_BYTES_MAX = 4 * 1024 * 1024
+const PREFIX_BYTES = 100
+const WRITTEN_MAX = 10_000
+/**
+ * Clients are told to flush their caches if the change feed of some chain has not been confirmed as complete
+ * for this long. They might otherwise miss invalidations.
+ */
+const SILENCE_MS = 3_000
+
+/**
+ * Represents a connection among the readers of a key. After the connection closes, only this small object
+ * stays in memory, until the keys that it read are changed or evicted.
+ */
+interface Reader {
+  /** Null once the connection has closed. */
+  client: RedisClientState | null
+  /**
+   * The user whose quota is charged for the key prefixes that this connection tracks (CLIENT TRACKING with
+   * PREFIX).
+   */
+  readonly owner: string
+  prefixBytes: number
+  /** Null before the connection's first write, and once it has closed. */
+  writes: UnansweredWrites | null
+  /** True if the connection has a REDIRECT, and the reply to one of its reads may not have been sent yet. */
+  hasUnsentRead: boolean
+}
+
+/** The keys that one write has changed. */
+interface OwnChange {
+  readonly keys: ReadonlySet<Key>
+  readonly seq: number
+}
+
+const changeId = (key: Key, seq: number): string => `${seq} ${key}`
+
+interface TrackingOptions {
+  readonly listener: {
+    readonly changes: KeyChangeFeedFollower
+    readonly environment: EventLoop
+    readonly proxies: boolean
+  }
+  /** Returns the connection with the given client id. */
+  find(id: number): RedisClientState | null
+  /** The memory limit for tracked keys. Above it, the oldest key is invalidated and evicted. */
+  readonly bytesMax: number
+}
+
+export class ClientCacheTracking implements KeyChangeListener {
+  /**
+   * For each key, the connections that may have cached it, each with the commit point of its oldest read of
+   * the key.
+   */
+  readonly #readers = new Map<Key, Map<Reader, number>>()
+  #readBytes = 0
+  readonly #readBytesMax: number
+  readonly #clients = new Map<RedisClientState, Reader>()
+  readonly #prefixShares = new UserQuotas(PREFIX_BYTES_MAX)
+  /** The clients in broadcast mode, which get invalidations for all keys with given prefixes. */
+  readonly #broadcasts = new Map<RedisClientState, Reader>()
+  /**
+   * The writers of recent changes, by `changeId`. The feed does not report a change to its writer, which has
+   * got the invalidation with its reply, or wants none (NOLOOP). A full map replaces the older one. A change
+   * that is forgotten too early only costs its writer one more read.
+   */
+  #writers = new Map<string, Reader>()
+  #olderWriters = new Map<string, Reader>()
+  #flushedAtMs = Number.NEGATIVE_INFINITY
+  readonly #listener: TrackingOptions['listener']
+  readonly #find: (id: number) => RedisClientState | null
+
+  constructor({ listener, find, bytesMax }: TrackingOptions) {
+    this.#listener = listener
+    this.#find = find
+    this.#readBytesMax = bytesMax
+  }
+
+  get isListening(): boolean {
+    return this.#clients.size > 0
+  }
+
+  get fanOut(): number {
+    let steps = this.#clients.size
+    for (const { tracking } of this.#broadcasts.keys()) steps += tracking?.prefixes.length ?? 0
+    return steps
+  }
+
+  /**
+   * Turns tracking on for a connection, or updates its options.
+   *
+   * @throws {ReplyError} the user has too many prefixes. Nothing is changed then.
+   */
+  begin(client: RedisClientState, mode: ClientTrackingOptions): void {
+    const reader = this.#clients.get(client) ?? {
+      client,
+      owner: sessionOwnerName(client.principal ?? UNRESTRICTED_PRINCIPAL),
+      prefixBytes: 0,
+      writes: null,
+      hasUnsentRead: false,
+    }
+    const bytes = mode.prefixes.reduce((sum, prefix) => sum + prefix.length + PREFIX_BYTES, 0)
+    if (!this.#prefixShares.take(reader.owner, bytes - reader.prefixBytes))
+      throw new ReplyError('ERR too many prefixes of this user at this server')
+    reader.prefixBytes = bytes
+    client.tracking = mode
+    client.isRedirectBroken = false
+    this.#clients.set(client, reader)
+    if (mode.broadcast) this.#broadcasts.set(client, reader)
+    this.#listener.changes.begin()
+  }
+
+  end(client: RedisClientState): void {
+    const reader = this.#clients.get(client)
+    if (reader === undefined) return
+    reader.client = null
+    reader.writes = null
+    client.tracking = null
+    this.#prefixShares.leave(reader.owner, reader.prefixBytes)
+    this.#clients.delete(client)
+    this.#broadcasts.delete(client)
+  }
+
+  /**
+   * Records the keys that were just returned to a connection, so that it gets an invalidation when they
+   * change.
+   *
+   * A key is invalidated immediately if the change feed has already moved past the read, or does not cover
+   * the key. This also applies to a client in broadcast mode (BCAST), because the regular invalidation may
+   * have reached it before the reply.
+   *
+   * @param at - the commit point at which the values were read.
+   */
+  note(client: RedisClientState, shown: readonly Key[], at: number): void {
+    const isBroadcast = this.#broadcasts.has(client)
+    const [keys, passed]: [Key[], Key[]] = [[], []]
+    for (const key of shown) {
+      if (isBroadcast && !this.#hearsAllOf(client, key)) continue
+      if (this.#listener.changes.hasPassed(key, at)) passed.push(key)
+      else if (!isBroadcast) keys.push(key)
+    }
+    if (passed.length > 0) this.#tell(client, passed)
+    const reader = this.#clients.get(client)
+    if (reader === undefined) return
+    if (client.tracking?.redirect != null && shown.length > 0 && !reader.hasUnsentRead) {
+      reader.hasUnsentRead = true
+      this.#listener.environment.nextIteration(() => {
+        reader.hasUnsentRead = false
+      })
+    }
+    for (const key of keys) {
+      let readers = this.#readers.get(key)
+      if (readers === undefined) {
+        readers = new Map()
+        this.#readers.set(key, readers)
+      }
+      const earlier = readers.get(reader)
+      if (earlier === undefined) this.#readBytes += key.length + READER_BYTES
+      // Keep the oldest read, because the client may still cache the reply of an earlier command on this key.
+      // Mutant: second-read-hides-change
+      if (earlier === undefined || at < earlier) readers.set(reader, at)
+    }
+    while (this.#readBytes > this.#readBytesMax) {
+      const [oldest] = this.#readers
+      if (oldest === undefined) return
+      const [key, readers] = oldest
+      for (const each of [...readers.keys()]) {
+        this.#forget(key, readers, each)
+        if (each.client !== null) this.#tell(each.client, [key])
+      }
+    }
+  }
+
+  /**
+   * Sends a connection an invalidation for those of these keys that it may have cached.
+   *
+   * @param versions - the current version of each key, where it is known. A copy of that version stays valid.
+   */
+  invalidate(
+    client: RedisClientState,
+    keys: readonly Key[],
+    versions: readonly (number | null)[] = [],
+  ): void {
+    const reader = this.#clients.get(client)
+    if (reader === undefined) return
+    const isBroadcast = this.#broadcasts.has(client)
+    const cached = isBroadcast ? keys.filter((key) => this.#hearsAllOf(client, key)) : []
+    for (const [i, key] of keys.entries()) {
+      const readers = this.#readers.get(key)
+      const at = readers?.get(reader)
+      if (readers === undefined || at === undefined || at >= (versions[i] ?? Infinity)) continue
+      this.#forget(key, readers, reader)
+      cached.push(key)
+    }
+    if (cached.length > 0) this.#tellWithReply(client, cached)
+  }
+
+  /** Tells a connection to flush its cache, if it has one. */
+  invalidateAll(client: RedisClientState): void {
+    this.#tellWithReply(client, null)
+  }
+
+  #forget(key: Key, readers: Map<Reader, number>, reader: Reader): void {
+    readers.delete(reader)
+    this.#readBytes -= key.length + READER_BYTES
+    if (readers.size === 0) this.#readers.delete(key)
+  }
+
+  /** Records that a connection has sent a write that names these keys. */
+  beginWrite(client: RedisClientState, named: readonly Key[]): void {
+    const reader = this.#clients.get(client)
+    if (reader === undefined) return
+    reader.writes ??= new UnansweredWrites()
+    for (const key of named) reader.writes.begin(key)
+  }
+
+  /**
+   * Ends a connection's oldest write, and invalidates those of its keys that others have changed meanwhile.
+   *
+   * @param own - null if the write has failed, or if its outcome is unknown.
+   */
+  endWrite(client: RedisClientState, named: readonly Key[], own: OwnChange | null): void {
+    const reader = this.#clients.get(client)
+    if (reader === undefined) return
+    const released = named.filter((key) => reader.writes?.end(key, own?.keys.has(key) ? own.seq : null))
+    this.invalidate(client, released)
+    // In the other modes, the invalidation that follows the reply removes the client from the key's readers.
+    if (own === null || !(client.tracking?.noLoop || client.tracking?.broadcast)) return
+    if (this.#writers.size >= WRITTEN_MAX) {
+      this.#olderWriters = this.#writers
+      this.#writers = new Map()
+    }
+    for (const key of own.keys) this.#writers.set(changeId(key, own.seq), reader)
+  }
+
+  #writerOf(key: Key, seq: number): Reader | undefined {
+    if (this.#clients.size === 0 || this.#writers.size + this.#olderWriters.size === 0) return undefined
+    const id = changeId(key, seq)
+    return this.#writers.get(id) ?? this.#olderWriters.get(id)
+  }
+
+  onChanges(items: readonly ChangeFeedItem[]): void {
+    const { timers } = this.#listener.environment
+    const told = new Map<RedisClientState, Set<Key>>()
+    const add = (client: RedisClientState, key: Key) => {
+      const keys = told.get(client)
+      if (keys === undefined) told.set(client, new Set([key]))
+      else keys.add(key)
+    }
+    for (const { change } of items) {
+      const { key, seq } = change
+      const writer = this.#writerOf(key, seq)
+      for (const [client, reader] of this.#broadcasts)
+        if (this.#hearsAllOf(client, key) && reader !== writer && !reader.writes?.hold(key, seq, timers))
+          add(client, key)
+      const readers = this.#readers.get(key)
+      if (readers === undefined) continue
+      for (const [reader, at] of readers) {
+        if (seq <= at) continue // the client has already read this change
+        const { client } = reader
+        if (reader === writer || reader.writes?.hold(key, seq, timers)) continue
+        this.#forget(key, readers, reader)
+        if (client !== null) add(client, key)
+      }
+    }
+    for (const [client, keys] of told) this.#tell(client, [...keys])
+  }
+
+  /**
+   * True if a connection gets an invalidation for every change of this key. As in Redis, its selected
+   * database does not matter.
+   */
+  #hearsAllOf({ tracking, principal }: RedisClientState, key: Key): boolean {
+    const prefixes = tracking?.prefixes ?? []
+    const name = this.#nameOf(key)
+    const isAsked = prefixes.length === 0 || prefixes.some((prefix) => name.startsWith(prefix))
+    return isAsked && mayListKey(principal, key)
+  }
+
+  #nameOf(key: Key): string {
+    return this.#listener.proxies ? splitDatabaseKey(key).name : key
+  }
+
+  onTick(): void {
+    const { changes, environment } = this.#listener
+    const nowMs = environment.timers.nowMs()
+    if (Math.min(changes.silentMs(), nowMs - this.#flushedAtMs) >= SILENCE_MS) this.onLost()
+    for (const [client, { writes }] of this.#clients)
+      if (writes !== null) this.invalidate(client, writes.releaseOverdue(nowMs))
+  }
+
+  /**
+   * Called when the change feed begins to cover more slots. Tells the clients in broadcast mode (BCAST) to
+   * flush their caches. They may have read keys of these slots through another connection, and missed the
+   * changes since then.
+   */
+  onBegun(): void {
+    for (const client of this.#broadcasts.keys()) this.#tell(client, null)
+  }
+
+  /**
+   * Tells a client in broadcast mode (BCAST) to flush its cache after its user's permissions have changed. It
+   * may have cached keys that the user can no longer read, and would get no more invalidations for them.
+   */
+  onRightsChanged(client: RedisClientState): void {
+    if (this.#broadcasts.has(client)) this.#tell(client, null)
+  }
+
+  /** Flushes the caches of all clients, because it is unknown which keys have changed. */
+  onLost(): void {
+    this.#flushedAtMs = this.#listener.environment.timers.nowMs()
+    this.#readers.clear()
+    this.#readBytes = 0
+    // Seqs start again after a chain is reset.
+    this.#writers.clear()
+    this.#olderWriters.clear()
+    for (const client of this.#clients.keys()) this.#tell(client, null)
+  }
+
+  /**
+   * Sends an invalidation that must not leave later than the reply that is being written. With REDIRECT it
+   * goes to another socket, so it leaves first. If it overtakes the reply to a read in this way, it is sent
+   * again after that reply.
+   */
+  #tellWithReply(client: RedisClientState, keys: readonly Key[] | null): void {
+    this.#tell(client, keys)
+    const redirect = client.tracking?.redirect ?? null
+    if (redirect === null) return
+    this.#find(redirect)?.sendDeferredReplies()
+    if (this.#clients.get(client)?.hasUnsentRead)
+      this.#listener.environment.nextIteration(() => this.#tell(client, keys))
+  }
+
+  /** Sends a client an invalidation for these keys, or for all keys if `keys` is null. */
+  #tell(client: RedisClientState, keys: readonly Key[] | null): void {
+    const { tracking } = client
+    if (tracking === null || client.closed) return
+    const target = tracking.redirect === null ? client : this.#find(tracking.redirect)
+    if (target === null || target.closed) {
+      client.isRedirectBroken = true
+      if (client.protocol === 3)
+        client.say((message) => {
+          message.push(2)
+          message.text('tracking-redir-broken')
+          message.integer(tracking.redirect ?? 0)
+        })
+      return
+    }
+    // In RESP2, only a subscribed client can distinguish a message from a reply.
+    if (target.protocol === 2 && !target.subscriptions.channels.has(CACHE_INVALIDATION_CHANNEL)) return
+    target.say((message) => {
+      if (target.protocol === 3) {
+        message.push(2)
+        message.text('invalidate')
+      } else {
+        message.array(3)
+        message.text('message')
+        message.text(CACHE_INVALIDATION_CHANNEL)
+      }
+      if (keys === null) message.null()
+      else message.texts(keys.map((key) => this.#nameOf(key)))
+    })
+  }
+}

@@ -1,0 +1,69 @@
+/**
+ * The keys that one tracking connection is writing, with the changes of them that have arrived meanwhile.
+ * The change feed does not say who has made a change, and it may be faster than the write's result:
+ *
+ * 1. A client at the tail sends a write, which is forwarded to the head.
+ * 2. The tail commits it, and its feed reports the change.
+ * 3. The result arrives. Only its seq shows that the change was the client's own.
+ *
+ * So such a change is held until the reply is written.
+ */
+
+import type { Key } from '../../../protocol/ids.ts'
+
+/** The longest time that a change is held. It may be another client's, and the write may be stalled. */
+const HOLD_MS_MAX = 1_000
+
+interface WrittenKey {
+  writeCount: number
+  /** The held changes, oldest first. */
+  readonly held: { readonly seq: number; readonly sinceMs: number }[]
+}
+
+export class UnansweredWrites {
+  readonly #keys = new Map<Key, WrittenKey>()
+
+  begin(key: Key): void {
+    const written = this.#keys.get(key)
+    if (written === undefined) this.#keys.set(key, { writeCount: 1, held: [] })
+    else written.writeCount++
+  }
+
+  /** Holds a change if one of the writes may have made it. @returns whether it is held. */
+  hold(key: Key, seq: number, clock: { nowMs(): number }): boolean {
+    const written = this.#keys.get(key)
+    if (written === undefined) return false
+    if (written.held.at(-1)?.seq === seq) return true
+    if (written.held.length >= written.writeCount) return false
+    written.held.push({ seq, sinceMs: clock.nowMs() })
+    return true
+  }
+
+  /**
+   * Ends the oldest write of a key.
+   *
+   * @param ownSeq - the seq at which that write has changed the key, or null if it is not known to have.
+   * @returns whether a change of another write is released, so that the key must be invalidated.
+   */
+  end(key: Key, ownSeq: number | null): boolean {
+    const written = this.#keys.get(key)
+    if (written === undefined) return false
+    if (--written.writeCount === 0) this.#keys.delete(key)
+    const { held, writeCount } = written
+    let isReleased = false
+    while (held[0] !== undefined && (held[0].seq <= (ownSeq ?? 0) || held.length > writeCount))
+      if (held.shift()?.seq !== ownSeq) isReleased = true
+    return isReleased
+  }
+
+  /** Releases the changes that have been held for too long. @returns their keys. */
+  releaseOverdue(nowMs: number): Key[] {
+    const keys: Key[] = []
+    for (const [key, { held }] of this.#keys) {
+      if (held[0] === undefined || nowMs - held[0].sinceMs < HOLD_MS_MAX) continue
+      held.length = 0
+      keys.push(key)
+    }
+    return keys
+  }
+}

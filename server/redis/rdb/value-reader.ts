@@ -1,0 +1,239 @@
+/** Reads values in the format of DUMP and RDB files. */
+import type { CollectionType } from '../../../protocol/collections.ts'
+import { parseFloatOrNaN } from '../resp/numbers.ts'
+import { type RdbPrimitiveReader, toLatin1Buffer } from './bytes.ts'
+import { intsetEntries, listpackEntries, ziplistEntries, zipmapEntries } from './compact-encodings.ts'
+import type { RdbDialect } from './dialect.ts'
+import { RdbError } from './rdb-error.ts'
+import { skipRdbArrayValue, skipRdbModuleValue, skipRdbStreamValue } from './skip-unsupported.ts'
+
+/**
+ * A member's name and value, as this store keeps them. Set members have no value, and list items have no
+ * name. Only a hash field can have an expiry time, in milliseconds since 1970.
+ */
+export type RdbMember = readonly [name: Buffer, value: Buffer, expiresAt?: number]
+
+export type RdbValue =
+  | { readonly type: 'string'; readonly value: Buffer }
+  /** The members are read lazily, and must all be consumed before the reader is used again. */
+  | { readonly type: CollectionType; readonly members: Iterable<RdbMember> }
+  /** A value that this store does not support. `skip` skips it, so that the following data can be read. */
+  | { readonly type: 'unsupported'; readonly reason: string; skip(): void }
+
+const NOTHING = Buffer.alloc(0)
+
+/** Reads a value of one type. */
+type ReadValue = (reader: RdbPrimitiveReader) => RdbValue
+
+const collection =
+  (type: CollectionType, members: (reader: RdbPrimitiveReader) => Iterable<RdbMember>): ReadValue =>
+  (reader) => ({ type, members: members(reader) })
+
+const list = (items: (reader: RdbPrimitiveReader) => Iterable<Buffer>) =>
+  collection('list', function* (reader) {
+    for (const item of items(reader)) yield [NOTHING, item]
+  })
+
+const set = (names: (reader: RdbPrimitiveReader) => Iterable<Buffer>) =>
+  collection('set', function* (reader) {
+    for (const name of names(reader)) yield [name, NOTHING]
+  })
+
+const hash = (entries: (reader: RdbPrimitiveReader) => Iterable<Buffer>) =>
+  collection('hash', (reader) => pairsOf(entries(reader)))
+
+const zset = (entries: (reader: RdbPrimitiveReader) => Iterable<Buffer>) =>
+  collection('zset', function* (reader) {
+    for (const [name, score] of pairsOf(entries(reader)))
+      yield [name, scoreBytes(parseFloatOrNaN(score.toString('latin1')))]
+  })
+
+function* pairsOf(entries: Iterable<Buffer>): Generator<RdbMember, void> {
+  let name: Buffer | null = null
+  for (const entry of entries) {
+    if (name === null) name = entry
+    else {
+      yield [name, entry]
+      name = null
+    }
+  }
+  if (name !== null) throw new RdbError('a member has no value')
+}
+
+function scoreBytes(score: number): Buffer {
+  if (Number.isNaN(score)) throw new RdbError('a score is not a number')
+  return toLatin1Buffer(score)
+}
+
+/** Reads a count of members, and then `each` strings for every member. */
+const strings = (each = 1) =>
+  function* (reader: RdbPrimitiveReader): Generator<Buffer, void> {
+    for (let left = each * reader.length(); left > 0; left--) yield reader.string()
+  }
+
+/** Reads a collection that is encoded as a single string. */
+const inOne = (entries: (bytes: Buffer) => Iterable<Buffer>) => (reader: RdbPrimitiveReader) =>
+  entries(reader.string())
+
+function* ziplists(reader: RdbPrimitiveReader): Generator<Buffer, void> {
+  yield* joined(strings()(reader), ziplistEntries)
+}
+
+/**
+ * Redis stores a list as a sequence of nodes, and old versions left a few of them empty. A list with more
+ * empty nodes than this is refused.
+ */
+const EMPTY_PARTS_MAX = 1000
+
+/**
+ * Yields the entries of all nodes (`parts`) of a serialised list. The number of empty nodes is limited,
+ * because reading very many of them would block other clients.
+ */
+function* joined<Part>(
+  parts: Iterable<Part>,
+  entries: (part: Part) => Iterable<Buffer>,
+): Generator<Buffer, void> {
+  let emptyParts = 0
+  for (const part of parts) {
+    let isEmpty = true
+    for (const entry of entries(part)) {
+      isEmpty = false
+      yield entry
+    }
+    if (isEmpty && ++emptyParts > EMPTY_PARTS_MAX) throw new RdbError('a list has too many empty parts')
+  }
+}
+
+const [PLAIN, PACKED] = [1, 2]
+
+/** Reads a list of Redis 7: packed items, with large ones in between. */
+function* itemsOfNodes(reader: RdbPrimitiveReader): Generator<Buffer, void> {
+  yield* joined(nodesOf(reader), ([form, bytes]) => (form === PLAIN ? [bytes] : listpackEntries(bytes)))
+}
+
+function* nodesOf(reader: RdbPrimitiveReader): Generator<readonly [form: number, bytes: Buffer], void> {
+  for (let left = reader.length(); left > 0; left--) {
+    const form = reader.length()
+    if (form !== PLAIN && form !== PACKED) throw new RdbError('a part of a list has an unknown form')
+    yield [form, reader.string()]
+  }
+}
+
+function* withBinaryScores(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
+  for (let left = reader.length(); left > 0; left--)
+    yield [reader.string(), scoreBytes(reader.take(8).readDoubleLE())]
+}
+
+/** Special values of the length byte of a textual score, which stand for NaN and the infinities. */
+const SPECIAL_SCORES: Readonly<Record<number, number>> = {
+  253: Number.NaN,
+  254: Number.POSITIVE_INFINITY,
+  255: Number.NEGATIVE_INFINITY,
+}
+
+function* withScoresAsText(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
+  for (let left = reader.length(); left > 0; left--) {
+    const name = reader.string()
+    const length = reader.byte()
+    yield [
+      name,
+      scoreBytes(SPECIAL_SCORES[length] ?? parseFloatOrNaN(reader.take(length).toString('latin1'))),
+    ]
+  }
+}
+
+const fieldOf = (name: Buffer, value: Buffer, expiresAt: number | null): RdbMember =>
+  expiresAt === null ? [name, value] : [name, value, expiresAt]
+
+/**
+ * Reads a large hash of Redis 7.4. A field's expiry is stored as its offset from the earliest expiry, plus 1.
+ * 0 means no expiry.
+ */
+function* fieldsWithOffsets(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
+  const earliest = reader.moment()
+  for (let left = reader.length(); left > 0; left--) {
+    const offset = reader.length()
+    yield fieldOf(reader.string(), reader.string(), offset === 0 ? null : earliest + offset - 1)
+  }
+}
+
+/**
+ * Reads a small hash of Redis 7.4: a listpack with the name, value and expiry of each field. 0 means no
+ * expiry.
+ */
+function* fieldsInListpack(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
+  reader.moment() // skips the earliest expiry time
+  let field: Buffer[] = []
+  for (const entry of listpackEntries(reader.string())) {
+    const [name, value] = field
+    if (name === undefined || value === undefined) field.push(entry)
+    else {
+      const expiresAt = Number(entry.toString('latin1'))
+      if (!(expiresAt >= 0)) throw new RdbError('the time of a field is not a number')
+      yield fieldOf(name, value, expiresAt === 0 ? null : expiresAt)
+      field = []
+    }
+  }
+  if (field.length > 0) throw new RdbError('a field has no time')
+}
+
+/** Reads a hash of Valkey 9. Each field is followed by its expiry time, or by -1 if it has none. */
+function* fieldsWithMoments(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
+  for (let left = reader.length(); left > 0; left--) {
+    const [name, value, expiresAt] = [reader.string(), reader.string(), reader.moment()]
+    yield fieldOf(name, value, expiresAt === -1 ? null : expiresAt)
+  }
+}
+
+const unsupported =
+  (reason: string, skip: (reader: RdbPrimitiveReader) => void): ReadValue =>
+  (reader) => ({ type: 'unsupported', reason, skip: () => skip(reader) })
+
+const STREAM = 'this store has no streams'
+const MODULE = 'its type belongs to a module of Redis'
+export const HASH_FIELD_EXPIRY_ERROR_TEXT = 'fields of a hash cannot expire in this store'
+
+type Types = Readonly<Record<number, ReadValue>>
+
+/** The readers for the RDB value types that Redis and Valkey have in common, by type number. */
+const COMMON_TYPES: Types = {
+  0: (reader) => ({ type: 'string', value: reader.string() }),
+  1: list(strings()),
+  2: set(strings()),
+  3: collection('zset', withScoresAsText),
+  4: hash(strings(2)),
+  5: collection('zset', withBinaryScores),
+  7: unsupported(MODULE, skipRdbModuleValue),
+  9: hash(inOne(zipmapEntries)),
+  10: list(inOne(ziplistEntries)),
+  11: set(inOne(intsetEntries)),
+  12: zset(inOne(ziplistEntries)),
+  13: hash(inOne(ziplistEntries)),
+  14: list(ziplists),
+  15: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 1)),
+  16: hash(inOne(listpackEntries)),
+  17: zset(inOne(listpackEntries)),
+  18: list(itemsOfNodes),
+  19: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 2)),
+  20: set(inOne(listpackEntries)),
+  21: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 3)),
+}
+
+const TYPES: Readonly<Record<RdbDialect, Types>> = {
+  redis: {
+    ...COMMON_TYPES,
+    24: collection('hash', fieldsWithOffsets),
+    25: collection('hash', fieldsInListpack),
+    26: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 4)),
+    27: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 5)),
+    28: unsupported('this store has no arrays', skipRdbArrayValue),
+  },
+  valkey: { ...COMMON_TYPES, 22: collection('hash', fieldsWithMoments) },
+}
+
+/** @throws {RdbError} the type is unknown, or the data is corrupt; also while the members are read. */
+export function readRdbValue(reader: RdbPrimitiveReader, type: number, dialect: RdbDialect): RdbValue {
+  const read = TYPES[dialect][type]
+  if (read === undefined) throw new RdbError(`type ${type} is unknown`)
+  return read(reader)
+}

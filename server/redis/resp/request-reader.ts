@@ -1,0 +1,463 @@
+/**
+ * Splits the bytes of a connection into requests: arrays of bulk strings, or inline commands. The cost is
+ * linear in the number of bytes, no matter how they are split into packets. Only the current incomplete
+ * request is kept.
+ */
+
+import { latin1 } from '../../../protocol/codec/fields.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import { SlabAllocator } from '../../../protocol/slab.ts'
+import { RespProtocolError } from './reply-error.ts'
+import { parseShortIntegerOrNull } from './short-integer.ts'
+
+const slab = new SlabAllocator()
+
+interface RequestLimits {
+  /** Longest single argument (`proto-max-bulk-len`). */
+  readonly bulkBytesMax: number
+  /** Longest request. */
+  readonly requestBytesMax: number
+}
+
+/** Limits for a client that has not logged in yet, as in Redis. */
+const UNAUTHENTICATED_ARGUMENTS_MAX = 10
+const UNAUTHENTICATED_BULK_BYTES_MAX = 16_384
+
+const LINE_BYTES_MAX = 64 * 1024
+const ARGUMENTS_MAX = 1024 * 1024
+const [CR, LF, STAR, DOLLAR, ZERO] = [13, 10, 42, 36, 48]
+/** The bytes of a `GET` up to the length of its key. */
+const GET_START = Buffer.from('*2\r\n$3\r\nGET\r\n$')
+const LOWER_GET_START = Buffer.from('*2\r\n$3\r\nget\r\n$')
+const NOTHING = Buffer.alloc(0)
+/**
+ * The arrays that hold the positions of a request's arguments are reused for the next request, up to this
+ * many entries.
+ */
+const ARGUMENTS_KEPT = 1024
+/** The memory that the position of one argument takes. */
+const ARGUMENT_OVERHEAD_BYTES = 16
+/** The largest buffer that a short request may keep alive. One read from a socket fits into it. */
+const SHARED_BYTES_MAX = 128 * 1024
+const NO_KEYS: readonly Key[] = []
+
+/** The arguments of a request, the command's name first, as positions in a buffer. */
+export class RespRequestArguments {
+  buffer: Buffer = NOTHING
+  readonly starts: number[]
+  readonly ends: number[]
+  count: number
+  /** The prefix that the selected database adds to each key. */
+  area = ''
+  /** The keys in the arguments from 1 on, as far as they have been decoded already. */
+  leadingKeys = NO_KEYS
+
+  constructor(starts: number[] = [], ends: number[] = []) {
+    this.starts = starts
+    this.ends = ends
+    this.count = starts.length
+  }
+
+  static of(parts: readonly (string | Uint8Array)[]): RespRequestArguments {
+    const args = new RespRequestArguments()
+    const buffers = parts.map((part) => (typeof part === 'string' ? Buffer.from(part, 'latin1') : part))
+    args.buffer = Buffer.concat(buffers)
+    let at = 0
+    for (const { length } of buffers) {
+      args.add(at, at + length)
+      at += length
+    }
+    return args
+  }
+
+  add(start: number, end: number): void {
+    this.starts[this.count] = start
+    this.ends[this.count] = end
+    this.count++
+  }
+
+  length(index: number): number {
+    return (this.ends[index] ?? 0) - (this.starts[index] ?? 0)
+  }
+
+  /** Reads an argument as text with one character for each byte. */
+  text(index: number): string {
+    return textOf(this.buffer, this.starts[index] ?? 0, this.ends[index] ?? 0)
+  }
+
+  lower(index: number): string {
+    return this.text(index).toLowerCase()
+  }
+
+  upper(index: number): string {
+    return this.text(index).toUpperCase()
+  }
+
+  /** Copies the bytes of an argument. */
+  bytes(index: number): Uint8Array {
+    const start = this.starts[index] ?? 0
+    const length = (this.ends[index] ?? 0) - start
+    const bytes = slab.allocate(length)
+    // For a few bytes, a loop is faster than a native call.
+    if (length <= 48) for (let i = 0; i < length; i++) bytes[i] = this.buffer[start + i] ?? 0
+    else bytes.set(this.buffer.subarray(start, start + length))
+    return bytes
+  }
+
+  /** Reads all arguments from `first` on. */
+  texts(first: number): string[] {
+    const texts: string[] = []
+    for (let i = first; i < this.count; i++) texts.push(this.text(i))
+    return texts
+  }
+
+  /** Copies the arguments, because the reader overwrites this object. */
+  keep(): RespRequestArguments {
+    const kept = new RespRequestArguments()
+    kept.area = this.area
+    const [start, end] = this.#span()
+    kept.buffer = Buffer.allocUnsafe(end - start)
+    this.buffer.copy(kept.buffer, 0, start, end)
+    for (let i = 0; i < this.count; i++) kept.add((this.starts[i] ?? 0) - start, (this.ends[i] ?? 0) - start)
+    return kept
+  }
+
+  /**
+   * Copies the positions of the arguments, and shares their bytes, which the reader never overwrites. The
+   * copy keeps the whole buffer alive, so use `keep` for a request that is kept for long.
+   */
+  share(): RespRequestArguments {
+    if (this.buffer.length > SHARED_BYTES_MAX) return this.keep()
+    const shared = new RespRequestArguments(this.starts.slice(0, this.count), this.ends.slice(0, this.count))
+    shared.buffer = this.buffer
+    shared.area = this.area
+    return shared
+  }
+
+  get byteLength(): number {
+    return this.count === 0 ? 0 : (this.ends[this.count - 1] ?? 0) - (this.starts[0] ?? 0)
+  }
+
+  #span(): [number, number] {
+    return this.count === 0 ? [0, 0] : [this.starts[0] ?? 0, this.ends[this.count - 1] ?? 0]
+  }
+
+  shift(by: number): void {
+    for (let i = 0; i < this.count; i++) {
+      this.starts[i] = (this.starts[i] ?? 0) - by
+      this.ends[i] = (this.ends[i] ?? 0) - by
+    }
+  }
+
+  clear(): void {
+    this.count = 0
+    if (this.starts.length <= ARGUMENTS_KEPT) return
+    this.starts.length = 0
+    this.ends.length = 0
+  }
+}
+
+export class RespRequestReader {
+  /** The request that `next` has found; the next call overwrites it. */
+  readonly args = new RespRequestArguments()
+  /** Whether the client has not logged in yet. */
+  isUnauthenticated = false
+  readonly #limits: RequestLimits
+  #buffer: Buffer = NOTHING
+  /** True if this reader allocated the buffer, and so may write after `#end`. */
+  #own = false
+  /** Positions in the buffer: beginning of the request, next byte to read, and end of the bytes. */
+  #start = 0
+  #at = 0
+  #end = 0
+  /** Number of arguments that are still to come; 0 between requests. */
+  #missing = 0
+  /** Length of the next argument; -1 if it is not known yet. */
+  #bulk = -1
+  /** True once the request in `args` has been returned to the caller. */
+  #complete = true
+  /** The end of the request that `peekGet` has found. */
+  #getEnd = 0
+
+  /** The number of bytes that have arrived so far. */
+  receivedBytes = 0
+
+  constructor(limits: RequestLimits) {
+    this.#limits = limits
+  }
+
+  /** Memory for bytes that are not read yet, and for the incomplete request. */
+  get pendingBytes(): number {
+    return this.#end - this.#start + (this.#complete ? 0 : ARGUMENT_OVERHEAD_BYTES * this.args.count)
+  }
+
+  /** The number of input bytes up to the end of the last request that `next` returned. */
+  get takenBytes(): number {
+    return this.receivedBytes - (this.#end - this.#start)
+  }
+
+  push(chunk: Buffer): void {
+    this.receivedBytes += chunk.length
+    const rest = this.#end - this.#start
+    if (rest === 0) {
+      this.#buffer = chunk
+      this.#own = false
+      this.#start = 0
+      this.#at = 0
+      this.#end = chunk.length
+      return
+    }
+    if (!this.#own || this.#end + chunk.length > this.#buffer.length) this.#move(rest, chunk.length)
+    chunk.copy(this.#buffer, this.#end)
+    this.#end += chunk.length
+  }
+
+  /**
+   * Moves the data to a larger buffer. A long request gets twice the space that it needs, so that moves are
+   * rare.
+   */
+  #move(rest: number, more: number): void {
+    const room = rest > more ? 2 * (rest + more) : rest + more
+    const buffer = Buffer.allocUnsafeSlow(room)
+    this.#buffer.copy(buffer, 0, this.#start, this.#end)
+    if (!this.#complete) {
+      this.args.shift(this.#start)
+      this.args.buffer = buffer
+    }
+    this.#buffer = buffer
+    this.#own = true
+    this.#at -= this.#start
+    this.#end = rest
+    this.#start = 0
+  }
+
+  /**
+   * Reads the next request into `args`.
+   * @returns false if no complete request is available.
+   * @throws {RespProtocolError} the input violates the protocol. Nothing more can be read from this
+   *   connection.
+   */
+  next(): boolean {
+    while (this.#at < this.#end || this.#bulk === 0) {
+      if (this.#missing > 0) return this.#arguments() && this.#finish()
+      if (this.#complete) {
+        this.#complete = false
+        this.args.clear()
+        this.args.buffer = this.#buffer
+      }
+      if (this.#buffer[this.#at] === STAR) {
+        if (!this.#header()) return false
+        if (this.#missing === 0) this.#skip() // `*0` and `*-1` are not requests
+      } else {
+        if (!this.#line()) return false
+        if (this.args.count > 0) return this.#finish()
+        this.#skip()
+      }
+    }
+    if (this.#complete && this.#at === this.#end) this.#forget()
+    return false
+  }
+
+  /**
+   * Returns the key of the next request, if that is a whole `GET` in the form that client libraries send. It
+   * reads nothing: the caller goes on with `skipGet` or with `next`.
+   */
+  peekGet(): string | null {
+    const buffer = this.#buffer
+    let at = this.#at
+    if (!this.#complete || at + GET_START.length + 3 > this.#end) return null
+    for (let i = 0; i < GET_START.length; i++) {
+      const byte = buffer[at++] as number
+      if (byte !== GET_START[i] && byte !== LOWER_GET_START[i]) return null
+    }
+    let length = (buffer[at++] as number) - ZERO
+    if (length < 1 || length > 9) return null
+    // The key has at most 999 bytes, which is below every limit.
+    for (let digits = 1; digits < 3 && isDigit(buffer[at]); digits++)
+      length = 10 * length + (buffer[at++] as number) - ZERO
+    const keyEnd = at + 2 + length
+    if (keyEnd + 2 > this.#end || buffer[at] !== CR) return null
+    this.#getEnd = keyEnd + 2
+    return textOf(buffer, at + 2, keyEnd)
+  }
+
+  /** Reads past the request that `peekGet` has just found. */
+  skipGet(): void {
+    this.#start = this.#at = this.#getEnd
+  }
+
+  /** Releases the buffers, so that an idle connection uses no memory. */
+  #forget(): void {
+    this.args.clear()
+    this.args.buffer = NOTHING
+    this.#buffer = NOTHING
+    this.#own = false
+    this.#start = this.#at = this.#end = 0
+  }
+
+  #finish(): true {
+    this.#start = this.#at
+    this.#complete = true
+    return true
+  }
+
+  #skip(): void {
+    this.#start = this.#at
+  }
+
+  #header(): boolean {
+    const end = this.#lineEnd('too big mbulk count string')
+    if (end < 0) return false
+    const count = parseShortIntegerOrNull(this.#buffer, this.#at + 1, end)
+    if (count === null || count > ARGUMENTS_MAX) throw new RespProtocolError('invalid multibulk length')
+    if (this.isUnauthenticated && count > UNAUTHENTICATED_ARGUMENTS_MAX)
+      throw new RespProtocolError('unauthenticated multibulk length')
+    this.#at = end + 2
+    this.#missing = Math.max(0, count)
+    this.#bulk = -1
+    return true
+  }
+
+  #arguments(): boolean {
+    const { args } = this
+    args.buffer = this.#buffer
+    while (this.#missing > 0) {
+      if (this.#bulk < 0) {
+        if (this.#at >= this.#end) return false
+        const end = this.#lineEnd('too big bulk count string')
+        if (end < 0) return false
+        const first = this.#buffer[this.#at] ?? 0
+        if (first !== DOLLAR) throw new RespProtocolError(`expected '$', got '${printable(first)}'`)
+        const length = parseShortIntegerOrNull(this.#buffer, this.#at + 1, end)
+        if (length === null || length < 0 || length > this.#limits.bulkBytesMax)
+          throw new RespProtocolError('invalid bulk length')
+        if (this.isUnauthenticated && length > UNAUTHENTICATED_BULK_BYTES_MAX)
+          throw new RespProtocolError('unauthenticated bulk length')
+        this.#at = end + 2
+        this.#bulk = length
+        if (this.#at - this.#start + length > this.#limits.requestBytesMax)
+          throw new RespProtocolError('too big request')
+      }
+      if (this.#end - this.#at < this.#bulk + 2) return false
+      args.add(this.#at, this.#at + this.#bulk)
+      this.#at += this.#bulk + 2
+      this.#bulk = -1
+      this.#missing--
+    }
+    return true
+  }
+
+  /** Finds the CR at the end of the line; -1 while the line is incomplete. */
+  #lineEnd(tooLong: string): number {
+    const buffer = this.#buffer
+    // Most lines are short, and then a loop is faster than `indexOf`.
+    const near = Math.min(this.#end - 1, this.#at + 12)
+    let at = this.#at
+    while (at < near && buffer[at] !== CR) at++
+    if (buffer[at] !== CR) {
+      at = buffer.indexOf(CR, at)
+      if (at < 0 || at >= this.#end) {
+        if (this.#end - this.#at > LINE_BYTES_MAX) throw new RespProtocolError(tooLong)
+        return -1
+      }
+    }
+    return at + 1 < this.#end ? at : -1
+  }
+
+  #line(): boolean {
+    const newline = this.#buffer.indexOf(LF, this.#at)
+    const isWhole = newline >= 0 && newline < this.#end
+    if ((isWhole ? newline : this.#end) - this.#at > LINE_BYTES_MAX)
+      throw new RespProtocolError('too big inline request')
+    if (!isWhole) return false
+    const end = newline > this.#at && this.#buffer[newline - 1] === CR ? newline - 1 : newline
+    const words = splitInlineCommand(this.#buffer.toString('latin1', this.#at, end))
+    if (words === null) throw new RespProtocolError('unbalanced quotes in request')
+    const line = RespRequestArguments.of(words)
+    this.args.buffer = line.buffer
+    for (let i = 0; i < line.count; i++) this.args.add(line.starts[i] ?? 0, line.ends[i] ?? 0)
+    this.#at = newline + 1
+    return true
+  }
+}
+
+const isDigit = (byte = 0): boolean => byte >= ZERO && byte <= ZERO + 9
+
+/** Reads text with one character for each byte. For a few bytes, a loop is faster than a native call. */
+const textOf = (buffer: Buffer, start: number, end: number): string =>
+  end - start <= 24 ? latin1(buffer, start, end) : buffer.toString('latin1', start, end)
+
+const printable = (byte: number) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : '?')
+
+const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', b: '\b', a: '\x07' }
+const isBlank = (c: string | undefined) =>
+  c === ' ' || c === '\n' || c === '\r' || c === '\t' || c === '\v' || c === '\f' || c === '\0'
+
+/**
+ * Splits an inline command into arguments. `"a b\x00
+ * "` and `'a b'` are one argument each. Returns null if the quotes are unbalanced.
+ */
+export function splitInlineCommand(line: string): string[] | null {
+  const words: string[] = []
+  let at = 0
+  for (;;) {
+    while (at < line.length && isBlank(line[at])) at++
+    if (at >= line.length) return words
+    let word = ''
+    while (at < line.length && !isBlank(line[at])) {
+      const quote = line[at]
+      if (quote !== '"' && quote !== "'") {
+        word += quote
+        at++
+        continue
+      }
+      const quoted = quote === '"' ? doubleQuoted(line, at + 1) : singleQuoted(line, at + 1)
+      if (quoted === null || (quoted.end < line.length && !isBlank(line[quoted.end]))) return null
+      word += quoted.text
+      at = quoted.end
+      break
+    }
+    words.push(word)
+  }
+}
+
+interface Quoted {
+  readonly text: string
+  /** Index after the closing quote. */
+  readonly end: number
+}
+
+function doubleQuoted(line: string, start: number): Quoted | null {
+  let text = ''
+  for (let at = start; at < line.length; at++) {
+    const c = line[at] ?? ''
+    if (c === '"') return { text, end: at + 1 }
+    if (c !== '\\' || at + 1 >= line.length) {
+      text += c
+      continue
+    }
+    const hex = /^x([0-9a-f]{2})/i.exec(line.slice(at + 1, at + 4))
+    if (hex?.[1] !== undefined) {
+      text += String.fromCharCode(Number.parseInt(hex[1], 16))
+      at += 3
+      continue
+    }
+    at++
+    text += ESCAPES[line[at] ?? ''] ?? line[at] ?? ''
+  }
+  return null
+}
+
+function singleQuoted(line: string, start: number): Quoted | null {
+  let text = ''
+  for (let at = start; at < line.length; at++) {
+    if (line[at] === "'") return { text, end: at + 1 }
+    if (line[at] === '\\' && line[at + 1] === "'") at++
+    text += line[at]
+  }
+  return null
+}
+
+/** Recognizes an HTTP request. A malicious web page can make a browser send one to this port. */
+export const isHttpRequest = (args: RespRequestArguments): boolean =>
+  /^(post|host:)$/i.test(args.text(0).slice(0, 8))

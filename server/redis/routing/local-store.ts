@@ -1,0 +1,119 @@
+/** The replicas of this server, as a store for the Redis listener. */
+
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import type {
+  ChangefeedCommand,
+  ChangefeedPage,
+  Failure,
+  ReadCommand,
+  WriteCommand,
+} from '../../../protocol/commands.ts'
+import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
+import type { ClusterView } from '../../data/cluster-view.ts'
+import type { DataServer } from '../../data/data-server.ts'
+import { attachBroadcast } from '../../data/network/broadcast.ts'
+import type { ClientWorkScheduler } from '../../data/scheduler.ts'
+import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
+import type {
+  OrderedWriteQueue,
+  ReadCallback,
+  RedisPeerLinks,
+  RedisStore,
+  WriteCallback,
+} from './redis-store.ts'
+import { LocalHeadWriteQueue } from './write-lane.ts'
+
+export class LocalReplicaRedisStore implements RedisStore {
+  readonly #server: DataServer
+  readonly peers: RedisPeerLinks
+
+  constructor(server: DataServer) {
+    this.#server = server
+    this.peers = peerLinksOf(server)
+  }
+
+  get id(): ServerId {
+    return this.#server.id
+  }
+
+  get view(): ClusterView {
+    return this.#server.view
+  }
+
+  get scheduler(): ClientWorkScheduler {
+    return this.#server.scheduler
+  }
+
+  get chains(): readonly ChainConfig[] {
+    return this.view.map.chains
+  }
+
+  updateTime(): void {
+    callMarkingErrorsFatal(() => this.#server.tellTime())
+  }
+
+  read(chain: ChainId, command: ReadCommand, done: ReadCallback): void {
+    callMarkingErrorsFatal(() => this.#server.local.read(chain, command, done))
+  }
+
+  get fastPath(): RedisStore['fastPath'] {
+    return this.#server.local
+  }
+
+  /** @returns whether the write was appended to the log at once. */
+  write(chain: ChainId, command: WriteCommand, done: WriteCallback): boolean {
+    return callMarkingErrorsFatal(() => this.#server.local.write(chain, command, done))
+  }
+
+  openLane(): OrderedWriteQueue {
+    return new LocalHeadWriteQueue(this)
+  }
+
+  sizeAtHead(chain: ChainId, key: Key): number | null {
+    if (this.view.isBetweenMaps) return null
+    return callMarkingErrorsFatal(() => this.#server.hosted(chain)?.newestSize?.(key)) ?? null
+  }
+
+  changes(
+    chain: ChainId,
+    command: ChangefeedCommand,
+    done: (result: ChangefeedPage | Failure) => void,
+  ): void {
+    callMarkingErrorsFatal(() => this.#server.local.changes(chain, command, done))
+  }
+
+  get cutOff(): string | null {
+    return this.#server.health.cutOff
+  }
+
+  set onCutOff(onCutOff: () => void) {
+    this.#server.health.onCutOff = onCutOff
+  }
+
+  keyCount(chain: ChainId): number | null {
+    return this.#server.hosted(chain)?.keyCount ?? null
+  }
+
+  committed(chain: ChainId): number {
+    return this.#server.hosted(chain)?.store.meta.applied.seq ?? 0
+  }
+}
+
+const peerLinksOf = (server: DataServer): RedisPeerLinks => ({
+  list: () =>
+    [...server.view.redisListeners].flatMap(([other, { host, port, isProxy }]) => {
+      const presence = other === server.id ? 'gone' : server.health.presenceOf(other)
+      return presence === 'gone'
+        ? []
+        : [{ server: other, address: { host, port }, isProxy, isReady: presence === 'ready' }]
+    }),
+  tell: (payload, to) => server.peers.tell(payload, to),
+  broadcast: attachBroadcast(server),
+  onBusy: (listener) => {
+    server.peers.onBusy = listener
+  },
+  listen: ({ onTold, onTick }) => {
+    server.peers.onTold = onTold
+    server.peers.onTick = onTick
+  },
+})

@@ -1,0 +1,339 @@
+/**
+ * The store of a Redis proxy, which answers for the keys of all servers. It reaches other servers through a
+ * *native client*: Catenary's own client library, which also handles retries.
+ */
+
+import type { RequestDestination, SubmittedOperation } from '../../../client/core/events.ts'
+import { DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
+import { createClientState } from '../../../client/core/state.ts'
+import { ClientEngine } from '../../../client/engine.ts'
+import { formatAddress } from '../../../protocol/address.ts'
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import type { ClusterMap } from '../../../protocol/cluster.ts'
+import { keysOfCommand } from '../../../protocol/command-keys.ts'
+import type {
+  ChangefeedCommand,
+  ChangefeedPage,
+  Failure,
+  ReadCommand,
+  WriteCommand,
+  WriteResult,
+} from '../../../protocol/commands.ts'
+import { ERRORS, type StoreError } from '../../../protocol/errors.ts'
+import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
+import { bytesOfCommand } from '../../../protocol/message-bytes.ts'
+import { SLOT_COUNT, slotOfKey } from '../../../protocol/slots.ts'
+import type { Address, Transport, TransportEvents } from '../../../protocol/transport.ts'
+import { LOCAL_REQUEST_DEADLINE_MS, tryAgainFailure } from '../../data/clients/local-calls.ts'
+import { uncertainWriteFailure } from '../../data/clients/pending-calls.ts'
+import type { ClusterView } from '../../data/cluster-view.ts'
+import type { ClientWorkScheduler } from '../../data/scheduler.ts'
+import type { RedisListenerEnvironment } from '../listener/environment.ts'
+import type {
+  OrderedWriteQueue,
+  ReadCallback,
+  RedisPeerLinks,
+  RedisStore,
+  WriteCallback,
+} from './redis-store.ts'
+import { acceptsChainWrites } from './topology.ts'
+import { needsRedirect, ProxyWriteQueue } from './write-lane.ts'
+
+const CONNECT_TIMEOUT_MS = 5_000
+/** A large write may keep each member of a slow chain busy for seconds, so it gets more time. */
+const [LARGE_WRITE_BYTES, LARGE_WRITE_DEADLINE_MS] = [64 * 1024, 30_000]
+
+interface ProxyStoreOptions {
+  readonly local: RedisStore
+  readonly environment: RedisListenerEnvironment
+  /**
+   * The address at which this server accepts Catenary's own (native) protocol. Null if the transport finds
+   * servers by name.
+   */
+  readonly address: Address | null
+  /** This server's site. Forwarded reads go to members in that site, if the chain has any. */
+  readonly site?: string | undefined
+  /**
+   * Opens the transport with which the proxy forwards requests to other servers, under the name `self`. It
+   * logs in as a process of the cluster, because the listener has already checked the Redis client's
+   * permissions.
+   */
+  dial(self: string, events: TransportEvents): Transport | Promise<Transport>
+}
+
+export class ProxyingRedisStore implements RedisStore {
+  readonly #local: RedisStore
+  readonly #options: ProxyStoreOptions
+  /**
+   * The client (of Catenary's own library) that forwards requests to other servers. It is opened when it is
+   * first needed.
+   */
+  #engine: Promise<ClientEngine> | null = null
+  /** The number and total size of the forwarded writes that are still in flight. */
+  readonly #forwarded = { count: 0, bytes: 0 }
+  #closed = false
+  #nextLane = SLOT_COUNT
+  /**
+   * The client that forwards requests, once it knows the cluster. The next field is the last cluster map that
+   * this server passed to that client.
+   */
+  #started: ClientEngine | null = null
+  #sharedMap: ClusterMap | null = null
+
+  constructor(options: ProxyStoreOptions) {
+    this.#local = options.local
+    this.#options = options
+  }
+
+  get id(): ServerId {
+    return this.#local.id
+  }
+
+  get view(): ClusterView {
+    return this.#local.view
+  }
+
+  get scheduler(): ClientWorkScheduler {
+    return this.#local.scheduler
+  }
+
+  /**
+   * Returns the configurations of all chains, preferably as the forwarding client knows them. If this server
+   * is cut off from the coordinators, its own configurations are outdated, but that client still learns newer
+   * ones.
+   */
+  get chains(): readonly ChainConfig[] {
+    const { map } = this.view
+    if (this.#started === null) return map.chains
+    if (map !== this.#sharedMap) this.#started.learnMap(map)
+    this.#sharedMap = map
+    return this.#started.configs
+  }
+
+  updateTime(): void {
+    this.#local.updateTime()
+  }
+
+  changes(
+    chain: ChainId,
+    command: ChangefeedCommand,
+    done: (result: ChangefeedPage | Failure) => void,
+  ): void {
+    if (!this.#reads(chain)) return this.#readElsewhere(chain, command, done)
+    this.#local.changes(chain, command, (result) => {
+      // If the local replica no longer has the requested changes in its log, ask another replica, which may
+      // still have them.
+      const isLost = result.type === 'failure' && result.code === 'POSITION_LOST'
+      if (isLost || needsRedirect(result)) this.#readElsewhere(chain, command, done)
+      else done(result)
+    })
+  }
+
+  get peers(): RedisPeerLinks {
+    return this.#local.peers
+  }
+
+  get cutOff(): string | null {
+    return this.#local.cutOff
+  }
+
+  set onCutOff(onCutOff: () => void) {
+    this.#local.onCutOff = () => {
+      // Closing the client fails the forwarded requests, and keeps it from sending them when the cut ends.
+      const engine = this.#started
+      if (engine !== null) {
+        this.#engine = null
+        this.#started = null
+        this.#sharedMap = null
+        void engine.close()
+      }
+      onCutOff()
+    }
+  }
+
+  keyCount(chain: ChainId): number | null {
+    return this.#local.keyCount(chain)
+  }
+
+  committed(chain: ChainId): number {
+    return this.#local.committed(chain)
+  }
+
+  /** Whether this server answers reads of the chain. */
+  #reads(chain: ChainId): boolean {
+    const members = this.view.config(chain)?.members ?? []
+    return members.some(({ server, serving }) => server === this.id && serving)
+  }
+
+  read(chain: ChainId, command: ReadCommand, done: ReadCallback): void {
+    if (!this.#reads(chain)) return this.#readElsewhere(chain, command, done)
+    this.#local.read(chain, command, (result) => {
+      if (needsRedirect(result)) this.#readElsewhere(chain, command, done)
+      else done(result)
+    })
+  }
+
+  get fastPath(): RedisStore['fastPath'] {
+    return this.#local.fastPath
+  }
+
+  write(chain: ChainId, command: WriteCommand, done: WriteCallback): void {
+    this.openLane().write(chain, command, done)
+  }
+
+  /**
+   * Opens a lane (a queue of ordered writes) for one Redis connection. Each connection has its own, so that
+   * it never waits for the writes of another connection.
+   */
+  openLane(): OrderedWriteQueue {
+    // Mutant: proxy-reorders
+    const lanes = [this.#nextLane++]
+    return new ProxyWriteQueue({
+      local: this.#local.openLane(),
+      configOf: (chain) => this.view.config(chain),
+      isHead: (config) => config !== null && acceptsChainWrites(this, config),
+      forward: (chain, command, done) => this.#writeElsewhere(chain, command, lanes, done),
+      // Without a leader, the native client does not keep writes in order. So they are sent one at a time.
+      hasRoom: () =>
+        this.view.protocol.writers === 'head' &&
+        this.#forwarded.count < DEFAULT_CLIENT_LIMITS.outstandingMax / 2 &&
+        this.#forwarded.bytes < DEFAULT_CLIENT_LIMITS.outstandingBytesMax / 2,
+    })
+  }
+
+  sizeAtHead(chain: ChainId, key: Key): number | null {
+    return this.#local.sizeAtHead(chain, key)
+  }
+
+  #readElsewhere<Result>(
+    chain: ChainId,
+    command: ReadCommand | ChangefeedCommand,
+    done: (result: Result | Failure) => void,
+  ): void {
+    const bytes = command.type === 'get' ? command.keys.reduce((sum, key) => sum + key.length, 0) : 64
+    const destination = destinationOf(chain, command)
+    const consistency = { type: 'strong' } as const
+    const request = { type: 'read', destination, command, consistency, policy: 'spread', bytes } as const
+    this.#submit((id) => ({ id, timeoutMs: LOCAL_REQUEST_DEADLINE_MS, ...request }), done)
+  }
+
+  #writeElsewhere(
+    chain: ChainId,
+    command: WriteCommand,
+    lanes: readonly number[],
+    done: WriteCallback,
+  ): void {
+    const [destination, bytes] = [destinationOf(chain, command), 64 + bytesOfCommand(command)]
+    this.#forwarded.count++
+    this.#forwarded.bytes += bytes
+    this.#submit<WriteResult>(
+      (id) => ({
+        id,
+        type: 'write',
+        destination,
+        command,
+        lanes,
+        bytes,
+        timeoutMs: bytes > LARGE_WRITE_BYTES ? LARGE_WRITE_DEADLINE_MS : LOCAL_REQUEST_DEADLINE_MS,
+      }),
+      (result) => {
+        this.#forwarded.count--
+        this.#forwarded.bytes -= bytes
+        done(result)
+      },
+    )
+  }
+
+  /**
+   * Forwards a request to another server through Catenary's own client. Requests are passed on in the order
+   * of the calls, so those of each Redis connection stay in order.
+   */
+  #submit<Result>(
+    request: (id: SubmittedOperation['id']) => SubmittedOperation,
+    done: (result: Result | Failure) => void,
+  ): void {
+    if (this.#closed) return done({ type: 'failure', code: 'CLOSED', message: 'this server is stopping' })
+    if (this.cutOff !== null) return done(tryAgainFailure(this.cutOff))
+    const use = (engine: ClientEngine) => {
+      if (this.cutOff !== null) return done(tryAgainFailure(this.cutOff))
+      const operation = request(engine.newId())
+      engine.submit(operation, {
+        done: (result) => done(result as Result),
+        failed: (error) => done(failureOf(error, operation, this.cutOff)),
+      })
+    }
+    this.#engine ??= this.#open()
+    this.#engine.then(use, (error: unknown) => {
+      this.#engine = null
+      const reason = error instanceof Error ? error.message : String(error)
+      done(tryAgainFailure(`no other server can be reached: ${reason}`))
+    })
+  }
+
+  async #open(): Promise<ClientEngine> {
+    const { address, site, environment, dial } = this.#options
+    const self = `client-${Buffer.from(environment.randomBytes(8)).toString('hex')}`
+    const peer = address === null ? this.id : `@${formatAddress(address)}`
+    const bootstrap = new Map<string, Address>(address === null ? [] : [[peer, address]])
+    const state = createClientState({
+      bootstrap: [peer],
+      rng: environment.rng,
+      zone: null,
+      site,
+      exactlyOnce: true,
+      mayLoseMessages: address === null,
+      limits: DEFAULT_CLIENT_LIMITS,
+      clusterId: this.view.map.clusterId,
+      ownServer: this.id,
+    })
+    const engine = new ClientEngine({ state, bootstrap, loop: environment })
+    const opened = await dial(self, engine.events)
+    this.peers.onBusy((server) => opened.excuseSilence?.(server))
+    try {
+      if (!(await engine.start(opened, CONNECT_TIMEOUT_MS)))
+        throw new Error('this server has not reported any chain')
+      this.#started = engine
+      return engine
+    } catch (error) {
+      await engine.close()
+      throw error
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true
+    const engine = await this.#engine?.catch(() => null)
+    await engine?.close()
+  }
+}
+
+/**
+ * Chooses where to forward a command. A command with a key is addressed to the key's slot instead of a chain,
+ * so that it still arrives if the slot moves to another chain.
+ */
+function destinationOf(
+  chain: ChainId,
+  command: ReadCommand | ChangefeedCommand | WriteCommand,
+): RequestDestination {
+  const [key] = command.type === 'changes' ? [] : keysOfCommand(command)
+  return key === undefined ? { type: 'chain', chain } : { type: 'slot', slot: slotOfKey(key) }
+}
+
+/**
+ * Converts the error of a forwarded request, which has already been retried, to a failure for the Redis
+ * client. A temporary error tells the client to retry later, unless the request is a write that may have been
+ * applied.
+ */
+function failureOf(error: StoreError, operation: SubmittedOperation, cutOff: string | null): Failure {
+  const { code, outcome } = error
+  // A read has no effect, so it may always be tried again.
+  const isDefinite = outcome === 'definite' || operation.type === 'read'
+  if (cutOff !== null) return isDefinite ? tryAgainFailure(cutOff) : uncertainWriteFailure(cutOff)
+  // Pass WRONG_CHAIN on unchanged for a scan. The scan chooses which chains to read, so it must learn that
+  // slots have moved.
+  if (code === 'WRONG_CHAIN' && operation.type === 'read' && operation.command.type === 'scan')
+    return { type: 'failure', code, message: error.message }
+  if (isDefinite && ERRORS[code].retry !== 'never') return tryAgainFailure(error.message)
+  const isDoubtful = !isDefinite && ERRORS[code].outcome === 'definite'
+  return { type: 'failure', code: isDoubtful ? 'TIMEOUT' : code, message: error.message }
+}

@@ -1,0 +1,258 @@
+/**
+ * The chains as a Redis Cluster: each head is the master of its slots, the other members are its replicas.
+ */
+
+import type { ChainConfig, Member } from '../../../protocol/chain-config.ts'
+import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
+import {
+  countSlots,
+  rangesContainSlot,
+  SLOT_COUNT,
+  type SlotRange,
+  slotOfKey,
+} from '../../../protocol/slots.ts'
+import type { Address } from '../../../protocol/transport.ts'
+import { sha1 } from '../programs/sha1.ts'
+import { ERR_CROSS_SLOT, ERR_SLOT_NOT_SERVED, ReplyError } from '../resp/reply-error.ts'
+import type { RedisStore } from './redis-store.ts'
+
+export interface RedisChainRoute {
+  readonly chain: ChainId
+  readonly config: ChainConfig
+  /** Whether this server is the head of the chain. */
+  readonly isHead: boolean
+  /** Whether this server accepts writes of the chain: as its head, or as any member if there is no leader. */
+  readonly isWriter: boolean
+  /** Whether this server answers reads of the chain. */
+  readonly isReader: boolean
+}
+
+/** An address at which clients of Redis find a member of a chain. */
+export interface ChainMemberRedisEndpoint {
+  readonly server: ServerId
+  /** 40 hexadecimal digits, the same at every server and after a restart. */
+  readonly id: string
+  readonly address: Address
+}
+
+/** A node as CLUSTER NODES lists it. */
+export interface RedisClusterNode extends ChainMemberRedisEndpoint {
+  /**
+   * True if this node is a server's second Redis port. There the server appears as a replica, for the chains
+   * of which it is not the head.
+   */
+  readonly follows: boolean
+  /** The hash slots of the chains whose head is this node's server. */
+  readonly slots: readonly SlotRange[]
+  /** The master of a replica; null for a master. */
+  readonly master: ServerId | null
+}
+
+const serves = (member: Member) => member.serving && !member.leaving
+
+export class RedisClusterTopology {
+  readonly #store: RedisStore
+  #map: unknown = null
+  #only: RedisChainRoute | null = null
+  #slots: (RedisChainRoute | null)[] = []
+  #routes: RedisChainRoute[] = []
+  #leaders = new Set<ServerId>()
+
+  constructor(store: RedisStore) {
+    this.#store = store
+  }
+
+  /** Computes everything again if the cluster's map has changed. */
+  #current(): void {
+    const { map } = this.#store.view
+    if (map === this.#map) return
+    this.#map = map
+    const self = this.#store.id
+    this.#routes = map.chains
+      .filter(({ removed }) => !removed)
+      .sort((a, b) => a.epoch - b.epoch)
+      .map((config) => ({
+        chain: config.chain,
+        config,
+        isHead: config.members[0]?.server === self,
+        isWriter: acceptsChainWrites(this.#store, config),
+        isReader: config.members.some((member) => member.server === self && serves(member)),
+      }))
+    this.#leaders = new Set(
+      map.chains.flatMap(({ members }) => members.slice(0, 1).map(({ server }) => server)),
+    )
+    const [route] = this.#routes
+    const [range] = route?.config.slots ?? []
+    const isWhole = this.#routes.length === 1 && range?.[0] === 0 && range[1] === SLOT_COUNT - 1
+    this.#only = isWhole ? (route ?? null) : null
+    this.#slots = []
+    if (isWhole) return
+    this.#slots = new Array<RedisChainRoute | null>(SLOT_COUNT).fill(null)
+    for (const each of this.#routes)
+      for (const [first, last] of each.config.slots) this.#slots.fill(each, first, last + 1)
+  }
+
+  get routes(): readonly RedisChainRoute[] {
+    this.#current()
+    return this.#routes
+  }
+
+  /** Whether one chain has all slots. */
+  get isOneChain(): boolean {
+    return this.routes.some(({ config }) => countSlots(config.slots) === SLOT_COUNT)
+  }
+
+  /** Whether this server is the head of any chain. */
+  get leadsAny(): boolean {
+    this.#current()
+    return this.#leaders.has(this.#store.id)
+  }
+
+  routeOfSlot(slot: number): RedisChainRoute | null {
+    this.#current()
+    return this.#only ?? this.#slots[slot] ?? null
+  }
+
+  /** Finds the chain that has a key, or returns null. With only one chain, it need not hash the key. */
+  routeOfKey(key: Key): RedisChainRoute | null {
+    this.#current()
+    if (this.#only !== null) return this.#only
+    const slot = slotOfKey(key)
+    return this.#incoming(slot) ?? this.#slots[slot] ?? null
+  }
+
+  /**
+   * Returns the same value for keys that one request can use together. Keys that are moving are kept apart
+   * from those that stay, because the move may end before the request arrives.
+   */
+  ownerOf(key: Key): unknown {
+    const route = this.routeOfKey(key)
+    const move = route?.config.moving
+    return move !== undefined && rangesContainSlot(move.slots, slotOfKey(key)) ? move : route
+  }
+
+  /** Whether these keys need several requests. */
+  areApart(keys: readonly Key[]): boolean {
+    this.#current()
+    if (keys.length < 2 || (this.#only !== null && this.#only.config.moving === undefined)) return false
+    const owner = this.ownerOf(keys[0] as Key)
+    return keys.some((key) => this.ownerOf(key) !== owner)
+  }
+
+  /**
+   * Finds the chain that has all these keys.
+   *
+   * @param oneSlot - whether all keys must have the same slot, as in Redis Cluster. Otherwise the same chain
+   * is enough.
+   * @throws {ReplyError} the keys are in different slots or chains, or no server has them.
+   */
+  routeOf(keys: readonly Key[], oneSlot: boolean): RedisChainRoute {
+    this.#current()
+    const [first] = keys
+    if (this.#only !== null && (keys.length < 2 || !oneSlot)) return this.#only
+    const slot = slotOfKey(first as Key)
+    const route = this.#incoming(slot) ?? this.#only ?? this.#slots[slot] ?? null
+    if (route === null) throw new ReplyError(ERR_SLOT_NOT_SERVED)
+    for (let i = 1; i < keys.length; i++) {
+      const other = slotOfKey(keys[i] as Key)
+      if (other === slot) continue
+      if (oneSlot || (this.#incoming(other) ?? this.#slots[other]) !== route)
+        throw new ReplyError(ERR_CROSS_SLOT)
+    }
+    return route
+  }
+
+  /**
+   * If a slot is moving to a chain whose head is this server, returns that chain. A client may learn of the
+   * finished move before this server does, so its request is accepted. If the move has not finished after
+   * all, the replica redirects the client.
+   */
+  #incoming(slot: number): RedisChainRoute | null {
+    const move = this.#slots[slot]?.config.moving
+    if (move === undefined || !rangesContainSlot(move.slots, slot)) return null
+    return this.#routes.find(({ chain, isHead }) => chain === move.to && isHead) ?? null
+  }
+
+  /** The error that sends a client to the head. Like Redis, it writes IPv6 addresses without brackets. */
+  redirection(key: Key): string {
+    const slot = slotOfKey(key)
+    const config = this.routeOfSlot(slot)?.config
+    const head = config?.members[0]?.server
+    if (head === this.#store.id && config?.moving !== undefined)
+      return 'TRYAGAIN the slot is on its way to another chain'
+    const address = head === undefined || head === this.#store.id ? null : this.addressOf(head)
+    return address === null ? ERR_SLOT_NOT_SERVED : `MOVED ${slot} ${address.host}:${address.port}`
+  }
+
+  addressOf(server: ServerId): Address | null {
+    return this.#store.view.redisAddress(server)
+  }
+
+  /** Computes the Redis Cluster node id of a server or, if `follows` is set, of the server's second port. */
+  idOf(server: ServerId, follows = false): string {
+    const name = `${this.#store.view.map.clusterId}/${server}${follows ? '/follows' : ''}`
+    return sha1(name)
+  }
+
+  /**
+   * Lists the Redis addresses of a chain's serving members, head first. Members whose Redis port is unknown
+   * are left out.
+   *
+   * Some clients cache forever whether an address is a master or a replica. So a server that is the head of
+   * one chain uses a second port for its other chains.
+   */
+  seatsOf(config: ChainConfig): ChainMemberRedisEndpoint[] {
+    this.#current()
+    return config.members.flatMap((member, i) => {
+      if (i > 0 && !serves(member)) return []
+      const seat = this.#seatOf(member.server, i > 0 && this.#leaders.has(member.server))
+      return seat === null ? [] : [seat]
+    })
+  }
+
+  #seatOf(server: ServerId, follows: boolean): ChainMemberRedisEndpoint | null {
+    const { view } = this.#store
+    const address = follows ? view.redisReplicaAddress(server) : view.redisAddress(server)
+    return address === null ? null : { server, id: this.idOf(server, follows), address }
+  }
+
+  get nodes(): RedisClusterNode[] {
+    const { routes } = this
+    const members = routes.flatMap(({ config }) => this.seatsOf(config).map(({ server }) => server))
+    const servers = [...new Set([...members, this.#store.id])].sort()
+    return servers.flatMap((server, i) => {
+      const led = routes.filter(({ config }) => config.members[0]?.server === server)
+      const followed = routes.filter(({ config }) => config.members.slice(1).some((m) => m.server === server))
+      // In Redis Cluster a replica has exactly one master, but a server may be behind the heads of several
+      // chains. Pick one of these heads, and vary the choice by server, so that the replicas are spread over
+      // the masters.
+      const master = followed[i % Math.max(1, followed.length)]?.config.members[0]?.server ?? null
+      const slots = led.flatMap(({ config }) => config.slots)
+      const own = this.#seatOf(server, false)
+      const second = led.length > 0 && followed.length > 0 ? this.#seatOf(server, true) : null
+      return [
+        ...(own === null ? [] : [{ ...own, follows: false, slots, master: led.length > 0 ? null : master }]),
+        ...(second === null ? [] : [{ ...second, follows: true, slots: [], master }]),
+      ]
+    })
+  }
+
+  get epoch(): number {
+    return Math.max(0, ...this.routes.map(({ config }) => config.epoch))
+  }
+
+  get slotsAssigned(): number {
+    let count = 0
+    for (let slot = 0; slot < SLOT_COUNT; slot++) if (this.routeOfSlot(slot) !== null) count++
+    return count
+  }
+}
+
+/** Whether a server accepts the writes of a chain. */
+export const acceptsChainWrites = (
+  { id, view }: Pick<RedisStore, 'id' | 'view'>,
+  { members }: ChainConfig,
+): boolean =>
+  view.protocol.writers === 'any'
+    ? members.some(({ server, serving }) => server === id && serving)
+    : members[0]?.server === id

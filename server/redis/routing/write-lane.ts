@@ -1,0 +1,131 @@
+/**
+ * Keeps the writes of one connection in order (PROTOCOL, "The order of writes"). Writes are pipelined only
+ * while none of them can be overtaken. Otherwise the next write waits until all earlier ones have finished.
+ */
+
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import type {
+  ChangefeedPage,
+  Failure,
+  ReadResult,
+  WriteCommand,
+  WriteResult,
+} from '../../../protocol/commands.ts'
+import { ERRORS } from '../../../protocol/errors.ts'
+import type { ChainId } from '../../../protocol/ids.ts'
+import type { InProcessRequests } from '../../data/clients/local-calls.ts'
+import type { OrderedWriteQueue, WriteCallback } from './redis-store.ts'
+
+/**
+ * Sends the writes of one connection, in order, to chains whose head is on this server. A write need not wait
+ * for the previous one if that is already in the same chain's log.
+ */
+export class LocalHeadWriteQueue implements OrderedWriteQueue {
+  readonly #calls: Pick<InProcessRequests, 'write'>
+  /**
+   * The chain whose log contains this connection's last write. Null if the head delayed or refused that
+   * write, instead of appending it immediately.
+   */
+  #loggedIn: ChainId | null = null
+
+  constructor(calls: Pick<InProcessRequests, 'write'>) {
+    this.#calls = calls
+  }
+
+  mayFollow(chain: ChainId): boolean {
+    return chain === this.#loggedIn
+  }
+
+  write(chain: ChainId, command: WriteCommand, done: WriteCallback): void {
+    this.#loggedIn = this.#calls.write(chain, command, done) ? chain : null
+  }
+}
+
+/**
+ * The two ways in which a proxy can send a write: to a head on this server, or forwarded to another server.
+ */
+export interface ProxyWritePaths {
+  readonly local: OrderedWriteQueue
+  configOf(chain: ChainId): ChainConfig | null
+  isHead(config: ChainConfig | null): boolean
+  /**
+   * Forwards a write through Catenary's own client library, which keeps this connection's writes in order
+   * through all retries.
+   */
+  forward(chain: ChainId, command: WriteCommand, done: WriteCallback): void
+  /**
+   * True if the client that forwards writes has capacity for pipelined writes. Otherwise each connection
+   * sends one write at a time.
+   */
+  hasRoom(): boolean
+}
+
+interface RefusedWrite {
+  /** The position of this write among the writes of its connection. */
+  readonly index: number
+  readonly chain: ChainId
+  readonly command: WriteCommand
+  readonly done: WriteCallback
+}
+
+/**
+ * Sends the writes of one connection at a proxy, in order. A write goes either directly to a head on this
+ * server, or is forwarded to another server. Each of these two paths keeps only its own order, so a
+ * connection never has writes in flight on both.
+ */
+export class ProxyWriteQueue implements OrderedWriteQueue {
+  readonly #paths: ProxyWritePaths
+  /**
+   * The chain configuration that decided whether writes go to a local head or are forwarded. When it changes,
+   * we wait for the writes in flight, and then decide again.
+   */
+  #config: ChainConfig | null = null
+  #writes = 0
+  #localCount = 0
+  #forwardedCount = 0
+  /** Writes that the local head has refused. They are forwarded once all other local writes have finished. */
+  #refused: RefusedWrite[] = []
+
+  constructor(paths: ProxyWritePaths) {
+    this.#paths = paths
+  }
+
+  mayFollow(chain: ChainId): boolean {
+    const paths = this.#paths
+    if (paths.configOf(chain) !== this.#config) return false
+    if (this.#forwardedCount > 0) return paths.hasRoom()
+    return this.#refused.length === 0 && paths.local.mayFollow(chain)
+  }
+
+  write(chain: ChainId, command: WriteCommand, done: WriteCallback): void {
+    const paths = this.#paths
+    this.#config = paths.configOf(chain)
+    if (this.#forwardedCount > 0 || !paths.isHead(this.#config)) return this.#forward(chain, command, done)
+    const index = this.#writes++
+    this.#localCount++
+    paths.local.write(chain, command, (result) => {
+      this.#localCount--
+      if (needsRedirect(result)) this.#refused.push({ index, chain, command, done })
+      else done(result)
+      if (this.#localCount === 0 && this.#refused.length > 0) this.#forwardRefused()
+    })
+  }
+
+  #forwardRefused(): void {
+    const refused = this.#refused.sort((a, b) => a.index - b.index)
+    this.#refused = []
+    for (const { chain, command, done } of refused) this.#forward(chain, command, done)
+  }
+
+  #forward(chain: ChainId, command: WriteCommand, done: WriteCallback): void {
+    this.#forwardedCount++
+    this.#paths.forward(chain, command, (result) => {
+      this.#forwardedCount--
+      done(result)
+    })
+  }
+}
+
+/** True if a request had no effect here, and must be sent to another server or chain. */
+export const needsRedirect = (result: ReadResult | WriteResult | ChangefeedPage | Failure): boolean =>
+  result.type === 'failure' && ERRORS[result.code].retry === 'after-refresh'

@@ -1,0 +1,649 @@
+/** Tests backups of two chains on one server during writes, and the handling of corrupt backup files. */
+
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer, get } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setImmediate as nextIteration } from 'node:timers/promises'
+import { type Logger, pino } from 'pino'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { openBackup, readAndVerifyBackup } from '../../../../cli/backup/backup-file.ts'
+import { resolveBackupPath } from '../../../../cli/backup/backup-writer.ts'
+import { LegacyBackupItemConverter } from '../../../../cli/backup/legacy-item-converter.ts'
+import { restoreBackup } from '../../../../cli/backup/restore-backup.ts'
+import { takeBackup } from '../../../../cli/backup/take-backup.ts'
+import { flipBitInStore } from '../../../../cli/demo/flip-bit.ts'
+import { Client } from '../../../../client/client.ts'
+import { connect } from '../../../../client/index.ts'
+import type { ChainConfig } from '../../../../protocol/chain-config.ts'
+import {
+  collectionPartKeyPrefix,
+  MEMBER_KEY_TYPE_TAGS,
+  TRIM_RECORD_KEY_PREFIX,
+  tombstoneKey,
+} from '../../../../protocol/collections.ts'
+import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId } from '../../../../protocol/ids.ts'
+import { slotOfKey, splitSlotsEvenly } from '../../../../protocol/slots.ts'
+import { type HttpListener, openHttpListener } from '../../../../runtime/http/listener.ts'
+import { backupRoute } from '../../../../server/data/backup/backup-listener.ts'
+import {
+  BACKUP_BUSY_STATUS,
+  collectionMemberNameOfItem,
+  decodeItemBlock,
+} from '../../../../server/data/backup/format.ts'
+import { itemsToBackUp } from '../../../../server/data/backup/saved-items.ts'
+import type { DataServer } from '../../../../server/data/data-server.ts'
+import { openDataServer } from '../../../../server/data/process/open-data-server.ts'
+import type { ClusterMetadata } from '../../../../server/node/cluster/cluster-tree.ts'
+import { openDataDirectory } from '../../../../storage/directory/data-directory.ts'
+import { runProgram } from '../../../support/program-host.ts'
+import { CRAQ } from '../../../support/protocols.ts'
+
+const path = mkdtempSync(join(tmpdir(), 'catenary-backup-'))
+const SILENT: Logger = pino({ level: 'silent' })
+const ACCOUNTS = 120
+const FILLER = 'x'.repeat(9000)
+const LATER = new Date(Date.now() + 3_600_000)
+
+interface Running {
+  readonly server: DataServer
+  readonly http: HttpListener
+  readonly client: Client
+  readonly metadata: ClusterMetadata
+  close(): Promise<void>
+}
+
+/** Starts one server that is the only member of every chain, without coordinators. */
+async function start(
+  name: string,
+  clusterId: string,
+  chains = 2,
+  logger = SILENT,
+  { isAdmitted = true } = {},
+): Promise<Running> {
+  const data = openDataDirectory({ path: join(path, name), kind: 'server', id: 'n1' })
+  const incarnation = data.nextIncarnation()
+  const listen = { host: '127.0.0.1', port: 0 }
+  const id = asServerId('n1')
+  const server = await openDataServer({
+    id,
+    data,
+    incarnation,
+    clusterId,
+    listen,
+    logger,
+    clusterName: 'catenary',
+    fsync: 'never',
+    transport: 'tcp',
+    protocol: CRAQ,
+    onReport: () => {},
+    onStorageFailed: () => {},
+    programRunner: runProgram,
+  })
+  const member = { server: id, incarnation, serving: true, leaving: false }
+  const configs = splitSlotsEvenly(chains).map(
+    (slots, i): ChainConfig => ({
+      chain: asChainId(`c${i}`),
+      epoch: asEpoch(1),
+      members: [member],
+      joining: null,
+      slots: [slots],
+    }),
+  )
+  const port = server.address?.port ?? 0
+  const http = await openHttpListener({
+    ...listen,
+    status: () => server.status(),
+    unhealthy: () => null,
+    unready: () => null,
+    metrics: { contentType: 'text/plain', text: async () => '' },
+    routes: { '/backup': backupRoute({ server, clusterId, logger }) },
+  })
+  const registration = {
+    server: id,
+    incarnation,
+    host: '127.0.0.1',
+    port,
+    httpPort: http.port,
+    redisPort: 0,
+    zone: '',
+    dataId: data.dataId,
+    holds: {},
+    draining: false,
+  }
+  server.learnServer(registration)
+  server.view.learnServer(registration)
+  if (isAdmitted) {
+    server.renewLease(Number.MAX_SAFE_INTEGER)
+    for (const config of configs) await server.learnConfig(config)
+  }
+  const client = isAdmitted ? await connect({ servers: [`127.0.0.1:${port}`] }) : null
+  const metadata = {
+    options: { clusterId },
+    chains: configs.map((config) => ({ chain: config.chain, config, dataVersion: 0 })),
+    servers: new Map([['n1', registration]]),
+    drains: [],
+    notes: [],
+  } as unknown as ClusterMetadata
+  const close = async () => {
+    await client?.close()
+    await http.close()
+    await server.stop()
+    data.close()
+  }
+  return {
+    server,
+    http,
+    get client() {
+      return client ?? expect.fail('the server is not admitted')
+    },
+    metadata,
+    close,
+  }
+}
+
+let from: Running
+beforeAll(async () => {
+  from = await start('from', 'cluster-1')
+  for (const tag of TAGS)
+    for (let i = 0; i < ACCOUNTS; i++) await from.client.put(account(tag, i), `100 ${FILLER}`)
+  await from.client.put('expires', 'later', { expiresAt: LATER })
+  await from.client.put(new Uint8Array([0, 255, 128]), new Uint8Array([0, 200, 10]))
+})
+afterAll(async () => {
+  await from.close()
+  rmSync(path, { recursive: true, force: true })
+})
+
+/** For each chain, a Redis hash tag that places a key on that chain. */
+const TAGS = [0, 1].map((chain) => {
+  for (let n = 0; ; n++) if (Math.floor(slotOfKey(`t${n}` as never) / 8192) === chain) return `t${n}`
+})
+const account = (tag: string, i: number) => `{${tag}}/${String(i).padStart(4, '0')}`
+
+/**
+ * Moves money between the accounts of one chain in transactions, until `stop`. `versions` gets the version of
+ * each transfer.
+ */
+function transfers({ client }: Running, tag: string) {
+  let stopped = false
+  const versions: number[] = []
+  const amount = (text: string | undefined) => Number(text?.split(' ')[0])
+  const run = async (worker: number) => {
+    for (let n = worker; !stopped; n += 2) {
+      const pair = [account(tag, (n * 37) % ACCOUNTS), account(tag, (n * 53 + 1) % ACCOUNTS)] as const
+      const values = await client.getMany([...pair])
+      if (pair[0] === pair[1]) continue
+      const [a, b] = values
+      const moved = 1 + (n % 7)
+      const outcome = await client.transaction({
+        compare: pair.map((key, i) => ({ key, ifVersion: values[i]?.version ?? 0 })),
+        write: [
+          { key: pair[0], value: `${amount(a?.text()) - moved} ${FILLER}` },
+          { key: pair[1], value: `${amount(b?.text()) + moved} ${FILLER}` },
+        ],
+      })
+      if (outcome.applied) versions.push(outcome.version)
+    }
+  }
+  const workers = [run(0), run(1)]
+  const stop = async () => {
+    stopped = true
+    await Promise.all(workers)
+  }
+  return { versions, stop }
+}
+
+async function itemsOf(file: string) {
+  const items = new Map<string, { text: string; expiresAtWallMs: number; version: number }>()
+  const summary = await readAndVerifyBackup(await openBackup(file), {
+    onBlock: async ({ type, payload }) => {
+      if (type !== 'items') return
+      for (const { key, value, expiresAtWallMs, version } of decodeItemBlock(payload))
+        items.set(key, { text: Buffer.from(value).toString('latin1'), expiresAtWallMs, version })
+    },
+  })
+  return { items, summary }
+}
+
+describe('a backup', () => {
+  test('is each chain as it was at one seq while it is written, and comes back in an empty cluster', async () => {
+    const file = join(path, 'whole.backup')
+    const loads = TAGS.map((tag) => transfers(from, tag))
+    await expect.poll(() => loads.every(({ versions }) => versions.length > 0)).toBe(true)
+    const taken = await takeBackup(file, async () => from.metadata)
+    const commits = from.server.status().replicas.map(({ commit }) => commit)
+    await Promise.all(loads.map(({ stop }) => stop()))
+
+    const { items, summary } = await itemsOf(file)
+    expect(summary).toMatchObject({ end: taken.end, chains: taken.chains, bytes: taken.bytes })
+    expect(items.size).toBe(2 * ACCOUNTS + 2)
+    for (const [i, tag] of TAGS.entries()) {
+      let sum = 0
+      for (let n = 0; n < ACCOUNTS; n++) sum += Number(items.get(account(tag, n))?.text.split(' ')[0])
+      expect(sum, `money in ${tag}`).toBe(100 * ACCOUNTS)
+      const at = taken.chains[i]?.seq ?? 0
+      expect(commits[i], 'it was written meanwhile').toBeGreaterThan(at)
+      // The entry at that seq may be a transfer whose comparison has failed, and which has written nothing.
+      const before = loads[i]?.versions.filter((version) => version <= at) ?? []
+      expect(
+        Math.max(...[...items].map(([key, { version }]) => (key.startsWith(`{${tag}`) ? version : 0))),
+      ).toBe(Math.max(...before))
+    }
+
+    const to = await start('to', 'cluster-2')
+    try {
+      expect(await restoreBackup(await openBackup(file), to.client, { outstandingMax: 64 })).toEqual({
+        stored: items.size,
+        expired: 0,
+      })
+      const restored = new Map<string, string>()
+      for await (const item of to.client.scan({ prefix: '' }))
+        restored.set(
+          Buffer.from(item.keyBytes).toString('latin1'),
+          Buffer.from(item.value).toString('latin1'),
+        )
+      expect(restored).toEqual(new Map([...items].map(([key, { text }]) => [key, text])))
+      expect((await to.client.get('expires'))?.expiresAt).toEqual(LATER)
+    } finally {
+      await to.close()
+    }
+  })
+
+  test('replaces no file, leaves none that is not whole, and finds a name in a directory', async () => {
+    const file = join(path, 'there.backup')
+    writeFileSync(file, 'mine')
+    await expect(takeBackup(file, async () => from.metadata)).rejects.toThrow(/exists: name another file/)
+    expect(readFileSync(file, 'utf8')).toBe('mine')
+
+    const [chain] = from.metadata.chains
+    const lost = { ...from.metadata, chains: [{ ...chain, chain: 'c7' }] } as ClusterMetadata
+    const before = readdirSync(path)
+    await expect(takeBackup(join(path, 'lost'), async () => lost)).rejects.toThrow(
+      /no replica of the chain "c7"/,
+    )
+    expect(readdirSync(path)).toEqual(before)
+    expect(resolveBackupPath(path, new Date('2030-01-31T12:00:00.123Z'))).toBe(
+      join(path, 'catenary-20300131T120000Z.backup'),
+    )
+  })
+
+  test('begins a chain anew at another member where one breaks off', async () => {
+    const breaks = createServer((request, response) => {
+      get({ host: '127.0.0.1', port: from.http.port, path: request.url ?? '' }, (whole) => {
+        whole.once('data', (chunk) => response.write(chunk, () => response.destroy()))
+      })
+    })
+    await new Promise<void>((resolve) => void breaks.listen(0, '127.0.0.1', resolve))
+    const n1 = from.metadata.servers.get('n1')
+    const metadata = {
+      ...from.metadata,
+      chains: from.metadata.chains.map(({ chain, config, dataVersion }) => {
+        const [member] = config?.members ?? []
+        return { chain, dataVersion, config: { ...config, members: [member, { ...member, server: 'n2' }] } }
+      }),
+      servers: new Map([
+        ['n1', n1],
+        ['n2', { ...n1, httpPort: (breaks.address() as AddressInfo).port }],
+      ]),
+    } as unknown as ClusterMetadata
+    const file = join(path, 'second-try.backup')
+    const troubles: string[] = []
+    const { end } = await takeBackup(file, async () => metadata, {
+      told: { onTrouble: (text) => troubles.push(text) },
+    })
+    breaks.close()
+    expect(troubles).toEqual([expect.stringMatching(/^c0 from n2: /), expect.stringMatching(/^c1 from n2: /)])
+    expect((await readAndVerifyBackup(await openBackup(file))).end).toEqual(end)
+    expect(end.items).toBe(2 * ACCOUNTS + 2)
+  })
+
+  test('that is damaged anywhere, cut anywhere, or continued, is found out', async () => {
+    const file = join(path, 'sound.backup')
+    await takeBackup(file, async () => from.metadata)
+    const sound = readFileSync(file)
+    const bad = join(path, 'bad.backup')
+    const check = async (bytes: Buffer, what: string) => {
+      writeFileSync(bad, bytes)
+      await expect(openBackup(bad).then(readAndVerifyBackup), what).rejects.toThrow(
+        /bad\.backup.*(damaged|incomplete|after its end|first bytes are wrong|it is empty|SHA-256)/,
+      )
+    }
+    for (let n = 0; n < 24; n++) {
+      const at = Math.floor((sound.length * n) / 24)
+      const flipped = Buffer.from(sound)
+      flipped.writeUInt8(flipped.readUInt8(at) ^ 0x10, at)
+      await check(flipped, `a bit of byte ${at}`)
+      await check(sound.subarray(0, at), `cut at byte ${at}`)
+    }
+    await check(Buffer.concat([sound, sound.subarray(8)]), 'twice')
+    await check(Buffer.concat([sound, Buffer.from('x')]), 'one byte more')
+  })
+
+  test('is refused to an earlier build, which would misread it', async () => {
+    const response = await fetch(`http://127.0.0.1:${from.http.port}/backup?chain=c0`)
+    expect([response.status, await response.text()]).toEqual([400, expect.stringContaining('of format 3')])
+  })
+
+  test('comes from a server without a lease where the whole chain answers it, and else is refused', async () => {
+    const { server, http, metadata } = from
+    server.renewLease(0)
+    const ask = async () => {
+      const response = await fetch(`http://127.0.0.1:${http.port}/backup?chain=c0&format=3`)
+      return [response.status, (await response.text()).slice(0, 80)]
+    }
+    expect(await ask()).toEqual([200, expect.stringContaining('"chain":"c0"')])
+    // Add an unreachable member. It might continue the chain without this server, so the backup must be
+    // refused.
+    const config = metadata.chains[0]?.config
+    const [member] = config?.members ?? []
+    if (config == null || member === undefined) throw new Error('c0 has no members')
+    const members = [member, { ...member, server: asServerId('n2') }]
+    await server.learnConfig({ ...config, epoch: asEpoch(2), members })
+    expect(await ask()).toEqual([503, expect.stringContaining('n1 cannot make sure that it has all writes')])
+  })
+})
+
+/** For each key type, the script code that reads a key's whole content. */
+const READ_ALL: Readonly<Record<string, string>> = {
+  list: "return redis.call('LRANGE', KEYS[1], 0, -1)",
+  set: "local all = redis.call('SMEMBERS', KEYS[1]) table.sort(all) return all",
+  zset: "return redis.call('ZRANGE', KEYS[1], 0, -1, 'WITHSCORES')",
+}
+
+/** Reads everything that a cluster holds, also the members of collections. */
+async function contentsOf(client: Client): Promise<Map<string, unknown>> {
+  const contents = new Map<string, unknown>()
+  for await (const { key, keyBytes, type, value, expiresAt } of client.scan()) {
+    const fields = new Map<string, string>()
+    if (type === 'hash')
+      for await (const field of client.hash(keyBytes).scan({ pageSize: 5000 }))
+        fields.set(Buffer.from(field.fieldBytes).toString('latin1'), String(field.value))
+    const all = READ_ALL[type]
+    const plain =
+      all === undefined ? Buffer.from(value).toString() : await client.script(all, { keys: [keyBytes] })
+    contents.set(key, { type, value: type === 'hash' ? fields : plain, expiresAt })
+  }
+  return contents
+}
+
+test('collections come back as they were, in a cluster with other data, other seqs and more chains', async () => {
+  const source = await start('hashes', 'cluster-3')
+  const target = await start('other', 'cluster-4', 5)
+  try {
+    const { client } = source
+    const fill = async (key: string, count: number, value: string) => {
+      for (let at = 0; at < count; at += 5000)
+        await client
+          .hash(key)
+          .set(Array.from({ length: Math.min(5000, count - at) }, (_, i) => [`f${at + i}`, `${value}${i}`]))
+    }
+    await fill('large', 20_000, 'x')
+    await fill('{tag}:a', 3, 'y')
+    await client.hash('{tag}:b').set([[Buffer.from([0, 255]), 'binary']])
+    for (const field of ['a', 'b', 'c']) await client.hash('large values').set(field, field.repeat(2 << 20))
+    for (const key of ['\0 sorts before all fields', 'expires']) {
+      await fill(key, 10, 'z')
+      await client.expire(key, { at: LATER })
+    }
+    await client.put('plain', 'value')
+    const scored = Array.from({ length: 3000 }, (_, i) => [`${i / 7}`, `m${i}`])
+    await Client.commandsOn(client, 'z').write([['ZADD', ...scored.flat()]], {})
+    await client.script("redis.call('ZADD', KEYS[1], '-inf', 'least')", { keys: ['z'] })
+    await client.script("redis.call('SADD', KEYS[1], 'a', 'b', '')", { keys: ['s'] })
+    await Client.commandsOn(client, 'l').write(
+      [['LPUSH', ...Array.from({ length: 2500 }, (_, i) => `${i}`)]],
+      {},
+    )
+    await client.script("redis.call('RPUSH', KEYS[1], '', 'a')", { keys: ['small list'] })
+    await client.script("redis.call('RPUSH', KEYS[1], 'a', ARGV[1])", {
+      keys: ['large item'],
+      args: [FILLER],
+    })
+    await client.script("redis.call('ZADD', KEYS[1], 'inf', '', 0.1, 'a')", { keys: ['small zset'] })
+    // Delete a large hash and create it again. Its old fields are removed in the background, so they are
+    // still in the store when the backup begins.
+    await fill('dead', 5000, 'old')
+    await client.delete('dead')
+    await fill('dead', 2, 'new')
+
+    for (const key of ['large', 'plain', 'expires']) await target.client.hash(key).set('stays not', 'x')
+    await target.client.put('{tag}:a', 'no hash', { expiresAt: LATER })
+    await target.client.put('other', 'stays')
+
+    const file = join(path, 'hashes.backup')
+    const taken = await takeBackup(file, async () => source.metadata)
+    const expected = await contentsOf(client)
+    expect(taken.chains.reduce((sum, { keys }) => sum + keys, 0)).toBe(expected.size)
+    const restored = await restoreBackup(await openBackup(file), target.client, { outstandingMax: 64 })
+    expect(restored).toEqual({ stored: expected.size, expired: 0 })
+    const contents = await contentsOf(target.client)
+    expect(contents.get('other')).toMatchObject({ value: 'stays' })
+    contents.delete('other')
+    expect(contents).toEqual(expected)
+  } finally {
+    await source.close()
+    await target.close()
+  }
+})
+
+test('a restore that overwrites keeps a live key whose copy has expired', async () => {
+  const { client, metadata, close } = await start('renewed', 'cluster-6', 1)
+  try {
+    await client.put('lease', 'old', { expiresAt: LATER })
+    await client.put('plain', 'old')
+    const file = join(path, 'renewed.backup')
+    await takeBackup(file, async () => metadata)
+    for (const key of ['lease', 'plain']) await client.put(key, 'new')
+    const backup = await openBackup(file)
+    const clock = vi.spyOn(Date, 'now').mockReturnValue(Number(LATER))
+    const restored = await restoreBackup(backup, client, { overwrite: true, outstandingMax: 64 }).finally(
+      () => clock.mockRestore(),
+    )
+    expect(restored).toEqual({ stored: 1, expired: 1 })
+    expect((await client.get('lease'))?.text()).toBe('new')
+    expect((await client.get('plain'))?.text()).toBe('old')
+  } finally {
+    await close()
+  }
+})
+
+test.each(['list', 'zset'] as const)(
+  'a %s is saved as it was, while a trim is unfinished and the key is written again',
+  async (type) => {
+    const { client, server, close } = await start(`trimmed-${type}`, 'cluster-5', 1)
+    try {
+      const commands = Client.commandsOn(client, 'k')
+      const names = Array.from({ length: 12_000 }, (_, i) =>
+        i % 1000 === 0 ? `${i}${'x'.repeat(3000)}` : `${i}`,
+      )
+      const add = (some: string[]) =>
+        commands.write(
+          [
+            type === 'list'
+              ? ['RPUSH', ...some]
+              : ['ZADD', ...some.flatMap((name) => [`${parseInt(name, 10)}`, name])],
+          ],
+          {},
+        )
+      for (let at = 0; at < names.length; at += 3000) await add(names.slice(at, at + 3000))
+      const store = server.hosted(asChainId('c0'))?.store
+      if (store === undefined) throw new Error('c0 is not hosted')
+      const trimmed = commands.write(
+        [type === 'list' ? ['LTRIM', '11000', '-1'] : ['ZREMRANGEBYRANK', '0', '10999']],
+        {},
+      )
+      // The background work takes several iterations, so this loop cannot miss its record.
+      while (store.scan({ prefix: TRIM_RECORD_KEY_PREFIX, after: null, limit: 1 }).length === 0)
+        await nextIteration()
+      const snapshot = store.openSnapshot()
+      if (snapshot === null) throw new Error('c0 has no snapshot')
+      await trimmed
+
+      const saved: string[] = []
+      for (const item of itemsToBackUp(snapshot, splitSlotsEvenly(1))) {
+        const name = item && collectionMemberNameOfItem(item)
+        if (item === null || name === null) continue
+        saved.push(type === 'list' ? Buffer.from(item.value).toString() : name)
+        if (saved.length === 10) await add(names.slice(0, 500))
+        if (saved.length === 20) await client.delete('k')
+        if (saved.length === 30) await store.flush()
+      }
+      snapshot.close()
+      expect(saved).toEqual(names.slice(11_000))
+    } finally {
+      await close()
+    }
+  },
+)
+
+test('an old backup brings back no fields that a deleted hash of the same key has left', () => {
+  const [key, value, version] = [asKey('h'), Buffer.from('v'), asSeq(9)]
+  const item = (of: string, expiresAtWallMs = 0) => ({
+    key: asKey(of),
+    value,
+    version,
+    expiresAtWallMs: asMillis(expiresAtWallMs),
+  })
+  const field = (born: number, name: string) =>
+    item(`${collectionPartKeyPrefix(key, asSeq(born))}${MEMBER_KEY_TYPE_TAGS.hash}1234${name}`)
+  const hashes = new LegacyBackupItemConverter()
+  const records = [item(tombstoneKey(key, asSeq(3))), field(3, 'old'), field(7, 'a'), field(7, 'b')].flatMap(
+    (each) => hashes.take(each),
+  )
+  expect([...records, ...hashes.end()]).toEqual([
+    {
+      key: Buffer.from('h'),
+      type: 'hash',
+      more: false,
+      expiresAt: null,
+      members: [
+        [Buffer.from('a'), value],
+        [Buffer.from('b'), value],
+      ],
+    },
+  ])
+})
+
+test('the only copy names each damaged key that stops a backup, until all are replaced', async () => {
+  const lines: string[] = []
+  const logger = pino({ level: 'error' }, { write: (line) => lines.push(JSON.parse(line).msg) })
+  const { server, client, metadata, close } = await start('damaged', 'cluster-9', 1, logger)
+  onTestFinished(close)
+  const fields = Array.from({ length: 300 }, (_, i) => [`field ${i}`, `value ${i}.`])
+  await client.hash('hash').set(Object.fromEntries(fields))
+  await client.put('plain', 'balance=1000')
+  await server.hosted(asChainId('c0'))?.store.flush()
+  for (const text of ['value 150.', 'balance=1000'])
+    expect(flipBitInStore(join(path, 'damaged', 'chains', 'c0'), text, 0)).toBe(true)
+  const backUp = () => takeBackup(join(path, 'healed.backup'), async () => metadata)
+
+  await expect(backUp()).rejects.toThrow(/the data of c0 on n1 is damaged: .* "Damaged data"/)
+  expect(lines).toContain('the key "hash" cannot be read, because it is damaged')
+  await client.delete('hash')
+  await expect.poll(() => server.hosted(asChainId('c0'))?.store.rowCount).toBe(1)
+  await expect(backUp()).rejects.toThrow(/is damaged/)
+  expect(lines).toContain('the key "plain" cannot be read, because it is damaged')
+  await client.put('plain', 'balance=7')
+  expect((await backUp()).end.items).toBe(1)
+})
+
+describe('a stale backup', () => {
+  const C0 = asChainId('c0')
+  const allowStale = ({ server, http }: Running) => ({
+    findSurvivors: async () => [{ ...server.status(), httpPort: http.port }],
+  })
+  const withVersion =
+    ({ metadata }: Running, protocolVersion: number) =>
+    async () => ({
+      ...metadata,
+      options: { ...metadata.options, protocolVersion },
+    })
+
+  test('has the entries of the log, also after a restart, and leaves the store alone', async () => {
+    const last = await start('last', 'cluster-10')
+    const key = (name: string) => `{${TAGS[0]}}${name}`
+    const fields = Object.fromEntries(Array.from({ length: 300 }, (_, i) => [`field ${i}`, 'old']))
+    for (const name of ['changed', 'deleted', 'kept']) await last.client.put(key(name), 'old')
+    await last.client.hash(key('hash')).set(fields)
+    await last.client.put(`{${TAGS[1]}}`, 'of c1')
+
+    // The tail of c0 never answers, so these writes stay dirty.
+    const config = last.metadata.chains[0]?.config ?? expect.fail()
+    const members = config.members.flatMap((member) => [member, { ...member, server: asServerId('n2') }])
+    await last.server.learnConfig({ ...config, epoch: asEpoch(2), members })
+    const writes = [
+      last.client.put(key('added'), 'new'),
+      last.client.put(key('changed'), 'new'),
+      last.client.delete(key('deleted')),
+      last.client.put(key('last'), 'new'),
+      last.client.hash(key('hash')).set({ 'field 7': 'new', further: 'new' }),
+    ]
+    void Promise.allSettled(writes)
+    await expect.poll(() => last.server.hosted(C0)?.status.dirty).toBe(writes.length)
+
+    const check = async (from: Running, name: string) => {
+      const file = join(path, `${name}.backup`)
+      await expect(takeBackup(file, async () => from.metadata)).rejects.toThrow('c0 could not be copied')
+      await takeBackup(file, async () => from.metadata, allowStale(from))
+      expect(from.server.hosted(C0)?.status.dirty).toBe(writes.length)
+      expect(from.server.hosted(C0)?.store.get(asKey(key('added')))).toBeNull()
+      const { client, close } = await start(name, name, 1)
+      onTestFinished(close)
+      const restored = await restoreBackup(await openBackup(file), client, { outstandingMax: 8 })
+      expect(restored.stored).toBe(6)
+      const values = await client.getMany(['added', 'changed', 'deleted', 'kept', 'last'].map(key))
+      expect(values.map((value) => value?.text())).toEqual(['new', 'new', undefined, 'old', 'new'])
+      const found = ['field 6', 'field 7', 'further'].map((field) => client.hash(key('hash')).get(field))
+      expect((await Promise.all(found)).map(String)).toEqual(['old', 'new', 'new'])
+      const { head, chains } = await readAndVerifyBackup(await openBackup(file))
+      expect(head.isStale).toBe(true)
+      return chains.map(({ isStale = false }) => isStale)
+    }
+    // This spares the test the timeouts of the strong reads.
+    last.server.replicas.stepChain(C0, { type: 'session-lost' })
+    expect(await check(last, 'from-running')).toEqual([true, false])
+    await last.close()
+    const restarted = await start('last', 'cluster-10', 2, SILENT, { isAdmitted: false })
+    onTestFinished(restarted.close)
+    expect(await check(restarted, 'from-restarted')).toEqual([true, true])
+  })
+
+  test('is not taken while a member confirms, or is only busy', async () => {
+    const sound = await start('sound', 'cluster-11', 1)
+    onTestFinished(sound.close)
+    const { head } = await takeBackup(join(path, 'confirmed'), withVersion(sound, 11), allowStale(sound))
+    expect([head.format, head.isStale]).toEqual([3, undefined])
+
+    const busy = createServer((_, response) => response.writeHead(BACKUP_BUSY_STATUS).end('busy'))
+    await new Promise<void>((resolve) => void busy.listen(0, '127.0.0.1', resolve))
+    onTestFinished(() => void busy.close())
+    const servers = new Map([['n1', { host: '127.0.0.1', httpPort: (busy.address() as AddressInfo).port }]])
+    const look = async () => ({ ...sound.metadata, servers })
+    await expect(takeBackup(join(path, 'busy'), look, allowStale(sound))).rejects.toThrow('n1: busy')
+  })
+
+  test.each([
+    [10, { format: 3, znodesLeftOut: 0 }],
+    [11, { format: 4 }],
+  ])('names a chain without a copy, and is not whole for 0.4.0, in version %i', async (version, guard) => {
+    const last = await start(`half-${version}`, 'cluster-12')
+    onTestFinished(last.close)
+    vi.spyOn(last.server.hosted(C0) ?? expect.fail(), 'held', 'get').mockReturnValue(null)
+    last.server.loseSession()
+    const file = join(path, `half-${version}.backup`)
+    await takeBackup(file, withVersion(last, version), allowStale(last))
+    const { head } = await readAndVerifyBackup(await openBackup(file))
+    expect(head).toMatchObject({ isStale: true, chains: ['c1'], chainsLeftOut: ['c0'], ...guard })
+  })
+})
+
+test('a backup names a restore that begins while the chains are copied', async () => {
+  const { metadata, close } = await start('restoring', 'cluster-13', 1)
+  onTestFinished(close)
+  const restore = { backup: 'monday', takenAt: '2030-01-01', part: { type: 'keys', prefix: null } }
+  const readRestores = vi.fn().mockResolvedValueOnce([]).mockResolvedValue([restore])
+  const { head } = await takeBackup(join(path, 'restoring.backup'), async () => metadata, { readRestores })
+  expect(head.unfinishedRestores).toEqual([restore])
+})

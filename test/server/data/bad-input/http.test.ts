@@ -1,0 +1,105 @@
+import { connect, type Socket } from 'node:net'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { type HttpListener, openHttpListener } from '../../../../runtime/http/listener.ts'
+
+let listener: HttpListener
+let problem: string | null = null
+
+beforeAll(async () => {
+  listener = await openHttpListener({
+    host: '127.0.0.1',
+    port: 0,
+    status: () => ({ well: true }),
+    unhealthy: () => problem,
+    unready: () => null,
+    metrics: { contentType: 'text/plain', text: async () => '' },
+  })
+})
+afterAll(() => listener.close())
+
+/** Sends a raw request, and returns the first line of the answer. */
+function ask(request: string, port = listener.port): Promise<string> {
+  return new Promise((resolve) => {
+    let text = ''
+    const socket = connect(port, '127.0.0.1')
+    socket.on('data', (chunk) => {
+      text += chunk.toString('latin1')
+    })
+    socket.on('error', () => {})
+    socket.on('close', () => resolve(text.split('\r\n')[0] ?? ''))
+    socket.end(request)
+  })
+}
+
+const get = (path: string, port = listener.port) =>
+  ask(`GET ${path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n`, port)
+
+const paths: readonly (readonly [path: string, status: number])[] = [
+  ['/healthz', 200],
+  ['/status', 200],
+  ['/healthz?verbose=%zz', 200],
+  ['http://anywhere/healthz', 200],
+  ['/', 404],
+  ['//', 404],
+  ['//healthz', 404],
+  ['http://[', 404],
+  ['/%', 404],
+  ['/../../etc/passwd', 404],
+  [`/${'x'.repeat(10_000)}`, 404],
+]
+
+test.each(paths.map(([path, status]) => [path.slice(0, 30), path, status] as const))(
+  'GET %s',
+  async (_, path, status) => {
+    expect(await get(path)).toMatch(new RegExp(`^HTTP/1.1 ${status} `))
+    expect(await get('/healthz')).toMatch(/ 200 /)
+  },
+)
+
+test('what is no request is answered as such', async () => {
+  expect(await ask('\x16\x03\x01\x02\x00')).toMatch(/^HTTP\/1\.1 400 /)
+  expect(await ask('PUT /status HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n')).toMatch(/ 405 /)
+  expect(await get(`/${'x'.repeat(100_000)}`)).toMatch(/ 431 /)
+})
+
+test('a reason not to be well is told with 503', async () => {
+  problem = 'the disk is full'
+  expect(await get('/healthz')).toMatch(/ 503 /)
+  problem = null
+})
+
+test('who keeps all connections open does not keep out who asks and goes', async () => {
+  const small = await openHttpListener({
+    host: '127.0.0.1',
+    port: 0,
+    connectionsMax: 4,
+    status: () => ({}),
+    unhealthy: () => null,
+    unready: () => null,
+    metrics: { contentType: 'text/plain', text: () => new Promise<string>(() => {}) },
+  })
+  // One address may use half of the listener's connections, which is two here. This request takes one of
+  // them, because its answer never finishes.
+  const busy = connect(small.port, '127.0.0.1')
+  busy.write('GET /metrics HTTP/1.1\r\nhost: localhost\r\n\r\n')
+  const idle: Socket[] = []
+  for (let n = 0; n < 5; n++) {
+    const socket = connect(small.port, '127.0.0.1').on('error', () => {})
+    idle.push(socket)
+    await new Promise<void>((resolve) => socket.once('connect', () => resolve()))
+    expect(await get('/healthz', small.port)).toBe('HTTP/1.1 200 OK')
+  }
+  await expect.poll(() => idle.every(({ destroyed }) => destroyed)).toBe(true)
+  expect(busy.destroyed).toBe(false)
+  busy.destroy()
+  await small.close()
+})
+
+test('who asks again and again without reading is cut off', async () => {
+  const socket = connect(listener.port, '127.0.0.1')
+  socket.on('error', () => {})
+  const closed = new Promise<void>((resolve) => socket.once('close', () => resolve()))
+  socket.write('GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n'.repeat(50))
+  await closed
+  expect(await get('/healthz')).toBe('HTTP/1.1 200 OK')
+})

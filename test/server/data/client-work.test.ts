@@ -1,0 +1,176 @@
+/**
+ * Requests of our own (native) protocol must share the event loop fairly, even if they are queued and run
+ * later. These tests count units of work, not time.
+ */
+
+import { expect, onTestFinished, test } from 'vitest'
+import { UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
+import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
+import { encodeClientPayloads } from '../../../protocol/codec/client-codec.ts'
+import { STRONG_READ_OPTIONS } from '../../../protocol/commands.ts'
+import { asChainId, asEpoch, asIncarnation, asKey, asServerId } from '../../../protocol/ids.ts'
+import { DataServer } from '../../../server/data/data-server.ts'
+import { CRAQ } from '../../support/protocols.ts'
+import { environmentWithoutDisk } from '../../support/solo-server.ts'
+
+const [id, chain, key, incarnation] = [asServerId('n1'), asChainId('c0'), asKey('k'), asIncarnation(1)]
+const SCRIPT_MS = 70
+const unexpected = (error: unknown) => {
+  throw error
+}
+
+const script = (call: number, bytes = 1) =>
+  ({ type: 'call', keys: [key], payload: new Uint8Array(bytes).fill(call) }) as const
+const writing = (call: number, bytes = 1): ClientToServerMessage => ({
+  type: 'write',
+  call,
+  chain,
+  identity: null,
+  command: script(call, bytes),
+})
+const reading = (call: number): ClientToServerMessage => ({
+  type: 'read',
+  call,
+  chain,
+  command: script(call),
+  options: STRONG_READ_OPTIONS,
+})
+const numbers = (count: number) => Array.from({ length: count }, (_, i) => i)
+const oneInEach = (count: number) => numbers(count).map((i) => [i])
+
+/**
+ * Starts a chain of one server. On its fake clock, each script (program) runs for the maximum time that a
+ * script may take.
+ */
+async function startServer() {
+  const clock = { ms: 1000, nowMs: () => clock.ms, wallMs: 0, wokeAtMs: Number.NEGATIVE_INFINITY }
+  const ends: (() => void)[] = []
+  const ran: number[] = []
+  const heard: [string, ServerToClientMessage['type']][] = []
+  const links: string[] = []
+  const server = new DataServer(
+    {
+      id,
+      incarnation,
+      clusterId: 'c',
+      fsync: 'never',
+      protocol: CRAQ,
+      onReport: () => {},
+      onStorageFailed: unexpected,
+      programRunner: ({ payload }) => {
+        clock.ms += SCRIPT_MS
+        ran.push(payload[0] ?? -1)
+        return { writes: [], reply: new Uint8Array(0) }
+      },
+    },
+    { ...environmentWithoutDisk(unexpected), clock, atIterationEnd: (end) => ends.push(end) },
+  )
+  onTestFinished(() => server.stop())
+  server.listen(
+    {
+      toClient: (to, messages) => messages.every(({ type }) => heard.push([to, type])),
+      setPaused: (client, isPaused) => links.push(`${client} ${isPaused ? 'paused' : 'resumed'}`),
+      refuse: (client) => links.push(`${client} refused`),
+      toServer() {},
+      flush() {},
+      setAddress() {},
+      close: async () => {},
+    },
+    null,
+  )
+  server.renewLease(Number.MAX_SAFE_INTEGER)
+  const members = [{ server: id, incarnation, serving: true, leaving: false }]
+  const configure = (epoch: number, more: object = {}) =>
+    server.learnConfig({ chain, epoch: asEpoch(epoch), members, joining: null, slots: [[0, 16383]], ...more })
+  /** Ends one iteration of the event loop. @returns the programs that have run in it. */
+  const iterate = () => {
+    for (const end of ends.splice(0)) end()
+    return ran.splice(0)
+  }
+  const iterateToEnd = () =>
+    numbers(200)
+      .map(iterate)
+      .filter(({ length }) => length > 0)
+  const send = (client: string, messages: readonly ClientToServerMessage[]) => {
+    for (const payload of encodeClientPayloads(messages))
+      server.incoming.onPayload(client, payload, UNRESTRICTED_PRINCIPAL)
+  }
+  await configure(1)
+  iterate()
+  return { server, configure, send, iterate, iterateToEnd, heard, links }
+}
+
+test('30 scripts in one frame run one in each iteration, in their order', async () => {
+  const { send, iterateToEnd } = await startServer()
+  send(
+    'a',
+    numbers(30).map((call) => writing(call)),
+  )
+  expect(iterateToEnd()).toEqual(oneInEach(30))
+})
+
+test('30 scripts of 30 clients run one in each iteration', async () => {
+  const { send, iterateToEnd } = await startServer()
+  for (const call of numbers(30)) send(`client${call}`, [writing(call)])
+  expect(iterateToEnd()).toEqual(oneInEach(30))
+})
+
+test('another client is answered before the next script runs', async () => {
+  const { send, iterate, heard } = await startServer()
+  send('b', [{ type: 'map-request', call: 0 }])
+  send('a', numbers(30).map(reading))
+  expect(iterate()).toEqual([0])
+  send('b', [
+    { type: 'read', call: 1, chain, command: { type: 'get', keys: [key] }, options: STRONG_READ_OPTIONS },
+  ])
+  expect(iterate()).toEqual([])
+  expect(heard.at(-1)).toEqual(['b', 'read-reply'])
+})
+
+test('reads that have waited for one barrier are not answered all at once', async () => {
+  const { server, send, iterateToEnd } = await startServer()
+  server.dropLease()
+  send('a', numbers(30).map(reading))
+  expect(iterateToEnd()).toEqual(oneInEach(30))
+})
+
+test('a read that waits for the scheduler is not answered by a replica that is no longer a member', async () => {
+  const { server, send, iterate, iterateToEnd, heard } = await startServer()
+  server.dropLease()
+  send('a', numbers(3).map(reading))
+  expect([iterate(), iterate()].flat()).toEqual([0])
+  server.loseSession()
+  expect(iterateToEnd()).toEqual([])
+  expect(heard.map(([, type]) => type)).toEqual(['read-reply', 'failed', 'failed'])
+})
+
+test('writes that a new epoch releases run one at a time, and before newer ones', async () => {
+  const { configure, send, iterate, iterateToEnd } = await startServer()
+  await configure(2, { yielding: true })
+  send(
+    'a',
+    numbers(29).map((call) => writing(call)),
+  )
+  expect(iterate()).toEqual([])
+  await configure(3)
+  send('a', [writing(29)])
+  expect(iterateToEnd()).toEqual(oneInEach(30))
+})
+
+test('a client with many waiting requests is not read until they have run', async () => {
+  const { send, iterateToEnd, links } = await startServer()
+  for (const call of numbers(10)) send('a', [writing(call, 64 * 1024)])
+  expect(links).toEqual(['a paused'])
+  expect(iterateToEnd()).toEqual(oneInEach(10))
+  expect(links).toEqual(['a paused', 'a resumed'])
+})
+
+test('if a client cannot be held back, its link is broken before its requests fill the memory', async () => {
+  const { server, send, iterateToEnd, links } = await startServer()
+  send('a', [writing(0)])
+  send('b', [writing(1)])
+  const [payload = new Uint8Array(0)] = encodeClientPayloads([writing(2, 8 * 1024 * 1024)])
+  for (const _ of numbers(32)) server.incoming.onPayload('a', payload, UNRESTRICTED_PRINCIPAL)
+  expect(links).toContain('a refused')
+  expect(iterateToEnd()).toEqual(oneInEach(2))
+})

@@ -1,0 +1,81 @@
+import { expect, test } from 'vitest'
+import { type ClockSample, WallClockSensor } from '../../../server/data/health/clock-sensor.ts'
+
+const RIGHT = 1_700_000_000_000
+const YEAR = 365 * 86_400_000
+const OUTVOTED = Number.POSITIVE_INFINITY
+
+/** A server that has started at the time 0 with this error of its clock. */
+function start(errorMs = 0) {
+  let others: ClockSample[] = []
+  let nowMs = 0
+  const sensor = new WallClockSensor(() => others)
+  sensor.vote(nowMs, RIGHT + errorMs)
+  return {
+    sensor,
+    /** Takes new samples: the error of each other clock, and since when it is trusted. */
+    hear(...clocks: [number, number][]) {
+      nowMs += 400
+      others = clocks.map(([ms, trustedSinceMs]) => ({ leadMs: RIGHT + ms, trustedSinceMs, atMs: nowMs }))
+      sensor.vote(nowMs, RIGHT + nowMs + errorMs)
+    },
+    set(ms: number) {
+      errorMs = ms
+    },
+    /** Returns the error of the time by which keys expire. */
+    usedError: () => sensor.agreedWallMs(nowMs, RIGHT + nowMs + errorMs) - RIGHT - nowMs,
+  }
+}
+
+test('a majority outvotes the oldest clock, and a minority does not', () => {
+  const wrong = start(YEAR)
+  wrong.hear([0, 100], [0, 200])
+  expect([wrong.usedError(), wrong.sensor.isProvenWrong]).toEqual([0, true])
+  const right = start()
+  right.hear([YEAR, -5_000], [0, 200])
+  expect([right.usedError(), right.sensor.isProvenWrong]).toEqual([0, false])
+})
+
+test('of two clocks the older one is right, unless it was outvoted', () => {
+  const server = start()
+  server.hear([YEAR, OUTVOTED])
+  expect(server.usedError()).toBe(0)
+  server.hear([YEAR, -5_000])
+  expect(server.usedError()).toBe(YEAR)
+})
+
+test('a jump is ignored at once, and reported when a newer sample confirms it', () => {
+  const server = start()
+  server.hear([0, 100])
+  server.set(YEAR)
+  expect([server.usedError(), server.sensor.isProvenWrong]).toEqual([0, false])
+  server.hear([0, 100])
+  expect(server.sensor.isProvenWrong).toBe(true)
+})
+
+test('a server that is left alone keeps the time of the others until its clock is set', () => {
+  const server = start(YEAR)
+  server.hear([0, -100])
+  server.hear()
+  expect(server.usedError()).toBe(0)
+  server.set(3_600_000)
+  expect(server.usedError()).toBe(3_600_000)
+})
+
+test('a server that wakes up alone does not keep the time from before', () => {
+  const server = start()
+  server.hear([0, 100])
+  server.set(3_600_000)
+  server.usedError()
+  server.hear()
+  expect(server.usedError()).toBe(3_600_000)
+})
+
+test('a clock near the limit does not change sides', () => {
+  const server = start()
+  const verdicts = [29_000, 31_000, 29_000, 31_000, 14_000].map((ms) => {
+    server.hear([ms, -100], [ms, -100])
+    return server.sensor.isProvenWrong
+  })
+  expect(verdicts).toEqual([false, true, true, true, false])
+})

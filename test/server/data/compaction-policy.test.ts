@@ -1,0 +1,57 @@
+import { expect, test } from 'vitest'
+import {
+  CompactionPolicy,
+  checkDiskRoomForCompaction,
+} from '../../../server/data/compaction/compaction-policy.ts'
+import type { StoreFileUsage } from '../../../storage/durable-store.ts'
+
+const MIB = 1024 * 1024
+const DAY = 86_400
+
+const sizeOf = (file: number, used: number, peak: number): StoreFileUsage => ({
+  fileBytes: file * MIB,
+  usedBytes: used * MIB,
+  peakUsedBytes: peak * MIB,
+})
+
+/** Returns the seconds of one day at which a store is compacted. */
+function compactions(sizeAt: (second: number) => StoreFileUsage, outcome = 'done'): number[] {
+  const policy = new CompactionPolicy()
+  const seconds: number[] = []
+  for (let second = 0; second < DAY; second += 5) {
+    if (!policy.isDue(sizeAt(second), second * 1000)) continue
+    seconds.push(second)
+    if (outcome === 'done') policy.onCompacted(sizeAt(second))
+    else policy.onFailed(second * 1000)
+  }
+  return seconds
+}
+
+test('a file that is small, or mostly used, is left alone', () => {
+  expect(compactions(() => sizeOf(15, 0, 15))).toEqual([])
+  expect(compactions(() => sizeOf(600, 300, 600))).toEqual([])
+})
+
+test('a file is compacted ten seconds after the deletions have ended', () => {
+  expect(compactions((second) => sizeOf(600, Math.max(100, 500 - 10 * second), 500))[0]).toBe(50)
+})
+
+test('a file whose free pages come back through overwrites is compacted ever more rarely', () => {
+  expect(compactions(() => sizeOf(200, 60, 61))).toEqual([600, 1805, 4210, 9015, 18_620, 37_825, 76_230])
+})
+
+test('after failures, the waits grow up to an hour', () => {
+  const seconds = compactions(() => sizeOf(600, 100, 500), 'failed')
+  expect(seconds.slice(0, 9)).toEqual([10, 70, 190, 430, 910, 1870, 3790, 7390, 10_990])
+})
+
+test('a copy must leave the reserve of the disk, unless it is small', () => {
+  const check = (free: number, used: number, copied: number) => () =>
+    checkDiskRoomForCompaction(
+      { freeBytes: free * MIB, reserveBytes: 64 * MIB },
+      { usedBytes: used * MIB, copiedBytes: copied * MIB },
+    )
+  expect(check(150, 100, 0)).toThrow('the copy needs 164.0 MiB on the disk, and 150.0 MiB are free')
+  expect(check(150, 100, 50)).not.toThrow()
+  expect(check(10, 2, 0)).not.toThrow()
+})

@@ -1,0 +1,63 @@
+import { expect, test, vi } from 'vitest'
+import { asChainId } from '../../../protocol/ids.ts'
+import { ALL_SLOTS } from '../../../protocol/slots.ts'
+import { DamageTracker, type DataServerForDamage } from '../../../server/data/hosting/damage-tracker.ts'
+
+test('the status is given even if no file descriptor is left to list the files that lie aside', () => {
+  const listAside = () => {
+    throw Object.assign(new Error('too many open files'), { code: 'EMFILE', syscall: 'scandir' })
+  }
+  const server = { environment: { damage: { marks: () => [], listAside } } } as unknown as DataServerForDamage
+  expect(new DamageTracker(server).status.aside).toEqual([])
+})
+
+const member = (server: string, incarnation = 2) => ({ server, incarnation, serving: true, leaving: false })
+const WHOLE = { chain: 'c0', slots: ALL_SLOTS, members: [member('n1'), member('n2')] }
+
+test.each([
+  ['two others serve', true, WHOLE],
+  ['it has joined since', true, { ...WHOLE, members: [member('n1'), member('n4')] }],
+  ['one member serves', false, { ...WHOLE, members: [member('n1')] }],
+  ['its earlier incarnation is a member', false, { ...WHOLE, members: [member('n1'), member('n4', 1)] }],
+  ['the chain is being restored', false, { ...WHOLE, lastMembers: ['n1', 'n4'] }],
+  ['the chain has gone on alone', false, { ...WHOLE, wentOnAlone: { epoch: 3 } }],
+  ['another chain is not known yet', false, { ...WHOLE, slots: [[0, 99]] }],
+])('if %s, whether n4 deletes its damaged log is %s', (_, deletes, config) => {
+  const damage = { marks: () => [], deleteLogs: vi.fn() }
+  const environment = { damage, savedState: { options: { replicationFactor: 3 } } }
+  const server = { id: 'n4', environment, view: { chains: [config] }, replicas: { incarnation: 2 } }
+  new DamageTracker(server as unknown as DataServerForDamage).onTick()
+  expect(damage.deleteLogs).toHaveBeenCalledTimes(Number(deletes))
+})
+
+const C0 = asChainId('c0')
+
+/** Makes the tracker of a server with an open replica that an earlier process has marked. */
+function restartWithMark() {
+  const tellDamaged = vi.fn()
+  const damage = { marks: () => [[C0, 'old']], setAside: () => null, clear: () => {} }
+  const replicas = { has: () => true, get: () => ({ store: { catchUp: () => {} } }) }
+  const environment = { damage, clock: { wallMs: 1 }, logger: { error: () => {}, info: () => {} } }
+  const server = { environment, replicas, tellDamaged, iteration: { schedule: () => {} } }
+  return { tracker: new DamageTracker(server as unknown as DataServerForDamage), tellDamaged }
+}
+
+test('a marked replica hears once of the damage in each of its stores', () => {
+  const { tracker, tellDamaged } = restartWithMark()
+  for (const storeCount of [1, 2, 3]) {
+    for (const reason of ['new', 'newer']) {
+      tracker.report(C0, reason)
+      tracker.tellReplicas()
+    }
+    expect(tellDamaged).toHaveBeenCalledTimes(storeCount)
+    tracker.setAside(C0, 'damaged')
+  }
+})
+
+test('the mark stays if the last batch of a rebuild meets damage', () => {
+  const { tracker } = restartWithMark()
+  tracker.setAside(C0, 'damaged')
+  tracker.report(C0, 'new')
+  tracker.onRepaired(C0)
+  expect(tracker.reasonFor(C0)).toBe('old')
+})

@@ -1,0 +1,122 @@
+/** Tests a server whose store has a damaged row, through its Redis listener. No other server has a copy. */
+import { expect, onTestFinished, test } from 'vitest'
+import { asChainId, asKey, type LogPosition } from '../../../protocol/ids.ts'
+import type { ReplicationProtocolName } from '../../../protocol/replication.ts'
+import { DamageableStore } from '../../../workbench/sim/server/damageable-store.ts'
+import { protocolOf } from '../../support/protocols.ts'
+import { RedisWire } from '../../support/redis-wire.ts'
+import { startSoloServer } from '../../support/solo-server.ts'
+
+const CHAIN = asChainId('c0')
+const DAMAGED = /^-ERR a row that this request needs is damaged on n1/
+
+class Store extends DamageableStore {
+  readonly overlayBytes = 0
+  readonly waitingBatchCount = 0
+  flush = (): Promise<LogPosition> => Promise.resolve(this.meta.applied)
+  close = (): Promise<void> => Promise.resolve()
+}
+
+async function start(protocol: ReplicationProtocolName = 'craq') {
+  const store = new Store()
+  const solo = await startSoloServer({
+    proxies: true,
+    protocol: protocolOf(protocol),
+    environment: { openStore: (_, { onDamage }) => Object.assign(store, { onDamage }) },
+  })
+  const redis = await RedisWire.open(solo.listener.port)
+  onTestFinished(async () => {
+    redis.close()
+    await solo.close()
+    expect(solo.bugs).toEqual([])
+  })
+  await expect.poll(() => redis.ask('SET', 'balance', '1000')).toBe('+OK\r\n')
+  const damage = (key: string) => {
+    solo.server.hosted(CHAIN)?.store.catchUp()
+    store.damageRow('item', asKey(key))
+  }
+  return { ...solo, store, redis, damage }
+}
+
+test('commands, transactions and scripts that need a damaged row fail as a whole', async () => {
+  const { redis, damage, server } = await start()
+  damage('balance')
+  const guarded = `redis.call('SET', 'other', 'x'); pcall(redis.pcall, 'GET', 'balance'); return 'went on'`
+  for (const words of [
+    ['GET', 'balance'],
+    ['MGET', 'other', 'balance'],
+    ['INCR', 'balance'],
+    ['APPEND', 'balance', '0'],
+    ['SETRANGE', 'balance', '1', '0'],
+    ['EXPIRE', 'balance', '100'],
+    ['RENAME', 'balance', 'other'],
+    ['DUMP', 'balance'],
+    ['EVAL', guarded, '2', 'other', 'balance'],
+    ['EVAL_RO', `pcall(redis.pcall, 'GET', 'balance'); return 'went on'`, '1', 'balance'],
+  ])
+    expect([words[0], await redis.ask(...words)]).toEqual([words[0], expect.stringMatching(DAMAGED)])
+  for (const words of [['MULTI'], ['SET', 'other', 'x'], ['INCR', 'balance']]) await redis.ask(...words)
+  expect(await redis.ask('EXEC')).toContain('is damaged on n1')
+  expect(await redis.ask('SCAN', '0')).toContain('is damaged on n1')
+  expect(await redis.ask('EXISTS', 'other')).toBe(':0\r\n')
+  expect(await redis.ask('EVAL', `return redis.call('INCR', 'count')`, '1', 'count')).toBe(':1\r\n')
+  expect(server.status()).toMatchObject({
+    damage: { marks: [] },
+    replicas: [{ damagedRows: 1, lostRows: 1 }],
+  })
+})
+
+test('a plain SET heals a damaged key, also in a store that has collections', async () => {
+  const { redis, damage, server } = await start()
+  await redis.ask('HSET', 'hash', ...Array.from({ length: 600 }, (_, i) => `field ${i}`))
+  damage('balance')
+  expect(await redis.ask('SET', 'balance', '7')).toBe('+OK\r\n')
+  expect(await redis.ask('GET', 'balance')).toBe('$1\r\n7\r\n')
+  await expect.poll(() => server.status().damage).toMatchObject({ marks: [], found: 1, repairs: 1 })
+})
+
+test('a SET of a hash whose root is lost leaves none of its fields behind', async () => {
+  const { redis, damage, store, server } = await start()
+  const storedKeys = () => {
+    server.replicas.stepAll({ type: 'tick' })
+    server.hosted(CHAIN)?.store.catchUp()
+    return store.keysToDamage('item').filter((key) => key.includes('field'))
+  }
+  for (const key of ['hash', 'hash2'])
+    await redis.ask('HSET', key, ...Array.from({ length: 600 }, (_, i) => `field ${i}`))
+  damage('hash')
+  damage(storedKeys().find((key) => !key.includes('hash2')) ?? '')
+  expect(await redis.ask('SET', 'hash', 'plain')).toBe('+OK\r\n')
+  await expect.poll(() => storedKeys().length).toBe(300)
+  expect(await redis.ask('HGET', 'hash2', 'field 2')).toBe('$7\r\nfield 3\r\n')
+})
+
+test('a damaged field fails the reads that need it, and the cleanup of its hash stops nothing else', async () => {
+  const { redis, damage, store, server } = await start()
+  await redis.ask('HSET', 'hash', ...Array.from({ length: 600 }, (_, i) => `field ${i}`))
+  server.hosted(CHAIN)?.store.catchUp()
+  damage(store.keysToDamage('item').find((key) => key.endsWith('field 0')) ?? '')
+  expect(await redis.ask('HGETALL', 'hash')).toMatch(DAMAGED)
+  expect(await redis.ask('HGET', 'hash', 'field 2')).toBe('$7\r\nfield 3\r\n')
+  expect(await redis.ask('DEL', 'hash')).toBe(':1\r\n')
+  server.replicas.stepAll({ type: 'tick' })
+  expect(await redis.ask('INCR', 'balance')).toBe(':1001\r\n')
+})
+
+test.each([
+  ['raft', 'GET'],
+  ['raft', 'INCR'],
+  ['abd', 'GET'],
+  ['hermes', 'GET'],
+] as const)(
+  'a member of %s stops at a damaged row in a %s, and keeps its store',
+  async (protocol, command) => {
+    const { redis, damage, store, server } = await start(protocol)
+    damage('balance')
+    expect(await redis.ask(command, 'balance')).toMatch(/^-/)
+    await expect.poll(() => server.status().replicas[0]?.serving).toBe(false)
+    expect(await redis.ask('SET', 'other', '1')).toMatch(/^-/)
+    expect(server.status().damage?.marks).toHaveLength(1)
+    expect(store.keyCount).toBeGreaterThan(0)
+  },
+)

@@ -1,0 +1,212 @@
+/** Tests what a user may do at the native listener of a server that requires authentication. */
+
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { type Client, type ConnectOptions, connect } from '../../../client/index.ts'
+import {
+  type AccessGrant,
+  CLUSTER_MEMBER_PRINCIPAL,
+  grantFromText,
+  type Principal,
+  UNRESTRICTED_PRINCIPAL,
+} from '../../../protocol/access.ts'
+import { FrameError } from '../../../protocol/frame.ts'
+import { asChainId, asKey, asMillis, asServerId } from '../../../protocol/ids.ts'
+import { NO_CHAIN_ID } from '../../../protocol/peer-messages.ts'
+import type { UserDirectory } from '../../../protocol/scram.ts'
+import {
+  clusterMemberCredentials,
+  createLinkAuthentication,
+} from '../../../runtime/security/link-authentication.ts'
+import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
+import { ClusterSecret } from '../../../runtime/security/secret.ts'
+import { replicaIn } from '../../support/protocols.ts'
+import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
+
+const cluster = 'forbidden'
+const secret = new ClusterSecret(new Uint8Array(32).fill(1))
+const grants = ['write:users/', 'read:public/'].flatMap((text) => grantFromText(text) ?? [])
+const ann: Principal = { name: 'ann', member: false, grants }
+const password = 'of ann'
+const bobs = {
+  name: 'bob',
+  member: false,
+  grants: [{ role: 'read', prefix: asKey('') }] as readonly AccessGrant[],
+}
+
+let solo: SoloServer
+const open: Client[] = []
+beforeAll(async () => {
+  const record = await newPasswordRecord(password)
+  const users: UserDirectory = {
+    find: (name) => {
+      const principal = [ann, bobs].find((user) => user.name === name)
+      return principal === undefined ? null : { ...record, principal }
+    },
+  }
+  solo = await startSoloServer({
+    native: { cluster, proof: createLinkAuthentication(secret, users), onProtocolError: () => {} },
+  })
+})
+afterAll(async () => {
+  await Promise.all(open.map((client) => client.close()))
+  await solo.close()
+})
+
+async function connected(options: Partial<ConnectOptions>): Promise<Client> {
+  const { host, port } = solo.server.address ?? { host: '', port: 0 }
+  const client = await connect({ servers: [`${host}:${port}`], cluster, ...options })
+  open.push(client)
+  return client
+}
+
+test('ann does what she may, and what she may not is FORBIDDEN', async () => {
+  const operator = await connected(clusterMemberCredentials(secret))
+  await operator.put('public/a', 'for all')
+  await operator.put('orders/1', 'not for her')
+  const client = await connected({ user: 'ann', password })
+  await client.put('users/1', 'hers')
+  expect((await client.get('users/1'))?.text()).toBe('hers')
+  expect((await client.get('public/a'))?.text()).toBe('for all')
+  const code = 'FORBIDDEN'
+  await expect(client.get('orders/1')).rejects.toMatchObject({ code, outcome: 'definite' })
+  await expect(client.put('public/a', 'hers')).rejects.toMatchObject({ code })
+  await expect(client.put('users', 'too short')).rejects.toThrow(/user ann may not write "users"/)
+  expect((await operator.get('public/a'))?.text()).toBe('for all')
+})
+
+test('a hash or a script needs the role over its keys', async () => {
+  const operator = await connected(clusterMemberCredentials(secret))
+  await operator.hash('public/h').set('a', '1')
+  await operator.hash('orders/h').set('a', '1')
+  const client = await connected({ user: 'ann', password })
+  const code = 'FORBIDDEN'
+  expect(await client.hash('users/h').set('a', '1')).toBe(1)
+  expect(String(await client.hash('public/h').get('a'))).toBe('1')
+  await expect(client.hash('public/h').set('a', '2')).rejects.toMatchObject({ code, outcome: 'definite' })
+  await expect(client.hash('orders/h').getAll()).rejects.toMatchObject({ code })
+  const script = (...keys: string[]) => client.script("return redis.call('EXISTS', KEYS[1])", { keys })
+  expect(await script('users/h')).toBe(1)
+  await expect(script('users/h', 'public/h')).rejects.toMatchObject({ code })
+  const undeclared = (...args: string[]) => client.script('return redis.call(unpack(ARGV))', { args })
+  expect(await undeclared('HLEN', 'public/h')).toBe(1)
+  await expect(undeclared('DEL', 'public/h')).rejects.toThrow("can't access")
+  await expect(undeclared('HLEN', 'orders/h')).rejects.toThrow("can't access")
+})
+
+test('a watch that waits tells nothing more once its grant has been taken away', async () => {
+  const operator = await connected(clusterMemberCredentials(secret))
+  const bob = await connected({ user: 'bob', password })
+  const changes = bob.watch('orders/')[Symbol.asyncIterator]()
+  const next = changes.next()
+  next.catch(() => {})
+  await expect
+    .poll(() => replicaIn(solo.server, asChainId('c0'))?.changefeed.waiting.count)
+    .toBeGreaterThan(0)
+  bobs.grants = []
+  await operator.put('orders/2', 'not for him')
+  await expect(next).rejects.toMatchObject({ code: 'FORBIDDEN' })
+})
+
+/**
+ * Passes all requests that wait in the scheduler to the replica. It does not end the iteration of the event
+ * loop, so nothing commits.
+ */
+function takeAllRequests(): void {
+  const { scheduler } = solo.server
+  do {
+    scheduler.runWaiting()
+    scheduler.endIteration()
+  } while (scheduler.isBehind)
+}
+
+test('a user who lets very much wait leaves room for others, and all of it when he goes', async () => {
+  const chain = asChainId('c0')
+  const after = replicaIn(solo.server, chain)?.log.commit ?? null
+  const [prefix, waitMs] = [asKey('public/'), asMillis(60_000)]
+  const command = { type: 'changes', prefix, after, limit: 1, waitMs } as const
+  const waiting = () => replicaIn(solo.server, chain)?.changefeed.waiting.count
+  for (const client of ['client-a', 'client-b']) {
+    const messages = Array.from(
+      { length: 40_000 },
+      (_, call) => ({ type: 'changes', call, chain, command }) as const,
+    )
+    solo.server.incoming.onBatch(client, { type: 'client', messages }, ann)
+  }
+  takeAllRequests()
+  expect(waiting()).toBe(16_384)
+  for (const client of ['client-a', 'client-b']) solo.server.onDown(client)
+  await expect.poll(() => waiting()).toBe(0)
+})
+
+test('a user who writes as much as he can leaves room for the writes of others', () => {
+  const chain = asChainId('c0')
+  const put = (call: number, key: string, bytes: number) => {
+    const [value, expiry] = [new Uint8Array(bytes), { type: 'keep' }] as const
+    const command = { type: 'put', key: asKey(key), value, expiry, condition: null } as const
+    return { type: 'write', call, chain, identity: null, command } as const
+  }
+  for (const [key, bytes, count] of [
+    ['users/small', 1, 70_000],
+    ['users/large', 8 * 1024 * 1024, 40],
+  ] as const) {
+    const messages = Array.from({ length: count }, (_, call) => put(call, key, bytes))
+    solo.server.incoming.onBatch('client-a', { type: 'client', messages }, ann)
+    takeAllRequests()
+    solo.server.incoming.onBatch(
+      'client-m',
+      { type: 'client', messages: [put(1, `orders/${bytes}`, 1)] },
+      CLUSTER_MEMBER_PRINCIPAL,
+    )
+    takeAllRequests()
+    expect(replicaIn(solo.server, chain)?.log.isDirty(asKey(`orders/${bytes}`))).toBe(true)
+    solo.server.onDown('client-a')
+  }
+})
+
+describe('connect() hears at once', () => {
+  const cases: Record<string, { options: Partial<ConnectOptions>; message: RegExp }> = {
+    'that he has to be a user': { options: {}, message: /requires a login: give a user and a password/ },
+    'that the password is wrong': {
+      options: { user: 'ann', password: 'guessed' },
+      message: /^connect: as user "ann": wrong user name or password$/,
+    },
+  }
+  for (const [what, { options, message }] of Object.entries(cases))
+    test(what, async () => {
+      // The test would time out long before `connect` does.
+      const refused = connected({ ...options, connectTimeoutMs: 1_800_000 })
+      await expect(refused).rejects.toMatchObject({ code: 'UNAUTHENTICATED' })
+      await expect(refused).rejects.toThrow(message)
+    })
+
+  test('that a password alone says nothing', async () => {
+    await expect(connected({ password })).rejects.toMatchObject({ code: 'BAD_ARGUMENT' })
+    const transport = 'nats://127.0.0.1:1'
+    await expect(connected({ user: 'ann', password, transport })).rejects.toThrow(/log in at the broker/)
+  })
+})
+
+test('replicas and listeners are heard from members only', () => {
+  const heard: Uint8Array[] = []
+  solo.server.peers.onTold = (payload) => void heard.push(payload)
+  const tell = (principal: Principal) =>
+    solo.server.incoming.onBatch(
+      'n1',
+      {
+        type: 'chain',
+        items: [
+          {
+            chain: NO_CHAIN_ID,
+            message: { type: 'pubsub', payload: Uint8Array.of(1) },
+          },
+        ],
+      },
+      principal,
+    )
+  expect(solo.server.view.knows(asServerId('n1'))).toBe(true)
+  expect(() => tell(ann)).toThrow(FrameError)
+  expect(heard).toHaveLength(0)
+  tell(CLUSTER_MEMBER_PRINCIPAL)
+  tell(UNRESTRICTED_PRINCIPAL)
+  expect(heard).toHaveLength(2)
+})

@@ -1,0 +1,199 @@
+/** Tests the sensors of a server's health on a clock that the test moves. */
+import { describe, expect, test } from 'vitest'
+import type { HealthReport, LinkHealth } from '../../../protocol/health.ts'
+import { asIncarnation, asServerId } from '../../../protocol/ids.ts'
+import { DiskHealthSensor } from '../../../server/data/health/disk-sensor.ts'
+import { classifyHealthReportChange } from '../../../server/data/health/health-change.ts'
+import { PeerLinkHealthSensor } from '../../../server/data/health/link-sensor.ts'
+import { EventLoopSensor } from '../../../server/data/health/loop-sensor.ts'
+
+const incarnation = asIncarnation(1)
+
+/** A link whose other end answers each probe after `roundTripMs`, or never if that is null. */
+class Link {
+  readonly sensor = new PeerLinkHealthSensor(incarnation, 0)
+  roundTripMs: number | null
+  wasQueued = false
+  nowMs = 0
+  #answers: { sentAtMs: number; dueMs: number }[] = []
+
+  constructor(roundTripMs: number) {
+    this.roundTripMs = roundTripMs
+  }
+
+  /** Runs for some ticks, and returns each state that was reported after one. */
+  run(ticks: number, stepMs = 100): Set<string | undefined> {
+    const states = new Set<string | undefined>()
+    for (let i = 0; i < ticks; i++) {
+      this.nowMs += stepMs
+      for (const { sentAtMs, dueMs } of this.#answers)
+        if (dueMs <= this.nowMs) this.sensor.onAnswer(sentAtMs, dueMs, this.wasQueued)
+      this.#answers = this.#answers.filter(({ dueMs }) => dueMs > this.nowMs)
+      if (this.sensor.onTick({ stepMs, silenceMs: 500, isNeeded: true }) && this.roundTripMs !== null)
+        this.#answers.push({ sentAtMs: this.nowMs, dueMs: this.nowMs + this.roundTripMs })
+      states.add(this.sensor.health?.state)
+    }
+    return states
+  }
+}
+
+function measured(roundTripMs = 1): Link {
+  const link = new Link(roundTripMs)
+  expect(link.run(60)).toEqual(new Set([undefined, 'answers']))
+  return link
+}
+
+describe('a link', () => {
+  test('is silent after half a second, and answers again with the first sign of life', () => {
+    const link = measured()
+    link.roundTripMs = null
+    link.sensor.onHeard()
+    expect(link.run(5)).toEqual(new Set(['answers']))
+    expect(link.run(1)).toEqual(new Set(['silent']))
+    link.sensor.onHeard()
+    expect(link.run(1)).toEqual(new Set(['answers']))
+  })
+
+  test('to a far server is never silent', () => {
+    expect(measured(800).sensor.health).toMatchObject({ roundTripMs: 800, shortestMs: 800 })
+  })
+
+  test('is not silent while other traffic arrives', () => {
+    const link = measured()
+    link.roundTripMs = null
+    for (let i = 0; i < 50; i++) {
+      link.sensor.onHeard()
+      expect(link.run(1)).toEqual(new Set(['answers']))
+    }
+  })
+
+  test('is not silent at the first tick after a pause, which runs before the answer is read', () => {
+    const link = measured()
+    link.run(2, 400)
+    link.roundTripMs = null
+    link.run(1, 400)
+    link.nowMs += 60_000
+    expect(link.run(1, 400)).toEqual(new Set(['answers']))
+  })
+
+  test('shows a lasting delay, but neither a spike nor the queue of bulk data', () => {
+    const link = measured()
+    link.roundTripMs = 300
+    link.run(3)
+    link.roundTripMs = 1
+    link.run(5)
+    expect(link.sensor.health?.roundTripMs).toBe(1)
+    Object.assign(link, { roundTripMs: 200, wasQueued: true })
+    link.run(30)
+    expect(link.sensor.health?.roundTripMs).toBe(1)
+    link.wasQueued = false
+    link.run(15)
+    expect(link.sensor.health).toMatchObject({ state: 'answers', roundTripMs: 200, shortestMs: 1 })
+  })
+
+  test('has jitter after two spikes, but not after one fault', () => {
+    const link = measured()
+    const jitters = [300, 1, 200, 1].map((roundTripMs) => {
+      link.roundTripMs = roundTripMs
+      link.run(12)
+      return link.sensor.health?.jitterMs
+    })
+    expect(jitters).toEqual([undefined, undefined, undefined, 199])
+  })
+
+  test('that breaks is dialled again a few times, and a refusal outlasts the last bytes of the dead', () => {
+    const link = measured()
+    expect([1, 2, 3, 4].map(() => link.sensor.onDown(false, link.nowMs))).toEqual([true, true, true, false])
+    link.sensor.onDown(true, link.nowMs + 1)
+    link.roundTripMs = null
+    link.sensor.onHeard()
+    expect(link.run(20)).toEqual(new Set(['refuses']))
+  })
+
+  test('a refusal is no evidence against an incarnation that has never answered', () => {
+    const { sensor } = new Link(1)
+    sensor.onDown(true, 0)
+    expect(sensor.health).toBeNull()
+  })
+})
+
+describe('a disk', () => {
+  /** Runs ticks, and ends each probe sync after `syncMs`. Returns the number of probe syncs. */
+  function probesIn(
+    ticks: number,
+    disk: DiskHealthSensor,
+    syncMs: number,
+    isSpare = false,
+    isWriting = false,
+  ) {
+    let probes = 0
+    for (let i = 0; i < ticks; i++) {
+      if (!disk.onTick({ stepMs: 100, isSpare, isWriting })) continue
+      probes++
+      disk.onSync()(syncMs)
+    }
+    return probes
+  }
+
+  test('of a healthy idle member is left alone, and that of a spare nearly so', () => {
+    expect(probesIn(600, new DiskHealthSensor(), 1)).toBe(0)
+    expect(probesIn(600, new DiskHealthSensor(), 1, true)).toBe(2)
+  })
+
+  test('is probed while a store is written for long', () => {
+    expect(probesIn(30, new DiskHealthSensor(), 1, false, true)).toBe(3)
+  })
+
+  test('ignores a spike, shows lasting slowness, and is probed until it is quick', () => {
+    const disk = new DiskHealthSensor()
+    disk.onSync()(900)
+    expect([probesIn(100, disk, 1), disk.syncMs]).toEqual([1, 0])
+    disk.onSync()(200)
+    probesIn(100, disk, 200)
+    expect(disk.syncMs).toBe(200)
+    expect([probesIn(100, disk, 1), disk.syncMs]).toEqual([4, 1])
+  })
+
+  test('shows the age of a running sync, and begins no second one', () => {
+    const disk = new DiskHealthSensor()
+    const onEnded = disk.onSync()
+    expect([probesIn(21, disk, 1, true), disk.runningMs, disk.syncMs]).toEqual([0, 2000, 2000])
+    onEnded(2000)
+    expect([disk.runningMs, disk.syncMs]).toEqual([0, 0])
+  })
+})
+
+test.each([
+  { cpuShare: 0.05, expected: { lagMs: 165, loadMs: 0, isBusy: false } },
+  { cpuShare: 0.9, expected: { lagMs: 0, loadMs: 165, isBusy: true } },
+])('timers that run every 200 ms with $cpuShare of a core give $expected', ({ cpuShare, expected }) => {
+  const loop = new EventLoopSensor()
+  const at = (nowMs: number) => ({ nowMs, cpuMs: nowMs * cpuShare })
+  for (let nowMs = 0; nowMs < 3000; nowMs += 200)
+    loop.onTimer(loop.onTick(nowMs) ?? 0, at(nowMs), at(nowMs + 200))
+  expect({ lagMs: loop.lagMs, loadMs: loop.loadMs, isBusy: loop.isBusy }).toEqual(expected)
+})
+
+test('a report is news only if a state has changed, or a number has changed much', () => {
+  const reportOf = (own: Partial<HealthReport> = {}, link: Partial<LinkHealth> = {}): HealthReport => ({
+    server: asServerId('n1'),
+    incarnation,
+    syncMs: 1,
+    isDiskHung: false,
+    lagMs: 0,
+    loadMs: 0,
+    isBusy: false,
+    links: {
+      [asServerId('n2')]: { incarnation, state: 'answers', roundTripMs: 80, shortestMs: 80, ...link },
+    },
+    ...own,
+  })
+  const published = reportOf()
+  expect(classifyHealthReportChange(published, null)).toBe('state')
+  expect(classifyHealthReportChange(reportOf({ syncMs: 9 }, { roundTripMs: 100 }), published)).toBe('nothing')
+  expect(classifyHealthReportChange(reportOf({ syncMs: 12 }), published)).toBe('numbers')
+  expect(classifyHealthReportChange(reportOf({ links: {} }), published)).toBe('numbers')
+  expect(classifyHealthReportChange(reportOf({}, { state: 'silent' }), published)).toBe('state')
+  expect(classifyHealthReportChange(reportOf({ isDiskHung: true }), published)).toBe('state')
+  expect(classifyHealthReportChange(reportOf({ incarnation: asIncarnation(2) }), published)).toBe('state')
+})

@@ -1,0 +1,125 @@
+/**
+ * Tests the order of a data server's actions at the end of an iteration of its event loop. Durability depends
+ * on this order.
+ */
+
+import { expect, test } from 'vitest'
+import type { ChainMessage } from '../../../protocol/chain-messages.ts'
+import { asChainId, asEpoch, asIncarnation, asKey, asServerId, NO_SEQ } from '../../../protocol/ids.ts'
+import { DataServer } from '../../../server/data/data-server.ts'
+import type { FsyncPolicy } from '../../../storage/wal/wal.ts'
+import { CRAQ } from '../../support/protocols.ts'
+import { environmentWithoutDisk } from '../../support/solo-server.ts'
+
+const [n1, n2] = [asServerId('n1'), asServerId('n2')]
+const c0 = asChainId('c0')
+const member = (server: typeof n1) =>
+  ({ server, incarnation: asIncarnation(1), serving: true, leaving: false }) as const
+const unexpected = (error: unknown) => {
+  throw error
+}
+
+/**
+ * Returns the actions of the head of a two-member chain during one iteration of its event loop. In that
+ * iteration it connects, receives a write and forwards it.
+ */
+async function iterationOf(fsync: FsyncPolicy): Promise<string[]> {
+  const did: string[] = []
+  const ends: (() => void)[] = []
+  const environment = environmentWithoutDisk(unexpected)
+  const server = new DataServer(
+    {
+      id: n1,
+      incarnation: asIncarnation(1),
+      clusterId: 'c',
+      fsync,
+      protocol: CRAQ,
+      onReport: () => {},
+      onStorageFailed: unexpected,
+    },
+    {
+      ...environment,
+      atIterationEnd: (end) => ends.push(end),
+      savedState: {
+        options: null,
+        configurations: [],
+        learn: ({ epoch }, onStored) =>
+          queueMicrotask(() => {
+            did.push(`remember epoch ${epoch}`)
+            onStored()
+          }),
+      },
+      openWal: (events) => {
+        const { wal, ...rest } = environment.openWal(events)
+        const write = () => {
+          did.push('write the log')
+          wal.write()
+        }
+        return { wal: { ...wal, write }, ...rest }
+      },
+    },
+  )
+  server.listen(
+    {
+      toServer: (to, items) => did.push(...items.map(({ message }) => `${message.type} to ${to}`)),
+      toClient: () => true,
+      flush: () => did.push('send'),
+      setAddress: () => {},
+      close: () => Promise.resolve(),
+    },
+    null,
+  )
+  server.renewLease(Number.MAX_SAFE_INTEGER)
+  server.learnServer({
+    server: n2,
+    incarnation: asIncarnation(1),
+    host: 'n2',
+    port: 1,
+    httpPort: 1,
+    zone: '',
+    dataId: 'n2',
+    holds: {},
+    draining: false,
+  })
+  const obeyed = server.learnConfig({
+    chain: c0,
+    epoch: asEpoch(3),
+    members: [member(n1), member(n2)],
+    joining: null,
+    slots: [[0, 16383]],
+  })
+  const none = { epoch: asEpoch(0), seq: NO_SEQ }
+  const message: ChainMessage = {
+    type: 'link-request',
+    epoch: asEpoch(3),
+    incarnation: asIncarnation(1),
+    attempt: 1,
+    last: none,
+    commit: none,
+    transfer: 0,
+  }
+  server.incoming.onBatch(n2, { type: 'chain', items: [{ chain: c0, message }] })
+  // The neighbour's message has waited behind the configuration, which is not on the disk yet.
+  expect(server.hosted(c0)).toBeNull()
+  await obeyed
+  const key = asKey('k')
+  server.local.write(c0, { type: 'increment', key, by: 1 }, () => did.push('answer'))
+  for (const end of ends.splice(0)) end()
+  const iteration = [...did]
+  await server.stop()
+  return iteration
+}
+
+test('StoredBeforeObeyed: the successor hears of entries before the fdatasync for them begins', async () => {
+  expect(await iterationOf('sync')).toEqual([
+    'remember epoch 3',
+    'link-accept to n2',
+    'append to n2',
+    'send',
+    'write the log',
+  ])
+})
+
+test('without fdatasync the log is written before anything leaves that says so', async () => {
+  expect((await iterationOf('never')).slice(0, 2)).toEqual(['remember epoch 3', 'write the log'])
+})

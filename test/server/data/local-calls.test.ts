@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest'
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import { asEpoch, asKey } from '../../../protocol/ids.ts'
+import { REPLICATION_PROTOCOLS } from '../../../protocol/replication.ts'
+import { InProcessRequests } from '../../../server/data/clients/local-calls.ts'
+import { ClusterView } from '../../../server/data/cluster-view.ts'
+import type { ReplicaHost, ReplicaHostEvent } from '../../../server/data/hosting/replica-host.ts'
+import { fakeChain } from '../../support/fake-server.ts'
+import { handScheduler } from '../../support/scheduler.ts'
+
+test('a caller who is sent elsewhere finds the new map, also if only the replica has heard of it', () => {
+  const before = fakeChain({ chain: 'c0', servers: ['n1'] })
+  const after: ChainConfig = { ...before, epoch: asEpoch(before.epoch + 1), slots: [] }
+  const view = new ClusterView(REPLICATION_PROTOCOLS.craq, '')
+  view.learnConfig(before)
+  const step = (event: ReplicaHostEvent) => {
+    if (event.type === 'write')
+      calls.reply(event.request, { type: 'failure', code: 'WRONG_CHAIN', message: '' })
+  }
+  const calls = new InProcessRequests({
+    replicas: new Map([[before.chain, { config: after, step } as ReplicaHost]]),
+    view,
+    health: { cutOff: null },
+    scheduler: handScheduler().scheduler,
+  })
+  const maps: unknown[] = []
+  calls.write(before.chain, { type: 'increment', key: asKey('k'), by: 1 }, () => maps.push(view.map.chains))
+  expect(maps).toEqual([[after]])
+})

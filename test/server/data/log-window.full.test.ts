@@ -1,0 +1,72 @@
+/** The chains of a server share the memory for committed entries. */
+import { expect, test } from 'vitest'
+import { asChainId } from '../../../protocol/ids.ts'
+import { ChainOutboxHost } from '../../../server/data/chain-host/outbox-host.ts'
+import { CommittedEntryMemoryBudget } from '../../../server/data/hosting/log-memory-budget.ts'
+import type { ReplicaHost } from '../../../server/data/hosting/replica-host.ts'
+import { QuorumHost } from '../../../workbench/protocols/quorum/quorum-host.ts'
+import { SimCluster } from '../../../workbench/sim/cluster.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
+
+const WINDOW_BYTES = 64_000
+
+class FakeLog {
+  loggedBytes = 0
+  keptBytes = 0
+
+  retain(bytesMax: number): void {
+    this.keptBytes = Math.min(this.keptBytes, bytesMax)
+  }
+}
+
+function serverOf(chains: number) {
+  const memoryBudget = new CommittedEntryMemoryBudget(WINDOW_BYTES)
+  const logs = Array.from({ length: chains }, () => new FakeLog())
+  const replicas = new Map(logs.map((log, i) => [asChainId(`c${i}`), log]))
+  return {
+    /** Lets the first chains write this many bytes each in every tick. @returns what each chain keeps. */
+    write(ticks: number, bytes: readonly number[]): number[] {
+      for (let tick = 0; tick < ticks; tick++) {
+        for (const [i, log] of logs.entries()) {
+          log.loggedBytes += bytes[i] ?? 0
+          log.keptBytes += bytes[i] ?? 0
+        }
+        memoryBudget.advance(replicas)
+      }
+      return logs.map(({ keptBytes }) => keptBytes)
+    },
+  }
+}
+
+test('busy chains divide the window by what they write', () => {
+  expect(serverOf(4).write(500, [500, 300, 100, 100])).toEqual([32_000, 19_200, 6_400, 6_400])
+})
+
+test('a busy chain gets the whole window, and quiet chains keep their reserve', () => {
+  const server = serverOf(4)
+  server.write(500, [100, 100, 100, 100])
+  expect(server.write(500, [1000])).toEqual([WINDOW_BYTES, 4000, 4000, 4000])
+})
+
+test('nothing of the last tick is dropped, however large it is', () => {
+  const bytes = [WINDOW_BYTES, WINDOW_BYTES]
+  expect(serverOf(2).write(3, bytes)).toEqual(bytes)
+})
+
+function keptBytesOf(host: ReplicaHost): number {
+  if (host instanceof ChainOutboxHost) return host.replica.log.retainedBytes - host.replica.log.dirtyBytes
+  const log = host instanceof QuorumHost ? host.raft?.log : undefined
+  return log?.bytesBetween(log.base.lastIndex, log.snapshot.lastIndex) ?? 0
+}
+
+test.each(['craq', 'raft'] as const)('four chains keep about as much as one may: %s', async (replication) => {
+  const retainedBytesMax = 2000
+  const shape = { replication, retainedBytesMax, chains: 4, servers: 3, thinkMs: [20, 60] } as const
+  const cluster = new SimCluster({ rng: new Rng(1), shape, slotsStay: true })
+  expect(await cluster.begin()).toBe(true)
+  await cluster.seconds(6)
+  const hosts = cluster.chains.flatMap((chain) => cluster.servers[0]?.hosted(chain) ?? [])
+  expect(Math.min(...hosts.map(({ loggedBytes = 0 }) => loggedBytes))).toBeGreaterThan(retainedBytesMax / 2)
+  expect(hosts.reduce((sum, host) => sum + keptBytesOf(host), 0)).toBeLessThan(2 * retainedBytesMax)
+  expect(cluster.failure).toBeNull()
+})

@@ -1,0 +1,59 @@
+import { expect, test } from 'vitest'
+import type { ServerRegistration } from '../../../protocol/cluster.ts'
+import { REPLICATION_PROTOCOLS } from '../../../protocol/replication.ts'
+import { ClusterMapSubscribers } from '../../../server/data/clients/native-listener.ts'
+import { ClusterView } from '../../../server/data/cluster-view.ts'
+import { fakeChain } from '../../support/fake-server.ts'
+
+test('clients that have asked for the map get it once more after a new server, some in each iteration', () => {
+  const sent: string[] = []
+  const outgoing = { toClient: (client: string) => sent.push(client) }
+  const holders = new ClusterMapSubscribers(
+    new ClusterView(REPLICATION_PROTOCOLS.craq, ''),
+    outgoing,
+    () => 0,
+  )
+  const clients = Array.from({ length: 300 }, (_, i) => `client-${i}`)
+  for (const client of clients) holders.answer(client, 1)
+  expect([sent.splice(0), holders.sendNews()]).toEqual([clients, false])
+  holders.onAddressesChanged()
+  holders.forget('client-0')
+  holders.sendNews()
+  expect(sent.length).toBe(200)
+  holders.sendNews()
+  expect([sent, holders.sendNews()]).toEqual([clients.slice(1), false])
+})
+
+test('a client that has asked lately gets the map when a chain has another head', () => {
+  const sent: string[] = []
+  let nowMs = 0
+  const view = new ClusterView(REPLICATION_PROTOCOLS.craq, '')
+  const holders = new ClusterMapSubscribers(view, { toClient: (client) => sent.push(client) }, () => nowMs)
+  const toldOf = (epoch: number, ...servers: string[]) => {
+    sent.length = 0
+    view.learnConfig(fakeChain({ chain: 'c0', servers, epoch }))
+    holders.sendNews()
+    return [...sent]
+  }
+  holders.answer('idle', 1)
+  nowMs = 5_000
+  holders.answer('waiting', 1)
+  expect([toldOf(1, 'n1', 'n2', 'n3'), toldOf(2, 'n1', 'n3'), toldOf(3, 'n3')]).toEqual([[], [], ['waiting']])
+})
+
+test('the map leaves a server out once another one has registered at its address', () => {
+  const view = new ClusterView(REPLICATION_PROTOCOLS.craq, '')
+  const learn = (server: string, host: string) =>
+    view.learnServer({ server, host, port: 7001, zone: '' } as ServerRegistration)
+  const listed = () => Object.keys(view.map.addresses)
+  view.learnConfig(fakeChain({ chain: 'c0', servers: ['n1'], epoch: 1 }))
+  learn('n1', 'a')
+  learn('n2', 'b')
+  view.learnRegistered(['n1'])
+  expect(listed()).toEqual(['n1', 'n2'])
+  learn('n3', 'b')
+  view.learnRegistered(['n1', 'n3'])
+  expect(listed()).toEqual(['n1', 'n3'])
+  view.learnRegistered(['n1', 'n2'])
+  expect(listed()).toEqual(['n1', 'n2'])
+})

@@ -1,0 +1,114 @@
+import { expect, test } from 'vitest'
+import { coordinator } from '../../../client/coordinator/client.ts'
+import {
+  changeClusterOptions,
+  ensureClusterParentZnodes,
+} from '../../../coordinator/manager-process/cluster-znode.ts'
+import type { ClusterOptions } from '../../../protocol/cluster.ts'
+import { asIncarnation, asServerId } from '../../../protocol/ids.ts'
+import type { Logger } from '../../../runtime/logger.ts'
+import { nodeControlPlaneEnvironment } from '../../../runtime/node-control-environment.ts'
+import { ClusterMembershipAgent } from '../../../server/data/membership/membership.ts'
+import type { DataServerForMembership } from '../../../server/data/membership/membership-options.ts'
+import { Ensemble, eventually } from '../../coordinator/process/ensemble.ts'
+import { CLUSTER } from '../../support/cluster-options.ts'
+import { useCountedTime } from '../../support/counted-time.ts'
+
+useCountedTime()
+
+/**
+ * Creates only the part of a data server that registers at the coordinators and holds the lease. The rest of
+ * the server is fake.
+ */
+function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
+  const said: string[] = []
+  const bugs: unknown[] = []
+  const note = (...words: unknown[]) => void said.push(String(words.at(-1)))
+  const logger: Logger = { debug: () => {}, info: () => {}, warn: note, error: note }
+  let leases = 0
+  const savedState: { options: ClusterOptions | null; learnOptions(options: ClusterOptions): void } = {
+    options: null,
+    learnOptions: (options) => {
+      savedState.options = options
+    },
+  }
+  const server: DataServerForMembership = {
+    id: asServerId('n1'),
+    clock: { nowMs: () => performance.now() },
+    holds: {},
+    storageError: null,
+    renewLease: () => {
+      leases += 1
+    },
+    dropLease: () => {},
+    setStanding: () => {},
+    delegationMs: 0,
+    meetCluster: () => {},
+    loseSession: () => {},
+    beginIncarnation: () => {},
+    learnServer: () => {},
+    learnConfig: async () => {},
+    failStorage: () => {},
+  }
+  const membership = new ClusterMembershipAgent({
+    server,
+    clusterId: CLUSTER.clusterId,
+    coordinators,
+    sessionTimeoutMs,
+    savedState,
+    registration: {
+      server: server.id,
+      host: '127.0.0.1',
+      port: 1,
+      httpPort: 0,
+      zone: '',
+      dataId: 'd',
+    },
+    nextIncarnation: () => asIncarnation(2),
+    environment: { ...nodeControlPlaneEnvironment(logger), onBug: (error: unknown) => void bugs.push(error) },
+  })
+  const leasesOfReader = () => {
+    membership.noteReader(false)
+    return leases
+  }
+  return { membership, said, bugs, savedState, leases: leasesOfReader }
+}
+
+test('a server whose registration the coordinators refuse says so, and registers once they take it', async () => {
+  const ensemble = await Ensemble.start(1)
+  const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
+  const client = coordinator({ servers })
+  await ensureClusterParentZnodes(client)
+  await client.create('/catenary/cluster', JSON.stringify(CLUSTER))
+  const quota = '/zookeeper/quota/catenary'
+  await client.ensurePath(quota)
+  await client.create(`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;countHardLimit=4')
+  await client.create(`${quota}/zookeeper_stats`, null)
+
+  const { membership, said, bugs, leases } = memberOf(servers, 2000)
+  membership.start(asIncarnation(1))
+  await eventually('it says why', () => bugs.length > 0 || said.some((line) => /QuotaExceeded/.test(line)))
+  expect(bugs).toEqual([])
+  await client.delete(`${quota}/zookeeper_limits`)
+  await eventually('it has registered', async () => (await client.exists('/catenary/servers/n1')) !== null)
+  await eventually('it has a lease', () => leases() > 0)
+  await membership.stop()
+  await client.close()
+  await ensemble.stop()
+})
+
+test('a server that asks for a longer session than it gets keeps its lease, and follows the options', async () => {
+  const ensemble = await Ensemble.start(1, { maxSessionTimeoutMs: 1000 })
+  const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
+  const client = coordinator({ servers })
+  await ensureClusterParentZnodes(client)
+  await client.create('/catenary/cluster', JSON.stringify(CLUSTER))
+  const { membership, leases, savedState } = memberOf(servers, 3_600_000)
+  membership.start(asIncarnation(1))
+  await eventually('it renews its lease again and again', () => leases() > 3)
+  await changeClusterOptions(client, () => ({ replicationFactor: 5 }))
+  await eventually('it knows what an operator has changed', () => savedState.options?.replicationFactor === 5)
+  await membership.stop()
+  await client.close()
+  await ensemble.stop()
+})

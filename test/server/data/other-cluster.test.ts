@@ -1,0 +1,70 @@
+/** Tests what a data server accepts from peers that address a different cluster. */
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { connect } from '../../../client/index.ts'
+import { encodePeerPayloads } from '../../../protocol/codec/chain-codec.ts'
+import { asChainId, asEpoch } from '../../../protocol/ids.ts'
+import { openTcpClientTransport } from '../../../transport/tcp-dial.ts'
+import { useCountedTime } from '../../support/counted-time.ts'
+import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
+
+useCountedTime()
+
+const cluster = 'same-name'
+const C0 = asChainId('c0')
+const closed: string[] = []
+let solo: SoloServer
+
+beforeAll(async () => {
+  solo = await startSoloServer({
+    native: { cluster, onProtocolError: (_, reason) => void closed.push(reason) },
+  })
+})
+afterAll(() => solo.close())
+
+const address = () => solo.server.address ?? { host: '', port: 0 }
+const servers = () => [`${address().host}:${address().port}`]
+
+test('OneCluster: a client of another cluster reads and writes nothing here, and is told why', async () => {
+  const own = await connect({ servers: servers(), cluster })
+  expect(own.clusterId).toBe('solo')
+  await own.put('k', 'ours')
+  const again = await connect({ servers: servers(), cluster, clusterId: 'solo' })
+  expect((await again.get('k'))?.text()).toBe('ours')
+  const connecting = connect({ servers: servers(), cluster, clusterId: 'theirs', connectTimeoutMs: 200 })
+  await expect(connecting).rejects.toMatchObject({ code: 'OTHER_CLUSTER', outcome: 'definite' })
+  await expect(connecting).rejects.toThrow(/belongs to cluster "solo".*first connected to "theirs"/)
+  await Promise.all([own.close(), again.close()])
+})
+
+test('OneCluster: a configuration from a server of another cluster changes nothing', async () => {
+  const config = solo.server.view.config(C0)
+  if (config === null) throw new Error('it has no chain')
+  const newer = { ...config, epoch: asEpoch(config.epoch + 1), members: [] }
+  const [payload = new Uint8Array()] = encodePeerPayloads(
+    [{ chain: C0, message: { type: 'config', epoch: newer.epoch, config: newer } }],
+    'theirs',
+  )
+  await new Promise<void>((resolve) => {
+    // The peer connects under the name of a server that this server knows.
+    const peer = openTcpClientTransport({
+      self: 'n2',
+      cluster,
+      events: { onPayload: () => {}, onDown: () => void peer.close().then(resolve) },
+    })
+    solo.server.learnServer({
+      server: 'n2' as never,
+      incarnation: 1 as never,
+      host: '127.0.0.1',
+      port: 1,
+      httpPort: 0,
+      zone: '',
+      dataId: '',
+      holds: {},
+      draining: false,
+    })
+    peer.setAddress('n1', address())
+    peer.send('n1', payload)
+  })
+  expect(solo.server.view.config(C0)).toEqual(config)
+  expect(closed.join()).toContain('it connects to cluster "theirs"; this server belongs to "solo"')
+})

@@ -1,0 +1,43 @@
+import { expect, test, vi } from 'vitest'
+import { coordinator } from '../../../client/coordinator/client.ts'
+import { asChainId, asEpoch, asIncarnation, asServerId } from '../../../protocol/ids.ts'
+import { replicaReportPath, replicaReportsParentPath } from '../../../runtime/cluster-znodes.ts'
+import { StatusReportPublisher } from '../../../server/data/membership/reports.ts'
+import { nodeTimers } from '../../../transport/node-timers.ts'
+import { Ensemble } from '../../coordinator/process/ensemble.ts'
+
+const [chain, server] = [asChainId('c0'), asServerId('n1')]
+const PATH = replicaReportPath(chain, server)
+
+test('a report takes one request, and ends in a znode of its own session whatever was there', async () => {
+  const ensemble = await Ensemble.start(1)
+  const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
+  const [client, other] = [coordinator({ servers }), coordinator({ servers })]
+  await other.ensurePath(replicaReportsParentPath(chain))
+  const errors: unknown[] = []
+  const onError = (error: unknown) => void errors.push(error)
+  const environment = { timers: nodeTimers, onBug: onError }
+  const reports = new StatusReportPublisher({ client, server, environment, isCurrent: () => true, onError })
+  const report = async (epoch: number) => {
+    const incarnation = asIncarnation(1)
+    reports.send(chain, { server, incarnation, epoch: asEpoch(epoch), state: 'member', suspects: null })
+    const shown = async () => {
+      const { data, stat } = await other.getData(PATH)
+      return [JSON.parse(Buffer.from(data).toString()).epoch, stat.ephemeralOwner]
+    }
+    await vi.waitFor(async () => expect(await shown()).toEqual([epoch, client.session.sessionId]), 60_000)
+  }
+  await report(1)
+  await other.delete(PATH)
+  // Another session now owns the znode, and its version happens to be the one that the server expects.
+  await other.create(PATH, '{}', { ephemeral: true })
+  await report(2)
+  const looks = vi.spyOn(client, 'exists')
+  await report(3)
+  expect(looks).not.toHaveBeenCalled()
+  await other.delete(PATH)
+  await report(4)
+  expect(errors).toEqual([])
+  await Promise.all([client.close(), other.close()])
+  await ensemble.stop()
+})

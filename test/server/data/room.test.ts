@@ -1,0 +1,62 @@
+import { expect, test } from 'vitest'
+import { DiskRoom, type StoreSpaceUsage } from '../../../server/data/space/room.ts'
+import { reserveBytesForDisk, reserveShares } from '../../../storage/directory/reserve.ts'
+
+const MIB = 2 ** 20
+const store = (usage: Partial<StoreSpaceUsage> = {}): StoreSpaceUsage => ({
+  pendingBytes: 0,
+  freePageBytes: 0,
+  shrunkBytes: 0,
+  ...usage,
+})
+function roomsOf(freeBytes: number, logBytes: number, ...stores: StoreSpaceUsage[]) {
+  const room = new DiskRoom({ freeBytes, reserveBytes: 1600 }, logBytes, stores)
+  return stores.map((one) => room.forStore(one))
+}
+
+test('the reserve, and what lives in it, follow the size of the disk', () => {
+  expect([200e6, 1024 * MIB, 10e12].map(reserveBytesForDisk)).toEqual([50e6, 80 * MIB, 1024 * MIB])
+  expect(reserveShares(1024 * MIB)).toMatchObject({ segmentBytes: 64 * MIB, overlayBytes: 192 * MIB })
+  expect(reserveShares(64 * MIB)).toMatchObject({ segmentBytes: 4 * MIB, overlayBytes: 12 * MIB })
+})
+
+test.for([32, 128, 1024])(
+  'a disk of %i GiB that other files fill to 97 percent takes writes',
+  (gibibytes) => {
+    const totalBytes = gibibytes * 1024 * MIB
+    const disk = { freeBytes: 0.03 * totalBytes, reserveBytes: reserveBytesForDisk(totalBytes) }
+    expect(new DiskRoom(disk, 0, []).forStore(store()).level).toBe(gibibytes < 128 ? 'enough' : 'ample')
+  },
+)
+
+test('the levels', () => {
+  const levels = [3200, 3199, 1999, 1600, 799].map((free) => roomsOf(free, 0, store())[0]?.level)
+  expect(levels).toEqual(['ample', 'enough', 'low', 'full', 'exhausted'])
+})
+
+test('unwritten changes take room, and the log does only beyond its part of the reserve', () => {
+  expect(roomsOf(2000, 0, store({ pendingBytes: 100 }))).toMatchObject([{ roomBytes: 300 }])
+  expect(roomsOf(1700, 300, store())).toMatchObject([{ roomBytes: 400 }])
+  expect(roomsOf(1500, 500, store())).toMatchObject([{ roomBytes: 300 }])
+})
+
+test('free pages are room only for their own store', () => {
+  expect(roomsOf(1600, 0, store({ freePageBytes: 500, pendingBytes: 100 }), store())).toMatchObject([
+    { level: 'enough', roomBytes: 400 },
+    { level: 'full', roomBytes: 0 },
+  ])
+})
+
+test('free pages do not count if the file has grown in spite of them, until keys are deleted', () => {
+  expect(roomsOf(700, 0, store({ freePageBytes: 9000 }))).toMatchObject([{ level: 'exhausted' }])
+  expect(roomsOf(700, 0, store({ freePageBytes: 9200, shrunkBytes: 200 }))).toMatchObject([
+    { level: 'ample' },
+  ])
+})
+
+test('the windows of all chains together fit into the room, or into a small part of the reserve', () => {
+  const stores = Array.from({ length: 10 }, () => store())
+  const total = (free: number) => roomsOf(free, 0, ...stores).reduce((sum, one) => sum + one.windowBytes, 0)
+  expect(total(101_600)).toBeLessThanOrEqual(25_000)
+  expect(total(1600)).toBeLessThanOrEqual(100)
+})

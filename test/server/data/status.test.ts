@@ -1,0 +1,22 @@
+/** Checks that the status that real servers send matches its schema. */
+import { expect, test } from 'vitest'
+import { parseJsonWithSchema } from '../../../protocol/json.ts'
+import { dataServerStatusSchema } from '../../../protocol/status.ts'
+import { protocolOf } from '../../support/protocols.ts'
+import { startSoloServer } from '../../support/solo-server.ts'
+
+test.each(['craq', 'primary-backup', 'raft'] as const)(
+  '%s: a reader gets every field, and skips new ones',
+  async (name) => {
+    const solo = await startSoloServer({ protocol: protocolOf(name) })
+    try {
+      const status = solo.server.status()
+      expect(status.replicas).not.toEqual([])
+      expect(
+        parseJsonWithSchema(dataServerStatusSchema, JSON.stringify({ addedLater: 1, ...status })),
+      ).toEqual(status)
+    } finally {
+      await solo.close()
+    }
+  },
+)

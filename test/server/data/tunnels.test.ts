@@ -1,0 +1,71 @@
+/** The two ends of a tunnel, joined without a transport. */
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer } from 'node:net'
+import { buffer } from 'node:stream/consumers'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
+import { FrameError } from '../../../protocol/frame.ts'
+import { ServerTunnels } from '../../../server/data/process/tunnels.ts'
+import { listen } from '../../../transport/listen.ts'
+import { Tunnel } from '../../../transport/tunnel.ts'
+
+const READER: Principal = { name: 'ann', member: false, grants: [] }
+
+/** Starts a server whose cluster has an echo server as its only data server, or as its only coordinator. */
+async function startEcho(role: 'server' | 'coordinator') {
+  const echo = createServer({ allowHalfOpen: true }, (socket) => socket.on('error', () => {}).pipe(socket))
+  await listen(echo, { host: '127.0.0.1', port: 0 }, () => {})
+  const address = { host: '127.0.0.1', port: (echo.address() as { port: number }).port }
+  const ends = new Map<string, Tunnel>()
+  const send = (to: string, payload: Uint8Array) => setImmediate(() => ends.get(to)?.onPayload(payload))
+  const tunnels = new ServerTunnels({
+    transport: () => ({ send }) as never,
+    view: { map: { addresses: role === 'server' ? { n1: address } : {} }, httpListeners: new Map() } as never,
+    coordinators: () => (role === 'coordinator' ? [`127.0.0.1:${address.port}`] : []),
+  })
+  onTestFinished(() => {
+    for (const id of ends.keys()) tunnels.onDown(id)
+    echo.close()
+  })
+  return (principal: Principal, target = `127.0.0.1:${address.port}`) => {
+    const id = `tunnel-${ends.size}`
+    const tunnel = new Tunnel((payload) => tunnels.onPayload(id, payload, principal))
+    ends.set(id, tunnel)
+    tunnels.onPayload(id, Buffer.from(target), principal)
+    return tunnel
+  }
+}
+
+const errorOf = async (tunnel: Tunnel): Promise<string> => (await once(tunnel, 'error'))[0].message
+
+test('a tunnel carries more bytes than its window in both directions at once, and then its end', async () => {
+  const tunnel = (await startEcho('server'))(READER)
+  const bytes = randomBytes(5_000_000)
+  expect((await buffer(tunnel.end(bytes))).equals(bytes)).toBe(true)
+})
+
+test('a tunnel leads only to the cluster, and to a coordinator only for an admin', async () => {
+  const open = await startEcho('coordinator')
+  for (const target of ['127.0.0.1:1', '', 'no address'])
+    expect(await errorOf(open(UNRESTRICTED_PRINCIPAL, target))).toContain('opens no tunnel')
+  expect(await errorOf(open(READER))).toContain('opens no tunnel')
+  expect(`${await buffer(open(UNRESTRICTED_PRINCIPAL).end('ruok'))}`).toBe('ruok')
+})
+
+test('a user has a limited number of tunnels', async () => {
+  const open = await startEcho('server')
+  for (let i = 0; i < 16; i++) open(READER)
+  expect(await errorOf(open(READER))).toContain('too many tunnels')
+  expect(`${await buffer(open({ ...READER, name: 'bob' }).end('hello'))}`).toBe('hello')
+})
+
+test('an end that is not read stops acknowledging, and refuses a sender that goes on', () => {
+  const send = vi.fn()
+  const tunnel = new Tunnel(send)
+  const sendPieces = () => {
+    for (let i = 0; i < 20; i++) tunnel.onPayload(new Uint8Array(1 + 64 * 1024))
+  }
+  expect(sendPieces).toThrow(FrameError)
+  expect(send).not.toHaveBeenCalled()
+})

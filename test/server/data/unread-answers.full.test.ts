@@ -1,0 +1,23 @@
+/** A client that requests more data than its connection may queue still gets all of it, in parts. */
+import { expect, test } from 'vitest'
+import { connect } from '../../../client/index.ts'
+import { startSoloServer } from '../../support/solo-server.ts'
+
+test('300 reads at once of a value of 1 MB: all are answered, over one connection', async () => {
+  const cluster = 'unread'
+  const errors: string[] = []
+  const solo = await startSoloServer({
+    native: { cluster, onProtocolError: (_, reason) => errors.push(reason) },
+  })
+  const { host, port } = solo.server.address ?? { host: '', port: 0 }
+  const client = await connect({ servers: [`${host}:${port}`], cluster, timeoutMs: 240_000 })
+  try {
+    await client.put('large', Buffer.alloc(1_000_000, 'x'))
+    const sizes = Array.from({ length: 300 }, async () => (await client.get('large'))?.value.length)
+    expect(new Set(await Promise.all(sizes))).toEqual(new Set([1_000_000]))
+    expect(errors).toEqual([])
+  } finally {
+    await client.close()
+    await solo.close()
+  }
+})

@@ -1,0 +1,79 @@
+/** Tests a server that cannot decode a message from another server, or an entry of its own log. */
+
+import { afterEach, expect, test } from 'vitest'
+import { UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
+import type { ChainMessage } from '../../../protocol/chain-messages.ts'
+import { encodePeerBatch } from '../../../protocol/codec/chain-codec.ts'
+import { EntryBatch } from '../../../protocol/codec/entry-batch.ts'
+import type { Entry } from '../../../protocol/entry.ts'
+import { FrameError } from '../../../protocol/frame.ts'
+import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId, NO_SEQ } from '../../../protocol/ids.ts'
+import { whyServerNotSynced } from '../../../server/data/status/readiness.ts'
+import { decodeWalRecord } from '../../../storage/chain-log/chain-records.ts'
+import { rawTime } from '../../support/raw-payload.ts'
+import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
+
+let solo: SoloServer | null = null
+afterEach(() => solo?.close())
+
+const [c0, n0, e1] = [asChainId('c0'), asServerId('n0'), asEpoch(1)]
+const EXPIRES_AT = asMillis(4_000_000_000_000)
+const entry = (seq: number): Entry => ({
+  epoch: e1,
+  seq: asSeq(seq),
+  origin: null,
+  writes: [{ key: asKey('k'), value: Uint8Array.of(1), expiresAtWallMs: EXPIRES_AT }],
+  sessions: null,
+})
+
+/** Corrupts the last entry by writing an invalid time into it. */
+function spoiled(bytes: Uint8Array): Uint8Array {
+  const at = Buffer.from(bytes).lastIndexOf(Buffer.from(rawTime(EXPIRES_AT)))
+  const copy = Buffer.from(bytes)
+  copy.set(rawTime(-1), at)
+  return new Uint8Array(copy)
+}
+
+test('a server that cannot read its predecessor says of which chain and which entry, and is not ready', async () => {
+  solo = await startSoloServer({ head: { server: n0, redisPort: 1 } })
+  const { server } = solo
+  const position = { epoch: e1, seq: NO_SEQ }
+  const append: ChainMessage = {
+    type: 'append',
+    epoch: e1,
+    attempt: 1,
+    previous: position,
+    entries: EntryBatch.of([entry(1), entry(2)]),
+    upstreamDurable: NO_SEQ,
+    commit: NO_SEQ,
+    sentAt: asMillis(1),
+    aboveMs: 0,
+  }
+  const payload = spoiled(encodePeerBatch([{ chain: c0, message: append }]))
+  for (let i = 0; i < 2; i++)
+    expect(() => server.incoming.onPayload(n0, payload, UNRESTRICTED_PRINCIPAL)).toThrow(FrameError)
+  const status = server.status()
+  expect(status.replicas[0]?.unreadable?.seq).toBe(2)
+  expect(whyServerNotSynced(status)).toMatch(/^c0: cannot read entry 2 of n0: .* expected a time$/)
+  // An unknown sender sends the same corrupt payload, and is refused too. The server's status must still
+  // report that the corrupt entry came from n0.
+  expect(() => server.incoming.onPayload('unknown', payload, UNRESTRICTED_PRINCIPAL)).toThrow(FrameError)
+  expect(server.status().replicas[0]?.unreadable?.text).toMatch(/of n0/)
+})
+
+test('the log gives back all that can be read, and says what cannot', () => {
+  const payload = Buffer.concat([
+    Buffer.from([2]),
+    Buffer.from('c0'),
+    spoiled(EntryBatch.of([entry(1), entry(2)]).bytes),
+  ])
+  const records = [...decodeWalRecord({ type: 1, payload: new Uint8Array(payload), position: 7 })]
+  expect(records.map(({ record }) => record)).toEqual([
+    { type: 'entries', entries: [entry(1)] },
+    {
+      type: 'entries',
+      entries: [{ ...entry(2), writes: [] }],
+      unreadable: expect.stringContaining('expected a time'),
+    },
+  ])
+})

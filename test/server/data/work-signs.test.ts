@@ -1,0 +1,63 @@
+/** Tests when a server's signs of life keep silent connections to it open. */
+
+import { expect, test } from 'vitest'
+import { asIncarnation, asServerId } from '../../../protocol/ids.ts'
+import type { WorkSign } from '../../../protocol/peer-messages.ts'
+import { WallClockSensor } from '../../../server/data/health/clock-sensor.ts'
+import { type DataServerForHealth, HealthMonitor } from '../../../server/data/health/health-monitor.ts'
+import { type DataServerForWorkSigns, WorkSigns } from '../../../server/data/health/work-signs.ts'
+
+const [N1, N2] = [asServerId('n1'), asServerId('n2')]
+const incarnation = asIncarnation(1)
+
+/** Connects the signs of n1 to the monitor of n2. Each has only the parts of a server that it uses. */
+function twoServers() {
+  const seen = { nowMs: 0, signs: 0, excuses: 0 }
+  const environment = { clock: { nowMs: () => seen.nowMs }, timers: { after: () => {} } }
+  const shared = { environment, iteration: { schedule: () => {} } }
+  const members = [{ server: N1 }, { server: N2 }]
+  const monitor = new HealthMonitor({
+    ...shared,
+    id: N2,
+    options: { onHealth: () => false, noticesCutOff: false },
+    hasStorageFailed: () => false,
+    wallClock: new WallClockSensor(() => []),
+    view: { map: {}, chains: [{ members, joining: null }] },
+    replicas: { incarnation },
+    durability: () => 'sync',
+    configs: {},
+    outgoing: { toServer: () => {}, sender: { excuseSilence: () => seen.excuses++ } },
+    onBusy: () => {},
+  } as unknown as DataServerForHealth)
+  monitor.learnIncarnation(N1, incarnation)
+  monitor.onTick(100, 100)
+  const send = (_: string, sign: WorkSign) => {
+    seen.signs++
+    monitor.onWorkSign(sign)
+  }
+  const work = new WorkSigns({
+    ...shared,
+    id: N1,
+    options: { onWorkSign: () => {}, workSignCarrier: { isOnlyWay: true, send } },
+    replicas: { incarnation },
+    probedServers: () => [N2],
+  } as unknown as DataServerForWorkSigns)
+  work.onTick()
+  return { seen, work }
+}
+
+test('the signs of a server under steady load keep no silent connection open', () => {
+  const { seen, work } = twoServers()
+  for (; seen.nowMs < 5000; seen.nowMs += 100) {
+    work.advance(1000)
+    work.endIteration()
+    work.onTick()
+  }
+  expect(seen).toMatchObject({ signs: 50, excuses: 0 })
+})
+
+test('they do so once its event loop has been held for a second', () => {
+  const { seen, work } = twoServers()
+  for (; seen.nowMs < 5000; seen.nowMs += 100) work.advance(1000)
+  expect(seen).toMatchObject({ signs: 50, excuses: 40 })
+})

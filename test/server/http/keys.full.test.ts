@@ -1,0 +1,317 @@
+/** The keys over HTTP, at a store in this process. test/cluster/http.full.test.ts has real nodes. */
+import { once } from 'node:events'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { type IncomingMessage, request } from 'node:http'
+import { connect as dial } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { pino } from 'pino'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { type Client, connect } from '../../../client/index.ts'
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../../protocol/limits.ts'
+import { percentEncode } from '../../../protocol/percent-encoding.ts'
+import { KEY_API_LIMITS } from '../../../server/http/key-api.ts'
+import { type DevStore, startDevStore } from '../../../server/node/local/dev-store.ts'
+import { unidentifiedConnectionsMax } from '../../../transport/descriptor-limits.ts'
+
+const directory = mkdtempSync(join(tmpdir(), 'catenary-http-'))
+let store: DevStore
+let client: Client
+
+beforeAll(async () => {
+  store = await startDevStore({ directory, logger: pino({ level: 'silent' }) })
+  client = await connect(`catenary://127.0.0.1:${store.ports.native}`, { timeoutMs: 60_000 })
+})
+
+afterAll(async () => {
+  await client.close()
+  await store.stop()
+  rmSync(directory, { recursive: true })
+})
+
+type Headers = Record<string, string>
+
+/** Sends the path as it is, on a connection of its own. */
+async function open(method: string, path: string, headers: Headers = {}, body?: string | Buffer) {
+  const sent = request({ host: '127.0.0.1', port: store.ports.http, method, path, headers, agent: false })
+  const [response] = (await once(sent.end(body), 'response')) as [IncomingMessage]
+  sent.on('error', () => {})
+  onTestFinished(() => void sent.destroy())
+  return response
+}
+
+async function ask(...call: Parameters<typeof open>) {
+  const response = await open(...call)
+  const bytes = Buffer.concat(await response.toArray())
+  return {
+    status: response.statusCode,
+    headers: response.headers,
+    bytes,
+    json: () => JSON.parse(String(bytes)),
+  }
+}
+
+async function* eventsOf(response: IncomingMessage): AsyncGenerator<Record<string, string>> {
+  let rest = ''
+  for await (const part of response.setEncoding('utf8')) {
+    const blocks = (rest + part).split('\n\n')
+    rest = blocks.pop() ?? ''
+    for (const block of blocks)
+      yield Object.fromEntries(block.split('\n').map((line) => line.split(/: (.*)/s, 2)))
+  }
+}
+
+async function follow(query: string, id?: string) {
+  const events = eventsOf(await open('GET', `/changes?${query}`, id ? { 'last-event-id': id } : {}))
+  const next = async () => (await events.next()).value ?? {}
+  const nextWithData = async (): Promise<Record<string, string>> => {
+    const event = await next()
+    return Object.keys(event).join() === 'id' ? nextWithData() : event
+  }
+  return { ready: await next(), next, nextWithData }
+}
+
+test('keys and values are any bytes, up to their limits', async () => {
+  const all = Buffer.from(Array.from({ length: 256 }, (_, i) => 255 - i))
+  const cases = [
+    [all, all],
+    [Buffer.alloc(KEY_BYTES_MAX, 0xfe), Buffer.alloc(VALUE_BYTES_MAX, 7)],
+    [Buffer.from('..'), Buffer.alloc(0)],
+  ] as const
+  for (const [key, value] of cases) {
+    const path = `/kv/${percentEncode(key)}`
+    expect((await ask('PUT', path, {}, value)).status).toBe(200)
+    expect(value.equals((await client.get(key))?.value ?? Buffer.from('absent'))).toBe(true)
+    expect((await ask('GET', path)).bytes.equals(value)).toBe(true)
+    const both = `prefix=${percentEncode(key)}&after=${percentEncode(key)}`
+    expect((await ask('GET', `/kv?${both}`)).json()).toEqual({ items: [], next: null })
+    await ask('DELETE', path)
+    expect((await ask('GET', path)).status).toBe(404)
+  }
+  await ask('PUT', '/kv/a+b/c', {}, 'plus')
+  expect(`${await client.get('a+b/c')}`).toBe('plus')
+})
+
+test.each<[string, string, Headers, number]>([
+  ['PUT', '/kv/kept?ifVersion=1', {}, 400],
+  ['PUT', '/kv/kept?expiresInMs=0', {}, 400],
+  ['PUT', '/kv/kept?expiresInMs=5&expiresInMs=6', {}, 400],
+  ['PUT', '/kv/kept?expiresInMs=5&keepExpiry', {}, 400],
+  ['PUT', '/kv/kept?keepExpiry=yes', {}, 400],
+  ['PUT', '/kv/kept', { 'if-match': '' }, 400],
+  ['PUT', '/kv/kept', { 'if-match': '"0"' }, 400],
+  ['PUT', '/kv/kept', { 'if-match': '"1", "2"' }, 400],
+  ['PUT', '/kv/kept', { 'if-none-match': '"1"' }, 400],
+  ['PUT', '/kv/kept', { 'if-match': '*', 'if-none-match': '*' }, 400],
+  ['PUT', '/kv/kept', { 'if-unmodified-since': 'Thu, 01 Jan 1970 00:00:00 GMT' }, 400],
+  ['PUT', '/kv/kept', { 'content-range': 'bytes 0-2/9' }, 400],
+  ['PUT', '/kv/kept', { 'transfer-encoding': 'gzip, chunked' }, 400],
+  ['PUT', '/kv/kept%2', {}, 400],
+  ['PUT', '/kv/', {}, 400],
+  ['GET', '/kv/', {}, 400],
+  ['DELETE', '/kv/kept?recurse', {}, 400],
+  ['DELETE', '/kv/kept', { 'if-none-match': '*' }, 400],
+  ['DELETE', '/kv', {}, 405],
+  ['POST', '/kv/kept', {}, 405],
+  ['OPTIONS', '/kv/kept', {}, 405],
+  ['PUT', `/kv/${'k'.repeat(KEY_BYTES_MAX + 1)}`, {}, 413],
+  ['GET', '/kv?limit=1001', {}, 400],
+  ['GET', '/changes', { 'last-event-id': 'c0:1' }, 400],
+  ['GET', '/changes', { 'last-event-id': 'elsewhere,c0:1' }, 410],
+  ['PUT', '/kv/kept', { origin: 'http://site.example' }, 403],
+  ['GET', '/kv/kept', { origin: 'null' }, 403],
+  ['GET', '/kv/kept', { 'sec-fetch-site': 'same-site' }, 403],
+  ['GET', '/changes', { 'sec-fetch-site': 'cross-site' }, 403],
+])('%s %.40s %o is refused with %i, and changes nothing', async (method, path, headers, status) => {
+  await client.put('kept', 'old')
+  const answer = await ask(method, path, headers, method === 'PUT' ? 'new' : undefined)
+  expect([answer.status, answer.json().error.outcome]).toEqual([status, 'definite'])
+  expect(Object.keys(answer.headers).join()).not.toContain('access-control')
+  expect(`${await client.get('kept')}`).toBe('old')
+})
+
+test('a value is never a page, and a name of another site does not lead here', async () => {
+  await ask('PUT', '/kv/page.html', { 'content-type': 'text/html' }, '<p>hello</p>')
+  expect((await ask('GET', '/kv/page.html', { accept: 'text/html' })).headers).toMatchObject({
+    'content-type': 'application/octet-stream',
+    'x-content-type-options': 'nosniff',
+    'cross-origin-resource-policy': 'same-origin',
+  })
+  expect((await ask('GET', '/kv/page.html', { host: 'site.example' })).status).toBe(403)
+})
+
+test('a body that is too long, or is cut short, stores nothing', async () => {
+  for (const headers of [{}, { 'transfer-encoding': 'chunked' }]) {
+    const alive = { ...headers, connection: 'keep-alive' }
+    expect((await ask('PUT', '/kv/whole', alive, Buffer.alloc(VALUE_BYTES_MAX + 1))).status).toBe(413)
+  }
+  const socket = dial(store.ports.http, '127.0.0.1').resume()
+  await once(
+    socket.end('PUT /kv/whole HTTP/1.1\r\nhost: localhost\r\ncontent-length: 9\r\n\r\nhalf'),
+    'close',
+  )
+  await ask('PUT', '/kv/later', {}, '')
+  expect(await client.get('whole')).toBeNull()
+})
+
+test('pipelined requests run in their order', async () => {
+  const socket = dial(store.ports.http, '127.0.0.1')
+  const head = ' /kv/piped HTTP/1.1\r\nhost: localhost\r\n'
+  socket.write(`PUT${head}content-length: 5\r\n\r\nfirstGET${head}connection: close\r\n\r\n`)
+  expect(await text(socket)).toMatch(/\r\n\r\nfirst$/)
+})
+
+test('conditions and expiry', async () => {
+  const statusOf = async (...call: Parameters<typeof ask>) => (await ask(...call)).status
+  expect(await statusOf('PUT', '/kv/c', { 'if-match': '*' }, '')).toBe(412)
+  expect(await statusOf('DELETE', '/kv/c', { 'if-match': '*' })).toBe(412)
+  const { etag = '' } = (await ask('PUT', '/kv/c?expiresInMs=600000', {}, 'one')).headers
+  expect(await statusOf('GET', '/kv/c', { 'if-none-match': `"1", W/${etag}` })).toBe(304)
+  expect(await statusOf('PUT', '/kv/c?keepExpiry', { 'if-match': etag.slice(1, -1) }, 'two')).toBe(200)
+  expect(await statusOf('GET', '/kv/c', { 'if-match': etag })).toBe(412)
+  expect(await statusOf('DELETE', '/kv/c', { 'if-match': etag })).toBe(412)
+  const { headers, bytes } = await ask('GET', '/kv/c', { 'if-none-match': etag })
+  expect([String(bytes), headers['catenary-expires-at']]).toEqual(['two', expect.stringMatching(/Z$/)])
+  expect(await statusOf('DELETE', '/kv/c', { 'if-match': headers.etag ?? '' })).toBe(200)
+})
+
+test('a bare version and the ETag of another cluster match nothing', async () => {
+  const { version } = (await ask('PUT', '/kv/role', {}, 'revoked')).json()
+  for (const etag of [`"${version}"`, `"restored-${version}"`]) {
+    expect((await ask('GET', '/kv/role', { 'if-none-match': etag })).status).toBe(200)
+    for (const method of ['GET', 'PUT', 'DELETE'])
+      expect((await ask(method, '/kv/role', { 'if-match': etag })).status).toBe(412)
+  }
+  const [{ etag }] = (await ask('GET', '/kv?prefix=role')).json().items
+  expect((await ask('DELETE', '/kv/role', { 'if-match': etag })).status).toBe(200)
+})
+
+test('a collection is listed with its size, and its deletion notices a changed member', async () => {
+  await client.hash('team').set({ a: '1', b: '2' })
+  expect((await ask('GET', '/kv/team')).json().error.code).toBe('WRONG_TYPE')
+  const [item] = (await ask('GET', '/kv?prefix=team')).json().items
+  expect(item).toEqual({
+    key: 'team',
+    type: 'hash',
+    size: 2,
+    version: expect.any(Number),
+    etag: expect.any(String),
+  })
+  await client.hash('team').set({ a: '3' })
+  expect((await ask('DELETE', '/kv/team', { 'if-match': `"${item.etag}"` })).status).toBe(412)
+  expect((await ask('DELETE', '/kv/team', { 'if-match': '*' })).status).toBe(200)
+})
+
+test('the pages of a listing have each key and each group once', async () => {
+  const many = Array.from({ length: 200 }, (_, i) => `tree/big:${i}`)
+  const keys = ['tree', 'tree/', 'tree/a', 'tree/a/1', 'tree/a/2', 'tree/a0', ...many, 'tree/z &', 'tree0']
+  await Promise.all(keys.map((key) => client.put(key, '')))
+  const namesAt = async (path: string | null): Promise<string[]> => {
+    if (path === null) return []
+    const { items, next } = (await ask('GET', path)).json()
+    return [
+      ...items.map((item: Headers) => item['key'] ?? `group ${item['prefix']}`),
+      ...(await namesAt(next)),
+    ]
+  }
+  expect(await namesAt('/kv?prefix=tree/&limit=7&after=a')).toEqual(keys.slice(1, -1).sort())
+  for (const limit of [1, 2, 100])
+    expect((await namesAt(`/kv?prefix=tree/&separators=:/&limit=${limit}`)).join()).toBe(
+      'tree/,tree/a,group tree/a/,tree/a0,group tree/big:,tree/z &',
+    )
+})
+
+test('a stream resumes after any event, and repeats only an unfinished transaction', async () => {
+  const first = await follow('prefix={s}')
+  await client.put('{s}1', 'line\n\ndata: x')
+  await client.transaction({ write: ['{s}2', '{s}3'].map((key) => ({ key, value: '' })) })
+  await client.delete('{s}1')
+  const ids = [first.ready['id']]
+  for (let i = 0; i < 3; i++) ids.push((await first.nextWithData())['id'])
+  const resumed = []
+  for (const id of ids)
+    resumed.push(JSON.parse((await (await follow('prefix={s}', id)).nextWithData())['data'] ?? ''))
+  expect(resumed).toMatchObject([
+    { value: 'line\n\ndata: x' },
+    { key: '{s}2' },
+    { key: '{s}2' },
+    { deleted: true },
+  ])
+})
+
+test('the id of a quiet stream moves on with the other writes', async () => {
+  const { ready, next } = await follow('prefix=quiet')
+  await client.put('loud', '')
+  let id = ready['id']
+  for (let i = 0; i < 10 && id === ready['id']; i++) id = (await next())['id']
+  expect(id).not.toBe(ready['id'])
+})
+
+test('a stream that cannot resume says so, and its last id is refused', async () => {
+  const beyond = (await follow('')).ready['id']?.replace(/:\d+$/, ':99999999')
+  const { event, data, id = '' } = await (await follow('', beyond)).nextWithData()
+  expect([event, JSON.parse(data ?? '').error.code]).toEqual(['failure', 'POSITION_LOST'])
+  expect((await ask('GET', '/changes', { 'last-event-id': id })).status).toBe(410)
+})
+
+test('streams have a quota, lock nobody out, and give it back', async () => {
+  const max = unidentifiedConnectionsMax(KEY_API_LIMITS.streams)
+  const streams: IncomingMessage[] = []
+  const opens = async () => {
+    const response = await open('GET', '/changes?prefix=none')
+    if (response.statusCode === 200) streams.push(response)
+    return response.statusCode
+  }
+  while (streams.length < max) await expect.poll(opens).toBe(200)
+  expect(await opens()).toBe(429)
+  expect((await ask('GET', '/healthz')).status).toBe(200)
+  expect((await ask('PUT', '/kv/beside', {}, '')).status).toBe(200)
+  streams.pop()?.destroy()
+  await expect.poll(opens).toBe(200)
+})
+
+test('answers that nobody reads hold a limited number of bytes', async () => {
+  await client.put('large', Buffer.alloc(VALUE_BYTES_MAX))
+  const unread: IncomingMessage[] = []
+  while (unread.length < 64 && unread.at(-1)?.statusCode !== 429) unread.push(await open('GET', '/kv/large'))
+  expect(unread.at(-1)?.statusCode).toBe(429)
+  expect((await ask('PUT', '/kv/small', {}, 'value')).status).toBe(200)
+  for (const response of unread) response.destroy()
+  await expect.poll(async () => (await ask('GET', '/kv/large')).status).toBe(200)
+})
+
+test('a listing holds the bytes of its values, and not those of their JSON', async () => {
+  await client.put('zeros', Buffer.alloc(VALUE_BYTES_MAX))
+  const pages = await Promise.all(Array.from({ length: 8 }, () => open('GET', '/kv?prefix=zeros')))
+  expect(pages.map((page) => page.statusCode)).toEqual(Array(8).fill(200))
+})
+
+test.each([
+  ['value', 'utf8', Buffer.from('€"\n\0'.repeat(50_001))],
+  ['valueBase64', 'base64', Buffer.alloc(200_003, 0xfe)],
+] as const)('a %s that is sent in pieces arrives whole', async (name, encoding, value) => {
+  const stream = await follow('prefix=pieces')
+  await client.put('pieces', value)
+  const { data = '' } = await stream.nextWithData()
+  const { items } = (await ask('GET', '/kv?prefix=pieces')).json()
+  expect([JSON.parse(data)[name], items[0][name]]).toEqual(Array(2).fill(value.toString(encoding)))
+})
+
+test('the OpenAPI file has the methods and the parameters that the server names in its refusals', async () => {
+  const { paths, components } = JSON.parse(
+    readFileSync(new URL('../../../docs/openapi.json', import.meta.url), 'utf8'),
+  )
+  for (const [template, { parameters: _, ...methods }] of Object.entries<Record<string, never>>(paths)) {
+    const path = template.replace('{key}', 'k')
+    const allowed = (await ask('PATCH', path)).headers.allow?.replace(', HEAD', '')
+    expect(allowed).toBe(Object.keys(methods).join(', ').toUpperCase())
+    for (const [method, { parameters }] of Object.entries<{ parameters: Headers[] }>(methods)) {
+      const all = parameters.map((one) => components.parameters[one['$ref']?.split('/')[3] ?? ''] ?? one)
+      const { message } = (await ask(method, `${path}?unknown`)).json().error
+      expect(/; use (.*)/.exec(message)?.[1]?.split(', ').sort() ?? []).toEqual(
+        all.flatMap((one) => (one.in === 'query' ? [one.name] : [])).sort(),
+      )
+    }
+  }
+})

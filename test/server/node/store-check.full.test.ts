@@ -1,0 +1,140 @@
+/** A store that crashes LMDB is imitated by killing the child process that is about to read it. */
+import fs from 'node:fs'
+import os from 'node:os'
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
+import { checkStoresAfterDeaths } from '../../../server/node/process/store-check.ts'
+import { type LmdbStore, openLmdbStore } from '../../../storage/lmdb/lmdb-store.ts'
+
+const CHAINS = ['c0', 'c1', 'c2']
+let dataPath: string
+let recordCleanStop: () => void
+const storePath = (chain: string) => join(dataPath, 'chains', chain)
+const namesIn = (folder: string) =>
+  fs.existsSync(join(dataPath, folder)) ? fs.readdirSync(join(dataPath, folder)) : []
+
+beforeEach(async () => {
+  dataPath = fs.mkdtempSync(join(os.tmpdir(), 'catenary-store-check-'))
+  for (const chain of CHAINS) {
+    const store = openLmdbStore({ path: storePath(chain) })
+    const value = Buffer.from('balance=1000')
+    store.putSnapshotItem({ key: asKey('a'), value, version: asSeq(1), expiresAtWallMs: asMillis(0) })
+    store.setMeta({ applied: { epoch: asEpoch(1), seq: asSeq(1) } })
+    await store.close()
+  }
+})
+afterEach(() => fs.rmSync(dataPath, { recursive: true }))
+
+/** @param signal - is sent to the child before it reads c1. @returns the chains that were checked. */
+async function start(signal?: NodeJS.Signals, maySetAside = true): Promise<string[]> {
+  const checked: string[] = []
+  const write = (line: string) => {
+    const { event, chain, childPid } = JSON.parse(line)
+    if (event !== 'store-check') return
+    checked.push(chain)
+    if (chain === 'c1' && signal !== undefined) process.kill(childPid, signal)
+  }
+  recordCleanStop = await checkStoresAfterDeaths({ dataPath, maySetAside, logger: pino({}, { write }) })
+  return checked
+}
+
+async function dieTwice(): Promise<void> {
+  expect([await start(), await start()]).toEqual([[], []])
+}
+
+async function rowCounts(): Promise<number[]> {
+  const stores = CHAINS.map((chain) => openLmdbStore({ path: storePath(chain) }))
+  await Promise.all(stores.map((store) => store.close()))
+  return stores.map(({ rowCount }) => rowCount)
+}
+
+test('stores are checked only after two deaths in a row, and sound ones stay', async () => {
+  await dieTwice()
+  recordCleanStop()
+  await dieTwice()
+  expect(await start()).toEqual(CHAINS)
+  expect([namesIn('damaged'), await rowCounts()]).toEqual([[], [1, 1, 1]])
+})
+
+test('only the store at which the child dies is set aside', async () => {
+  await dieTwice()
+  expect(await start('SIGKILL')).toEqual(CHAINS)
+  expect([namesIn('damaged'), await rowCounts()]).toEqual([['c1'], [1, 0, 1]])
+  expect(namesIn('aside').map((name) => namesIn(join('aside', name)))).toEqual([['data.mdb']])
+})
+
+test('a file that is cut short goes to the child at the first start', async () => {
+  const file = join(storePath('c1'), 'data.mdb')
+  fs.truncateSync(file, fs.statSync(file).size - 1)
+  expect(await start('SIGKILL')).toEqual(['c1'])
+  expect([namesIn('damaged'), await rowCounts()]).toEqual([['c1'], [1, 0, 1]])
+})
+
+test('a protocol that cannot rebuild a member keeps the store', async () => {
+  await dieTwice()
+  await start('SIGKILL', false)
+  expect([namesIn('damaged'), await rowCounts()]).toEqual([['c1'], [1, 1, 1]])
+})
+
+const keyOf = (i: number) => asKey(`key ${String(i).padStart(5, '0')}`)
+const itemOf = (i: number) => ({
+  key: keyOf(i),
+  value: Buffer.of(1),
+  version: asSeq(1),
+  expiresAtWallMs: asMillis(0),
+})
+
+async function useStore(work: (store: LmdbStore) => unknown): Promise<void> {
+  const store = openLmdbStore({ path: storePath('c2') })
+  await work(store)
+  await store.close()
+}
+
+// A damaged key stands in for a page that crashes LMDB: the child's verdict shows whether it has read that
+// row.
+test.each<[string, (store: LmdbStore, i: number) => unknown]>([
+  ['read', (store, i) => store.get(keyOf(i))],
+  ['scanned', (store, i) => store.scan({ prefix: asKey(''), after: keyOf(i - 1000), limit: 1000 })],
+  [
+    'written',
+    async (store, i) => {
+      store.putSnapshotItem(itemOf(i))
+      store.get(keyOf(0))
+      await store.flush()
+    },
+  ],
+])('after any number of deaths, only the rows around the key that was %s last are read', async (_, use) => {
+  await useStore((store) => {
+    for (let i = 0; i < 5000; i++) store.putSnapshotItem(itemOf(i))
+  })
+  const file = join(storePath('c2'), 'data.mdb')
+  fs.writeFileSync(file, fs.readFileSync(file, 'latin1').replaceAll('key 04000', 'key 0400/'), 'latin1')
+  await dieTwice()
+  await start()
+  await useStore((store) => use(store, 2000))
+  await start()
+  expect(namesIn('damaged')).toEqual([])
+  await useStore((store) => use(store, 3900))
+  await start('SIGTERM') // a stopped child blames no store
+  expect([namesIn('damaged'), await rowCounts()]).toEqual([['c2'], [1, 1, 5001]])
+  recordCleanStop()
+  await start()
+  expect(namesIn('chains/c2')).not.toContain('last-keys')
+})
+
+test('free pages that LMDB has not written do not make a file look cut short', async () => {
+  const truncate = vi.spyOn(fs, 'truncateSync')
+  fs.rmSync(storePath('c2'), { recursive: true })
+  await useStore(async (store) => {
+    // The second batch takes new pages at the end of the file, and frees them again.
+    for (const [i, value] of [Buffer.of(1), null].entries()) {
+      const writes = Array.from({ length: 3000 }, (_, key) => ({ ...itemOf(key), value }))
+      store.apply({ epoch: asEpoch(1), seq: asSeq(1 + i), origin: null, writes, sessions: null })
+      await store.flush()
+    }
+  })
+  expect(truncate).toHaveBeenCalled()
+  expect(await start()).toEqual([])
+})

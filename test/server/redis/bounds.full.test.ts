@@ -1,0 +1,205 @@
+/**
+ * Tests the limits on the resources that one client, and all clients together, can use at the Redis listener.
+ */
+import { connect, type Socket } from 'node:net'
+import { afterEach, describe, expect, test } from 'vitest'
+import { type AccessGrant, grantFromText, type Principal } from '../../../protocol/access.ts'
+import type { RedisAuthenticator } from '../../../server/redis/access/logins.ts'
+import { useCountedTime } from '../../support/counted-time.ts'
+import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
+
+useCountedTime()
+
+const MIB = 1024 * 1024
+const open: { close(): unknown }[] = []
+afterEach(async () => {
+  for (const closable of open.splice(0).reverse()) await closable.close()
+})
+
+async function start(bounds: Parameters<typeof startSoloServer>[0]): Promise<SoloServer> {
+  const solo = await startSoloServer(bounds)
+  open.push(solo)
+  return solo
+}
+
+function dial({ listener }: SoloServer): { socket: Socket; closed: Promise<void> } {
+  const socket = connect(listener.port, '127.0.0.1')
+  open.push({ close: () => socket.destroy() })
+  socket.on('error', () => {})
+  return { socket, closed: new Promise((resolve) => socket.once('close', () => resolve())) }
+}
+
+/** Returns the answer once `bytes` bytes of it have arrived. */
+function answer(socket: Socket, bytes: number): Promise<string> {
+  return new Promise((resolve) => {
+    let text = ''
+    socket.on('data', (chunk: Buffer) => {
+      text += chunk.toString('latin1')
+      if (text.length >= bytes) resolve(text)
+    })
+  })
+}
+
+test('of those that do not read what they asked for, whoever has most of it has to go', async () => {
+  const solo = await start({ bounds: { unreadBytesMax: 6 * MIB } })
+  const good = dial(solo)
+  const value = 'v'.repeat(2 * MIB)
+  good.socket.write(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${value.length}\r\n${value}\r\n`)
+  expect(await answer(good.socket, 5)).toBe('+OK\r\n')
+  const deaf = Array.from({ length: 8 }, () => dial(solo))
+  for (const { socket } of deaf) {
+    socket.pause()
+    socket.write('GET k\r\n'.repeat(20))
+  }
+  // A socket that is not read does not notice a close, so wait for the listener's report.
+  while (solo.protocolErrors.count === 0) await new Promise((resolve) => setTimeout(resolve, 5))
+  expect(solo.listener.memoryLimit.total).toBeLessThanOrEqual(6 * MIB)
+  good.socket.write('GET k\r\n')
+  expect((await answer(good.socket, value.length)).slice(0, 9)).toBe('$2097152\r')
+})
+
+test('one address cannot take all connections', async () => {
+  const solo = await start({ bounds: { connectionsPerAddressMax: 2 } })
+  dial(solo)
+  dial(solo)
+  const { socket, closed } = dial(solo)
+  expect(await answer(socket, 5)).toBe('-ERR max number of clients reached\r\n')
+  await closed
+})
+
+describe('connections that never log in', () => {
+  const ann: Principal = { name: 'ann', member: false, grants: [grantFromText('admin:') as AccessGrant] }
+  const access: RedisAuthenticator = {
+    initial: null,
+    users: () => [ann],
+    onChange: () => {},
+    login: async (_, password) => (password === 'right' ? ann : 'refused'),
+  }
+  const login = async ({ socket }: ReturnType<typeof dial>) => {
+    socket.write('AUTH ann right\r\n')
+    expect(await answer(socket, 5)).toBe('+OK\r\n')
+  }
+  const ping = async ({ socket }: ReturnType<typeof dial>) => {
+    socket.write('PING\r\n')
+    expect(await answer(socket, 7)).toBe('+PONG\r\n')
+  }
+
+  test('lose their connection slots in time; who has logged in, or need not, may be silent', async () => {
+    const bounds = { unauthenticated: { countMax: 10, timeoutMs: 200 } }
+    const open = dial(await start({ bounds }))
+    const asking = await start({ bounds, access })
+    const known = dial(asking)
+    await login(known)
+    await dial(asking).closed
+    const leaving = dial(asking)
+    await login(leaving)
+    leaving.socket.write('RESET\r\n') // RESET logs the client out, so it counts as unauthenticated again.
+    await leaving.closed
+    await ping(known)
+    await ping(open)
+  })
+
+  test('cannot keep out a client that can log in, however many they are', async () => {
+    const solo = await start({ bounds: { unauthenticated: { countMax: 3, timeoutMs: 600_000 } }, access })
+    const known = dial(solo)
+    await login(known)
+    const silent = Array.from({ length: 8 }, () => dial(solo))
+    await Promise.all(silent.slice(0, 5).map(({ closed }) => closed))
+    const late = dial(solo)
+    await login(late)
+    await ping(known)
+    expect(solo.listener.sessionCount).toBe(4)
+  })
+})
+
+test('one user cannot take the connections of others', async () => {
+  const named = (name: string): Principal => ({ name, member: false, grants: [] })
+  const users = new Map(['ann', 'bob'].map((name) => [name, named(name)]))
+  const access: RedisAuthenticator = {
+    initial: null,
+    login: async (name) => users.get(name) ?? 'refused',
+    users: () => [...users.values()],
+    onChange: () => {},
+  }
+  const solo = await start({ bounds: { connectionsMax: 6, connectionsPerAddressMax: 6 }, access })
+  const login = async (name: string) => {
+    const { socket, closed } = dial(solo)
+    socket.write(`AUTH ${name} x\r\n`)
+    return { socket, closed, said: await answer(socket, 5) }
+  }
+  const anns = []
+  while (anns.length < 5) anns.push(await login('ann'))
+  expect(anns.map(({ said }) => said)).toEqual(Array(5).fill('+OK\r\n'))
+  const refused = await login('ann')
+  expect(refused.said).toBe('-ERR max number of clients of this user reached\r\n')
+  refused.socket.destroy()
+  await expect.poll(() => solo.listener.sessionCount).toBe(5)
+  expect((await login('bob')).said).toBe('+OK\r\n')
+  for (const { socket } of anns.slice(0, 2)) socket.destroy()
+  while (solo.listener.sessionCount > 4) await new Promise((resolve) => setTimeout(resolve, 5))
+  expect((await login('ann')).said).toBe('+OK\r\n')
+})
+
+/** Encodes one command as a Redis client does. */
+const request = (...args: string[]) =>
+  `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join('')}`
+
+test('a transaction whose replies no client may be owed is refused as a whole: 260 times a value of 8 MiB', async () => {
+  const solo = await start({})
+  const { socket } = dial(solo)
+  socket.write(request('SET', 'k', 'v'.repeat(8 * MIB)))
+  expect(await answer(socket, 5)).toBe('+OK\r\n')
+  const queued = `+OK\r\n${'+QUEUED\r\n'.repeat(261)}`
+  const said = `${queued}-ERR the replies have more than ${32 * MIB} bytes; no key was changed. Split the transaction into smaller ones\r\n`
+  socket.write(
+    request('MULTI') + request('SET', '{k}2', 'x') + request('GET', 'k').repeat(260) + request('EXEC'),
+  )
+  expect(await answer(socket, said.length)).toBe(said)
+  socket.write(request('GET', '{k}2'))
+  expect(await answer(socket, 5)).toBe('$-1\r\n')
+  expect(solo.bugs).toEqual([])
+})
+
+test('what replies hold in all connections together has a bound, which a transaction beyond it is told', async () => {
+  const solo = await start({ bounds: { heldRepliesBytesMax: 3 * MIB } })
+  const { socket } = dial(solo)
+  socket.write(request('SET', 'k', 'v'.repeat(MIB)))
+  expect(await answer(socket, 5)).toBe('+OK\r\n')
+  const execute = async (gets: number, bytes: number) => {
+    socket.write(request('MULTI') + request('GET', 'k').repeat(gets) + request('EXEC'))
+    const queued = `+OK\r\n${'+QUEUED\r\n'.repeat(gets)}`
+    return (await answer(socket, queued.length + bytes)).slice(queued.length)
+  }
+  expect(await execute(3, 60)).toMatch(
+    /^-OOM the replies of all clients together have more than 3145728 bytes/,
+  )
+  await expect.poll(() => solo.listener.heldReplies.bytes).toBe(0)
+  expect(await execute(1, MIB)).toMatch(/^\*1\r\n\$1048576\r\n/)
+  await expect.poll(() => solo.listener.heldReplies.bytes).toBe(0)
+})
+
+test('a client may send a whole pipeline before it reads the first reply', async () => {
+  const solo = await start({})
+  const { socket } = dial(solo)
+  const value = 'v'.repeat(100)
+  socket.write(`SET k ${value}\r\n`)
+  expect(await answer(socket, 5)).toBe('+OK\r\n')
+  socket.pause()
+  const [round, rounds] = ['*2\r\n$3\r\nGET\r\n$1\r\nk\r\n'.repeat(50_000), 16]
+  // Write everything before reading, as a blocking client does. The listener must accept all of it.
+  for (let i = 0; i < rounds; i++)
+    await new Promise<void>((resolve, reject) =>
+      socket.write(round, (error) => (error ? reject(error) : resolve())),
+    )
+  const bytes = 50_000 * rounds * `$100\r\n${value}\r\n`.length
+  let read = 0
+  await new Promise<void>((resolve) => {
+    socket.removeAllListeners('data')
+    socket.on('data', (chunk: Buffer) => {
+      read += chunk.length
+      if (read >= bytes) resolve()
+    })
+    socket.resume()
+  })
+  expect(read).toBe(bytes)
+})

@@ -1,0 +1,20 @@
+/** Checks the table of commands in docs/REDIS.md against their definitions. `REWRITE=1` writes it anew. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { REDIS_COMMANDS_BY_NAME } from '../../../server/redis/registry.ts'
+
+const PAGE = new URL('../../../docs/REDIS.md', import.meta.url)
+const TABLE = /^\| group \| commands \|\n(?:\|.*\n)+/m
+
+test('docs/REDIS.md lists every command that is not always refused', () => {
+  const commands = [...REDIS_COMMANDS_BY_NAME.values()].filter(
+    ({ summary }) => !summary.startsWith('Is refused'),
+  )
+  const rows = [...new Set(commands.map(({ group }) => group))].map((group) => {
+    const names = commands.filter((each) => each.group === group).map(({ name }) => name.toUpperCase())
+    return `| ${group} | ${names.sort().join(' ')} |\n`
+  })
+  const table = `| group | commands |\n| --- | --- |\n${rows.join('')}`
+  if (process.env['REWRITE'] === '1') writeFileSync(PAGE, readFileSync(PAGE, 'utf8').replace(TABLE, table))
+  expect(TABLE.exec(readFileSync(PAGE, 'utf8'))?.[0]).toBe(table)
+})

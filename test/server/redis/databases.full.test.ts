@@ -1,0 +1,134 @@
+/**
+ * Tests numbered databases (`redis://host/1`) for non-cluster clients, at a listener that serves all chains.
+ */
+import { Redis } from 'ioredis'
+import { createClient } from 'redis'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { RedisWire, startRealRedis } from '../../support/redis-wire.ts'
+import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
+
+let solo: SoloServer
+const open: { disconnect(): void }[] = []
+
+beforeAll(async () => {
+  solo = await startSoloServer({ proxies: true, chains: 2 })
+})
+
+afterAll(async () => {
+  for (const client of open) client.disconnect()
+  await solo?.close()
+  expect(solo.bugs).toEqual([])
+})
+
+function connect(database: number): Redis {
+  const client = new Redis(`redis://127.0.0.1:${solo.listener.port}/${database}`)
+  open.push(client)
+  return client
+}
+
+async function scanned(client: Redis): Promise<string[]> {
+  const found: string[] = []
+  let cursor = '0'
+  do {
+    const [next, keys] = await client.scan(cursor, 'COUNT', 3)
+    cursor = next
+    found.push(...keys)
+  } while (cursor !== '0')
+  return found.sort()
+}
+
+test('each database has its own keys, whatever is asked of them', async () => {
+  const clients = [connect(0), connect(1), connect(2)]
+  const [zero, one, two] = clients as [Redis, Redis, Redis]
+  const names = Array.from({ length: 12 }, (_, i) => `k${i}`).sort()
+  for (const [i, client] of clients.entries())
+    for (const name of names) await client.set(name, `${name} of ${i}`)
+  await zero.set('zoo', 'behind the others')
+  await one.del('k3')
+  expect(await Promise.all(clients.map((client) => client.get('k3')))).toEqual(['k3 of 0', null, 'k3 of 2'])
+  expect(await Promise.all(clients.map((client) => client.dbsize()))).toEqual([13, 11, 12])
+  expect((await zero.keys('*')).sort()).toEqual([...names, 'zoo'])
+  expect(await scanned(zero)).toEqual([...names, 'zoo'])
+  expect(await scanned(one)).toEqual(names.filter((name) => name !== 'k3'))
+  expect(await one.keys('k1?')).toHaveLength(2)
+  expect(await one.randomkey()).toMatch(/^k\d+$/)
+  expect(await one.multi().set('k1', 'new').get('k1').exec()).toEqual([
+    [null, 'OK'],
+    [null, 'new'],
+  ])
+  await one.mset({ '{t}a': 1, '{t}b': 2 })
+  expect(await one.mget('{t}a', '{t}b', '{t}c')).toEqual(['1', '2', null])
+
+  await one.flushdb()
+  expect(await Promise.all(clients.map((client) => client.dbsize()))).toEqual([13, 0, 12])
+  await zero.flushdb()
+  expect(await Promise.all(clients.map((client) => client.dbsize()))).toEqual([0, 0, 12])
+  await one.flushall()
+  expect(await two.dbsize()).toBe(0)
+})
+
+test('what happens to keys is told of their own database', async () => {
+  const [listener, one] = [connect(0), connect(1)]
+  const heard: string[] = []
+  listener.on('pmessage', (_, channel, message) => heard.push(`${channel} ${message}`))
+  await listener.psubscribe('__key*@1__:*')
+  await vi.waitFor(async () => {
+    await one.set('a', 'x')
+    expect(heard).toContain('__keyspace@1__:a set')
+    expect(heard).toContain('__keyevent@1__:set a')
+  }, 60_000)
+})
+
+test('no transaction spans databases, and there are as many as CONFIG GET says', async () => {
+  const wire = await RedisWire.open(solo.listener.port)
+  const ask = (line: string) => wire.ask(...line.split(' '))
+  expect(await ask('SELECT 1')).toBe('+OK\r\n')
+  expect(await ask('SELECT 16')).toBe('-ERR DB index is out of range\r\n')
+  expect(await ask('CONFIG GET databases')).toContain('16')
+  expect(await ask('SET b x')).toBe('+OK\r\n')
+  expect(await ask('COPY b c DB 2')).toMatch(/^-ERR/)
+  for (const line of ['MULTI', 'SET b y', 'SELECT 2']) await ask(line)
+  expect(await ask('EXEC')).toMatch(/^-EXECABORT/)
+  wire.close()
+  const client = createClient({ url: `redis://127.0.0.1:${solo.listener.port}/1` })
+  await client.connect()
+  expect(await client.get('b')).toBe('x')
+  client.destroy()
+})
+
+test('a proxy describes itself as redis-server does without cluster mode', async () => {
+  const real = await startRealRedis({ cluster: false })
+  onTestFinished(() => real.stop())
+  const requests = [
+    'READONLY',
+    'READWRITE',
+    'ASKING',
+    'CONFIG GET cluster-enabled',
+    'INFO cluster',
+    'ROLE',
+    'CLUSTER',
+    ...[
+      'INFO',
+      'SLOTS',
+      'NODES',
+      'HELP',
+      'KEYSLOT a',
+      'KEYSLOT',
+      'COUNTKEYSINSLOT 1',
+      'GETKEYSINSLOT 1',
+      'foo',
+    ].map((rest) => `CLUSTER ${rest}`),
+  ]
+  const answersAt = async (port: number) => {
+    const wire = await RedisWire.open(port)
+    const answers: unknown[] = []
+    for (const request of requests) answers.push(await wire.ask(...request.split(' ')))
+    await wire.ask('SELECT', '3')
+    answers.push((await wire.ask('HELLO')).match(/mode\r\n.*\r\n.*/)?.[0])
+    answers.push((await wire.ask('INFO')).match(/(redis_mode|connected_slaves):.*/g))
+    answers.push((await wire.ask('CLIENT', 'INFO')).match(/ db=\d+/)?.[0])
+    wire.close()
+    return answers
+  }
+  expect(await answersAt(solo.listener.port)).toEqual(await answersAt(real.port))
+})

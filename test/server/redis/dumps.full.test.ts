@@ -1,0 +1,331 @@
+/** DUMP and RESTORE between this listener and Redis, in both directions. */
+import { execFile } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { promisify } from 'node:util'
+import { Redis } from 'ioredis'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { Crc64 } from '../../../server/redis/rdb/crc64.ts'
+import { parseDumpPayload } from '../../../server/redis/rdb/dump.ts'
+import { RdbError } from '../../../server/redis/rdb/rdb-error.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
+import { type RealRedis, startRealRedis } from '../../support/redis-wire.ts'
+import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
+
+let real: RealRedis
+let solo: SoloServer
+let redis: Redis
+let listener: Redis
+
+beforeAll(async () => {
+  real = await startRealRedis({ cluster: false })
+  solo = await startSoloServer()
+  redis = new Redis(real.port)
+  listener = new Redis(solo.listener.port)
+})
+
+afterAll(async () => {
+  redis?.disconnect()
+  listener?.disconnect()
+  await real?.stop()
+  await solo?.close()
+  expect(solo.bugs).toEqual([])
+})
+
+const READS: Readonly<Record<string, readonly string[]>> = {
+  string: ['GET'],
+  list: ['LRANGE', '0', '-1'],
+  set: ['SMEMBERS'],
+  hash: ['HGETALL'],
+  zset: ['ZRANGE', '0', '-1', 'WITHSCORES'],
+}
+
+/** Everything that a key holds, in an order that does not depend on the server. */
+async function contentsOf(client: Redis, key: string): Promise<readonly string[]> {
+  const type = (await client.type(key)) as string
+  const [command = '', ...options] = READS[type] ?? []
+  const reply = (await client.callBuffer(command, key, ...options)) as Buffer | Buffer[]
+  const texts = [reply].flat().map((bytes) => bytes.toString('latin1'))
+  if (type === 'set') return [type, ...texts.sort()]
+  if (type !== 'hash') return [type, ...texts]
+  return [type, ...texts.flatMap((name, i) => (i % 2 === 0 ? [`${name}=${texts[i + 1]}`] : [])).sort()]
+}
+
+const dumpOf = async (client: Redis, key: string) => (await client.dumpBuffer(key)) ?? Buffer.alloc(0)
+
+const rng = new Rng(20_07)
+const bytes = (lengthMax: number): Buffer =>
+  Buffer.from(Array.from({ length: rng.below(lengthMax + 1) }, () => rng.below(256)))
+
+/** Texts that Redis stores in different forms: integers, repetitions, random bytes, long ones. */
+const TEXTS: readonly (() => string | Buffer)[] = [
+  () => String(rng.below(200) - 100),
+  () => String(rng.below(2 ** 17) - 2 ** 16),
+  () => String(rng.below(2 ** 33) - 2 ** 32),
+  () => String(rng.below(2 ** 52)),
+  () => '-9223372036854775808',
+  () => `0${rng.below(100)}`,
+  () => 'ab'.repeat(rng.below(200)),
+  () => bytes(30),
+  () => bytes(300),
+]
+const text = () => (TEXTS[rng.below(TEXTS.length)] ?? String)()
+const texts = (count: number) => Array.from({ length: count }, text)
+const SCORES = ['0', '1.5', '-3', '1e300', '0.1', '-inf', '+inf', '9007199254740993']
+
+/** Returns commands that create a key of each type, with `count` members. */
+function makers(count: number): (readonly (string | Buffer)[])[] {
+  const scored = texts(count).flatMap((name, i) => [SCORES[i % SCORES.length] ?? '0', name])
+  return [
+    ['RPUSH', 'list', ...texts(count)],
+    ['SADD', 'set', ...texts(count)],
+    ['SADD', 'integers', ...Array.from({ length: count }, () => String(rng.below(2 ** 40) - 2 ** 39))],
+    ['SADD', 'small-integers', ...Array.from({ length: count }, () => String(rng.below(500)))],
+    ['HSET', 'hash', ...texts(2 * count)],
+    ['ZADD', 'zset', ...scored],
+  ]
+}
+
+async function expectSameAfterMove(from: Redis, to: Redis, key: string): Promise<void> {
+  expect(await to.restore(key, 0, await dumpOf(from, key), 'REPLACE')).toBe('OK')
+  expect(await contentsOf(to, key), key).toEqual(await contentsOf(from, key))
+}
+
+describe('keys move', () => {
+  for (const [way, ends] of [
+    ['from Redis to here', () => [redis, listener]],
+    ['from here to Redis', () => [listener, redis]],
+  ] as const) {
+    test(`${way}: all types, small and large, with random contents`, async () => {
+      const [from, to] = ends() as [Redis, Redis]
+      for (const count of [1, 3, 20, 100, 700, 5000]) {
+        for (const [command = '', key = '', ...args] of makers(count)) {
+          await from.del(String(key))
+          await from.call(String(command), key, ...args)
+          await expectSameAfterMove(from, to, String(key))
+        }
+      }
+    })
+
+    test(`${way}: strings, also empty and large ones`, async () => {
+      const [from, to] = ends() as [Redis, Redis]
+      const large = [bytes(100_000), 'x'.repeat(8 * 1024 * 1024), 'abc'.repeat(10_000)]
+      for (const value of ['', ...texts(200), ...large]) {
+        await from.set('string', value)
+        await expectSameAfterMove(from, to, 'string')
+      }
+    })
+  }
+
+  test('with large items in lists', async () => {
+    await redis.rpush('large', 'a', 'x'.repeat(100_000), bytes(90_000), 'b')
+    await expectSameAfterMove(redis, listener, 'large')
+    await expectSameAfterMove(listener, redis, 'large')
+  })
+})
+
+describe('tools of Redis', () => {
+  test('MIGRATE moves keys, with their time to live', async () => {
+    await redis.flushall()
+    await redis.set('moved', 'x', 'EX', 100_000)
+    await redis.hset('moved-hash', { a: '1' })
+    const to = ['127.0.0.1', solo.listener.port, '', 0, 60_000] as const
+    await redis.migrate(...to, 'KEYS', 'moved', 'moved-hash')
+    expect(await redis.dbsize()).toBe(0)
+    expect(await listener.pttl('moved')).toBeGreaterThan(0)
+    expect(await listener.hgetall('moved-hash')).toEqual({ a: '1' })
+    await redis.set('moved', 'y')
+    await expect(redis.migrate(...to, 'KEYS', 'moved')).rejects.toThrow('BUSYKEY')
+    expect(await redis.get('moved')).toBe('y')
+  })
+
+  test('redis-cli --cluster import copies everything', async () => {
+    for (const client of [redis, listener]) await client.flushall()
+    for (const maker of makers(10)) await redis.call(...(maker.map(String) as [string, ...string[]]))
+    const [target, source] = [`127.0.0.1:${solo.listener.port}`, `127.0.0.1:${real.port}`]
+    const options = ['--cluster', 'import', target, '--cluster-from', source, '--cluster-copy']
+    await promisify(execFile)('redis-cli', options)
+    for (const key of await redis.keys('*'))
+      expect(await contentsOf(listener, key)).toEqual(await contentsOf(redis, key))
+    expect(await listener.dbsize()).toBe(await redis.dbsize())
+  })
+})
+
+/** Completes a payload with version and checksum. */
+function sealed(dumped: Buffer | readonly number[], version = 10): Buffer {
+  const payload = Buffer.concat([Buffer.from(dumped), Buffer.from([version, 0])])
+  return Buffer.concat([payload, new Crc64().add(payload).bytes])
+}
+
+/** Encodes a short string as in a DUMP payload. */
+const string = (content: string | readonly number[]): number[] => {
+  const inner = typeof content === 'string' ? [...Buffer.from(content, 'latin1')] : content
+  return [0x40 | (inner.length >> 8), inner.length & 0xff, ...inner]
+}
+
+/** Builds a ziplist. It adds to each given entry the length of the previous entry. */
+function ziplist(entries: readonly (readonly number[])[]): number[] {
+  let before = 0
+  let last = 10
+  const dumped: number[] = []
+  for (const entry of entries) {
+    last = 10 + dumped.length
+    dumped.push(before, ...entry)
+    before = entry.length + 1
+  }
+  const head = Buffer.alloc(10)
+  head.writeUInt32LE(10 + dumped.length + 1, 0)
+  head.writeUInt32LE(last, 4)
+  head.writeUInt16LE(entries.length, 8)
+  return [...head, ...dumped, 0xff]
+}
+
+const LETTERS = [1, 97] // the string "a"
+const ENTRIES = [
+  LETTERS,
+  [0xf1], // the integer 0
+  [0x40, 70, ...Array(70).fill(98)],
+  [0xfd], // the integer 12
+  [0xfe, 0x80], // the integer -128
+  [0xc0, 0x00, 0x80],
+  [0xf0, 0x00, 0x00, 0x80],
+  [0xd0, 0x00, 0x00, 0x00, 0x80],
+  [0xe0, 0, 0, 0, 0, 0, 0, 0, 0x80],
+  [0x80, 0, 0, 0, 3, 99, 100, 101],
+]
+
+/** Payloads in forms that Redis 7 still reads, but no longer writes. */
+const OLD_FORMS: Readonly<Record<string, readonly number[]>> = {
+  'a list of strings': [1, 2, ...string('a'), ...string('b')],
+  'a ziplist as a list': [10, ...string(ziplist(ENTRIES))],
+  'ziplists as a list': [14, 2, ...string(ziplist(ENTRIES)), ...string(ziplist([LETTERS]))],
+  'a ziplist as a hash': [13, ...string(ziplist(ENTRIES))],
+  'a ziplist as a sorted set': [12, ...string(ziplist([LETTERS, [0xf3], [1, 98], [3, 51, 46, 53]]))],
+  'a zipmap': [9, ...string([2, 1, 97, 2, 1, 98, 99, 0, 1, 98, 0, 0, 255])],
+  'a sorted set with scores as text': [
+    3,
+    3,
+    ...string('a'),
+    3,
+    ...Buffer.from('1.5'),
+    ...string('b'),
+    254,
+    ...string('c'),
+    255,
+  ],
+}
+
+describe('payloads', () => {
+  for (const [name, dumped] of Object.entries(OLD_FORMS)) {
+    test(`${name} is read as by Redis`, async () => {
+      for (const client of [redis, listener]) await client.restore('old', 0, sealed(dumped, 6), 'REPLACE')
+      expect(await contentsOf(listener, 'old')).toEqual(await contentsOf(redis, 'old'))
+    })
+  }
+
+  test('a listpack as a set, as Redis 7.2 writes it', async () => {
+    const listpack = [11, 0, 0, 0, 2, 0, 0x81, 97, 2, 5, 1, 255]
+    await listener.restore('new', 0, sealed([20, ...string(listpack)], 11), 'REPLACE')
+    expect(await contentsOf(listener, 'new')).toEqual(['set', '5', 'a'])
+  })
+
+  test('what is cut, changed, empty or twice there is refused with the words of Redis', async () => {
+    await redis.hset('damaged', { a: '1', b: 'x'.repeat(100) })
+    const good = await dumpOf(redis, 'damaged')
+    const changed = Buffer.from(good)
+    changed[3] = (changed[3] ?? 0) ^ 1
+    const payloads = [
+      Buffer.alloc(0),
+      good.subarray(0, 9),
+      good.subarray(0, -1),
+      good.subarray(1),
+      changed,
+      sealed(good.subarray(0, 8)),
+      ...[[0], [0, 40, 97], [2, 0], [4, 0], [99, 1], [5, 9, 1, 97, 0], [0, 0xc3, 3, 20, 0, 97, 98]].map(
+        (dumped) => sealed(dumped),
+      ),
+      sealed([2, 2, 1, 97, 1, 97]),
+    ]
+    const refusal = async (client: Redis, payload: Buffer) =>
+      client.restore('refused', 0, payload).catch((error: Error) => error.message)
+    for (const payload of payloads)
+      expect(await refusal(listener, payload), payload.toString('hex')).toBe(await refusal(redis, payload))
+    expect(await listener.exists('refused')).toBe(0)
+  })
+
+  test('small payloads that would become large, or take long, are refused', async () => {
+    const megabyte = 2 ** 20
+    // LZF data: one literal byte, then three-byte back references that each expand to 264 bytes.
+    const repeated = Array.from({ length: Math.ceil(megabyte / 264) }, () => [0xe0, 0xff, 0]).flat()
+    const unpacked = 1 + 264 * (repeated.length / 3)
+    const length = (n: number) => [0x80, n >>> 24, (n >>> 16) & 255, (n >>> 8) & 255, n & 255]
+    const text = [0xc3, ...length(repeated.length + 2), ...length(unpacked), 0, 97, ...repeated]
+    const texts = (count: number) =>
+      Buffer.concat([Buffer.from([1, ...length(count)]), ...Array(count).fill(Buffer.from(text))])
+    expect(sizeOf(sealed(texts(3)))).toBe(3 * (unpacked + 1))
+    await expect(listener.restore('bomb', 0, sealed(texts(17)))).rejects.toThrow('too large to be restored')
+    // Each payload alone is within the limit, but together they decompress to too many bytes.
+    const transaction = listener.multi()
+    for (let i = 0; i < 200; i++) transaction.restore('bomb', 0, sealed(texts(1)), 'REPLACE')
+    await expect(transaction.exec()).rejects.toThrow('too much at once')
+    const parts = Array.from({ length: 5000 }, () => string(ziplist([]))).flat()
+    const empty = [14, ...length(5001), ...parts, ...string(ziplist([LETTERS]))]
+    await expect(listener.restore('bomb', 0, sealed(empty))).rejects.toThrow('ERR Bad data format')
+  })
+
+  test('what cannot be stored here is named', async () => {
+    await redis.xadd('stream', '*', 'a', 'b')
+    const restored = listener.restore('stream', 0, await dumpOf(redis, 'stream'))
+    await expect(restored).rejects.toThrow('ERR this store has no streams')
+  })
+
+  test.each(['redis-8.8', 'valkey-9.1'])('a hash of %s is restored unless a field expires', async (name) => {
+    const payload = (kind: string) =>
+      readFileSync(new URL(`../../cli/rdb/${name}-${kind}.dump`, import.meta.url))
+    await listener.restore(name, 0, payload('persisted'))
+    await expect(listener.restore(name, 0, payload('expiring'), 'REPLACE')).rejects.toThrow(
+      'ERR fields of a hash cannot expire in this store',
+    )
+    expect(await contentsOf(listener, name)).toEqual(['hash', 'a=1', 'b=2', 'c=3', 'd=4', 'e=5'])
+  })
+
+  test('the version of a payload decides what its type means', async () => {
+    const dumped = [22, 1, ...string('a'), ...string('1'), ...Array(8).fill(0xff)]
+    await expect(listener.restore('dialect', 0, sealed(dumped, 14))).rejects.toThrow('ERR Bad data format')
+    await expect(listener.restore('dialect', 0, sealed(dumped, 81))).rejects.toThrow(
+      'version or checksum are wrong',
+    )
+    await listener.restore('dialect', 0, sealed(dumped, 80))
+    expect(await contentsOf(listener, 'dialect')).toEqual(['hash', 'a=1'])
+  })
+
+  test('changed bytes never cost more than a bounded amount of memory', async () => {
+    for (const maker of makers(40)) await redis.call(...(maker.map(String) as [string, ...string[]]))
+    await redis.xgroup('CREATE', 'stream', 'group', '0', 'MKSTREAM')
+    await redis.set('string', 'abc'.repeat(1000))
+    const keys = ['list', 'set', 'integers', 'hash', 'zset', 'stream', 'string']
+    const payloads = await Promise.all(keys.map(async (key) => (await dumpOf(redis, key)).subarray(0, -10)))
+    payloads.push(...Object.values(OLD_FORMS).map((dumped) => Buffer.from(dumped)))
+    let growth = 0
+    for (let round = 0; round < 2000; round++) {
+      const dumped = Buffer.from(payloads[round % payloads.length] ?? [])
+      for (let changes = 1 + rng.below(3); changes > 0; changes--)
+        dumped[rng.below(dumped.length)] = rng.below(256)
+      growth = Math.max(growth, sizeOf(sealed(dumped)) / dumped.length)
+    }
+    expect(growth).toBeLessThan(100)
+  })
+})
+
+/** Decodes a whole payload. @returns the number of bytes and members that it decodes to. */
+function sizeOf(payload: Buffer): number {
+  let size = 0
+  try {
+    const value = parseDumpPayload(payload, () => {})
+    if (value?.type === 'string') return value.value.length
+    if (value === null || value.type === 'unsupported') return 0
+    for (const [name, bytes] of value.members) size += 1 + name.length + bytes.length
+  } catch (error) {
+    if (!(error instanceof RdbError)) throw error
+  }
+  return size
+}

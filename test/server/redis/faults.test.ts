@@ -1,0 +1,120 @@
+/**
+ * An exception in a command or script must fail only that one request. This does not apply to exceptions that
+ * come from the store.
+ */
+import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
+import type { ProgramStoreView } from '../../../chain/extensions/programs/programs.ts'
+import { asMillis, asSeq } from '../../../protocol/ids.ts'
+import { InvariantViolation } from '../../../protocol/invariants.ts'
+import { decodeProgramAnswer } from '../../../protocol/programs.ts'
+import type { SessionCommand } from '../../../server/redis/connection/session.ts'
+import { nodeJsRedisListenerEnvironment } from '../../../server/redis/listener/node-environment.ts'
+import { RedisProgram, runProgram } from '../../../server/redis/programs/program.ts'
+import { SharedProgramServices } from '../../../server/redis/programs/program-host.ts'
+import { lookUpCommand, REDIS_COMMANDS_BY_NAME } from '../../../server/redis/registry.ts'
+import { RespRequestArguments } from '../../../server/redis/resp/request-reader.ts'
+import { RedisWire } from '../../support/redis-wire.ts'
+import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
+
+const FAULT = new RangeError('a fault for this test')
+const FAILED = 'because of a fault in this server'
+
+let solo: SoloServer
+let wire: RedisWire
+
+beforeAll(async () => {
+  solo = await startSoloServer()
+  wire = await RedisWire.open(solo.listener.port)
+})
+afterEach(() => vi.restoreAllMocks())
+afterAll(async () => {
+  wire?.close()
+  await solo?.close()
+})
+
+function breakCommand(name: string, error: Error = FAULT): void {
+  const command = REDIS_COMMANDS_BY_NAME.get(name) as Required<SessionCommand>
+  for (const way of (['run', 'serve'] as const).filter((way) => command[way] !== undefined))
+    vi.spyOn(command, way).mockImplementation(() => {
+      if (name === 'keys') return Promise.reject(error)
+      throw error
+    })
+}
+
+const SCRIPT = "redis.call('set', KEYS[1], 'new') redis.pcall('strlen', KEYS[1]) return 1"
+
+test.each([
+  ['a write', 'append', [['APPEND', 'k', 'x']]],
+  ['a read', 'strlen', [['STRLEN', 'k']]],
+  ['a command of a script', 'strlen', [['EVAL', SCRIPT, '1', 'k']]],
+  ['a command of a transaction', 'append', [['MULTI'], ['SET', 'k', 'new'], ['APPEND', 'k', 'x'], ['EXEC']]],
+  ['a command of the listener', 'echo', [['ECHO', 'x']]],
+  ['a command that takes a while', 'keys', [['KEYS', '*']]],
+])('an exception in %s is an error for its caller, and changes nothing', async (_, name, requests) => {
+  await wire.ask('SET', 'k', 'old')
+  const known = solo.bugs.length
+  breakCommand(name)
+  let reply = ''
+  for (const request of requests) reply = await wire.ask(...request)
+  expect(reply).toContain(FAILED)
+  expect(await wire.ask('GET', 'k')).toBe('$3\r\nold\r\n')
+  expect(solo.bugs.slice(known)).toEqual([FAULT])
+})
+
+test.each([
+  ['while a request is routed', () => vi.spyOn(solo.listener, 'routeFor')],
+  ['after a commit', () => vi.spyOn(solo.listener.channels, 'publish')],
+])('an exception %s closes that connection, and no other', async (_, spy) => {
+  const other = await RedisWire.open(solo.listener.port)
+  const known = solo.bugs.length
+  spy().mockImplementationOnce(() => {
+    throw FAULT
+  })
+  await other.ask('EVAL', "redis.call('publish', 'c', 'm')", '1', 'k')
+  await other.untilClosed()
+  expect(await wire.ask('SET', 'k', 'old')).toBe('+OK\r\n')
+  expect(solo.bugs.slice(known)).toEqual([FAULT])
+})
+
+const EMPTY: ProgramStoreView = {
+  newest: () => null,
+  newestFrom: () => [],
+  seq: asSeq(1),
+  wallMs: asMillis(1),
+}
+
+/**
+ * Runs Redis requests as one atomic batch (program). @returns the number of its writes, and its error if it
+ * was refused.
+ */
+function run(requests: readonly string[][], state = EMPTY) {
+  const programServices = new SharedProgramServices(nodeJsRedisListenerEnvironment, () => {})
+  const given = requests
+    .map((words) => RespRequestArguments.of(words))
+    .map((args) => ({ command: lookUpCommand(args), args }))
+  const program = new RedisProgram(given, {
+    protocol: 2,
+    principal: null,
+    listener: { programServices, proxies: false },
+  })
+  const { writes, reply } = runProgram(program, state, programServices)
+  const answer = decodeProgramAnswer(reply)
+  return { writes: writes.length, error: answer.type === 'refused' ? `${Buffer.from(answer.reason)}` : null }
+}
+
+test('an error of the store and a violated invariant still end the server, also from inside a script', () => {
+  const failing = () => {
+    throw new Error('the disk has failed')
+  }
+  expect(() => run([['EVAL', SCRIPT, '1', 'k']], { ...EMPTY, newest: failing })).toThrow(
+    'the disk has failed',
+  )
+  breakCommand('strlen', new InvariantViolation('EpochFence', 'for this test'))
+  expect(() => run([['EVAL', SCRIPT, '1', 'k']])).toThrow(InvariantViolation)
+})
+
+test('the scripts of a transaction share one limit on work, and leave no trace when they reach it', () => {
+  const script = ['EVAL', "redis.call('incr', KEYS[1]) for i = 1, 100000 do end", '1', 'k']
+  expect(run([script, script])).toEqual({ writes: 1, error: null })
+  expect(run(Array(1000).fill(script))).toEqual({ writes: 0, error: expect.stringContaining('was stopped') })
+})

@@ -1,0 +1,31 @@
+/** Tests the script cache, in which a server finds scripts by their hash. */
+import { expect, test } from 'vitest'
+import { ScriptCacheAndInterpreter } from '../../../server/redis/programs/script-cache.ts'
+import { sha1 } from '../../../server/redis/programs/sha1.ts'
+
+const LIMITS = { evaluatedBytesMax: 10_000, loadedBytesMax: 10_000 }
+/** Each of these scripts counts as 1000 bytes: its text plus a fixed overhead. */
+const script = (number: number) => `return ${number}`.padEnd(744)
+const hashOf = (source: string) => sha1(Buffer.from(source))
+
+test('EVAL evicts what came with EVAL, and never what was loaded', () => {
+  const scripts = new ScriptCacheAndInterpreter(LIMITS)
+  scripts.remember(script(0))
+  const hashes = [scripts.keep(script(0), 'ann'), scripts.keep(script(1), 'ann')]
+  for (let i = 0; i < 100; i++) scripts.remember(script(i))
+  expect(hashes.map((hash) => scripts.sourceOf(hash))).toEqual([script(0), script(1)])
+  expect([89, 90].map((i) => scripts.sourceOf(hashOf(script(i))))).toEqual([undefined, script(90)])
+})
+
+test('a user who loads too much gets an error, and leaves room for others', () => {
+  const scripts = new ScriptCacheAndInterpreter(LIMITS)
+  for (let i = 0; i < 5; i++) scripts.keep(script(i), 'ann')
+  expect(() => scripts.keep(script(5), 'ann')).toThrow(
+    'OOM the loaded scripts of this user may have 5000 bytes',
+  )
+  expect(scripts.keep(script(4), 'ann')).toBe(hashOf(script(4)))
+  expect(scripts.keep(script(5), 'bob')).toBe(hashOf(script(5)))
+  scripts.forgetAll()
+  expect(scripts.sourceOf(hashOf(script(5)))).toBeUndefined()
+  for (let i = 0; i < 5; i++) scripts.keep(script(i), 'ann')
+})

@@ -1,0 +1,52 @@
+/**
+ * Tests Redis client-side caching (client tracking) when a server learns of a change only after it has served
+ * a read of the new value. This can happen at a proxy, or at a replica with a dirty key.
+ */
+import { expect, test } from 'vitest'
+import type { ChangeFeedItem } from '../../../client/chain-feed.ts'
+import { UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
+import { asKey } from '../../../protocol/ids.ts'
+import { RedisClientState } from '../../../server/redis/connection/client-state.ts'
+import type { KeyChangeFeedFollower } from '../../../server/redis/pubsub/change-follower.ts'
+import { ClientCacheTracking } from '../../../server/redis/pubsub/tracking.ts'
+import { ReplyWriter } from '../../../server/redis/resp/reply-writer.ts'
+import { programServices } from '../../support/program-host.ts'
+
+class Client extends RedisClientState {
+  principal = UNRESTRICTED_PRINCIPAL
+  readonly remote = ''
+  readonly closed = false
+  readonly follows = false
+  readonly heard = new ReplyWriter()
+
+  giveUp(): void {}
+
+  sendDeferredReplies(): void {}
+
+  say(write: (reply: ReplyWriter) => void): void {
+    write(this.heard)
+  }
+}
+
+test('a second read of a key does not hide a change from the reply of the first', () => {
+  const changes: Pick<KeyChangeFeedFollower, 'begin' | 'hasPassed'> = {
+    begin: () => {},
+    hasPassed: () => false,
+  }
+  const listener = {
+    changes: changes as KeyChangeFeedFollower,
+    environment: programServices.environment,
+    proxies: false,
+  }
+  const tracking = new ClientCacheTracking({ listener, find: () => null, bytesMax: 1024 })
+  const client = new Client()
+  const key = asKey('list')
+  client.protocol = 3
+  tracking.begin(client, { redirect: null, broadcast: false, prefixes: [], opt: null, noLoop: false })
+
+  tracking.note(client, [key], 5) // the client reads the key (LLEN) before the change at seq 6
+  tracking.note(client, [key], 6) // it reads the key again (EXISTS) after that change
+  tracking.onChanges([{ change: { key, seq: 6 } } as ChangeFeedItem])
+
+  expect(Buffer.from(client.heard.written).toString()).toMatch(/invalidate\r\n\*1\r\n\$4\r\nlist\r\n$/)
+})

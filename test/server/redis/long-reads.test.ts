@@ -1,0 +1,133 @@
+/** A long read runs in pieces, so that other clients are served in between. It answers as of its start. */
+import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest'
+import { ChainOutboxHost } from '../../../server/data/chain-host/outbox-host.ts'
+import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
+import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
+
+const MEMBERS = 4000
+const numbers = (count: number, from = 0) => Array.from({ length: count }, (_, i) => `${from + i}`)
+const pairs = (names: string[], value?: string) => names.flatMap((name) => [name, value ?? name])
+
+let solo: SoloServer
+let wire: RedisWire
+let other: RedisWire
+/** Called each time that a read has paused. The read goes on when the promise has settled. */
+let afterPiece: (piece: number) => unknown = () => {}
+let pieces = 0
+
+beforeAll(async () => {
+  solo = await startSoloServer({ limits: { longReadBytesMax: 1_000_000 } })
+  wire = await RedisWire.open(solo.listener.port)
+  other = await RedisWire.open(solo.listener.port)
+  const { defer } = ChainOutboxHost.prototype
+  vi.spyOn(ChainOutboxHost.prototype, 'defer').mockImplementation(async function (
+    this: ChainOutboxHost,
+    event,
+  ) {
+    await afterPiece(++pieces)
+    defer.call(this, event)
+  })
+})
+
+beforeEach(async () => {
+  solo.listener.programServices.readSliceUnits = Number.POSITIVE_INFINITY
+  ;[pieces, afterPiece] = [0, () => {}]
+  const members = numbers(MEMBERS)
+  await wire.ask('DEL', '{k}set', '{k}list', '{k}hash')
+  await wire.ask('SADD', '{k}set', ...members)
+  // The first items make the chunks so long that each of the later, larger items takes a lookup of its own.
+  await wire.ask('RPUSH', '{k}list', ...numbers(200))
+  await wire.ask('RPUSH', '{k}list', ...members.map((each) => each.padEnd(200)))
+  await wire.ask('HSET', '{k}hash', ...pairs(members))
+})
+
+afterAll(async () => {
+  vi.restoreAllMocks()
+  for (const each of [wire, other]) each?.close()
+  await solo?.close()
+  expect(solo.bugs).toEqual([])
+})
+
+function cutIntoPieces(): void {
+  solo.listener.programServices.readSliceUnits = 500
+}
+
+/**
+ * Changes members all over the three collections: some that a paused read has passed, and some ahead of it.
+ */
+async function changeAll(piece: number): Promise<void> {
+  const some = numbers(40).map((each) => `${(Number(each) * 97 + piece) % MEMBERS}`)
+  const fresh = numbers(40, MEMBERS * piece)
+  await other.ask('SREM', '{k}set', ...some)
+  await other.ask('SADD', '{k}set', ...fresh)
+  await other.ask('HSET', '{k}hash', ...pairs([...some, ...fresh], 'new'))
+  await other.ask('HDEL', '{k}hash', ...some.slice(20))
+  await other.ask('LSET', '{k}list', '-500', `${piece}`)
+  await other.ask('RPOP', '{k}list', '70')
+  await other.ask('LPUSH', '{k}list', ...fresh)
+}
+
+const READS = [
+  ['HGETALL', '{k}hash'],
+  ['HKEYS', '{k}hash'],
+  ['SMEMBERS', '{k}set'],
+  ['LRANGE', '{k}list', '1', '-2'],
+]
+
+test.each(READS)('%s answers as of its start, although its collection changes', async (...request) => {
+  const whole = await wire.ask(...request)
+  cutIntoPieces()
+  afterPiece = changeAll
+  expect((await wire.ask(...request)) === whole).toBe(true)
+  expect(pieces).toBeGreaterThan(2)
+  afterPiece = () => {}
+  expect((await wire.ask(...request)) === whole).toBe(false)
+})
+
+test('a read answers as of its start, although its collection is deleted and made again', async () => {
+  const whole = await wire.ask('SMEMBERS', '{k}set')
+  cutIntoPieces()
+  afterPiece = async () => {
+    await other.ask('DEL', '{k}set')
+    await other.ask('SADD', '{k}set', 'new')
+    await new Promise((resolve) => setTimeout(resolve, 30)) // The members are deleted in the background.
+  }
+  expect((await wire.ask('SMEMBERS', '{k}set')) === whole).toBe(true)
+})
+
+test('a request does not join a read that began before it', async () => {
+  cutIntoPieces()
+  let later = ''
+  afterPiece = async (piece) => {
+    if (piece > 1) return
+    await other.ask('SADD', '{k}set', 'later')
+    later = await other.ask('SMEMBERS', '{k}set')
+  }
+  const earlier = await wire.ask('SMEMBERS', '{k}set')
+  expect([earlier.includes('later'), later.includes('later')]).toEqual([false, true])
+})
+
+test('a read gets TRYAGAIN if its old values need too much memory, and the next one works', async () => {
+  await wire.ask('HSET', '{k}hash', ...pairs(numbers(300), 'v'.repeat(4000)))
+  cutIntoPieces()
+  afterPiece = (piece) => piece === 1 && other.ask('HDEL', '{k}hash', ...numbers(300))
+  expect(await wire.ask('HGETALL', '{k}hash')).toMatch(/^-TRYAGAIN .*changed during this long read/)
+  expect(await wire.ask('HKEYS', '{k}hash')).toMatch(/^\*3700\r/)
+})
+
+test('pipelines of two clients get their answers in order', async () => {
+  const requests = [...READS, ['SCARD', '{k}set']]
+  const replies: string[] = []
+  for (const request of requests) replies.push(await wire.ask(...request))
+  cutIntoPieces()
+  for (const each of [wire, other]) each.send(Buffer.concat(requests.map(encodeRequest)))
+  for (const each of [wire, other])
+    for (const reply of replies) expect((await each.reply()) === reply).toBe(true)
+})
+
+test('a read in a transaction runs in one piece', async () => {
+  cutIntoPieces()
+  await wire.ask('MULTI')
+  await wire.ask('SMEMBERS', '{k}set')
+  expect([(await wire.ask('EXEC')).slice(0, 9), pieces]).toEqual(['*1\r\n*4000', 0])
+})

@@ -1,0 +1,143 @@
+/** No script may do much work, use much memory, or leave any state for the next script. */
+import { expect, test } from 'vitest'
+import { LuaScriptInterpreter } from '../../../../server/redis/lua/interpreter.ts'
+import { BatchAbortedError, ReplyError } from '../../../../server/redis/resp/reply-error.ts'
+import { ReplyWriter } from '../../../../server/redis/resp/reply-writer.ts'
+import { luaMeter } from '../../../support/program-host.ts'
+import { SmallStore } from './small-store.ts'
+
+const interpreter = new LuaScriptInterpreter()
+const store = new SmallStore()
+
+function run(source: string): string {
+  const reply = new ReplyWriter()
+  interpreter.run(
+    { source, keys: [], args: [] },
+    (args, protocol) => store.call(args, protocol),
+    reply,
+    luaMeter(),
+  )
+  return reply.written.toString('latin1')
+}
+
+const ENDLESS = [
+  'while true do end',
+  'while true do pcall(function() while true do end end) end',
+  'return pcall(function() while true do end end)',
+  'while true do coroutine.wrap(function() end)() end',
+  'coroutine.wrap(function() while true do end end)()',
+  'return xpcall(function() while true do end end, function() while true do end end)',
+  'local t = setmetatable({}, {__index = function(t, k) return t[k + 1] end}) while true do pcall(function() return t[1] end) end',
+  'while true do redis.call("echo", "a") end',
+  'while true do redis.pcall("nothing") end',
+  'local s = ("x"):rep(1000000) while true do s = s .. "x" end',
+  'return ("x"):rep(20000000)',
+  'while true do (("a"):rep(1000)):gsub("%w", "b") end',
+  'local t = {} for i = 1, 20 do t = {t, t} end return t',
+  'local t = {} for i = 1, 18 do t = {t, t} end return cjson.encode(t)',
+  'local t = {} for i = 1, 7000 do t[i] = i end while true do unpack(t) end',
+  'local function f(...) return select("#", ...) end local function g(...) while true do f(...) end end local t = {} for i = 1, 7000 do t[i] = i end g(unpack(t))',
+  'load(function() return " " end)',
+  'table.sort({1, 2, 3}, function() while true do end end)',
+  'for _ in function() return 1 end do end',
+]
+
+test.each(ENDLESS)('a script that needs too much is stopped: %s', (source) => {
+  expect(() => run(source)).toThrow(BatchAbortedError)
+  expect(run('return 7')).toBe(':7\r\n')
+})
+
+test('memory has a bound, which a script can notice', () => {
+  const small = new LuaScriptInterpreter({ memoryBytesMax: 20 * 1024 * 1024 })
+  const eat = 'local t = {} for i = 1, 25 do t[i] = ("x"):rep(1000000 + i) end'
+  const reply = new ReplyWriter()
+  const none = () => Buffer.from('')
+  expect(() => small.run({ source: eat, keys: [], args: [] }, none, reply, luaMeter())).toThrow(
+    'not enough memory',
+  )
+  const source = `return {pcall(function() ${eat} end)}`
+  small.run({ source, keys: [], args: [] }, none, reply, luaMeter())
+  expect(reply.written.toString()).toBe('*2\r\n$-1\r\n$17\r\nnot enough memory\r\n')
+})
+
+test('what a command throws reaches the caller, and the next script runs', () => {
+  const reply = new ReplyWriter()
+  const fail = () => {
+    throw new Error('from the command')
+  }
+  const source = 'return pcall(redis.call, "get", "a")'
+  expect(() => interpreter.run({ source, keys: [], args: [] }, fail, reply, luaMeter())).toThrow(
+    'from the command',
+  )
+  expect(reply.length).toBe(0)
+  expect(run('return 7')).toBe(':7\r\n')
+})
+
+test('scripts that are not used for long are forgotten, and compiled again', () => {
+  const source = (number: number) => `local a = '${'x'.repeat(4000)}' return ${number}`
+  for (let i = 0; i < 1500; i++) expect(run(source(i))).toBe(`:${i}\r\n`)
+  expect(run(source(0))).toBe(':0\r\n')
+})
+
+/** Lua statements that try to leave state behind for later scripts. */
+const TRACES = [
+  'x = 1',
+  'rawset(_G, "x", 1)',
+  'rawset(math, "x", 1)',
+  'table.insert(math, 1)',
+  'table.insert(_G, 1)',
+  'setmetatable(_G, {__index = {x = 1}})',
+  'setmetatable(string, nil)',
+  'getmetatable("").__index = {}',
+  'getmetatable("").__index.upper = nil',
+  'getmetatable("").__add = function() return 1 end',
+  'string.upper = string.lower',
+  'rawget(_G, "math").floor = nil',
+  'for name, library in pairs(_G) do if type(library) == "table" then library.x = 1 end end',
+  'for name, library in pairs(_G) do pcall(rawset, library, "x", 1) end',
+  'local _, library = next(_G) library.x = 1',
+  'KEYS.x = 1 ARGV.x = 1 KEYS[9] = "a"',
+  'redis.setresp(3)',
+  'math.randomseed(5) math.random()',
+  'cjson.encode_max_depth(1) cjson.encode_sparse_array(true)',
+  'collectgarbage("stop")',
+  'coroutine.wrap(function() coroutine.yield() x = 1 end)()',
+  'error(math)',
+  'error(setmetatable({}, {__index = function() x = 1 end}))',
+  'error(setmetatable({err = "a"}, {__newindex = function() x = 1 end}))',
+  'loadstring("x = 1")()',
+  'return setmetatable({}, {__index = function() x = 1 end})',
+]
+
+/**
+ * A script that returns all state that scripts share: every global, every library entry, and some settings.
+ */
+const LOOK = `
+  local seen = {}
+  local function show(name, value)
+    seen[#seen + 1] = name .. ' ' .. (type(value) == 'table' and 'table' or tostring(value))
+    if type(value) == 'table' and name ~= '_G' then
+      for key, entry in pairs(value) do show(name .. '.' .. tostring(key), entry) end
+    end
+  end
+  for name, value in pairs(_G) do show(name, value) end
+  table.sort(seen)
+  return {seen, #KEYS, #_G, ('a'):upper(), tostring(getmetatable('').__add), cjson.encode({[100] = {{}}, a = 1}), true}
+`
+
+test.each(TRACES)('a script leaves nothing behind: %s', (source) => {
+  const fresh = new LuaScriptInterpreter()
+  const look = () => {
+    const reply = new ReplyWriter()
+    fresh.run({ source: LOOK, keys: ['k'], args: [] }, () => Buffer.from(''), reply, luaMeter())
+    return reply.written.toString('latin1')
+  }
+  const before = look()
+  expect(before).toContain('string.upper function')
+  try {
+    fresh.run({ source, keys: [], args: [] }, () => Buffer.from(''), new ReplyWriter(), luaMeter())
+  } catch (error) {
+    expect(error).toBeInstanceOf(ReplyError)
+  }
+  expect(look()).toBe(before)
+})

@@ -1,0 +1,71 @@
+/** A script is stopped by the count of its work, in Lua's own code and in the libraries. */
+import { expect, test } from 'vitest'
+import { LuaScriptInterpreter } from '../../../../server/redis/lua/interpreter.ts'
+import { tooMuchLua, WORK_UNITS_MAX, WorkMeter } from '../../../../server/redis/programs/work-meter.ts'
+import { ReplyWriter } from '../../../../server/redis/resp/reply-writer.ts'
+import { luaMeter } from '../../../support/program-host.ts'
+
+const interpreter = new LuaScriptInterpreter()
+
+function run(source: string, meter = luaMeter(), args: string[] = []): string {
+  const reply = new ReplyWriter()
+  interpreter.run({ source, keys: [], args }, () => Buffer.from('+OK\r\n'), reply, meter)
+  return reply.written.toString('latin1')
+}
+
+/** Creates a meter that has only a little work left. */
+function nearlySpent(): WorkMeter {
+  const meter = luaMeter()
+  meter.spend(WORK_UNITS_MAX - 400)
+  return meter
+}
+
+const LONG_SOURCE = `local a = 0 ${'a = a + 1 '.repeat(10_000)}`
+const NUMBERS = `[${Array(5000).fill(1)}]`
+
+test.each([
+  ['a search', "return ARGV[1]:find('a*b')", 'a'.repeat(1000)],
+  ['a replacement', "return #ARGV[1]:gsub('.', 'b')", 'a'.repeat(100_000)],
+  ['a change of case', 'return #ARGV[1]:upper()', 'a'.repeat(200_000)],
+  ['the compiler', LONG_SOURCE, ''],
+  ['decoding JSON', 'return #cjson.decode(ARGV[1])', NUMBERS],
+  ['escaping JSON', 'return #cjson.encode(ARGV[1])', '\n'.repeat(20_000)],
+  ['unpacking', 'return #cmsgpack.unpack(ARGV[1])', `\xdc\x27\x10${'\x01'.repeat(10_000)}`],
+  ['a format of struct', 'return struct.size(ARGV[1])', 'b'.repeat(5000)],
+  ['a number', 'return tonumber(ARGV[1], 16) > 0', '1'.repeat(20_000)],
+])('work is counted inside %s, which is one step of Lua or none', (_, source, argument) => {
+  expect(() => run('return #ARGV[1]', nearlySpent(), [argument])).not.toThrow()
+  expect(() => run(source, nearlySpent(), [argument])).toThrow(tooMuchLua(WORK_UNITS_MAX))
+  expect(() => run(source, luaMeter(), [argument])).not.toThrow()
+})
+
+test('SCRIPT LOAD is stopped as well', () => {
+  expect(() => new LuaScriptInterpreter().load(LONG_SOURCE, nearlySpent())).toThrow(
+    tooMuchLua(WORK_UNITS_MAX),
+  )
+})
+
+/** Creates a meter at a server on which each report of progress takes this long. */
+function meterAt(msPerReport: number): WorkMeter {
+  let nowMs = 0
+  const onWork = () => {
+    nowMs += msPerReport
+  }
+  return new WorkMeter({ environment: { timers: { nowMs: () => nowMs } }, onWork }, tooMuchLua)
+}
+
+test('a slow machine stops no script, and the clock is only the last guard', () => {
+  const source = 'for i = 1, 1e7 do end return 1'
+  expect(run(source, meterAt(100))).toBe(':1\r\n')
+  expect(() => run(source, meterAt(10_000))).toThrow(/^TRYAGAIN .* delayed the request/)
+})
+
+test.each([
+  "return #('x'):rep(10 * 2^20)",
+  "local s = ('x'):rep(4 * 2^20) return #cjson.encode({s, s, s})",
+  "local s = ('x'):rep(4 * 2^20) return #cmsgpack.pack({s, s, s})",
+  "local s = ('x'):rep(4 * 2^20) return #struct.pack('c0c0c0', s, s, s)",
+  "local s = ('x'):rep(4 * 2^20) return redis.call('del', s, s, s)",
+])('a size is checked before the memory is taken: %s', (source) => {
+  expect(() => run(source)).toThrow('needs a string of more than')
+})

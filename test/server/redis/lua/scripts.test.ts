@@ -1,0 +1,32 @@
+/** Scripts have the replies that Redis 7.0.15 gives them, byte by byte. */
+import { expect, test } from 'vitest'
+import { LuaScriptInterpreter } from '../../../../server/redis/lua/interpreter.ts'
+import { ReplyError } from '../../../../server/redis/resp/reply-error.ts'
+import { ReplyWriter } from '../../../../server/redis/resp/reply-writer.ts'
+import { luaMeter } from '../../../support/program-host.ts'
+import { type RecordedScript, readScripts, SCRIPT_FILES, shown } from './recorded-scripts.ts'
+import { SmallStore } from './small-store.ts'
+
+const interpreter = new LuaScriptInterpreter()
+
+function ours(script: RecordedScript, protocol: 2 | 3): string {
+  const reply = new ReplyWriter()
+  reply.protocol = protocol
+  const store = new SmallStore()
+  try {
+    interpreter.run(script, (args, version) => store.call(args, version), reply, luaMeter())
+  } catch (error) {
+    if (!(error instanceof ReplyError)) throw error
+    reply.error(error.message)
+  }
+  return shown(reply.written.toString('latin1'))
+}
+
+test.each(SCRIPT_FILES)('%s has the replies of the interpreter', (file) => {
+  const scripts = readScripts(file)
+  const show = (script: RecordedScript, [second, third]: readonly [string, string]) =>
+    `${script.source}\n----\n${second}\n---- RESP3\n${third}`
+  expect(scripts.map((script) => show(script, [ours(script, 2), ours(script, 3)]))).toEqual(
+    scripts.map((script) => show(script, script.replies)),
+  )
+})

@@ -1,0 +1,132 @@
+/** Small hashes and sets are packed into their root. Clients and watchers cannot tell the two forms apart. */
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { writesForChangefeed } from '../../../chain/extensions/changefeed/visible-writes.ts'
+import {
+  decodeCollectionPartKey,
+  PACKED_COLLECTION_BYTES_MAX,
+  PACKED_COLLECTION_MEMBERS_MAX,
+  RESERVED_KEYS_START,
+} from '../../../protocol/collections.ts'
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../../protocol/limits.ts'
+import { PackedCollectionMembers } from '../../../protocol/packed-members.ts'
+import { RedisHead } from '../../support/redis-head.ts'
+
+const LARGE = 'x'.repeat(PACKED_COLLECTION_BYTES_MAX)
+const names = (count: number) => Array.from({ length: count }, (_, i) => `m${i}`)
+const words = (request: string) => request.split(' ').map((word) => (word === 'LARGE' ? LARGE : word))
+
+/** Returns a head whose hash `h` has the fields `a` and `b`. */
+function withPackedHash(): RedisHead {
+  const head = new RedisHead()
+  head.send(words('HSET h a 1 b 2'))
+  head.commit()
+  return head
+}
+
+/** Returns what watchers are shown of the last entry. `+` is a new value, and `-` a deletion. */
+const shown = (head: RedisHead): string =>
+  writesForChangefeed(head.entries.at(-1)?.writes ?? [])
+    .map(
+      ({ key, value }) =>
+        (value === null ? '-' : '+') + (decodeCollectionPartKey(key)?.member ?? key.toUpperCase()),
+    )
+    .join(' ')
+
+test.each([
+  ['HSET h c 3 a 4', '+c +a', 0],
+  ['HSET h c 3 d LARGE a 4', '+c +d +a', 4],
+  ['HSET h c 3; HDEL h c a', '-a', 0],
+  ['HSET h c 3 d LARGE; HDEL h c a', '+d -a', 2],
+  ['HDEL h b a', '-b -a -H', 0],
+  ['HSET h c LARGE; DEL h', '+c -H', 0],
+  ['HSET h c LARGE; SET h plain', '+c +H', 0],
+  ['DEL h; HSET h a 1', '-H +a', 0],
+  ['SADD s x; RENAME s h', '-S -H +x', 0],
+  ['SADD s x; SUNIONSTORE h s; DEL s', '-S -H +x', 0],
+  ['HDEL h a; RENAME h g', '-a -H +b', 0],
+  ['HSET g x LARGE; DEL g; HSET g y 1', '+y', 0],
+  ['EXPIRE h 100', '+H', 0],
+  ['HSET h c LARGE LARGE refused; HSET h d 1', '+d', 0],
+])('%s shows watchers %s, and leaves %i parts', (requests, changes, parts) => {
+  const head = withPackedHash()
+  head.send(...requests.split('; ').map(words))
+  expect(shown(head)).toBe(changes)
+  head.finishBackgroundWork()
+  expect(head.keysIn(RESERVED_KEYS_START)).toHaveLength(parts)
+})
+
+test('the deletion of a packed collection is one write', () => {
+  const head = withPackedHash()
+  head.send(['DEL', 'h'])
+  expect(head.entries.at(-1)?.writes).toHaveLength(1)
+})
+
+test('a scan goes on where it was when its set is unpacked', () => {
+  const head = new RedisHead()
+  const members = ['', ...names(PACKED_COLLECTION_MEMBERS_MAX - 1)]
+  const page = (cursor: string) => head.send(['SSCAN', 's', cursor, 'COUNT', '1'])[0] as [string, string[]]
+  const pages = () => {
+    const all = [page('0')]
+    for (let last = all[0]; last !== undefined && last[0] !== '0'; last = all.at(-1)) all.push(page(last[0]))
+    return all
+  }
+  head.send(['SADD', 's', ...members])
+  const packed = pages()
+  expect(packed.flatMap(([, found]) => found).sort()).toEqual(members.sort())
+  head.send(['SADD', 's', 'one more'], ['SREM', 's', 'one more'])
+  head.commit()
+  expect(head.keysIn(RESERVED_KEYS_START)).toHaveLength(PACKED_COLLECTION_MEMBERS_MAX)
+  expect(pages()).toEqual(packed)
+})
+
+test('names with the same position are different members', () => {
+  const head = new RedisHead()
+  // These two names have the same FNV-1a hash.
+  const replies = head.send(
+    ...['HSET h liquid 1 costarring 2', 'HMGET h liquid costarring', 'HDEL h costarring', 'HGETALL h'].map(
+      words,
+    ),
+  )
+  expect(replies).toEqual([2, ['1', '2'], 1, ['liquid', '1']])
+})
+
+test('a member that is drawn many times is decoded once', () => {
+  const head = new RedisHead()
+  head.send(['SADD', 's', 'a', 'b'])
+  const decode = vi.spyOn(PackedCollectionMembers.prototype, 'at')
+  onTestFinished(() => decode.mockRestore())
+  expect(head.send(['SRANDMEMBER', 's', '-1000'])[0]).toHaveLength(1000)
+  expect(decode).toHaveBeenCalledTimes(2)
+})
+
+test('both forms take the same longest name, and the largest value', () => {
+  const head = withPackedHash()
+  const longest = () => {
+    let length = KEY_BYTES_MAX
+    while (head.send(['HSET', 'h', 'n'.repeat(length), ''], ['HDEL', 'h', 'n'.repeat(length)])[0] !== 1)
+      length--
+    return length
+  }
+  const whilePacked = longest()
+  const largest = (bytes: number) => {
+    const other = withPackedHash()
+    other.send(['HSET', 'h', 'c', 'x'.repeat(bytes)])
+    return other.send(['HSTRLEN', 'h', 'c'])
+  }
+  head.send(words('HSET h c LARGE'))
+  expect(longest()).toBe(whilePacked)
+  expect([largest(VALUE_BYTES_MAX), largest(VALUE_BYTES_MAX + 1)]).toEqual([[VALUE_BYTES_MAX], [0]])
+})
+
+test.each(['HSET k NAME 1', 'SADD k NAME', 'RPUSH k NAME', 'ZADD k 1 NAME'])(
+  'MEMORY USAGE grows with the members of %s',
+  (form) => {
+    const head = new RedisHead()
+    const usages = [10, 100, 1000].map((count) => {
+      head.send(['DEL', 'k'], ...names(count).map((name) => words(form.replace('NAME', name.padEnd(9, '.')))))
+      return head.send(words('MEMORY USAGE k'))[0] as number
+    })
+    expect(usages[1]).toBeGreaterThan(3 * (usages[0] ?? 0))
+    expect(usages[2]).toBeGreaterThan(5 * (usages[1] ?? 0))
+  },
+)

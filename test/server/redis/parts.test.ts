@@ -1,0 +1,152 @@
+import { describe, expect, test } from 'vitest'
+import { decodeClientBatch, encodeClientBatch } from '../../../protocol/codec/client-codec.ts'
+import { asChainId, asKey } from '../../../protocol/ids.ts'
+import { CommandPipeline } from '../../../server/redis/connection/pipeline.ts'
+import type { RedisSession } from '../../../server/redis/connection/session.ts'
+import { InFlightWriteCounter } from '../../../server/redis/connection/writes-in-flight.ts'
+import { matchesGlob } from '../../../server/redis/keys/glob.ts'
+import { RedisProgram } from '../../../server/redis/programs/program.ts'
+import { lookUpCommand } from '../../../server/redis/registry.ts'
+import { addDecimals, parseInt64OrNull } from '../../../server/redis/resp/numbers.ts'
+import { ReplyWriter } from '../../../server/redis/resp/reply-writer.ts'
+import {
+  RespRequestArguments,
+  RespRequestReader,
+  splitInlineCommand,
+} from '../../../server/redis/resp/request-reader.ts'
+import { programServices } from '../../support/program-host.ts'
+import { encodeRequest } from '../../support/redis-wire.ts'
+
+const LIMITS = { bulkBytesMax: 1024, requestBytesMax: 4096 }
+
+/** Parses requests from bytes that arrive in chunks of this size. */
+function read(bytes: Buffer, size: number): string[][] {
+  const reader = new RespRequestReader(LIMITS)
+  const found: string[][] = []
+  for (let at = 0; at < bytes.length; at += size) {
+    reader.push(bytes.subarray(at, at + size))
+    while (reader.next()) found.push(reader.args.texts(0))
+  }
+  expect(reader.pendingBytes).toBe(0)
+  return found
+}
+
+describe('requests', () => {
+  const requests = [['PING'], ['SET', 'key', ''], ['MGET', ...Array.from({ length: 40 }, (_, i) => `k${i}`)]]
+  const bytes = Buffer.concat([
+    ...requests.map(encodeRequest),
+    Buffer.from('*0\r\n  \r\nset "a b" c\r\n'),
+    ...requests.map(encodeRequest),
+  ])
+
+  test('are the same in pieces of any size', () => {
+    for (const size of [1, 2, 3, 7, 64, 100_000])
+      expect(read(bytes, size)).toEqual([...requests, ['set', 'a b', 'c'], ...requests])
+  })
+
+  test('that are kept stay what they are', () => {
+    const reader = new RespRequestReader(LIMITS)
+    reader.push(encodeRequest(['SET', 'a', '1']))
+    expect(reader.next()).toBe(true)
+    const kept = reader.args.keep()
+    reader.push(encodeRequest(['GET', 'zzz']))
+    expect(reader.next()).toBe(true)
+    expect(kept.texts(0)).toEqual(['SET', 'a', '1'])
+  })
+
+  test('too long together are refused before they are there', () => {
+    const reader = new RespRequestReader(LIMITS)
+    reader.push(Buffer.from(`*9\r\n${`$1000\r\n${'x'.repeat(1000)}\r\n`.repeat(4)}$1000\r\n`))
+    expect(() => reader.next()).toThrow('too big request')
+  })
+
+  test('lines: quotes and escapes', () => {
+    expect(splitInlineCommand(String.raw`a "b\x41\n" 'c\'d' ""`)).toEqual(['a', 'bA\n', "c'd", ''])
+    expect(splitInlineCommand('a "b')).toBeNull()
+  })
+})
+
+test('patterns', () => {
+  const cases: [string, string, boolean][] = [
+    ['*', '', true],
+    ['h?llo', 'hello', true],
+    ['h?llo', 'hllo', false],
+    ['h*llo', 'heeello', true],
+    ['h[ae]llo', 'hallo', true],
+    ['h[^e]llo', 'hello', false],
+    ['h[a-c]llo', 'hbllo', true],
+    ['a\\*b', 'a*b', true],
+    ['a\\*b', 'axb', false],
+    ['*a*b*c', 'xxaxxbxxc', true],
+    ['[', 'x', false],
+    [`${'a*'.repeat(40)}b`, 'a'.repeat(2000), false],
+  ]
+  for (const [pattern, text, matches] of cases) expect(matchesGlob(pattern, text), pattern).toBe(matches)
+})
+
+test('numbers', () => {
+  expect(parseInt64OrNull('-9223372036854775808')).toBe(-(2n ** 63n))
+  for (const text of ['9223372036854775808', '01', '+1', '-0', '', ' 1', '1.0'])
+    expect(parseInt64OrNull(text)).toBeNull()
+  expect(addDecimals('0.1', '0.2')).toBe('0.3')
+  expect(addDecimals('10.50', '-0.5')).toBe('10')
+  expect(addDecimals('-1', '0.25')).toBe('-0.75')
+  expect(addDecimals('5.0e3', '2.0e2')).toBe('5200')
+  // JavaScript writes very small and very large numbers with an exponent.
+  expect(addDecimals('9007199254740993', '1e-7')).toBe('9007199254740993.0000001')
+  expect(addDecimals('9007199254740993', '1e+21')).toBe('1000009007199254740993')
+  expect(addDecimals('-1.5E1', '2')).toBe('-13')
+  expect(addDecimals('1', 'inf')).toBeNull()
+})
+
+test('a program travels in a message with others, and is then encoded', () => {
+  const args = RespRequestArguments.of(['HSET', 'k', 'field', 'value'])
+  const program = new RedisProgram([{ command: lookUpCommand(args), args }], {
+    protocol: 2,
+    principal: null,
+    listener: { programServices, proxies: false },
+  })
+  const message = { type: 'write', call: 1, chain: asChainId('c0'), identity: null } as const
+  const command = { type: 'delete', key: asKey('k'), condition: null } as const
+  const sent = [
+    { ...message, command },
+    { ...message, command: program },
+    { ...message, command },
+  ]
+  const { keys, payload } = program
+  expect(decodeClientBatch(encodeClientBatch(sent))).toEqual([
+    { ...message, command },
+    { ...message, command: { type: 'call', keys, payload } },
+    { ...message, command },
+  ])
+})
+
+test('however many connections a user has, his writes leave room for those of others', () => {
+  // The fake store below never answers a write, so every accepted write stays in flight.
+  const routeFor = () => ({ chain: asChainId('c0'), isHead: true })
+  const listener = {
+    store: { openLane: () => ({ mayFollow: () => true, write: () => {} }) },
+    writesOnWay: new InFlightWriteCounter(),
+    programServices: { onWork: () => {} },
+    wallMs: () => 0,
+    routeFor,
+  }
+  const args = RespRequestArguments.of(['SET', 'k', 'v'])
+  const fill = (name: string, connections: number): number => {
+    const session = { listener, principal: { name, member: false, grants: [] }, tracking: null }
+    let count = 0
+    for (let i = 0; i < connections; i++) {
+      const pipeline = new CommandPipeline(
+        session as unknown as RedisSession,
+        { receivedBytes: 0, takenBytes: 0 },
+        () => {},
+      )
+      while (pipeline.add(lookUpCommand(args), args, new ReplyWriter(16))) count++
+    }
+    return count
+  }
+  // The user's 100 connections share a limit of 16,384 writes in flight. The first 16 connections use it up,
+  // and each of the other 84 may still send one write.
+  expect(fill('mallory', 100)).toBe(16_384 + 84)
+  expect(fill('ann', 1)).toBe(1024)
+})

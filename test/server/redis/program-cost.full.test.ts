@@ -1,0 +1,184 @@
+/** Tests the limits on how much one request of any shape can delay other requests. */
+
+import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import type { ProgramStoreView } from '../../../chain/extensions/programs/programs.ts'
+import { encodeCollectionRoot } from '../../../protocol/collections.ts'
+import { asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
+import type { SessionCommand } from '../../../server/redis/connection/session.ts'
+import { REDIS_LISTENER_LIMITS } from '../../../server/redis/listener/settings.ts'
+import { SharedProgramServices } from '../../../server/redis/programs/program-host.ts'
+import { ProgramKeyspace } from '../../../server/redis/programs/program-keyspace.ts'
+import { REDIS_COMMANDS_BY_NAME } from '../../../server/redis/registry.ts'
+import { ReplyWriter } from '../../../server/redis/resp/reply-writer.ts'
+import { RespRequestArguments } from '../../../server/redis/resp/request-reader.ts'
+import { programServices } from '../../support/program-host.ts'
+import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
+import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
+
+const MEMBERS = 3000
+const TOO_MUCH = 'too much at once'
+
+let solo: SoloServer
+let wire: RedisWire
+const ask = async (...request: string[]) => wire.ask(...request)
+const times = (count: number, ...words: string[]) => Array<string[]>(count).fill(words).flat()
+
+/**
+ * Sends requests, given as arrays because they have too many arguments for a function call. @returns the last
+ * reply.
+ */
+async function askAll(requests: readonly (readonly string[])[]): Promise<string> {
+  wire.send(Buffer.concat(requests.map(encodeRequest)))
+  for (let i = 1; i < requests.length; i++) await wire.reply()
+  return wire.reply()
+}
+
+beforeAll(async () => {
+  solo = await startSoloServer()
+  wire = await RedisWire.open(solo.listener.port)
+  const members = Array.from({ length: MEMBERS }, (_, i) => `${i}`)
+  await ask('SADD', '{k}set', ...members)
+  await ask('ZADD', '{k}zset', ...members.flatMap((each) => [each, each]))
+  await ask('HSET', '{k}hash', 'field', 'v'.repeat(1024 * 1024))
+  await ask('SADD', '{k}name', 'n'.repeat(4000))
+  await ask('SET', '{k}value', 'v'.repeat(4 * 1024 * 1024))
+})
+
+afterAll(async () => {
+  wire?.close()
+  await solo?.close()
+  expect(solo.bugs).toEqual([])
+})
+
+test('an intersection counts its lookups in all sets', async () => {
+  const sets = (count: number) => Array<string>(count).fill('{k}set')
+  expect(await ask('SINTERCARD', '3', ...sets(3))).toBe(`:${MEMBERS}\r\n`)
+  expect(await ask('SINTERCARD', '1000', ...sets(1000))).toContain(TOO_MUCH)
+})
+
+test.each([
+  ['ZRANGE', '{k}zset', '0', '-1'],
+  ['BITCOUNT', '{k}value'],
+  ['HKEYS', '{k}hash'],
+  ['SSCAN', '{k}name', '0', 'MATCH', 'x'.repeat(100)],
+])('a transaction cannot repeat %s without end', async (...request) => {
+  expect(await askAll([['MULTI'], ...Array<string[]>(2000).fill(request), ['EXEC']])).toContain(TOO_MUCH)
+})
+
+test('a script cannot go on after it has read too much, and leaves no trace', async () => {
+  const source = `redis.call('SET', KEYS[1], 'trace')
+    for i = 1, 1e6 do redis.pcall('ZINTERCARD', 1, KEYS[2]) end`
+  expect(await ask('EVAL', source, '2', '{k}trace', '{k}zset')).toMatch(/too much at once|was stopped/)
+  expect(await ask('EXISTS', '{k}trace')).toBe(':0\r\n')
+})
+
+test('a reply within a script has a bound', async () => {
+  const nine = Array<string>(9).fill('KEYS[1]').join()
+  expect(await ask('EVAL', `return #redis.pcall('MGET', ${nine})`, '1', '{k}value')).toContain(
+    'the replies have more than',
+  )
+})
+
+test('a command with more arguments or findings than fit on the stack is refused for its cost', () => {
+  const [MANY, born] = [130_000, asSeq(1)]
+  const stored = (value: Uint8Array) => ({ value, version: born, expiresAtWallMs: asMillis(0) })
+  const [root, chunk] = [
+    stored(encodeCollectionRoot({ type: 'list', born, counts: [4 * MANY, 0, 64], body: new Uint8Array(0) })),
+    stored(Buffer.from(`\0${'$1\r\nx\r\n'.repeat(64)}`)),
+  ]
+  // A fake store in which every part is a full chunk of matching items. Storing so many items for real would
+  // be much slower.
+  const state: ProgramStoreView = {
+    newest: (key) => (key === 'list' ? root : key === 'none' ? null : chunk),
+    newestFrom: () => [],
+    seq: asSeq(2),
+    wallMs: asMillis(1),
+    isRepeated: true,
+  }
+  const run = (words: readonly string[]) => () => {
+    const args = RespRequestArguments.of(words)
+    REDIS_COMMANDS_BY_NAME.get(args.text(0))?.run?.(
+      new ProgramKeyspace(state, 0, null, programServices),
+      args,
+      new ReplyWriter(),
+    )
+  }
+  expect(run(['bitop', 'OR', 'none', ...times(MANY, 'none')])).toThrow(TOO_MUCH)
+  expect(run(['bitfield', 'none', ...times(MANY, 'GET', 'u1', '0')])).toThrow(TOO_MUCH)
+  expect(run(['lrem', 'list', '0', 'x'])).toThrow(TOO_MUCH)
+})
+
+test('BITOP counts the longest value for each of its keys', async () => {
+  expect(await ask('BITOP', 'OR', '{k}or', '{k}value', ...times(50, '{k}none'))).toContain(TOO_MUCH)
+})
+
+test.each([
+  ['a number', ['ZADD', '{k}zset', `${'1'.repeat(100_000)}x`, 'member']],
+  ['an error', ['EVAL', "return #redis.error_reply('a' .. string.rep('\\n', 100000) .. 'b').err", '0']],
+])('a long text in the place of %s does not take quadratic time', async (_, request) => {
+  const before = process.cpuUsage()
+  await ask(...request)
+  expect(process.cpuUsage(before).user).toBeLessThan(2_000_000)
+})
+
+test('a transaction cannot load scripts without end', async () => {
+  const loads = Array.from({ length: 40 }, (_, i) => [
+    'SCRIPT',
+    'LOAD',
+    `local a = ${i} ${'a = a + 1 '.repeat(20_000)}`,
+  ])
+  const reply = await askAll([['MULTI'], ...loads, ['EXEC']])
+  expect(reply).toMatch(/^\*40\r\n\$40\r\n.*-ERR .* Send it outside MULTI\r\n$/s)
+  expect(await ask('SCRIPT', 'LOAD', 'return 2')).toMatch(/^\$40/)
+})
+
+test('short calls of a long script cannot fill the memory', async () => {
+  const [, hash = ''] = (await ask('SCRIPT', 'LOAD', `return 1 --${'x'.repeat(1024 * 1024)}`)).split('\r\n')
+  const calls = Array<string[]>(20).fill(['EVALSHA_RO', hash, '1', '{k}set'])
+  expect(await askAll([['MULTI'], ...calls, ['EXEC']])).toContain('the scripts of a transaction have at most')
+  expect(await askAll(calls)).toBe(':1\r\n')
+})
+
+test('a disk that takes seconds for each page ends a walk, unless other replicas run the same program', () => {
+  let nowMs = 0
+  const timers = { ...programServices.environment.timers, nowMs: () => nowMs }
+  const timed = new SharedProgramServices({ ...programServices.environment, timers })
+  const walk = (more: Partial<ProgramStoreView>) => () => {
+    const keyspace = new ProgramKeyspace(
+      { newestFrom: () => [], ...more } as ProgramStoreView,
+      0,
+      null,
+      timed,
+    )
+    for (let i = 0; i < 1000; i++, nowMs += 1000) keyspace.itemsFrom(asKey('k'), null, 1)
+  }
+  expect(walk({})).toThrow(/^TRYAGAIN /)
+  expect(walk({ isRepeated: true })).not.toThrow()
+})
+
+test('the replies that the listener itself makes for a transaction have a bound', async () => {
+  const long = 'v'.repeat(REDIS_LISTENER_LIMITS.outputBytesMax)
+  // Fake a huge reply to PING. With the real COMMAND reply of about 20 KB, the test would need thousands of
+  // requests.
+  vi.spyOn(REDIS_COMMANDS_BY_NAME.get('ping') as Required<SessionCommand>, 'serve').mockImplementation(
+    (_, __, reply) => reply.text(long),
+  )
+  try {
+    const requests = ['CLIENT REPLY OFF', 'MULTI', 'PING', 'CLIENT SETNAME late', 'EXEC', 'CLIENT REPLY ON']
+    wire.send(Buffer.concat(requests.map((request) => encodeRequest(request.split(' ')))))
+    expect(await wire.reply()).toBe('+OK\r\n')
+    expect(await ask('CLIENT', 'GETNAME')).toBe('$-1\r\n')
+  } finally {
+    vi.restoreAllMocks()
+  }
+})
+
+test('long prefixes of CLIENT TRACKING are refused before they are compared with each other', async () => {
+  const prefixes = Array.from({ length: 100 }, (_, i) => ['PREFIX', `${'p'.repeat(50_000)}${i}.`])
+  expect(await ask('CLIENT', 'TRACKING', 'ON', 'BCAST', ...prefixes.flat())).toContain('have at most')
+})
+
+test('a program with a key that is too long is refused before its keys are compared', async () => {
+  const long = Array.from({ length: 1100 }, (_, i) => `{k}${i}`.padEnd(5000, '.'))
+  expect(await ask('SUNION', ...long)).toContain('5000 bytes')
+})

@@ -1,0 +1,134 @@
+/**
+ * No Redis client may keep other clients waiting. The clock in these tests advances only with the server's
+ * work.
+ */
+
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { MemoryStore } from '../../../chain/store/memory-store.ts'
+import { asChainId, asKey } from '../../../protocol/ids.ts'
+import type { RedisClientState } from '../../../server/redis/connection/client-state.ts'
+import { encodePubSubMessageForServers } from '../../../server/redis/pubsub/channels.ts'
+import { ReplyWriter } from '../../../server/redis/resp/reply-writer.ts'
+import { loneBroker } from '../../support/lone-broker.ts'
+import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
+import { handScheduler } from '../../support/scheduler.ts'
+import { startSoloServer } from '../../support/solo-server.ts'
+
+const numbers = (count: number) => Array.from({ length: count }, (_, i) => i)
+
+async function start() {
+  const solo = await startSoloServer()
+  const wire = await RedisWire.open(solo.listener.port)
+  onTestFinished(async () => {
+    vi.restoreAllMocks()
+    wire.close()
+    await solo.close()
+    expect(solo.bugs).toEqual([])
+  })
+  return { solo, wire }
+}
+
+test('a pipeline of 50 SINTERCARD passes at most 130,000 members in one iteration, and gets its answers', async () => {
+  const MEMBERS = 15_000
+  const { solo, wire } = await start()
+  for (let from = 0; from < MEMBERS; from += 5000)
+    await wire.ask('SADD', 's', ...numbers(5000).map((i) => `m${from + i}`))
+  const beganMs = performance.now()
+  let [passed, before, most] = [0, 0, 0]
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => beganMs + passed / 1000)
+  const { scan } = MemoryStore.prototype
+  vi.spyOn(MemoryStore.prototype, 'scan').mockImplementation(function (this: MemoryStore, options) {
+    const items = scan.call(this, options)
+    passed += items.length
+    most = Math.max(most, passed - before)
+    clock.mockClear()
+    return items
+  })
+  const { scheduler } = solo.server
+  const endIteration = scheduler.endIteration.bind(scheduler)
+  vi.spyOn(scheduler, 'endIteration').mockImplementation(() => {
+    before = passed
+    endIteration()
+  })
+  wire.send(
+    Buffer.concat(numbers(50).map((i) => encodeRequest(['SINTERCARD', '1', 's', 'LIMIT', `${MEMBERS - i}`]))),
+  )
+  for (const i of numbers(50)) expect(await wire.reply()).toBe(`:${MEMBERS - i}\r\n`)
+  expect(passed).toBeGreaterThan(700_000)
+  expect(most).toBeLessThanOrEqual(130_000)
+})
+
+test('PUBLISH is answered with the full count when its message has gone through thousands of patterns', async () => {
+  const { solo, wire } = await start()
+  const listener = await RedisWire.open(solo.listener.port)
+  onTestFinished(() => listener.close())
+  const patterns = [...numbers(2000).map((i) => `*${i}x*`), 'n*']
+  listener.send(encodeRequest(['PSUBSCRIBE', ...patterns]))
+  for (const _ of patterns) await listener.reply()
+  wire.send(Buffer.concat(['one', 'two'].map((word) => encodeRequest(['PUBLISH', 'n'.repeat(200), word]))))
+  expect([await wire.reply(), await wire.reply()]).toEqual([':1\r\n', ':1\r\n'])
+  expect(await listener.reply()).toContain('one')
+  expect(await listener.reply()).toContain('two')
+})
+
+test('a refused SUBSCRIBE subscribes to nothing', async () => {
+  const { wire } = await start()
+  expect(await wire.ask('SUBSCRIBE', 'news', 'x'.repeat(5000))).toContain('more than')
+  expect(await wire.ask('PUBSUB', 'NUMSUB', 'news')).toContain(':0\r\n')
+})
+
+/** Creates subscribers of one channel. Sending a message to each of them takes a millisecond. */
+function subscribers(count: number) {
+  const { scheduler, clock, iterate } = handScheduler()
+  const channels = loneBroker(scheduler)
+  const [told, gone]: [string[], string[]] = [[], []]
+  for (const _ of numbers(count)) {
+    const client: Partial<RedisClientState> = {
+      subscriptions: { channels: new Set(), patterns: new Set(), shardChannels: new Set() },
+      giveUp: (reason) => gone.push(reason),
+      say: (write) => {
+        const reply = new ReplyWriter(256)
+        write(reply)
+        told.push(Buffer.from(reply.written).toString().slice(-5, -2))
+        clock.ms++
+      },
+    }
+    channels.subscribe(client as RedisClientState, 'channels', 'news')
+  }
+  const hear = (payload: Uint8Array) =>
+    channels.onMessage(encodePubSubMessageForServers('channels', 'news', payload))
+  return { channels, hear, iterate, told, gone }
+}
+
+test('messages of other servers reach many subscribers in several iterations, in their order', () => {
+  const { hear, iterate, told } = subscribers(100)
+  for (const word of ['one', 'two']) hear(Buffer.from(word))
+  iterate()
+  expect(told).toHaveLength(15)
+  for (const _ of numbers(20)) iterate()
+  expect(told).toEqual([...Array(100).fill('one'), ...Array(100).fill('two')])
+})
+
+test('subscribers are disconnected if messages for them have to be dropped', () => {
+  const { channels, gone } = subscribers(3)
+  const payload = encodePubSubMessageForServers('channels', 'news', new Uint8Array(8 * 1024 * 1024))
+  for (const _ of numbers(15)) channels.onMessage(payload)
+  expect(gone).toEqual([])
+  channels.onMessage(payload)
+  expect(gone).toHaveLength(3)
+})
+
+test('of a client that has hung up, the writes are carried out and the reads are not', async () => {
+  const { solo } = await start()
+  const { local, scheduler } = solo.server
+  const [chain, key] = [asChainId('c0'), asKey('k')]
+  const results: string[] = []
+  const queue = scheduler.queue(() => {
+    local.read(chain, { type: 'get', keys: [key] }, ({ type }) => results.push(type))
+    local.write(chain, { type: 'increment', key, by: 1 }, ({ type }) => results.push(type))
+  })
+  queue.isAbandoned = true
+  queue.wake()
+  await expect.poll(() => results).toHaveLength(2)
+  expect(results.map((type) => type === 'failure')).toEqual([true, false])
+})

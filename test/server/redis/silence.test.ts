@@ -1,0 +1,217 @@
+/**
+ * Keyspace subscribers and tracking clients must be notified of every change, or learn that they missed some.
+ */
+import { afterEach, describe, expect, test, vi } from 'vitest'
+import { MovingCluster, PATIENCE, wordsOf } from '../../support/moving-cluster.ts'
+import type { RedisWire } from '../../support/redis-wire.ts'
+
+/** These keys have the slots 3300 and 15495. */
+const [LOW, HIGH] = ['b', 'a']
+const SETS = '__keyevent@0__:set'
+const FLUSH = '>2\r\n$10\r\ninvalidate\r\n_\r\n'
+
+let cluster: MovingCluster
+afterEach(() => cluster.close())
+
+async function startTwoChains(): Promise<RedisWire> {
+  cluster = await MovingCluster.start([
+    [['n1', 'n2'], [[0, 8191]]],
+    [['n2'], [[8192, 16_383]]],
+  ])
+  return cluster.connect('n2')
+}
+
+async function startOneChain(): Promise<RedisWire> {
+  cluster = await MovingCluster.start([[['n1', 'n2'], [[0, 16_383]]]])
+  return cluster.connect('n1')
+}
+
+async function subscriber(id: string, kind?: 'cluster'): Promise<RedisWire> {
+  const wire = await cluster.connect(id, kind)
+  await wire.ask('SUBSCRIBE', SETS)
+  return wire
+}
+
+async function tracker(id: string, kind: 'proxy' | 'cluster', ...mode: string[]): Promise<RedisWire> {
+  const wire = await cluster.connect(id, kind)
+  await wire.ask('HELLO', '3')
+  if (kind === 'cluster') await wire.ask('READONLY')
+  expect(await wire.ask('CLIENT', 'TRACKING', 'ON', ...mode)).toBe('+OK\r\n')
+  return wire
+}
+
+const nextKey = async (wire: RedisWire) => wordsOf(await wire.reply()).at(-1)
+
+/** Advances the listeners' clocks until `happens` resolves. */
+async function skipUntil(happens: Promise<unknown>, meanwhile = () => {}): Promise<void> {
+  let hasHappened = false
+  void happens.then(() => {
+    hasHappened = true
+  })
+  const step = () => {
+    if (hasHappened) return true
+    meanwhile()
+    cluster.skip(1000)
+    return false
+  }
+  await vi.waitUntil(step, { ...PATIENCE, interval: 120 })
+}
+
+describe.each(['n1', 'n2', 'n3'])('the proxy of %s', (id) => {
+  test('tells every change in order while slots move, and chains come and go', async () => {
+    const writer = await startTwoChains()
+    const [events, cache] = [await subscriber(id), await tracker(id, 'proxy')]
+    const change = async (key: string) => {
+      await cache.ask('GET', key)
+      expect(await writer.ask('SET', key, 'v')).toBe('+OK\r\n')
+      expect([await nextKey(events), await nextKey(cache)]).toEqual([key, key])
+    }
+    for (const key of [LOW, HIGH]) await change(key)
+    await cluster.move('c0', 'c1', [[0, 4000]])
+    for (const key of [LOW, HIGH]) await change(key)
+    cluster.addChain('c2', ['n1'])
+    await cluster.move('c1', 'c2', [
+      [0, 4000],
+      [8192, 16_383],
+    ])
+    for (const key of [HIGH, LOW]) await change(key)
+    cluster.removeChain('c1')
+    await change(HIGH)
+  })
+})
+
+test('the subscriber of a proxy hears everything while its server leaves the chain and joins it again', async () => {
+  const writer = await startOneChain()
+  const events = await subscriber('n2')
+  cluster.dropMember('c0', 'n2')
+  await writer.ask('SET', 'away', 'v')
+  await cluster.addMember('c0', 'n2')
+  await writer.ask('SET', 'back', 'v')
+  expect([await nextKey(events), await nextKey(events)]).toEqual(['away', 'back'])
+})
+
+test('a server that leaves its chain disconnects subscribers and flushes caches, and reports again later', async () => {
+  const writer = await startOneChain()
+  const [events, cache] = [await subscriber('n2', 'cluster'), await tracker('n2', 'cluster')]
+  await cache.ask('GET', LOW)
+  cluster.dropMember('c0', 'n2')
+  await events.untilClosed()
+  expect(await cache.reply()).toBe(FLUSH)
+  // n2 is outside the chain now, so this subscriber misses all writes until n2 rejoins. It must then be
+  // disconnected.
+  const early = await subscriber('n2', 'cluster')
+  await cluster.addMember('c0', 'n2')
+  await early.untilClosed()
+  const again = await subscriber('n2', 'cluster')
+  await writer.ask('SET', 'back', 'v')
+  expect(await nextKey(again)).toBe('back')
+})
+
+test('a master whose slots leave disconnects subscribers of events and flushes caches', async () => {
+  await startTwoChains()
+  const [events, cache] = [await subscriber('n1', 'cluster'), await tracker('n1', 'cluster')]
+  const plain = await cluster.connect('n1', 'cluster')
+  await plain.ask('SUBSCRIBE', 'news')
+  await cache.ask('GET', LOW)
+  await cluster.move('c0', 'c1', [[0, 4000]])
+  await events.untilClosed()
+  expect(await cache.reply()).toBe(FLUSH)
+  expect(await plain.ask('PING')).toContain('pong')
+})
+
+test.each(['proxy', 'cluster'] as const)(
+  'a server that is cut off flushes caches of all modes, and then disconnects subscribers: %s',
+  async (kind) => {
+    await startOneChain()
+    const listener = await cluster.connect('n2', kind)
+    const id = (await listener.ask('CLIENT', 'ID')).slice(1, -2)
+    await listener.ask('SUBSCRIBE', '__redis__:invalidate')
+    await (await cluster.connect('n2', kind)).ask('CLIENT', 'TRACKING', 'ON', 'REDIRECT', id)
+    const caches: RedisWire[] = []
+    for (const mode of [[], ['BCAST'], ['OPTIN'], ['OPTOUT']]) caches.push(await tracker('n2', kind, ...mode))
+    const events = await subscriber('n2', kind === 'proxy' ? undefined : kind)
+    cluster.cutOff('n2')
+    const told = Promise.all([listener, ...caches].map((wire) => wire.reply()))
+    await skipUntil(told)
+    expect(await told).toEqual([expect.stringMatching(/invalidate\r\n\$-1\r\n$/), FLUSH, FLUSH, FLUSH, FLUSH])
+    await skipUntil(events.untilClosed())
+    // The server tells its clients again to flush their caches, because they may have read and cached the
+    // keys through another server meanwhile.
+    const again = Promise.all(caches.map((wire) => wire.reply()))
+    await skipUntil(again)
+    expect(await again).toEqual([FLUSH, FLUSH, FLUSH, FLUSH])
+  },
+)
+
+test('a feed that is far behind counts as silent, although reads succeed', async () => {
+  const writer = await startOneChain()
+  const cache = await tracker('n3', 'proxy')
+  await cache.ask('GET', 'lagging')
+  cluster.node('n3').listeners.proxy.store.changes = () => {}
+  const told = cache.reply()
+  // Keep writing while time passes, because a changefeed request that was already in flight may still return
+  // one page of changes.
+  await skipUntil(told, () => writer.send(Buffer.from('SET other v\r\n')))
+  expect(await told).toBe(FLUSH)
+})
+
+test('a lost position flushes caches and disconnects subscribers, and the feed begins again', async () => {
+  const writer = await startOneChain()
+  const [events, cache] = [await subscriber('n3'), await tracker('n3', 'proxy')]
+  const { store } = cluster.node('n3').listeners.proxy
+  vi.spyOn(store, 'changes').mockImplementationOnce((_, __, done) =>
+    done({ type: 'failure', code: 'POSITION_LOST', message: 'the log is gone' }),
+  )
+  await writer.ask('SET', LOW, 'v')
+  await events.untilClosed()
+  expect(await cache.reply()).toBe(FLUSH)
+  const again = await subscriber('n3')
+  await writer.ask('SET', HIGH, 'v')
+  expect(await nextKey(again)).toBe(HIGH)
+})
+
+test('a broadcast that overtakes the reply of a read is repeated after that reply', async () => {
+  const writer = await startOneChain()
+  await writer.ask('SET', LOW, 'old')
+  const cache = await tracker('n3', 'proxy', 'BCAST')
+  const { store } = cluster.node('n3').listeners.proxy
+  const read = store.read.bind(store)
+  const held = new Promise<() => void>((resolve) => {
+    store.read = (chain, command, done) =>
+      read(chain, command, (result) => (command.type === 'scan' ? done(result) : resolve(() => done(result))))
+  })
+  cache.send(Buffer.from(`GET ${LOW}\r\n`))
+  const answer = await held
+  await writer.ask('SET', LOW, 'new')
+  expect(await nextKey(cache)).toBe(LOW)
+  answer()
+  expect([await nextKey(cache), await nextKey(cache)]).toEqual(['old', LOW])
+})
+
+test('a cluster client is told the full name of a key that a proxy takes for one of database 1', async () => {
+  const writer = await startOneChain()
+  const cache = await tracker('n1', 'cluster')
+  await cache.ask('GET', 'redis-db-1/k')
+  await writer.ask('SET', 'redis-db-1/k', 'v')
+  expect(await nextKey(cache)).toBe('redis-db-1/k')
+})
+
+test('PUBSUB counts a subscriber at one of the two ports', async () => {
+  await startTwoChains()
+  const listener = await cluster.connect('n2', 'cluster')
+  for (const command of ['SUBSCRIBE', 'PSUBSCRIBE', 'SSUBSCRIBE']) await listener.ask(command, 'news')
+  const counts = async (wire: RedisWire) => {
+    const words: string[] = []
+    for (const args of [
+      ['NUMSUB', 'news'],
+      ['SHARDNUMSUB', 'news'],
+      ['NUMPAT'],
+      ['CHANNELS'],
+      ['SHARDCHANNELS'],
+    ])
+      words.push(...wordsOf(await wire.ask('PUBSUB', ...args)))
+    return words.join(' ')
+  }
+  expect(await counts(await cluster.connect('n2', 'cluster'))).toBe('news :1 news :1 :1 news news')
+  expect(await counts(await cluster.connect('n2', 'replica'))).toBe('news :0 news :0 :0')
+})

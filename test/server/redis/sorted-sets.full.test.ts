@@ -1,0 +1,244 @@
+/** Sorted sets at a head: large trims and their background work, what watchers are shown, and the limits. */
+import { expect, test } from 'vitest'
+import { writesForChangefeed } from '../../../chain/extensions/changefeed/visible-writes.ts'
+import {
+  collectionPartKeyPrefix,
+  decodeCollectionPartKey,
+  decodeCollectionRoot,
+  RESERVED_KEYS_START,
+} from '../../../protocol/collections.ts'
+import type { WriteResult } from '../../../protocol/commands.ts'
+import { asKey } from '../../../protocol/ids.ts'
+import { programAnswerFromResult } from '../../../protocol/programs.ts'
+import { iterateSortedSetMembers } from '../../../protocol/sorted-set-layout.ts'
+import { compareByScore } from '../../../server/redis/collections/sorted/sorted-set.ts'
+import { RedisProgram } from '../../../server/redis/programs/program.ts'
+import { lookUpCommand } from '../../../server/redis/registry.ts'
+import { decodeLatin1 } from '../../../server/redis/resp/numbers.ts'
+import { RespRequestArguments } from '../../../server/redis/resp/request-reader.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
+import { LoneHead } from '../../support/lone-head.ts'
+import { programServices, runProgram } from '../../support/program-host.ts'
+
+const ROUNDS = Number(process.env['ROUNDS'] ?? 1)
+const ASKER = { protocol: 2, principal: null, listener: { programServices, proxies: false } } as const
+
+type Request = readonly (string | number)[]
+
+class Head extends LoneHead {
+  /** The members of the key `z`, as a watcher knows them. */
+  readonly mirror = new Map<string, number>()
+
+  constructor(backgroundItemsMax = 1024) {
+    super({ programRunner: runProgram, limits: { backgroundItemsMax } })
+  }
+
+  /** Runs requests as one transaction. @returns the strings, numbers and errors in their replies. */
+  ask(...requests: readonly Request[]): string[] {
+    const all = requests.map((request) => RespRequestArguments.of(request.map(String)))
+    this.write(
+      new RedisProgram(
+        all.map((args) => ({ command: lookUpCommand(args), args })),
+        ASKER,
+      ),
+    )
+    this.commit()
+    const answer = programAnswerFromResult(this.replies.pop() as WriteResult)
+    if (answer.type !== 'replies') return expect.unreachable(JSON.stringify(answer))
+    return answer.replies
+      .flatMap((reply) => decodeLatin1(reply).split('\r\n').slice(0, -1))
+      .filter((line) => !/^[*$]\d/.test(line))
+  }
+
+  /** Brings the mirror up to date. @returns what has been shown since the last call. */
+  watch(): string[] {
+    const shown = this.entries.splice(0).flatMap(({ writes }) => writesForChangefeed(writes))
+    return shown.map(({ key, value }) => {
+      const part = decodeCollectionPartKey(key)
+      if (key === 'z' && value === null) this.mirror.clear()
+      if (part?.key === 'z' && value === null) this.mirror.delete(part.member)
+      else if (part?.key === 'z' && value !== null) this.mirror.set(part.member, Number(decodeLatin1(value)))
+      return `${value === null ? '-' : '+'}${part?.member ?? key}`
+    })
+  }
+
+  get parts(): number {
+    return this.store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: Infinity }).length
+  }
+
+  /** Lets all background work finish. */
+  settle(): void {
+    for (let before = -1; before !== this.replica.log.last; this.tick(2)) before = this.replica.log.last
+  }
+
+  /** Checks that the store has the nodes and score parts of `z`, and nothing else. */
+  expectNoLeak(): void {
+    const root = decodeCollectionRoot(this.store.get(asKey('z'))?.value ?? new Uint8Array())
+    if (root === null || root.isPacked) return expect(this.parts).toBe(0)
+    let nodes = 0
+    const members = iterateSortedSetMembers(root, (suffix) => {
+      nodes++
+      return this.store.get(asKey(collectionPartKeyPrefix(asKey('z'), root.born) + suffix))?.value ?? null
+    })
+    expect([...members].length + nodes).toBe(this.parts)
+  }
+}
+
+const pairs = (count: number, pair: (i: number) => Request): Request =>
+  Array.from({ length: count }, (_, i) => pair(i)).flat()
+const numbered = (count: number, first = 0): Request => pairs(count, (i) => [first + i, `m${first + i}`])
+
+function scanned(head: Head, between = () => {}): string[] {
+  const found: string[] = []
+  for (let cursor = '0'; ; between()) {
+    const [next = '0', ...page] = head.ask(['ZSCAN', 'z', cursor, 'COUNT', 100])
+    found.push(...page.filter((_, i) => i % 2 === 0))
+    if (next === '0') return found.sort()
+    cursor = next
+  }
+}
+
+test(`commands agree with a model while trims are unfinished, up to seed ${ROUNDS}`, {
+  timeout: 300_000 + 20_000 * ROUNDS,
+}, () => {
+  for (let seed = 1; seed <= ROUNDS; seed++) {
+    const [rng, head, model] = [new Rng(seed), new Head(8), new Map<string, number>()]
+    const sorted = () => Array.from(model, ([name, score]) => ({ name, score })).sort(compareByScore)
+    const randomName = () => `m${rng.below(3000)}`
+    const scoreCount = rng.pick([1, 3, 1000])
+    const change = (): Request => {
+      const kind = rng.below(20)
+      if (kind === 0) {
+        model.clear()
+        return ['DEL', 'z']
+      }
+      if (kind < 10) {
+        const added = Array.from(
+          { length: rng.pick([1, 70, 2000]) },
+          () => [randomName(), rng.below(scoreCount)] as const,
+        )
+        for (const [name, score] of added) model.set(name, score)
+        return ['ZADD', 'z', ...added.flatMap(([name, score]) => [score, name])]
+      }
+      if (kind < 13) {
+        const names = Array.from({ length: rng.scale(1, 500) }, randomName)
+        for (const name of names) model.delete(name)
+        return ['ZREM', 'z', ...names]
+      }
+      const [from, kept] = [rng.pick([0, 2, 300]), rng.pick([0, 3, 300])]
+      for (const { name } of sorted().slice(from, Math.max(0, model.size - kept))) model.delete(name)
+      return ['ZREMRANGEBYRANK', 'z', from, -1 - kept]
+    }
+    for (let step = 0; step < 20; step++) {
+      head.ask(...Array.from({ length: rng.between(1, 3) }, change))
+      if (rng.chance(0.3)) head.tick()
+      const names = Array.from({ length: 30 }, randomName)
+      const all = sorted().flatMap(({ name, score }) => [name, score])
+      expect(head.ask(['ZRANGE', 'z', 0, -1, 'WITHSCORES']).join(), `seed ${seed}`).toBe(all.join())
+      expect(head.ask(['ZMSCORE', 'z', ...names])).toEqual(names.map((name) => `${model.get(name) ?? '$-1'}`))
+      expect(scanned(head).join()).toBe([...model.keys()].sort().join())
+    }
+    head.settle()
+    head.watch()
+    expect(head.mirror, `seed ${seed}`).toEqual(model)
+    head.expectNoLeak()
+  }
+})
+
+test('a large trim is a small entry, and keeps the members that are added again', () => {
+  const head = new Head()
+  for (let first = 0; first < 20_000; first += 5000) head.ask(['ZADD', 'z', ...numbered(5000, first)])
+  head.watch()
+  expect(head.ask(['ZREMRANGEBYSCORE', 'z', 5, '(19995'])).toEqual([':19990'])
+  expect(head.entries[0]?.writes.length).toBeLessThan(100)
+  expect(head.ask(['ZADD', 'z', 'XX', 1, 'm9000'], ['ZREM', 'z', 'm9000'], ['ZRANK', 'z', 'm9000'])).toEqual([
+    ':0',
+    ':0',
+    '$-1',
+  ])
+  expect(head.ask(['ZADD', 'z', 10_000, 'm10000'], ['ZINCRBY', 'z', 1, 'm15000'])).toEqual([':1', '1'])
+  head.ask(['PEXPIREAT', 'z', 9e12], ['COPY', 'z', 'copy'])
+  expect(head.ask(['ZCARD', 'copy'], ['PEXPIRETIME', 'copy'], ['DEL', 'copy'])).toEqual([
+    ':12',
+    `:${9e12}`,
+    ':1',
+  ])
+  head.settle()
+  head.watch()
+  expect([head.mirror.size, head.mirror.get('m10000'), head.mirror.get('m15000')]).toEqual([12, 10_000, 1])
+  head.expectNoLeak()
+})
+
+test('watchers are shown each changed member in order, and nothing for a split', () => {
+  const head = new Head()
+  head.ask(['ZADD', 'z', 2, 'b', 1, 'a'], ['ZADD', 'z', ...numbered(126, 10)])
+  expect(head.watch().slice(0, 3)).toEqual(['+b', '+a', '+m10'])
+  expect(head.parts).toBe(0)
+  head.ask(['ZADD', 'z', 3, 'a', 4, 'c', 5, 'b'])
+  expect(head.watch()).toEqual(['+a', '+c', '+b'])
+  expect(head.parts).toBeGreaterThan(129)
+  head.ask(['ZPOPMAX', 'z', 2], ['ZPOPMIN', 'z', 2])
+  expect(head.watch()).toEqual(['-m135', '-m134', '-a', '-c'])
+})
+
+test('a scan returns each member once, while the set grows out of its root or shrinks into it', () => {
+  const head = new Head()
+  const lasting = Array.from({ length: 120 }, (_, i) => `m${i}`).sort()
+  const changes: Request[] = [
+    ['ZADD', 'z', ...numbered(2000, 120)],
+    ['ZREMRANGEBYRANK', 'z', 120, -1],
+  ]
+  head.ask(['ZADD', 'z', ...numbered(120)])
+  for (const change of changes) {
+    const found = scanned(head, () => void head.ask(change))
+    expect(found.filter((name) => lasting.includes(name))).toEqual(lasting)
+  }
+})
+
+test('names of the greatest length may have equal scores and differ only at their ends', () => {
+  const head = new Head()
+  const nameOf = (i: number) =>
+    String(i).padStart(4096 - collectionPartKeyPrefix(asKey('z'), head.replica.log.last).length - 5, '0')
+  expect(head.ask(['ZADD', 'z', ...pairs(500, (i) => [0, nameOf((i * 7) % 500)])])).toEqual([':500'])
+  expect(head.ask(['ZADD', 'z', 0, 'a', 0, `${nameOf(0)}x`], ['ZCARD', 'z'])).toEqual([
+    expect.stringContaining('too long'),
+    ':500',
+  ])
+  expect(head.ask(['ZRANK', 'z', nameOf(321)], ['ZLEXCOUNT', 'z', `(${nameOf(9)}`, '+'])).toEqual([
+    ':321',
+    ':490',
+  ])
+  expect(head.ask(['ZPOPMAX', 'z'])).toEqual([nameOf(499), '0'])
+  expect(head.ask(['ZREMRANGEBYLEX', 'z', '-', `[${nameOf(400)}`])).toEqual([':401'])
+  head.expectNoLeak()
+})
+
+test('a transaction writes each node once, and a command that fails in it loses no earlier change', () => {
+  const head = new Head()
+  head.ask(['ZADD', 'z', ...numbered(2000)])
+  const adds = Array.from({ length: 5500 }, (_, i) => ['ZADD', 'z', (i * 7) % 2000, `n${i}`])
+  expect(new Set(head.ask(...adds))).toEqual(new Set([':1']))
+  const [payload = ''] = head.ask(['ZADD', 'y', 1, 'a'], ['DUMP', 'y']).slice(1)
+  const replies = head.ask(
+    ['ZADD', 'z', 1000, 'a'],
+    ['ZADD', 'z', 500, 'b', 0, 'x'.repeat(5000)],
+    ['PEXPIREAT', 'z', 9e12],
+    ['RESTORE', 'z', 2n ** 63n - 1n, payload, 'REPLACE'].map(String),
+    ['ZREM', 'z', 'm1500'],
+  )
+  expect(replies.map((reply) => reply[0]).join('')).toBe(':-:-:')
+  expect(replies[3]).toContain('expire time')
+  expect(head.ask(['ZMSCORE', 'z', 'a', 'b', 'm1500'], ['ZCOUNT', 'z', 0, 2000])).toEqual([
+    '1000',
+    '$-1',
+    '$-1',
+    ':7500',
+  ])
+  head.expectNoLeak()
+})
+
+test('a copy keeps the encoding that Redis would have', () => {
+  const head = new Head()
+  head.ask(['ZADD', 'y', ...numbered(129)], ['ZPOPMIN', 'y', 100], ['RENAME', 'y', 'z'])
+  expect(head.ask(['OBJECT', 'ENCODING', 'z'])).toEqual(['skiplist'])
+})

@@ -1,0 +1,63 @@
+/** A server that has just started must not give Redis Cluster clients an incomplete map of the cluster. */
+
+import { expect, test } from 'vitest'
+import { asServerId } from '../../../protocol/ids.ts'
+import { REPLICATION_PROTOCOLS } from '../../../protocol/replication.ts'
+import { ClusterView } from '../../../server/data/cluster-view.ts'
+import { openRedisListener } from '../../../server/redis/listener/node-listener.ts'
+import type { RedisStore } from '../../../server/redis/routing/redis-store.ts'
+import { fakeChain } from '../../support/fake-server.ts'
+import { NO_PEERS } from '../../support/lone-broker.ts'
+import { programServices } from '../../support/program-host.ts'
+import { RedisWire } from '../../support/redis-wire.ts'
+import { handScheduler } from '../../support/scheduler.ts'
+
+const nothing = () => {}
+
+test('nobody is told of a cluster without chains: the listener opens when all slots are known', async () => {
+  const view = new ClusterView(REPLICATION_PROTOCOLS.craq, '')
+  const store: RedisStore = {
+    get chains() {
+      return view.map.chains
+    },
+    sizeAtHead: () => null,
+    scheduler: handScheduler().scheduler,
+    openLane: () => ({ mayFollow: () => false, write: nothing }),
+    id: asServerId('n1'),
+    view,
+    updateTime: nothing,
+    read: nothing,
+    fastPath: { readAtOnce: () => undefined, runAtOnce: () => false },
+    write: nothing,
+    changes: nothing,
+    peers: NO_PEERS,
+    cutOff: null,
+    onCutOff: nothing,
+    keyCount: () => null,
+    committed: () => 0,
+  }
+  const events = { onProtocolError: nothing, onBug: nothing }
+  const listener = await openRedisListener({
+    store,
+    programs: programServices,
+    host: '127.0.0.1',
+    port: 0,
+    version: '1',
+    ...events,
+  })
+  const ask = async () => {
+    const wire = await RedisWire.open(listener.port)
+    const reply = await wire.ask('PING')
+    wire.close()
+    return reply
+  }
+  try {
+    expect(await ask()).toBe('')
+    view.learnConfig(fakeChain({ chain: 'c0', servers: ['n1'], share: [0, 2] }))
+    expect(await ask()).toBe('')
+    view.learnConfig(fakeChain({ chain: 'c1', servers: ['n1'], share: [1, 2] }))
+    expect(await ask()).toBe('+PONG\r\n')
+  } finally {
+    await listener.close()
+  }
+})

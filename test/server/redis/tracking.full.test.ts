@@ -1,0 +1,189 @@
+import { createClient } from 'redis'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
+import { encodeRequest, type RealRedis, RedisWire, startRealRedis } from '../../support/redis-wire.ts'
+import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
+
+const PATIENCE = { timeout: 60_000, interval: 1 }
+
+let solo: SoloServer
+let real: RealRedis
+
+beforeAll(async () => {
+  solo = await startSoloServer({ proxies: true, bounds: { trackedBytesMax: 1024 * 1024 } })
+  real = await startRealRedis({ cluster: false })
+})
+
+afterAll(async () => {
+  await real?.stop()
+  await solo?.close()
+  expect(solo.bugs).toEqual([])
+})
+
+test('node-redis keeps what it has read, until somebody changes it', async () => {
+  const url = `redis://127.0.0.1:${solo.listener.port}`
+  const other = await createClient({ url }).connect()
+  const client = createClient({
+    url,
+    RESP: 3,
+    clientSideCache: { ttl: 0, maxEntries: 0, evictPolicy: 'LRU' },
+  })
+  await client.connect()
+  const commands = () => solo.listener.statistics.commands
+  await other.set('cached', '1')
+  await vi.waitFor(async () => {
+    // The server needs a moment to start following the changes. After that, the second read comes from the
+    // client's cache.
+    expect(await client.get('cached')).toBe('1')
+    const before = commands()
+    expect(await client.get('cached')).toBe('1')
+    expect(commands()).toBe(before)
+  }, PATIENCE)
+  for (let i = 2; i < 50; i++) {
+    await other.set('cached', `${i}`)
+    await vi.waitFor(async () => expect(await client.get('cached')).toBe(`${i}`), PATIENCE)
+  }
+  await other.hSet('hash', 'field', '1')
+  expect(await client.hGet('hash', 'field')).toBe('1')
+  await other.hSet('hash', 'field', '2')
+  await vi.waitFor(async () => expect(await client.hGet('hash', 'field')).toBe('2'), PATIENCE)
+  client.destroy()
+  other.destroy()
+})
+
+const END = 'user:end'
+
+/**
+ * Returns the invalidations that a client with these tracking options receives while another client writes.
+ */
+async function story(port: number, protocol: string, ...options: string[]): Promise<string[]> {
+  const [reader, writer, listener] = [
+    await RedisWire.open(port),
+    await RedisWire.open(port),
+    await RedisWire.open(port),
+  ]
+  await writer.ask('FLUSHALL')
+  await reader.ask('HELLO', protocol)
+  const redirect: string[] = []
+  if (protocol === '2') {
+    redirect.push('REDIRECT', /\d+/.exec(await listener.ask('CLIENT', 'ID'))?.[0] ?? '')
+    await listener.ask('SUBSCRIBE', '__redis__:invalidate')
+  }
+  await reader.ask('CLIENT', 'TRACKING', 'ON', ...options, ...redirect)
+  await writer.ask('SET', 'user:1', 'a')
+  for (const key of ['user:1', 'user:2', END]) {
+    if (options.includes('OPTIN') && key !== 'user:2') await reader.ask('CLIENT', 'CACHING', 'YES')
+    await reader.ask('GET', key)
+  }
+  for (const key of ['user:1', 'user:2', 'other', 'user:1', END]) await writer.ask('SET', key, 'b')
+  const told: string[] = []
+  const heard = protocol === '2' ? listener : reader
+  while (!told.at(-1)?.includes(END)) told.push(await heard.reply())
+  for (const wire of [reader, writer, listener]) wire.close()
+  return told
+}
+
+describe('the same messages as from Redis 7', () => {
+  test.each([
+    ['3'],
+    ['2'],
+    ['3', 'BCAST', 'PREFIX', 'user:'],
+    ['2', 'BCAST', 'PREFIX', 'user:'],
+    ['3', 'OPTIN'],
+    ['3', 'OPTOUT'],
+    ['2', 'NOLOOP'],
+  ] as const)('RESP%s %s %s %s', async (protocol, ...options) => {
+    expect(await story(solo.listener.port, protocol, ...options)).toEqual(
+      await story(real.port, protocol, ...options),
+    )
+  })
+})
+
+/**
+ * A client sends these requests, and then the keys `changed` are set. Returns the keys that are invalidated
+ * for the client.
+ */
+async function toldAfter(
+  port: number,
+  mode: string,
+  requests: string[][],
+  changed: string[],
+): Promise<string[]> {
+  const [reader, writer] = [await RedisWire.open(port), await RedisWire.open(port)]
+  await writer.ask('MSET', 'a', '1', 'b', '1', END, '1')
+  await reader.ask('HELLO', '3')
+  await reader.ask('CLIENT', 'TRACKING', 'ON', mode)
+  const last = [...(mode === 'OPTIN' ? [CACHING] : []), ['GET', END], ['ECHO', 'all sent']]
+  reader.send(Buffer.concat([...requests, ...last].map((request) => encodeRequest(request))))
+  const heard: string[] = []
+  while (!heard.at(-1)?.includes('all sent')) heard.push(await reader.reply())
+  for (const key of [...changed, END]) await writer.ask('SET', key, '2')
+  while (!heard.at(-1)?.includes(END)) heard.push(await reader.reply())
+  for (const wire of [reader, writer]) wire.close()
+  return ['a', 'b'].filter((key) => heard.some((text) => text.startsWith('>') && text.includes(`\n${key}\r`)))
+}
+
+const CACHING = ['CLIENT', 'CACHING', 'YES']
+const words = (text: string) => text.split(', ').map((request) => request.split(' '))
+const READ_FIRST = 'return(redis.call("GET",KEYS[1]))'
+
+describe('every way to read is tracked, as by Redis 7', () => {
+  test.each([
+    ['as rueidis reads', 'OPTIN', 'CLIENT CACHING YES, MULTI, PTTL a, GET a, EXEC, GET b', 'a b'],
+    [
+      'CLIENT CACHING inside the transaction',
+      'OPTIN',
+      'MULTI, CLIENT CACHING YES, GET a, EXEC, GET b',
+      'a b',
+    ],
+    ['CLIENT CACHING NO', 'OPTOUT', 'CLIENT CACHING NO, MULTI, PING, GET b, EXEC, GET a', 'a b'],
+    ['CLIENT CACHING NO before an error', 'OPTOUT', 'CLIENT CACHING NO, NONSENSE, GET a', 'a b'],
+    ['a transaction that writes', 'OPTOUT', 'MULTI, SET b 3, STRLEN a, EXEC', 'a b'],
+    ['a transaction that changes what it has read', 'OPTOUT', 'MULTI, GET a, SET a 3, EXEC', ''],
+    ['a script', 'OPTOUT', `EVAL ${READ_FIRST} 1 a`, 'a b'],
+    ['a script that only reads', 'OPTOUT', `EVAL_RO ${READ_FIRST} 1 a`, 'a b'],
+    ['a read behind a write', 'OPTOUT', 'SET b 3, GET a', 'a b'],
+  ])('%s', async (_, mode, requests, changed) => {
+    for (const port of [real.port, solo.listener.port])
+      expect(await toldAfter(port, mode, words(requests), changed.split(' ').filter(Boolean))).toEqual(['a'])
+  })
+})
+
+test('a key that a script reads without declaring it is tracked, and so are its KEYS', async () => {
+  const told = (...keys: string[]) =>
+    toldAfter(solo.listener.port, 'OPTOUT', [['EVAL', 'return redis.call("GET", "a")', ...keys]], ['a', 'b'])
+  expect([await told('0'), await told('1', 'b')]).toEqual([['a'], ['a', 'b']])
+})
+
+test('what clients have read takes a bounded memory', async () => {
+  const [reader, listener] = [
+    await RedisWire.open(solo.listener.port),
+    await RedisWire.open(solo.listener.port),
+  ]
+  const id = (await listener.ask('CLIENT', 'ID')).slice(1, -2)
+  await listener.ask('SUBSCRIBE', '__redis__:invalidate')
+  await reader.ask('CLIENT', 'TRACKING', 'ON', 'REDIRECT', id)
+  await reader.ask('GET', 'oldest')
+  const long = 'x'.repeat(4000)
+  for (let i = 0; i < 2000; i += 100)
+    await reader.ask('MGET', ...Array.from({ length: 100 }, (_, j) => `${i + j}${long}`))
+  // The oldest key is invalidated without any write, because too many keys are tracked.
+  await vi.waitFor(async () => expect(await listener.ask('PING')).toContain('oldest'), PATIENCE)
+  reader.close()
+  listener.close()
+})
+
+test('the prefixes of a connection and of a user are limited', async () => {
+  const open = () => RedisWire.open(solo.listener.port)
+  const prefixes = (count: number) =>
+    Array.from({ length: count }, (_, i) => ['PREFIX', `${i}:${'x'.repeat(4000)}`]).flat()
+  const [first, ...others] = await Promise.all([open(), open(), open()])
+  const ask = (wire: RedisWire, count: number) =>
+    wire.ask('CLIENT', 'TRACKING', 'ON', 'BCAST', ...prefixes(count))
+  expect(await ask(first, 1001)).toContain('at most 1000 prefixes')
+  expect(await ask(first, 900)).toBe('+OK\r\n')
+  expect(await ask(others[0] as RedisWire, 900)).toContain('too many prefixes of this user')
+  // After RESET, a connection's prefixes no longer count towards the user's limit.
+  await first.ask('RESET')
+  expect(await ask(others[1] as RedisWire, 900)).toBe('+OK\r\n')
+  for (const wire of [first, ...others]) wire.close()
+})

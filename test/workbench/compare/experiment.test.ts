@@ -1,0 +1,129 @@
+import { describe, expect, test } from 'vitest'
+import { listBuiltInExperiments, readExperiment } from '../../../cli/compare/experiment-files.ts'
+import {
+  overrideExperimentWithFlags,
+  parseExperimentDescription,
+} from '../../../workbench/compare/description/description.ts'
+import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
+import { ExperimentError } from '../../../workbench/compare/description/experiment-error.ts'
+import { findLinkConditions } from '../../../workbench/compare/description/network.ts'
+import { parseSweepParameterValues } from '../../../workbench/compare/description/parameters.ts'
+import { replicaIndexesServingClient } from '../../../workbench/compare/description/route.ts'
+
+const experiment = (data: unknown) => buildExperiment(parseExperimentDescription(data))
+function onlyPoint(data: unknown) {
+  const [point, ...others] = experiment(data).points
+  if (point === undefined || others.length > 0) throw new Error('expected one point')
+  return point
+}
+
+describe('the values of a parameter', () => {
+  test.each([
+    ['rate', '1000..50000', [1000, 2000, 5000, 10_000, 20_000, 50_000]],
+    ['values', '100..100kB', [100, 300, 1000, 3000, 10_000, 30_000, 100_000]],
+    ['replicas', '3..7', [3, 4, 5, 6, 7]],
+    ['reads', '0..100', [0, 20, 40, 60, 80, 100]],
+    ['delay', [40, '1ms', '500us', 1], [0.5, 1, 40]],
+    ['bandwidth', '1Gbit,100', [100, 1000]],
+  ] as const)('%s %j', (name, given, values) =>
+    expect(parseSweepParameterValues(name, given)).toEqual(values),
+  )
+})
+
+describe('an experiment', () => {
+  test('with two lists has one case for each value of the second', () => {
+    const { cases } = experiment({ replicas: '3,5', delay: [0, 40], vary: 'replicas' })
+    expect(cases.map(({ name, varies, points }) => [name, varies, points.map(({ x }) => x)])).toEqual([
+      ['no delay', 'replicas', [3, 5]],
+      ['40 ms on every link', 'replicas', [3, 5]],
+    ])
+  })
+
+  test('adds up the delays of a link, and keeps the bandwidths of hosts and links apart', () => {
+    const { network } = onlyPoint({
+      delay: 1,
+      bandwidth: 100,
+      site: ['east=n1,n2,clients', 'west=last'],
+      link: ['east-west=40ms,10Mbit', 'n2=2ms,50Mbit'],
+    })
+    expect(findLinkConditions(network, { from: 'n3', to: 'n2' })).toMatchObject({ delayMs: 43, megabits: 10 })
+    expect(findLinkConditions(network, { from: 'client1', to: 'n1' })).toMatchObject({
+      delayMs: 1,
+      megabits: null,
+    })
+    expect(network.bandwidths).toEqual({ n1: 100, n2: 50, n3: 100 })
+  })
+
+  test('measures beyond its last fault', () => {
+    expect(onlyPoint({ replicas: 5, kill: ['last@2s'], slow: ['n2=10x'] })).toMatchObject({
+      faults: [
+        { type: 'slow', replica: 1, atMs: 0, times: 10 },
+        { type: 'kill', replica: 4, atMs: 2000 },
+      ],
+      sliceMs: 8000,
+    })
+  })
+
+  test('obeys a flag in all its cases, also where a case has the flag’s alternative', () => {
+    const file = parseExperimentDescription({
+      rate: 100,
+      cases: [{ name: 'a' }, { name: 'b', rate: 5, reads: 0 }],
+    })
+    const { points } = buildExperiment(
+      overrideExperimentWithFlags(file, parseExperimentDescription({ outstanding: '8' })),
+    )
+    expect(points.map(({ loop, workload }) => [loop, workload.name])).toEqual([
+      [{ type: 'closed', outstanding: 8 }, '95 % reads'],
+      [{ type: 'closed', outstanding: 8 }, 'writes'],
+    ])
+  })
+
+  test.each([
+    [[], 'is not an object'],
+    [{ replica: 3 }, '"replica" is not one of the fields'],
+    [{ cases: [{ name: 'a', protocols: [] }] }, '"protocols" is not one of the fields'],
+    [{ protocols: ['paxos'] }, '"paxos" is not one of craq'],
+    [{ protocols: ['craq', 'craq'] }, 'craq is named twice'],
+    [{ protocols: ['etcd'], simulate: true }, 'cannot be simulated'],
+    [{ protocols: ['abd'], ycsb: 'E' }, 'abd does not support'],
+    [{ reads: 101 }, 'not a number from 0 % to 100 %'],
+    [{ replicas: 2.5 }, 'not a whole number'],
+    [{ delay: '5constructor' }, 'not a number'],
+    [{ rate: '9..1' }, 'LOWEST..HIGHEST'],
+    [{ rate: 1, outstanding: 1 }, 'exclude each other'],
+    [{ rate: '1,2', reads: '1,2' }, '--vary chooses'],
+    [{ vary: 'rate', reads: '1,2' }, 'vary: rate'],
+    [{ link: ['n5=20ms'] }, '"n5" is not one of n1, n2, n3'],
+    [{ link: ['n1=20'] }, 'like n5=20ms'],
+    [{ site: ['a=n1', 'b=n1'] }, 'n1 is in a already'],
+    [{ kill: ['n4@1s'] }, 'the replicas are n1 to n3'],
+    [{ kill: ['n1@5s'], seconds: 2 }, 'ends before its fault'],
+    [{ slow: ['n1=1x'] }, 'a factor above 1'],
+    [{ disk: ['n1=20'] }, 'like n1=20ms'],
+    [{ disk: ['n3=1ms', 'last=2ms'] }, 'n3 is named twice'],
+    [{ disk: ['n1=1ms'], durability: 'memory' }, 'only durable writes'],
+    [{ show: ['relative-throughput'] }, 'needs a bandwidth'],
+  ])('refuses %j', (data, message) => {
+    expect(() => experiment(data)).toThrow(ExperimentError)
+    expect(() => experiment(data)).toThrow(message)
+  })
+
+  test.each(listBuiltInExperiments())('%s is valid', (name) => {
+    expect(buildExperiment(readExperiment(name)).points.length).toBeGreaterThan(0)
+  })
+})
+
+test.each([
+  ['raft-followers', { reads: 50 }, [0, 1, 2]],
+  ['raft-followers', { reads: 95, bandwidth: '10Mbit' }, [0, 1, 2]],
+  ['raft-followers', { reads: 50, bandwidth: '10Mbit' }, [1, 2]],
+  ['raft-followers-only', { reads: 95 }, [1, 2]],
+  ['raft-followers-only', { reads: 95, chains: 3 }, [0, 1, 2]],
+  ['primary-backup-spared', { reads: 95 }, [1, 2]],
+  ['craq', { reads: 50, bandwidth: '10Mbit' }, [0, 1, 2]],
+])('the clients of %s with %j read at the replicas %j', (protocol, fields, positions) => {
+  const data = { protocols: [protocol], route: 'spread', ...fields }
+  const [contender] = experiment(data).contenders
+  if (contender === undefined) throw new Error('expected a contender')
+  expect(replicaIndexesServingClient(contender, onlyPoint(data), 0).positions).toEqual(positions)
+})

@@ -1,0 +1,88 @@
+/** Holds the formulas of docs/COMPARISON.md against the real protocols on simulated links. */
+import { describe, expect, test } from 'vitest'
+import { COMPARED_PROTOCOLS_AND_STORES } from '../../../workbench/compare/description/contenders.ts'
+import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
+import { predictMetricByFormula } from '../../../workbench/compare/report/formulas.ts'
+import { simulatedSlices } from '../../support/simulated-slices.ts'
+
+const protocols = COMPARED_PROTOCOLS_AND_STORES.flatMap((one) =>
+  one.kind === 'catenary' && one.deployed === undefined && one.isLinearizable ? [one.name] : [],
+)
+const allBut = (name: string) => protocols.filter((other) => other !== name)
+/** A slice has a beginning and an end, at which some requests are counted only in part. */
+const SAMPLING_ERROR = 0.04
+
+/** Returns the throughput of each protocol as a share of its formula. */
+async function sharesOfFormula(settings: object): Promise<[string, number][]> {
+  const description = {
+    protocols,
+    route: 'own',
+    values: '10kB',
+    bandwidth: '80Mbit',
+    records: 300,
+    ...settings,
+  } as const
+  const {
+    contenders,
+    points: [point],
+  } = buildExperiment(description)
+  const { of } = await simulatedSlices(description)
+  return contenders.map((contender) => {
+    const formula = point && predictMetricByFormula(contender, point, 'throughput')
+    return [contender.name, of(contender.name).perSecond / (formula ?? Number.NaN)]
+  })
+}
+
+describe('with full links, every protocol has 80 to 100 % of its formula', () => {
+  test.each([
+    { replicas: 3, reads: 95, outstanding: 24 },
+    { replicas: 7, reads: 95, outstanding: 84 },
+    { replicas: 4, reads: 100, outstanding: 32 },
+    { replicas: 5, reads: 0, outstanding: 50, protocols: allBut('abd') },
+    // The ten writes of each ABD client end up travelling together, so 50 leave the links idle for a
+    // quarter of the time.
+    { replicas: 5, reads: 0, outstanding: 200, protocols: ['abd'] },
+    { replicas: 5, chains: 5, reads: 0, outstanding: 100, records: 5000 },
+  ])('%j', async (settings) => {
+    const shares = await sharesOfFormula(settings)
+    expect(shares.filter(([, share]) => !(share >= 0.8 && share <= 1 + SAMPLING_ERROR))).toEqual([])
+  })
+})
+
+// The formula lets the reads go to the links that the writes leave free. Clients do not know which those are.
+describe('with many reads and many writes, every protocol has 60 to 100 % of its formula', () => {
+  test.each([
+    { replicas: 7, reads: 80, outstanding: 70, protocols: allBut('raft-lease') },
+    // Here the slowest reads take 0.7 s. That is a third of a usual slice, whose ends would weigh too much.
+    // Clients also repeat slow reads at followers, whose links the formula does not count.
+    { replicas: 7, reads: 80, outstanding: 70, protocols: ['raft-lease'], seconds: 10 },
+    { replicas: 3, chains: 2, reads: 50, outstanding: 48 },
+  ])('%j', async (settings) => {
+    const shares = await sharesOfFormula(settings)
+    expect(shares.filter(([, share]) => !(share >= 0.6 && share <= 1 + SAMPLING_ERROR))).toEqual([])
+  })
+})
+
+describe('with few requests in flight, no protocol exceeds its formula', () => {
+  test.each([
+    { replicas: 5, reads: 0, outstanding: 1, clients: 1 },
+    { replicas: 3, reads: 50, outstanding: 3, delay: 1 },
+    { replicas: 5, reads: 0, outstanding: 50, protocols: ['abd'] },
+  ])('%j', async (settings) => {
+    const shares = await sharesOfFormula(settings)
+    expect(shares.filter(([, share]) => !(share >= 0.5 && share <= 1 + SAMPLING_ERROR))).toEqual([])
+  })
+})
+
+test('one client cannot fill seven links, because it reads at one replica for a while', async () => {
+  const ycsb = {
+    protocols: ['craq'],
+    replicas: 7,
+    ycsb: 'B',
+    values: '1kB',
+    bandwidth: '8Mbit',
+    route: 'spread',
+  }
+  expect((await sharesOfFormula({ ...ycsb, clients: 1 }))[0]?.[1]).toBeLessThan(0.6)
+  expect((await sharesOfFormula({ ...ycsb, clients: 7 }))[0]?.[1]).toBeGreaterThan(0.8)
+})

@@ -1,0 +1,102 @@
+/** `catenary compare --host`, with a network namespace in place of each machine. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { readFileOrEmpty } from '../../../workbench/compare/process-cpu.ts'
+import { parseResults } from '../../../workbench/compare/results-file.ts'
+import { buildOutputPath } from '../../../workbench/compare/systems/built-files.ts'
+import { NamespaceNetwork } from '../../torture/network.ts'
+
+const NAMES = ['m1', 'm2', 'm3']
+const SHORT = ['--starts', '1', '--rounds', '1', '--warm-up', '0.5', '--records', '100']
+const LONG = { timeout: 240_000 }
+
+let network: NamespaceNetwork
+beforeAll(async () => {
+  network = await NamespaceNetwork.open(NAMES)
+})
+afterAll(() => network?.close())
+
+function compare(...args: string[]) {
+  // The space and the quote must survive the shells on the way.
+  const folder = mkdtempSync(join(tmpdir(), "the hosts' data-"))
+  // Like `ssh`, the prefix passes on no variables.
+  const hosts = NAMES.map((name) => network.site(name)).flatMap(({ host, launcher }) => [
+    '--host',
+    `${host}=${launcher.join(' ')} env -i PATH="$PATH"`,
+  ])
+  const child = spawn(process.execPath, [
+    buildOutputPath('cli/main.js'),
+    'compare',
+    ...SHORT,
+    '--out',
+    folder,
+    ...hosts,
+    ...args,
+  ])
+  onTestFinished(() => {
+    child.kill('SIGKILL')
+    rmSync(folder, { recursive: true })
+  })
+  let output = ''
+  for (const stream of [child.stdout, child.stderr])
+    stream.on('data', (bytes) => {
+      output += bytes
+    })
+  /** Returns the processes other than the command itself that have the folder in their arguments. */
+  const processes = () =>
+    readdirSync('/proc')
+      .filter((pid) => /^\d+$/.test(pid) && Number(pid) !== child.pid)
+      .map((pid) => readFileOrEmpty(`/proc/${pid}/cmdline`))
+      .filter((words) => words.includes(folder))
+  const hostData = () => readdirSync(folder).filter((name) => name.startsWith('host-'))
+  const ended = once(child, 'close').then(async ([status]) => {
+    await vi.waitFor(() => expect([...processes(), ...hostData()]).toEqual([]), { timeout: 20_000 })
+    return { status, output }
+  })
+  return { child, folder, processes, ended }
+}
+
+test(
+  'the replicas run on their hosts, one is killed there, and the report says where they ran',
+  LONG,
+  async () => {
+    const { folder, ended } = compare(
+      '--protocols',
+      'craq,raft-lease',
+      '--rate',
+      '200',
+      '--kill',
+      'n1@500ms',
+      '--seconds',
+      '6',
+    )
+    const { status, output } = await ended
+    expect(status, output).toBe(0)
+    expect(output).toContain(`with each replica on a host of its own: ${network.site('m1').host} (`)
+    const { slices } = parseResults(readFileSync(join(folder, 'experiment.results.json'), 'utf8'))
+    expect(slices).toHaveLength(3)
+    for (const { events, errors, cpuUs } of slices) {
+      expect(events.at(-1)?.what).toMatch(/the members were n[23], n[23],/)
+      expect({ errors, cpuUs }).toEqual({ errors: 0, cpuUs: null })
+    }
+  },
+)
+
+test.each(['SIGINT', 'SIGKILL'] as const)('after %s, nothing is left on the hosts', LONG, async (signal) => {
+  const { child, processes, ended } = compare('--protocols', 'craq', '--reads', '50', '--seconds', '600')
+  const servers = () =>
+    processes().filter((words) => words.includes('/host-') && !words.includes('host-process'))
+  await vi.waitFor(() => expect(servers()).toHaveLength(8), { timeout: 120_000, interval: 200 })
+  child.kill(signal)
+  expect((await ended).status).toBe(signal === 'SIGINT' ? 130 : null)
+})
+
+test('a prefix that fails is reported before anything starts', LONG, async () => {
+  const { status, output } = await compare('--reads', '50', '--host', '10.0.0.4=no-such-ssh m4').ended
+  expect(status).toBe(2)
+  expect(output).toMatch(/host: 10.0.0.4 \(no-such-ssh m4\) could not run .*not found/s)
+})

@@ -1,0 +1,49 @@
+import { expect, test } from 'vitest'
+import type { ExperimentDescription } from '../../../workbench/compare/description/description.ts'
+import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
+import { parseRemoteHosts, refuseExperimentOnHosts } from '../../../workbench/compare/hosts/hosts.ts'
+import { warningsOfBusyMachine, warningsOfSharedCores } from '../../../workbench/compare/measure/warnings.ts'
+
+const HOSTS = parseRemoteHosts(['10.0.0.1=ssh -o A=b m1', 'm2.example=ssh m2', '[fd00::3]=ip netns exec n3'])
+
+test('a host is an address and a command prefix', () => {
+  expect(HOSTS.map(Object.values)).toEqual([
+    ['10.0.0.1', 'ssh -o A=b m1'],
+    ['m2.example', 'ssh m2'],
+    ['fd00::3', 'ip netns exec n3'],
+  ])
+  for (const text of ['10.0.0.1', '10.0.0.1=', '=ssh m1', 'ssh -o A=b m1'])
+    expect(() => parseRemoteHosts([text])).toThrow('ADDRESS=COMMAND')
+  expect(() => parseRemoteHosts(['a=ssh a', 'a=ssh b'])).toThrow('a is named twice')
+})
+
+test.each<[ExperimentDescription, string]>([
+  [{ replicas: '3,5' }, 'each of the 5 replicas needs a host, but 3 are given'],
+  [{ cases: [{ name: 'far', delay: 1 }] }, 'delay: '],
+  [{ cpu: 10 }, 'cpu: '],
+  [{ bandwidth: 10 }, 'bandwidth: '],
+  [{ link: ['n1=1ms'] }, 'link: '],
+  [{ disk: ['n1=1ms'] }, 'disk: '],
+  [{ slow: ['n1=2x'] }, 'slow: '],
+  [{ simulate: true }, 'simulate: '],
+  [{ protocols: ['craq', 'etcd'] }, 'etcd cannot be started'],
+  [{ protocols: ['catenary-nats'] }, 'catenary-nats cannot be started'],
+])('on other machines, %j is refused', (description, message) => {
+  expect(() => refuseExperimentOnHosts(buildExperiment(description), HOSTS)).toThrow(message)
+})
+
+test('a machine that is busy, or has too few cores, gets a warning', () => {
+  expect(warningsOfBusyMachine({ name: 'm1', cores: 2, busyCores: 1 })).toEqual([
+    expect.stringContaining('1.0 of the 2 cores of m1'),
+  ])
+  expect(warningsOfBusyMachine({ name: 'm1', cores: 16, busyCores: 1 })).toEqual([])
+  const count = (description: ExperimentDescription, cores: number) =>
+    warningsOfSharedCores(buildExperiment(description), cores).length
+  expect([
+    count({}, 2),
+    count({}, 4),
+    count({ cpu: 30 }, 2),
+    count({ cpu: 40 }, 2),
+    count({ bandwidth: 8 }, 2),
+  ]).toEqual([1, 0, 0, 1, 0])
+})

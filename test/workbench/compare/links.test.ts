@@ -1,0 +1,98 @@
+/** The relay between real sockets. A busy machine makes everything later, so times have only lower bounds. */
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { parseNetworkConditions } from '../../../workbench/compare/description/network.ts'
+import { NetworkEmulator } from '../../../workbench/compare/links/network-emulator.ts'
+import { relaySocketPath } from '../../../workbench/compare/links/relay-dialing.ts'
+
+/** Starts a server named `echo`, which is `n1` in the network. */
+async function rig() {
+  const accepted = new Set<Socket>()
+  const server = createServer((socket) => accepted.add(socket.on('error', () => {}).pipe(socket)))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const { port } = server.address() as AddressInfo
+  const links = new NetworkEmulator()
+  const kill = () => {
+    server.close()
+    for (const socket of accepted) socket.destroy()
+  }
+  onTestFinished(() => links.close().then(kill))
+  await links.open({ servers: { echo: [port] }, clients: ['client1'] })
+  return {
+    kill,
+    restart: () => server.listen(port, '127.0.0.1'),
+    async dial() {
+      const socket = connect(relaySocketPath(links.viaOf('client1'), port))
+      await once(socket, 'connect')
+      return socket.on('error', () => {})
+    },
+    shape: (...texts: string[]) =>
+      links.setNetwork(
+        parseNetworkConditions({
+          replicas: 1,
+          clients: 1,
+          delayMs: 0,
+          megabits: null,
+          sites: [],
+          links: texts,
+        }),
+        ['echo'],
+      ),
+  }
+}
+
+async function read(socket: Socket, length: number): Promise<Buffer> {
+  const chunks: Buffer[] = []
+  for (let left = length; left > 0; ) {
+    const chunk: Buffer | null = socket.read()
+    if (chunk === null) await once(socket, 'readable')
+    else {
+      chunks.push(chunk)
+      left -= chunk.length
+    }
+  }
+  return Buffer.concat(chunks)
+}
+
+async function echoMs(socket: Socket, bytes: Buffer): Promise<number> {
+  const beganMs = performance.now()
+  socket.write(bytes)
+  expect((await read(socket, bytes.length)).equals(bytes)).toBe(true)
+  return performance.now() - beganMs
+}
+
+test('an open connection is delayed and narrowed, and keeps its order when the network changes', async () => {
+  const { dial, shape } = await rig()
+  const socket = await dial()
+  await shape('n1=20ms')
+  expect(await echoMs(socket, Buffer.from('a'))).toBeGreaterThan(39)
+  await shape('n1=8Mbit')
+  expect(await echoMs(socket, Buffer.alloc(100_000, 'abcdefg'))).toBeGreaterThan(99)
+  await shape('n1=100ms')
+  socket.write('first ')
+  await shape()
+  socket.write('second')
+  expect(String(await read(socket, 12))).toBe('first second')
+})
+
+test('a narrow link holds its sender back, and another connection gets through', async () => {
+  const { dial, shape } = await rig()
+  await shape('n1=100kbit')
+  const bulk = (await dial()).resume()
+  bulk.write(Buffer.alloc(4_000_000))
+  await echoMs(await dial(), Buffer.from('heartbeat'))
+  expect(bulk.writableLength).toBeGreaterThan(0)
+})
+
+test('a dead server closes its connections, and refuses new ones until it is back', async () => {
+  const { dial, shape, kill, restart } = await rig()
+  await shape('n1=5ms')
+  const socket = await dial()
+  await echoMs(socket, Buffer.from('a'))
+  kill()
+  await once(socket.resume(), 'close')
+  await expect(dial()).rejects.toMatchObject({ code: 'ECONNREFUSED' })
+  restart()
+  await echoMs(await vi.waitFor(dial, { timeout: 60_000 }), Buffer.from('b'))
+})

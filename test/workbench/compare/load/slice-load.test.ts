@@ -1,0 +1,198 @@
+/** The load of a slice, in virtual time. */
+import { describe, expect, test } from 'vitest'
+import { LatencyHistogram } from '../../../../workbench/compare/load/latencies.ts'
+import type { LoadSpec } from '../../../../workbench/compare/load/load-spec.ts'
+import { TimeSliceLoadRunner } from '../../../../workbench/compare/load/slice-load.ts'
+import type { LoadTarget, SingleRequestLoadOperation } from '../../../../workbench/compare/load/target.ts'
+import { readWriteWorkload, ycsbWorkload } from '../../../../workbench/compare/workload/workloads.ts'
+import { VirtualTimeScheduler } from '../../../../workbench/sim/kernel/scheduler.ts'
+import { shortLoad } from './short-load.ts'
+
+/** Returns when a request is answered, and with which error. Null means never. */
+type Store = (operation: SingleRequestLoadOperation, nowMs: number) => { atMs: number; error?: string } | null
+
+const answering =
+  (ms: number): Store =>
+  (_, nowMs) => ({ atMs: nowMs + ms })
+const open = (perSecond: number, outstandingMax = 1000) =>
+  ({ type: 'open', perSecond, outstandingMax }) as const
+const halfWrites = readWriteWorkload(50, { valueBytes: 10, recordCount: 10 })
+
+function run(change: Partial<LoadSpec>, store: Store, clients = 1) {
+  const scheduler = new VirtualTimeScheduler()
+  const now = () => scheduler.nowUs / 1000
+  const after = (ms: number, act: () => void) => void scheduler.after(Math.ceil(ms * 1000), act)
+  const seen = Array.from({ length: clients }, () => ({
+    sent: [] as SingleRequestLoadOperation[],
+    now: 0,
+    most: 0,
+  }))
+  const targets = seen.map(
+    (client): LoadTarget => ({
+      submit(operation, done) {
+        client.sent.push(operation)
+        client.most = Math.max(client.most, ++client.now)
+        const answer = store(operation, now())
+        if (answer === null) return
+        after(answer.atMs - now(), () => {
+          client.now--
+          done(answer.error ?? null)
+        })
+      },
+      close: async () => {},
+    }),
+  )
+  const load = new TimeSliceLoadRunner(shortLoad(change), targets, { now, after })
+  const tick = () => {
+    load.issueDue()
+    if (Number.isFinite(load.nextDueMs)) after(Math.max(0.001, load.nextDueMs - now()), tick)
+  }
+  load.start()
+  tick()
+  while (!load.isDrained) if (!scheduler.step()) throw new Error('the load waits for nothing')
+  return { ...load.finish(), seen, endedMs: now(), firstError: load.firstError }
+}
+
+test('the first requests of a closed loop can start one after the other, and then stay apart', () => {
+  const sentMs: number[] = []
+  const store: Store = (_, nowMs) => {
+    sentMs.push(nowMs)
+    return { atMs: nowMs + 20 }
+  }
+  run({ loop: { type: 'closed', outstanding: 4 }, startGapMs: 5 }, store, 2)
+  expect(sentMs.slice(0, 7)).toEqual([0, 5, 10, 15, 20, 25, 30])
+})
+
+describe.each([{ type: 'closed', outstanding: 1 } as const, open(100)])('a slice of a $type loop', (loop) => {
+  const load = { workload: readWriteWorkload(90, { valueBytes: 10, recordCount: 10 }), loop }
+  const enough = { reads: 20, writes: 20, msMax: 5000 }
+
+  test('goes on until it has enough of the rarer kind, and keeps its rate', () => {
+    const { writes, perSecond, isCapped, endedMs } = run({ ...load, enough }, answering(10))
+    expect([20, 21]).toContain(writes?.count)
+    expect(perSecond / 100).toBeCloseTo(1, 1)
+    expect(isCapped).toBeUndefined()
+    expect(endedMs).toBeLessThan(3000)
+  })
+
+  test('has its least length even if it has enough sooner', () => {
+    const { all } = run({ ...load, measureMs: 4000, enough }, answering(10))
+    expect((all?.count ?? 0) / 400).toBeCloseTo(1, 1)
+  })
+
+  test('does not count requests that fail as enough', () => {
+    expect(run({ ...load, enough }, (_, nowMs) => ({ atMs: nowMs + 1, error: 'no' })).isCapped).toBe(true)
+  })
+
+  test('ends at its cap, and says so', () => {
+    const { writes, perSecond, isCapped } = run(
+      { ...load, enough: { ...enough, msMax: 1000 } },
+      answering(10),
+    )
+    expect(writes?.count).toBeLessThan(20)
+    expect(perSecond / 100).toBeCloseTo(1, 1)
+    expect(isCapped).toBe(true)
+  })
+})
+
+test('percentiles are right to 0.2 %', () => {
+  const latencies = new LatencyHistogram()
+  expect(latencies.summary()).toBeNull()
+  for (let i = 1; i <= 10_000; i++) latencies.record(i / 1000)
+  const { count, p50Us = 0, p99Us = 0, maxUs } = latencies.summary() ?? {}
+  expect({ count, maxUs }).toEqual({ count: 10_000, maxUs: 10_000 })
+  expect(Math.abs(p50Us / 5000 - 1)).toBeLessThan(0.002)
+  expect(Math.abs(p99Us / 9900 - 1)).toBeLessThan(0.002)
+})
+
+describe('a closed loop', () => {
+  test('gives each client its share of the outstanding requests, and leaves none in flight', () => {
+    const result = run({ loop: { type: 'closed', outstanding: 5 } }, answering(5), 2)
+    expect(result.seen).toMatchObject([
+      { most: 3, now: 0 },
+      { most: 2, now: 0 },
+    ])
+    expect(result).toMatchObject({ perSecond: 1000, errors: 0, writes: null, timeline: null })
+    expect(result.reads).toEqual({ count: 200, p50Us: 5000, p99Us: 5000, maxUs: 5000 })
+  })
+
+  test.each([80, 160, 500])('finds the true rate of requests that end in waves of %i ms', (ms) => {
+    const result = run({}, answering(ms))
+    expect(result.perSecond).toBeCloseTo(4000 / ms, 1)
+    expect(result.all?.p50Us).toBe(ms * 1000)
+  })
+
+  test('does not count the time in which a long queue fills', () => {
+    let freeMs = 0
+    const oneAtATime: Store = (_, nowMs) => {
+      freeMs = Math.max(freeMs, nowMs) + 10
+      return { atMs: freeMs }
+    }
+    const result = run({ loop: { type: 'closed', outstanding: 64 } }, oneAtATime)
+    expect(result.perSecond).toBeCloseTo(100, 0)
+    expect(result.all?.p50Us).toBe(640_000)
+  })
+
+  test('counts a read-modify-write as one write that lasts for both its requests', () => {
+    const workload = {
+      ...ycsbWorkload('F', { recordCount: 10, valueBytes: 10 }),
+      shares: { 'read-modify-write': 1 },
+    }
+    const result = run({ workload, loop: { type: 'closed', outstanding: 1 } }, answering(5))
+    const [read, update] = result.seen[0]?.sent ?? []
+    expect([read?.type, update?.type, update?.key]).toEqual(['read', 'update', read?.key])
+    expect(result).toMatchObject({ perSecond: 100, reads: null, writes: { p50Us: 10_000 } })
+  })
+
+  test('goes on after errors, without flooding a dead store', () => {
+    const result = run({}, (_, nowMs) => ({ atMs: nowMs, error: 'it is dead' }))
+    expect(result).toMatchObject({ perSecond: 0, errors: 80, firstError: 'it is dead', all: null })
+  })
+
+  test('ends although the store never answers', () => {
+    expect(run({}, () => null).perSecond).toBe(0)
+  })
+})
+
+describe('an open loop', () => {
+  test('holds its rate and its shares, and ends with its last answer', () => {
+    const result = run({ loop: open(2000), workload: halfWrites }, answering(1))
+    expect([result.reads?.count, result.writes?.count]).toEqual([200, 200])
+    expect(result.perSecond).toBeCloseTo(2000, -2)
+    expect(result.endedMs).toBeLessThan(252)
+  })
+
+  test('counts a stall for every request that was due meanwhile, also for those that it held back', () => {
+    const stalling: Store = (_, nowMs) => ({ atMs: nowMs >= 60 && nowMs < 210 ? 210 : nowMs + 0.01 })
+    const result = run({ loop: open(1000, 10) }, stalling)
+    expect(result.seen[0]?.most).toBe(10)
+    expect(result.all?.count).toBe(200)
+    expect(result.all?.p50Us).toBeGreaterThan(45_000)
+  })
+
+  test('counts what it could not send with the time that it waited, and ends soon', () => {
+    const result = run({ loop: open(20_000, 10) }, answering(20))
+    expect(result).toMatchObject({ perSecond: 500, all: { count: 4000 } })
+    expect(result.all?.p50Us).toBeGreaterThan(190_000)
+    expect(result.endedMs).toBeLessThan(400)
+  })
+
+  test('keeps reading while the writes are blocked, and shows both at the time they were due', () => {
+    const load = { loop: open(2000, 10), workload: halfWrites, measureMs: 1000, hasTimeline: true }
+    const { timeline } = run(load, ({ type }, nowMs) =>
+      type === 'read' || nowMs < 550 ? { atMs: nowMs + 1 } : null,
+    )
+    const p99s = (kind: 'reads' | 'writes') => timeline?.map((one) => (one[kind]?.p99Us ?? 0) > 2000)
+    expect(timeline?.map(({ atMs, all }) => [atMs, all?.count])).toEqual(
+      [0, 250, 500, 750].map((ms) => [ms, 500]),
+    )
+    expect(p99s('reads')).toEqual([false, false, false, false])
+    expect(p99s('writes')).toEqual([false, false, true, true])
+  })
+
+  test('counts a failed request as an error and in the latencies', () => {
+    const result = run({ loop: open(1000) }, (_, nowMs) => ({ atMs: nowMs + 30, error: 'unknown outcome' }))
+    expect(result).toMatchObject({ perSecond: 0, errors: 200, all: { count: 200 } })
+    expect(result.all?.p50Us).toBeCloseTo(30_000, -2)
+  })
+})

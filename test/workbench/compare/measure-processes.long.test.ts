@@ -1,0 +1,113 @@
+/** Short experiments on real processes. */
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { connect } from '../../../client/connect.ts'
+import { startLocalCluster } from '../../../server/node/local/local-cluster.ts'
+import type { ExperimentDescription } from '../../../workbench/compare/description/description.ts'
+import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
+import {
+  adaptExperimentToExistingCluster,
+  type ExistingClusterOptions,
+} from '../../../workbench/compare/measure/existing-cluster.ts'
+import { measureExperiment } from '../../../workbench/compare/measure/measure.ts'
+import { buildOutputPath } from '../../../workbench/compare/systems/built-files.ts'
+import { keptResults, sideOf } from './kept-results.ts'
+
+const SHORT = { starts: 1, rounds: 1, warmUp: 0.5, records: 100 }
+const TIMEOUT_MS = 180_000
+
+function temporaryFolder(): string {
+  const directory = mkdtempSync(join(tmpdir(), 'measure-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  return directory
+}
+
+async function run(description: ExperimentDescription, cluster: ExistingClusterOptions | null) {
+  const directory = temporaryFolder()
+  const { recorder, slices, problems } = keptResults()
+  await measureExperiment(buildExperiment(description), {
+    directory,
+    recorder,
+    signal: new AbortController().signal,
+    cluster,
+  })
+  expect({ problems, files: readdirSync(directory) }).toEqual({ problems: [], files: [] })
+  return slices
+}
+
+test('a far replica delays the writes of a chain, and a killed one leaves it', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const cases = [{ name: 'far' }, { name: 'killed', kill: ['n2@250ms'], seconds: 5 }]
+  const description = {
+    ...SHORT,
+    protocols: ['craq'],
+    replicas: 3,
+    reads: 50,
+    rate: 200,
+    link: ['n3=20ms'],
+    cases,
+  }
+  const slices = await run(description, null)
+  expect(slices.map(({ point }) => point)).toEqual([0, 0, 1, 1])
+  for (const { writes, cpuUs, relayCpuShare } of slices.slice(0, 2)) {
+    expect(writes?.p50Us).toBeGreaterThan(40_000)
+    expect(relayCpuShare).toBeDefined()
+    expect(cpuUs).toHaveLength(3)
+  }
+  for (const { timeline, events } of slices.slice(2)) {
+    expect(timeline).toHaveLength(20)
+    expect(events.at(-1)?.what).toContain('the members were n1, n3,')
+  }
+})
+
+test('a slow disk delays the writes of a chain, and five Raft groups get five leaders', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const slices = await run({ ...SHORT, protocols: ['craq'], reads: 50, rate: 200, disk: ['n2=200ms'] }, null)
+  for (const { writes, dirtyShare } of slices) {
+    expect(writes?.p50Us).toBeGreaterThan(200_000)
+    expect(dirtyShare).toBeGreaterThan(0)
+  }
+  // A system whose leaders are not spread is a problem, which `run` refuses.
+  expect(
+    await run({ ...SHORT, protocols: ['raft-lease'], replicas: 5, chains: 5, rate: 200 }, null),
+  ).toHaveLength(2)
+})
+
+test('a cluster that runs already is measured as it is, and keeps only its own keys', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const shape = {
+    coordinators: 1,
+    servers: 2,
+    replication: 2,
+    protocol: 'chain',
+    durability: 'memory',
+  } as const
+  const running = await startLocalCluster({
+    directory: temporaryFolder(),
+    entry: buildOutputPath('cli/main.js'),
+    ...shape,
+  })
+  onTestFinished(() => running.kill())
+  const cluster = { servers: running.clientServers }
+  const client = await connect(cluster)
+  onTestFinished(() => client.close())
+  await client.put('mine', 'stays')
+
+  for (const wrong of [{ replicas: 3 }, { protocols: ['raft'] }, { kill: ['n1@1s'] }, { cpu: 10 }])
+    await expect(adaptExperimentToExistingCluster(cluster, wrong)).rejects.toThrow(
+      `${Object.keys(wrong)[0]}: `,
+    )
+  const description = await adaptExperimentToExistingCluster(cluster, { ...SHORT, ycsb: 'E', values: 10 })
+  expect(description).toMatchObject({ protocols: ['chain'], replicas: 2, chains: 1, durability: 'memory' })
+  const slices = await run(description, cluster)
+  expect(slices.map(sideOf)).toEqual(['chain', 'chain*'])
+  expect(slices.every(({ perSecond, errors }) => perSecond > 0 && errors === 0)).toBe(true)
+  const keys: string[] = []
+  for await (const { key } of client.scan()) keys.push(String(key))
+  expect(keys).toEqual(['mine'])
+})

@@ -1,0 +1,228 @@
+/** The schedule of an experiment on real processes, with fakes in place of systems and load generators. */
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import type { ExperimentDescription } from '../../../workbench/compare/description/description.ts'
+import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
+import type { LoadGenerator } from '../../../workbench/compare/load/load-generator.ts'
+import type { LoadSpec } from '../../../workbench/compare/load/load-spec.ts'
+import type { LoadTargetSpec } from '../../../workbench/compare/load/target.ts'
+import { measureExperimentOnSystems } from '../../../workbench/compare/measure/measure.ts'
+import { planMeasurementStages } from '../../../workbench/compare/measure/plan.ts'
+import type { SystemUnderTest } from '../../../workbench/compare/systems/system.ts'
+import { keptResults, sideOf } from './kept-results.ts'
+
+interface FakeCluster {
+  readonly name: string
+  members: string[]
+  /** The servers that the relay was last told are `n1`, `n2`, .... */
+  linked: readonly string[]
+  isDelayed: boolean
+  readonly filled: number[]
+  isStopped: boolean
+  loads: number
+}
+
+interface Script {
+  readonly missing?: string
+  readonly failsToStart?: string
+  /** Called for each load after the warm-up. */
+  onLoad?(cluster: FakeCluster, stop: AbortController): void
+  /** The rate of a cluster's nth load. Default: 1. */
+  rateOf?(cluster: FakeCluster, n: number): number
+}
+
+const FIGURES = { perSecond: 1, errors: 0, all: null, reads: null, writes: null, timeline: null }
+const USUAL = { protocols: ['craq', 'raft'], starts: 1, rounds: 2, warmUp: 1 }
+
+async function run(description: ExperimentDescription, script: Script = {}) {
+  const directory = mkdtempSync(join(tmpdir(), 'measure-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  const stop = new AbortController()
+  const clusters: FakeCluster[] = []
+  const loads: { load: LoadSpec; isDelayed: boolean }[] = []
+  let generators = 0
+  const systemOf = ({ name }: { name: string }): SystemUnderTest => ({
+    refusal: ({ replicas }) => (name === 'etcd' && replicas === 2 ? 'it needs an odd number' : null),
+    missing: async () => (name === script.missing ? 'not installed' : null),
+    async start({ replicas }) {
+      if (name === script.failsToStart) throw new Error('no port')
+      const members = ['a', 'b', 'c'].slice(0, replicas)
+      const cluster: FakeCluster = {
+        name,
+        members,
+        linked: [],
+        isDelayed: false,
+        filled: [],
+        isStopped: false,
+        loads: 0,
+      }
+      const bucket = String(clusters.push(cluster) - 1)
+      return {
+        record: { kind: 'peer', version: '', replicas, durability: '', flags: [], client: '' },
+        servers: [],
+        members: async () => cluster.members,
+        target: () => ({ kind: 'jetstream', endpoints: [], bucket }),
+        links: {
+          pid: 0,
+          setNetwork: async ({ links }, linked) =>
+            void Object.assign(cluster, { linked, isDelayed: links.length > 0 }),
+        },
+        stop: async () => void Object.assign(cluster, { isStopped: true }),
+      }
+    },
+  })
+  const clusterOf = ([client]: readonly LoadTargetSpec[]) => {
+    const cluster = client?.kind === 'jetstream' ? clusters[Number(client.bucket)] : undefined
+    if (cluster === undefined || cluster.isStopped) throw new Error('the cluster does not run')
+    return cluster
+  }
+  const startGenerator = (): LoadGenerator => {
+    let isRunning = true
+    generators++
+    return {
+      fill: async (clients, { valueBytes }) => void clusterOf(clients).filled.push(valueBytes),
+      async run(clients, load) {
+        loads.push({ load, isDelayed: clusterOf(clients).isDelayed })
+        if (load.leadInMs > 0) script.onLoad?.(clusterOf(clients), stop)
+        const perSecond = script.rateOf?.(clusterOf(clients), clusterOf(clients).loads++) ?? 1
+        return {
+          figures: { ...FIGURES, perSecond },
+          succeeded: 1,
+          unanswered: 0,
+          firstError: null,
+          cpuShare: 0,
+        }
+      },
+      async end() {
+        if (isRunning) generators--
+        isRunning = false
+      },
+    }
+  }
+  const results = keptResults()
+  const experiment = buildExperiment({ ...USUAL, ...description })
+  const { recorder } = results
+  const error = await measureExperimentOnSystems({
+    experiment,
+    directory,
+    recorder,
+    signal: stop.signal,
+    systemOf,
+    startGenerator,
+  }).catch((thrown: unknown) => thrown)
+  expect(clusters.filter(({ isStopped }) => !isStopped)).toEqual([])
+  expect({ generators, files: readdirSync(directory) }).toEqual({ generators: 0, files: [] })
+  return { ...results, clusters, loads, error }
+}
+
+/** Returns the stages of one start: their points, and the sides of each cluster. */
+function plan(description: ExperimentDescription) {
+  const experiment = buildExperiment({ ...USUAL, ...description })
+  return planMeasurementStages(experiment, () => true).map(({ points, clusters }) => ({
+    points: points.map((point) => experiment.points.indexOf(point)),
+    clusters: clusters.map((sides) => sides.map(({ contender }) => contender.name).join('+')),
+  }))
+}
+
+test('the sides alternate in an order that changes, and the control is a system of its own', async () => {
+  const { slices, clusters, shares } = await run({ starts: 2 })
+  expect(clusters).toHaveLength(6)
+  expect(slices.map(sideOf).join(' ')).toBe('craq raft craq* raft craq craq* craq* craq raft craq craq* raft')
+  expect(shares.at(-1)).toBe(1)
+  expect(shares.every((share) => share >= 0 && share <= 1)).toBe(true)
+})
+
+test('points share a start if they need the same cluster, and every second start takes them backwards', () => {
+  const stages = plan({ replicas: [1, 3], rate: [10, 20], vary: 'rate', starts: 2 })
+  expect(stages.map(({ points }) => points.join())).toEqual(['0,1', '2,3', '1,0', '3,2'])
+})
+
+test('a case without shaped links does not pass the relay', () => {
+  const stages = plan({ cases: [{ name: 'near' }, { name: 'far', delay: [0, 40] }] })
+  expect(stages.map(({ points }) => points)).toEqual([[0], [1, 2]])
+  expect(plan({ delay: [0, 40], replicas: [1, 3], vary: 'replicas' })).toHaveLength(2)
+})
+
+test('ways to read share a cluster, but a point with faults comes last, and damages only one side', () => {
+  const protocols = ['raft-lease', 'raft-followers']
+  expect(plan({ protocols })[0]?.clusters).toEqual(['raft-lease+raft-followers', 'raft-lease'])
+  const cases = [{ name: 'kill', kill: ['n1@1s'] }, { name: 'slow', slow: ['n2=2x'] }, { name: 'calm' }]
+  const clusters = ['raft-lease', 'raft-followers', 'raft-lease']
+  expect(plan({ protocols, cases })).toEqual([
+    { points: [2, 0], clusters },
+    { points: [1], clusters },
+  ])
+})
+
+test('a point with faults gets one slice', async () => {
+  expect((await run({ kill: ['n1@1s'] })).slices.map(sideOf)).toEqual(['craq', 'raft', 'craq*'])
+})
+
+test('the warm-up has all kinds of requests, and no delayed links', async () => {
+  const { loads } = await run({ reads: [0, 100], delay: 5 })
+  const warming = loads.filter(({ load }) => load.leadInMs === 0)
+  expect(warming).toHaveLength(6)
+  expect(warming[0]?.load.workload.shares).toEqual({ update: 0.5, read: 0.5 })
+  expect(loads.filter(({ isDelayed }) => !isDelayed)).toEqual(warming)
+})
+
+test('all sides warm up until each rate is level, and a side that never is level is marked', async () => {
+  const climbing = (loads: number) =>
+    run({ warmUp: 5 }, { rateOf: ({ name }, n) => (name === 'raft' ? 1.1 ** Math.min(n, loads) : 1) })
+  const { slices, clusters } = await climbing(25)
+  const rates = slices.filter(({ contender }) => contender === 'raft').map(({ perSecond }) => perSecond)
+  expect(rates).toEqual([1.1 ** 25, 1.1 ** 25])
+  expect(slices.filter(({ isCold }) => isCold)).toEqual([])
+  expect(new Set(clusters.map(({ loads }) => loads)).size).toBe(1)
+  const cold = (await climbing(1000)).slices.filter(({ isCold }) => isCold)
+  expect(cold.map(sideOf)).toEqual(['raft', 'raft'])
+})
+
+test('records are written once for each size, and not at all for mere writes', async () => {
+  expect((await run({ values: [10, 20], reads: [50, 100], vary: 'reads' })).clusters[0]?.filled).toEqual([
+    10, 20,
+  ])
+  expect((await run({ reads: 0 })).clusters[0]?.filled).toEqual([])
+})
+
+test('a slice in which the leader changed is taken again with the new positions, and says so', async () => {
+  const { slices, clusters, loads } = await run(
+    { rounds: 1, warmUp: 0, link: ['n3=5ms'] },
+    {
+      onLoad: (cluster) =>
+        void (cluster.name === 'raft' && Object.assign(cluster, { members: ['c', 'a', 'b'] })),
+    },
+  )
+  expect(loads).toHaveLength(4)
+  expect(
+    slices.flatMap(({ contender, events }) => events.map(({ what }) => `${contender}: ${what}`)),
+  ).toEqual(['raft: Before this slice, the members were n3, n1, n2, with the head or leader first.'])
+  expect(clusters.find(({ name }) => name === 'raft')?.linked).toEqual(['c', 'a', 'b'])
+})
+
+test('a contender that is missing, refuses or fails is a problem, and the others go on', async () => {
+  const { slices, problems } = await run(
+    { protocols: ['craq', 'raft', 'chain', 'etcd', 'zookeeper'], replicas: 2, rounds: 1 },
+    {
+      missing: 'zookeeper',
+      failsToStart: 'chain',
+      onLoad({ name }) {
+        if (name === 'raft') throw new Error('it is gone')
+      },
+    },
+  )
+  expect(problems.map(({ contender, what }) => `${contender}: ${what}`)).toEqual([
+    'etcd: it needs an odd number',
+    'zookeeper: not installed',
+    'chain: did not start in start 1 with 2 replicas: no port',
+    'raft: failed in start 1 with 2 replicas: it is gone',
+  ])
+  expect(slices.map(sideOf)).toEqual(['craq', 'craq*'])
+})
+
+test('an interrupted run stops everything, and blames nobody', async () => {
+  const { error, slices, problems } = await run({}, { onLoad: (_, stop) => stop.abort('enough') })
+  expect({ error, slices, problems }).toEqual({ error: 'enough', slices: [], problems: [] })
+})

@@ -1,0 +1,40 @@
+/** Holds the files of workbench/compare/experiments/papers to the main claims of the papers. */
+import { readdirSync, readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { parseExperimentDescription } from '../../../workbench/compare/description/description.ts'
+import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
+import { simulatedSlices } from '../../support/simulated-slices.ts'
+
+const FOLDER = 'workbench/compare/experiments/papers'
+const figure = (file: string) =>
+  parseExperimentDescription(JSON.parse(readFileSync(`${FOLDER}/${file}`, 'utf8')))
+
+test.each(readdirSync(FOLDER))('%s is a simulation that names its source', (file) => {
+  const { costs, description } = buildExperiment(figure(file))
+  expect(costs).not.toBeNull()
+  expect(description.note).toMatch(/200[49], figure/)
+})
+
+test('CRAQ, figure 4: three replicas answer about three times as many reads as the tail', async () => {
+  const { of } = await simulatedSlices({
+    ...figure('craq-4.json'),
+    replicas: 3,
+    seconds: 0.05,
+    bandwidth: 10,
+  })
+  expect(of('craq').perSecond / of('chain').perSecond).toBeCloseTo(3, 0)
+})
+
+test('CRAQ, figure 13: reads stay in their site while writes are rare, and the chain’s never do', async () => {
+  const { of } = await simulatedSlices({ ...figure('craq-13.json'), rate: [5, 50], seconds: 1 })
+  expect(of('craq', 0).reads?.p50Us).toBeLessThan(1000)
+  expect(of('craq', 1).reads?.p50Us).toBeGreaterThan(40_000)
+  expect(of('chain', 0).reads?.p50Us).toBeGreaterThan(80_000)
+})
+
+test('Chain Replication, figure 4: at 30 % updates a chain of two beats primary/backup and weak reads', async () => {
+  const changes = { vary: undefined, replicas: 2, reads: 70, records: 100, seconds: 0.1 }
+  const { of } = await simulatedSlices({ ...figure('chain-replication-4.json'), ...changes })
+  expect(of('chain').perSecond).toBeGreaterThan(of('primary-backup').perSecond)
+  expect(of('chain').perSecond).toBeGreaterThan(of('craq-eventual').perSecond)
+})

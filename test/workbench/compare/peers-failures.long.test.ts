@@ -1,0 +1,175 @@
+import { chmod, mkdir, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:net'
+import { delimiter, join } from 'node:path'
+import { afterEach, expect, test, vi } from 'vitest'
+import { openLoadTarget } from '../../../workbench/compare/load/open-target.ts'
+import type { SingleRequestLoadOperation } from '../../../workbench/compare/load/target.ts'
+import { ThirdPartyServerProcess } from '../../../workbench/compare/systems/foreign-server-process.ts'
+import type { SystemUnderTestOptions } from '../../../workbench/compare/systems/system.ts'
+import {
+  bytes,
+  mustBeThere,
+  PLAIN_POINT,
+  peerNamed,
+  processesIn,
+  submitAll,
+  submitOne,
+  targetOf,
+  withFolder,
+} from './peer-kit.ts'
+
+const [etcd, jetstream, redis] = [peerNamed('etcd'), peerNamed('jetstream'), peerNamed('redis')]
+
+afterEach(() => {
+  vi.unstubAllEnvs()
+})
+
+const options = (
+  directory: string,
+  durability: SystemUnderTestOptions['durability'] = 'durable',
+): SystemUnderTestOptions => ({
+  directory,
+  durability,
+  replicas: 3,
+})
+
+/** Installs a fake program that is found in PATH before the real one. */
+async function fake(directory: string, name: string, script: string): Promise<void> {
+  const folder = join(directory, 'programs')
+  await mkdir(folder, { recursive: true })
+  await writeFile(join(folder, name), `#!/bin/sh\n${script}\n`)
+  await chmod(join(folder, name), 0o755)
+  vi.stubEnv('PATH', [folder, process.env['PATH']].join(delimiter))
+}
+
+test.each([
+  { name: 'etcd', durability: 'durable', position: 0 },
+  { name: 'jetstream', durability: 'relaxed', position: 1 },
+  { name: 'zookeeper', durability: 'durable', position: 1 },
+] as const)(
+  '$name: the member at position $position is killed during a run',
+  async ({ name, durability, position }) => {
+    const system = peerNamed(name)
+    await mustBeThere(system)
+    await withFolder(async (directory) => {
+      const running = await system.start(options(directory, durability))
+      try {
+        const target = await openLoadTarget(await targetOf(running), { retries: true })
+        try {
+          const members = await running.members()
+          const victim = running.servers.find((server) => server.name === members[position])
+          if (victim === undefined) throw new Error(`no member at position ${position}`)
+          const write = (i: number): SingleRequestLoadOperation => ({
+            type: 'insert',
+            key: `k${i % 50}`,
+            value: bytes(String(i)),
+          })
+          expect(await submitOne(target, write(0))).toBe(null)
+          const inFlight = submitAll(
+            target,
+            Array.from({ length: 200 }, (_, i) => write(i)),
+          )
+          process.kill(victim.pid, 'SIGKILL')
+          // Every write gets an answer. A write that was in flight at the killed member may get an error.
+          for (const answer of await inFlight)
+            if (answer !== null) expect(answer).toMatch(/127\.0\.0\.1:\d+|error|unavailable|503/)
+          await expect.poll(() => submitOne(target, write(1)), { interval: 50 }).toBe(null)
+          await expect.poll(() => running.members()).toHaveLength(2)
+          expect(await running.members()).not.toContain(victim.name)
+        } finally {
+          await target.close()
+        }
+      } finally {
+        await running.stop()
+      }
+      expect(await processesIn(directory)).toEqual([])
+    })
+  },
+)
+
+test('a server that ends at once: its last words, and nothing is left running', async () => {
+  await withFolder(async (directory) => {
+    const script =
+      'case "$*" in *name=etcd-2*) echo "no space left on this device" >&2; exit 3;; esac\nexec sleep 60'
+    await fake(directory, 'etcd', script)
+    await expect(etcd.start(options(directory))).rejects.toThrow(
+      /etcd-2 ended with code 3\nno space left on this device/,
+    )
+    expect(await processesIn(directory)).toEqual([])
+  })
+})
+
+test('a server that never gets ready is given up in time', async () => {
+  await withFolder(async (directory) => {
+    const names = { name: 'mute', program: 'sleep', args: ['60'], directory, ports: [1] }
+    const command = { ...names, isReady: async () => false }
+    const peer = new ThirdPartyServerProcess(command)
+    await peer.launch()
+    const { pid } = peer
+    await expect(peer.ready(200)).rejects.toThrow('mute is not ready after 200 ms')
+    await peer.end()
+    expect(() => process.kill(pid, 0)).toThrow('ESRCH')
+  })
+})
+
+test('a taken port is called that', async () => {
+  await mustBeThere(redis)
+  const squatter = createServer()
+  await new Promise<void>((resolve) => squatter.listen(0, '127.0.0.1', resolve))
+  const { port } = squatter.address() as { port: number }
+  try {
+    await withFolder(async (directory) => {
+      const args = ['--port', String(port), '--bind', '127.0.0.1']
+      const names = { name: 'redis', program: 'redis-server', args, directory, ports: [port] }
+      const command = { ...names, isReady: async () => false }
+      const peer = new ThirdPartyServerProcess(command)
+      await peer.launch()
+      await expect(peer.ready(20_000)).rejects.toThrow(
+        `redis: one of its ports is in use by another process (${port})`,
+      )
+    })
+  } finally {
+    squatter.close()
+  }
+})
+
+test('what is not installed, or too old, comes with advice', async () => {
+  await withFolder(async (directory) => {
+    await fake(directory, 'etcd', 'echo "etcd Version: 3.3.25"')
+    expect(await etcd.missing()).toBe(
+      'etcd 3.3.25 is too old, 3.4.0 is needed: scripts/install-test-servers.sh --peers installs it',
+    )
+    await fake(directory, 'redis-server', 'exit 127')
+    await fake(directory, 'valkey-server', 'exit 127')
+    expect(await redis.missing()).toBe(
+      'redis-server is not installed: scripts/install-test-servers.sh --peers installs it',
+    )
+    const absent = { name: 'x', program: 'no-such-server', args: [], directory, ports: [] }
+    const peer = new ThirdPartyServerProcess(absent)
+    await peer.launch()
+    await expect(peer.ready(5000)).rejects.toThrow('no-such-server is not installed')
+  })
+})
+
+test.each([
+  { valkey: 'exit 127', advice: expect.stringContaining('WAITAOF (7.2 or later) is not installed') },
+  { valkey: 'echo "Valkey server v=9.1.0"', advice: null },
+])('an old Redis has no WAITAOF, and Valkey can stand in: $valkey', async ({ valkey, advice }) => {
+  await withFolder(async (directory) => {
+    await fake(directory, 'redis-server', 'echo "Redis server v=7.0.15"')
+    await fake(directory, 'valkey-server', valkey)
+    expect(await peerNamed('redis-waitaof').missing()).toEqual(advice)
+  })
+})
+
+test('JetStream syncs each write only from 2.10 on', async () => {
+  await withFolder(async (directory) => {
+    await fake(directory, 'nats-server', 'echo "nats-server: v2.9.10"')
+    expect(jetstream.refusal(PLAIN_POINT)).toMatch('2.9.10 cannot sync every write')
+    expect(jetstream.refusal({ ...PLAIN_POINT, durability: 'relaxed' })).toBe(null)
+  })
+  await withFolder(async (directory) => {
+    await fake(directory, 'nats-server', 'echo "nats-server: v2.10.4"')
+    expect(jetstream.refusal(PLAIN_POINT)).toBe(null)
+  })
+})

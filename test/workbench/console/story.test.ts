@@ -1,0 +1,124 @@
+import { describe, expect, test } from 'vitest'
+import { asChainId } from '../../../protocol/ids.ts'
+import { describeClusterChanges } from '../../../workbench/console/cluster-changes.ts'
+import { parseProcessStatus } from '../../../workbench/console/read-status.ts'
+import {
+  computeLiveRatesAndLatencies,
+  extractRequestHistograms,
+  subtractRequestHistograms,
+} from '../../../workbench/console/request-times.ts'
+import type { LiveChainConfig, LiveClusterSnapshot } from '../../../workbench/console/snapshot.ts'
+import { coordinatorStatus, requestTimes, serverStatus } from './fake-cluster.ts'
+
+const NOTHING: LiveClusterSnapshot = {
+  atMs: 1,
+  servers: [],
+  coordinators: [],
+  unidentified: [],
+  chains: [],
+  rates: null,
+}
+const member = (server: string, serving = true, leaving = false) => ({ server, serving, leaving })
+const chain = (
+  epoch: number,
+  members: LiveChainConfig['members'],
+  joining: string | null = null,
+): LiveClusterSnapshot => ({
+  ...NOTHING,
+  chains: [{ chain: 'c0', epoch, members, joining, slots: [], moving: null }],
+})
+const server = (more: object) => {
+  const answer = parseProcessStatus(JSON.stringify({ ...serverStatus('n1'), ...more }), 'a:1')
+  if (answer?.type !== 'server') throw new Error('not a server')
+  return { ...NOTHING, servers: [{ ...answer.server, rates: null }] }
+}
+const coordinator = (...args: Parameters<typeof coordinatorStatus>) => {
+  const answer = parseProcessStatus(JSON.stringify(coordinatorStatus(...args)), 'a:1')
+  if (answer?.type !== 'coordinator') throw new Error('not a coordinator')
+  return { ...NOTHING, coordinators: [answer.coordinator] }
+}
+const texts = (before: LiveClusterSnapshot, after: LiveClusterSnapshot) =>
+  describeClusterChanges(before, after).map(({ text }) => text)
+
+describe('the story', () => {
+  test('of a demotion is told once, in the words of the manager', () => {
+    const well = coordinator('c-1')
+    const demoted = [{ chain: asChainId('c0'), reason: 'n3 was demoted from c0' }]
+    const coordinators = well.coordinators.map((one) => ({
+      ...one,
+      manager: one.manager && { ...one.manager, demoted },
+    }))
+    const ill = { ...well, coordinators }
+    expect(texts(well, ill)).toEqual(['n3 was demoted from c0'])
+    expect(texts(ill, ill)).toEqual([])
+  })
+
+  test('of slots that move, and of a chain that is removed', () => {
+    const slots = [[0, 99]] as const
+    const c0 = (more: Partial<LiveChainConfig>): LiveClusterSnapshot => ({
+      ...NOTHING,
+      chains: [{ chain: 'c0', epoch: 1, members: [], joining: null, slots, moving: null, ...more }],
+    })
+    const moving = c0({ moving: { from: 'c0', to: 'c1', slots } })
+    expect(texts(c0({}), moving)).toEqual(['slots 0-99 begin to move from c0 to c1'])
+    expect(texts(moving, moving)).toEqual([])
+    expect(texts(moving, c0({ slots: [] }))).toEqual(['c0 now owns no slots'])
+    expect(texts(c0({ slots: [] }), NOTHING)).toEqual(['c0 was removed'])
+  })
+
+  test('of a chain from a loss to full strength', () => {
+    const full = chain(3, [member('n1'), member('n2')])
+    const one = chain(4, [member('n1')])
+    const joins = chain(5, [member('n1')], 'n2')
+    const handed = chain(6, [member('n1'), member('n2', false)])
+    const serves = chain(7, [member('n1'), member('n2')])
+    expect(texts(full, one)).toEqual(['n2 was dropped; c0 is now n1 at epoch 4'])
+    expect(texts(one, joins)).toEqual(['n2 begins to join; c0 is now n1 (n2 is joining) at epoch 5'])
+    expect(texts(joins, handed)).toEqual([
+      'n2 is a member, not serving yet; c0 is now n1, n2 (not serving yet) at epoch 6',
+    ])
+    expect(texts(handed, serves)).toEqual(['n2 got the handoff and serves; c0 is now n1, n2 at epoch 7'])
+    expect(texts(serves, full), 'an older epoch is no news').toEqual([])
+  })
+
+  test('of a drain', () => {
+    const leaving = chain(4, [member('n1'), member('n2', true, true)])
+    const { servers } = server({ server: 'n2' })
+    expect(texts({ ...leaving, servers }, { ...chain(5, [member('n1')]), servers })).toEqual([
+      'n2 has left; c0 is now n1 at epoch 5',
+    ])
+  })
+
+  test('of sessions, incarnations and disks', () => {
+    expect(texts(server({}), server({ hearsCoordinators: false }))).toEqual([
+      expect.stringContaining('n1 has lost the coordinators'),
+    ])
+    expect(texts(server({ hearsCoordinators: false }), server({}))).toEqual(['n1 reaches the coordinators'])
+    expect(texts(server({}), server({ incarnation: 2 }))).toEqual(['n1 begins a new incarnation'])
+    expect(texts(server({}), server({ storage: 'EIO' }))).toEqual(['the disk of n1 failed: EIO'])
+  })
+
+  test('of elections', () => {
+    expect(texts(coordinator('k1', 'leader', 2), coordinator('k1', 'follower', 3))).toEqual([
+      'no coordinator leads: membership cannot change until one is elected',
+    ])
+    expect(texts(coordinator('k1', 'follower', 3), coordinator('k1', 'leader', 4))).toEqual([
+      'k1 leads the coordinators now, term 4',
+    ])
+  })
+})
+
+test('rates and latencies are those of the time between two readings', () => {
+  const before = extractRequestHistograms({
+    requests: [requestTimes('get', 1000, 0), requestTimes('put', 7, 0)],
+  })
+  const after = extractRequestHistograms({
+    requests: [requestTimes('get', 1090, 10), requestTimes('put', 7, 0)],
+  })
+  const between = subtractRequestHistograms(before, after)
+  const rates = between && computeLiveRatesAndLatencies([between], 2)
+  expect(rates).toMatchObject({ readsPerSecond: 50, writesPerSecond: 0, writeP50Ms: null })
+  expect(rates?.readP50Ms).toBeLessThanOrEqual(1)
+  expect(rates?.readP99Ms).toBeGreaterThan(1)
+  expect(subtractRequestHistograms(after, before), 'a process that has started anew').toBeNull()
+})

@@ -1,0 +1,122 @@
+import { describe, expect, test } from 'vitest'
+import type { Out } from '../../../../workbench/learn/grade/contract.ts'
+import {
+  formatGrade,
+  type Grade,
+  gradeSubmission,
+  violatedProperties,
+} from '../../../../workbench/learn/grade/grade.ts'
+import type { StudentModuleExports } from '../../../../workbench/learn/grade/module-replica.ts'
+import type { GradedPropertyId } from '../../../../workbench/learn/grade/properties.ts'
+import { LabPageBackend, type LabPageState } from '../../../../workbench/learn/grade/student-board.ts'
+import { LABS, solution } from './solved-labs.ts'
+import { inProcess } from './students.ts'
+
+/**
+ * Grades with few seeds. The real command runs these seeds and more, so it finds every bug that is found
+ * here.
+ */
+const grade = async (exports: StudentModuleExports, seeds = 4) =>
+  (await gradeSubmission(inProcess(exports), seeds)).grade
+const violated = (found: Grade) => violatedProperties(found).map(({ id }) => id)
+
+test.each([1, 2, 3, 4])('a right solution of lab %i gets all points', async (lab) => {
+  const found = await grade(solution(lab, null), 10)
+  expect(found).toMatchObject({ passed: true, points: 100, pointsMax: 100 })
+  expect(formatGrade(found)).not.toContain('FAILED')
+})
+
+const EXPECTED: Readonly<
+  Record<string, readonly [violated: GradedPropertyId[], points: number, seeds?: number]>
+> = {
+  'head-answers': [['acknowledged', 'linearizable'], 50],
+  'middle-keeps': [['answered'], 5],
+  overtaking: [['answered', 'propagation'], 65],
+  'tail-stores-nothing': [['linearizable'], 75],
+  newest: [['linearizable'], 55],
+  'old-clean': [['linearizable'], 55],
+  'always-ask': [['local-reads'], 75],
+  'no-ack': [['local-reads'], 75],
+  'newest-after-asking': [['linearizable'], 55],
+  'no-resend': [['answered', 'propagation', 'acknowledged', 'linearizable'], 35, 7],
+  'serves-before-handoff': [['linearizable'], 75, 6],
+  'new-tail-silent': [['answered'], 85],
+  'no-fence': [['propagation', 'acknowledged', 'linearizable'], 50, 26],
+  'never-caught-up': [['joins'], 90],
+  'one-at-a-time': [['by-terms'], 80],
+  truncates: [['old-message'], 85],
+  'no-check': [['consistency-check', 'log-matching'], 5],
+  'match-too-far': [['match'], 90],
+  'adds-on-refusal': [['refusal'], 90],
+}
+
+test.each(LABS.flatMap(({ MUTANTS }, i) => MUTANTS.map((name) => [name, i + 1] as const)))(
+  'the mutant %s of lab %i loses its properties, and the board repeats their runs',
+  async (name, lab) => {
+    const [ids, points, seeds] = EXPECTED[name] ?? []
+    const found = await grade(solution(lab, name), seeds)
+    expect([violated(found), found.points]).toEqual([ids, points])
+    const board = new LabPageBackend(async () => inProcess(solution(lab, name)))
+    for (const { text, detail, steps } of violatedProperties(found)) {
+      expect(steps.length).toBeLessThan(40)
+      const moves = steps.slice(1).map(({ move }) => move)
+      const { violations } = (await board.answer({ type: 'replay', moves })) as LabPageState
+      expect(violations).toContainEqual({ text, detail, step: moves.length })
+    }
+  },
+)
+
+test('the same code gets the same grade', async () => {
+  expect(await grade(solution(3, 'new-tail-silent'))).toEqual(await grade(solution(3, 'new-tail-silent')))
+})
+
+describe('what a student may hand in', () => {
+  test('a file that exports too little', () => {
+    expect(() => inProcess({ lab: 5 })).toThrow('which lab')
+    expect(() => inProcess({ lab: 1 })).toThrow('createReplica')
+    expect(() => inProcess({ lab: 4, onAppendEntries: () => {} })).toThrow('nextIndexAfter')
+  })
+
+  test.each<[string, number, (out: Out, request: number) => unknown, GradedPropertyId, string]>([
+    ['does nothing', 1, () => {}, 'answered', 'has no answer'],
+    ['answers and stores nothing', 2, (out, id) => out.reply(id, null), 'acknowledged', 'not in the log'],
+    ['refuses everything', 3, (out, id) => out.refuse(id), 'serves', 'refuses #'],
+    [
+      'answers twice',
+      1,
+      (out, id) => [out.reply(id, null), out.reply(id, null)],
+      'once',
+      'no client was waiting',
+    ],
+    ['answers with a number', 1, (out, id) => out.reply(id, 7 as never), 'runs', 'a string or null'],
+    ['throws', 1, () => JSON.parse('{'), 'runs', 'threw SyntaxError'],
+    ['sends a Map', 1, (out) => out.send('n2', { store: new Map() }), 'runs', '"store" cannot be sent'],
+    ['sends to nobody', 1, (out) => out.send('n9', 1), 'runs', 'not another replica'],
+    ['sends for ever', 1, (out) => out.send('n2', 1), 'quiet', 'they go on'],
+  ])('code that %s earns hardly any points', async (_, lab, onRequest, id, detail) => {
+    const createReplica = (_self: string, out: Out) => ({
+      onConfig() {},
+      onPut: (request: number) => onRequest(out, request),
+      onGet: (request: number) => onRequest(out, request),
+      onMessage: (from: string) => out.send(from, 1),
+      log: () => [],
+    })
+    const found = await grade({ lab, createReplica }, 1)
+    expect(violatedProperties(found).find((one) => one.id === id)?.detail).toContain(detail)
+    expect(found.points).toBe(id === 'runs' ? 0 : 5)
+    expect(formatGrade(found).split('\n').length).toBeLessThan(250)
+  })
+
+  test('lab 4: no result, and a leader that does not go back', async () => {
+    expect(violated(await grade({ ...solution(4, null), onAppendEntries: () => null }))).toEqual(['runs'])
+    expect(violated(await grade({ ...solution(4, null), nextIndexAfter: () => 0 }))).toEqual(['goes-back'])
+  })
+})
+
+test('the board makes only possible moves, and goes on after a wrong request', async () => {
+  const board = new LabPageBackend(async () => inProcess(solution(1, null)))
+  await expect(board.answer(null)).rejects.toThrow('the type of a request')
+  const put = { type: 'put', at: 'n1', key: 'x' }
+  for (const wrong of [null, { ...put, at: 'n2' }, { type: 'deliver', at: 'n3', from: 'n2' }])
+    expect(await board.answer({ type: 'replay', moves: [put, wrong, put] })).toHaveProperty('steps.length', 2)
+})

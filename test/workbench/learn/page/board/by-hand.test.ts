@@ -1,0 +1,101 @@
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import type { SimConnectionEndpoint } from '../../../../../workbench/sim/kernel/connection.ts'
+import type { InFlightMessageAction } from '../../../../../workbench/sim/kernel/in-flight-message.ts'
+import { Network } from '../../../../../workbench/sim/kernel/network.ts'
+import { type SimKernelServices, SimProcess } from '../../../../../workbench/sim/kernel/process.ts'
+import { Rng } from '../../../../../workbench/sim/kernel/rng.ts'
+import { VirtualTimeScheduler } from '../../../../../workbench/sim/kernel/scheduler.ts'
+import { HashedEventTrace } from '../../../../../workbench/sim/kernel/trace.ts'
+
+/** A link from `a` to `b` that never breaks. It records the delivered messages. */
+class OneLink {
+  readonly scheduler = new VirtualTimeScheduler()
+  readonly network: Network
+  readonly received: number[] = []
+  readonly lost = new Set<number>()
+  readonly #link: SimConnectionEndpoint
+  #sent = 0
+
+  constructor(seed: number) {
+    const { scheduler } = this
+    const kernel: SimKernelServices = {
+      scheduler,
+      trace: new HashedEventTrace(),
+      onBug: (_, error) => {
+        throw error
+      },
+    }
+    this.network = new Network(scheduler, new Rng(seed), {
+      latencyUs: [100, 3_000],
+      slowShare: 0,
+      breakAfterUs: [1e12, 1e12],
+      dialTimeoutUs: 1_000,
+    })
+    const [a, b] = ['a', 'b'].map((name) => new SimProcess(kernel, name, new Rng(seed).fork(name)))
+    if (a === undefined || b === undefined) throw new Error('two processes')
+    for (const one of [a, b]) one.start(() => {})
+    this.network.listen(b, 'listener', () => ({
+      onReceive: (payload) => this.received.push(payload as number),
+      onDown: () => {},
+    }))
+    this.#link = this.network.dial(a, 'b', 'listener', { onReceive: () => {}, onDown: () => {} })
+  }
+
+  get sent(): number {
+    return this.#sent
+  }
+
+  send(): void {
+    this.#link.send(++this.#sent)
+  }
+
+  /** Applies a fault to the message in flight that `which` selects. */
+  do(which: number, fault: InFlightMessageAction): void {
+    const parcels = this.network.parcels()
+    const inFlight = parcels[which % Math.max(1, parcels.length)]
+    if (inFlight === undefined) return
+    if (this.network.byHand(inFlight.id, fault) === null && fault.type === 'drop')
+      this.lost.add(inFlight.payload as number)
+  }
+
+  async pass(us: number): Promise<void> {
+    await this.scheduler.runUntil(this.scheduler.nowUs + us)
+  }
+}
+
+const fault: fc.Arbitrary<InFlightMessageAction> = fc.oneof(
+  fc.constantFrom({ type: 'drop' } as const, { type: 'hold' } as const, { type: 'deliver' } as const),
+  fc.nat(4_000).map((byUs) => ({ type: 'delay', byUs }) as const),
+)
+const step = fc.oneof(
+  fc.record({ what: fc.constant('send' as const) }),
+  fc.record({ what: fc.constantFrom('cut' as const, 'heal' as const) }),
+  fc.record({ what: fc.constant('fault' as const), which: fc.nat(20), fault }),
+)
+
+test('by hand or not: nothing overtakes, nothing is doubled, and only what was dropped is lost', async () => {
+  await fc.assert(
+    fc.asyncProperty(
+      fc.nat(1_000),
+      fc.array(fc.tuple(step, fc.nat(1_500)), { maxLength: 80 }),
+      async (seed, steps) => {
+        const link = new OneLink(seed)
+        await link.pass(10_000)
+        for (const [one, us] of steps) {
+          if (one.what === 'send') link.send()
+          else if (one.what === 'fault') link.do(one.which, one.fault)
+          else link.network[one.what]('a', 'b')
+          await link.pass(us)
+        }
+        link.network.healAll()
+        await link.pass(20_000)
+        for (const { id } of link.network.parcels()) link.network.byHand(id, { type: 'deliver' })
+        await link.pass(20_000)
+        const all = Array.from({ length: link.sent }, (_, i) => i + 1)
+        expect(link.received).toEqual(all.filter((n) => !link.lost.has(n)))
+      },
+    ),
+    { numRuns: 150 },
+  )
+})

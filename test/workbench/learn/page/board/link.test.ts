@@ -1,0 +1,118 @@
+import fc from 'fast-check'
+import { describe, expect, test } from 'vitest'
+import type { TimedVisitorAction, VisitorAction } from '../../../../../workbench/learn/page/board/action.ts'
+import { DEFAULT_BOARD_OPTIONS } from '../../../../../workbench/learn/page/board/options.ts'
+import { serializeScenario } from '../../../../../workbench/learn/page/board/scenario-text.ts'
+import {
+  decodeRunRecordingFromUrl,
+  encodeRunRecordingForUrl,
+} from '../../../../../workbench/learn/page/board/share-link.ts'
+import { parseInteractiveSimulationOptions } from '../../../../../workbench/learn/page/board/validate.ts'
+import { parseScenario } from './run-scenario.ts'
+
+const node = fc.constantFrom('n1', 'n2', 'coordinator-1', 'client-1')
+const key = fc.string({ unit: 'grapheme-ascii', minLength: 1, maxLength: 8 })
+const value = fc.string({ unit: 'grapheme-ascii', maxLength: 12 })
+const action: fc.Arbitrary<VisitorAction> = fc.oneof(
+  fc.record({ type: fc.constantFrom('crash', 'restart', 'pause', 'power-cut'), node }),
+  fc.record({ type: fc.constant('cut'), from: node, to: node, both: fc.boolean() }),
+  fc.record({
+    type: fc.constant('message'),
+    id: fc.integer({ min: 1, max: 1e6 }),
+    do: fc.constantFrom('drop', 'hold'),
+  }),
+  fc.record({
+    type: fc.constant('client'),
+    client: fc.constant('client-1'),
+    op: fc.record({ type: fc.constant('put'), key, value }),
+  }),
+) as fc.Arbitrary<VisitorAction>
+const steps = fc.array(fc.tuple(fc.nat(5_000_000), fc.nat(100), action, fc.boolean()), { maxLength: 30 })
+
+function timed(rows: readonly (readonly [number, number, VisitorAction, boolean])[]): TimedVisitorAction[] {
+  let [atUs, after] = [0, 0]
+  return rows.map(([us, events, what, counted]) => {
+    atUs += us
+    after += counted ? events : 0
+    return counted ? { atMs: atUs / 1000, after, action: what } : { atMs: atUs / 1000, action: what }
+  })
+}
+
+const seen = { verdict: { conclusion: 'linearizable', violations: [] }, hash: 'abc' } as const
+const verdict = { operations: 0, reason: null, culprits: [], ...seen.verdict }
+
+describe('links and scenarios', () => {
+  test('hold a run, whole', () => {
+    fc.assert(
+      fc.property(fc.nat(2 ** 32 - 1), steps, (seed, rows) => {
+        const actions = timed(rows)
+        const recording = {
+          options: { ...DEFAULT_BOARD_OPTIONS, seed },
+          actions,
+          // A link stores whole microseconds.
+          untilMs: Math.round((actions.at(-1)?.atMs ?? 0) * 1000 + 1500) / 1000,
+        }
+        expect(decodeRunRecordingFromUrl(encodeRunRecordingForUrl(recording))).toEqual(recording)
+        expect(parseScenario(serializeScenario(recording, { verdict, hash: 'abc' }))).toMatchObject(recording)
+      }),
+      { numRuns: 60 },
+    )
+  })
+
+  test('garbage is told, and nothing is thrown', () => {
+    const link = encodeRunRecordingForUrl({ options: DEFAULT_BOARD_OPTIONS, actions: [], untilMs: 0 })
+    fc.assert(
+      fc.property(fc.string({ maxLength: 40 }), fc.nat(60), (text, at) => {
+        for (const broken of [text, `1.${text}`, link.slice(0, at), link.slice(0, at) + text]) {
+          const said = decodeRunRecordingFromUrl(broken)
+          if ('error' in said) expect(said.error).toMatch(/\.$/)
+        }
+        expect(parseScenario(text)).toBeDefined()
+        expect(parseScenario(`catenary scenario 1\n${text}`)).toBeDefined()
+      }),
+      { numRuns: 200 },
+    )
+  })
+
+  test('absurd parameters are named', () => {
+    const linkOf = (data: unknown) =>
+      `1.${btoa(JSON.stringify(data)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')}`
+    const errorOf = (data: unknown) => (decodeRunRecordingFromUrl(linkOf(data)) as { error?: string }).error
+    expect(errorOf([{ servers: 900 }, [], 0])).toBe(
+      'This run cannot be shown: servers must be a whole number from 1 to 7.',
+    )
+    expect(errorOf([{ seed: 1, __proto__x: 2 }, [], 0])).toMatch(/no option/)
+    expect(errorOf([{}, [[-5, null, { type: 'heal-all' }]], 0])).toMatch(/action 1: its time/)
+    expect(errorOf([{}, [[5, 1, { type: 'crash', node: '../x' }]], 0])).toMatch(
+      /action 1: node must name a process/,
+    )
+    const put = { type: 'put', key: 'x', value: '1' }
+    for (const [action, error] of [
+      [7, 'must be a record'],
+      [{ type: 'crash' }, 'node is missing'],
+      [{ type: 'crash', node: 'n1', constructor: 1 }, 'constructor is unknown'],
+      [{ type: 'cut', from: 'n1', to: 'n2', both: 1 }, 'both must be true or false'],
+      [{ type: 'message', id: 1, do: 'eat' }, 'do must be one of drop, deliver, hold, delay'],
+      [{ type: 'znode', op: put }, 'op type must be one of create, set, get, delete, sync'],
+      [
+        { type: 'client', client: 'client-1', op: { ...put, key: 'a\tb' } },
+        'op key must be a text of 1 to 64 plain characters',
+      ],
+    ])
+      expect(errorOf([{}, [[5, 1, action]], 0])).toBe(`This run cannot be shown: action 1: ${error}.`)
+    expect(errorOf([{}, Array(5000).fill([1, 1, { type: 'heal-all' }]), 0])).toMatch(/too many/)
+    expect(errorOf([{}, [], 1e15])).toMatch(/length of the run/)
+    expect(errorOf({ a: 1 })).toMatch(/damaged/)
+    expect(decodeRunRecordingFromUrl('2.abc')).toMatchObject({
+      error: expect.stringMatching(/another version/),
+    })
+    expect(decodeRunRecordingFromUrl(`1.${'A'.repeat(300_000)}`)).toMatchObject({
+      error: expect.stringMatching(/long/),
+    })
+    expect(parseInteractiveSimulationOptions({ servers: 2, replicationFactor: 3 })).toHaveProperty('error')
+    expect(parseInteractiveSimulationOptions({ sessionTimeoutMs: 1000, latencyMs: 200 })).toHaveProperty(
+      'error',
+    )
+    expect(parseScenario('catenary scenario 1\nuntil soon')).toHaveProperty('error')
+  })
+})

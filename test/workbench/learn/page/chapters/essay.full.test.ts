@@ -1,0 +1,72 @@
+/** Holds the sentences of the essay "CRAQ in five minutes" to the runs of the real code. */
+import { expect, test } from 'vitest'
+import { recordTutorialRun } from '../../../../../workbench/learn/page/board/guided-run.ts'
+import {
+  CRAQ_VERSUS_RAFT_RACE_CHOICES,
+  ESSAY_RACE_TIME_RANGE_MS,
+  type EssayRaceChoice,
+  TAIL_BOTTLENECK_RACE_CHOICES,
+} from '../../../../../workbench/learn/page/essay/races.ts'
+import * as runs from '../../../../../workbench/learn/page/essay/runs.ts'
+import { ProtocolRunSimulator } from '../../../../../workbench/learn/page/race/lane.ts'
+import {
+  protocolStatisticsAtTime,
+  replicaBusyFractionsAtTime,
+} from '../../../../../workbench/learn/page/race/record.ts'
+import { lateSentences } from './late-sentences.ts'
+
+const TRIALS = Object.values(runs)
+  .flat()
+  .filter((one): one is runs.EssayScenario => typeof one === 'object' && 'stops' in one)
+
+test.each(TRIALS)('$title: every sentence is true at its stop', async (trial) => {
+  const { board, stops } = await recordTutorialRun(trial)
+  expect(lateSentences(stops)).toEqual([])
+  for (const { say, atMs, claims } of stops) {
+    board.seek(atMs)
+    for (const [i, claim] of claims.entries())
+      expect(claim(board.view, board.verdict), `${say} (${i})`).toBe(true)
+    expect(board.verdict.conclusion === 'not-linearizable', say).toBe(say.startsWith('Wrong:'))
+  }
+})
+
+/** Returns the median time and the busy shares of each protocol, at the moment of the verdict. */
+async function resultsOf(load: EssayRaceChoice | undefined) {
+  if (load === undefined) throw new Error('the essay has no such load')
+  const results = []
+  for (const protocol of load.conditions.protocols) {
+    const lane = new ProtocolRunSimulator(protocol, load.conditions)
+    for await (const _ of lane.run()) if (lane.recordedMs >= ESSAY_RACE_TIME_RANGE_MS.until) break
+    const reading = [0, 1, 2].map(
+      (replica) =>
+        replicaBusyFractionsAtTime(lane.record, { replica, nowMs: ESSAY_RACE_TIME_RANGE_MS.until }).read,
+    )
+    results.push({
+      ms:
+        protocolStatisticsAtTime(lane.record, ESSAY_RACE_TIME_RANGE_MS.until)[load.shows].median ??
+        Number.NaN,
+      reading,
+    })
+  }
+  return results
+}
+
+test('the tail keeps up with 100 reads a second but not with 500, and the others answer none', async () => {
+  const [[few], [many]] = [
+    await resultsOf(TAIL_BOTTLENECK_RACE_CHOICES[0]),
+    await resultsOf(TAIL_BOTTLENECK_RACE_CHOICES[1]),
+  ]
+  expect(few?.ms).toBeLessThan(30)
+  expect(many?.ms).toBeGreaterThan(100)
+  expect(many?.reading.slice(0, 2)).toEqual([0, 0])
+})
+
+test.each([
+  { load: CRAQ_VERSUS_RAFT_RACE_CHOICES[0], winner: 'CRAQ', times: 3 },
+  { load: CRAQ_VERSUS_RAFT_RACE_CHOICES[1], winner: 'Raft', times: 1.05 },
+  { load: CRAQ_VERSUS_RAFT_RACE_CHOICES[2], winner: 'Raft', times: 2 },
+])('$load.title: $winner is $times times as fast', async ({ load, winner, times }) => {
+  const [craq = Number.NaN, raft = Number.NaN] = (await resultsOf(load)).map(({ ms }) => ms)
+  expect(load?.verdict).toMatch(new RegExp(`^${winner} wins`))
+  expect(winner === 'CRAQ' ? raft / craq : craq / raft).toBeGreaterThan(times)
+})

@@ -1,0 +1,83 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, test } from 'vitest'
+import { LINEARIZABILITY_CHAPTER } from '../../../../../workbench/learn/page/chapters/14-linearizability.ts'
+import {
+  barsToCheckerOperations,
+  checkBarsLinearizable,
+  dragOperationBar,
+  type OperationTimeBar,
+} from '../../../../../workbench/learn/page/chapters/bars.ts'
+import { parseHistoryInAnyFormat } from '../../../../../workbench/sim/checker/formats/read-history.ts'
+
+const EXAMPLES = join(import.meta.dirname, '../../../../../docs/examples')
+const FILES = [
+  'lecture-1-linearizable.ndjson',
+  'lecture-2-cycle.ndjson',
+  'lecture-3-linearizable.ndjson',
+  'lecture-4-two-orders.ndjson',
+]
+
+const histories = LINEARIZABILITY_CHAPTER.scenarios
+  .filter(({ kind }) => kind === 'history')
+  .map((scenario, i) => ({ scenario, file: FILES[i] ?? '' }))
+
+describe.each(histories)('$scenario.title', ({ scenario, file }) => {
+  if (scenario.kind !== 'history') throw new Error('not a history')
+  // The files have the lecture's numbers where the page has letters.
+  const operations = JSON.parse(JSON.stringify(barsToCheckerOperations(scenario.bars)), (name, value) =>
+    name === 'value' ? 'CAB'.indexOf(value) : value,
+  )
+
+  test('is the one in docs/examples', () => {
+    const example = parseHistoryInAnyFormat(readFileSync(join(EXAMPLES, file), 'utf8'))
+    expect(new Set(operations)).toEqual(new Set(example.operations))
+  })
+
+  test('the checker says what the chapter says', () => {
+    expect(checkBarsLinearizable(scenario.bars).isLinearizable).toBe(scenario.expect === 'linearizable')
+  })
+
+  test('wherever a bar is dragged, the checker marks culprits, or a line through all bars that never goes back', () => {
+    for (const [moved, bar] of scenario.bars.entries())
+      for (let by = -16; by <= 16; by += 8) {
+        const bars = scenario.bars.with(moved, dragOperationBar(bar, 'whole', by))
+        const { isLinearizable, points, culprits } = checkBarsLinearizable(bars)
+        const inside = bars.filter(({ from, to }, i) =>
+          points.some(({ index, at }) => index === i && from <= at && at <= to),
+        )
+        expect(inside).toEqual(isLinearizable ? bars : [])
+        expect(culprits.length === 0).toBe(isLinearizable)
+        expect(points).toEqual(points.toSorted((a, b) => a.at - b.at))
+      }
+  })
+})
+
+/**
+ * Returns whether example history 1 or 2 is linearizable after a visitor has dragged one operation (the read
+ * that returns A) along the time axis.
+ */
+function isRightAfter(number: 1 | 2, { by }: { by: number }) {
+  const scenario = LINEARIZABILITY_CHAPTER.scenarios[number - 1]
+  if (scenario?.kind !== 'history') throw new Error('not a history')
+  return checkBarsLinearizable(
+    scenario.bars.map((bar, i) => (i === 3 ? dragOperationBar(bar, 'whole', by) : bar)),
+  ).isLinearizable
+}
+
+test('what the chapter suggests to try', () => {
+  expect([-1.5, -2.5].map((by) => isRightAfter(2, { by }))).toEqual([false, true])
+  expect([7.5, 8.5].map((by) => isRightAfter(1, { by }))).toEqual([true, false])
+})
+
+test.each([
+  ['whole', -99, 0, 6],
+  ['whole', 99, 18, 24],
+  ['whole', 0.6, 4.5, 10.5],
+  ['from', 99, 7, 10],
+  ['to', -99, 4, 7],
+  ['to', 99, 4, 24],
+] as const)('a bar from 4 to 10, dragged at "%s" by %d, lasts from %d to %d', (grip, by, from, to) => {
+  const bar: OperationTimeBar = { client: 'R1', kind: 'read', value: 'A', from: 4, to: 10 }
+  expect(dragOperationBar(bar, grip, by)).toEqual({ ...bar, from, to })
+})

@@ -1,0 +1,8 @@
+import type { RecordedTutorialRun } from '../../../../../workbench/learn/page/board/guided-run.ts'
+
+/** Returns the sentences whose condition already held at the stop before, so that they tell of the past. */
+export const lateSentences = (stops: RecordedTutorialRun['stops']): string[] =>
+  stops.flatMap(({ when, say }, i) => {
+    const before = stops[i - 1]
+    return before !== undefined && when(before.view, before.verdict) ? [say] : []
+  })

@@ -1,0 +1,56 @@
+/** The experiment "N servers, N times the performance?" of docs/guide/zookeeper-in-depth.md. */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import type { CoordinatorClient } from '../../../../../client/coordinator/api.ts'
+import { Ensemble } from '../../../sim/ensemble.ts'
+
+const REQUESTS = 60
+const SIZES = [1, 3, 5]
+const TEXT = join(import.meta.dirname, '../../../../../docs/guide/zookeeper-in-depth.md')
+
+/** Sends the requests one at a time, round-robin to all coordinators, and counts the work that they cause. */
+async function count(size: number, call: (client: CoordinatorClient) => Promise<unknown>) {
+  const ensemble = new Ensemble(1, { size, verbose: true })
+  const leader = await ensemble.elected()
+  const sessions = ensemble.members.map((name, i) =>
+    ensemble.session(`client-${i + 1}`, { at: [name], timeoutMs: 30_000 }),
+  )
+  await sessions[0]?.ask((client) => client.create('/x', 'old'))
+  for (const session of sessions) await session.ask((client) => client.sync())
+  const members = ensemble.members.flatMap((name) => ensemble.at(name).member ?? [])
+  const before = members.map((member) => ({
+    member,
+    replies: member.listener.traffic.sent,
+    index: member.applied.lastIndex,
+  }))
+  ensemble.lines.length = 0
+  for (let sent = 0; sent < REQUESTS; sent++) await sessions[sent % size]?.ask(call)
+  await ensemble.seconds(0.3)
+  expect(ensemble.bugs).toEqual([])
+  const fromLeader = ensemble.lines.filter((line) => line.includes(` hears ${leader}: `)).join('\n')
+  // A set has one element if all members have done the same amount of work.
+  const ofEach = (work: (start: (typeof before)[number]) => number) =>
+    [...new Set(before.map(work))].join(' or ')
+  return {
+    replies: ofEach(({ member, replies }) => member.listener.traffic.sent - replies),
+    applied: ofEach(({ member, index }) => member.applied.lastIndex - index),
+    copies: [...fromLeader.matchAll(/append-entries\/\d+ \+(\d+)/g)].reduce(
+      (sum, [, n]) => sum + Number(n),
+      0,
+    ),
+  }
+}
+
+test.each([
+  ['reads', (client: CoordinatorClient) => client.getData('/x')],
+  ['writes', (client: CoordinatorClient) => client.setData('/x', 'new', -1)],
+] as const)('the table has the work that %s cause at 1, 3 and 5 coordinators', async (kind, call) => {
+  const rows: string[] = []
+  for (const size of SIZES) {
+    const { replies, applied, copies } = await count(size, call)
+    rows.push(`| ${REQUESTS} ${kind} | ${size} | ${replies} | ${applied} | ${copies} |`)
+  }
+  const lines = readFileSync(TEXT, 'utf8').split('\n')
+  expect(rows).toEqual(lines.filter((line) => line.startsWith(`| ${REQUESTS} ${kind} |`)))
+})

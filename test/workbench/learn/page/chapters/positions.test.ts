@@ -1,0 +1,40 @@
+import { expect, test } from 'vitest'
+import { CHAPTERS } from '../../../../../workbench/learn/page/chapters/chapters.ts'
+import {
+  adjacentSlidePosition,
+  chapterSlides,
+  formatGuideUrlFragment,
+  type GuidePosition,
+  parseGuideUrlFragment,
+} from '../../../../../workbench/learn/page/chapters/position.ts'
+
+const at = (address: string) => parseGuideUrlFragment(address) as GuidePosition
+
+test('every slide has an address that leads back to it, and every chapter has its answer', () => {
+  for (const chapter of CHAPTERS) {
+    expect(chapterSlides(chapter).indexOf('answer'), chapter.id).toBeGreaterThan(1)
+    for (const slide of chapterSlides(chapter))
+      expect(at(formatGuideUrlFragment({ chapter, slide, stop: 0 })).slide).toBe(slide)
+  }
+})
+
+test.each([
+  ['7/old-clean/4', '7/old-clean/4'],
+  ['07/Old-Clean/', '7/old-clean'],
+  ['7/old-clean/-3', '7/old-clean'],
+  ['7/old-clean/x', '7/old-clean'],
+  ['07-old-clean-value/', '7'],
+])('#%s is #%s', (typed, meant) => {
+  expect(formatGuideUrlFragment(at(typed))).toBe(meant)
+})
+
+test('a wrong address is told what there is', () => {
+  expect(parseGuideUrlFragment('7/nothing')).toContain('question, old-clean, answer, ask')
+  expect(parseGuideUrlFragment('%')).toContain('no such chapter')
+})
+
+test('the slides continue across chapters', () => {
+  expect(adjacentSlidePosition(at('7/ask'), 1)).toEqual(at('8'))
+  expect(adjacentSlidePosition(at('8'), -1)).toEqual({ ...at('7/ask'), stop: Infinity })
+  expect(adjacentSlidePosition(at('1'), -1)).toBeNull()
+})

@@ -1,0 +1,322 @@
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import {
+  type ExperimentDescription,
+  parseExperimentDescription,
+} from '../../../../../workbench/compare/description/description.ts'
+import { buildExperiment } from '../../../../../workbench/compare/description/experiment.ts'
+import type { ProtocolRaceScenario } from '../../../../../workbench/learn/page/chapters/chapter.ts'
+import {
+  applyRaceSettingChanges,
+  encodeRaceSettingChanges,
+} from '../../../../../workbench/learn/page/race/changes.ts'
+import {
+  type ProtocolRaceSettings,
+  RACE_BASE_DURATION_MS,
+  type RaceProtocolName,
+  type RaceWorkloadRequest,
+} from '../../../../../workbench/learn/page/race/conditions.ts'
+import {
+  experimentToRaceSettings,
+  raceSettingsToTestbedOptions,
+} from '../../../../../workbench/learn/page/race/experiment.ts'
+import { ProtocolRunSimulator } from '../../../../../workbench/learn/page/race/lane.ts'
+import { PROTOCOL_RACE_SCENARIOS } from '../../../../../workbench/learn/page/race/races.ts'
+import { protocolStatisticsAtTime } from '../../../../../workbench/learn/page/race/record.ts'
+import type { PrecomputedProtocolPanelViews } from '../../../../../workbench/learn/page/race/stills.ts'
+import { checkLinearizability } from '../../../../../workbench/sim/checker/check.ts'
+import { eventsToOperations } from '../../../../../workbench/sim/client/history.ts'
+
+async function run(
+  protocol: RaceProtocolName,
+  conditions: ProtocolRaceSettings,
+  untilMs = RACE_BASE_DURATION_MS,
+): Promise<ProtocolRunSimulator> {
+  const lane = new ProtocolRunSimulator(protocol, conditions)
+  for await (const _ of lane.run()) if (lane.recordedMs >= untilMs) break
+  return lane
+}
+
+/** Returns the numbers that the page displays for one protocol at a given time. */
+function viewOf(lane: ProtocolRunSimulator, nowMs: number) {
+  const { record, conditions } = lane
+  const { figures, members, busy, flying } = lane.viewAt(nowMs)
+  const { replicas } = conditions
+  const given = record.answers.filter(({ atMs }) => atMs <= nowMs)
+  const isRecent = (kind: RaceWorkloadRequest['kind']) => (request: RaceWorkloadRequest) =>
+    request.kind === kind &&
+    request.atMs > Math.max(nowMs - 1100, conditions.crash?.atMs ?? 0) &&
+    request.atMs < nowMs - 100
+  const served = (kind: RaceWorkloadRequest['kind']) => {
+    const count = given.map(({ request }) => request).filter(isRecent(kind)).length
+    return count === 0 ? 'none' : count === record.requests.filter(isRecent(kind)).length ? 'all' : 'some'
+  }
+  return {
+    ...figures,
+    conditions,
+    members,
+    reads: served('read'),
+    writes: served('write'),
+    busy: busy.map(({ read, write, other }) => read + write + other),
+    flying: flying.map(({ from, to, purpose }) => `${purpose} ${from}>${to}`),
+    valuesTo: [
+      ...new Set(
+        record.flights
+          .filter(
+            ({ from, to, purpose, sentMs }) =>
+              from === 0 && to < replicas && purpose === 'write' && sentMs <= nowMs,
+          )
+          .map(({ to }) => to),
+      ),
+    ].sort(),
+  }
+}
+
+const within = (least: number, most: number) =>
+  expect.toSatisfy(
+    (value: number | null) => value !== null && value >= least && value <= most,
+    `${least} to ${most}`,
+  )
+const about = (ms: number) => within(0.9 * ms, 1.1 * ms)
+const median = (ms: number) => ({ median: about(ms) })
+const [FULL, HALF, IDLE] = [within(0.95, 1.001), within(0.3, 0.7), within(0, 0.25)]
+const [NO_LEASE, ONE_LEASE] = [within(80, 200), within(250, 500)]
+const [OVERLOADED, PROMPT] = [within(150, 5000), within(20, 60)]
+const [ALL, CHAINS, STARS] = ['chain craq raft backup', 'chain craq', 'raft backup']
+const SHORT_NAMES: Partial<Record<RaceProtocolName, string>> = {
+  'raft-lease': 'raft',
+  'raft-followers': 'followers',
+  'primary-backup': 'backup',
+  'primary-backup-local': 'local',
+}
+const HEALTHY = experimentToRaceSettings(fileOf('healthy'))
+
+function fileOf(id: string): ExperimentDescription {
+  const path = new URL(`../../../../../workbench/compare/experiments/race/${id}.json`, import.meta.url)
+  return parseExperimentDescription(JSON.parse(readFileSync(path, 'utf8')))
+}
+
+/**
+ * The claims that the teaching page makes in its races (side-by-side simulations of protocols). A race pauses
+ * to display a text. For each pause, this table has a phrase of that text, and the facts that the text claims
+ * about each protocol.
+ */
+const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
+  healthy: {
+    'the same write': { [ALL]: { write: { median: null }, members: [0, 1, 2] } },
+    'to all other replicas at once': {
+      [STARS]: { flying: expect.arrayContaining(['write 0>1', 'write 0>2']) },
+      [CHAINS]: { flying: expect.arrayContaining(['write 0>1']), valuesTo: [1] },
+    },
+    'after four message delays': {
+      [STARS]: { write: { median: within(40, 58) } },
+      [CHAINS]: { write: { median: within(40, 62) }, flying: expect.arrayContaining(['other 1>0']) },
+    },
+    'about 55 ms instead of 60. Reads take 23 ms': {
+      [STARS]: { write: { median: within(50, 57) }, read: median(23) },
+      [CHAINS]: { write: { median: within(57, 63) }, read: median(23) },
+    },
+  },
+  slow: {
+    'second replica are ten times slower': { [ALL]: { conditions: { slow: 'second', slowness: 10 } } },
+    'Raft has answered': { raft: { waiting: 0 }, 'chain craq backup': { waiting: 1 } },
+    'about 55 ms, and all others take about twice as long': {
+      raft: { write: median(55) },
+      backup: { write: median(1.9 * 55) },
+      [CHAINS]: { write: median(2 * 60) },
+    },
+  },
+  reads: {
+    'more reads than one replica can answer': { craq: { conditions: { rate: 360, readPercent: 95 } } },
+    'busy all the time': { chain: { busy: [IDLE, IDLE, FULL] }, raft: { busy: [FULL, IDLE, IDLE] } },
+    'CRAQ wins the reads with 23 ms': {
+      craq: { read: median(23), busy: [HALF, HALF, HALF] },
+      followers: { read: { median: within(40, 100) }, busy: [HALF, HALF, HALF] },
+      'chain raft': { read: { median: OVERLOADED } },
+    },
+  },
+  writes: {
+    'half as long again in a chain. Who wins at 72 writes': {
+      [CHAINS]: { write: median(90), conditions: { replicas: 5, rate: 80, readPercent: 10 } },
+      [STARS]: { write: { median: within(50, 65) } },
+    },
+    'no time to send each value four times': {
+      [CHAINS]: { write: median(90), valuesTo: [1] },
+      [STARS]: {
+        write: { median: OVERLOADED },
+        valuesTo: [1, 2, 3, 4],
+        busy: [FULL, IDLE, IDLE, IDLE, IDLE],
+      },
+    },
+  },
+  'head-dies': {
+    'crash after one second': { [ALL]: { conditions: { crash: { position: 'first', atMs: 1000 } } } },
+    'The head of the plain chain had none. Both chains still answer reads': {
+      chain: { writes: 'all', reads: 'all' },
+      craq: { writes: 'none', reads: 'all' },
+      raft: { writes: 'none', reads: 'none' },
+      backup: { writes: 'none' },
+    },
+    'after less than half a second. The chains have answered reads all the time': {
+      'craq raft backup': { writes: 'all', write: { p99: ONE_LEASE } },
+      chain: { writes: 'all', write: { p99: NO_LEASE } },
+      [CHAINS]: { read: { p99: PROMPT } },
+    },
+  },
+  'tail-dies': {
+    'crash after one second': { [ALL]: { conditions: { crash: { position: 'last', atMs: 1000 } } } },
+    'Raft has not stopped, and the primary writes again': {
+      [STARS]: { writes: 'all', reads: 'all' },
+      craq: { writes: 'none', reads: 'all' },
+      chain: { writes: 'none', reads: 'none' },
+    },
+    'until the dead replica was removed': {
+      raft: { write: { p99: PROMPT } },
+      [CHAINS]: { writes: 'all', write: { p99: ONE_LEASE }, members: [0, 1] },
+      backup: { writes: 'all', write: { p99: NO_LEASE }, members: [0, 1] },
+    },
+  },
+  'two-sites': {
+    '40 ms further away': { [ALL]: { conditions: { distanceMs: 40 } } },
+    'only it takes 23 ms at both sites': {
+      raft: { write: { medianAtA: about(55), medianAtB: about(130) } },
+      'chain craq backup': { write: { medianAtA: within(120, 170), medianAtB: within(120, 250) } },
+      craq: { read: { medianAtA: about(23), medianAtB: about(23) } },
+      chain: { read: { medianAtA: about(100) } },
+      [STARS]: { read: { medianAtB: about(100) } },
+    },
+  },
+  rivals: {
+    'any replica takes a write': { 'hermes abd': { write: { median: null }, members: [0, 1, 2] } },
+    'after one round. ABD needs two': { 'craq local hermes': { waiting: 0 }, abd: { waiting: 1 } },
+    'read as fast as CRAQ, and write a little faster. A read of ABD takes twice as long': {
+      'local hermes': { read: median(23), write: median(55) },
+      craq: { read: median(23), write: median(60) },
+      abd: { read: median(2 * 23), write: median(75) },
+    },
+  },
+}
+
+/** The words with which the last stop of each race names its condition, and the settings that they mean. */
+const CONDITIONS: Record<string, readonly [string, Partial<ProtocolRaceSettings>]> = {
+  healthy: ['With three replicas and a light load', { replicas: 3, rate: 30 }],
+  slow: ['If a follower is slow', { slow: 'second', slowness: 10 }],
+  reads: ['At 360 requests a second and 1000 bytes', { rate: 360, valueBytes: 1000 }],
+  writes: ['At 80 requests a second and 1000 bytes', { rate: 80, valueBytes: 1000 }],
+  'head-dies': ['If the head or leader crashes', { crash: { position: 'first', atMs: 1000 } }],
+  'tail-dies': ['If a follower crashes', { crash: { position: 'last', atMs: 1000 } }],
+  'two-sites': ['With its leader and a majority at site A', { replicas: 3, distanceMs: 40 }],
+  rivals: ['Under a light load', { rate: 30, slowness: 1 }],
+}
+
+test.each(PROTOCOL_RACE_SCENARIOS)(
+  '$title: the verdict begins with its condition',
+  ({ id, outcome, conditions }) => {
+    const [words, settings] = CONDITIONS[id] ?? ['a condition', {}]
+    expect(outcome.slice(0, words.length)).toBe(words)
+    expect(conditions).toMatchObject(settings)
+  },
+)
+
+test.each([
+  ['writes', 'rate=60', 'At 60, or at 300 bytes, Raft wins', 'write', [92, 92, 78]],
+  ['writes', 'valueBytes=300', 'At 60, or at 300 bytes, Raft wins', 'write', [73, 73, 48]],
+  ['reads', 'valueBytes=300', 'At 300 bytes, all keep up', 'read', [21, 21, 21, 50]],
+] as const)(
+  '%s with %s has the other result that its verdict names',
+  async (id, changes, words, kind, ms) => {
+    const race = PROTOCOL_RACE_SCENARIOS.find((each) => each.id === id)
+    expect(race?.outcome).toContain(words)
+    const conditions = applyRaceSettingChanges(race?.conditions ?? HEALTHY, changes)
+    const medians: (number | null)[] = []
+    for (const protocol of conditions.protocols.slice(0, ms.length))
+      medians.push(
+        protocolStatisticsAtTime((await run(protocol, conditions)).record, RACE_BASE_DURATION_MS)[kind]
+          .median,
+      )
+    expect(medians).toEqual(ms.map(about))
+  },
+)
+
+test.each(PROTOCOL_RACE_SCENARIOS)(
+  '$title: each protocol is linearizable, and does what the stops and stills say',
+  async (race) => {
+    const { id, conditions, stops } = race
+    const lanes: ProtocolRunSimulator[] = []
+    for (const protocol of conditions.protocols) {
+      const lane = await run(protocol, conditions)
+      lanes.push(lane)
+      const claims = Object.entries(CLAIMS[id] ?? {})
+      expect(stops.map(({ text }) => text)).toEqual(claims.map(([words]) => expect.stringContaining(words)))
+      for (const [i, { atMs, text }] of stops.entries())
+        for (const [names, claim] of Object.entries(claims[i]?.[1] ?? {}))
+          if (names.split(' ').includes(SHORT_NAMES[protocol] ?? protocol))
+            expect(viewOf(lane, atMs), `${protocol}: ${text}`).toMatchObject(claim)
+      const operations = eventsToOperations(lane.history.events)
+      expect(checkLinearizability(operations, { model: 'key-value' }).conclusion).toBe('linearizable')
+    }
+    const advice = 'If the cores have changed, renew the stills: npx vitest run chapters/races -u'
+    await expect(encodeStills(race, lanes)).toMatchFileSnapshot(
+      `../../../../../workbench/learn/page/race/stills/${id}.jsonl`,
+      advice,
+    )
+  },
+)
+
+test.each(PROTOCOL_RACE_SCENARIOS)(
+  '$title: the page simulates what the experiment file describes',
+  ({ id, conditions }) => {
+    const { contenders, points, costs } = buildExperiment(fileOf(id))
+    expect(
+      conditions.protocols.map((protocol) => raceSettingsToTestbedOptions(protocol, conditions)),
+    ).toEqual(contenders.map((contender) => ({ contender, point: points[0], costs })))
+  },
+)
+
+test.each(['hermes', 'abd'] as const)('%s goes on after a crash with writes in flight', async (protocol) => {
+  const crash = { position: 'first', atMs: 500 } as const
+  const lane = await run(protocol, { ...HEALTHY, rate: 100, readPercent: 20, crash }, 2000)
+  const answered = new Set(lane.record.answers.map(({ request }) => request))
+  expect(lane.record.requests.filter((request) => request.atMs < 1500 && !answered.has(request))).toEqual([])
+  expect(lane.history.counts.unknown).toBeGreaterThan(0)
+  const operations = eventsToOperations(lane.history.events)
+  expect(checkLinearizability(operations, { model: 'key-value' }).conclusion).toBe('linearizable')
+})
+
+test('a slow leader makes Raft slow, too', async () => {
+  const { record } = await run('raft-lease', { ...HEALTHY, slowness: 10, slow: 'first' }, 200)
+  expect(protocolStatisticsAtTime(record, 200).write.median).toBeGreaterThan(100)
+})
+
+test('a crash leaves the race before it as it was', async () => {
+  const before = async (crash: ProtocolRaceSettings['crash']) =>
+    (await run('craq', { ...HEALTHY, crash }, 1100)).record.flights.filter(({ sentMs }) => sentMs < 1050)
+  expect(await before({ position: 'first', atMs: 1050 })).toEqual(await before(null))
+})
+
+test('the address holds all changes of the conditions, and nonsense in it changes nothing', () => {
+  for (const { conditions: from } of PROTOCOL_RACE_SCENARIOS)
+    for (const { conditions: to } of PROTOCOL_RACE_SCENARIOS)
+      expect(applyRaceSettingChanges(from, encodeRaceSettingChanges({ from, to }))).toEqual(to)
+  const nonsense =
+    'replicas=99&valueBytes=0&rate=0&rate=1e2&slowness=&slow=x&crash=last@-1&protocols=craq,x&__proto__=1&&='
+  expect(applyRaceSettingChanges(HEALTHY, nonsense)).toEqual(HEALTHY)
+})
+
+function encodeStills({ stops }: ProtocolRaceScenario, lanes: readonly ProtocolRunSimulator[]): string {
+  // The page shows shares as percentages, and latencies in whole milliseconds.
+  const digitsOf = (name: string, value: number) => (/^(median|p99)/.test(name) ? 0 : value < 1 ? 5 : 1)
+  const short = (name: string, value: unknown) =>
+    typeof value === 'number' ? Number(value.toFixed(digitsOf(name, value))) : value
+  // A dot of the chart cannot show a difference of 5 %, and fewer distinct numbers make the page smaller.
+  const coarse = (ms: number) => Math.round(1.1 ** Math.round(Math.log(ms) / Math.log(1.1)))
+  const lines = lanes.map((lane): PrecomputedProtocolPanelViews => {
+    const took = new Map(lane.record.answers.map(({ request, tookMs }) => [request, coarse(tookMs)]))
+    return {
+      protocol: lane.protocol,
+      views: stops.map(({ atMs }) => lane.viewAt(atMs)),
+      timesMs: lane.record.requests.map((request) => took.get(request) ?? null),
+    }
+  })
+  return lines.map((line) => `${JSON.stringify(line, short)}\n`).join('')
+}

@@ -1,0 +1,200 @@
+import { describe, expect, test } from 'vitest'
+import { CHAPTERS } from '../../../../../workbench/learn/page/chapters/chapters.ts'
+import { simulateElectionPerCandidate } from '../../../../../workbench/learn/page/raft-board/elections.ts'
+import {
+  fastLogBacktrackingScene,
+  forgottenVoteScene,
+  lateSnapshotScene,
+  longestLogMustNotWinScene,
+} from '../../../../../workbench/learn/page/raft-board/scenes.ts'
+import {
+  assignCausalRoundsToMessages,
+  type SlideshowFrame,
+} from '../../../../../workbench/learn/page/stage/frame.ts'
+import { checkSceneLinearizable } from '../../../../../workbench/learn/page/stage/verdict.ts'
+import {
+  lockWithHerdEffectScene,
+  lockWithoutHerdEffectScene,
+} from '../../../../../workbench/learn/page/znode-stage/locks.ts'
+import {
+  readyZnodeRecreatedScene,
+  readyZnodeUnwatchedScene,
+  readyZnodeWatchedScene,
+} from '../../../../../workbench/learn/page/znode-stage/ready-file.ts'
+import { staleReadsScene } from '../../../../../workbench/learn/page/znode-stage/stale-reads.ts'
+
+const stages = CHAPTERS.flatMap(({ id, scenarios }) =>
+  scenarios.flatMap((scenario) =>
+    scenario.kind === 'stage' ? [{ ...scenario, name: `${id} ${scenario.id}` }] : [],
+  ),
+)
+
+const last = (frames: readonly SlideshowFrame[]) => {
+  const frame = frames.at(-1)
+  if (frame === undefined) throw new Error('no frames')
+  return frame
+}
+const nodeOf = (frame: SlideshowFrame, id: string) => {
+  const node = frame.nodes.find((each) => each.id === id)
+  if (node === undefined) throw new Error(`no node ${id}`)
+  return node
+}
+const logOf = (frame: SlideshowFrame, id: string) =>
+  nodeOf(frame, id)
+    .slots.map(({ text }) => text)
+    .join(' ')
+const captions = (frames: readonly SlideshowFrame[]) => frames.map(({ caption }) => caption).join('\n')
+
+describe.each(stages)('$name', ({ frames, expect: expected }) => {
+  test('the checker says what the chapter says', () => {
+    expect(checkSceneLinearizable(frames())?.conclusion ?? null).toBe(expected)
+  })
+
+  test('every frame has the same nodes, a caption, and arrows between them; twice the same', () => {
+    const all = frames()
+    const ids = all[0]?.nodes.map(({ id }) => id) ?? []
+    expect(ids.length).toBeGreaterThan(1)
+    for (const frame of all) {
+      expect(frame.nodes.map(({ id }) => id)).toEqual(ids)
+      expect(frame.caption).not.toBe('')
+      // The page has room for the words of at most eight messages.
+      expect(frame.arrows.length, frame.caption).toBeLessThanOrEqual(8)
+      for (const { from, to } of frame.arrows) {
+        expect(ids).toContain(from)
+        expect(ids).toContain(to)
+      }
+    }
+    expect(frames()).toEqual(all)
+  })
+})
+
+test('a reply leaves after its request has arrived', () => {
+  const arrows = [
+    { from: 'ann', to: 'a' },
+    { from: 'bob', to: 'b' },
+    { from: 'a', to: 'b' },
+    { from: 'b', to: 'a' },
+    { from: 'a', to: 'ann' },
+  ]
+  expect(assignCausalRoundsToMessages(arrows)).toEqual([0, 0, 1, 2, 3])
+})
+
+describe('Raft on the board', () => {
+  test('the longest log wins: S1 is elected without what was committed, and a core stops', () => {
+    const frames = longestLogMustNotWinScene({ longestLogWins: true })
+    const end = last(frames)
+    expect(end.tone).toBe('bad')
+    expect(nodeOf(end, 'S3').notes).toContain('stopped: LeaderCompleteness')
+    expect(nodeOf(end, 'S1').role).toBe('leader')
+    expect(logOf(end, 'S3')).toBe('5 8')
+    expect(nodeOf(end, 'S3').slots.every(({ mark }) => mark === 'committed')).toBe(true)
+  })
+
+  test('the higher last term wins: S3 is elected, and S1 drops 6 and 7', () => {
+    const frames = longestLogMustNotWinScene({ longestLogWins: false })
+    expect(frames.some((frame) => nodeOf(frame, 'S1').role === 'leader')).toBe(false)
+    const dropped = frames.flatMap((frame) => nodeOf(frame, 'S1').dropped.map(({ text }) => text))
+    expect(dropped).toEqual(['6', '7'])
+    expect(nodeOf(last(frames), 'S3').role).toBe('leader')
+    for (const id of ['S1', 'S3']) expect(logOf(last(frames), id)).toBe('5 8 10')
+  })
+
+  test.each([
+    ['leader-lacks-term', ['5', '5']],
+    ['leader-has-term', ['4', '4']],
+    ['log-too-short', []],
+  ] as const)('fast backup, %s: one refusal, then all from 2 on', (which, dropped) => {
+    const frames = fastLogBacktrackingScene(which)
+    const refusals = frames.flatMap(({ arrows }) => arrows.filter(({ outcome }) => outcome === 'refused'))
+    expect(refusals).toHaveLength(1)
+    expect(frames.flatMap((frame) => nodeOf(frame, 'S1').dropped.map(({ text }) => text))).toEqual(dropped)
+    expect(logOf(last(frames), 'S1')).toBe('4 6 6 7')
+  })
+
+  test('a forgotten vote makes two leaders of one term', () => {
+    const frames = forgottenVoteScene({ forgetful: true })
+    const both = frames.some((frame) => {
+      const leaders = frame.nodes.filter(({ role }) => role === 'leader')
+      return leaders.length === 2 && leaders.every(({ term }) => term === 1)
+    })
+    expect(both).toBe(true)
+    expect(nodeOf(last(frames), 'S1').notes).toContain('stopped: ElectionSafety')
+  })
+
+  test('with the vote on the disk no term has two', () => {
+    for (const frame of forgottenVoteScene({ forgetful: false })) {
+      const terms = frame.nodes.filter(({ role }) => role === 'leader').map(({ term }) => term)
+      expect(new Set(terms).size).toBe(terms.length)
+    }
+    const end = last(forgottenVoteScene({ forgetful: false }))
+    expect(nodeOf(end, 'S3')).toMatchObject({ role: 'leader', term: 2 })
+  })
+
+  test('a late snapshot: taken once, and of no effect when it comes again', () => {
+    const frames = lateSnapshotScene()
+    const chunks = frames.flatMap(({ arrows }, i) =>
+      arrows.some(({ label }) => label.startsWith('snapshot up to')) ? [i] : [],
+    )
+    expect(chunks).toHaveLength(2)
+    const [, again = 0] = chunks
+    const before = frames[again - 1]
+    const after = frames[again]
+    if (before === undefined || after === undefined) throw new Error('no frame')
+    expect(nodeOf(after, 'S3')).toEqual(nodeOf(before, 'S3'))
+    expect(logOf(last(frames), 'S3')).toBe(logOf(last(frames), 'S1'))
+  })
+
+  test('who can win, by the logs that the reader writes', () => {
+    const winners = (logs: Record<string, string>) => last(simulateElectionPerCandidate(logs)).caption
+    expect(winners({ S1: '5 6 7', S2: '5 8', S3: '5 8' })).toContain('logs, S2 and S3 can be')
+    expect(winners({ S1: '3', S2: '3 3 4', S3: '3 3 5' })).toContain('logs, S2 and S3 can be')
+    expect(winners({ S1: '', S2: '', S3: '' })).toContain('logs, S1, S2 and S3 can be')
+  })
+
+  test.each([
+    [{ S1: '5 6 x', S2: '5', S3: '5' }, 'S1: "x" is no term'],
+    [{ S1: '5 4', S2: '5', S3: '5' }, 'terms never fall along a log'],
+    [{ S1: '5 6 8', S2: '5 8 8', S3: '5' }, 'that cannot happen'],
+    [{ S1: '1 '.repeat(13), S2: '1', S3: '1' }, '13 entries'],
+    [{ S1: '1' }, '1 servers'],
+  ])('logs that cannot be: %o', (logs, reason) => {
+    expect(() => simulateElectionPerCandidate(logs as Record<string, string>)).toThrow(reason)
+  })
+})
+
+describe('znodes', () => {
+  const reader = (frames: readonly SlideshowFrame[]) => nodeOf(last(frames), 'reader').notes
+
+  test('the ready file: mixed without a watch, whole with one, in both interleavings', () => {
+    expect(reader(readyZnodeUnwatchedScene())).toEqual(['a = old', 'b = new'])
+    expect(last(readyZnodeUnwatchedScene()).tone).toBe('bad')
+    expect(reader(readyZnodeWatchedScene())).toEqual(['a = new', 'b = new'])
+    expect(reader(readyZnodeRecreatedScene())).toEqual(['a = new', 'b = new'])
+  })
+
+  test('the event comes before the reader has seen anything new', () => {
+    const frames = readyZnodeWatchedScene()
+    const told = frames.findIndex(({ arrows }) =>
+      arrows.some(({ label }) => label === 'watch: /ready deleted'),
+    )
+    const sawNew = frames.findIndex(({ arrows }) =>
+      arrows.some(({ to, label }) => to === 'reader' && label === 'new'),
+    )
+    expect(told).toBeGreaterThan(0)
+    expect(sawNew).toBeGreaterThan(told)
+  })
+
+  test('a stale read, a member that is behind, and sync', () => {
+    const frames = staleReadsScene()
+    const read = frames.flatMap(({ arrows }) =>
+      arrows.filter(({ to, label }) => to === 'Bob' && /^[A-Z]$/.test(label)).map(({ label }) => label),
+    )
+    expect(read).toEqual(['A', 'B'])
+    expect(captions(frames)).toContain('Z2 serves her only when it has applied that change')
+  })
+
+  test('locks: six wake-ups with a herd, three without', () => {
+    expect(lockWithHerdEffectScene().wakeUps).toBe(6)
+    expect(lockWithoutHerdEffectScene().wakeUps).toBe(3)
+  })
+})

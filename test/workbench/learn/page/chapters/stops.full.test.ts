@@ -1,0 +1,53 @@
+import { expect, test } from 'vitest'
+import { recordTutorialRun } from '../../../../../workbench/learn/page/board/guided-run.ts'
+import { CHAPTERS } from '../../../../../workbench/learn/page/chapters/chapters.ts'
+import {
+  pauseTutorialWhen,
+  replicasHaveKeyVersions,
+} from '../../../../../workbench/learn/page/chapters/stop-conditions.ts'
+import { lateSentences } from './late-sentences.ts'
+
+/** The maximum length of a sentence. A longer one would need a third line on a lecture hall's screen. */
+const CHARACTERS_MAX = 130
+
+const boards = CHAPTERS.flatMap(({ number, scenarios }) =>
+  scenarios.flatMap((scenario) =>
+    scenario.kind === 'board' ? [{ name: `${number}/${scenario.id}`, scenario }] : [],
+  ),
+)
+
+test.each(boards)('$name: each stop says what the cores hold at that moment', async ({ scenario }) => {
+  const { board, stops } = await recordTutorialRun(scenario)
+  expect(stops.length).toBeGreaterThanOrEqual(5)
+  expect(stops.length).toBeLessThanOrEqual(8)
+  expect(lateSentences(stops)).toEqual([])
+  expect(board.verdict.conclusion).toBe(scenario.expect.verdict)
+  // Visit the steps (stops) of the guided run from last to first. This checks that going back in time also
+  // removes a verdict that belongs to a later step.
+  for (const { say, look, when, claims, atMs } of stops.toReversed()) {
+    board.seek(atMs)
+    const { view, verdict } = board
+    for (const [i, fact] of [when, ...claims].entries())
+      expect.soft(fact(view, verdict), `fact ${i + 1} of: ${say}`).toBe(true)
+    const drawn = [
+      'coordinators',
+      ...[...view.servers, ...view.clients].map(({ name }) => name),
+      ...view.messages.filter(({ routine }) => !routine).map(({ from, to }) => `${from}>${to}`),
+    ]
+    for (const name of look) expect.soft(drawn, say).toContain(name)
+    expect(say.length, say).toBeLessThanOrEqual(CHARACTERS_MAX)
+  }
+  for (const { kind, text, atMs } of board.history.marks)
+    if (kind === 'violation' || kind === 'not-linearizable')
+      expect(
+        stops.map((each) => each.atMs),
+        text,
+      ).toContain(atMs)
+})
+
+test('a stop that the cores never reach is refused', async () => {
+  const stops = [pauseTutorialWhen('x is 5.', 'n1', replicasHaveKeyVersions('n1', '5 clean'))]
+  await expect(
+    recordTutorialRun({ options: {}, actions: [], fromMs: 0, untilMs: 300, stops }),
+  ).rejects.toThrow('x is 5.')
+})

@@ -1,0 +1,118 @@
+import { expect, test } from 'vitest'
+import { ZOOKEEPER_CHAPTER } from '../../../../../workbench/learn/page/chapters/13-zookeeper.ts'
+import type { SlideshowFrame, SlideshowNode } from '../../../../../workbench/learn/page/stage/frame.ts'
+import { znodeCounterScene } from '../../../../../workbench/learn/page/znode-stage/counter.ts'
+import {
+  crashedLockHolderScene,
+  lockWithHerdEffectScene,
+} from '../../../../../workbench/learn/page/znode-stage/locks.ts'
+import { watchAfterReconnectScene } from '../../../../../workbench/learn/page/znode-stage/moved-watch.ts'
+import {
+  ScriptedEnsemble,
+  ZOOKEEPER_REQUEST_BUILDERS,
+} from '../../../../../workbench/learn/page/znode-stage/scripted-ensemble.ts'
+
+/** Lists, for each stop, the messages that one node receives. */
+const received = (frames: readonly SlideshowFrame[], id: string) =>
+  frames.map(({ arrows }) => arrows.flatMap(({ to, label }) => (to === id ? [label] : [])))
+
+const factsOf = ({ notes, znodes = [] }: SlideshowNode) => [
+  ...notes,
+  ...znodes.flatMap(({ path, value, watchers, owner }) => [
+    `${path} = ${value}`,
+    `${owner} owns ${path}`,
+    ...watchers.map((name) => `${name} watches ${path}`),
+  ]),
+]
+
+/** Lists, for each stop, the nodes that show this fact. */
+const noted = (frames: readonly SlideshowFrame[], fact: string) =>
+  frames.map(({ nodes }) =>
+    nodes.flatMap((node) => (factsOf(node).includes(fact) ? [node.id] : [])).join(' '),
+  )
+
+test.each(ZOOKEEPER_CHAPTER.scenarios)('$id has five to eight stops', (scenario) => {
+  const stops = scenario.kind === 'stage' ? scenario.frames().length : 0
+  expect(stops).toBeGreaterThanOrEqual(5)
+  expect(stops).toBeLessThanOrEqual(8)
+})
+
+test('of two writes with one version, the second is refused, and its repetition counts', () => {
+  const frames = znodeCounterScene()
+  expect(received(frames, 'Ann')).toEqual([[], ['10, version 0'], ['version 1'], [], [], []])
+  expect(received(frames, 'Bob')).toEqual([
+    [],
+    ['10, version 0'],
+    [],
+    ['BadVersion'],
+    ['11, version 1'],
+    ['version 2'],
+  ])
+  expect(received(frames, 'Z1')[2]).toEqual(['set /n = 11 if version 0'])
+  expect(received(frames, 'Z2')[3]).toEqual(['set /n = 11 if version 0'])
+  expect(noted(frames, '/n = 11')).toEqual(['', '', 'Z1 Z2', 'Z1 Z2', 'Z1 Z2', ''])
+  expect(noted(frames, '/n = 12').at(-1)).toBe('Z1 Z2')
+})
+
+test('a watch is lost with its connection, and reports the missed change when it is set again', () => {
+  const frames = watchAfterReconnectScene()
+  expect(noted(frames, 'Bob watches /x')).toEqual(['Z2', '', '', '', '', 'Z1'])
+  expect(noted(frames, '/x = B').indexOf('Z1 Z2')).toBe(2)
+  expect(received(frames, 'Bob')).toEqual([['A'], [], [], [], ['watch: /x changed', 'ok'], ['B']])
+})
+
+test('in the herd, all waiting clients wake up, and one of them gets the lock', () => {
+  const { frames } = lockWithHerdEffectScene()
+  expect(noted(frames, 'has the lock')).toEqual(['Ann', 'Ann', '', 'Bob', '', 'Cy', 'Dan', 'Dan'])
+  expect(noted(frames, 'wakes up')).toEqual(['', '', 'Bob Cy Dan', '', 'Cy Dan', '', '', ''])
+  expect(
+    received(frames, 'Z1')
+      .flat()
+      .filter((label) => label === 'exists /lock, watch'),
+  ).toHaveLength(3 + 2 + 1)
+})
+
+test('the lock of a dead holder ends with its session, and its half-done work stays', () => {
+  const frames = crashedLockHolderScene()
+  expect(noted(frames, 'Ann owns /lock')).toEqual(['Z1', 'Z1', 'Z1', '', ''])
+  expect(received(frames, 'Bob').slice(3)).toEqual([
+    ['watch: /lock deleted'],
+    ['created /lock', 'new', 'old'],
+  ])
+})
+
+function withX(): ScriptedEnsemble {
+  const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'] })
+  stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.create('/x', 'old'))
+  stage.apply('Z1')
+  stage.apply('Z2')
+  return stage
+}
+const bobGets = (stage: ScriptedEnsemble) => stage.takeReplies('Bob').map(({ text }) => text)
+
+test('a repeated read returns the old value for as long as the member lags', () => {
+  const stage = withX()
+  stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.set('/x', 'new'))
+  stage.apply('Z1')
+  for (const request of [
+    ZOOKEEPER_REQUEST_BUILDERS.get('/x'),
+    ZOOKEEPER_REQUEST_BUILDERS.get('/x'),
+    ZOOKEEPER_REQUEST_BUILDERS.sync('/x'),
+    ZOOKEEPER_REQUEST_BUILDERS.get('/x'),
+  ])
+    stage.ask('Bob', request)
+  expect(bobGets(stage)).toEqual(['old', 'old', 'ok', 'new'])
+})
+
+test('a pipelined read sees the write before it, and not the write after it', () => {
+  const stage = withX()
+  for (const request of [
+    ZOOKEEPER_REQUEST_BUILDERS.set('/x', 'A'),
+    ZOOKEEPER_REQUEST_BUILDERS.get('/x'),
+    ZOOKEEPER_REQUEST_BUILDERS.set('/x', 'B'),
+  ])
+    stage.ask('Bob', request)
+  expect(bobGets(stage)).toEqual([])
+  stage.apply('Z2')
+  expect(bobGets(stage)).toEqual(['version 1', 'A', 'version 2'])
+})

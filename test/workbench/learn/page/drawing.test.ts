@@ -1,0 +1,117 @@
+import { describe, expect, test } from 'vitest'
+import { framePicture } from '../../../../workbench/learn/page/drawing/frame-picture.ts'
+import { MESSAGE_RADIUS, placeMessages } from '../../../../workbench/learn/page/drawing/labels.ts'
+import { type Box, layOut } from '../../../../workbench/learn/page/drawing/layout.ts'
+import {
+  type Machine,
+  type MachineKind,
+  type Message,
+  type Picture,
+  plainText,
+} from '../../../../workbench/learn/page/drawing/picture.ts'
+import { textWidth, wrapText } from '../../../../workbench/learn/page/drawing/rows.ts'
+import { leaderCrashScene } from '../../../../workbench/learn/page/raft-board/scenes.ts'
+
+const several = (kind: MachineKind, count: number): Machine[] =>
+  Array.from({ length: count }, (_, i) => ({
+    name: `${kind}-${i + 1}`,
+    kind,
+    label: kind,
+    rows: [
+      [plainText('a text that is too long for one line of any box')],
+      [{ type: 'value', text: 'x'.repeat(200), tone: 'dirty' }],
+    ],
+  }))
+
+const pictureOf = (layout: Picture['layout'], machines: readonly Machine[], isDetailed = false): Picture => ({
+  layout,
+  isDetailed,
+  machines,
+  links: [],
+  messages: [],
+})
+
+const overlap = (a: Box, b: Box) =>
+  Math.abs(a.x - b.x) < (a.width + b.width) / 2 && Math.abs(a.y - b.y) < (a.height + b.height) / 2
+
+describe.each([true, false])('narrow: %s', (isNarrow) => {
+  test.each([true, false])('every cluster that the board allows fits, with details: %s', (isDetailed) => {
+    for (const servers of [1, 2, 3, 4, 7, 10])
+      for (const coordinators of [0, 1, 3, 5])
+        for (const clients of [0, 1, 2, 8]) {
+          const machines = [
+            ...several('server', servers),
+            ...several('coordinator', coordinators),
+            ...several('client', clients),
+          ]
+          const { boxes, width, height } = layOut(pictureOf('chain', machines, isDetailed), { isNarrow })
+          const all = [...boxes.values()]
+          const flawed = all.filter(
+            (box) =>
+              all.some((other) => other !== box && overlap(box, other)) ||
+              Math.abs(box.x - width / 2) + box.width / 2 > width / 2 ||
+              Math.abs(box.y - height / 2) + box.height / 2 > height / 2 ||
+              box.items.some(
+                (item) =>
+                  Math.abs(item.x) + item.width / 2 > box.width / 2 || Math.abs(item.y) > box.height / 2,
+              ),
+          )
+          expect(
+            flawed.map(({ machine }) => machine.name),
+            `${servers}, ${coordinators}, ${clients}`,
+          ).toEqual([])
+          expect(all).toHaveLength(machines.length)
+        }
+  })
+})
+
+test('a text is broken between words, and within a word only if it must be', () => {
+  expect(wrapText('version-query 7', textWidth('version-'))).toEqual(['version-', 'query 7'])
+  expect(wrapText('aaaaaaa a', textWidth('aaaa'))).toEqual(['aaaa', 'aaa', 'a'])
+})
+
+describe('messages', () => {
+  const layout = layOut(pictureOf('chain', [...several('server', 3), ...several('client', 1)]), {
+    isNarrow: false,
+  })
+  const message = (id: number, more: Partial<Message> = {}): Message => ({
+    id,
+    from: 'client-1',
+    to: 'server-2',
+    share: 0.5,
+    tone: 'write',
+    sign: 'A',
+    ...more,
+  })
+
+  test('at one place of one way are drawn as one, unless the reader has chosen one', () => {
+    const chosen = message(3, { control: { label: '', isOn: true, press: () => {} } })
+    const back = message(4, { from: 'server-2', to: 'client-1' })
+    const placed = placeMessages({ messages: [message(1), message(2), chosen, back], links: [] }, layout)
+    expect(placed.map(({ message, covers }) => [message.id, covers])).toEqual([
+      [1, 1],
+      [3, 0],
+      [4, 0],
+    ])
+  })
+
+  test('get labels on free sides, and none if no side is free', () => {
+    const control = { label: '', isOn: true, press: () => {} }
+    const placed = placeMessages(
+      { messages: [1, 2, 3].map((id) => message(id, { label: 'put x', control })), links: [] },
+      layout,
+    )
+    const [right, left, none] = placed.map(({ label }) => label?.x)
+    expect(right).toBeGreaterThan(MESSAGE_RADIUS)
+    expect(left).toBeLessThan(-MESSAGE_RADIUS)
+    expect(none).toBeUndefined()
+  })
+})
+
+test('the timers of Raft’s followers run down while their leader is dead', () => {
+  const silence = leaderCrashScene().find(({ caption }) => caption.includes('heartbeats stop'))
+  if (silence === undefined) throw new Error('the story has changed')
+  const ticksLeft = (played?: number) =>
+    Math.round(15 * (framePicture(silence, played).machines[0]?.timer ?? 0))
+  expect([ticksLeft(0), ticksLeft(0.5), ticksLeft()]).toEqual([15, 8, 1])
+})

@@ -1,0 +1,129 @@
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import type { Browser, Page } from 'playwright-core'
+import { afterAll, afterEach, beforeAll, expect } from 'vitest'
+import { startBrowser } from '../../../support/browser.ts'
+
+const PAGE_FILE = join(import.meta.dirname, '../../../../dist/page/index.html')
+const ADDRESS = pathToFileURL(PAGE_FILE).href
+const READY = "performance.getEntriesByName('interactive').length > 0 && !window.catenary.runner.loading"
+
+export interface Shape {
+  readonly hash?: string
+  readonly width?: number
+  readonly height?: number
+  readonly dark?: boolean
+  /**
+   * True turns off animations, as most tests do. A click then need not wait for an element to stop moving.
+   */
+  readonly calm?: boolean
+  /** Whether the reader has asked for all details and controls. */
+  readonly details?: boolean
+}
+
+interface Opened {
+  readonly page: Page
+  readonly errors: string[]
+  readonly requests: string[]
+}
+
+/**
+ * Gives a test file one browser. After each test it checks that the pages had no errors and requested no
+ * other resources.
+ */
+export function pagesFromDisk() {
+  let browser: Browser | null = null
+  let visited: Opened | null = null
+  const opened: Opened[] = []
+  beforeAll(async () => {
+    browser = await startBrowser()
+  })
+  afterAll(() => browser?.close())
+  afterEach(async () => {
+    const pages = opened.splice(0)
+    await Promise.all(pages.map(({ page }) => page.context().close()))
+    for (const { errors, requests } of visited === null ? pages : [...pages, visited])
+      expect({ errors, requests }).toEqual({ errors: [], requests: [] })
+  })
+  const openAnew = async ({
+    hash = '#board',
+    width = 1280,
+    height = 800,
+    dark = false,
+    calm = true,
+    details = false,
+  }: Shape) => {
+    if (browser === null) throw new Error('the browser is not there yet')
+    const context = await browser.newContext({
+      viewport: { width, height },
+      colorScheme: dark ? 'dark' : 'light',
+      reducedMotion: calm ? 'reduce' : 'no-preference',
+    })
+    const page = await context.newPage()
+    page.setDefaultTimeout(120_000)
+    const errors: string[] = []
+    const requests: string[] = []
+    page.on('pageerror', (error) => errors.push(error.message))
+    page.on('console', (message) => {
+      if (message.type() === 'error' || message.type() === 'warning') errors.push(message.text())
+    })
+    page.on('request', (request) => {
+      if (!/^(data|blob):/.test(request.url()) && !request.url().startsWith(ADDRESS))
+        requests.push(request.url())
+    })
+    await page.goto(`${ADDRESS}${hash}`)
+    await page.waitForFunction(READY)
+    if (details) await page.evaluate('window.catenary.set({ details: true })')
+    return { page, errors, requests }
+  }
+  return {
+    /** Opens a new page, which is closed after the test. */
+    open: async (shape: Shape = {}): Promise<Page> => {
+      const found = await openAnew(shape)
+      opened.push(found)
+      return found.page
+    },
+    /**
+     * Navigates the page that is shared by all tests that need no new page. It keeps its state, as for a real
+     * visitor.
+     */
+    goTo: async (hash: string, { details = false } = {}): Promise<Page> => {
+      visited ??= await openAnew({ hash: '#1' })
+      await visited.page.evaluate(`new Promise((resolve) => {
+        window.catenary.set({ details: ${details}, lecture: false })
+        history.replaceState(null, '', '#elsewhere')
+        addEventListener('hashchange', () => resolve(), { once: true })
+        location.hash = ${JSON.stringify(hash)}
+      })`)
+      await ready(visited.page)
+      return visited.page
+    },
+  }
+}
+
+/** Steps through `count` significant events. */
+export const step = (page: Page, count: number) =>
+  page.evaluate(`(async () => { for (let i = 0; i < ${count}; i++) await window.catenary.runner.step() })()`)
+
+export const act = (page: Page, action: object) =>
+  page.evaluate(`window.catenary.runner.act(${JSON.stringify(action)})`)
+
+export const hashOf = (page: Page) => page.evaluate<string>('window.catenary.runner.board.hash')
+
+export const ready = (page: Page) => page.waitForFunction(READY)
+
+/**
+ * Clicks the controls with these names in order, from inside the page. Each must exist and be enabled. This
+ * is fast. Only the most important controls get a real mouse click from Playwright, which takes a tenth of a
+ * second.
+ */
+export const press = (page: Page, ...names: readonly string[]) =>
+  page.evaluate(`(async () => {
+    for (const name of ${JSON.stringify(names)}) {
+      const found = [...document.querySelectorAll('button, [role=button]')]
+        .find((button) => (button.getAttribute('aria-label') ?? button.textContent.trim()) === name)
+      if (found === undefined || found.disabled) throw new Error('nothing to press: ' + name)
+      found.dispatchEvent(new MouseEvent('click', { bubbles: true }))
+      await new Promise((resolve) => setTimeout(resolve))
+    }
+  })()`)

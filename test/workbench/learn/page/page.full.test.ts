@@ -1,0 +1,269 @@
+import { describe, expect, test } from 'vitest'
+import { InteractiveSimulation } from '../../../../workbench/learn/page/board/board.ts'
+import { CHAPTERS } from '../../../../workbench/learn/page/chapters/chapters.ts'
+import { encodeRunTraceForUrl } from '../../../../workbench/learn/page/stage/trace.ts'
+import { act, hashOf, pagesFromDisk, press, ready, step } from './open-page.ts'
+
+const { open, goTo } = pagesFromDisk()
+const put = (value: string) => ({ type: 'client', client: 'client-1', op: { type: 'put', key: 'x', value } })
+
+/** A browser script that finds the controls without an accessible name for screen readers. */
+const NAMELESS = `[...document.querySelectorAll('button, input, select, textarea, summary, canvas, [role=button], [role=img]')]
+  .filter((element) => !(element.getAttribute('aria-label') || element.textContent.trim() || element.labels?.length))
+  .map((element) => element.outerHTML)`
+
+/**
+ * A browser script that clicks every choice of every menu. The page refuses some choices with a message,
+ * because they would change nothing.
+ */
+const CLICK_ALL = `(async () => {
+  const frame = () => new Promise((resolve) => setTimeout(resolve))
+  const settled = async () => { await frame(); await window.catenary.runner.seek(Infinity); await frame() }
+  let clicked = 0
+  const click = async (element) => { element.click(); clicked++; await settled() }
+  for (const dialog of ['setup', 'share', 'keys', 'source']) {
+    window.catenary.set({ dialog })
+    await frame()
+    for (const button of [...document.querySelectorAll('dialog button')].reverse()) await click(button)
+    window.catenary.set({ dialog: null })
+    await frame()
+  }
+  const openers = '[aria-label$=": faults"], [aria-label="faults of everybody"]'
+  for (const ariaLabel of [...document.querySelectorAll(openers)].map((opener) => opener.ariaLabel)) {
+    const toggle = () => {
+      document.querySelector('[aria-label="' + ariaLabel + '"]').dispatchEvent(new MouseEvent('click', { bubbles: true }))
+      return frame()
+    }
+    for (let i = 0; ; i++) {
+      await toggle()
+      const choice = document.querySelectorAll('[data-closes]')[i]
+      if (choice === undefined) break
+      await click(choice)
+    }
+    await toggle()
+  }
+  return clicked
+})()`
+
+/** A browser script that finds labels that overlap a box or another label. */
+const OVERLAPS = `(() => {
+  const rects = (selector) => [...document.querySelectorAll(selector)]
+    .map((element) => [element.dataset.node ?? element.textContent, element.getBoundingClientRect()])
+  const labels = rects('.letter .label').filter(([, { width }]) => width > 0)
+  const meet = (a, b) => a.left < b.right - 1 && b.left < a.right - 1 && a.top < b.bottom - 1 && b.top < a.bottom - 1
+  const cards = rects('.figure .box')
+  return labels.flatMap(([text, rect], i) =>
+    [...cards, ...labels.slice(i + 1)].filter(([, other]) => meet(rect, other)).map(([other]) => text + ' on ' + other))
+})()`
+
+describe('controls', () => {
+  test('each can be clicked, and has a name', async () => {
+    const page = await open({ calm: false })
+    await page.getByRole('button', { name: 'Write B' }).click()
+    await page.getByRole('button', { name: 'Details' }).click()
+    await page.getByRole('button', { name: 'pause', exact: true }).click()
+    for (const name of ['n2: faults', 'coordinator-1: faults', 'faults of everybody']) {
+      await press(page, name)
+      expect(await page.evaluate(NAMELESS)).toEqual([])
+      await page.keyboard.press('Escape')
+    }
+    await page.getByRole('button', { name: 'Step', exact: true }).click()
+    await page.getByLabel('speed').selectOption('100')
+    await press(page, 'dirty read', 'Znodes and sessions', 'Ask')
+    await page.getByLabel('operation', { exact: true }).selectOption('cas')
+    await page.getByLabel('expect').fill('1')
+    await page.getByRole('button', { name: 'Send', exact: true }).click()
+    await page.getByLabel('operation', { exact: true }).selectOption('get')
+    await page.getByLabel('consistency').selectOption('bounded-age')
+    await press(page, 'Send', 'What happened')
+    await page.locator('.story button').last().click()
+    await page.getByRole('button', { name: 'To now' }).click()
+    await press(
+      page,
+      'Space and time',
+      'closer',
+      'farther',
+      'earlier',
+      'later',
+      'colours: system',
+      'colours: light',
+    )
+    expect(await page.evaluate('document.documentElement.dataset.theme')).toBe('dark')
+    await page.locator('.source').click()
+    await press(page, 'close', 'Lecture')
+    expect(await page.locator('.hall').count()).toBe(1)
+    await press(page, 'End the lecture')
+    expect(await page.evaluate(NAMELESS)).toEqual([])
+    expect(await page.locator('.notice').allTextContents()).toEqual([])
+  })
+
+  test('the answer of the coordinators to a request is shown', async () => {
+    const page = await open({ details: true })
+    await press(page, 'Znodes and sessions')
+    await page.getByLabel('znode operation', { exact: true }).selectOption('get')
+    await press(page, 'Ask')
+    const answers = () => page.getByLabel('answers of the coordinators').textContent()
+    await expect.poll(() => step(page, 20).then(answers)).toMatch(/get \/mine.*: NO_NODE/)
+  })
+
+  test('every choice of every menu, and every button of every dialog', async () => {
+    const page = await open({ details: true })
+    const clicked = await page.evaluate<number>(CLICK_ALL)
+    expect(clicked).toBeGreaterThan(50)
+    await step(page, 3)
+    expect(await page.locator('.machine.server').count()).toBeGreaterThan(3)
+  })
+
+  test('a new run with a rule left out, and absurd numbers are not taken', async () => {
+    const page = await open({ dark: true, width: 820, details: true })
+    await press(page, 'New run')
+    await page.locator('input[name=servers]').fill('999')
+    await page.getByRole('button', { name: 'Start', exact: true }).click()
+    expect(await page.locator('dialog').isVisible()).toBe(true)
+    await page.locator('input[name=servers]').fill('5')
+    await page.locator('input[name=replicationFactor]').fill('5')
+    await page.locator('input[name=clients]').fill('6')
+    await page.getByLabel('rule that is left out').selectOption('dirty-reads')
+    expect(await page.evaluate(NAMELESS)).toEqual([])
+    await press(page, 'Start')
+    await page.waitForSelector('[data-node=n5]')
+    expect(await page.getByLabel('leave out a rule').inputValue()).toBe('Answer with the dirty value')
+    expect(await page.evaluate<number>('document.documentElement.scrollWidth')).toBeLessThanOrEqual(820)
+    await ready(page)
+    for (let i = 1; i <= 6; i++) await act(page, { ...put(String(i)), client: `client-${i}` })
+    for (const steps of [3, 10, 10]) {
+      await step(page, steps)
+      expect(await page.evaluate(OVERLAPS)).toEqual([])
+    }
+    expect(await page.locator('.letter.several').count()).toBeGreaterThan(0)
+  })
+})
+
+describe('messages', () => {
+  test('are reached, read, pinned, held and dropped by keyboard alone', async () => {
+    const page = await goTo('#board', { details: true })
+    await act(page, put('1'))
+    await step(page, 2)
+    await page.getByRole('link', { name: 'Catenary' }).focus()
+    for (let i = 0; i < 80; i++) {
+      await page.keyboard.press('Tab')
+      if (await page.evaluate<boolean>("document.activeElement.matches('.letter')")) break
+    }
+    expect(await page.locator('.inspector').textContent()).toMatch(/Click it, or press Enter/)
+    await page.keyboard.press('Enter')
+    const hold = page.getByRole('button', { name: 'Hold', exact: true })
+    await hold.focus()
+    await page.keyboard.press('Enter')
+    await page.waitForSelector('.letter.held')
+    await page.getByRole('button', { name: 'Drop' }).focus()
+    await page.keyboard.press('Enter')
+    await page.waitForFunction("document.querySelector('.inspector') === null")
+    await page.evaluate('document.activeElement.blur()')
+    await page.keyboard.press('.')
+    await page.keyboard.press(' ')
+    await page.getByRole('button', { name: 'pause', exact: true }).waitFor()
+    await page.keyboard.press(' ')
+    await page.keyboard.press('?')
+    await page.getByRole('heading', { name: 'Keys' }).waitFor()
+    await page.keyboard.press('Escape')
+    await page.waitForFunction("document.querySelector('dialog') === null")
+  })
+})
+
+describe('a share link', () => {
+  test('replays to the same hash, here and in Node', async () => {
+    const page = await goTo('#board', { details: true })
+    await act(page, put('1'))
+    await step(page, 6)
+    await act(page, { type: 'crash', node: 'n3' })
+    await act(page, { type: 'client', client: 'client-2', op: { type: 'get', key: 'x', at: 'n1' } })
+    await page.getByRole('button', { name: 'reconfiguration' }).click()
+    await page.waitForFunction(
+      "window.catenary.runner.history.marks.some(({ kind }) => kind === 'reconfiguration')",
+    )
+    await page.getByRole('button', { name: 'Share' }).click()
+    const link = await page.getByLabel('link to this run').inputValue()
+    const hash = await hashOf(page)
+    const recording = InteractiveSimulation.fromLink(link.replace('#run=', ''))
+    if ('error' in recording) throw new Error(recording.error)
+    const { options, actions, untilMs } = recording
+    const board = await InteractiveSimulation.open(options, actions, { untilMs })
+    expect(board.hash).toBe(hash)
+    await press(page, 'close')
+    const again = await open({ hash: link })
+    expect(await hashOf(again)).toBe(hash)
+  })
+
+  test('that is broken gets a kind word, and a run to go on with', async () => {
+    const page = await goTo('#run=nonsense')
+    for (const hash of ['#run=', `#run=${'A'.repeat(5000)}`, '#99', '#7/nothing', '#trace=1.x', null]) {
+      await page.getByRole('alert').waitFor()
+      expect(((await page.getByRole('alert').textContent()) ?? '').length).toBeGreaterThan(30)
+      await page.getByRole('button', { name: 'All right' }).click()
+      if (hash !== null) await page.evaluate(`location.hash = ${JSON.stringify(hash)}`)
+    }
+    await step(page, 1)
+    expect(await page.locator('.machine.server').count()).toBe(3)
+  })
+
+  test('of a graded file shows the run that failed', async () => {
+    const steps = ['client-1 asks n1: put x=v1 (#1)', '  n1 answers #1']
+    const trace = encodeRunTraceForUrl({ title: 'lab 1', failure: 'too early', steps })
+    const page = await goTo(`#trace=${trace}`)
+    const next = page.getByRole('button', { name: 'Next ›' })
+    await next.click()
+    await next.click()
+    expect(await page.locator('.sentence').textContent()).toContain('too early')
+    expect(await page.locator('.machine').allTextContents()).toHaveLength(2)
+    await page.getByRole('img', { name: 'space-time diagram' }).waitFor()
+  })
+})
+
+/** Opens each chapter, and in it the first scenario of each kind. @returns what went wrong. */
+const OPEN_ALL = `(async (chapters) => {
+  const until = async (what, isThere) => {
+    for (let i = 0; i < 2000; i++) {
+      if (isThere()) return
+      await new Promise((resolve) => setTimeout(resolve, 4))
+    }
+    throw new Error(what + ' did not come')
+  }
+  const find = (selector) => document.querySelector(selector)
+  const notices = []
+  for (const { id, number, kinds } of chapters) {
+    const choose = (name, value) => {
+      const choice = find('select[aria-label=' + name + ']')
+      choice.value = value
+      choice.dispatchEvent(new Event('change', { bubbles: true }))
+    }
+    choose('chapter', String(number))
+    await until(id, () => find('.quiz small')?.textContent === 'Chapter ' + number)
+    for (const [i, kind] of kinds.entries()) {
+      if (kinds.indexOf(kind) !== i) continue
+      choose('slide', String(i + 1))
+      await until(id + ' ' + i, () => find('.quiz') === null)
+      const { runner } = window.catenary
+      await until(id + ' ' + i, () =>
+        kind === 'board' ? !runner.loading && find('.figure') !== null : find('.stage, .bars, .lane') !== null)
+      notices.push(...[...document.querySelectorAll('.notice')].map((notice) => id + ': ' + notice.textContent))
+    }
+  }
+  return notices
+})`
+
+test('every chapter opens, with a scenario of each kind that it has', async () => {
+  const page = await goTo('#board')
+  const chapters = CHAPTERS.map(({ id, number, scenarios }) => ({
+    id,
+    number,
+    kinds: scenarios.map(({ kind }) => kind),
+  }))
+  expect(await page.evaluate(`${OPEN_ALL}(${JSON.stringify(chapters)})`)).toEqual([])
+})
+
+test('the text that continues chapter 13 is a part of the page', async () => {
+  const page = await goTo('13')
+  await page.getByText('Read chapter 13').click()
+  await page.getByRole('link', { name: 'ZooKeeper in depth' }).click()
+  await page.getByRole('heading', { name: 'The calls on znodes' }).waitFor()
+})

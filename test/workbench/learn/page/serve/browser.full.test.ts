@@ -1,0 +1,183 @@
+import { existsSync, writeFileSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
+import type { Browser } from 'playwright-core'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { startLabServer } from '../../../../../workbench/console/open-lab.ts'
+import { LabPageBackend } from '../../../../../workbench/learn/grade/student-board.ts'
+import { startBrowser } from '../../../../support/browser.ts'
+import { coordinatorStatus, fakeProcess, serverStatus } from '../../../console/fake-cluster.ts'
+import { handIn, PATIENCE_MS, solved } from '../../grade/students.ts'
+
+// Import from dist/, because a student's module is run by a program that exists only in the build.
+const { loadSubmission }: typeof import('../../../../../workbench/learn/grade/load-student.ts') =
+  await import(
+    fileURLToPath(new URL('../../../../../dist/workbench/learn/grade/load-student.js', import.meta.url))
+  )
+
+const PAGE = fileURLToPath(new URL('../../../../../dist/page/', import.meta.url))
+
+/**
+ * A browser script that records whether the page ever shows a process's state as unknown. Without the script,
+ * the test could miss that text, because the page replaces it after a few more unanswered polls.
+ */
+const WATCH_FOR_DOUBT = `new MutationObserver(() => {
+  window.hasDoubted ||= document.querySelector('main')?.textContent.includes('Its state is unknown')
+}).observe(document, { subtree: true, childList: true, characterData: true })`
+
+let browser: Browser
+beforeAll(async () => {
+  if (!existsSync(PAGE)) throw new Error('the page is not built: npm run build')
+  browser = await startBrowser()
+})
+afterAll(() => browser?.close())
+
+test('the page shows a cluster live, a death, the story of it, and kills by its buttons', async () => {
+  const [n1, n2, n3, coordinator] = await Promise.all([
+    fakeProcess(serverStatus('n1')),
+    fakeProcess(serverStatus('n2')),
+    fakeProcess(serverStatus('n3')),
+    fakeProcess(coordinatorStatus('coordinator-1')),
+  ])
+  const processes = [n1, n2, n3, coordinator]
+  const acts: string[] = []
+  const lab = await startLabServer({
+    port: 0,
+    pageDirectory: PAGE,
+    everyMs: 50,
+    watch: { addresses: processes.map(({ address }) => address) },
+    health: async () => ({
+      command: 'catenary health',
+      head: ['process', 'state'],
+      rows: [['n1', 'has a lease']],
+      problems: ['n2 does not answer: start it'],
+    }),
+    controls: {
+      busy: () => null,
+      processes: () => [{ name: 'n2', runs: !acts.includes('kill n2') }],
+      kill: async (name) => {
+        acts.push(`kill ${name}`)
+        await n2.kill()
+      },
+      restart: async (name) => void acts.push(`restart ${name}`),
+    },
+  })
+  const errors: string[] = []
+  try {
+    const page = await browser.newPage({ viewport: { width: 1280, height: 900 } })
+    page.setDefaultTimeout(PATIENCE_MS)
+    page.on('pageerror', (error) => errors.push(error.message))
+    page.on('console', (message) => {
+      if (message.type() === 'error') errors.push(message.text())
+    })
+    await page.addInitScript(WATCH_FOR_DOUBT)
+    await page.goto(lab.url)
+    await page.getByRole('group', { name: 'server n2, middle' }).waitFor()
+    await page.getByRole('button', { name: 'Details' }).click()
+    await page.getByRole('group', { name: 'coordinator-1, leader' }).waitFor()
+    await page.getByRole('img', { name: /Requests answered: reads/ }).waitFor()
+    if (process.env['SCREENSHOT'] !== undefined) await page.screenshot({ path: process.env['SCREENSHOT'] })
+    const lines = page.getByRole('img', { name: /Requests answered/ }).locator('.line')
+    await expect.poll(() => lines.first().getAttribute('d')).toMatch(/^M[\d. ]+L[\d. ]+/)
+    await page.getByRole('button', { name: /^reads: [\d.,]+ per second/ }).click()
+    await expect.poll(() => lines.count(), { message: 'the legend hides one of two lines' }).toBe(1)
+    expect(await page.getByRole('button', { name: 'kill n1' }).count()).toBe(0)
+    await page.getByRole('button', { name: 'kill n2' }).click()
+    await page.getByRole('group', { name: 'server n2, does not answer' }).waitFor()
+    await page.getByText('n2 no longer answers').waitFor()
+    await page.getByRole('button', { name: 'restart n2' }).click()
+    await expect.poll(() => acts).toEqual(['kill n2', 'restart n2'])
+    coordinator.hangs = true
+    await page.getByText('no coordinator leads').first().waitFor()
+    expect(await page.evaluate('window.hasDoubted')).toBe(true)
+    coordinator.hangs = false
+    await page.getByRole('tab', { name: 'Health' }).click()
+    await page.getByText('n2 does not answer: start it').waitFor()
+    await page.getByRole('row', { name: 'n1 has a lease' }).waitFor()
+    await lab.close()
+    await page.getByRole('tab', { name: 'Cluster' }).click()
+    await page.getByText('The server of this page does not answer').waitFor()
+    // Ignore the browser's own network errors, which appear because the server has stopped.
+    expect(errors.filter((text) => !text.includes('net::ERR_'))).toEqual([])
+    await page.close()
+  } finally {
+    await lab.close().catch(() => {})
+    for (const process of processes) await process.kill()
+  }
+})
+
+async function openBoard(file: string) {
+  const board = new LabPageBackend(() => loadSubmission(file, PATIENCE_MS), 2)
+  const lab = await startLabServer({
+    port: 0,
+    pageDirectory: `${PAGE}../student-page`,
+    student: (body) => board.answer(body),
+  })
+  onTestFinished(() => lab.close().finally(() => board.close()))
+  const page = await browser.newPage({ viewport: { width: 1280, height: 900 } })
+  page.setDefaultTimeout(PATIENCE_MS)
+  await page.goto(lab.url)
+  const box = (name: string) => page.getByRole('group', { name: `replica ${name}` })
+  const press = (name: string) => page.getByRole('button', { name }).click()
+  return { lab, page, box, press }
+}
+
+test('a student delivers messages by hand, sees a stale read, corrects the file, and sees it pass', async () => {
+  const file = handIn('replica.py', solved('lab-2.py').replace('if is_dirty:', 'if False:'))
+  const { lab, page, box, press } = await openBoard(file)
+  await page.getByText('55 of 100 points').waitFor()
+  await box('n1').getByRole('button', { name: 'put x' }).click()
+  await press('Deliver from n1')
+  await box('n2').locator('.value.is-dirty', { hasText: 'x=v1' }).waitFor()
+  await box('n2').getByText('#1 x=v1').waitFor()
+  await page.getByRole('row', { name: /n1 -> n2: .* n2 prints: stored v1$/ }).waitFor()
+  await press('Next')
+  await box('n3').locator('.value.is-clean', { hasText: 'x=v1' }).waitFor()
+  await box('n1').getByRole('button', { name: 'get x' }).click()
+  await page.getByText('Step 4 violates “The history is linearizable”: get x (#2)').waitFor()
+  await page.keyboard.press('ArrowLeft')
+  await page.getByText('violated no property').waitFor()
+  await press('Show the run that fails')
+  await page.getByText('violates “The history is linearizable”').waitFor()
+
+  writeFileSync(file, solved('lab-2.py'))
+  await press('Load the file again')
+  await page.getByText('100 of 100 points').waitFor()
+  await page.getByText('violated no property').waitFor()
+  const foreign = await fetch(`${lab.url}student`, { method: 'POST', body: '{"type":"load"}' })
+  expect(foreign.status, 'a form of another site cannot start the file').toBe(403)
+})
+
+/** A wrong solution: its leader backs up one entry at a time, and its follower accepts stale messages. */
+const LAB_4 = `export const lab: number = 4
+export const nextIndexAfter = (log, nextIndex) => nextIndex - 1
+export function onAppendEntries(log, { prevIndex, prevTerm, entries }) {
+  console.log('asked for', prevIndex)
+  console.log('I have', log.length)
+  const success = prevIndex === 0 || log[prevIndex - 1]?.term === prevTerm
+  return { log: success ? [...log.slice(0, prevIndex), ...entries] : log, reply: { success } }
+}`
+
+test('lab 4 is on the board, with every line of console.log beside the step that printed it', async () => {
+  const { page, box, press } = await openBoard(handIn('backup.ts', LAB_4))
+  await press('the follower has 4 5 5')
+  await press('Deliver from the leader')
+  await press('Deliver from the follower')
+  await box('leader').getByText('nextIndex 4').waitFor()
+  expect(await box('follower').locator('.entry.open title').allTextContents()).toEqual([
+    '2: term 5',
+    '3: term 5',
+  ])
+  const printed = 'follower prints: asked for 4\nfollower prints: I have 3'
+  expect(await page.locator('td code').allTextContents()).toEqual(['', printed, '', ''])
+  for (let i = 0; i < 5; i++) await page.keyboard.press('ArrowRight')
+  await box('follower').locator('.entry', { hasText: '4: term 6' }).waitFor()
+  await press('Next')
+  await page.getByText('Step 9 violates “An old message removes nothing').waitFor()
+  await press('Random run')
+  await page.getByText('Step 1 of').waitFor()
+})
+
+test('a file with an error of syntax gets no points, although the compiler writes a script for it', async () => {
+  const { page } = await openBoard(handIn('backup.ts', LAB_4.slice(0, -1)))
+  expect(await page.locator('.notice, h2').textContent()).toMatch(/cannot read it|cannot be loaded/)
+})

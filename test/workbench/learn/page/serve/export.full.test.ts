@@ -1,0 +1,120 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import {
+  chmodSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import type { ChapterScenario } from '../../../../../workbench/learn/page/chapters/chapter.ts'
+import { CHAPTERS } from '../../../../../workbench/learn/page/chapters/chapters.ts'
+import { parseGuideUrlFragment } from '../../../../../workbench/learn/page/chapters/position.ts'
+import { renderGuideMarkdownForSite } from '../../../../../workbench/learn/page/guide-text.ts'
+import { exportSite } from '../../../../../workbench/learn/page/serve/export-site.ts'
+
+const DIST = join(import.meta.dirname, '../../../../../dist')
+const pageDirectory = join(DIST, 'page')
+
+function newFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), 'catenary-site-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  return folder
+}
+
+/** Returns the different permissions that occur in a folder, its own included. */
+function modesIn(folder: string): string[] {
+  const names = ['.', ...readdirSync(folder, { recursive: true, encoding: 'utf8' })]
+  return [...new Set(names.map((name) => (statSync(join(folder, name)).mode & 0o777).toString(8)))].sort()
+}
+
+function stopCountOf(scenario: ChapterScenario): number {
+  if (scenario.kind === 'history') return 2
+  return scenario.kind === 'stage' ? scenario.frames().length : scenario.stops.length
+}
+
+test('the exported site has a picture without scripts for each stop, and all its links lead somewhere', async () => {
+  const site = newFolder()
+  // To save time, the runs on the board are exported for only one chapter.
+  const chapters = CHAPTERS.map((chapter) => ({
+    ...chapter,
+    scenarios: chapter.scenarios.filter(({ kind }) => kind !== 'board' || chapter.number === 7),
+  }))
+  await exportSite(site, { pageDirectory, chapters })
+  const read = (name: string) => readFileSync(join(site, 'guide', name), 'utf8')
+  for (const { id, number, scenarios } of chapters) {
+    const html = read(`${id}.html`)
+    expect(html).toContain(`<h1>${number} `)
+    const pictures = html.match(/<figure><(svg class="drawing|div class="history|div class="lanes)/g) ?? []
+    expect(pictures.length, id).toBe(scenarios.reduce((sum, each) => sum + stopCountOf(each), 0))
+    expect(html).not.toMatch(/NaN|undefined|Infinity/)
+  }
+  for (const name of readdirSync(join(site, 'guide'))) {
+    expect(read(name)).not.toContain('<script')
+    for (const [, file = '', address] of read(name).matchAll(
+      /(?:href|src)="(?!https?:|data:)([^"#]*)#?([^"]*)"/g,
+    )) {
+      expect(existsSync(join(site, 'guide', file)), `${name}: ${file}`).toBe(true)
+      if (address) expect(parseGuideUrlFragment(address)).toBeTypeOf('object')
+    }
+  }
+  const oldClean = read('07-old-clean-value.html')
+  expect(oldClean).toMatch(
+    /n3 has committed (\w).*"value is-dirty".*?<text>\1<.*looked-at[^>]*data-node="n3".*"value is-clean".*?<text>\1</,
+  )
+  expect(oldClean).toMatch(/"letter is-ack looked-at".*?<title>ack 6, n2 to n1/)
+  expect(read('site.css')).toMatch(/prefers-color-scheme: dark.*\.drawing .box/s)
+  expect(/<figure>.*/.exec(oldClean)?.[0]).not.toContain('Not linearizable')
+  expect(oldClean).toContain('✕ Not linearizable')
+  expect(read('01-one-server.html')).toContain('<li>The power fails.')
+  expect(read('12-raft.html')).toMatch(/<figure>.*"timer".*"entry committed is-term-1"/)
+  expect(read('14-linearizability.html')).toMatch(/"span is-bad".*✕ Not linearizable/)
+  expect(read('15-chain-or-quorum.html')).toMatch(
+    /<b>CRAQ<\/b><svg class="drawing is-race".*?read: <b>\d+ ms/,
+  )
+  expect(read('../index.html').includes('<a href="guide/index.html">')).toBe(true)
+})
+
+test('an image that a text refers to is part of the exported text', () => {
+  const bytes = readFileSync(join(DIST, '../docs/page/race.png'), 'base64')
+  const html = renderGuideMarkdownForSite('![a race](../page/race.png)')
+  expect(html.includes(`<img src="data:image/png;base64,${bytes}" alt="a race">`)).toBe(true)
+})
+
+test('the files and folders follow the umask, also over an earlier export', async () => {
+  const site = newFolder()
+  await exportSite(site, { pageDirectory, chapters: [], umask: 0o077 })
+  expect(modesIn(site)).toEqual(['600', '700'])
+  await exportSite(site, { pageDirectory, chapters: [], umask: 0o022 })
+  expect(modesIn(site)).toEqual(['644', '755'])
+})
+
+test('a private folder with other files stays private', async () => {
+  const home = newFolder()
+  writeFileSync(join(home, 'diary'), '')
+  chmodSync(home, 0o700)
+  await exportSite(home, { pageDirectory, chapters: [], umask: 0o022 })
+  expect(statSync(home).mode & 0o777).toBe(0o700)
+})
+
+test('the command uses the umask of the shell, and not the private one of other commands', async () => {
+  const parent = join(newFolder(), 'www')
+  const site = join(parent, 'site')
+  const script = 'umask 027; exec "$0" "$1" lab --export "$2"'
+  const command = spawn('sh', ['-c', script, process.execPath, join(DIST, 'cli/main.js'), site])
+  const ended = once(command, 'exit')
+  try {
+    // To save time, the command is ended after its first files.
+    await expect.poll(() => existsSync(join(site, 'index.html'))).toBe(true)
+  } finally {
+    command.kill('SIGKILL')
+    await ended
+  }
+  expect(modesIn(parent)).toEqual(['640', '750'])
+})

@@ -1,0 +1,80 @@
+/** Random walks over bare ABD cores, with lost, late and repeated messages, power cuts and lost disks. */
+import { expect, test } from 'vitest'
+import type { RequestId } from '../../../../protocol/ids.ts'
+import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
+import { AbdGroup } from './abd-group.ts'
+
+const WALKS = Number(process.env['WALKS'] ?? 200)
+const STEPS = 400
+
+function walk(seed: number, { writesBack }: { readonly writesBack: boolean }): void {
+  const rng = new Rng(seed)
+  const memberCount = rng.pick([2, 3, 3, 3, 4, 5])
+  const limits = { roundBytesMax: rng.pick([4, 1000]), inFlightBytesMax: rng.pick([2000, 100_000]) }
+  const group = new AbdGroup({ memberCount, writesBack, limits })
+  const members = Array.from({ length: memberCount }, (_, member) => member)
+  /** Links differ in speed, so that members fall behind. */
+  const paces = members.map(() => members.map(() => 0.05 + rng.fraction() ** 2))
+  /** The requests whose member has not restarted since. */
+  const owed = members.map((): RequestId[] => [])
+  let requests = 0
+  let hasLostDisk = false
+
+  const request = (member: number) => {
+    const key = rng.pick(['a', 'a', 'b'])
+    const value = rng.chance(0.1) ? null : `value ${requests}`
+    const event = rng.chance(0.65) ? group.reading(key) : group.writing(value, key)
+    requests++
+    owed[member]?.push(event.request)
+    group.step(member, event)
+    if (rng.chance(0.6)) group.iterate(member)
+  }
+  const deliver = () => {
+    if (group.wire.length === 0) return
+    const parcel = rng.pick(group.wire)
+    if (!rng.chance(paces[parcel.from]?.[parcel.to] ?? 1)) return
+    if (rng.chance(0.97)) group.wire.splice(group.wire.indexOf(parcel), 1)
+    if (rng.chance(0.95)) group.deliverLate([parcel])
+  }
+  const restart = (member: number) => {
+    owed[member] = []
+    if (hasLostDisk || memberCount < 3 || rng.chance(0.9)) return group.cutPower(member)
+    hasLostDisk = true
+    group.loseDisk(member)
+  }
+
+  for (let i = 0; i < STEPS; i++) {
+    const [member, draw] = [rng.pick(members), 100 * rng.fraction()]
+    if (draw < 5 && requests < 20) request(member)
+    else if (draw < 13) group.sync(member)
+    else if (draw < 16) group.tick(member, 20)
+    else if (draw < 16.5) restart(member)
+    else if (draw < 17) group.iterate(member, { type: 'peer-down', member: (member + 1) % memberCount })
+    else deliver()
+  }
+
+  // Once the faults have ended, every operation must succeed long before its member would give up.
+  for (let i = 0; i < 6; i++)
+    for (const member of members) {
+      group.sync(member)
+      group.tick(member, 100)
+      while (group.wire.length > 0) group.deliverLate(group.wire.splice(0))
+    }
+  group.assertLinearizable()
+  for (const member of members) {
+    const { refusal, waiting, waitingBytes, rounds, ownAcks } = group.core(member)
+    expect([waiting, waitingBytes, rounds.size, ownAcks.size], `seed ${seed}`).toEqual([0, 0, 0, 0])
+    for (const request of owed[member] ?? [])
+      expect(group.resultOf(request)?.type === 'failure', `seed ${seed}`).toBe(refusal !== null)
+  }
+}
+
+test('random walks are linearizable, and every operation ends', () => {
+  for (let seed = 1; seed <= WALKS; seed++) walk(seed, { writesBack: true })
+}, 600_000)
+
+test('the same walks find a stale read if the write-back is left out', () => {
+  expect(() => {
+    for (let seed = 1; seed <= 1000; seed++) walk(seed, { writesBack: false })
+  }).toThrow(/^not-linearizable/)
+})

@@ -1,0 +1,214 @@
+import { describe, expect, test } from 'vitest'
+import { ABD_LIMITS } from '../../../../workbench/protocols/abd/core/limits.ts'
+import { A, AbdGroup, B, C, D, E } from './abd-group.ts'
+import { ABD_STORIES, readAfterPartialWrite } from './abd-stories.ts'
+
+/** Describes the requests on the wire, without probes. */
+const requestsOf = ({ wire }: AbdGroup) =>
+  wire.flatMap(({ to, message }) =>
+    'items' in message && message.items.length > 0
+      ? `${message.type} ${message.items.length} to ${'ABCDE'[to]}`
+      : [],
+  )
+
+/** Delivers and syncs everything at these members, until nothing more happens. */
+function settle(group: AbdGroup, members: readonly number[] = [A, B, C]): void {
+  for (let i = 0; i < 8; i++) {
+    for (const from of members) for (const to of members) group.deliver(from, to)
+    for (const member of members) group.sync(member)
+  }
+}
+
+describe('the rules of ABD', () => {
+  test.each(Object.entries(ABD_STORIES))('%s', (_, story) => story())
+
+  test('without the write-back, R + W > N is not linearizable', () => {
+    expect(() => readAfterPartialWrite(new AbdGroup({ writesBack: false }))).toThrow(/^not-linearizable/)
+  })
+})
+
+describe('what an operation costs', () => {
+  test('the operations of an iteration share one query to one peer, and one store to each', () => {
+    const group = new AbdGroup()
+    group.iterate(A, group.reading('a'), group.reading('a'), group.writing('1', 'b'), group.writing('2', 'c'))
+    expect(requestsOf(group)).toEqual(['query 3 to B'])
+    group.roundTrip(A, B)
+    expect(requestsOf(group)).toEqual(['store 2 to B', 'store 2 to C'])
+    expect(group.wire.at(-1)?.message).toEqual(group.wire.at(-2)?.message)
+    settle(group)
+    expect(group.core(A)).toMatchObject({
+      counters: { writes: 2, oneRoundReads: 2, writeBackReads: 0 },
+      waiting: 0,
+      waitingReads: 0,
+      waitingBytes: 0,
+    })
+  })
+
+  test('an answer has a value only for a reader that lacks it, who then needs only its own sync', () => {
+    const group = new AbdGroup()
+    group.put(B, 'value')
+    group.finish(B, C)
+    const valuesSent = () => {
+      group.deliver(A, B)
+      const answers = group.wire.flatMap(({ message }) =>
+        message.type === 'answer' ? message.registers : [],
+      )
+      group.deliver(B, A)
+      return answers.filter(({ value }) => value !== null).length
+    }
+    const stale = group.get(A)
+    expect(valuesSent()).toBe(1)
+    expect(requestsOf(group)).toEqual(['store 1 to C'])
+    group.sync(A)
+    expect(group.valueOf(stale)).toBe('value')
+    group.iterate(A, group.reading(), group.writing('next'))
+    expect(valuesSent()).toBe(0)
+  })
+
+  test('an answer with large values is cut, and the other keys are asked for again', () => {
+    const group = new AbdGroup({ limits: { roundBytesMax: 10 } })
+    const keys = ['a', 'b', 'c']
+    for (const key of keys) {
+      group.put(B, key.repeat(10), key)
+      group.finish(B, C)
+    }
+    const reads = keys.map((key) => group.reading(key))
+    group.iterate(A, ...reads)
+    group.roundTrip(A, B)
+    expect(requestsOf(group)).toContain('query 2 to B')
+    settle(group)
+    expect(reads.map(({ request }) => group.valueOf(request))).toEqual(keys.map((key) => key.repeat(10)))
+  })
+
+  test('a member whose link is congested sends no value, and is asked again later', () => {
+    const group = new AbdGroup()
+    group.put(B, 'value')
+    group.finish(B, C)
+    group.queuedBytes = ABD_LIMITS.queuedBytesMax
+    const read = group.get(A)
+    group.deliver(A, B)
+    expect(group.wire.filter(({ from }) => from === B)).toEqual([])
+    group.queuedBytes = 0
+    group.ask(A, B) // the answer to a probe shows that the query was ignored
+    group.finish(A, B)
+    expect(group.valueOf(read)).toBe('value')
+  })
+
+  test('a group of one needs no message, and a group of two needs both members', () => {
+    const alone = new AbdGroup({ memberCount: 1 })
+    alone.put(A, '1')
+    alone.sync(A)
+    expect(alone.valueOf(alone.get(A))).toBe('1')
+    const pair = new AbdGroup({ memberCount: 2 })
+    const read = pair.get(A)
+    expect(pair.resultOf(read)).toBeNull()
+    pair.roundTrip(A, B)
+    expect(pair.valueOf(read)).toBeNull()
+  })
+})
+
+describe('a slow or dead minority', () => {
+  test('a query widens at the first tick after its answer was due, and later ones avoid the silent peer', () => {
+    const group = new AbdGroup()
+    const read = group.get(A)
+    group.tick(A, 1)
+    expect(requestsOf(group)).toEqual(['query 1 to B'])
+    group.tick(A, 10)
+    group.roundTrip(A, C)
+    expect(group.valueOf(read)).toBeNull()
+    group.wire = []
+    group.get(A)
+    expect(requestsOf(group)).toEqual(['query 1 to C'])
+  })
+
+  test('a broken link widens a query at once', () => {
+    const group = new AbdGroup()
+    group.get(A)
+    group.iterate(A, { type: 'peer-down', member: B })
+    expect(requestsOf(group)).toEqual(['query 1 to B', 'query 1 to C'])
+  })
+
+  test('a distant member is not asked, until probes show that it is near again', () => {
+    const group = new AbdGroup({ memberCount: 5 })
+    const askedWith = (delayOfBMs: number) => {
+      group.nowMs += 100
+      group.get(A)
+      const asked = requestsOf(group)
+      for (const peer of [C, D, E]) group.roundTrip(A, peer)
+      group.nowMs += delayOfBMs
+      group.roundTrip(A, B)
+      return asked
+    }
+    askedWith(20)
+    expect(askedWith(20)).toEqual(['query 1 to C', 'query 1 to D'])
+    for (let i = 0; i < 10; i++) askedWith(0)
+    expect(askedWith(0)).toEqual(['query 1 to B', 'query 1 to C'])
+  })
+
+  test('a frozen peer gets one window of requests, and takes part again when it has answered a probe', () => {
+    const group = new AbdGroup({ limits: { inFlightBytesMax: 5000 } })
+    for (let i = 0; i < 30; i++) {
+      group.put(A, `${i}`)
+      settle(group, [A, B])
+    }
+    expect(group.core(A).counters.writes).toBe(30)
+    expect(requestsOf(group)).toHaveLength(5)
+    group.wire = []
+    const put = group.put(A, 'last')
+    group.ask(A, C)
+    settle(group, [A, C])
+    expect(group.resultOf(put)).toMatchObject({ type: 'written' })
+  })
+
+  test('a member whose own disk hangs completes writes with the others, until its bound is reached', () => {
+    const group = new AbdGroup({ limits: { unsyncedBytesMax: 100 } })
+    const put = group.put(A, '1')
+    group.roundTrip(A, B)
+    for (const peer of [B, C]) {
+      group.deliver(A, peer)
+      group.sync(peer)
+      group.deliver(peer, A)
+    }
+    expect(group.resultOf(put)).toMatchObject({ type: 'written' })
+    expect(group.core(A).ownAcks.size).toBe(0)
+    expect(group.resultOf(group.put(A, '2'))).toMatchObject({ code: 'OVERLOADED' })
+  })
+
+  test('a store is repeated if it was lost, but not while the peer syncs it', () => {
+    const group = new AbdGroup()
+    group.put(A, '1')
+    group.roundTrip(A, B)
+    group.deliver(A, B)
+    group.take(A, C)
+    group.ask(A, B)
+    group.roundTrip(A, C)
+    group.tick(A, 10)
+    expect(requestsOf(group)).toEqual(['store 1 to C'])
+  })
+})
+
+describe('without a majority', () => {
+  test('only a write that has its tag fails indefinitely, and too many requests are refused', () => {
+    const group = new AbdGroup({ limits: { waitingMax: 3 } })
+    const tagged = group.put(A, '1')
+    group.roundTrip(A, B)
+    const requests = [tagged, group.put(A, '2'), group.get(A), group.get(A)]
+    group.tick(A, ABD_LIMITS.giveUpMs)
+    expect(requests.map((request) => group.resultOf(request))).toMatchObject(
+      ['TIMEOUT', 'NOT_SERVING', 'NOT_SERVING', 'OVERLOADED'].map((code) => ({ code })),
+    )
+    expect(group.core(A)).toMatchObject({ waiting: 0, waitingBytes: 0 })
+  })
+
+  test('a member whose disk has failed ends its operations, and acknowledges nothing more', () => {
+    const group = new AbdGroup()
+    group.put(A, '1')
+    group.roundTrip(A, B)
+    group.deliver(A, B)
+    const read = group.reading()
+    group.iterate(B, read, { type: 'storage-failed', reason: 'EIO' })
+    group.sync(B)
+    expect(group.resultOf(read.request)).toMatchObject({ code: 'NOT_SERVING' })
+    expect(group.take(B, A)).toEqual([])
+  })
+})

@@ -1,0 +1,112 @@
+/**
+ * Random walks over bare Hermes cores, with lost, late and repeated messages, drops, joins and power cuts.
+ */
+import { expect, test } from 'vitest'
+import { findMember, type Member } from '../../../../protocol/chain-config.ts'
+import { asServerId, type RequestId } from '../../../../protocol/ids.ts'
+import type { KvInput } from '../../../../workbench/sim/checker/operations.ts'
+import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
+import { HermesGroup } from './hermes-group.ts'
+
+const WALKS = Number(process.env['WALKS'] ?? 100)
+const STEPS = 600
+const REQUESTS = 16
+/** One INV in flight, and one in a batch. */
+const SMALL_WINDOW = { inFlightBytesMax: 1, appendBytesMax: 1 }
+
+const wordOf = ({ server, serving }: Member) => (serving ? server : `${server}*`)
+
+function drawInput(rng: Rng, number: number): KvInput {
+  const [key, value] = [rng.pick(['a', 'a', 'a', 'b']), String(1000 * number)]
+  return rng.pick<KvInput>([
+    { f: 'get', key },
+    { f: 'get', key },
+    { f: 'get', key },
+    { f: 'put', key, value },
+    { f: 'put', key, value },
+    { f: 'increment', key, by: number },
+    { f: 'increment', key, by: number },
+    { f: 'cas', key, expect: { value: rng.chance(0.5) ? null : String(1000 * (number - 1)) }, value },
+    { f: 'delete', key },
+  ])
+}
+
+/** Does what the manager would do next for a server: it joins, begins to serve, or is dropped. */
+function manage(group: HermesGroup, name: string, mayDrop: boolean): void {
+  const { members, epoch } = group.config
+  const member = findMember(group.config, asServerId(name))
+  const others = members.filter((other) => other !== member)
+  const { lastReport } = group.core(name)
+  if (member === null) {
+    if (members.some(({ serving }) => !serving)) return
+    group.tell(name) // a joiner reports that it knows the configuration
+    group.configure([...members.map(wordOf), `${name}*`].join(' '), [])
+  } else if (!member.serving && lastReport?.state === 'serving' && lastReport.epoch === epoch)
+    group.configure(members.map((one) => (one === member ? name : wordOf(one))).join(' '), [])
+  else if (mayDrop && others.some(({ serving }) => serving)) group.configure(others.map(wordOf).join(' '), [])
+}
+
+function walk(seed: number): void {
+  const rng = new Rng(seed)
+  const names = ['n1', 'n2', 'n3', 'n4'].slice(0, rng.pick([2, 3, 3, 4]))
+  const group = new HermesGroup(names, { snapshotPageBytes: 1, ...(rng.chance(0.3) && SMALL_WINDOW) })
+  /** Links differ in speed, so that members fall behind. */
+  const paces = new Map(names.flatMap((a) => names.map((b) => [a + b, 0.05 + rng.fraction() ** 2])))
+  const [keepsOrder, lossShare] = [rng.chance(0.5), rng.pick([0, 0.03, 0.2])]
+  let owed: RequestId[] = []
+  let requests = 0
+
+  const deliver = () => {
+    if (group.wire.length === 0) return
+    const drawn = rng.pick(group.wire)
+    const parcel =
+      group.wire.find(({ from, to }) => keepsOrder && from === drawn.from && to === drawn.to) ?? drawn
+    if (!rng.chance(paces.get(parcel.from + parcel.to) ?? 1)) return
+    if (keepsOrder || rng.chance(0.97)) group.wire.splice(group.wire.indexOf(parcel), 1)
+    if (!rng.chance(lossShare)) group.deliverLate([parcel])
+  }
+  const cutPower = (name: string) => {
+    if (findMember(group.config, asServerId(name))?.serving !== true) return
+    const behind = group.config.members.filter(({ serving }) => !serving).map(({ server }) => server)
+    owed = []
+    group.cutPower(name, behind)
+  }
+  const acts: [number, (name: string) => void][] = [
+    [60, deliver],
+    [3, (name) => requests < REQUESTS && owed.push(group.ask(name, drawInput(rng, ++requests)))],
+    [12, (name) => group.sync(name)],
+    [2, (name) => group.tick(name)],
+    [4, (name) => group.tell(name)],
+    [3, (name) => manage(group, name, false)],
+    [0.4, (name) => manage(group, name, true)],
+    [0.5, (name) => group.endLease(name)],
+    [0.1, cutPower],
+  ]
+  const weights = acts.map(([weight]) => weight * 3 ** (2 * rng.fraction() - 1))
+  const total = weights.reduce((sum, weight) => sum + weight)
+  for (let i = 0; i < STEPS; i++) {
+    let left = rng.fraction() * total
+    for (const [at, [, act]] of acts.entries()) {
+      left -= weights[at] ?? 0
+      if (left >= 0) continue
+      act(rng.pick(names))
+      break
+    }
+  }
+
+  for (const name of names) group.tell(name)
+  group.heal()
+  group.heal()
+  for (const name of names) owed.push(group.get(name, 'a'), group.get(name, 'b'))
+  expect(() => group.assertLinearizable(), `seed ${seed}`).not.toThrow()
+  const unanswered = owed.filter((request) => group.resultOf(request) === null)
+  const left = names.map((name) => {
+    const { keys, rounds, updateBytes, waitingReads, inFlightBytes, phase } = group.core(name)
+    return keys.size + rounds.size + updateBytes + waitingReads + inFlightBytes + Number(phase === 'copying')
+  })
+  expect([unanswered, left], `seed ${seed}`).toEqual([[], names.map(() => 0)])
+}
+
+test('random walks are linearizable, and every request ends', () => {
+  for (let seed = 1; seed <= WALKS; seed++) walk(seed)
+}, 600_000)

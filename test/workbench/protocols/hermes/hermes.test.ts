@@ -1,0 +1,154 @@
+import { describe, expect, test } from 'vitest'
+import { asKey, type RequestId } from '../../../../protocol/ids.ts'
+import { RMWS_PER_ROUND_MAX } from '../../../../workbench/protocols/hermes/core/limits.ts'
+import { HermesGroup } from './hermes-group.ts'
+import { HERMES_STORIES } from './hermes-stories.ts'
+
+describe('ValidMeansSynced, OneValuePerTag: each rule keeps a history linearizable', () => {
+  for (const [title, tell] of Object.entries(HERMES_STORIES)) test(title, tell)
+})
+
+const invsOn = ({ wire }: HermesGroup) =>
+  wire.flatMap(({ message }) => (message.type === 'batch' ? message.invs : []))
+
+/** Delivers what is on the wire, and syncs all disks. */
+function hop(group: HermesGroup): void {
+  group.deliverLate(group.wire.splice(0))
+  group.sync(...group.names)
+}
+
+function versionOf(group: HermesGroup, request: RequestId): number {
+  const result = group.resultOf(request)
+  return result?.type === 'written' ? result.version : Number.NaN
+}
+
+test('§3.2: any member answers a write after one round trip, and a read without a message', () => {
+  const group = new HermesGroup()
+  for (const name of group.names) {
+    const put = group.put(name, 7, name)
+    hop(group)
+    expect(group.resultOf(put)).toBeNull()
+    hop(group)
+    expect(group.resultOf(put)?.type).toBe('written')
+    hop(group)
+    for (const reader of group.names) expect(group.valueOf(group.get(reader, name))).toBe('7')
+    expect(group.wire).toEqual([])
+  }
+})
+
+test('waiting reads are answered at the VAL, although the next INV is in the same batch', () => {
+  const group = new HermesGroup()
+  group.put('n1', 1)
+  group.put('n1', 2)
+  hop(group)
+  const read = group.get('n2')
+  hop(group)
+  expect(group.resultOf(read)).toBeNull()
+  expect(group.wire.filter(({ to }) => to === 'n2')).toHaveLength(1)
+  hop(group)
+  expect(group.valueOf(read)).toBe('1')
+  expect(group.core('n2').keys.get(asKey('k'))?.isValid).toBe(false)
+})
+
+test('the waiting writes of a hot key share one INV, and each gets a version of its own', () => {
+  const group = new HermesGroup()
+  const puts = Array.from({ length: 200 }, (_, i) => group.put('n1', i))
+  hop(group)
+  hop(group)
+  expect(invsOn(group)).toHaveLength(2)
+  hop(group)
+  hop(group)
+  const versions = puts.map((put) => versionOf(group, put))
+  expect(versions.every((version, i) => version > (versions[i - 1] ?? 0))).toBe(true)
+  expect(group.valueOf(group.get('n1'))).toBe('199')
+})
+
+test('a member whose increments are aborted wins against one that always has a full round', () => {
+  const group = new HermesGroup()
+  const add = (name: string, count: number) =>
+    group.iterate(
+      name,
+      ...Array.from({ length: count }, () => group.call({ f: 'increment', key: 'k', by: 1 })),
+    )
+  add('n3', 20 * RMWS_PER_ROUND_MAX)
+  const weak = group.increment('n1', 1)
+  for (let i = 0; i < 6; i++) hop(group)
+  expect(group.resultOf(weak)?.type).toBe('written')
+  group.settle()
+  expect(group.valueOf(group.get('n2'))).toBe(String(20 * RMWS_PER_ROUND_MAX + 1))
+})
+
+test('§8: without a lease, a read and a failed condition are answered once all peers confirm the epoch', () => {
+  const group = new HermesGroup()
+  group.endLease('n1')
+  const requests = [
+    group.get('n1'),
+    group.ask('n1', { f: 'cas', key: 'k', expect: { value: 'a' }, value: 'b' }),
+  ]
+  group.roundTrip('n1', 'n2')
+  expect(requests.map((request) => group.resultOf(request))).toEqual([null, null])
+  group.roundTrip('n1', 'n3')
+  expect(requests.map((request) => group.resultOf(request)?.type)).toEqual(['values', 'unmatched'])
+})
+
+test('§3.4: a slow link gets no INV twice, and nobody replays while the coordinator is at work', () => {
+  const group = new HermesGroup()
+  const put = group.put('n1', 1)
+  const slow = group.take('n1', 'n3')
+  const isLost = (parcel: (typeof slow)[number]) => parcel.to === 'n3' && slow.push(parcel) > 0
+  for (let i = 0; i < 5; i++) {
+    group.settle(isLost)
+    for (const name of group.names) group.tick(name)
+  }
+  group.wire.unshift(...slow)
+  expect(invsOn(group)).toHaveLength(1)
+  group.settle()
+  expect(group.resultOf(put)?.type).toBe('written')
+})
+
+test('a peer that does not answer is reported, and the writes that wait for it are bounded', () => {
+  const group = new HermesGroup(undefined, { dirtyEntriesMax: 2 })
+  const puts = ['a', 'b', 'c'].map((key) => group.put('n1', 1, key))
+  expect(puts.map((put) => group.resultOf(put))).toMatchObject([null, null, { code: 'OVERLOADED' }])
+  for (let i = 0; i < 14; i++) {
+    group.settle(({ to }) => to === 'n3')
+    group.tick('n1')
+  }
+  expect(group.core('n1').lastReport?.suspects).toBe('n3')
+})
+
+test('a new member copies in bounded pages while writes go on, and keeps tombstones', () => {
+  const group = new HermesGroup(undefined, { snapshotPageBytes: 100 })
+  group.configure('n1 n2', group.names)
+  const keys = Array.from({ length: 100 }, (_, i) => `key ${i}`)
+  for (const key of keys) group.put('n1', 0, key)
+  group.settle()
+  group.ask('n2', { f: 'delete', key: 'key 50' })
+  group.configure('n1 n2 n3*')
+  const sizes: number[] = []
+  for (let i = 1; group.core('n3').lastReport?.state !== 'serving' && i < 100; i++) {
+    expect(group.resultOf(group.get('n3'))).toMatchObject({ code: 'NOT_SERVING' })
+    group.put('n1', i, `key ${(i * 7) % 50}`)
+    for (const { message } of group.wire) if (message.type === 'copy-page') sizes.push(message.items.length)
+    hop(group)
+  }
+  expect(sizes.length).toBeGreaterThan(10)
+  expect(Math.max(...sizes)).toBeLessThan(20)
+  group.configure('n1 n2 n3')
+  group.settle()
+  const storeOf = (name: string) => keys.map((key) => group.core(name).registers.synced(asKey(key)))
+  expect(storeOf('n3')).toEqual(storeOf('n1'))
+  expect(group.core('n3').keys.size).toBe(0)
+})
+
+test('a member that an operator resets the group to serves at once, although its copy is incomplete', () => {
+  const group = new HermesGroup(['n1', 'n2'])
+  group.configure('n1', group.names)
+  group.configure('n1 n2*')
+  group.configure('n2', ['n2'])
+  group.sync('n2')
+  const put = group.put('n2', 1)
+  group.sync('n2')
+  expect(group.resultOf(put)?.type).toBe('written')
+  expect(group.core('n2').lastReport?.state).toBe('member')
+})

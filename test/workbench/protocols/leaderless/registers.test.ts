@@ -1,0 +1,158 @@
+import { expect, test } from 'vitest'
+import { MemoryStore } from '../../../../chain/store/memory-store.ts'
+import { asEpoch, asKey, type Key } from '../../../../protocol/ids.ts'
+import {
+  decodeStoredRegister,
+  encodeStoredRegister,
+  type TaggedRegister,
+  UNWRITTEN_REGISTER,
+} from '../../../../workbench/protocols/leaderless/register.ts'
+import {
+  type RegisterLogRecord,
+  RegisterStore,
+} from '../../../../workbench/protocols/leaderless/registers.ts'
+import {
+  compareTags,
+  type LogicalTimestampTag,
+  NO_TAG,
+  versionOfTag,
+} from '../../../../workbench/protocols/leaderless/tag.ts'
+import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
+import { CrashableStore } from '../../../../workbench/sim/server/crashable-store.ts'
+
+const KEY = asKey('k')
+const WALL_MS = 1_800_000_000_000
+
+const registerOf = (counter: number, value: number | null): TaggedRegister => ({
+  tag: { counter, incarnation: WALL_MS, member: 2 },
+  value: value === null ? null : Uint8Array.of(value),
+  isRmw: counter % 2 === 1,
+})
+
+test('a higher tag never has a lower version', () => {
+  const tags: LogicalTimestampTag[] = [1, 2, 2 ** 36].flatMap((counter) =>
+    [1, 2047, 2048, WALL_MS].flatMap((incarnation) =>
+      [0, 31].map((member) => ({ counter, incarnation, member })),
+    ),
+  )
+  const versions = [NO_TAG, ...tags].sort(compareTags).map(versionOfTag)
+  expect(versions).toEqual(versions.toSorted((a, b) => a - b))
+  expect(versions.every(Number.isSafeInteger)).toBe(true)
+  expect(tags.every((a) => tags.every((b) => a === b || compareTags(a, b) !== 0))).toBe(true)
+})
+
+test('the store tells an empty value from a tombstone, and keeps large numbers', () => {
+  for (const value of [null, new Uint8Array(0), new Uint8Array(5000).fill(7)]) {
+    const register = { ...registerOf(2 ** 36 + 1, null), value }
+    expect(decodeStoredRegister(encodeStoredRegister(register))).toEqual(register)
+  }
+})
+
+test('the writes of an iteration share one record, and count as synced only when it is', () => {
+  const registers = new RegisterStore(new MemoryStore())
+  expect([2, 3, 3, 1].map((counter) => registers.put(KEY, registerOf(counter, 1)))).toEqual([
+    true,
+    true,
+    false,
+    false,
+  ])
+  registers.put(asKey('other'), registerOf(1, 1))
+  expect(registers.takeRecords().map(({ number }) => number)).toEqual([1])
+  expect([registers.synced(KEY), registers.syncPointOf(KEY)]).toEqual([UNWRITTEN_REGISTER, 1])
+  registers.put(KEY, registerOf(4, 2))
+  registers.onDurable(1)
+  expect([registers.synced(KEY), registers.newest(KEY)]).toEqual([registerOf(3, 1), registerOf(4, 2)])
+  expect([registers.durable, registers.syncPointOf(KEY)]).toEqual([1, 2])
+})
+
+interface Content {
+  readonly keys: ReadonlyMap<Key, TaggedRegister>
+  readonly memberEpoch: number
+}
+
+function allPages(registers: RegisterStore): [Key, TaggedRegister][] {
+  const found: [Key, TaggedRegister][] = []
+  for (let page = registers.page(null, 5); ; page = registers.page(page.next, 5)) {
+    for (const { key, register } of page.items) found.push([key, register])
+    if (page.next === null) return found
+  }
+}
+
+test('a trimmed log without its store is forgotten, but not what is written afterwards', () => {
+  const log: RegisterLogRecord[] = []
+  const write = (registers: RegisterStore, counter: number) => {
+    registers.put(KEY, registerOf(counter, counter))
+    registers.setMemberEpoch(asEpoch(counter))
+    log.push(...registers.takeRecords())
+  }
+  const restartWithoutStore = () => {
+    const registers = new RegisterStore(new MemoryStore())
+    registers.restore(log.slice(1))
+    return registers
+  }
+  const first = new RegisterStore(new MemoryStore())
+  write(first, 1)
+  write(first, 2)
+  const second = restartWithoutStore()
+  expect([second.memberEpoch, second.newest(KEY)]).toEqual([0, UNWRITTEN_REGISTER])
+  write(second, 3)
+  const third = restartWithoutStore()
+  expect([third.memberEpoch, third.synced(KEY)]).toEqual([3, registerOf(3, 3)])
+})
+
+test.each([1, 2, 3, 4, 5])(
+  'registers agree with a map across power cuts and a trimmed log (seed %i)',
+  (seed) => {
+    const rng = new Rng(seed)
+    const store = new CrashableStore()
+    let registers = new RegisterStore(store)
+    let log: RegisterLogRecord[] = []
+    let now: Content = { keys: new Map(), memberEpoch: 0 }
+    /** The content after each record. */
+    const after = new Map([[0, now]])
+    const steps = {
+      put() {
+        const key = asKey(`k${rng.below(8)}`)
+        const counter = (now.keys.get(key)?.tag.counter ?? 0) + 1
+        const register = registerOf(counter, rng.chance(0.4) ? null : rng.below(256))
+        registers.put(key, register)
+        now = { ...now, keys: new Map(now.keys).set(key, register) }
+      },
+      serve() {
+        now = { ...now, memberEpoch: now.memberEpoch + 1 }
+        registers.setMemberEpoch(asEpoch(now.memberEpoch))
+      },
+      clear() {
+        registers.clear()
+        now = { keys: new Map(), memberEpoch: 0 }
+      },
+      write: () => log.push(...registers.takeRecords()),
+      sync: () =>
+        registers.onDurable(rng.between(registers.durable, log.at(-1)?.number ?? registers.durable)),
+      trim() {
+        store.seal()
+        store.flushSealed()
+        log = log.filter(({ number }) => number > store.meta.applied.seq)
+      },
+      powerCut() {
+        const kept = registers.durable + rng.below(2)
+        log = log.filter(({ number }) => number <= kept)
+        store.forget(0)
+        registers = new RegisterStore(store)
+        registers.restore(log)
+        expect(registers.durable).toBeGreaterThanOrEqual(kept - 1)
+        now = after.get(registers.durable) ?? now
+      },
+    }
+    const { put, write, sync } = steps
+    for (let i = 0; i < 400; i++) {
+      rng.pick([put, put, put, put, put, write, write, sync, sync, ...Object.values(steps)])()
+      after.set(registers.syncPoint, now)
+      expect(allPages(registers)).toEqual([...now.keys].sort(([a], [b]) => (a < b ? -1 : 1)))
+      expect(registers.memberEpoch).toBe(now.memberEpoch)
+      const synced = [...(after.get(registers.durable)?.keys.values() ?? [])]
+      expect(registers.keyCount).toBe(synced.filter(({ value }) => value !== null).length)
+      if (registers.durable === registers.syncPoint) expect(registers.unsyncedBytes).toBe(0)
+    }
+  },
+)

@@ -1,0 +1,30 @@
+import { expect, test } from 'vitest'
+import type { ReplicaEvent, ReplicaOutbox } from '../../../../chain/events.ts'
+import { MemoryStore } from '../../../../chain/store/memory-store.ts'
+import { asIncarnation, asKey, asMillis, asServerId, type RequestId } from '../../../../protocol/ids.ts'
+import { createPrimaryBackupState } from '../../../../workbench/protocols/primary-backup/state.ts'
+import { step } from '../../../../workbench/protocols/primary-backup/step.ts'
+import { C0, config } from '../../../coordinator/manager/sketch.ts'
+
+test('a primary that has yielded in vain carries out the writes that it held, before a newer one', () => {
+  const self = { self: asServerId('n1'), incarnation: asIncarnation(1) }
+  const state = createPrimaryBackupState({ chain: C0, ...self, store: new MemoryStore() })
+  const written: string[] = []
+  const out = new Proxy({} as ReplicaOutbox, { get: (_, name) => (name === 'defer' ? undefined : () => {}) })
+  const tell = (event: ReplicaEvent) => step(state, event, out)
+  const write = (key: string) => {
+    const request = written.push(key) as RequestId
+    const command = { type: 'delete', key: asKey(key), condition: null } as const
+    tell({ type: 'write', request, owner: '', identity: null, command })
+  }
+  const waiting = () => state.replica.writesAwaitingCommit.map(({ request }) => written[request - 1])
+
+  tell({ type: 'config', config: config(1, 'n1 n2') })
+  tell({ type: 'config', config: { ...config(2, 'n1 n2'), yielding: true } })
+  write('held')
+  expect(waiting()).toEqual([])
+  tell({ type: 'clock', nowMs: asMillis(1_000), wallMs: asMillis(1_000) })
+  write('newer')
+  tell({ type: 'tick' })
+  expect(waiting()).toEqual(['held', 'newer'])
+})

@@ -1,0 +1,101 @@
+import { afterEach, describe, expect, test, vi } from 'vitest'
+import { CHAIN_LIMITS } from '../../../../chain/extensions/limits.ts'
+import { runReadOnlyProgram } from '../../../../chain/extensions/programs/programs.ts'
+import { MemoryStore } from '../../../../chain/store/memory-store.ts'
+import { packRedisArguments } from '../../../../client/arguments.ts'
+import { NON_USER_SESSION_OWNER } from '../../../../protocol/access.ts'
+import { RESERVED_KEYS_START } from '../../../../protocol/collections.ts'
+import { asEpoch, asKey, asMillis, asSeq } from '../../../../protocol/ids.ts'
+import { decodeProgramAnswer, encodeProgram, programAnswerFromResult } from '../../../../protocol/programs.ts'
+import { decodeQuorumCommand, encodeQuorumCommand } from '../../../../workbench/protocols/quorum/commands.ts'
+import { LeaderGarbageCollector } from '../../../../workbench/protocols/quorum/housekeeping.ts'
+import { raftCommandToStoreEntry } from '../../../../workbench/protocols/quorum/state-machine.ts'
+import { runProgram } from '../../../support/program-host.ts'
+
+type Requests = readonly (readonly string[])[]
+
+const RULES = { limits: CHAIN_LIMITS, programRunner: runProgram }
+const wallMs = asMillis(1_000)
+
+const programOf = (requests: Requests) =>
+  encodeProgram(
+    requests.map((parts) => packRedisArguments([...parts])),
+    { keys: [asKey('k')], protocol: 3, watched: new Map() },
+  )
+
+/** Applies these programs on a new member. @returns its store, and the result of the last program. */
+function memberAfter(...programs: readonly Requests[]) {
+  const store = new MemoryStore()
+  const outcomes = programs.map((requests, index) => {
+    const command = programOf(requests)
+    const write = { type: 'write', wallMs, owner: NON_USER_SESSION_OWNER, identity: null, command } as const
+    const outcome = raftCommandToStoreEntry(store, { epoch: asEpoch(1), seq: asSeq(index + 1) }, write, RULES)
+    store.apply(outcome.entry)
+    return outcome
+  })
+  return { store, last: outcomes.at(-1) }
+}
+
+afterEach(() => void vi.restoreAllMocks())
+
+describe('the members of a quorum agree', () => {
+  test('if scripts are slow at one of them', () => {
+    const scripts = Array<string[]>(5).fill(['EVAL', "return redis.call('INCR', KEYS[1])", '1', 'k'])
+    const fast = memberAfter(scripts)
+    let nowMs = 0
+    vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 200))
+    expect(memberAfter(scripts).last).toEqual(fast.last)
+  })
+
+  test('if a script looks at the memory of its interpreter', () => {
+    const script = [['EVAL', "return redis.call('SET', KEYS[1], tostring({}))", '1', 'k']]
+    expect(memberAfter(script).last).toEqual(memberAfter(script).last)
+  })
+
+  test('if a program that only draws random members is sent as a write', () => {
+    const add = [['SADD', 'k', ...Array.from({ length: 100 }, (_, i) => `m${i}`)]]
+    const draw = [['SRANDMEMBER', 'k', '-20']]
+    expect(memberAfter(add, draw).last).toEqual(memberAfter(add, draw).last)
+  })
+})
+
+describe('a quorum', () => {
+  test('finishes a large trim by commands of its housekeeping', () => {
+    const items = Array.from({ length: 3000 }, (_, i) => `${i}`)
+    const { store } = memberAfter([['RPUSH', 'k', ...items]], [['LTRIM', 'k', '-1', '-1']])
+    const housekeeping = new LeaderGarbageCollector()
+    for (let seq = 3; seq < 10; seq++)
+      for (const command of housekeeping.due(store, CHAIN_LIMITS, wallMs, wallMs)) {
+        const at = { epoch: asEpoch(1), seq: asSeq(seq) }
+        store.apply(
+          raftCommandToStoreEntry(store, at, decodeQuorumCommand(encodeQuorumCommand(command)), RULES).entry,
+        )
+        housekeeping.done()
+      }
+    expect(store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: 100 })).toHaveLength(1)
+  })
+
+  test.each([
+    ['EVAL', 'return 1'],
+    ['EVAL_RO', 'return 1'],
+    ['EVALSHA', 'unknown'],
+  ])('refuses a whole transaction that writes and has %s', (name, script) => {
+    const { last } = memberAfter([
+      ['SET', 'k', 'v'],
+      [name, script, '1', 'k'],
+    ])
+    expect(last?.entry.writes).toEqual([])
+    const answer = last?.answer?.type === 'read-back' ? programAnswerFromResult(last.answer) : null
+    expect(answer?.type === 'refused' && Buffer.from(answer.reason).toString()).toContain(
+      '--replication raft',
+    )
+  })
+
+  test('runs a script that is sent as a read, because only one member does', () => {
+    const { store } = memberAfter([['SET', 'k', 'v']])
+    const call = programOf([['EVAL_RO', "return redis.call('GET', KEYS[1])", '1', 'k']])
+    const { reply } = runReadOnlyProgram(call, { ...RULES, store, wallMs }, { at: asSeq(1) })
+    const answer = decodeProgramAnswer(reply)
+    expect(answer.type === 'replies' && Buffer.concat(answer.replies).toString()).toBe('$1\r\nv\r\n')
+  })
+})

@@ -1,0 +1,194 @@
+import { describe, expect, test } from 'vitest'
+import { packRedisArguments } from '../../../../client/arguments.ts'
+import { NON_USER_SESSION_OWNER } from '../../../../protocol/access.ts'
+import { RESERVED_KEYS_START } from '../../../../protocol/collections.ts'
+import { asKey } from '../../../../protocol/ids.ts'
+import { encodeProgram } from '../../../../protocol/programs.ts'
+import { get, NAMES, type Node, othersOf, put, QuorumWorld } from './quorum-world.ts'
+
+describe('a member of a quorum', () => {
+  test('the leader writes, every member reads, and says who leads', async () => {
+    const world = new QuorumWorld()
+    const leader = await world.elected()
+    expect(await put(world, leader, 'k', 'one')).toMatchObject({ type: 'written' })
+    for (const node of world.nodes.values()) {
+      expect(await get(world, node, 'k')).toBe('one')
+      expect(node.host.config).toEqual(leader.host.config)
+      expect(node.host.status.serving).toBe(true)
+    }
+    expect(leader.host.config?.members[0]?.server).toBe(leader.name)
+    expect(leader.host.config?.epoch).toBe(1 + (leader.host.raft?.term ?? 0))
+    const [follower] = othersOf(world, leader)
+    if (follower === undefined) throw new Error('alone')
+    expect(await put(world, follower, 'k', 'two')).toMatchObject({ code: 'NOT_HEAD' })
+  })
+
+  test('under a lease the leader answers without a word; when it ends, it answers nobody', async () => {
+    const world = new QuorumWorld({ lease: true })
+    const leader = await world.elected()
+    await put(world, leader, 'k', 'one')
+    await get(world, leader, 'k') // the first read takes a round, which begins the lease
+    world.cutOnly(leader)
+    expect(await get(world, leader, 'k')).toBe('one')
+    expect(leader.host.status.counters.localReads).toBe(1)
+    await world.pass(250)
+    expect(await get(world, leader, 'k')).toBeUndefined()
+    expect(await get(world, leader, 'k', true)).toBe('one')
+  })
+
+  test.each([
+    ['DEL', ['DEL', 'h']],
+    ['SET', ['SET', 'h', 'plain']],
+    ['the end of its time to live', ['PEXPIRE', 'h', '50']],
+  ])('%s ends a hash at once, and every member deletes its fields later', async (_, ending) => {
+    const world = new QuorumWorld()
+    const leader = await world.elected()
+    const call = async (...parts: string[]) => {
+      const options = { keys: [asKey('h')], protocol: 3, watched: new Map() } as const
+      const command = encodeProgram([packRedisArguments(parts)], options)
+      const write = { type: 'write', owner: NON_USER_SESSION_OWNER, identity: null, command } as const
+      expect(await world.ask(leader, (request) => ({ ...write, request }))).toMatchObject({
+        type: 'read-back',
+      })
+    }
+    const partsOf = ({ host }: Node) =>
+      host.store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: 100_000 }).length
+    const fields = Array.from({ length: 10_000 }, (_, i) => [`f${i}`, 'x']).flat()
+    await call('HSET', 'h', ...fields)
+    await call(...ending)
+    if (ending[0] !== 'PEXPIRE') expect(partsOf(leader)).toBe(10_001)
+    await world.pass(2_000)
+    await call('DEL', 'h')
+    await call('HSET', 'h', 'f7', 'too large to be packed'.repeat(200))
+    await world.pass(150) // the next heartbeat tells the followers of the commit
+    expect([...world.nodes.values()].map(partsOf)).toEqual([1, 1, 1])
+  })
+
+  test('without a lease it asks first', async () => {
+    const world = new QuorumWorld()
+    const leader = await world.elected()
+    await put(world, leader, 'k', 'one')
+    world.cutOnly(leader)
+    expect(await get(world, leader, 'k')).toBeUndefined()
+  })
+
+  test('a leader that resigns does not know what becomes of its writes', async () => {
+    const world = new QuorumWorld()
+    const leader = await world.elected()
+    world.cutOnly(leader)
+    const before = leader.answers.size
+    expect(await put(world, leader, 'k', 'one')).toBeUndefined()
+    await world.pass(4_000)
+    expect([...leader.answers.values()].slice(before)).toMatchObject([{ code: 'CONNECTION_LOST' }])
+  })
+
+  test('a restart goes on with what its log holds', async () => {
+    const world = new QuorumWorld()
+    const leader = await world.elected()
+    await put(world, leader, 'k', 'one')
+    for (const name of NAMES) world.restart(name)
+    const next = await world.elected()
+    expect(next.host.raft?.term).toBeGreaterThan(leader.host.raft?.term ?? 0)
+    expect(await get(world, next, 'k')).toBe('one')
+  })
+})
+
+describe('a member that lacks what is gone', () => {
+  /** Cuts one member off while the other members write and truncate their logs, and then reconnects it. */
+  async function leftBehind() {
+    const world = new QuorumWorld()
+    const leader = await world.elected()
+    const [absent] = othersOf(world, leader)
+    if (absent === undefined) throw new Error('alone')
+    await put(world, leader, 'before', 'x')
+    world.cutOnly(absent)
+    for (let i = 0; i < 20; i++) await put(world, leader, `k${i % 3}`, `value ${i}`)
+    await world.pass(1_000) // the stores reach the disk
+    world.cutOnly(null)
+    return { world, leader, absent }
+  }
+
+  test('takes over the leader’s state, and confirms it once that is on its disk', async () => {
+    const { world, leader, absent } = await leftBehind()
+    await world.pass(600)
+    expect(await get(world, absent, 'k1', true)).toBe('value 19')
+    expect(absent.host.status.receivingSnapshot).toBe(true)
+    expect(absent.host.raft?.writes.durableLast).toBe(0)
+    for (const flushed of absent.flushes.splice(0)) flushed()
+    await world.scheduler.runPromises()
+    await world.pass(200)
+    expect(absent.host.raft?.writes.durableLast).toBe(leader.host.raft?.log.last)
+    await put(world, leader, 'after', 'y')
+    expect(await get(world, absent, 'after')).toBe('y')
+  })
+
+  test('costs the leader no snapshot while it does not answer', async () => {
+    const world = new QuorumWorld()
+    const leader = await world.elected()
+    world.cutOnly(othersOf(world, leader)[0] ?? null)
+    await world.pass(1_000)
+    const { store, raft } = leader.host
+    const sessionsAfter = store.sessionsAfter.bind(store)
+    let snapshots = 0
+    store.sessionsAfter = (after, limit) => {
+      if (limit === 1) snapshots++ // a snapshot reads the sessions one by one
+      return sessionsAfter(after, limit)
+    }
+    // Fill the follower's pipeline, so that the log is cut off beyond what it was sent.
+    for (let i = 0; i < 12; i++) await put(world, leader, 'k', 'x'.repeat(1_000_000))
+    await world.pass(1_000)
+    await put(world, leader, 'k', 'last')
+    const progress = raft?.role.type === 'leader' ? [...raft.role.progress.values()] : []
+    expect(progress.map(({ mode }) => mode.type)).toContain('snapshot')
+    expect(snapshots).toBe(0)
+  })
+
+  test('a torso of it is forgotten, but no promise', async () => {
+    const { world, absent } = await leftBehind()
+    await world.pass(600)
+    const { name, host } = absent
+    const term = host.raft?.term
+    host.store.setMeta({ receivingSnapshot: true })
+    const again = world.restart(name)
+    expect(again.host.store.keyCount).toBe(0)
+    expect(again.host.raft).toMatchObject({ term, commit: 0 })
+    expect(again.host.raft?.log.last).toBe(0)
+  })
+
+  test('after a torso, a member promises nothing until its emptied store is on the disk', async () => {
+    const { world, absent } = await leftBehind()
+    world.cutOnly(absent)
+    absent.host.store.setMeta({ receivingSnapshot: true })
+    const { host, flushes } = world.restart(absent.name)
+    // The member has emptied its store, but must not flush it yet. First its log must durably record that the
+    // older log records are invalid.
+    expect(flushes).toHaveLength(0)
+    await world.pass(200)
+    expect([flushes.length, host.status.receivingSnapshot]).toEqual([1, true])
+    flushes.pop()?.()
+    await world.scheduler.runPromises()
+    await world.pass(200)
+    expect(host.status.receivingSnapshot).toBe(false)
+  })
+
+  test('a restart after a torso does not return to the log that was before it', async () => {
+    const { world, leader, absent } = await leftBehind()
+    world.cutOnly(absent)
+    const term = absent.host.raft?.term
+    expect(absent.host.raft?.log.last).toBeGreaterThan(0)
+    absent.host.store.setMeta({ receivingSnapshot: true })
+    world.restart(absent.name)
+    await world.pass(200)
+    // Restart a second time. The store is now empty, and no longer shows that a snapshot was interrupted. So
+    // the member must learn from its log that the older records are invalid.
+    const third = world.restart(absent.name)
+    expect(third.host.raft).toMatchObject({ term, log: { last: 0 } })
+    world.cutOnly(null)
+    await world.pass(600)
+    for (const flushed of third.flushes.splice(0)) flushed()
+    await world.pass(200)
+    await put(world, leader, 'after', 'y')
+    expect(await get(world, third, 'before')).toBe('x')
+    expect(await get(world, third, 'after')).toBe('y')
+  })
+})

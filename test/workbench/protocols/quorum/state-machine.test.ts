@@ -1,0 +1,142 @@
+import { describe, expect, test } from 'vitest'
+import { CHAIN_LIMITS } from '../../../../chain/extensions/limits.ts'
+import { noOpProgramRunner } from '../../../../chain/extensions/programs/programs.ts'
+import { MemoryStore } from '../../../../chain/store/memory-store.ts'
+import { NON_USER_SESSION_OWNER } from '../../../../protocol/access.ts'
+import type { WriteCommand } from '../../../../protocol/commands.ts'
+import {
+  asEpoch,
+  asKey,
+  asMillis,
+  asSeq,
+  asSessionId,
+  asSessionRequestNumber,
+  type SessionId,
+} from '../../../../protocol/ids.ts'
+import type { QuorumCommand } from '../../../../workbench/protocols/quorum/commands.ts'
+import { raftCommandToStoreEntry } from '../../../../workbench/protocols/quorum/state-machine.ts'
+
+const KEY = asKey('k')
+const value = (text: string) => new TextEncoder().encode(text)
+
+/** The state machine of a replica alone: it receives commands in the order of the log. */
+class Machine {
+  readonly store = new MemoryStore()
+  #index = 0
+
+  apply(command: QuorumCommand | null, limits = CHAIN_LIMITS) {
+    const at = { epoch: asEpoch(1), seq: asSeq(++this.#index) }
+    const { entry, answer } = raftCommandToStoreEntry(this.store, at, command, {
+      limits,
+      programRunner: noOpProgramRunner,
+    })
+    this.store.apply(entry)
+    return answer
+  }
+
+  write(
+    command: WriteCommand,
+    request?: { session: SessionId; number: number; below?: number; after?: number },
+    wallMs = 1_000,
+  ) {
+    const identity =
+      request === undefined
+        ? null
+        : {
+            session: request.session,
+            requestNumber: asSessionRequestNumber(request.number),
+            answeredBelow: asSessionRequestNumber(request.below ?? 1),
+            ...(request.after !== undefined && { after: [asSessionRequestNumber(request.after)] }),
+          }
+    return this.apply({
+      type: 'write',
+      wallMs: asMillis(wallMs),
+      owner: NON_USER_SESSION_OWNER,
+      identity,
+      command,
+    })
+  }
+}
+
+const put = (text: string, atWallMs = 0): WriteCommand => ({
+  type: 'put',
+  key: KEY,
+  value: value(text),
+  expiry: { type: 'set', atWallMs: asMillis(atWallMs) },
+  condition: null,
+})
+
+describe('the state machine of a quorum', () => {
+  test('WriteOrder: a write takes effect only behind the write that it names', () => {
+    const machine = new Machine()
+    machine.write({ type: 'open-session' })
+    const session = asSessionId(1)
+    expect(machine.write(put('2'), { session, number: 2, after: 1 })).toMatchObject({ code: 'OUT_OF_ORDER' })
+    expect(machine.store.get(KEY)).toBeNull()
+    machine.write(put('1'), { session, number: 1 })
+    machine.write(put('2'), { session, number: 2, after: 1 })
+    expect(machine.store.get(KEY)?.value).toEqual(value('2'))
+  })
+
+  test('versions are log indexes, and no-ops move the position', () => {
+    const machine = new Machine()
+    machine.apply(null)
+    expect(machine.write(put('a'))).toEqual({ type: 'written', version: 2, number: null })
+    expect(machine.store.get(KEY)?.version).toBe(2)
+    machine.apply(null)
+    expect(machine.store.meta.applied).toEqual({ epoch: 1, seq: 3 })
+  })
+
+  test('a request that comes twice takes effect once, and is answered alike', () => {
+    const machine = new Machine()
+    machine.write({ type: 'open-session' })
+    const session = asSessionId(1)
+    const by: WriteCommand = { type: 'increment', key: KEY, by: 5 }
+    const first = machine.write(by, { session, number: 1 })
+    expect(machine.write(by, { session, number: 1 })).toEqual(first)
+    expect(machine.write(by, { session, number: 2, below: 2 })).toMatchObject({ number: 10 })
+    expect(machine.write(by, { session, number: 1 })).toMatchObject({ code: 'BAD_ARGUMENT' })
+  })
+
+  test('a session that expired is not taken up again', () => {
+    const machine = new Machine()
+    machine.write({ type: 'open-session' })
+    machine.apply({ type: 'expire-sessions', sessions: [asSessionId(1)] })
+    const answer = machine.write(put('a'), { session: asSessionId(1), number: 1 })
+    expect(answer).toMatchObject({ code: 'SESSION_EXPIRED' })
+    expect(machine.store.get(KEY)).toBeNull()
+  })
+
+  test('too many sessions are refused by every replica alike', () => {
+    const machine = new Machine()
+    machine.write({ type: 'open-session' })
+    const full = { ...CHAIN_LIMITS, sessionsMax: 1 }
+    const open: QuorumCommand = {
+      type: 'write',
+      wallMs: asMillis(0),
+      owner: NON_USER_SESSION_OWNER,
+      identity: null,
+      command: { type: 'open-session' },
+    }
+    expect(machine.apply(open, full)).toMatchObject({ code: 'OVERLOADED' })
+    expect(machine.store.sessionCount).toBe(1)
+  })
+
+  test('a key expires by the time that the command brings, and goes with it', () => {
+    const machine = new Machine()
+    machine.write(put('old', 2_000))
+    const add: WriteCommand = { type: 'expire', key: KEY, atWallMs: asMillis(9_000) }
+    expect(machine.write(add, undefined, 2_000)).toEqual({ type: 'unmatched', current: null })
+    expect(machine.store.get(KEY)).toBeNull()
+  })
+
+  test('what the leader found expired and somebody has written again stays', () => {
+    const machine = new Machine()
+    machine.write(put('old', 2_000))
+    machine.write(put('new', 9_000))
+    machine.apply({ type: 'expire', wallMs: asMillis(3_000), keys: [KEY] })
+    expect(machine.store.get(KEY)?.value).toEqual(value('new'))
+    machine.apply({ type: 'expire', wallMs: asMillis(9_000), keys: [KEY] })
+    expect(machine.store.get(KEY)).toBeNull()
+  })
+})

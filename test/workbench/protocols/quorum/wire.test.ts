@@ -1,0 +1,122 @@
+import { describe, expect, test } from 'vitest'
+import { asLogIndex, asTerm } from '../../../../coordinator/raft/ids.ts'
+import type { RaftMessage } from '../../../../coordinator/raft/messages.ts'
+import { NON_USER_SESSION_OWNER } from '../../../../protocol/access.ts'
+import { CodecError } from '../../../../protocol/codec/fields.ts'
+import { asKey, asMillis, asSessionId, asSessionRequestNumber } from '../../../../protocol/ids.ts'
+import {
+  decodeQuorumCommand,
+  encodeQuorumCommand,
+  type QuorumCommand,
+} from '../../../../workbench/protocols/quorum/commands.ts'
+import { decodeQuorumMessage, encodeQuorumMessage } from '../../../../workbench/protocols/quorum/wire.ts'
+
+const bytes = (...values: number[]) => Uint8Array.from(values)
+
+describe('messages of Raft', () => {
+  const messages: readonly RaftMessage[] = [
+    {
+      type: 'append-entries',
+      term: asTerm(3),
+      round: 7,
+      prevIndex: asLogIndex(4),
+      prevTerm: asTerm(2),
+      commit: asLogIndex(4),
+      entries: [
+        { term: asTerm(3), index: asLogIndex(5), command: null },
+        { term: asTerm(3), index: asLogIndex(6), command: bytes() },
+        { term: asTerm(3), index: asLogIndex(7), command: bytes(1, 2, 255) },
+      ],
+    },
+    {
+      type: 'append-reply',
+      term: asTerm(3),
+      round: 2 ** 40,
+      outcome: { type: 'conflict', prevIndex: asLogIndex(9), xTerm: null, xIndex: null, xLen: asLogIndex(1) },
+    },
+    { type: 'append-reply', term: asTerm(3), round: 2, outcome: { type: 'matched', index: asLogIndex(9) } },
+    { type: 'vote-request', term: asTerm(1), lastIndex: asLogIndex(0), lastTerm: asTerm(0), transfer: false },
+    {
+      type: 'snapshot-chunk',
+      term: asTerm(5),
+      round: 1,
+      serial: 1,
+      meta: { lastIndex: asLogIndex(300), lastTerm: asTerm(4) },
+      membership: null,
+      offset: 0,
+      bytes: new Uint8Array(70_000).fill(7),
+      done: true,
+    },
+    { type: 'read-index-reply', term: asTerm(1), incarnation: 2 ** 47, batch: 3, index: null },
+  ]
+
+  test.each(messages)('$type passes through its bytes', (message) => {
+    const sent = { message, promiseMs: 250, isIdle: true }
+    expect(decodeQuorumMessage(encodeQuorumMessage(sent))).toEqual(sent)
+  })
+
+  test.each([
+    [bytes()],
+    [bytes(0, 0, 9)],
+    [bytes(0, 0, 0, 5, 1, 3, 200, 1)],
+    [bytes(0, 0, 1, 1, 1, 0, 0, 0, 3, 7, 1, 0)],
+  ])('garbage %# is refused', (payload) => {
+    expect(() => decodeQuorumMessage(payload)).toThrow(CodecError)
+  })
+
+  test('a payload with something behind its message is refused', () => {
+    const payload = encodeQuorumMessage({
+      message: { type: 'timeout-now', term: asTerm(1) },
+      promiseMs: 0,
+      isIdle: false,
+    })
+    expect(() => decodeQuorumMessage(Uint8Array.from([...payload, 0]))).toThrow(CodecError)
+  })
+})
+
+describe('commands', () => {
+  const commands: readonly QuorumCommand[] = [
+    {
+      type: 'write',
+      wallMs: asMillis(1),
+      owner: NON_USER_SESSION_OWNER,
+      identity: {
+        session: asSessionId(8),
+        requestNumber: asSessionRequestNumber(300),
+        answeredBelow: asSessionRequestNumber(2),
+        after: [asSessionRequestNumber(2), asSessionRequestNumber(299)],
+      },
+      command: { type: 'delete', key: asKey('k'), condition: null },
+    },
+    {
+      type: 'write',
+      wallMs: asMillis(1_700_000_000_000.5),
+      owner: NON_USER_SESSION_OWNER,
+      identity: {
+        session: asSessionId(8),
+        requestNumber: asSessionRequestNumber(3),
+        answeredBelow: asSessionRequestNumber(2),
+      },
+      command: {
+        type: 'put',
+        key: asKey('k\u00ff'),
+        value: bytes(0, 1),
+        expiry: { type: 'keep' },
+        condition: { type: 'absent' },
+      },
+    },
+    {
+      type: 'write',
+      wallMs: asMillis(0),
+      owner: NON_USER_SESSION_OWNER,
+      identity: null,
+      command: { type: 'open-session' },
+    },
+    { type: 'expire', wallMs: asMillis(5), keys: [asKey('a'), asKey('b')] },
+    { type: 'expire-sessions', sessions: [asSessionId(1), asSessionId(2 ** 40)] },
+  ]
+
+  test.each(commands)('$type passes through its bytes', (command) => {
+    expect(decodeQuorumCommand(encodeQuorumCommand(command))).toEqual(command)
+  })
+})

@@ -1,0 +1,252 @@
+/**
+ * Short, deterministic runs in which a coordinator starts with an empty directory. admission.test.ts runs
+ * them, and some mutants of workbench/sim/broken/raft-rules.ts must fail them.
+ */
+import assert from 'node:assert/strict'
+import {
+  coordinatorMessageToArray,
+  decodeCoordinatorMessageBatch,
+  encodeCoordinatorMessageBatch,
+} from '../../../coordinator/process/peer-messages.ts'
+import { admittedDirectory } from '../../../coordinator/raft/directories.ts'
+import { asRaftMemberId } from '../../../coordinator/raft/ids.ts'
+import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
+import type { RaftPeerMessageCodec } from '../../../workbench/sim/coordinator/peers.ts'
+import { Ensemble } from './ensemble.ts'
+
+const [ONE, TWO, THREE, FOUR] = ['coordinator-1', 'coordinator-2', 'coordinator-3', 'coordinator-4'] as const
+/** Only a client on the same machine may reconfigure without a login. */
+const OPERATOR = '127.0.0.1'
+const SNAPSHOTS_OFTEN = { snapshotEntries: 10, raftLimits: { retainedEntriesMax: 2 } }
+
+function memberOf(ensemble: Ensemble, name: string) {
+  const { member } = ensemble.at(name)
+  assert.ok(member !== null, `${name} is down`)
+  return member
+}
+
+const allServe = (ensemble: Ensemble, names: readonly string[]) =>
+  ensemble.must(`${names.join(', ')} serve`, () => names.every((name) => memberOf(ensemble, name).isServing))
+const allHave = (ensemble: Ensemble, names: readonly string[], path: string) =>
+  ensemble.must(`all have ${path}`, () =>
+    names.every((name) => memberOf(ensemble, name).tree.nodes.has(path)),
+  )
+const row = (name: string, role = 'participant') => `server.${name.at(-1)}=${name}:1:1001:${role};${name}:1`
+
+function assertAbstains(ensemble: Ensemble, name: string, admission: 'waiting' | 'refused'): void {
+  const status = memberOf(ensemble, name).status()
+  assert.deepEqual([status.admission, status.votedFor, status.lastIndex], [admission, null, 0])
+  assert.deepEqual(ensemble.bugs, [])
+}
+
+/** Only 1 and 2 have a znode. Then 2 is emptied, 1 stops, and 3 returns. They must elect nobody. */
+async function emptyBesideStale(ensemble: Ensemble, admission: 'waiting' | 'refused'): Promise<void> {
+  await allServe(ensemble, [ONE, TWO, THREE])
+  await ensemble.seconds(1)
+  ensemble.processOf(THREE).crash()
+  await ensemble.session('writer', { at: [ONE] }).ask((client) => client.create('/acknowledged', 'yes'))
+  ensemble.processOf(ONE).crash()
+  ensemble.empty(TWO)
+  ensemble.at(THREE).start()
+  await ensemble.seconds(10)
+  assertAbstains(ensemble, TWO, admission)
+  assert.equal(ensemble.leader(), null)
+  ensemble.at(ONE).start()
+  await allHave(ensemble, [ONE, THREE], '/acknowledged')
+}
+
+/** Founds an ensemble whose members name no directories, and then lets them do so, as after an upgrade. */
+async function upgradedEnsemble(): Promise<Ensemble> {
+  let isUpgraded = false
+  const codec: RaftPeerMessageCodec = {
+    encode: ({ ensembleId, directories, messages }) =>
+      encodeCoordinatorMessageBatch(
+        ensembleId,
+        messages.map(coordinatorMessageToArray),
+        isUpgraded ? directories : undefined,
+      ),
+    decode: decodeCoordinatorMessageBatch,
+  }
+  const ensemble = new Ensemble(1, { codec })
+  await allServe(ensemble, [ONE, TWO, THREE])
+  isUpgraded = true
+  return ensemble
+}
+
+export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = {
+  'an emptied coordinator elects nobody who lacks a znode, and is replaced': async () => {
+    const ensemble = new Ensemble(1, { spares: 1 })
+    await emptyBesideStale(ensemble, 'refused')
+    await ensemble.seconds(2)
+    assertAbstains(ensemble, TWO, 'refused')
+    await ensemble.session(OPERATOR).ask((client) => client.reconfig({ joining: row(FOUR), leaving: '2' }))
+    ensemble.processOf(ONE).crash()
+    await ensemble.session('client-2', { at: [FOUR] }).ask((client) => client.create('/later', null))
+    await allHave(ensemble, [THREE, FOUR], '/acknowledged')
+    assert.deepEqual(ensemble.bugs, [])
+  },
+
+  'the first entry of an ensemble admits its founders': async () => {
+    const ensemble = new Ensemble(2, { absent: [THREE] })
+    await ensemble.must('a first entry is committed', () =>
+      [ONE, TWO].some((name) => memberOf(ensemble, name).raft.commit > 0),
+    )
+    const follower = ensemble.leader() === ONE ? TWO : ONE
+    ensemble.empty(follower)
+    await ensemble.seconds(5)
+    const { lastIndex, votedFor } = memberOf(ensemble, follower).status()
+    assert.deepEqual([lastIndex, votedFor, ensemble.leader(), ensemble.bugs], [0, null, null, []])
+  },
+
+  'a late first start is admitted, gets a snapshot, and then votes': async () => {
+    const ensemble = new Ensemble(3, { absent: [THREE], settings: SNAPSHOTS_OFTEN })
+    await ensemble.elected()
+    const session = ensemble.session('client-1')
+    for (let n = 0; n < 30; n++) await session.ask((client) => client.create(`/a${n}`, null))
+    const version = () => memberOf(ensemble, ONE).tree.nodes.get('/zookeeper/config')?.mzxid
+    const before = version()
+    ensemble.at(THREE).start()
+    await allHave(ensemble, [THREE], '/a29')
+    await ensemble.seconds(1)
+    assert.ok(memberOf(ensemble, THREE).status().snapshotIndex > 0)
+    assert.equal(version(), before, 'an admission has changed /zookeeper/config')
+    const leader = await ensemble.elected()
+    ensemble.processOf(leader).crash()
+    await ensemble.elected()
+    // The snapshots have the directories, too.
+    for (const name of ensemble.members) ensemble.processOf(name).crash()
+    ensemble.empty(leader)
+    for (const name of ensemble.members) if (name !== leader) ensemble.at(name).start()
+    await ensemble.seconds(5)
+    assertAbstains(ensemble, leader, 'refused')
+  },
+
+  'a late first start waits for a leader, because it may have been admitted and emptied': async () => {
+    const ensemble = new Ensemble(4, { absent: [THREE] })
+    await allServe(ensemble, [ONE, TWO])
+    ensemble.processOf(ONE).crash()
+    await ensemble.seconds(2)
+    ensemble.at(THREE).start()
+    await ensemble.seconds(5)
+    assertAbstains(ensemble, THREE, 'waiting')
+    ensemble.at(ONE).start()
+    await allServe(ensemble, [ONE, TWO, THREE])
+    assert.equal(memberOf(ensemble, THREE).status().admission, undefined)
+  },
+
+  'the peers refuse an emptied coordinator that does not refrain': async () => {
+    const ensemble = new Ensemble(5)
+    await allServe(ensemble, [ONE, TWO, THREE])
+    const name = await ensemble.elected()
+    const leader = memberOf(ensemble, name)
+    const session = ensemble.session('client-1', { at: [name] })
+    await session.ask((client) => client.sync())
+    const [emptied = '', other = ''] = ensemble.members.filter((one) => one !== name)
+    for (const one of [emptied, other]) ensemble.processOf(one).crash()
+    const { ensembleId } = leader.headerFor(asRaftMemberId(emptied))
+    const tell = (message: RaftMessage) =>
+      ensemble.processOf(name).run(() => {
+        const messages = [{ type: 'raft', message }] as const
+        const directories = { sender: 'a new directory', receiver: null }
+        leader.onPayload(asRaftMemberId(emptied), { ensembleId, directories, messages })
+        leader.onPayload(asRaftMemberId(emptied), { ensembleId: '', messages })
+      })
+    session.begin(
+      () => session.client.create('/unsafe', null),
+      () => {},
+    )
+    await ensemble.seconds(0.1)
+    const { raft } = leader
+    assert.ok(raft.commit < raft.log.last)
+    tell({
+      type: 'append-reply',
+      term: raft.term,
+      round: 0,
+      outcome: { type: 'matched', index: raft.log.last },
+    })
+    await ensemble.seconds(0.01)
+    assert.ok(raft.commit < raft.log.last, 'its acknowledgement was counted')
+    await ensemble.must('a pre-vote', () => raft.role.type === 'pre-candidate')
+    tell({ type: 'pre-vote-reply', term: raft.term, forTerm: raft.term, granted: true })
+    await ensemble.seconds(0.01)
+    assert.equal(raft.role.type, 'pre-candidate', 'its vote was counted')
+  },
+
+  'two emptied coordinators found no second ensemble beside the third': async () => {
+    const ensemble = new Ensemble(6)
+    await allServe(ensemble, [ONE, TWO, THREE])
+    for (const name of [TWO, THREE]) ensemble.empty(name)
+    await ensemble.seconds(10)
+    assert.equal(ensemble.leader(), null)
+    for (const name of [TWO, THREE]) assertAbstains(ensemble, name, 'refused')
+  },
+
+  'two coordinators that were removed and emptied found no second ensemble, and can be added again':
+    async () => {
+      const ensemble = new Ensemble(9)
+      await allServe(ensemble, [ONE, TWO, THREE])
+      const operator = ensemble.session(OPERATOR, { at: [ONE] })
+      await operator.ask((client) => client.reconfig({ leaving: '2,3' }))
+      await ensemble.must('it leads alone', () => memberOf(ensemble, ONE).leads)
+      for (const name of [TWO, THREE]) ensemble.empty(name)
+      await ensemble.seconds(10)
+      for (const name of [TWO, THREE]) assert.equal(memberOf(ensemble, name).status().lastIndex, 0)
+      await operator.ask((client) => client.reconfig({ joining: `${row(TWO)},${row(THREE)}` }))
+      await allServe(ensemble, [ONE, TWO, THREE])
+    },
+
+  'an emptied learner is refused, too': async () => {
+    const ensemble = new Ensemble(7, { spares: 1 })
+    await ensemble.elected()
+    await ensemble.session(OPERATOR).ask((client) => client.reconfig({ joining: row(FOUR, 'observer') }))
+    await allServe(ensemble, [FOUR])
+    ensemble.empty(FOUR)
+    await ensemble.seconds(5)
+    assertAbstains(ensemble, FOUR, 'refused')
+  },
+
+  'a coordinator that was added again does not stand while it replays the time of its lost directory':
+    async () => {
+      const ensemble = new Ensemble(8, {
+        settings: { raftLimits: { batchEntriesMax: 1, inflightEntriesMax: 1 } },
+      })
+      await allServe(ensemble, [ONE, TWO, THREE])
+      await ensemble.seconds(1)
+      const operator = ensemble.session(OPERATOR, { at: [ONE] })
+      ensemble.processOf(THREE).crash()
+      for (let n = 0; n < 20; n++) await operator.ask((client) => client.create(`/a${n}`, null))
+      ensemble.at(THREE).start()
+      await allHave(ensemble, [THREE], '/a19')
+      ensemble.empty(TWO)
+      await ensemble.seconds(3)
+      await operator.ask((client) => client.reconfig({ leaving: '2' }))
+      operator.begin(
+        () => operator.client.reconfig({ joining: row(TWO) }),
+        () => {},
+      )
+      const { raft } = memberOf(ensemble, TWO)
+      await ensemble.must('it has a part of the log', () => raft.log.last > 5)
+      ensemble.isolate(TWO)
+      await ensemble.seconds(3)
+      assert.deepEqual([raft.voters.includes(raft.self), raft.role.type], [true, 'follower'])
+      ensemble.heal()
+      await ensemble.must('it has its vote', () => memberOf(ensemble, ONE).raft.voters.length === 3)
+      await ensemble.seconds(1)
+      ensemble.processOf(THREE).crash()
+      await ensemble.session('client-1', { at: [TWO] }).ask((client) => client.create('/later', null))
+      assert.deepEqual(ensemble.bugs, [])
+    },
+
+  'an ensemble whose configuration names no directories admits them': async () => {
+    const ensemble = await upgradedEnsemble()
+    const admitted = () =>
+      ensemble.members.map((name) => admittedDirectory(memberOf(ensemble, ONE).raft, asRaftMemberId(name)))
+    assert.deepEqual(admitted(), [null, null, null])
+    await ensemble.seconds(2)
+    assert.deepEqual(
+      admitted(),
+      [ONE, TWO, THREE].map((name) => ensemble.at(name).dataId),
+    )
+    await emptyBesideStale(ensemble, 'refused')
+  },
+}

@@ -1,0 +1,190 @@
+/**
+ * The changefeed on a simulated cluster: watchers see exactly the committed changes, whatever dies meanwhile.
+ */
+import { expect, test } from 'vitest'
+import type { OperationResult } from '../../../client/core/events.ts'
+import { type Change, Watch, watchWaitMs } from '../../../client/watch.ts'
+import type { ChangefeedPage, ReadResult } from '../../../protocol/commands.ts'
+import { type Entry, entryVersion } from '../../../protocol/entry.ts'
+import { asChainId, asKey, type ChainId } from '../../../protocol/ids.ts'
+import { SimCluster } from '../../../workbench/sim/cluster.ts'
+import type { SimClusterAndWorkloadSpec } from '../../../workbench/sim/cluster-shape.ts'
+import { stopClientsAndRunFinalChecks } from '../../../workbench/sim/finish.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
+
+const C0 = asChainId('c0')
+
+async function begun(
+  seed: number,
+  shape: Partial<SimClusterAndWorkloadSpec> = {},
+  slotsStay = true,
+): Promise<SimCluster> {
+  const cluster = new SimCluster({ rng: new Rng(seed), shape, slotsStay })
+  expect(await cluster.begin()).toBe(true)
+  return cluster
+}
+
+/** Starts a watch on a client of the cluster, and records the changes that it receives. */
+function watcher(
+  cluster: SimCluster,
+  options: { prefix?: string; fromSeq?: number; snapshot?: boolean; chains?: readonly ChainId[] } = {},
+) {
+  const client = cluster.clients[0]
+  if (client === undefined) throw new Error('the cluster has no client')
+  const prefix = asKey(options.prefix ?? '')
+  const submit = <Result>(chain: ChainId, command: unknown) =>
+    new Promise<Result>((resolve, reject) => {
+      const operation = {
+        type: 'read',
+        destination: { type: 'chain', chain },
+        command: command as { type: 'changes' } & never,
+        consistency: { type: 'strong' },
+        policy: 'spread',
+        timeoutMs: 10_000,
+        bytes: 0,
+      } as const
+      client.submit(operation, {
+        done: (result: OperationResult) => resolve(result as Result),
+        failed: reject,
+      })
+    })
+  const { chains = [C0], fromSeq = null, snapshot = false } = options
+  const starts = chains.map((chain) => ({ chain, fromSeq, snapshot }))
+  const watch = new Watch(starts, {
+    prefix,
+    waitMs: () => watchWaitMs(1),
+    askChanges: (chain, command) => submit<ChangefeedPage>(chain, command),
+    readPage: (chain, after) => submit<ReadResult>(chain, { type: 'scan', prefix, after, limit: 3 }),
+    map: { chains, lastMoveOf: () => 0, endOf: () => null },
+    readMembers: () => expect.fail('there are no collections'),
+    pause: () => new Promise((resolve) => client.process.timers.after(100, resolve)),
+  })
+  const shown: Change[] = []
+  const state: { error: unknown } = { error: null }
+  const pump = async () => {
+    for await (const change of watch) shown.push(change)
+  }
+  void pump().catch((error: unknown) => {
+    state.error = error
+  })
+  return { watch, shown, state }
+}
+
+const text = ({ seq, key, value }: { seq: number; key: string; value: Uint8Array | null }) =>
+  `${seq} ${key} ${value === null ? '-' : Buffer.from(value).toString('hex')}`
+
+function committedEntries({ observer }: SimCluster, chain = C0): Entry[] {
+  const log = observer.chains.committed(chain)
+  return Array.from({ length: log.last }, (_, i) => log.at(i + 1)).filter((entry) => entry !== null)
+}
+
+const committedWrites = (cluster: SimCluster, from = 1) =>
+  committedEntries(cluster)
+    .filter(({ seq }) => seq >= from)
+    .flatMap(({ seq, writes }) => writes.map(({ key, value }) => text({ seq, key, value })))
+
+test.each([21, 22, 23])(
+  'every committed write once and in order, through the death of each member (seed %i)',
+  async (seed) => {
+    const cluster = await begun(seed)
+    const all = watcher(cluster, { fromSeq: 1 })
+    for (const role of [0, 1, 2]) {
+      await cluster.seconds(1)
+      const victim = cluster.members()[role]
+      victim?.crash()
+      await cluster.seconds(3)
+      victim?.boot()
+      expect(await cluster.until(() => cluster.isWhole)).toBe(true)
+    }
+    await stopClientsAndRunFinalChecks(cluster)
+    await cluster.seconds(5)
+    expect(cluster.failure).toBeNull()
+    expect(all.state.error).toBeNull()
+    expect(all.shown.length).toBeGreaterThan(100)
+    expect(all.shown.map(text)).toEqual(committedWrites(cluster))
+    // A watch that begins at a later position receives the same changes from there on, including the entry at
+    // that position.
+    const from = all.shown[Math.floor(all.shown.length / 2)]?.seq ?? 1
+    const rest = watcher(cluster, { fromSeq: from })
+    await cluster.seconds(5)
+    expect(rest.state.error ?? rest.shown.map(text)).toEqual(committedWrites(cluster, from))
+  },
+)
+
+test('a snapshot, then what changes: together they are the state at any time', async () => {
+  const cluster = await begun(24, { clients: 6 })
+  await cluster.seconds(2)
+  const { shown, state } = watcher(cluster, { snapshot: true })
+  await cluster.seconds(2)
+  await stopClientsAndRunFinalChecks(cluster)
+  await cluster.seconds(5)
+  expect(state.error).toBeNull()
+  expect(shown.filter(({ snapshot }) => snapshot).length).toBeGreaterThan(5)
+  const seen = new Map<string, string>()
+  const seqs = new Map<string, number>()
+  for (const change of shown) {
+    expect(change.seq).toBeGreaterThan(seqs.get(change.key) ?? 0) // no change arrives twice or out of order
+    seqs.set(change.key, change.seq)
+    if (change.value === null) seen.delete(change.key)
+    else seen.set(change.key, text(change))
+  }
+  const expected = new Map<string, string>()
+  for (const { seq, writes } of committedEntries(cluster))
+    for (const { key, value } of writes) {
+      if (value === null) expected.delete(key)
+      else expected.set(key, text({ seq, key, value }))
+    }
+  expect([...seen].sort()).toEqual([...expected].sort())
+})
+
+test('a position that nobody keeps is lost, and the error says what to do', async () => {
+  const cluster = await begun(25, {
+    retainedBytesMax: 2_000,
+    segmentBytes: 1_024,
+    retainedLogBytesMax: 2_048,
+  })
+  await cluster.seconds(5)
+  const { shown, state, watch } = watcher(cluster, { fromSeq: 1 })
+  await cluster.seconds(1)
+  expect(shown).toEqual([])
+  expect(state.error).toMatchObject({
+    code: 'POSITION_LOST',
+    message: expect.stringContaining('snapshot: true'),
+  })
+  expect((await watch.next()).done).toBe(true)
+})
+
+test.each(['meanwhile', 'afterwards, from the disk'])(
+  'slots move to and fro: every write once, and those of a key in their order (watched %s)',
+  async (when) => {
+    const onDisk = { retainedBytesMax: 20_000, segmentBytes: 4_096, retainedLogBytesMax: 2 ** 24 }
+    const cluster = await begun(26, { chains: 2, clients: 4, ...(when !== 'meanwhile' && onDisk) }, false)
+    const watchAll = () => watcher(cluster, { fromSeq: 1, chains: cluster.chains })
+    const early = when === 'meanwhile' ? watchAll() : null
+    for (const to of ['c1', 'c0']) {
+      cluster.operator.moveSlots(to, [[0, 16_383]])
+      await cluster.seconds(1)
+      expect(await cluster.until(() => cluster.slotsRest)).toBe(true)
+    }
+    await stopClientsAndRunFinalChecks(cluster)
+    for (const { replicas } of early === null ? cluster.servers : [])
+      for (const { log } of replicas?.values() ?? []) log.trim(0)
+    const all = early ?? watchAll()
+    await cluster.seconds(8)
+    expect(cluster.failure).toBeNull()
+    expect(all.state.error).toBeNull()
+    const last = new Map<string, number>()
+    for (const { key, seq } of all.shown) {
+      expect(seq).toBeGreaterThan(last.get(key) ?? 0)
+      last.set(key, seq)
+    }
+    const committed = cluster.chains.flatMap((chain) =>
+      committedEntries(cluster, chain)
+        .filter(({ copied }) => copied === undefined)
+        .flatMap((entry) => entry.writes.map((write) => text({ ...write, seq: entryVersion(entry) })))
+        .filter((line) => !line.includes('catenary')),
+    )
+    expect(all.shown.length).toBeGreaterThan(100)
+    expect(all.shown.map(text).sort()).toEqual(committed.sort())
+  },
+)

@@ -1,0 +1,130 @@
+import fc from 'fast-check'
+import { describe, expect, test } from 'vitest'
+import { checkLinearizability } from '../../../../workbench/sim/checker/check.ts'
+import { WriteDependentsFinder } from '../../../../workbench/sim/checker/explain/dependence.ts'
+import { extractKeyObservations } from '../../../../workbench/sim/checker/explain/facts.ts'
+import type { HistoryOperation, KvInput, KvOutput } from '../../../../workbench/sim/checker/operations.ts'
+import { isLinearizable } from './brute-force.ts'
+import { type Call, callsOf, record } from './workload.ts'
+
+const twist = fc.option(fc.nat(20), { nil: null })
+const examine = (operations: readonly HistoryOperation[], partition: boolean) =>
+  checkLinearizability(operations, { model: 'transactions', partition }).conclusion
+
+/**
+ * Removes the calls that have a condition on a key's version. Such a condition cannot be checked in a history
+ * that records no versions.
+ */
+const withoutVersions = (calls: readonly Call[]) =>
+  calls.filter(({ input }) => !JSON.stringify(input).includes('"version"'))
+
+/**
+ * True for a transaction that wrote several keys, if no answer revealed the version that it gave them. The
+ * checker does not remember that these keys share one version, so it may accept a wrong history.
+ */
+const leavesVersionsOpen = ({ input, output }: HistoryOperation) =>
+  typeof input === 'object' &&
+  input !== null &&
+  'writes' in input &&
+  new Set((input as Extract<KvInput, { f: 'txn' }>).writes.map(({ key }) => key)).size > 1 &&
+  !(output !== null && 'version' in (output as KvOutput))
+
+function agreeOn(severalKeys: boolean, isVersioned: boolean): void {
+  const runs = isVersioned ? 300 : 800 // fewer runs, because guessing the versions is slow
+  const count = { linearizable: 0, 'not-linearizable': 0, unknown: 0 }
+  fc.assert(
+    fc.property(callsOf({ severalKeys, maxLength: isVersioned ? 5 : 7 }), twist, (calls, changed) => {
+      const operations = record(isVersioned ? calls : withoutVersions(calls), { isVersioned, twist: changed })
+      const expected = isLinearizable(operations, null) ? 'linearizable' : 'not-linearizable'
+      count[expected]++
+      if (isVersioned && expected !== 'linearizable' && operations.some(leavesVersionsOpen)) return
+      expect(examine(operations, true)).toBe(expected)
+      expect(examine(operations, false)).toBe(expected)
+    }),
+    { numRuns: runs },
+  )
+  expect(count.linearizable).toBeGreaterThan(runs / 5)
+  expect(count['not-linearizable']).toBeGreaterThan(runs / 20)
+}
+
+describe('agrees with trying every order', () => {
+  test('keys without versions', () => agreeOn(false, false))
+  test('keys with versions', () => agreeOn(false, true))
+  test('transactions without versions', () => agreeOn(true, false))
+  test('transactions with versions', () => agreeOn(true, true))
+
+  test('a transaction is newer than each key that it replaces, also where no answer told its version', () => {
+    const writes = [
+      { key: 'x', value: null },
+      { key: 'y', value: '5' },
+    ]
+    const history = (version: number): readonly HistoryOperation[] => [
+      {
+        id: 0,
+        process: 'b',
+        input: { f: 'append', key: 'x', value: '1' },
+        output: { version: 2 },
+        call: 0,
+        return: 1,
+      },
+      {
+        id: 1,
+        process: 'a',
+        input: { f: 'txn', compares: [], reads: [], writes },
+        output: null,
+        call: 1,
+        return: Number.POSITIVE_INFINITY,
+      },
+      {
+        id: 2,
+        process: 'c',
+        input: { f: 'multi-get', keys: ['x', 'y'] },
+        output: { values: [null, { value: '5', version }] },
+        call: 2,
+        return: 3,
+      },
+    ]
+    expect(examine(history(3), true)).toBe('linearizable')
+    expect(examine(history(2), true)).toBe('not-linearizable')
+  })
+})
+
+describe('explanations', () => {
+  test('to leave out a write with all that may have seen it never makes a right history wrong', () => {
+    fc.assert(
+      fc.property(
+        callsOf({ severalKeys: true, maxLength: 9 }),
+        fc.boolean(),
+        fc.array(fc.nat(8), { minLength: 1, maxLength: 3 }),
+        (calls, isVersioned, seeds) => {
+          const operations = record(isVersioned ? calls : withoutVersions(calls), { isVersioned })
+          const dependence = new WriteDependentsFinder(operations.map(extractKeyObservations))
+          const dropped = dependence.closure(seeds, () => true)
+          const rest = operations.filter((_, i) => !dropped.has(i))
+          expect(examine(rest, true)).toBe('linearizable')
+        },
+      ),
+      { numRuns: 1500 },
+    )
+  })
+
+  test('the small history is wrong, part of the whole, and no larger than needed', () => {
+    let seen = 0
+    fc.assert(
+      fc.property(callsOf({ severalKeys: false, maxLength: 12 }), fc.nat(20), (calls, changed) => {
+        const operations = record(withoutVersions(calls), { isVersioned: false, twist: changed })
+        for (const part of checkLinearizability(operations, { model: 'key-value' }).parts) {
+          if (part.conclusion !== 'not-linearizable') continue
+          seen++
+          const smallest = (part.smallest ?? []) as readonly HistoryOperation<KvInput, KvOutput>[]
+          expect(smallest.every((operation) => operations.includes(operation as never))).toBe(true)
+          expect(examine(smallest, true)).toBe('not-linearizable')
+          expect(part.longestPrefix.length).toBeLessThan(part.operations.length)
+          expect(part.reason).not.toBeNull()
+        }
+      }),
+      { numRuns: 600 },
+    )
+    expect(seen).toBeGreaterThan(60)
+  })
+})

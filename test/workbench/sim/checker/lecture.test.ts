@@ -1,0 +1,48 @@
+import { readFileSync } from 'node:fs'
+import { describe, expect, test } from 'vitest'
+import { checkLinearizability } from '../../../../workbench/sim/checker/check.ts'
+import { parseHistoryInAnyFormat } from '../../../../workbench/sim/checker/formats/read-history.ts'
+
+function examine(name: string) {
+  const text = readFileSync(new URL(`../../../../docs/examples/${name}.ndjson`, import.meta.url), 'utf8')
+  const { operations, model, initial } = parseHistoryInAnyFormat(text)
+  const verdict = checkLinearizability(operations, { model, initial })
+  const part = verdict.parts[0]
+  if (part === undefined) throw new Error('no part')
+  return { ...part, conclusion: verdict.conclusion }
+}
+
+describe('the histories of the MIT lecture on Raft', () => {
+  test('1: the order is Wx1 Rx1 Wx2 Rx2', () => {
+    const { conclusion, longestPrefix, stateAfter } = examine('lecture-1-linearizable')
+    expect(conclusion).toBe('linearizable')
+    expect(longestPrefix).toEqual([0, 3, 1, 2])
+    expect(stateAfter).toBe('value "2"')
+  })
+
+  test('2: a cycle', () => {
+    const { conclusion, reason, smallest } = examine('lecture-2-cycle')
+    expect(conclusion).toBe('not-linearizable')
+    expect(reason).toBe(
+      'read (process R1, 12 to 18) found 1, although read (process R1, 2 to 10) had found the newer 2 before',
+    )
+    expect(smallest).toHaveLength(4)
+  })
+
+  test('3: a read of 2 and then of 1, because the two writes overlap', () => {
+    expect(examine('lecture-3-linearizable').conclusion).toBe('linearizable')
+  })
+
+  test('4: two clients that see the two writes in different orders', () => {
+    const { conclusion, reason } = examine('lecture-4-two-orders')
+    expect(conclusion).toBe('not-linearizable')
+    expect(reason).toContain('the other way round')
+  })
+})
+
+test('text in a register is told as it is, without the marks of JSON', () => {
+  const text = '0\t:invoke\t:write\tabc\n0\t:ok\t:write\tabc\n1\t:invoke\t:read\tnil\n1\t:ok\t:read\tdef\n'
+  const { operations, model } = parseHistoryInAnyFormat(text)
+  const [part] = checkLinearizability(operations, { model, initial: null }).parts
+  expect(part?.reason).toBe('read (process 1, 3 to 4) found def, which nothing wrote')
+})

@@ -1,0 +1,42 @@
+/** Checks the checker on a history that the simulator has recorded. */
+import { beforeAll, expect, test } from 'vitest'
+import { checkLinearizability } from '../../../../workbench/sim/checker/check.ts'
+import type { HistoryOperation, KvInput, KvOutput } from '../../../../workbench/sim/checker/operations.ts'
+import { eventsToOperations } from '../../../../workbench/sim/client/history.ts'
+import { simulate } from '../../../../workbench/sim/simulate.ts'
+
+let history: readonly HistoryOperation<KvInput, KvOutput>[]
+
+beforeAll(async () => {
+  const run = await simulate({ seed: 1, faultSeconds: 5, faults: ['crash'], redis: false })
+  history = eventsToOperations(run.history) as typeof history
+})
+
+const verdictOn = (operations: typeof history) =>
+  checkLinearizability(operations, { model: 'transactions' }).conclusion
+
+test('the history of a cluster with crashes is linearizable', () => {
+  expect(history.length).toBeGreaterThan(100)
+  expect(verdictOn(history)).toBe('linearizable')
+})
+
+test('it is not linearizable if two reads of a key, one after the other, exchange their versions', () => {
+  const reads = history.flatMap((operation) => {
+    const { input, output } = operation
+    const version = output?.found?.version
+    return input.f === 'get' && version !== undefined ? [{ operation, key: input.key, version }] : []
+  })
+  const pairs = reads.flatMap(({ operation: earlier, key, version }) => {
+    const later = reads.find(
+      (read) => read.key === key && read.operation.call > earlier.return && read.version > version,
+    )
+    return later === undefined ? [] : [[earlier, later.operation] as const]
+  })
+  expect(pairs.length).toBeGreaterThanOrEqual(10)
+  for (const [earlier, later] of pairs.slice(0, 10)) {
+    const exchanged = history
+      .with(history.indexOf(earlier), { ...earlier, output: later.output })
+      .with(history.indexOf(later), { ...later, output: earlier.output })
+    expect(verdictOn(exchanged)).toBe('not-linearizable')
+  }
+})

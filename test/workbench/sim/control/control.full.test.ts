@@ -1,0 +1,158 @@
+import { describe, expect, test } from 'vitest'
+import type { CoordinatorState } from '../../../../client/coordinator/api.ts'
+import { ControlWorld, SESSION_TIMEOUT_MS } from './control-world.ts'
+
+/** Starts one coordinator, and waits until it serves. */
+async function elected(): Promise<ControlWorld> {
+  const world = new ControlWorld()
+  await world.elected()
+  return world
+}
+
+describe('a session', () => {
+  test('opens, asks, hears of changes', async () => {
+    const world = await elected()
+    const session = world.session('client-1', { timeoutMs: SESSION_TIMEOUT_MS })
+    const { client } = session
+    await world.seconds(1)
+    expect(client.state).toBe('connected')
+    const seen: (string | null)[] = []
+    await session.ask(async (client) => {
+      client.watchData('/a', (znode) => seen.push(znode && new TextDecoder().decode(znode.data)))
+    })
+    for (const write of [() => client.create('/a', 'one'), () => client.setData('/a', 'two')]) {
+      await world.seconds(0.1)
+      await session.ask<unknown>(write)
+    }
+    await world.seconds(0.1)
+    expect(seen).toEqual([null, 'one', 'two'])
+    expect(world.text('/a')).toBe('two')
+  })
+
+  test('outlives a broken link and a restarted member; an idle one lives on by its pings', async () => {
+    const world = await elected()
+    const session = world.session('client-1', { timeoutMs: SESSION_TIMEOUT_MS })
+    const { client } = session
+    await session.ask((client) => client.create('/here', null, { ephemeral: true }))
+    const { sessionId } = client.session
+    world.network.break('client-1', 'coordinator-1')
+    await world.seconds(1)
+    world.processOf('coordinator-1').crash()
+    await world.seconds(1)
+    world.at('coordinator-1').start()
+    await world.seconds(30)
+    expect(client).toMatchObject({ state: 'connected', session: { sessionId } })
+    expect(await session.ask((client) => client.exists('/here'))).not.toBe(null)
+  })
+
+  test('expires behind a cut that lasts; hears of it once it is healed', async () => {
+    const world = await elected()
+    const session = world.session('client-1', { timeoutMs: SESSION_TIMEOUT_MS })
+    const { client } = session
+    await session.ask((client) => client.create('/here', null, { ephemeral: true }))
+    const states: CoordinatorState[] = []
+    client.onState((state) => states.push(state))
+    world.network.cut('client-1', 'coordinator-1')
+    const asked = session.ask((client) => client.getData('/here'))
+    await expect(asked).rejects.toMatchObject({ code: 'CONNECTION_LOSS' })
+    await world.seconds(10)
+    expect(world.trees[0]?.nodes.has('/here')).toBe(false)
+    expect(states).toEqual(['disconnected'])
+    world.heal()
+    await world.seconds(5)
+    expect(states).toEqual(['disconnected', 'expired'])
+  })
+
+  test('dies with its process', async () => {
+    const world = await elected()
+    const session = world.session('client-1', { timeoutMs: SESSION_TIMEOUT_MS })
+    await session.ask((client) => client.create('/here', null, { ephemeral: true }))
+    session.process.crash()
+    expect(world.trees[0]?.nodes.has('/here')).toBe(true)
+    await world.seconds(10)
+    expect(world.trees[0]?.nodes.has('/here')).toBe(false)
+    expect(world.bugs).toEqual([])
+  })
+})
+
+describe('membership', () => {
+  test('an unexpected error ends the simulated process, and that one only', async () => {
+    const world = new ControlWorld()
+    world.startManager('manager')
+    await world.seconds(5)
+    const server = world.startServer('n1')
+    server.onServer = () => {
+      throw new Error('nobody expects this')
+    }
+    await world.seconds(5)
+    expect(world.bugs).toEqual([{ process: 'n1', error: new Error('nobody expects this') }])
+    expect(server.process.alive).toBe(false)
+  })
+})
+
+describe('the manager', () => {
+  const names = ['n1', 'n2', 'n3']
+
+  async function fullChain(seed: number): Promise<ControlWorld> {
+    const world = new ControlWorld(seed, { verbose: true })
+    world.startManager('manager-1')
+    world.startManager('manager-2')
+    for (const name of names) world.startServer(name)
+    await world.seconds(20)
+    return world
+  }
+
+  test('makes a chain, replaces who dies, and is itself replaced', async () => {
+    const world = new ControlWorld()
+    const first = world.startManager('manager-1')
+    await world.seconds(5)
+    const second = world.startManager('manager-2')
+    const servers = names.map((name) => world.startServer(name))
+    await world.seconds(20)
+    expect(world.chain().split(' ').sort()).toEqual(names)
+    expect([first, second].map(({ manager }) => manager.status().leads)).toEqual([true, false])
+
+    first.process.crash()
+    servers[0]?.process.crash()
+    world.startServer('n4')
+    await world.seconds(20)
+    expect(world.chain().split(' ').sort()).toEqual(['n2', 'n3', 'n4'])
+    expect(second.manager.status().leads).toBe(true)
+    expect(world.bugs).toEqual([])
+  })
+
+  test('gives its office up when it is told to stop', async () => {
+    const world = new ControlWorld()
+    const first = world.startManager('manager-1')
+    await world.seconds(5)
+    const second = world.startManager('manager-2')
+    await world.seconds(5)
+    world.scheduler.after(0, () => first.process.run(() => first.manager.stop()))
+    await world.seconds(SESSION_TIMEOUT_MS / 2 / 1000)
+    expect(second.manager.status().leads).toBe(true)
+  })
+
+  test('rests while nothing changes, and goes on as soon as something does', async () => {
+    const world = new ControlWorld()
+    const { manager } = world.startManager('manager-1')
+    const servers = ['n1', 'n2', 'n3', 'n4'].map((name) => world.startServer(name))
+    await world.seconds(30)
+    expect(manager.status()).toMatchObject({ leads: true, waiting: [] })
+    const gone = world.chain().split(' ')[0] ?? ''
+    const { changes } = manager.status()
+    servers.find(({ process }) => process.name === gone)?.process.crash()
+    // The manager must react as soon as the session expires. It must not wait for its next regular round,
+    // which is seconds away.
+    await world.seconds(SESSION_TIMEOUT_MS / 1000 + 1)
+    expect(manager.status().changes).toBeGreaterThan(changes)
+    expect(world.chain().split(' ')).not.toContain(gone)
+    expect(world.bugs).toEqual([])
+  })
+
+  test('the same seed makes the same run, another seed another', async () => {
+    const [one, again, other] = [await fullChain(7), await fullChain(7), await fullChain(8)]
+    expect(again.lines).toEqual(one.lines)
+    expect(again.trace.hash).toBe(one.trace.hash)
+    expect(other.trace.hash).not.toBe(one.trace.hash)
+  })
+})

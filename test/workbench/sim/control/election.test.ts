@@ -1,0 +1,88 @@
+import { expect, test } from 'vitest'
+import type { CoordinatorClient } from '../../../../client/coordinator/api.ts'
+import { becomeLeader } from '../../../../client/recipes/election.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../../../runtime/cluster-znodes.ts'
+import { ControlWorld, type ManagerProcess, SESSION_TIMEOUT_MS } from './control-world.ts'
+
+/**
+ * Starts a process with a session. The returned function runs an action in that session, and lets a second
+ * pass.
+ */
+function visitor(world: ControlWorld, name: string) {
+  const session = world.session(name, { timeoutMs: SESSION_TIMEOUT_MS })
+  return async <Result>(act: (client: CoordinatorClient) => Promise<Result>): Promise<Result> => {
+    const result = await session.ask(act)
+    await world.seconds(1)
+    return result
+  }
+}
+
+const leading = (...all: ManagerProcess[]) => all.map(({ manager }) => manager.status().leads)
+
+test('the recipe gives an office up by the clock of its platform, unless it is to keep it', async () => {
+  const world = new ControlWorld()
+  const ask = visitor(world, 'candidate')
+  await world.seconds(1)
+  const usual = await ask((client) => becomeLeader(client, '/usual'))
+  const kept = await ask((client) => becomeLeader(client, '/kept', { keepWhileCutOff: true }))
+  world.network.cut('candidate', 'coordinator-1')
+  world.network.cut('coordinator-1', 'candidate')
+  await world.seconds(5)
+  expect([usual.signal.aborted, kept.signal.aborted]).toEqual([true, false])
+  world.heal()
+  await world.seconds(5)
+  expect(kept.signal.reason).toMatchObject({ code: 'SESSION_EXPIRED' })
+})
+
+test('a manager keeps its place while the coordinators are away and its session lives', async () => {
+  const world = new ControlWorld()
+  const first = world.startManager('manager-1')
+  await world.seconds(2)
+  const second = world.startManager('manager-2')
+  await world.seconds(1)
+  world.processOf('coordinator-1').crash()
+  await world.seconds(5)
+  world.at('coordinator-1').start()
+  await world.seconds(5)
+  expect(leading(first, second)).toEqual([true, false])
+})
+
+test.each([
+  ['deleted', (client: CoordinatorClient, path: string) => client.delete(path)],
+  ['written', (client: CoordinatorClient, path: string) => client.setData(path, 'other')],
+])('a manager whose znode is %s goes to the end of the line', async (_, meddle) => {
+  const world = new ControlWorld()
+  const first = world.startManager('manager-1')
+  const ask = visitor(world, 'operator')
+  await world.seconds(2)
+  const [own] = await ask((client) => client.getChildren(CLUSTER_ZNODE_PATHS.manager))
+  const second = world.startManager('manager-2')
+  await world.seconds(1)
+  await ask<unknown>((client) => meddle(client, `${CLUSTER_ZNODE_PATHS.manager}/${own}`))
+  expect(leading(first, second)).toEqual([false, true])
+  second.process.crash()
+  await world.seconds(5)
+  expect(leading(first)).toEqual([true])
+  expect(world.bugs).toEqual([])
+})
+
+test('a waiting manager that an access list has kept out for a while does not block itself', async () => {
+  const world = new ControlWorld()
+  const first = world.startManager('manager-1')
+  const operator = visitor(world, 'operator')
+  await world.seconds(2)
+  const second = world.startManager('manager-2')
+  const allow = (perms: number) =>
+    operator((client) =>
+      client.setAcl(CLUSTER_ZNODE_PATHS.manager, [{ perms, id: { scheme: 'world', id: 'anyone' } }]),
+    )
+  const [ADMIN_ONLY, ALL] = [16, 31]
+  await world.seconds(1)
+  await allow(ADMIN_ONLY)
+  first.process.crash()
+  await world.seconds(5)
+  expect(leading(second)).toEqual([false])
+  await allow(ALL)
+  await world.seconds(5)
+  expect(leading(second)).toEqual([true])
+})

@@ -1,0 +1,103 @@
+import { describe, expect, test } from 'vitest'
+import { findMember, parseChainConfigJson } from '../../../../protocol/chain-config.ts'
+import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
+import { ControlWorld, type ManagerProcess, type PretendServer } from './control-world.ts'
+
+const FAULTS = 40
+/** Rates that keep two clocks within the drift bound of 10 % of each other. */
+const RATES = [0.955, 1.045] as const
+
+/** A cluster whose faults are drawn from a seed. */
+class FaultyWorld extends ControlWorld {
+  readonly managers: readonly ManagerProcess[]
+  readonly servers: readonly PretendServer[]
+  readonly #rng: Rng
+  /** The newest epoch so far. The coordinators that run may know only an older one. */
+  #epoch = 0
+
+  constructor(seed: number, size: number) {
+    super(seed, { size })
+    this.#rng = new Rng(seed).fork('faults')
+    this.managers = ['manager-1', 'manager-2'].map((name) => this.startManager(name))
+    this.servers = ['n1', 'n2', 'n3', 'n4'].map((name) => this.startServer(name))
+    for (const { process } of this.everybody) process.setClockRate(this.#rng.pick(RATES))
+  }
+
+  get everybody() {
+    const coordinators = this.members.map((name) => ({
+      process: this.processOf(name),
+      start: () => this.at(name).start(),
+    }))
+    return [...coordinators, ...this.managers, ...this.servers]
+  }
+
+  fault(): void {
+    const victim = this.#rng.pick(this.everybody)
+    const { process } = victim
+    const { name } = process
+    const other = this.#rng.pick(this.members)
+    this.#rng.pick([
+      () => this.network.cut(name, other),
+      () => this.network.cut(other, name),
+      () => this.heal(),
+      () => this.network.break(name, other),
+      () => process.pause(),
+      () => process.resume(),
+      () => process.slowDown(this.#rng.pick([0, 1_000, 50_000])),
+      () => (process.alive ? process.crash() : victim.start()),
+    ])()
+  }
+
+  /** Lets up to two seconds pass, and checks the invariants ten times meanwhile. */
+  async goOn(): Promise<void> {
+    for (let i = 0; i < 10; i++) {
+      await this.seconds(this.#rng.fraction() * 0.2)
+      expect(this.bugs).toEqual([])
+      for (const server of this.servers) this.#checkLease(server)
+    }
+  }
+
+  /** Checks that a server that takes itself for a member, and has a lease, has not been dropped. */
+  #checkLease({ id, hasLease, isMember }: PretendServer): void {
+    const config = parseChainConfigJson(this.text('/catenary/chains/c0') ?? '')
+    if (!hasLease || !isMember || config === null || config.epoch < this.#epoch) return
+    this.#epoch = config.epoch
+    expect(findMember(config, id), id).not.toBeNull()
+  }
+
+  healEverything(): void {
+    this.heal()
+    for (const one of this.everybody) {
+      if (!one.process.alive) one.start()
+      one.process.resume()
+      one.process.slowDown(0)
+    }
+  }
+
+  /** Whether the chain has three members again, and one manager leads. */
+  get isWell(): boolean {
+    return (
+      this.servers.every(({ hasLease }) => hasLease) &&
+      this.managers.filter(({ manager }) => manager.status().leads).length === 1 &&
+      /^n\d n\d n\d$/.test(this.chain())
+    )
+  }
+}
+
+describe('whatever happens to processes, links and clocks', () => {
+  test.each([
+    { size: 1, who: 'one coordinator', seeds: 15 },
+    { size: 3, who: 'an ensemble of three', seeds: 6 },
+  ])('no member is dropped under its lease, and all is well soon after: $who, $seeds seeds', async (run) => {
+    for (let seed = 1; seed <= run.seeds; seed++) {
+      const world = new FaultyWorld(seed, run.size)
+      for (let i = 0; i < FAULTS; i++) {
+        world.fault()
+        await world.goOn()
+      }
+      world.healEverything()
+      for (let second = 0; second < 30 && !world.isWell; second++) await world.seconds(1)
+      expect({ seed, isWell: world.isWell, chain: world.chain() }).toMatchObject({ seed, isWell: true })
+    }
+  })
+})

@@ -1,0 +1,47 @@
+import { describe, expect, test } from 'vitest'
+import { asChainId, asEpoch } from '../../../../protocol/ids.ts'
+import { serverRegistrationFromJson } from '../../../../runtime/cluster-znodes.ts'
+import { ControlWorld } from './control-world.ts'
+
+const SEEDS = 40
+
+/** Returns the incarnation in the registration of n1. */
+const incarnationIn = (world: ControlWorld): number => {
+  const text = world.text('/catenary/servers/n1')
+  return text === null ? 0 : (serverRegistrationFromJson(text)?.incarnation ?? 0)
+}
+
+describe('a write of a registration that arrives late', () => {
+  // A coordinator with a slow link to the leader delays a server's write. The server is killed,
+  // restarts, and connects to another coordinator.
+  test('names no incarnation that is over', async () => {
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const world = new ControlWorld(seed, { size: 3 })
+      world.startManager('manager-1')
+      const server = world.startServer('n1')
+      await world.seconds(5)
+      const leader = await world.elected()
+      const follower = world.members.find((name) => name !== leader) ?? ''
+      world.network.slow(follower, leader, 6_000)
+      // An idle server does not write its registration, so give it something new to say.
+      server.holds = { [asChainId('c0')]: { epoch: asEpoch(1), last: 2, commit: 2 } }
+      await world.seconds(0.2 + (seed % 10) / 10)
+      const first = incarnationIn(world)
+      expect(first, `seed ${seed}`).toBeGreaterThan(0)
+      server.process.crash()
+      await world.seconds(0.02)
+      server.start()
+      let newest = first
+      for (let i = 0; i < 400; i++) {
+        await world.seconds(0.01)
+        const incarnation = incarnationIn(world)
+        if (incarnation !== 0) expect(incarnation, `seed ${seed}`).toBeGreaterThanOrEqual(newest)
+        newest = Math.max(newest, incarnation)
+      }
+      world.heal()
+      await world.seconds(5)
+      expect(incarnationIn(world), `seed ${seed}`).toBeGreaterThan(first)
+      expect(world.bugs).toEqual([])
+    }
+  })
+})

@@ -1,0 +1,279 @@
+/**
+ * Short, deterministic runs of a server's lease and the manager's fence, with the real code of both and
+ * servers without data. lease.test.ts runs them, and the mutants of workbench/sim/broken/lease-rules.ts must fail them.
+ */
+import assert from 'node:assert/strict'
+import { findMember, parseChainConfigJson } from '../../../../protocol/chain-config.ts'
+import { BASE_LEASE_MS } from '../../../../protocol/leases.ts'
+import { CLOCK_DRIFT_FRACTION_MAX } from '../../../../protocol/timers.ts'
+import {
+  leaseFenceFromJson,
+  leaseFencePath,
+  leaseMsFromJson,
+  leasePath,
+} from '../../../../runtime/cluster-znodes.ts'
+import { ControlWorld, type ManagerProcess, type PretendServer } from './control-world.ts'
+
+/** A chain of three, in which the rules of the lease of n1 are checked every millisecond. */
+class Story {
+  readonly world = new ControlWorld()
+  readonly manager: ManagerProcess = this.world.startManager('manager')
+  readonly n1: PretendServer = this.world.startServer('n1')
+  readonly others = ['n2', 'n3'].map((name) => this.world.startServer(name))
+  readonly #operator = this.world.session('operator', { timeoutMs: 10_000 })
+  /** The time until which the caching clients of n1 may answer reads. They outlive its process. */
+  #cachedUntilMs = 0
+  #before = { version: 0, statedAtMs: Number.POSITIVE_INFINITY, isFenced: false, incarnation: 0 }
+
+  static async begin(): Promise<Story> {
+    const story = new Story()
+    await story.world.seconds(5)
+    return story
+  }
+
+  get statedMs(): number {
+    return leaseMsFromJson(this.world.text(leasePath('n1')) ?? '')
+  }
+
+  readonly isFenced = (): boolean => leaseFenceFromJson(this.world.text(leaseFencePath('n1')) ?? '').isRaised
+  readonly isDropped = (): boolean => this.#memberIncarnation === 0
+
+  /** The incarnation of n1 that the configuration names, or 0. */
+  get #memberIncarnation(): number {
+    const config = parseChainConfigJson(this.world.text('/catenary/chains/c0') ?? '')
+    return (config && findMember(config, this.n1.id)?.incarnation) ?? 0
+  }
+
+  async setFence(isRaised: boolean): Promise<void> {
+    await this.#operator.ask((client) => client.setData(leaseFencePath('n1'), JSON.stringify({ isRaised })))
+    this.#before.isFenced = false // a renewal may have committed just before
+  }
+
+  setConfiguration(text: string): Promise<unknown> {
+    return this.#operator.ask((client) => client.setData('/catenary/chains/c0', text))
+  }
+
+  drain(): Promise<unknown> {
+    return this.#operator.ask((client) => client.create('/catenary/drain/n1', 'force'))
+  }
+
+  /** Kills n1, and starts it again with readers that do not cache. */
+  restart(): void {
+    this.n1.process.crash()
+    this.n1.readers = 'plain'
+    this.n1.start()
+  }
+
+  /** Lets time pass until `isDone`, and returns how many milliseconds have passed. */
+  async msUntil(isDone: () => boolean): Promise<number> {
+    for (let ms = 0; ms < 10_000; ms++) {
+      this.#check()
+      if (isDone()) return ms
+      await this.world.seconds(0.001)
+    }
+    throw new Error(`it did not happen within ten seconds: ${isDone}`)
+  }
+
+  /** Lets time pass, during which `holds` must be true. */
+  async pass(ms: number, holds = () => true): Promise<void> {
+    let passedMs = 0
+    await this.msUntil(() => {
+      assert.ok(holds(), `it is no longer true after ${passedMs} ms: ${holds}`)
+      return ++passedMs > ms
+    })
+  }
+
+  #check(): void {
+    const { n1, world, statedMs } = this
+    const [before, nowMs] = [this.#before, n1.process.nowMs()]
+    const version = world.trees[0]?.nodes.get(leasePath('n1'))?.dataVersion ?? 0
+    const [isFenced, incarnation] = [this.isFenced(), this.#memberIncarnation]
+    const isStated = version !== before.version
+    const statedAtMs = isStated ? nowMs : before.statedAtMs
+    this.#before = { version, statedAtMs, isFenced, incarnation }
+    if (n1.readers === 'caching') this.#cachedUntilMs = Math.max(this.#cachedUntilMs, n1.leaseUntilMs)
+
+    assert.deepEqual(world.bugs, [])
+    assert.ok(!(isStated && statedMs > 0 && before.isFenced && isFenced), 'a renewal passes the fence')
+    const endMs = statedAtMs + statedMs * (1 - CLOCK_DRIFT_FRACTION_MAX)
+    assert.ok(!n1.hasLease || n1.leaseUntilMs <= endMs, 'the lease lasts longer than was stated')
+    assert.ok(this.#cachedUntilMs <= statedAtMs + statedMs, 'clients cache for longer than was stated')
+    assert.ok(!(n1.hasLease && n1.isMember && incarnation === 0), 'a dropped member answers reads')
+    if (before.incarnation === 0 || incarnation === before.incarnation) return
+    assert.ok(before.isFenced, 'a member is dropped without its fence')
+    assert.ok(this.#cachedUntilMs <= nowMs, 'a member is dropped while its clients cache')
+  }
+}
+
+export const LEASE_STORIES = {
+  async 'an idle cluster writes nothing, and the next reader brings the lease back'() {
+    const story = await Story.begin()
+    const { world, n1, others } = story
+    await story.pass(500, () => n1.hasLease && story.statedMs === BASE_LEASE_MS)
+    for (const server of [n1, ...others]) server.readers = 'none'
+    await story.pass(2_500)
+    const zxid = world.trees[0]?.zxid
+    await world.seconds(10)
+    assert.deepEqual([n1.hasLease, story.statedMs, world.trees[0]?.zxid], [false, 0, zxid])
+    n1.readers = 'plain'
+    assert.ok((await story.msUntil(() => n1.hasLease)) < 150)
+  },
+
+  async 'a lease is longer where the coordinators are far, so that it does not run out'() {
+    const story = await Story.begin()
+    story.world.network.delay('coordinator-1', 'n1', 150_000)
+    await story.pass(3_000)
+    await story.pass(1_500, () => story.n1.hasLease && story.statedMs >= 600)
+  },
+
+  async 'a fence stops the renewals, and a new manager lifts it if nothing waits for it'() {
+    const story = await Story.begin()
+    const { world, manager, n1 } = story
+    manager.process.crash()
+    // A renewal is on its way when the fence is raised.
+    world.network.delay('n1', 'coordinator-1', 150_000)
+    await story.pass(200)
+    await story.setFence(true)
+    await story.pass(2_000)
+    assert.deepEqual([n1.hasLease, story.statedMs], [false, 0])
+    manager.start()
+    await story.msUntil(() => n1.hasLease)
+  },
+
+  async 'each restart waits for the length that was last stated'() {
+    const story = await Story.begin()
+    const { n1, world, isFenced, isDropped } = story
+    for (const readers of ['plain', 'caching'] as const) {
+      n1.readers = readers
+      await story.pass(500)
+      const waitMs = readers === 'plain' ? BASE_LEASE_MS : BASE_LEASE_MS + n1.delegationMs
+      story.restart()
+      await story.msUntil(isFenced)
+      const ms = await story.msUntil(isDropped)
+      assert.ok(Math.abs(ms - waitMs) < 50, `the drop came after ${ms} ms, not ${waitMs}`)
+      await story.msUntil(() => !isFenced() && /^n\d n\d n1$/.test(world.chain()))
+    }
+  },
+
+  async 'a new incarnation covers the lease of the earlier one'() {
+    const story = await Story.begin()
+    story.manager.process.crash()
+    story.n1.readers = 'caching'
+    await story.pass(500)
+    story.restart()
+    await story.pass(2_000)
+    assert.deepEqual([story.n1.hasLease, story.statedMs], [true, BASE_LEASE_MS])
+  },
+
+  async 'a late renewal of an earlier incarnation does not shorten the lease of the next one'() {
+    const story = await Story.begin()
+    const { world, manager, n1 } = story
+    manager.process.crash()
+    // The story repeats, because a crash loses the messages in flight half of the time.
+    for (let round = 0; round < 4; round++) {
+      n1.readers = 'plain'
+      await story.pass(3_500)
+      world.network.delay('n1', 'coordinator-1', 800_000)
+      await story.pass(200)
+      world.network.delay('n1', 'coordinator-1', 0)
+      story.restart()
+      n1.readers = 'caching'
+      await story.pass(1_000)
+      assert.ok(n1.hasLease)
+    }
+  },
+
+  async 'a drop fails if its fence was lifted meanwhile'() {
+    const story = await Story.begin()
+    story.restart()
+    await story.msUntil(story.isFenced)
+    await story.pass(100)
+    story.world.network.delay('coordinator-1', 'manager', 300_000)
+    await story.setFence(false)
+    await story.msUntil(story.isDropped)
+  },
+
+  async 'a manager that loses its connection during the wait for a lease rests'() {
+    const story = await Story.begin()
+    const { world } = story
+    story.restart()
+    await story.msUntil(story.isFenced)
+    await story.pass(100)
+    world.processOf('coordinator-1').crash()
+    const before = world.scheduler.count
+    await world.seconds(0.3)
+    assert.ok(world.scheduler.count - before < 1_000, `${world.scheduler.count - before} events`)
+  },
+
+  async 'a member that stops returns its lease, and is dropped without a wait'() {
+    const story = await Story.begin()
+    story.n1.process.run(() => story.n1.membership?.stop())
+    assert.ok((await story.msUntil(story.isDropped)) < BASE_LEASE_MS / 2)
+  },
+
+  async 'a member that leaves returns its lease when its delegations have ended'() {
+    const story = await Story.begin()
+    const { n1, isDropped } = story
+    n1.readers = 'caching'
+    n1.delegations.mayExist = true
+    await story.world.seconds(0.5)
+    n1.readers = 'plain'
+    await story.drain()
+    await story.pass(500, () => !isDropped())
+    assert.equal(n1.hasLease, false)
+    n1.delegations.mayExist = false
+    assert.ok((await story.msUntil(isDropped)) < BASE_LEASE_MS / 2)
+  },
+
+  async 'a stuck member gets time to leave, is dropped, and learns that before it renews'() {
+    const story = await Story.begin()
+    const { n1, isDropped, isFenced } = story
+    n1.isStuck = true
+    await story.drain()
+    await story.pass(1_500, () => !isDropped())
+    await story.msUntil(() => isDropped() && !isFenced())
+    await story.pass(500)
+    assert.deepEqual([n1.isMember, n1.hasLease, n1.lostSessions], [true, false, 0])
+    n1.process.run(() => n1.takeConfigurations())
+    await story.msUntil(() => n1.hasLease)
+  },
+
+  async 'an unreadable configuration may hide a drop, so its members get no new lease'() {
+    const story = await Story.begin()
+    const { world, manager, n1 } = story
+    const text = world.text('/catenary/chains/c0') ?? ''
+    manager.process.crash()
+    await story.setFence(true)
+    await story.pass(300)
+    await story.setConfiguration('garbage')
+    await story.pass(10)
+    await story.setFence(false)
+    await story.pass(1_000, () => !n1.hasLease)
+    await story.setConfiguration(text)
+    await story.msUntil(() => n1.hasLease)
+  },
+
+  async 'a member is not dropped if the others have died with it'() {
+    const story = await Story.begin()
+    for (const { process } of story.others) process.crash()
+    story.restart()
+    await story.pass(1_500, () => !story.isDropped())
+    story.others[0]?.start()
+    await story.msUntil(() => story.world.chain() === 'n1 n2')
+  },
+
+  async 'a new leader of the coordinators gives a session its full time, and then ends it'() {
+    const world = new ControlWorld(1, { size: 3 })
+    const session = world.session('client', { timeoutMs: 2_000 })
+    await world.elected()
+    await session.ask((client) => client.create('/here', null, { ephemeral: true }))
+    const isThere = () => world.trees.some(({ nodes }) => nodes.has('/here'))
+    session.process.crash()
+    await world.seconds(1)
+    world.processOf(await world.elected()).crash()
+    await world.seconds(1.9)
+    assert.ok(isThere(), 'the session has ended early')
+    await world.seconds(5)
+    assert.ok(!isThere(), 'the session does not end')
+  },
+} as const

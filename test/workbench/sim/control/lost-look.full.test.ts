@@ -1,0 +1,33 @@
+import { expect, test } from 'vitest'
+import { asServerId } from '../../../../protocol/ids.ts'
+import { ControlWorld } from './control-world.ts'
+
+const SEEDS = 30
+
+test('a server that loses its connection while it looks at a new one learns its address all the same', async () => {
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const world = new ControlWorld(seed)
+    world.startManager('manager-1')
+    const server = world.startServer('n1')
+    await world.seconds(5)
+    world.startServer('n2')
+    while (world.text('/catenary/servers/n2') === null) await world.seconds(0.0001)
+    await world.seconds(seed / 10_000)
+    world.network.break('n1', 'coordinator-1')
+    await world.seconds(5)
+    expect([...server.known].sort(), `seed ${seed}`).toEqual(['n1', 'n2'])
+    expect(world.bugs).toEqual([])
+  }
+})
+
+test('a server of which nobody told is looked up once it speaks', async () => {
+  const world = new ControlWorld(1)
+  world.startManager('manager-1')
+  const server = world.startServer('n1')
+  world.startServer('n2')
+  await world.seconds(5)
+  server.known.delete(asServerId('n2'))
+  server.membership?.meet(asServerId('n2'))
+  await world.seconds(1)
+  expect([...server.known].sort()).toEqual(['n1', 'n2'])
+})

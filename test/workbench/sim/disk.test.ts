@@ -1,0 +1,231 @@
+/** The simulated disk, and the real log and the real small files on it. */
+
+import { crc32 as zlibCrc32 } from 'node:zlib'
+import { describe, expect, test } from 'vitest'
+import { EntryBatch } from '../../../protocol/codec/entry-batch.ts'
+import { type Entry, emptyEntry } from '../../../protocol/entry.ts'
+import { asChainId, asEpoch, asSeq } from '../../../protocol/ids.ts'
+import { openSavedClusterState } from '../../../server/data/wiring.ts'
+import { createChainRecordWriter } from '../../../storage/chain-log/chain-records.ts'
+import type { DataDirectory } from '../../../storage/directory/directory-identity.ts'
+import { crc32 } from '../../../storage/files/crc32.ts'
+import { syncPath } from '../../../storage/files/directories.ts'
+import { WalCorruptError } from '../../../storage/wal/errors.ts'
+import { openWal, type WalOptions } from '../../../storage/wal/wal.ts'
+import { SimCluster } from '../../../workbench/sim/cluster.ts'
+import { SimDataDirectory } from '../../../workbench/sim/kernel/data-directory.ts'
+import { SimDisk } from '../../../workbench/sim/kernel/disk.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
+import { SimWorld } from '../../../workbench/sim/kernel/world.ts'
+import { DurableEntryIndex } from '../../../workbench/sim/server/durable-entries.ts'
+
+const C0 = asChainId('c0')
+const entry = (seq: number, epoch = 1): Entry => emptyEntry(asEpoch(epoch), asSeq(seq))
+const filled = (count: number, byte: number) => new Uint8Array(count).fill(byte)
+
+function machine(seed: number, segmentBytes = 1024) {
+  const world = new SimWorld({ rng: new Rng(seed) })
+  const process = world.addProcess('n1')
+  const disk = new SimDisk(process)
+  const directory = new SimDataDirectory(disk, 'server', segmentBytes)
+  const start = (): DataDirectory => {
+    process.start(() => {})
+    return directory.open()
+  }
+  const startLog = (options: Partial<WalOptions> = {}) => {
+    const { wal, replay } = openWal({ ...start().wal, ...options })
+    return { wal, records: [...replay()] }
+  }
+  return { world, process, disk, directory, start, startLog }
+}
+
+test('the portable checksum is that of zlib', () => {
+  const bytes = Uint8Array.from({ length: 1000 }, (_, i) => i * i)
+  for (const seed of [0, 1, 0xfedc_ba98]) expect(crc32(bytes, seed)).toBe(zlibCrc32(bytes, seed))
+})
+
+describe('a simulated file system', () => {
+  test('a power cut keeps what is synced, and any whole sectors of the rest', () => {
+    const outcomes = new Set<string>()
+    for (let seed = 0; seed < 100; seed++) {
+      const { process, start } = machine(seed)
+      const { files } = start().environment
+      const file = files.open('/file', 'new')
+      file.write([filled(512, 1)], 0)
+      file.sync()
+      syncPath(files, '/')
+      file.write([filled(1024, 2)], 512)
+      process.crash()
+      const bytes = start().environment.files.read('/file')
+      const sectors = [0, 512, 1024].map((at) => [...new Set(bytes.subarray(at, at + 512))].join('+'))
+      outcomes.add(sectors.join())
+    }
+    expect([...outcomes].sort()).toEqual(['1,,', '1,0,2', '1,2,', '1,2,2'])
+  })
+
+  test('a name needs a sync of its directory, and a sync covers only the writes before it', async () => {
+    const { world, process, disk, start } = machine(1)
+    const { files } = start().environment
+    const file = files.open('/kept', 'new')
+    syncPath(files, '/')
+    files.open('/lost', 'new').sync()
+    file.write([filled(1, 1)], 0)
+    void file.syncAsync('data')
+    file.write([filled(1, 2)], 1)
+    await world.seconds(1)
+    disk.keeps = 'none'
+    process.crash()
+    const after = start().environment.files
+    expect([after.size('/lost'), [...after.read('/kept')]]).toEqual([null, [1]])
+  })
+
+  test('a process that has ended changes nothing, and gets no result', async () => {
+    const { world, process, disk, start } = machine(1)
+    const { files } = start().environment
+    const file = files.open('/file', 'new')
+    let hasEnded = false
+    void file.syncAsync('all').then(() => {
+      hasEnded = true
+    })
+    process.pause()
+    await world.seconds(1)
+    process.resume()
+    disk.keeps = 'all'
+    process.crash()
+    const after = start().environment.files
+    file.write([filled(1, 1)], 0)
+    files.remove('/file')
+    await world.seconds(1)
+    expect([hasEnded, after.size('/file')]).toEqual([false, 0])
+  })
+})
+
+describe('the real log on a simulated disk', () => {
+  test.each(['sync', 'interval', 'never'] as const)(
+    'keeps every synced record through crashes at any moment: %s',
+    async (fsync) => {
+      let tornCount = 0
+      for (let seed = 0; seed < 20; seed++) {
+        const { world, process, startLog } = machine(seed)
+        const rng = world.rng.fork('test')
+        const appended: Uint8Array[] = []
+        let [synced, needed] = [0, 1]
+        for (let crashes = 0; crashes < 10; crashes++) {
+          const { wal, records } = startLog({ fsync, intervalMs: 2 })
+          if (wal.tornTail !== null) tornCount++
+          expect(wal.lastPosition).toBeGreaterThanOrEqual(synced)
+          expect(records[0]?.position ?? wal.lastPosition + 1).toBeLessThanOrEqual(needed)
+          for (const { position, payload } of records) expect(payload).toEqual(appended[position - 1])
+          appended.length = wal.lastPosition
+          for (let count = rng.below(20); count > 0; count--) {
+            const payload = filled(rng.below(700), rng.between(1, 255))
+            appended.push(payload)
+            wal.append(1, payload)
+            if (fsync === 'never' && rng.chance(0.2)) {
+              const position = wal.lastPosition
+              void wal.flush().then(() => {
+                synced = position
+              })
+            }
+            if (rng.chance(0.1)) {
+              needed = Math.max(needed, synced)
+              process.run(() => wal.dropBefore(needed))
+            }
+            await world.seconds(rng.fraction() / 500)
+          }
+          if (fsync !== 'never') synced = fsync === 'sync' ? wal.durablePosition : wal.syncedPosition
+          process.crash()
+        }
+        expect(world.bugs).toEqual([])
+      }
+      expect(tornCount).toBeGreaterThan(0)
+    },
+  )
+
+  test('finds every flipped bit among the records that it has marked as synced', async () => {
+    for (let seed = 0; seed < 50; seed++) {
+      const { world, process, directory, startLog } = machine(seed)
+      const { wal } = startLog()
+      for (let i = 0; i < 8; i++) {
+        wal.append(1, filled(200, i))
+        await world.seconds(0.5)
+      }
+      process.crash()
+      directory.flipLogBit('provably-synced')
+      expect(startLog).toThrow(WalCorruptError)
+    }
+  })
+
+  test('reports a full disk once', async () => {
+    const { world, disk, startLog } = machine(1)
+    const failures: string[] = []
+    const { wal } = startLog({ onFailure: ({ message }) => failures.push(message) })
+    disk.full = true
+    for (let i = 0; i < 2; i++) {
+      wal.append(1, filled(1, 1))
+      await world.seconds(1)
+    }
+    expect([failures, wal.durablePosition]).toEqual([[expect.stringContaining('ENOSPC')], 0])
+  })
+
+  test('a violation in `onDurable` ends the process, and is no failure of the disk', async () => {
+    const { world, startLog } = machine(1)
+    const error = new Error('a broken invariant')
+    const { wal } = startLog({
+      onDurable: () => {
+        throw error
+      },
+    })
+    wal.append(1, filled(1, 1))
+    await world.seconds(1)
+    expect([world.bugs, wal.failure]).toEqual([[{ process: 'n1', error }], null])
+  })
+})
+
+test('the index of durable entries believes the disk, and not the log', async () => {
+  const { world, process, directory, startLog } = machine(1, 100)
+  const { wal } = startLog({ fsync: 'never' })
+  const [writer, index] = [createChainRecordWriter(wal), new DurableEntryIndex(directory)]
+  const sync = async () => {
+    wal.syncSoon()
+    await world.seconds(1)
+  }
+  writer.append(C0, { type: 'entries', entries: EntryBatch.of([1, 2, 3].map((seq) => entry(seq))) })
+  await world.seconds(1)
+  expect([wal.durablePosition, index.holds(C0, entry(1))]).toEqual([1, null])
+  await sync()
+  expect([index.holds(C0, entry(3)), index.holds(C0, entry(3, 2))]).toEqual(['entry', null])
+  writer.append(C0, { type: 'truncate', to: entry(1) })
+  writer.append(C0, { type: 'entries', entries: EntryBatch.of([entry(2, 2)]) })
+  await sync()
+  const held = [entry(1), entry(2), entry(2, 2), entry(3)].map((one) => index.holds(C0, one))
+  expect(held).toEqual(['entry', null, 'entry', null])
+  writer.append(C0, { type: 'member', epoch: asEpoch(2) })
+  await sync()
+  process.run(() => wal.dropBefore(wal.lastPosition))
+  await world.seconds(1)
+  expect(index.holds(C0, entry(1)), 'a deleted segment holds nothing').toBeNull()
+  writer.append(C0, { type: 'reset', to: entry(9) })
+  await sync()
+  expect(index.holds(C0, entry(2, 2))).toBe('state')
+})
+
+test('a configuration that a killed server left in the page cache is synced at the start', async () => {
+  const cluster = new SimCluster({ rng: new Rng(1), shape: { clients: 0, znodeClients: 0 } })
+  expect(await cluster.begin()).toBe(true)
+  const config = cluster.config(C0)
+  if (config === null) throw new Error('the chain has no configuration')
+  const { world, process, disk, start } = machine(1)
+  const savedState = openSavedClusterState(start())
+  process.run(() => savedState.learn(config))
+  await world.seconds(1)
+  const newer = { ...config, epoch: asEpoch(config.epoch + 1) }
+  disk.hang()
+  process.run(() => savedState.learn(newer))
+  await world.seconds(1)
+  for (const keeps of ['all', 'none'] as const) {
+    disk.keeps = keeps
+    process.crash()
+    expect(openSavedClusterState(start()).configurations).toEqual([newer])
+  }
+})

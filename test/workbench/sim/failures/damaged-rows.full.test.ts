@@ -1,0 +1,165 @@
+/** A member meets a damaged row while clients work, in virtual time (docs/architecture/damage.md). */
+
+import { describe, expect, test } from 'vitest'
+import { asChainId, asKey, asMillis, asSeq } from '../../../../protocol/ids.ts'
+import { SimCluster } from '../../../../workbench/sim/cluster.ts'
+import { stopClientsAndRunFinalChecks } from '../../../../workbench/sim/finish.ts'
+import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
+import type { SimDataServer } from '../../../../workbench/sim/server/sim-data-server.ts'
+import { Bench, POSITIONS, type Position } from './bench.ts'
+import { begin } from './restore-stories.ts'
+import { SCRUB_STORIES } from './scrub-stories.ts'
+
+const C0 = asChainId('c0')
+
+/** A rebuild takes a few milliseconds, so this looks more often than `cluster.until`. */
+async function untilSeen(bench: Bench, holds: () => boolean): Promise<void> {
+  for (let ms = 0; ms < 10_000 && !holds(); ms++) await bench.seconds(0.001)
+  expect(holds()).toBe(true)
+}
+
+/** Makes all items of a member unreadable, and waits until it has noticed that. */
+async function damage(bench: Bench, position: Position): Promise<SimDataServer> {
+  const { name } = bench.at(position)
+  const victim = bench.cluster.servers.find((server) => server.name === name) ?? expect.fail(name)
+  bench.inject()
+  victim.stores.get(C0)?.damageRow('file')
+  await untilSeen(bench, () => victim.damage.marks().has(C0))
+  return victim
+}
+
+async function expectWhole({ cluster }: Bench, victim: SimDataServer): Promise<void> {
+  expect(await cluster.until(() => victim.damage.marks().size === 0 && cluster.isWhole, 20)).toBe(true)
+  expect([victim.damage.listAside(), victim.stores.get(C0)?.damage ?? null]).toEqual([[], null])
+}
+
+describe.each([
+  ...POSITIONS.map((position) => ['craq', position] as const),
+  ['primary-backup', 'head'] as const,
+])('%s: a damaged %s', (replication, position) => {
+  test('keeps its store aside until it is rebuilt, and clients get their answers elsewhere', async () => {
+    const bench = await Bench.begin({ shape: { servers: 3, replication } })
+    const victim = await damage(bench, position)
+    await untilSeen(bench, () => victim.damage.listAside().some(({ cause }) => cause === 'damaged'))
+    await expectWhole(bench, victim)
+    await bench.seconds(1)
+    expect([bench.dropped, victim.server?.damage.status.repairs]).toEqual([[victim.name], 1])
+    expect(bench.latenciesMs('read', 0).at(-1)).toBeLessThan(1_000)
+    expect(bench.longestStallMs).toBeLessThan(1_000)
+    await bench.check()
+  })
+})
+
+test('a member that dies during its rebuild still knows of its damage, and begins again', async () => {
+  const bench = await Bench.begin({ shape: { servers: 3 } })
+  const victim = await damage(bench, 'tail')
+  await untilSeen(bench, () => victim.damage.listAside().length > 0)
+  bench.inject({ type: 'crash', targets: [{ role: 'process', name: victim.name }], downMs: [500] })
+  expect(victim.damage.marks().has(C0)).toBe(true)
+  await expectWhole(bench, victim)
+  expect(victim.server?.damage.status.repairs).toBe(1)
+  await bench.check()
+})
+
+test('a rebuild begins again if the new store is damaged, too (seed 760002637)', async () => {
+  const bench = await Bench.begin({ shape: { servers: 3 } })
+  const victim = await damage(bench, 'tail')
+  await untilSeen(bench, () => victim.damage.listAside().length > 0)
+  const store = victim.stores.get(C0) ?? expect.fail('no store')
+  store.damageRow('file')
+  victim.process.run(() => expect(() => store.get(asKey('any'))).toThrow())
+  await expectWhole(bench, victim)
+  expect(victim.server?.damage.status).toMatchObject({ found: 2, repairs: 1 })
+  await bench.check()
+})
+
+test('a damaged server deletes its data if a spare has taken its place', async () => {
+  const bench = await Bench.begin()
+  const victim = await damage(bench, 'tail')
+  bench.inject({ type: 'crash', targets: [{ role: 'process', name: victim.name }], downMs: [8_000] })
+  await expectWhole(bench, victim)
+  expect(bench.cluster.members()).not.toContain(victim)
+  expect(victim.stores.get(C0)?.keyCount ?? 0).toBe(0)
+  await bench.check()
+})
+
+/** Damages the value of one of the keys of a restore story, and lets the server meet it. */
+function flip(server: SimDataServer, index: number): void {
+  const [store, key] = [server.stores.get(C0), asKey(`key 1 ${index}`)]
+  store?.damageRow('item', key)
+  server.process.run(() => expect(() => store?.get(key)).toThrow('checksum'))
+}
+
+test('three members that know of three different damaged values restore their chain, and heal', async () => {
+  const { story, cluster, head, middle, tail } = await begin('craq')
+  const servers = [head, middle, tail]
+  await cluster.seconds(6) // the stores write their rows
+  for (const [a, b] of [
+    [head, middle],
+    [head, tail],
+    [middle, tail],
+  ] as const)
+    cluster.cut(a.name, b.name)
+  servers.forEach(flip)
+  await cluster.seconds(0.2)
+  await story.outage()
+  expect(servers.map(({ stores }) => stores.get(C0)?.meta.damagedRows?.length)).toEqual([1, 1, 1])
+  cluster.heal()
+  for (const server of servers) server.boot()
+  await story.mustServe(...servers)
+  for (const { stores, damage } of servers)
+    expect([stores.get(C0)?.damage, damage.marks().size, damage.listAside()]).toEqual([null, 0, []])
+})
+
+test('a restorer whose damaged value holds up a copy gets that row when a sound member returns', async () => {
+  const { story, cluster, head, middle, tail } = await begin('craq', 6_000)
+  await cluster.seconds(6)
+  await story.outage()
+  head.stores.get(C0)?.damageRow('item', asKey('key 1 3'))
+  middle.wipe()
+  head.boot()
+  middle.boot()
+  head.server?.hosted(C0)?.retain?.(0)
+  await story.must('the copy meets the row', () => head.hosted(C0)?.status.damagedRows === 1)
+  tail.boot()
+  await story.mustServe(head, middle, tail)
+  expect([head.stores.get(C0)?.damage, head.damage.marks().size]).toEqual([null, 0])
+})
+
+test.each(Object.entries(SCRUB_STORIES))('%s', (_, story) => story())
+
+test('a spare deletes its damaged log by itself', async () => {
+  const { cluster } = await Bench.begin({ shape: { coordinators: 1 } })
+  const spare = cluster.servers.find((one) => !cluster.members().includes(one)) ?? expect.fail('no spare')
+  spare.crash()
+  spare.damageLog((log) => log.deleteLog('kept'))
+  spare.boot()
+  expect([spare.damage.listAside().map(({ cause }) => cause), spare.damage.marks().size]).toEqual([
+    ['log'],
+    0,
+  ])
+  expect(await cluster.until(() => spare.damage.listAside().length === 0, 5)).toBe(true)
+})
+
+// A restarted member of Hermes gets a new copy, so it has no scrub to go on with.
+test.each(['craq', 'raft', 'abd'] as const)(
+  'a scrub of %s goes on after all servers restart',
+  async (replication) => {
+    const shape = { replication, coordinators: 1, servers: 3, znodeClients: 0 }
+    const cluster = new SimCluster({ rng: new Rng(1), shape: { ...shape, scrubsOften: true } })
+    expect(await cluster.begin()).toBe(true)
+    await cluster.seconds(1)
+    await stopClientsAndRunFinalChecks(cluster)
+    const store = cluster.members()[0]?.stores.get(C0) ?? expect.fail('there is no store')
+    const item = { value: new Uint8Array(1), version: asSeq(1), expiresAtWallMs: asMillis(0) }
+    for (const { stores } of cluster.servers)
+      for (let i = 0; i < 800; i++) stores.get(C0)?.putSnapshotItem({ ...item, key: asKey(`scrubbed ${i}`) })
+    expect(await cluster.until(() => (store.meta.scrub?.rows ?? 0) > 400, 20)).toBe(true)
+    const { beganAtWallMs } = store.meta.scrub ?? {}
+    for (const server of cluster.servers) server.crash()
+    for (const server of cluster.servers) server.boot()
+    expect(store.meta.scrub).toMatchObject({ beganAtWallMs, isRunning: true })
+    expect(await cluster.until(() => store.meta.scrub?.isRunning === false, 30)).toBe(true)
+    expect(store.meta.scrub?.beganAtWallMs).toBe(beganAtWallMs)
+  },
+)

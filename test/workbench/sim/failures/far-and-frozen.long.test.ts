@@ -1,0 +1,116 @@
+/** What a client notices of distances (CRAQ §3) and of a frozen member. All times are virtual. */
+import { expect, test } from 'vitest'
+import type { ReadPolicy } from '../../../../client/core/read-policy.ts'
+import { asKey, asMillis } from '../../../../protocol/ids.ts'
+import { slotOfKey } from '../../../../protocol/slots.ts'
+import { SimCluster } from '../../../../workbench/sim/cluster.ts'
+import { FAULT_FREE_ENVIRONMENT } from '../../../../workbench/sim/cluster-shape.ts'
+import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
+import { Bench, FOR_EVER, POSITIONS } from './bench.ts'
+
+/** A key that the bench's own clients do not use. */
+const KEY = asKey('timed')
+const BASE = { destination: { type: 'slot', slot: slotOfKey(KEY) }, timeoutMs: 10_000, bytes: 1 } as const
+const read = (policy: ReadPolicy) =>
+  ({ type: 'read', command: { type: 'get', keys: [KEY] }, consistency: { type: 'strong' }, policy }) as const
+const WRITE = {
+  type: 'write',
+  command: {
+    type: 'put',
+    key: KEY,
+    value: Uint8Array.of(1),
+    expiry: { type: 'set', atWallMs: asMillis(0) },
+    condition: null,
+  },
+} as const
+
+interface Span {
+  readonly fromMs: number
+  toMs: number
+}
+
+/** Has the first client repeat an operation, with a pause after each. Returns a list that grows. */
+function repeat({ cluster }: Bench, operation: ReturnType<typeof read> | typeof WRITE, pauseMs: number) {
+  const client = cluster.clients[0] ?? expect.fail('no client')
+  const spans: Span[] = []
+  const nowMs = () => cluster.scheduler.nowUs / 1000
+  const next = () =>
+    client.process.timers.after(pauseMs, () => {
+      const span = { fromMs: nowMs(), toMs: Infinity }
+      spans.push(span)
+      const done = () => {
+        span.toMs = nowMs()
+        next()
+      }
+      client.submit({ ...BASE, ...operation }, { done, failed: () => {} })
+    })
+  next()
+  /** Returns the latency that this share of the operations has not exceeded. */
+  const latencyMs = (share: number) => {
+    const sorted = spans.map(({ fromMs, toMs }) => Math.min(toMs, nowMs()) - fromMs).sort((a, b) => a - b)
+    return sorted[Math.ceil(sorted.length * share) - 1]
+  }
+  return { spans, latencyMs }
+}
+
+test.each([80, 400])('a tail at %i ms: a write and a dirty read each take one round trip', async (ms) => {
+  const placement = [
+    { site: 'a', members: 2 },
+    { site: 'b', members: 1 },
+  ]
+  const sites = { homes: ['a', 'a', 'b'], placement, distanceUs: ms * 500 }
+  const bench = await Bench.begin({ shape: { coordinators: 1, servers: 3, clients: 1, sites } })
+  await bench.seconds(5)
+  const [writes, reads] = [repeat(bench, WRITE, 1), repeat(bench, read('head'), 7)]
+  await bench.seconds(5)
+  // The simulated network delays a few messages.
+  expect(writes.latencyMs(0.9)).toBeGreaterThan(ms)
+  expect(writes.latencyMs(0.9)).toBeLessThan(ms * 1.25)
+  expect(reads.latencyMs(0.9)).toBeGreaterThan(ms / 2)
+  expect(reads.latencyMs(0.9)).toBeLessThan(ms * 1.1)
+  expect(bench.dropped).toEqual([])
+})
+
+test.each(POSITIONS)('a frozen %s: no read of a clean key takes 100 ms', async (position) => {
+  const bench = await Bench.begin({ shape: { clients: 1 } })
+  const reads = repeat(bench, read('spread'), 5)
+  await bench.seconds(1)
+  bench.inject({ type: 'pause', target: bench.at(position), forMs: FOR_EVER })
+  await bench.seconds(4)
+  expect(reads.latencyMs(1)).toBeGreaterThan(20)
+  expect(reads.latencyMs(1)).toBeLessThan(100)
+})
+
+test.each(['pause', 'crash'] as const)('%s of the head: a write follows at once', async (type) => {
+  const bench = await Bench.begin({ shape: { clients: 1 } })
+  const { cluster } = bench
+  const writes = repeat(bench, WRITE, 5)
+  await bench.seconds(1)
+  const target = bench.at('head')
+  bench.inject(
+    type === 'crash' ? { type, targets: [target], downMs: [FOR_EVER] } : { type, target, forMs: FOR_EVER },
+  )
+  for (let i = 0; i < 1_000 && bench.dropped.length === 0; i++) await bench.seconds(0.005)
+  const droppedAtMs = cluster.scheduler.nowUs / 1000
+  const waiting = writes.spans.findLast(({ fromMs }) => fromMs < droppedAtMs - 100)
+  await bench.seconds(1)
+  expect(bench.dropped).toEqual([target.name])
+  expect((waiting?.toMs ?? Infinity) - droppedAtMs).toBeLessThan(50)
+})
+
+test('jitter that all links share evicts nobody in 30 minutes', { timeout: 600_000 }, async () => {
+  const cluster = new SimCluster({
+    rng: new Rng(1),
+    environment: { ...FAULT_FREE_ENVIRONMENT, latencyUs: [15_000, 57_000], slowMessageShare: 0.1 },
+    shape: {
+      coordinators: 3,
+      servers: 4,
+      clients: 2,
+      thinkMs: [200, 600],
+      sessionTimeoutMs: 4000,
+    },
+  })
+  expect(await cluster.begin()).toBe(true)
+  await cluster.seconds(30 * 60)
+  expect([cluster.failure, cluster.config('c0')?.epoch]).toEqual([null, 1])
+})

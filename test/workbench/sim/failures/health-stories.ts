@@ -1,0 +1,265 @@
+/**
+ * Short, deterministic runs with servers that stall, slow members and wrong clocks. health-stories.full.test.ts
+ * runs them, and some mutants of workbench/sim/broken/health-rules.ts must fail them.
+ */
+
+import assert from 'node:assert/strict'
+import { CLIENT_TICK_MS } from '../../../../client/core/limits.ts'
+import type { ChainConfig } from '../../../../protocol/chain-config.ts'
+import { asChainId, asKey, asMillis } from '../../../../protocol/ids.ts'
+import { slotOfKey } from '../../../../protocol/slots.ts'
+import { leasePath } from '../../../../runtime/cluster-znodes.ts'
+import { SimClient } from '../../../../workbench/sim/client/sim-client.ts'
+import { SimCluster, type SimClusterOptions } from '../../../../workbench/sim/cluster.ts'
+import { createFaultInjectorClusterAccess } from '../../../../workbench/sim/cluster-faults.ts'
+import {
+  FAULT_FREE_ENVIRONMENT,
+  type SimClusterAndWorkloadSpec,
+} from '../../../../workbench/sim/cluster-shape.ts'
+import { NemesisFaultInjector } from '../../../../workbench/sim/faults/nemesis.ts'
+import type { Fault } from '../../../../workbench/sim/faults/plan.ts'
+import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../../../workbench/sim/finish.ts'
+import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
+import { checkLiveness } from '../../../../workbench/sim/liveness.ts'
+import { createRedisExtensionFactory } from '../../../../workbench/sim/redis/redis-workload.ts'
+
+const DAY_MS = 86_400_000
+const YEAR_MS = 365 * DAY_MS
+const KEY = asKey('session')
+
+/** Starts the chain n1 -> n2 -> n3, with a key that has 30 days to live. */
+async function begin(
+  shape: Partial<SimClusterAndWorkloadSpec> = {},
+  options: Pick<SimClusterOptions, 'extend'> = {},
+) {
+  const cluster = new SimCluster({
+    rng: new Rng(1),
+    shape: { clients: 2, thinkMs: [50, 200], ...shape },
+    ...options,
+  })
+  assert.ok(await cluster.begin())
+  await putKey(cluster)
+  await cluster.seconds(2)
+  const configs: ChainConfig[] = []
+  const { chains } = cluster.observer
+  const onConfig = chains.onConfig.bind(chains)
+  chains.onConfig = (before, config) => {
+    configs.push(config)
+    onConfig(before, config)
+  }
+  const plan = {
+    seed: 1,
+    durationMs: 0,
+    clients: 0,
+    kinds: [],
+    environment: FAULT_FREE_ENVIRONMENT,
+    actions: [],
+  }
+  const nemesis = new NemesisFaultInjector(createFaultInjectorClusterAccess(cluster), plan)
+  const serving = () =>
+    (cluster.config('c0')?.members ?? []).flatMap((one) => (one.serving ? one.server : [])).join(' ')
+  return {
+    cluster,
+    /** The configurations since the start of the story. */
+    configs,
+    inject: (fault: Fault) => nemesis.do({ kind: 'crash', atMs: 0, fault }),
+    async mustBecome(members: RegExp, withinS: number) {
+      const isSo = await cluster.until(() => members.test(serving()), withinS)
+      assert.ok(isSo, cluster.failure?.what ?? `the chain is ${serving()}, and not ${members}`)
+    },
+  }
+}
+
+async function putKey(cluster: SimCluster): Promise<void> {
+  const client = new SimClient({
+    network: cluster.network,
+    process: cluster.addProcess('key-client'),
+    servers: cluster.servers.map(({ name }) => name),
+    exactlyOnce: true,
+    caches: false,
+    lostRecalls: 0,
+    codec: false,
+    tickMs: CLIENT_TICK_MS,
+  })
+  const expiry = { type: 'span', ms: asMillis(30 * DAY_MS) } as const
+  const command = { type: 'put', key: KEY, value: Uint8Array.of(1), expiry, condition: null } as const
+  const destination = { type: 'slot', slot: slotOfKey(KEY) } as const
+  let isDone = false
+  const done = () => {
+    isDone = true
+  }
+  client.boot()
+  client.process.run(() =>
+    client.submit(
+      { type: 'write', command, destination, timeoutMs: 5_000, bytes: 64 },
+      { done, failed() {} },
+    ),
+  )
+  assert.ok(await cluster.until(() => isDone, 5))
+}
+
+/** Checks that the key and all acknowledged writes are still there. */
+async function end(cluster: SimCluster): Promise<void> {
+  await stopClientsAndRunFinalChecks(cluster)
+  checkKvClientHistory(cluster)
+  assert.equal(cluster.failure?.what, undefined)
+  for (const server of cluster.members())
+    assert.ok(server.hosted(asChainId('c0'))?.store.get(KEY), `the key has vanished from ${server.name}`)
+}
+
+const named = (name: string) => ({ role: 'process', name }) as const
+
+function assertNeverActsAsHead(configs: readonly ChainConfig[], server: string): void {
+  const config = configs.find(({ members, yielding }) => members[0]?.server === server && !yielding)
+  assert.ok(config === undefined, `${server} takes writes in epoch ${config?.epoch}`)
+}
+
+export const PROBATION_STORIES = {
+  async 'servers that stall again and again return at once to a chain with one copy'() {
+    const { cluster, inject, mustBecome } = await begin()
+    inject({ type: 'stalls', targets: [named('n2'), named('n3')], pauseMs: 3_000, runMs: 500, times: 4 })
+    await cluster.seconds(15.5)
+    await mustBecome(/ /, 2)
+    await mustBecome(/ .* /, 13)
+    await end(cluster)
+  },
+}
+
+export const HEALTH_STORIES = {
+  async 'two slow members do not shield each other from an idle spare'() {
+    const { cluster, inject, mustBecome } = await begin({ servers: 4 })
+    const slow = [
+      { target: named('n2'), extraMs: 150 },
+      { target: named('n3'), extraMs: 400 },
+    ]
+    inject({ type: 'slow-pair', slow, forMs: 3_600_000 })
+    await mustBecome(/^n1 n4$/, 30)
+    await end(cluster)
+  },
+
+  async 'a member gets slow, and then a disk fills: the slow one returns, so that the chain takes writes'() {
+    const { cluster, inject, mustBecome } = await begin({ segmentBytes: 4096 })
+    inject({ type: 'slow-sync', target: named('n2'), extraMs: 300, forMs: 3_600_000 })
+    await mustBecome(/^n1 n3$/, 10)
+    cluster.server('n3').disk.fill(0.9)
+    await mustBecome(/^n1 n2$/, 20)
+    await end(cluster)
+  },
+
+  async 'a full member of a chain of two is replaced, as the check of lasting faults demands'() {
+    const { cluster, mustBecome } = await begin({ replicationFactor: 2, segmentBytes: 4096 })
+    cluster.server('n2').disk.fill(0.9)
+    await checkLiveness(cluster)
+    assert.equal(cluster.failure?.what, undefined)
+    await mustBecome(/^n1 n3$/, 1)
+    await end(cluster)
+  },
+
+  async 'the clock of the head jumps by a year: it yields once, and no key expires'() {
+    for (const [servers, ms] of [
+      [3, YEAR_MS],
+      [3, -YEAR_MS],
+      [2, YEAR_MS],
+    ] as const) {
+      const { cluster, configs, inject, mustBecome } = await begin({ servers, replicationFactor: servers })
+      inject({ type: 'wall-jump', target: named('n1'), ms })
+      await mustBecome(/^n2 .*n1$/, 2)
+      await cluster.seconds(3)
+      inject({ type: 'wall-jump', target: named('n1'), ms: -ms })
+      await cluster.seconds(3)
+      assert.equal(configs.length, 2)
+      await end(cluster)
+    }
+  },
+
+  async 'a failover passes over a member whose clock is wrong, and keeps its copy'() {
+    const { cluster, configs, inject, mustBecome } = await begin()
+    inject({ type: 'wall-jump', target: named('n2'), ms: YEAR_MS })
+    await cluster.seconds(2)
+    cluster.server('n1').crash()
+    await mustBecome(/^n3 n2$/, 3)
+    await cluster.seconds(5)
+    assertNeverActsAsHead(configs, 'n2')
+    assert.ok(configs.every(({ members }) => members.length >= 2))
+    await end(cluster)
+  },
+
+  async 'a move of the head passes over a member whose clock is wrong, and never ends there'() {
+    const { cluster, configs, inject, mustBecome } = await begin()
+    inject({ type: 'wall-jump', target: named('n2'), ms: YEAR_MS })
+    await cluster.seconds(2)
+    cluster.operator.moveHead('c0', 'n2')
+    await cluster.seconds(2)
+    assert.equal(configs.length, 0)
+    cluster.operator.moveHead('c0', 'n3')
+    await mustBecome(/^n3 n1 n2$/, 3)
+    assertNeverActsAsHead(configs, 'n2')
+    await end(cluster)
+  },
+
+  async 'one of two servers restarts with a wrong clock, and expires no key when it is left alone'() {
+    const { cluster, inject, mustBecome } = await begin({ servers: 2, replicationFactor: 2 })
+    cluster.server('n1').crash()
+    inject({ type: 'wall-jump', target: named('n1'), ms: YEAR_MS })
+    await mustBecome(/^n2$/, 5)
+    cluster.start('n1')
+    await mustBecome(/^n2 n1$/, 10)
+    await cluster.seconds(1)
+    cluster.server('n2').crash()
+    await mustBecome(/^n1$/, 10)
+    await cluster.seconds(5)
+    await end(cluster)
+  },
+
+  async 'a machine is suspended while the renewal of its lease is on the way back, and gets no lease from it'() {
+    const { cluster } = await begin({ thinkMs: [5, 50] })
+    const { process, server } = cluster.server('n2')
+    const renewalCount = () => cluster.observer.tree.tree.nodes.get(leasePath('n2'))?.dataVersion
+    const countBefore = renewalCount()
+    await cluster.scheduler.runUntil(cluster.scheduler.nowUs + 5e6, () => renewalCount() !== countBefore)
+    assert.notEqual(renewalCount(), countBefore)
+    process.suspend()
+    await cluster.seconds(0.4)
+    process.wake()
+    await cluster.seconds(0.000_1) // This is too short for another renewal.
+    assert.equal(server?.replicas.statuses[0]?.isLeaseValid, false, 'the old renewal has given a lease')
+    await end(cluster)
+  },
+
+  async 'a server loses its session and has no room for a new incarnation: it reports a failed disk'() {
+    // A spare has nothing else to write, which would meet the full disk first.
+    const { cluster } = await begin({ servers: 4 })
+    const spare = cluster.server('n4')
+    spare.process.pause()
+    await cluster.seconds(5)
+    spare.disk.full = true
+    spare.process.resume()
+    await cluster.seconds(5)
+    await end(cluster)
+    assert.ok(spare.server?.storageError, 'the server does not report its disk')
+  },
+
+  async 'work that lasts longer than a session gets no member dropped'() {
+    const { cluster, configs } = await begin({}, { extend: createRedisExtensionFactory(() => false) })
+    const { process, server } = cluster.server('n2')
+    // A script reports its work in this way.
+    process.run(() => {
+      for (let ms = 0; ms < 1.5 * cluster.shape.sessionTimeoutMs; ms++) {
+        process.occupy(1_000)
+        server?.work.advance(1_000)
+      }
+    })
+    await cluster.seconds(6)
+    assert.equal(configs.length, 0, 'the chain has changed')
+    await end(cluster)
+  },
+
+  async 'all clocks jump together, and the head stays'() {
+    const { cluster, configs, inject } = await begin()
+    for (const { name } of cluster.servers) inject({ type: 'wall-jump', target: named(name), ms: DAY_MS })
+    await cluster.seconds(3)
+    assert.equal(configs.length, 0)
+    assert.ok(cluster.servers.every(({ server }) => server?.health.wallClock.offsetMs === 0))
+    await end(cluster)
+  },
+}

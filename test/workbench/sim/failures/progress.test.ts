@@ -1,0 +1,45 @@
+/** The check of progress fails exactly if a chain could go on, and does not. */
+import { expect, test } from 'vitest'
+import type { Fault } from '../../../../workbench/sim/faults/plan.ts'
+import { checkLiveness } from '../../../../workbench/sim/liveness.ts'
+import { Bench, FOR_EVER } from './bench.ts'
+
+const forMs = FOR_EVER
+const named = (name: string) => ({ role: 'process', name }) as const
+
+/** Lets the tail's disk hang beside other faults, and returns the failure that the check finds. */
+async function failureOf(
+  hasManager: boolean,
+  others: (bench: Bench) => Fault[],
+): Promise<string | undefined> {
+  const bench = await Bench.begin({ shape: { clients: 0 } })
+  if (!hasManager) for (const manager of bench.cluster.managers.values()) manager.stop()
+  bench.inject({ type: 'hung-disk', target: bench.at('tail'), forMs }, ...others(bench))
+  await checkLiveness(bench.cluster)
+  return bench.cluster.failure?.what
+}
+
+test('a chain that goes on without the faulty member passes', async () => {
+  expect(await failureOf(true, () => [])).toBeUndefined()
+})
+
+test('a chain that waits for the faulty member fails, also beside a faulty coordinator', async () => {
+  const paused = (): Fault[] => [{ type: 'pause', target: { role: 'follower' }, forMs }]
+  expect(await failureOf(false, paused)).toMatch(/could carry c0/)
+})
+
+test.each<[string, (bench: Bench) => Fault[]]>([
+  [
+    'a majority of the coordinators',
+    () => [1, 2].map((number) => ({ type: 'pause', target: named(`coordinator-${number}`), forMs })),
+  ],
+  [
+    'a healthy member that reaches the coordinators',
+    (bench) => [
+      { type: 'pause', target: bench.at('head'), forMs },
+      { type: 'partition', shape: { type: 'control', target: bench.at('middle') }, forMs },
+    ],
+  ],
+])('nothing is demanded without %s', async (_, others) => {
+  expect(await failureOf(false, others)).toBeUndefined()
+})

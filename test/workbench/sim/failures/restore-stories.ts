@@ -1,0 +1,311 @@
+/**
+ * Short, deterministic runs in which a chain was down as a whole, and one member has lost files. Each shows
+ * one rule of docs/architecture/failover.md. restore.full.test.ts runs them, and the mutants of
+ * workbench/sim/broken/restore-rules.ts must fail them. The observer fails a run in which a member serves without an
+ * acknowledged write.
+ */
+import assert from 'node:assert/strict'
+import { CLIENT_TICK_MS } from '../../../../client/core/limits.ts'
+import { awaitsSecondMember, toServerIds } from '../../../../protocol/chain-config.ts'
+import { asChainId, asKey, asMillis } from '../../../../protocol/ids.ts'
+import type { ReplicationProtocolName } from '../../../../protocol/replication.ts'
+import { slotOfKey } from '../../../../protocol/slots.ts'
+import { SimClient } from '../../../../workbench/sim/client/sim-client.ts'
+import { SimCluster } from '../../../../workbench/sim/cluster.ts'
+import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
+import type { SimDataServer } from '../../../../workbench/sim/server/sim-data-server.ts'
+
+const C0 = asChainId('c0')
+
+/** A chain of three without a spare, in which by default no member goes on alone by itself. */
+class Story {
+  readonly cluster: SimCluster
+  #clientCount = 0
+  acknowledged = 0
+
+  constructor(replication: ReplicationProtocolName, aloneAfterMs: number | 'never') {
+    const shape = {
+      coordinators: 1,
+      servers: 3,
+      replicationFactor: 3,
+      clients: 0,
+      znodeClients: 0,
+      replication,
+    }
+    this.cluster = new SimCluster({ rng: new Rng(1), shape, aloneAfterMs })
+  }
+
+  async must(what: string, holds: () => boolean): Promise<void> {
+    assert.ok(await this.cluster.until(holds, 20), this.cluster.failure?.what ?? `in vain: ${what}`)
+  }
+
+  /** Sends puts from a new client, which dies after 0.2 s so that it repeats none. */
+  async put(count: number): Promise<void> {
+    const { cluster } = this
+    const client = new SimClient({
+      network: cluster.network,
+      process: cluster.addProcess(`writer-${++this.#clientCount}`),
+      servers: cluster.servers.filter(({ process }) => process.alive).map(({ name }) => name),
+      exactlyOnce: false,
+      caches: false,
+      lostRecalls: 0,
+      codec: false,
+      tickMs: CLIENT_TICK_MS,
+    })
+    client.boot()
+    client.process.run(() => {
+      for (let i = 0; i < count; i++) {
+        const key = asKey(`key ${this.#clientCount} ${i}`)
+        const expiry = { type: 'set', atWallMs: asMillis(0) } as const
+        const command = { type: 'put', key, value: Uint8Array.of(i), expiry, condition: null } as const
+        const destination = { type: 'slot', slot: slotOfKey(key) } as const
+        client.submit(
+          { type: 'write', command, destination, timeoutMs: 1000, bytes: 64 },
+          { done: () => this.acknowledged++, failed: () => {} },
+        )
+      }
+    })
+    await cluster.seconds(0.2)
+    client.process.crash('stop')
+  }
+
+  /** Kills all servers, and waits until the manager knows it. */
+  async outage(): Promise<void> {
+    for (const server of this.cluster.servers) server.crash()
+    await this.cluster.seconds(5)
+  }
+
+  /** Waits until these servers, and no others, serve the chain and have every acknowledged write. */
+  async mustServe(...servers: SimDataServer[]): Promise<void> {
+    const serve = () => servers.every((server) => server.hosted(C0)?.status.serving)
+    const isSettled = () => this.cluster.config(C0)?.members.every(({ serving }) => serving) === true
+    await this.must(`${servers.map(({ name }) => name)} serve`, () => serve() && isSettled())
+    await this.cluster.seconds(0.5)
+    assert.equal(this.cluster.failure?.what, undefined)
+    for (const server of servers) assert.ok((server.hosted(C0)?.keyCount ?? 0) >= this.acknowledged)
+  }
+
+  /** Restarts two servers that cannot reach each other. @returns the chosen one first. */
+  async returnApart(a: SimDataServer, b: SimDataServer): Promise<[SimDataServer, SimDataServer]> {
+    this.cluster.cut(a.name, b.name)
+    a.boot()
+    b.boot()
+    await this.must('one is chosen', () => this.cluster.config(C0)?.lastMembers !== undefined)
+    await this.cluster.seconds(1)
+    return this.cluster.members()[0] === a ? [a, b] : [b, a]
+  }
+
+  /** Gives the head `count` entries that no other member gets, and kills it. */
+  async strandEntries(head: SimDataServer, count: number): Promise<void> {
+    for (const { name } of this.cluster.servers) if (name !== head.name) this.cluster.cut(head.name, name)
+    await this.put(count)
+    head.crash()
+    await this.must('the head is dropped', () => !this.cluster.members().includes(head))
+    await this.cluster.seconds(0.5)
+    this.cluster.heal() // not earlier, or what the head has sent could still arrive
+  }
+}
+
+export async function begin(replication: ReplicationProtocolName, aloneAfterMs: number | 'never' = 'never') {
+  const story = new Story(replication, aloneAfterMs)
+  assert.ok(await story.cluster.begin())
+  await story.cluster.seconds(1) // the first handshakes may have to be repeated
+  await story.put(20)
+  assert.equal(story.acknowledged, 20)
+  const [head, middle, tail] = story.cluster.members()
+  assert.ok(head !== undefined && middle !== undefined && tail !== undefined)
+  return { story, cluster: story.cluster, head, middle, tail }
+}
+
+export const restoreStories = (replication: ReplicationProtocolName) => ({
+  async 'a member whose log was cut short returns first, and waits for a second one'() {
+    const { story, cluster, head, middle, tail } = await begin(replication, 12_000)
+    await story.outage()
+    middle.damageLog((log) => log.cutLogShort(0.3, 'lost'))
+    middle.boot()
+    await cluster.seconds(10)
+    assert.equal(middle.hosted(C0)?.status.serving, false)
+    tail.boot()
+    await story.mustServe(middle, tail)
+    head.boot()
+    await story.mustServe(head, middle, tail)
+  },
+
+  async 'an empty member counts as one of the two, once the third has not returned in time'() {
+    const { story, cluster, head, middle } = await begin(replication, 6_000)
+    await story.outage()
+    const epoch = cluster.config(C0)?.epoch
+    head.wipe()
+    head.boot()
+    middle.boot()
+    await cluster.seconds(5)
+    assert.equal(cluster.config(C0)?.epoch, epoch, 'the chain has not waited for the third')
+    await story.mustServe(head, middle)
+  },
+
+  async 'an old copy with a longer log loses against a last entry of a higher epoch'() {
+    const { story, head, middle, tail } = await begin(replication, 6_000)
+    await story.strandEntries(head, 10)
+    const copy = head.copyFiles()
+    await story.put(2)
+    assert.equal(story.acknowledged, 22)
+    head.boot()
+    await story.mustServe(head, middle, tail)
+    await story.outage()
+    copy.machine()
+    head.boot()
+    tail.boot()
+    await story.mustServe(head, tail)
+    assert.equal(head.hosted(C0)?.keyCount, 22)
+  },
+
+  async 'a server that was dropped before the outage is not one of the two'() {
+    const { story, cluster, head, middle, tail } = await begin(replication)
+    await story.strandEntries(head, 0)
+    const copy = tail.copyFiles()
+    await story.put(2)
+    await story.outage()
+    copy.machine()
+    head.boot()
+    tail.boot()
+    await cluster.seconds(10)
+    assert.equal(cluster.config(C0)?.lastMembers, undefined, 'a member was chosen')
+    middle.boot()
+    await story.mustServe(head, middle, tail)
+  },
+
+  async 'a short log does not win because its server became a member last'() {
+    const { story, head, middle, tail } = await begin(replication, 6_000)
+    await story.strandEntries(head, 0)
+    head.boot()
+    await story.mustServe(head, middle, tail)
+    const copy = head.copyFiles()
+    await story.put(2)
+    await story.outage()
+    copy.machine()
+    head.boot()
+    middle.boot()
+    await story.mustServe(head, middle)
+  },
+
+  async 'a joiner with writes that the chain lacks keeps them aside, and stays out while it has no room'() {
+    const { story, cluster, head, middle, tail } = await begin(replication, 2_000)
+    const copy = middle.copyFiles()
+    await story.put(5)
+    await story.outage()
+    copy.machine()
+    // The other two replay their logs before the observers forget the lost writes, but register only later.
+    for (const server of [head, tail]) {
+      server.boot()
+      server.process.pause()
+    }
+    cluster.observer.overridden(C0)
+    cluster.copies?.committed(C0).forgetAbove(20)
+    story.acknowledged = 20
+    middle.boot()
+    await story.mustServe(middle)
+    await story.put(10) // the chain's log is now longer than the joiners'
+    const tailFiles = tail.server?.environment.damage ?? {}
+    Object.assign(tailFiles, { setAside: () => null }) // as if its disk had no room
+    for (const { process } of [head, tail]) process.resume()
+    await story.mustServe(middle, head)
+    const notes = () => JSON.stringify([...cluster.managers.values()].map((one) => one.status().waiting))
+    await story.must('the manager says why the tail stays out', () => notes().includes('no room on its disk'))
+    assert.equal(tail.hosted(C0)?.held?.last, 25)
+    Reflect.deleteProperty(tailFiles, 'setAside')
+    await story.mustServe(head, middle, tail)
+    const causes = [head, middle, tail].map(({ damage }) => damage.listAside().map(({ cause }) => cause))
+    assert.deepEqual(causes, [['diverged'], [], ['diverged']])
+  },
+
+  async 'the chosen member commits nothing, and the last members stay, until a second one serves'() {
+    const { story, cluster, head, middle, tail } = await begin(replication)
+    await story.outage()
+    const [chosen, other] = await story.returnApart(head, middle)
+    const before = chosen.hosted(C0)?.held
+    assert.ok((before?.lastEpoch ?? 0) > 1, 'its last entry is not of its new epoch')
+    await story.put(1)
+    assert.equal(story.acknowledged, 20)
+    assert.deepEqual(chosen.hosted(C0)?.held, before)
+    assert.ok((before?.commit ?? 0) < (before?.last ?? 0))
+    await story.outage()
+    chosen.wipe()
+    cluster.heal()
+    for (const server of [other, tail]) server.boot()
+    await story.mustServe(other, tail)
+  },
+
+  async 'a chosen member that finds damage gives way'() {
+    const { story, cluster, head, middle } = await begin(replication, 6_000)
+    await story.outage()
+    const [chosen, other] = await story.returnApart(head, middle)
+    chosen.process.run(() => chosen.server?.damage.report(C0, 'a bad row'))
+    await story.must('the other one is chosen', () => cluster.members()[0] === other)
+    const config = cluster.config(C0)
+    assert.ok(config !== null && awaitsSecondMember(config))
+  },
+
+  async 'a joiner keeps the acknowledged entries that it does not know to be committed'() {
+    const { story, cluster, head, middle, tail } = await begin(replication)
+    for (const { name } of [middle, tail]) cluster.network.cut(name, head.name)
+    await story.put(3)
+    const shared = tail.hosted(C0)?.held?.last ?? 0
+    await story.strandEntries(head, 2)
+    await story.put(3)
+    head.boot()
+    const { commit = 0, last = 0 } = head.hosted(C0)?.held ?? {}
+    assert.ok(commit < shared && shared < last, `commit ${commit}, shared ${shared}, last ${last}`)
+    const cuts = () =>
+      head.logRecords.flatMap(({ record }) => (record.type === 'truncate' ? record.to.seq : []))
+    await story.must('it drops entries', () => cuts().length > 0)
+    assert.deepEqual(cuts(), [shared])
+    await story.mustServe(head, middle, tail)
+  },
+
+  async 'the only member that returns goes on alone when the wait is over'() {
+    const { story, cluster, tail } = await begin(replication, 6_000)
+    await story.outage()
+    await cluster.seconds(5) // the wait does not begin before a member is back
+    tail.boot()
+    await cluster.seconds(5)
+    assert.equal(tail.hosted(C0)?.status.serving, false)
+    await story.mustServe(tail)
+  },
+
+  async 'a new chain begins although all its members lost their sessions before they heard of it'() {
+    const story = new Story(replication, 'never')
+    const { cluster } = story
+    cluster.boot()
+    // The steps are so short that no server has read the configuration when its link is cut.
+    for (let step = 0; step < 100_000 && cluster.config(C0) === null; step++) await cluster.seconds(0.0001)
+    for (const server of cluster.servers)
+      for (const coordinator of cluster.coordinators) cluster.cut(server.name, coordinator.name)
+    await cluster.seconds(8)
+    for (const server of cluster.servers) assert.ok(!server.hosted(C0), `${server.name} has heard of it`)
+    cluster.heal()
+    await story.mustServe(...cluster.servers)
+  },
+
+  async 'three emptied members do not begin the chain anew'() {
+    const { story, cluster } = await begin(replication, 6_000)
+    await story.outage()
+    const epoch = cluster.config(C0)?.epoch
+    for (const server of cluster.servers) {
+      server.wipe()
+      server.boot()
+    }
+    await cluster.seconds(10)
+    assert.equal(cluster.config(C0)?.epoch, epoch)
+  },
+
+  async 'a member whose session has only expired goes on at once'() {
+    const { story, cluster, head, middle, tail } = await begin(replication)
+    head.process.pause()
+    middle.crash()
+    tail.crash()
+    await cluster.seconds(8)
+    head.process.resume()
+    await story.must('it is alone', () => toServerIds(cluster.config(C0)?.members ?? []).join() === head.name)
+    await story.mustServe(head)
+  },
+})

@@ -1,0 +1,204 @@
+/** Stories of joiners that are too slow for the writes, and of servers that are all equally slow. */
+import assert from 'node:assert/strict'
+import { CLIENT_TICK_MS } from '../../../../client/core/limits.ts'
+import { asKey, asMillis } from '../../../../protocol/ids.ts'
+import { slotOfKey } from '../../../../protocol/slots.ts'
+import { SimClient } from '../../../../workbench/sim/client/sim-client.ts'
+import { SimCluster } from '../../../../workbench/sim/cluster.ts'
+import type { SimClusterAndWorkloadSpec } from '../../../../workbench/sim/cluster-shape.ts'
+import { NarrowLinks } from '../../../../workbench/sim/faults/narrow-links.ts'
+import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
+
+type Shape = Partial<SimClusterAndWorkloadSpec>
+
+const VALUE_BYTES = 50_000
+const WRITERS = 4
+/** With this pause between their writes, the writers together write about 1 MB a second. */
+const PAUSE_MS = 200
+
+async function begin(shape: Shape) {
+  const cluster = new SimCluster({ rng: new Rng(1), shape: { coordinators: 1, chains: 1, ...shape } })
+  assert.ok(await cluster.begin())
+  const serving = (): string[] =>
+    (cluster.config('c0')?.members ?? []).flatMap((one) => (one.serving && !one.leaving ? one.server : []))
+  const notes = () =>
+    [...cluster.managers.values()]
+      .flatMap((one) => one.status().waiting.map(({ reason }) => reason))
+      .join('\n')
+  /** Returns the seconds until the condition holds. */
+  async function secondsUntil(isSo: () => boolean, withinS: number): Promise<number> {
+    const beganUs = cluster.scheduler.nowUs
+    const hasHappened = await cluster.until(isSo, withinS)
+    assert.ok(hasHappened, cluster.failure?.what ?? `after ${withinS} s, ${serving()} serve: ${notes()}`)
+    return (cluster.scheduler.nowUs - beganUs) / 1e6
+  }
+  return { cluster, serving, notes, secondsUntil }
+}
+
+/**
+ * Lets the last member miss some seconds of writes, and join again. The spares are down.
+ * @param bytesPerSecond - the bandwidth of the links to some of the servers.
+ */
+async function rejoinUnderLoad(shape: Shape, bytesPerSecond: Record<string, number>, pauseMs = PAUSE_MS) {
+  const sizes = {
+    valueBytesMax: VALUE_BYTES,
+    retainedBytesMax: 2e6,
+    segmentBytes: 1e6,
+    retainedLogBytesMax: 1e9,
+  }
+  const story = await begin({ clients: 0, ...sizes, ...shape })
+  const { cluster, serving, secondsUntil } = story
+  const writes = startWriters(cluster, pauseMs)
+  await cluster.seconds(1)
+  const staying = serving().slice(0, -1)
+  const joiner = serving().at(-1) ?? ''
+  for (const server of cluster.servers) if (!staying.includes(server.name)) server.crash()
+  const links = new NarrowLinks(cluster.scheduler)
+  cluster.network.transit = links
+  for (const [to, rate] of Object.entries(bytesPerSecond))
+    for (const from of staying) links.narrow(from, to, rate)
+  await secondsUntil(() => cluster.config('c0')?.members.length === staying.length, 10)
+  await cluster.seconds(1)
+  const rateOver = async (seconds: number) => {
+    const before = writes.count
+    await cluster.seconds(seconds)
+    return (writes.count - before) / seconds
+  }
+  const freeRate = await rateOver(5)
+  cluster.server(joiner).boot()
+  await secondsUntil(() => cluster.config('c0')?.joining?.server === joiner, 10)
+  async function assertWritersKeepTheirRate(seconds: number): Promise<void> {
+    for (let passed = 0; passed < seconds; passed += 5) {
+      const rate = await rateOver(5)
+      assert.ok(
+        rate >= 0.75 * freeRate,
+        cluster.failure?.what ?? `${rate} of ${freeRate} writes a second remain`,
+      )
+    }
+  }
+  return { links, assertWritersKeepTheirRate, ...story }
+}
+
+function startWriters(cluster: SimCluster, pauseMs: number): { readonly count: number } {
+  const client = new SimClient({
+    network: cluster.network,
+    process: cluster.addProcess('writer'),
+    servers: cluster.servers.map(({ name }) => name),
+    exactlyOnce: true,
+    caches: false,
+    lostRecalls: 0,
+    codec: false,
+    tickMs: CLIENT_TICK_MS,
+  })
+  const writes = { count: 0 }
+  const expiry = { type: 'set', atWallMs: asMillis(0) } as const
+  const value = new Uint8Array(VALUE_BYTES)
+  function write(writer: number): void {
+    const key = asKey(`key-${writer}`)
+    const command = { type: 'put', key, value, expiry, condition: null } as const
+    const destination = { type: 'slot', slot: slotOfKey(key) } as const
+    const goOn = () => cluster.scheduler.after(1000 * pauseMs, () => write(writer))
+    const done = () => {
+      writes.count++
+      goOn()
+    }
+    const request = { type: 'write', command, destination, timeoutMs: 10_000, bytes: VALUE_BYTES } as const
+    client.process.run(() => client.submit(request, { done, failed: goOn }))
+  }
+  client.boot()
+  for (let writer = 0; writer < WRITERS; writer++) write(writer)
+  return writes
+}
+
+async function triesSpare(shape: Shape): Promise<void> {
+  const story = await rejoinUnderLoad({ servers: 4, ...shape }, { n3: 400_000 })
+  const { cluster, serving, notes, secondsUntil } = story
+  await story.assertWritersKeepTheirRate(25)
+  assert.match(notes(), /n3 cannot catch up with c0/)
+  cluster.server('n4').boot()
+  await secondsUntil(() => serving().includes('n4'), 10)
+}
+
+const ONE_SPARE = { servers: 4, clients: 1, thinkMs: [100, 200] } as const
+
+export const SLOWNESS_STORIES = {
+  'a joiner with a thin link leaves the writers their rate, and gives way to a spare': () => triesSpare({}),
+  'a primary treats a joiner with a thin link as a tail does': () =>
+    triesSpare({ replication: 'primary-backup' }),
+
+  async 'a joiner whose snapshot ends while it is far behind does not become a member'() {
+    const story = await rejoinUnderLoad(
+      { retainedLogBytesMax: 0, retainedBytesMax: 8e6 },
+      { n3: 300_000 },
+      100,
+    )
+    await story.secondsUntil(() => /n3 cannot catch up with c0/.test(story.notes()), 10)
+    await story.assertWritersKeepTheirRate(15)
+    assert.equal(story.cluster.observer.chains.dropCount('c0'), 1)
+  },
+
+  async 'a joiner that is a little too slow costs at most a quarter, and gets in when its link heals'() {
+    const story = await rejoinUnderLoad({}, { n3: 650_000 })
+    await story.assertWritersKeepTheirRate(25)
+    story.links.widenAll()
+    await story.secondsUntil(() => story.serving().length === 3 && story.notes() === '', 10)
+  },
+
+  async 'a joiner that is as quick as the members gets in, although the writers saturate the chain'() {
+    const story = await rejoinUnderLoad({}, { n2: 1e6, n3: 1e6 }, 20)
+    await story.assertWritersKeepTheirRate(25)
+    assert.doesNotMatch(story.notes(), /cannot catch up/)
+    await story.secondsUntil(() => story.serving().length === 3, 60)
+  },
+
+  async 'a chain with one copy slows its writers as much as its joiner needs'() {
+    const { serving, secondsUntil } = await rejoinUnderLoad(
+      { servers: 2, replicationFactor: 2 },
+      { n2: 600_000 },
+    )
+    await secondsUntil(() => serving().length === 2, 90)
+  },
+
+  async 'if every head is slow, the chain waits ever longer, also under a new manager'() {
+    const { cluster, serving, notes, secondsUntil } = await begin({ coordinators: 3, ...ONE_SPARE })
+    async function secondsToReplaceSlowHead(meanwhile = async () => {}): Promise<number> {
+      const { name, disk } = cluster.server(serving()[0] ?? '')
+      disk.extraUs = 300_000
+      await meanwhile()
+      const seconds = await secondsUntil(() => !serving().includes(name), 90)
+      disk.extraUs = 0
+      await cluster.seconds(12)
+      return seconds
+    }
+    assert.ok((await secondsToReplaceSlowHead()) < 10)
+    assert.ok((await secondsToReplaceSlowHead()) < 10)
+    assert.ok((await secondsToReplaceSlowHead()) > 30, 'the third replacement has not waited')
+    const fourth = await secondsToReplaceSlowHead(async () => {
+      await secondsUntil(() => /gained c0 nothing.* 60 s/.test(notes()), 10)
+      cluster.coordinators
+        .find(({ name }) => cluster.managers.get(name)?.status().leads)
+        ?.disk.process.crash()
+    })
+    assert.ok(fourth > 60, 'the new manager has forgotten the wait')
+  },
+
+  async 'if all disks hang now and then, only the first two members are replaced, and one that has failed'() {
+    const { cluster, serving, secondsUntil } = await begin(ONE_SPARE)
+    const head = () => cluster.server(serving()[0] ?? '')
+    for (let hangs = 0; hangs < 4; hangs++) {
+      const { disk } = head()
+      disk.hang()
+      await cluster.seconds(4)
+      disk.release()
+      await cluster.seconds(4)
+    }
+    assert.equal(cluster.observer.chains.dropCount('c0'), 2)
+    const hung = head()
+    hung.disk.hang()
+    await secondsUntil(() => !serving().includes(hung.name), 6)
+    await secondsUntil(() => serving().length === 3, 5)
+    const dead = head()
+    dead.crash()
+    await secondsUntil(() => !serving().includes(dead.name), 1)
+  },
+}

@@ -1,0 +1,104 @@
+/** One chain writes, and the other does not. The servers' shared logs must be trimmed nevertheless. */
+import { expect, test } from 'vitest'
+import { CLIENT_TICK_MS } from '../../../client/core/limits.ts'
+import { asChainId, asKey, asMillis, type ChainId } from '../../../protocol/ids.ts'
+import type { ReplicationProtocolName } from '../../../protocol/replication.ts'
+import { slotOfKey } from '../../../protocol/slots.ts'
+import { SimClient } from '../../../workbench/sim/client/sim-client.ts'
+import { SimCluster } from '../../../workbench/sim/cluster.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
+import type { SimDataServer } from '../../../workbench/sim/server/sim-data-server.ts'
+
+const [QUIET, BUSY] = [asChainId('c0'), asChainId('c1')]
+const KEYS = Array.from({ length: 20 }, (_, i) => asKey(`key ${i}`))
+
+async function begin(replication: ReplicationProtocolName) {
+  const shape = { replication, chains: 2, clients: 0, codec: true, segmentBytes: 2000 }
+  const cluster = new SimCluster({ rng: new Rng(1), shape })
+  expect(await cluster.begin()).toBe(true)
+  const client = new SimClient({
+    network: cluster.network,
+    process: cluster.addProcess('writer'),
+    servers: cluster.servers.map(({ name }) => name),
+    exactlyOnce: false,
+    caches: false,
+    lostRecalls: 0,
+    codec: true,
+    tickMs: CLIENT_TICK_MS,
+  })
+  client.boot()
+  const put = async (chain: ChainId) => {
+    const key = KEYS.find((one) => client.chainOf(one) === chain) ?? asKey('first')
+    const expiry = { type: 'set', atWallMs: asMillis(0) } as const
+    const command = { type: 'put', key, value: new Uint8Array(300), expiry, condition: null } as const
+    const destination = { type: 'slot', slot: slotOfKey(key) } as const
+    const waiter = { done: () => {}, failed: () => {} }
+    client.process.run(() =>
+      client.submit({ type: 'write', command, destination, timeoutMs: 400, bytes: 300 }, waiter),
+    )
+    await cluster.seconds(0.5)
+  }
+  for (const chain of [BUSY, QUIET, BUSY, QUIET]) await put(chain)
+
+  /** Expects that all records which a server has now are dropped while the busy chain writes. */
+  const expectTrimmed = async (server: SimDataServer) => {
+    const last = server.logRecords.at(-1)?.walPosition ?? Number.NaN
+    for (let i = 0; i < 50; i++) await put(BUSY)
+    expect(cluster.failure).toBeNull()
+    expect(server.logRecords[0]?.walPosition).toBeGreaterThan(last)
+  }
+  const cutPower = async (server: SimDataServer) => {
+    server.disk.keeps = 'none'
+    server.crash()
+    cluster.start(server.name)
+    await cluster.seconds(0.001)
+  }
+  /** Makes a replica of the quiet chain ignore all messages, until its server restarts. */
+  const mute = (server: SimDataServer) => Object.assign(server.hosted(QUIET) ?? {}, { receive: () => {} })
+  return { cluster, put, expectTrimmed, cutPower, mute }
+}
+
+// With the other protocols, a replica that serves again writes to its store, and that flush trims the log.
+test.each(['raft', 'abd'] as const)('a chain that is idle after a restart: %s', async (replication) => {
+  const { cluster, expectTrimmed, cutPower } = await begin(replication)
+  await cluster.seconds(6)
+  for (const server of cluster.servers) await cutPower(server)
+  expect(await cluster.until(() => cluster.isWhole)).toBe(true)
+  await expectTrimmed(cluster.server('n1'))
+  await cutPower(cluster.server('n1'))
+  await cluster.seconds(5)
+  expect(cluster.server('n1').hosted(QUIET)?.keyCount).toBe(1)
+})
+
+test.each(['craq', 'primary-backup', 'raft'] as const)(
+  'a chain that is stuck keeps its uncommitted entries: %s',
+  async (replication) => {
+    const { cluster, put, expectTrimmed, cutPower, mute } = await begin(replication)
+    const [head = cluster.server('n1'), ...others] = cluster.members(QUIET)
+    cluster.process('coordinator-1')?.crash() // so that nobody repairs the chain
+    others.forEach(mute)
+    await put(QUIET)
+    const held = head.hosted(QUIET)?.held
+    expect(held?.last).toBeGreaterThan(held?.commit ?? Number.NaN)
+    await expectTrimmed(head)
+    cluster.start('coordinator-1')
+    await cluster.seconds(0.001)
+    await cutPower(head)
+    await cluster.until(() => head.hosted(QUIET)?.status.last !== 0)
+    expect(head.hosted(QUIET)?.held).toMatchObject({ last: held?.last, commit: held?.commit })
+  },
+)
+
+test('a replica that was dropped with uncommitted entries', async () => {
+  const { cluster, put, expectTrimmed, cutPower, mute } = await begin('craq')
+  const [head = cluster.server('n1'), ...others] = cluster.members(QUIET)
+  others.forEach(mute)
+  await put(QUIET)
+  await cutPower(head)
+  mute(head) // it cannot join again
+  for (const server of others) Reflect.deleteProperty(server.hosted(QUIET) ?? {}, 'receive')
+  await cluster.seconds(10)
+  await expectTrimmed(head)
+  const { serving, last = 0, commit = 0 } = head.hosted(QUIET)?.status ?? {}
+  expect({ serving, isDirty: last > commit }).toEqual({ serving: false, isDirty: true })
+})

@@ -1,0 +1,154 @@
+import { describe, expect, test } from 'vitest'
+import { SimCluster } from '../../../workbench/sim/cluster.ts'
+import { createFaultInjectorClusterAccess } from '../../../workbench/sim/cluster-faults.ts'
+import { generateFaultPlan } from '../../../workbench/sim/faults/generate-plan.ts'
+import { DEFAULT_FAULT_KINDS, type FaultKind } from '../../../workbench/sim/faults/kinds.ts'
+import { NemesisFaultInjector } from '../../../workbench/sim/faults/nemesis.ts'
+import { type Fault, type FaultPlan, guaranteesUnderFaultPlan } from '../../../workbench/sim/faults/plan.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
+import { HashedEventTrace } from '../../../workbench/sim/kernel/trace.ts'
+
+const SESSION_TIMEOUT_MS = 2_000
+const COORDINATORS = ['coordinator-1', 'coordinator-2', 'coordinator-3']
+const SERVERS = ['n1', 'n2', 'n3', 'n4']
+const CHAINS = ['c0']
+
+/** Starts a cluster, waits until it serves, and starts the fault plan. */
+async function struck(plan: FaultPlan) {
+  const faults: string[] = []
+  const cluster = new SimCluster({
+    rng: new Rng(plan.seed),
+    environment: plan.environment,
+    leasesHold: guaranteesUnderFaultPlan(plan).leasesHold,
+    trace: new HashedEventTrace((_, who, what) => {
+      if (who === 'nemesis') faults.push(what)
+    }),
+    shape: { coordinators: 3, servers: 4, clients: plan.clients, sessionTimeoutMs: SESSION_TIMEOUT_MS },
+  })
+  expect(await cluster.begin()).toBe(true)
+  const nemesis = new NemesisFaultInjector(createFaultInjectorClusterAccess(cluster), plan)
+  nemesis.begin()
+  return { cluster, nemesis, faults }
+}
+
+/** Builds a plan from the first faults of one kind that a seed draws, one every two seconds. */
+function planOf(kind: FaultKind, seed = 4): FaultPlan {
+  const plan = generateFaultPlan(new Rng(seed).fork('faults'), {
+    seed,
+    durationMs: 400_000,
+    coordinators: COORDINATORS,
+    servers: SERVERS,
+    clients: 1,
+    chains: CHAINS,
+    sessionTimeoutMs: SESSION_TIMEOUT_MS,
+    kinds: [kind],
+    everyKind: true,
+  })
+  // A node is set back only once in a run, and only after another node has been absent for a while.
+  const [count, durationMs] = kind === 'node-set-back' ? [1, 20_000] : [3, 7_000]
+  const actions = plan.actions.slice(0, count).map((action, i) => ({ ...action, atMs: 2_000 + 1_500 * i }))
+  const environment = { ...plan.environment, latencyUs: [100, 500], fsyncUs: [100, 1_000] } as const
+  return { ...plan, durationMs, actions, environment }
+}
+
+const withFaults = (plan: FaultPlan, ...faults: [number, Fault][]): FaultPlan => ({
+  ...plan,
+  actions: faults.map(([atMs, fault]) => ({ kind: 'crash', atMs, fault })),
+})
+
+describe('each kind of fault', () => {
+  test.each(DEFAULT_FAULT_KINDS)(
+    '%s: strikes, breaks no promise, and is gone after healing',
+    async (kind) => {
+      const plan = planOf(kind)
+      const { cluster, nemesis, faults } = await struck(plan)
+      await cluster.seconds(plan.durationMs / 1000)
+      expect(cluster.failure).toBeNull()
+      expect(faults.length).toBeGreaterThanOrEqual(plan.actions.length)
+      nemesis.heal()
+      expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
+      cluster.observer.check()
+      for (const name of [...COORDINATORS, ...SERVERS, 'client-1'])
+        expect([name, cluster.process(name)?.alive, cluster.process(name)?.paused]).toEqual([
+          name,
+          true,
+          false,
+        ])
+      expect(cluster.observer.chains.committed('c0').last).toBeGreaterThan(0)
+    },
+  )
+})
+
+describe('faults that overlap', () => {
+  test('a process is up again when the last crash lets it', async () => {
+    const down = (ms: number): Fault => ({
+      type: 'crash',
+      targets: [{ role: 'process', name: 'n4' }],
+      downMs: [ms],
+    })
+    const plan = withFaults(planOf('crash'), [1_000, down(3_000)], [2_000, down(500)])
+    const { cluster } = await struck(plan)
+    await cluster.seconds(3.9)
+    expect(cluster.process('n4')?.alive).toBe(false)
+    await cluster.seconds(0.2)
+    expect(cluster.process('n4')?.alive).toBe(true)
+  })
+
+  test('a symbolic target is found at that moment; where there is none, nothing happens', async () => {
+    const plan = withFaults(
+      planOf('crash'),
+      [0, { type: 'crash', targets: [{ role: 'head', chain: 'c9' }], downMs: [50_000] }],
+      [3_000, { type: 'crash', targets: [{ role: 'head', chain: 'c0' }], downMs: [50_000] }],
+    )
+    const { cluster } = await struck(plan)
+    await cluster.seconds(2.9)
+    const head = cluster.config('c0')?.members[0]?.server ?? ''
+    expect(SERVERS.every((name) => cluster.process(name)?.alive)).toBe(true)
+    await cluster.seconds(0.2)
+    expect(SERVERS.filter((name) => !cluster.process(name)?.alive)).toEqual([head])
+  })
+
+  test('a corrupt coordinator is emptied while another is down, and then replaced under a new id', async () => {
+    const follower = { role: 'follower' } as const
+    const plan = withFaults(
+      planOf('bit-rot'),
+      [2_000, { type: 'crash', targets: [follower], downMs: [60_000] }],
+      [3_900, { type: 'bit-rot', target: follower, downMs: 3_000 }],
+    )
+    const { cluster, nemesis, faults } = await struck(plan)
+    const hasLine = (text: string) => faults.some((line) => line.includes(text))
+    expect(await cluster.until(() => hasLine('the operator replaces'))).toBe(true)
+    expect(
+      cluster.coordinators.filter(({ member }) => member?.status().admission === 'refused'),
+    ).toHaveLength(1)
+    nemesis.heal()
+    expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
+    expect(cluster.observer.raft.members.map(({ id }) => id).slice(2)).toEqual(['coordinator-4'])
+    cluster.observer.check()
+  })
+
+  test('the last server that holds a chain is spared by bit rot', async () => {
+    const down = (name: string): Fault => ({
+      type: 'crash',
+      targets: [{ role: 'process', name }],
+      downMs: [60_000],
+    })
+    const rot = SERVERS.map((name): [number, Fault] => [
+      9_000,
+      { type: 'bit-rot', target: { role: 'process', name }, downMs: 3_000 },
+    ])
+    const plan = withFaults(
+      planOf('bit-rot'),
+      [4_000, down('n1')],
+      [4_000, down('n2')],
+      [4_000, down('n3')],
+      ...rot,
+    )
+    const { cluster, nemesis, faults } = await struck(plan)
+    await cluster.seconds(16)
+    nemesis.heal()
+    expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
+    expect(faults.filter((line) => line.includes('the fault spares')).length).toBeGreaterThan(1)
+    cluster.observer.check()
+  })
+})

@@ -1,0 +1,89 @@
+import { expect, test } from 'vitest'
+import type { SimConnectionEndpoint } from '../../../workbench/sim/kernel/connection.ts'
+import { Network } from '../../../workbench/sim/kernel/network.ts'
+import { SimProcess } from '../../../workbench/sim/kernel/process.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
+import { VirtualTimeScheduler } from '../../../workbench/sim/kernel/scheduler.ts'
+import { HashedEventTrace } from '../../../workbench/sim/kernel/trace.ts'
+
+const MODEL = {
+  latencyUs: [100, 900],
+  slowShare: 0,
+  breakAfterUs: [50_000, 50_000],
+  dialTimeoutUs: 5_000,
+} as const
+
+/** Sends `count` messages at once over a link that is cut for a while. @returns the messages that arrive. */
+async function sentThroughCut(options: {
+  seed: number
+  cutAtUs: number
+  healAtUs: number
+}): Promise<unknown[]> {
+  const scheduler = new VirtualTimeScheduler()
+  const kernel = {
+    scheduler,
+    trace: new HashedEventTrace(),
+    onBug: (_: unknown, error: unknown) => expect(error).toBeNull(),
+  }
+  const network = new Network(scheduler, new Rng(options.seed), MODEL)
+  const [a, b] = ['a', 'b'].map((name) => new SimProcess(kernel, name, new Rng(7)))
+  const heard: unknown[] = []
+  if (a === undefined || b === undefined) throw new Error('two processes')
+  let link: SimConnectionEndpoint | null = null
+  b.start(() =>
+    network.listen(b, 'listener', () => ({
+      onReceive: (payload) => heard.push(payload),
+      onDown: () => heard.push('down'),
+    })),
+  )
+  a.start(() => {
+    link = network.dial(a, 'b', 'listener', { onReceive: () => {}, onDown: () => {} })
+  })
+  const sentAtUs = 20_000
+  scheduler.at(sentAtUs, () => {
+    for (let i = 1; i <= 5; i++) link?.send(i)
+  })
+  scheduler.at(sentAtUs + options.cutAtUs, () => network.cut('a', 'b'))
+  scheduler.at(sentAtUs + options.healAtUs, () => network.heal('a', 'b'))
+  scheduler.at(sentAtUs + options.healAtUs + 1, () => link?.send(6))
+  await scheduler.runUntil(sentAtUs + 40_000)
+  return heard
+}
+
+test('a cut that heals while messages are still on the way turns no order round', async () => {
+  for (let seed = 1; seed <= 200; seed++) {
+    const rng = new Rng(seed)
+    const cutAtUs = rng.between(1, 800)
+    const healAtUs = cutAtUs + rng.between(1, 400)
+    expect(await sentThroughCut({ seed, cutAtUs, healAtUs }), `seed ${seed}`).toEqual([1, 2, 3, 4, 5, 6])
+  }
+})
+
+test('a process that is busy and then paused accepts a connection before it reads from it', async () => {
+  const scheduler = new VirtualTimeScheduler()
+  const kernel = {
+    scheduler,
+    trace: new HashedEventTrace(),
+    onBug: (_: unknown, error: unknown) => expect(error).toBeNull(),
+  }
+  const network = new Network(scheduler, new Rng(1), MODEL)
+  const client = new SimProcess(kernel, 'client', new Rng(2))
+  const server = new SimProcess(kernel, 'server', new Rng(3))
+  const heard: unknown[] = []
+  server.start(() =>
+    network.listen(server, 'listener', () => ({
+      onOpen: () => heard.push('open'),
+      onReceive: (payload) => heard.push(payload),
+      onDown: () => heard.push('down'),
+    })),
+  )
+  server.occupy(20_000)
+  client.start(() => {
+    const link = network.dial(client, 'server', 'listener', { onReceive: () => {}, onDown: () => {} })
+    scheduler.at(10_000, () => link.send('hello'))
+  })
+  scheduler.at(5_000, () => server.pause())
+  scheduler.at(30_000, () => server.resume())
+  await scheduler.runUntil(40_000)
+  expect(heard).toEqual(['open', 'hello'])
+})

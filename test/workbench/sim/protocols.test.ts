@@ -1,0 +1,23 @@
+/** Runs each replication protocol in the simulator. The other tiers have more seeds, and longer ones. */
+import { expect, test } from 'vitest'
+import { isLinearizable, REPLICATION_PROTOCOL_NAMES } from '../../../protocol/replication.ts'
+import { simulate } from '../../../workbench/sim/simulate.ts'
+
+const SMALL_RUN = {
+  faultSeconds: 4,
+  servers: 3,
+  chains: 1,
+  clients: 3,
+  redis: false,
+  shape: { thinkMs: [20, 200] },
+} as const
+const RUNS = REPLICATION_PROTOCOL_NAMES.filter(isLinearizable).flatMap((replication) =>
+  [1, 2].map((seed) => ({ replication, seed })),
+)
+
+test.each(RUNS)('$replication survives the faults of seed $seed', async (run) => {
+  const result = await simulate({ ...SMALL_RUN, ...run })
+  expect(result).toMatchObject({ failure: null, undecided: 0 })
+  expect(result.faultsDone).toBeGreaterThan(0)
+  expect(result.operations.ok).toBeGreaterThan(20)
+})

@@ -1,0 +1,108 @@
+import { expect, test } from 'vitest'
+import { createReplica } from '../../../chain/extensions/create-replica.ts'
+import { MemoryStore } from '../../../chain/store/memory-store.ts'
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import { asChainId, asEpoch, asIncarnation, asMillis, asSeq, asServerId } from '../../../protocol/ids.ts'
+import { LeaseInvariantObserver } from '../../../workbench/sim/observer/lease-observer.ts'
+import { ReplicaRuleObserver } from '../../../workbench/sim/observer/replica-observer.ts'
+
+const CHAIN = asChainId('c0')
+
+const config = (names: string, epoch = 1): ChainConfig => ({
+  chain: CHAIN,
+  epoch: asEpoch(epoch),
+  members: names.split(' ').map((name) => ({
+    server: asServerId(name.replace('-', '')),
+    incarnation: asIncarnation(1),
+    serving: true,
+    leaving: name.endsWith('-'),
+  })),
+  joining: null,
+  slots: [[0, 16_383]],
+})
+
+/** Sets up n2 as the tail of a two-member chain, and the facts that the observer knows about that chain. */
+function world() {
+  const replica = createReplica({
+    chain: CHAIN,
+    self: asServerId('n2'),
+    incarnation: asIncarnation(1),
+    store: new MemoryStore(),
+  })
+  replica.config = config('n1 n2')
+  replica.serving = true
+  const server = { name: 'n2', replicas: new Map([[CHAIN, replica]]), nowMs: () => 1_000 }
+  const known = { committed: 0, config: replica.config }
+  const observer = new ReplicaRuleObserver(
+    { coordinators: [], servers: [server] },
+    { committed: () => known.committed, config: () => known.config },
+  )
+  const leases = new LeaseInvariantObserver(
+    { coordinators: [], servers: [server] },
+    { isFenced: () => false, config: () => known.config },
+  )
+  observer.look(server)
+  return { replica, server, known, observer, leases, look: () => observer.look(server) }
+}
+
+test('a lease that counts from the reply ends too late', () => {
+  const { replica, leases, server } = world()
+  const look = () => leases.look(server)
+  leases.onStated('n2', 1_000, true)
+  replica.leaseUntil = asMillis(1_900)
+  expect(look).not.toThrow()
+  replica.leaseUntil = asMillis(1_950)
+  expect(look).toThrow(/ReadUnderLease.*lease ends at 1950/)
+})
+
+test('a tail names a commit point under its lease, and not while it leaves', () => {
+  const { replica, observer } = world()
+  replica.nowMs = asMillis(1_000)
+  expect(() => observer.versionAnswered(replica, 1)).toThrow(/ReadUnderLease.*without a lease/)
+  replica.leaseUntil = asMillis(1_500)
+  expect(() => observer.versionAnswered(replica, 1)).not.toThrow()
+  replica.config = config('n1 n2-', 2)
+  expect(() => observer.versionAnswered(replica, 2)).toThrow(/ReadUnderLease.*leaves/)
+})
+
+test('who is dropped has stopped answering before', () => {
+  const { replica, leases } = world()
+  replica.leaseUntil = asMillis(1_500)
+  expect(() => leases.onConfig(config('n1 n2'), config('n1', 2))).toThrow(
+    /ReadUnderLease.*still has its lease/,
+  )
+  replica.leaseUntil = asMillis(1_000)
+  expect(() => leases.onConfig(config('n1 n2'), config('n1', 2))).not.toThrow()
+})
+
+test('an heir knows of all that was shown', () => {
+  const { replica, known, look } = world()
+  replica.walDurable = asSeq(0)
+  known.committed = 1
+  expect(look).toThrow(/CleanMeansCommitted.*knows only 0/)
+  replica.upstreamDurable = replica.walDurable = asSeq(1)
+  expect(look).not.toThrow()
+})
+
+test('who serves is named by its configuration', () => {
+  const { replica, look } = world()
+  replica.incarnation = asIncarnation(2)
+  expect(look).toThrow(/HandoffBeforeServing.*incarnation 2/)
+})
+
+test('no read joins a query in flight', () => {
+  const { replica, look } = world()
+  const read = (since: number) => ({ request: 1, command: {}, options: {}, since }) as never
+  replica.query = { id: 1, kind: 'version', askedAt: asMillis(5), requestedAt: asMillis(5), reads: [read(5)] }
+  expect(look).not.toThrow()
+  replica.query = {
+    id: 1,
+    kind: 'version',
+    askedAt: asMillis(5),
+    requestedAt: asMillis(5),
+    reads: [read(5), read(6)],
+  }
+  expect(look).toThrow(
+    /share the next one.*a read that arrived at 6.000 ms joined a version query sent at 5.000 ms/,
+  )
+})

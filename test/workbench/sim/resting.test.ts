@@ -1,0 +1,49 @@
+/** An idle server ticks less often. This must not delay any work that waits for a tick. */
+
+import { expect, test } from 'vitest'
+import { asChainId, asKey, asMillis } from '../../../protocol/ids.ts'
+import { SimCluster } from '../../../workbench/sim/cluster.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
+import { replicaIn } from '../../support/protocols.ts'
+
+const [chain, key] = [asChainId('c0'), asKey('k')]
+
+async function idleHead(rests: boolean) {
+  const cluster = new SimCluster({ rng: new Rng(1), shape: { rests, clients: 0, znodeClients: 0 } })
+  expect(await cluster.begin()).toBe(true)
+  await cluster.seconds(2)
+  const server = cluster.members()[0]?.server ?? expect.fail('there is no head')
+  return { cluster, server, replica: replicaIn(server, chain) ?? expect.fail('the head has no replica') }
+}
+
+test('an idle chain sends fewer heartbeats, and keeps its links', async () => {
+  const heartbeats = async (rests: boolean) => {
+    const { cluster, replica } = await idleHead(rests)
+    const link = replica.downstream
+    const times = new Set<unknown>()
+    for (let i = 0; i < 200; i++) {
+      await cluster.seconds(0.05)
+      times.add(link?.sentAt)
+    }
+    expect(replica.downstream).toBe(link)
+    return times.size
+  }
+  expect(await heartbeats(true)).toBeLessThan(0.75 * (await heartbeats(false)))
+})
+
+test('keys expire as punctually as ever', async () => {
+  const { cluster, server, replica } = await idleHead(true)
+  for (const ms of [20, 30, 70, 5000, 5070, 5140]) {
+    const expiry = { type: 'span', ms: asMillis(ms) } as const
+    const { last } = replica.log
+    server.tellTime()
+    server.local.write(
+      chain,
+      { type: 'put', key, value: Uint8Array.of(1), expiry, condition: null },
+      () => {},
+    )
+    await cluster.seconds((ms + 55) / 1000)
+    expect([ms, replica.log.last]).toEqual([ms, last + 2])
+    await cluster.seconds(1.03)
+  }
+})

@@ -1,0 +1,160 @@
+import { describe, expect, test, vi } from 'vitest'
+import { asServerId } from '../../../protocol/ids.ts'
+import { serverRegistrationFromJson, serverRegistrationPath } from '../../../runtime/cluster-znodes.ts'
+import { SimCluster } from '../../../workbench/sim/cluster.ts'
+import type { SimClusterAndWorkloadSpec } from '../../../workbench/sim/cluster-shape.ts'
+import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../../workbench/sim/finish.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
+
+async function begun(seed: number, shape: Partial<SimClusterAndWorkloadSpec> = {}): Promise<SimCluster> {
+  const cluster = new SimCluster({ rng: new Rng(seed), shape })
+  expect(await cluster.begin()).toBe(true)
+  return cluster
+}
+
+async function expectWhole(cluster: SimCluster): Promise<void> {
+  expect(await cluster.until(() => cluster.isWhole)).toBe(true)
+}
+
+/** Checks that no observer reported a violation, and that the clients' history passes the checker. */
+async function expectWell(cluster: SimCluster): Promise<void> {
+  await stopClientsAndRunFinalChecks(cluster)
+  checkKvClientHistory(cluster)
+  expect(cluster.failure).toBeNull()
+}
+
+/** A run in which the head, the middle and the tail crash one after the other. */
+async function crashes(seed: number, shape: Partial<SimClusterAndWorkloadSpec> = {}): Promise<SimCluster> {
+  const cluster = await begun(seed, shape)
+  for (const role of [0, 1, 2]) {
+    await cluster.seconds(1)
+    const victim = cluster.members()[role]
+    victim?.crash()
+    await cluster.seconds(3)
+    victim?.boot()
+    await expectWhole(cluster)
+  }
+  await expectWell(cluster)
+  return cluster
+}
+
+describe('a chain of simulated servers', () => {
+  test('serves, and every server has everything on its disk', async () => {
+    const cluster = await begun(1)
+    await cluster.seconds(10)
+    await expectWell(cluster)
+    expect(cluster.history.counts.ok).toBeGreaterThan(300)
+    const [chain] = cluster.chains
+    if (chain === undefined) throw new Error('there is no chain')
+    const committed = cluster.observer.chains.committed(chain)
+    const newest = committed.at(committed.last)
+    if (newest === null) throw new Error('nothing is committed')
+    expect(newest.seq).toBeGreaterThan(100)
+    for (const server of cluster.servers) {
+      expect(server.replicas?.get(chain)?.log.commit.seq).toBe(newest.seq)
+      expect(server.durablyHolds(chain, newest)).not.toBeNull()
+      expect(server.stores.get(chain)?.flushed.meta.applied.seq).toBeGreaterThan(0)
+    }
+  })
+
+  test('loses nothing when the head, the middle and the tail crash', async () => {
+    const cluster = await crashes(2)
+    expect(cluster.history.counts.ok).toBeGreaterThan(300)
+  })
+
+  test('leaves clients without sessions with unknown outcomes', async () => {
+    const cluster = await crashes(3, { plainClients: 1 })
+    expect(cluster.history.counts.unknown).toBeGreaterThan(0)
+  })
+
+  test('works with encoded messages and records', async () => {
+    await crashes(4, { codec: true })
+  })
+
+  test('a client that crashes leaves its operations open, and comes back as another', async () => {
+    const cluster = await begun(5, { clients: 2, thinkMs: [0, 1] })
+    for (let i = 0; i < 20; i++) {
+      await cluster.seconds(0.2)
+      cluster.clients[0]?.process.crash()
+      cluster.start('client-1')
+    }
+    await expectWell(cluster)
+    expect(cluster.history.events.some((event) => event.type === 'info')).toBe(true)
+  })
+
+  test.each(['interval', 'memory'] as const)(
+    'durability %s survives the end of processes',
+    async (durability) => {
+      const cluster = await begun(6, { durability })
+      for (const { disk } of cluster.servers) disk.keeps = 'all'
+      await cluster.seconds(1)
+      for (const server of cluster.servers) server.crash('kill')
+      await cluster.seconds(1)
+      for (const server of cluster.servers) server.boot()
+      await expectWhole(cluster)
+      await cluster.seconds(1)
+      await expectWell(cluster)
+    },
+  )
+
+  test('comes back from a power cut of all servers with every acknowledged write', async () => {
+    const cluster = await begun(7, { coordinators: 3 })
+    await cluster.seconds(2)
+    for (const server of cluster.servers) server.crash('power')
+    await cluster.seconds(1)
+    for (const server of cluster.servers) server.boot()
+    await expectWhole(cluster)
+    await cluster.seconds(1)
+    await expectWell(cluster)
+  })
+
+  test('drops a server whose disk is full; with a rotten log it is rebuilt', async () => {
+    const cluster = await begun(8)
+    const n2 = cluster.server('n2')
+    n2.disk.full = true
+    expect(await cluster.until(() => cluster.members().length === 2)).toBe(true)
+    expect(n2.server?.storageError?.message).toContain('no space')
+    n2.crash()
+    n2.disk.full = false
+    n2.rot()
+    n2.boot()
+    expect(n2.damage.listAside().map(({ cause }) => cause)).toEqual(['log'])
+    await expectWhole(cluster)
+    expect([n2.server?.damage.status.repairs, n2.damage.listAside()]).toEqual([1, []])
+    await expectWell(cluster)
+  })
+
+  test('lets a server that is stopped in good order leave at once', async () => {
+    const cluster = await begun(9)
+    cluster.server('n1').stop()
+    expect(await cluster.until(() => cluster.members().length === 2, 1)).toBe(true)
+    expect(await cluster.until(() => !cluster.server('n1').process.alive, 1)).toBe(true)
+    await expectWell(cluster)
+  })
+})
+
+describe('what servers do because coordinators may be restored from an old copy', () => {
+  test('a spare registers the newest epoch that it has seen, although it holds no data', async () => {
+    const cluster = await begun(10)
+    cluster.addServer().boot()
+    await cluster.seconds(3)
+    const data = cluster.coordinators[0]?.tree?.nodes.get(serverRegistrationPath('n4'))?.data
+    const registration = serverRegistrationFromJson(new TextDecoder().decode(data ?? undefined))
+    expect(registration?.holds).toEqual({})
+    expect(registration?.seen).toEqual({ c0: cluster.config('c0')?.epoch })
+  })
+
+  test('a server that was never announced is looked up when it sends a message, and can join', async () => {
+    const cluster = await begun(11)
+    const missed = cluster.servers.map(
+      ({ server }) => server && vi.spyOn(server, 'learnServer').mockImplementation(() => {}),
+    )
+    cluster.addServer().boot()
+    await cluster.seconds(3)
+    for (const spy of missed) spy?.mockRestore()
+    expect(cluster.servers.filter(({ server }) => server?.view.knows(asServerId('n4')))).toHaveLength(1)
+    cluster.operator.scale(4)
+    expect(await cluster.until(() => cluster.members().length === 4, 10)).toBe(true)
+    await expectWell(cluster)
+  })
+})

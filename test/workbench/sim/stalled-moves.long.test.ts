@@ -1,0 +1,165 @@
+/** Slot moves from c0 to c1 in a simulated cluster, while the coordinators, a head or a link fail. */
+import { describe, expect, test } from 'vitest'
+import { newestSlotHandover } from '../../../chain/extensions/slots/slot-owner.ts'
+import { SimCluster } from '../../../workbench/sim/cluster.ts'
+import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../../workbench/sim/finish.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
+import { checkLiveness } from '../../../workbench/sim/liveness.ts'
+
+async function begin(coordinators = 1) {
+  const cluster = new SimCluster({
+    rng: new Rng(1),
+    shape: { coordinators, servers: 4, chains: 2, replicationFactor: 2, clients: 2, thinkMs: [50, 200] },
+    slotsStay: false,
+  })
+  await cluster.begin()
+  await cluster.seconds(3)
+  const headOf = (chain: string) => cluster.config(chain)?.members[0]?.server ?? ''
+  const replicaAt = (chain: string) =>
+    [...(cluster.server(headOf(chain)).replicas?.values() ?? [])].find((one) => one.chain === chain)
+  const manager = () => [...cluster.managers.values()].map((one) => one.status()).find(({ leads }) => leads)
+  const isGivenUp = () => {
+    const head = replicaAt('c0')
+    return head !== undefined && newestSlotHandover(head) !== null
+  }
+  const stages = {
+    'the copy begins': () => cluster.config('c0')?.moving !== undefined,
+    'the copy has caught up': () => replicaAt('c0')?.slots.caughtUp != null,
+    'the handover is ordered': () => cluster.config('c0')?.moving?.handover === true,
+    'the slots are given up': isGivenUp,
+    'the copy is whole': () => replicaAt('c1')?.slots.kept != null,
+  }
+  return {
+    cluster,
+    headOf,
+    replicaAt,
+    manager,
+    isGivenUp,
+    order: () => cluster.operator.moveSlots('c1', [[0, 8191]]),
+    hasMoved: () => cluster.config('c0')?.slots.length === 0,
+    /** Runs until the very event with which the move reaches this stage. */
+    async reach(stage: keyof typeof stages) {
+      await cluster.scheduler.runUntil(cluster.scheduler.nowUs + 30e6, stages[stage])
+      expect(stages[stage]()).toBe(true)
+    },
+    async examine() {
+      expect(await cluster.until(() => cluster.slotsRest)).toBe(true)
+      await stopClientsAndRunFinalChecks(cluster)
+      checkKvClientHistory(cluster)
+      expect(cluster.failure).toBeNull()
+    },
+  }
+}
+
+test('HandoverOnOrder: if the coordinators die during the copy, the old chain goes on serving', async () => {
+  const { cluster, replicaAt, order, reach, isGivenUp, hasMoved, examine } = await begin()
+  order()
+  await reach('the copy has caught up')
+  cluster.process('coordinator-1')?.crash()
+  const committed = () => replicaAt('c1')?.log.commit.seq ?? 0
+  const before = committed()
+  expect(await cluster.until(isGivenUp, 8)).toBe(false)
+  expect(committed() - before).toBeLessThan(200) // the heads do not copy in a tight loop
+  cluster.start('coordinator-1')
+  await examine()
+  expect([hasMoved(), cluster.config('c0')?.moved?.number]).toEqual([true, 1])
+})
+
+test.each(['the copy begins', 'the handover is ordered'] as const)(
+  'a cut between the heads when %s stalls the move, and the manager takes it back',
+  async (stage) => {
+    const { cluster, headOf, manager, order, reach, isGivenUp, hasMoved, examine } = await begin()
+    order()
+    await reach(stage)
+    cluster.cut(headOf('c0'), headOf('c1'))
+    await cluster.seconds(1)
+    expect(manager()).toMatchObject({ waiting: [], move: { isStalled: false } })
+    expect(isGivenUp()).toBe(stage === 'the handover is ordered')
+    expect(await cluster.until(() => cluster.config('c0')?.moving === undefined, 6)).toBe(true)
+    await cluster.seconds(0.5)
+    expect([isGivenUp(), hasMoved()]).toEqual([false, false])
+    expect(manager()?.waiting).toMatchObject([{ reason: expect.stringContaining('was undone') }])
+    cluster.heal()
+    await examine()
+    expect(hasMoved()).toBe(true)
+  },
+)
+
+test('a move ends at the first attempt with 400 ms between the heads', async () => {
+  const { cluster, headOf, order, examine } = await begin()
+  cluster.network.slow(headOf('c0'), headOf('c1'), 1000)
+  cluster.network.slow(headOf('c1'), headOf('c0'), 1000)
+  order()
+  await cluster.seconds(1)
+  await examine()
+  expect(cluster.config('c0')).toMatchObject({ slots: [], moved: { number: 1 } })
+})
+
+describe.each([
+  'the copy begins',
+  'the copy has caught up',
+  'the handover is ordered',
+  'the slots are given up',
+  'the copy is whole',
+] as const)('OneOwner: when %s', (stage) => {
+  test.each(['c0', 'c1'])('the head of %s dies', async (chain) => {
+    const { cluster, headOf, order, reach, hasMoved, examine } = await begin()
+    order()
+    await reach(stage)
+    cluster.server(headOf(chain)).crash()
+    await examine()
+    expect(hasMoved()).toBe(true)
+  })
+
+  test('the manager dies', async () => {
+    const { cluster, manager, order, reach, hasMoved, examine } = await begin(3)
+    order()
+    await reach(stage)
+    cluster.process(manager()?.name ?? '')?.crash()
+    await examine()
+    expect(hasMoved()).toBe(true)
+  })
+
+  test('the operator cancels', async () => {
+    const { cluster, headOf, order, reach, hasMoved, isGivenUp, examine } = await begin()
+    order()
+    await reach(stage)
+    // Hold the move in its stage, or it would end before the operator's request arrives.
+    const links = [
+      [headOf('c0'), headOf('c1')],
+      ['coordinator-1', headOf('c1')],
+    ] as const
+    for (const [a, b] of links) cluster.cut(a, b)
+    cluster.operator.cancelSlots()
+    await cluster.seconds(0.2)
+    cluster.heal()
+    await examine()
+    expect([hasMoved(), isGivenUp()]).toEqual([false, false])
+  })
+})
+
+test('a cancel keeps a chain that was to be removed, and still has slots', async () => {
+  const { cluster, headOf, examine } = await begin()
+  cluster.cut(headOf('c0'), headOf('c1'))
+  cluster.operator.scaleChains(1)
+  await cluster.seconds(1)
+  cluster.operator.cancelSlots()
+  await examine()
+  expect(cluster.chains.map((chain) => cluster.config(chain)?.slots)).toEqual([[[0, 8191]], [[8192, 16_383]]])
+})
+
+test.each([
+  [true, undefined],
+  [false, expect.stringMatching(/could carry c0/)],
+])(
+  'progress is demanded in the slots of a stalled handover (with a manager: %s)',
+  async (hasManager, what) => {
+    const { cluster, headOf, order, reach } = await begin()
+    order()
+    await reach('the slots are given up')
+    cluster.cut(headOf('c0'), headOf('c1'))
+    if (!hasManager) for (const manager of cluster.managers.values()) manager.stop()
+    await checkLiveness(cluster)
+    expect(cluster.failure?.what).toEqual(what)
+  },
+)

@@ -1,0 +1,105 @@
+import { expect, test } from 'vitest'
+import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
+import { openCoordinatorClient } from '../../../client/coordinator/session-client.ts'
+import { CoordinatorStateMachine } from '../../../coordinator/process/state-machine.ts'
+import { asLogIndex } from '../../../coordinator/raft/ids.ts'
+import { createSimSessionEnvironment } from '../../../workbench/sim/control/session-platform.ts'
+import type { Rng } from '../../../workbench/sim/kernel/rng.ts'
+import { type CommittedChange, checkTranscript, WatchTranscript } from '../../models/staying-watches.ts'
+import { Ensemble, Session } from './ensemble.ts'
+
+const PATHS = ['/a', '/a/b', '/a/b/c', '/ab', '/d']
+const PACE_MS = 20
+const FAULT_US = 1_000_000
+
+function watcher(ensemble: Ensemble, transcript: WatchTranscript): Session {
+  const process = ensemble.addProcess('watcher')
+  let client: CoordinatorClient | null = null
+  process.start(() => {
+    const platform = transcript.over(createSimSessionEnvironment({ process, network: ensemble.network }))
+    client = openCoordinatorClient(
+      { servers: ensemble.members, sessionTimeoutMs: 10_000, renewExpired: true },
+      platform,
+    )
+  })
+  if (client === null) throw new Error('it did not start')
+  return new Session(ensemble, process, client)
+}
+
+/** Runs `thing` in a loop, and ignores its results and errors. */
+function keepDoing(session: Session, thing: (client: CoordinatorClient) => Promise<unknown>): void {
+  session.begin(
+    () => thing(session.client),
+    () => session.process.timers.after(PACE_MS, () => keepDoing(session, thing)),
+  )
+}
+
+function write(client: CoordinatorClient, rng: Rng): Promise<unknown> {
+  const path = rng.pick(PATHS)
+  const draw = rng.below(4)
+  if (draw < 2) return client.create(path, 'x')
+  return draw === 2 ? client.setData(path, 'y') : client.delete(path)
+}
+
+/**
+ * Breaks the watching client's connection, and sometimes also takes down the coordinator that it was
+ * connected to.
+ */
+function disturb(ensemble: Ensemble, rng: Rng): void {
+  const name = rng.pick(ensemble.members)
+  const process = ensemble.processOf(name)
+  switch (rng.below(4)) {
+    case 0:
+      if (process.alive) process.crash()
+      break
+    case 1:
+      ensemble.isolate(name)
+      break
+    default:
+      for (const each of ensemble.members) ensemble.network.break('watcher', each)
+  }
+  ensemble.scheduler.after(FAULT_US / 2, () => {
+    ensemble.heal()
+    for (const each of ensemble.members) if (!ensemble.processOf(each).alive) ensemble.at(each).start()
+  })
+}
+
+/** Returns all changes in the leader's log. The log is complete, because it was never compacted. */
+function changesIn(ensemble: Ensemble, leader: string): CommittedChange[] {
+  const { member } = ensemble.at(leader)
+  if (member === null) throw new Error('gone')
+  const machine = new CoordinatorStateMachine()
+  const { log, commit } = member.raft
+  return log.slice(asLogIndex(1), commit).flatMap((entry) => {
+    const { result } = machine.apply(entry)
+    return result.changes.map(({ type, path }) => ({ type, path, zxid: result.zxid }))
+  })
+}
+
+test.each([1, 2, 3, 4])(
+  'watches that stay tell everything, once, in order and in time: seed %i',
+  async (seed) => {
+    const ensemble = new Ensemble(seed, { settings: { snapshotEntries: 1_000_000 } })
+    await ensemble.elected()
+    const transcript = new WatchTranscript()
+    const session = watcher(ensemble, transcript)
+    const rng = ensemble.rng.fork('watches')
+    await session.ask((client) => client.addWatch('/a', () => {}, { recursive: seed % 2 === 0 }))
+    await session.ask((client) => client.addWatch('/', () => {}, { recursive: seed % 2 === 1 }))
+    keepDoing(session, (client) => client.sync('/'))
+    for (const name of ['writer-1', 'writer-2'])
+      keepDoing(ensemble.session(name), (client) => write(client, rng))
+    for (let faults = 8; faults > 0; faults -= 1) {
+      disturb(ensemble, rng)
+      await ensemble.scheduler.runUntil(ensemble.scheduler.nowUs + FAULT_US, () => ensemble.bugs.length > 0)
+    }
+    await ensemble.seconds(3)
+    expect(ensemble.bugs).toEqual([])
+    const checked = checkTranscript(transcript.connections, changesIn(ensemble, await ensemble.elected()))
+    expect(checked).toBeGreaterThan(100)
+    const setAgain = transcript.connections.filter((heard) =>
+      heard.some((one) => one.type === 'reply' && one.request?.type === 'setWatches2' && one.err === 0),
+    )
+    expect(setAgain.length).toBeGreaterThan(0)
+  },
+)

@@ -1,0 +1,113 @@
+/**
+ * The names that an experiment can use in `protocols`. A contender is one line in a chart: a system, and the
+ * way in which clients read from it.
+ */
+import {
+  isLinearizable,
+  type MembersServingStrongReads,
+  REPLICATION_PROTOCOL_NAMES,
+  REPLICATION_PROTOCOLS,
+  type ReplicationProtocolName,
+} from '../../../protocol/replication.ts'
+
+export type ComparedProtocolOrStore = ComparedCatenaryProtocol | ComparedThirdPartyStore
+
+interface Named {
+  readonly name: string
+  /** The name in charts and tables. */
+  readonly title: string
+  readonly isLinearizable: boolean
+}
+
+/** A protocol on Catenary's servers. */
+export interface ComparedCatenaryProtocol extends Named {
+  readonly kind: 'catenary'
+  readonly replication: ReplicationProtocolName
+  /** Where clients send reads. With `any`, the experiment's `route` chooses. */
+  readonly readsAt: MembersServingStrongReads
+  readonly consistency: 'strong' | 'eventual'
+  /** Whether one replica sends each written value to all others. */
+  readonly leaderSendsAllCopies: boolean
+  /** Whether clients never read at the leader, even if its link has room for that. */
+  readonly sparesLeader?: true
+  /**
+   * The store as it is deployed, with all defaults, and how clients reach it. Absent for a protocol, which
+   * runs without the optimizations that the other protocols lack.
+   */
+  readonly deployed?: 'tcp' | 'nats' | 'redis'
+}
+
+/** Another project's store. */
+export interface ComparedThirdPartyStore extends Named {
+  readonly kind: 'peer'
+}
+
+const TITLES: Readonly<Record<string, string>> = {
+  craq: 'CRAQ',
+  chain: 'Chain, tail reads',
+  raft: 'Raft, ReadIndex',
+  'raft-lease': 'Raft, leader reads',
+  'primary-backup': 'Primary/backup',
+  'primary-backup-local': 'Primary/backup, local reads',
+  hermes: 'Hermes',
+  abd: 'ABD',
+  'abd-no-write-back': 'ABD without write-back',
+}
+
+function protocol(
+  replication: ReplicationProtocolName,
+  changes: Partial<ComparedCatenaryProtocol> = {},
+): ComparedCatenaryProtocol {
+  return {
+    kind: 'catenary',
+    name: replication,
+    title: TITLES[replication] ?? replication,
+    isLinearizable: isLinearizable(replication),
+    replication,
+    readsAt: replication.startsWith('raft') ? 'head' : REPLICATION_PROTOCOLS[replication].readers,
+    consistency: 'strong',
+    leaderSendsAllCopies: /^(raft|primary-backup)/.test(replication),
+    ...changes,
+  }
+}
+
+const peer = (name: string, title: string, reads: 'linearizable' | 'stale'): ComparedThirdPartyStore => ({
+  kind: 'peer',
+  name,
+  title,
+  isLinearizable: reads === 'linearizable',
+})
+
+export const COMPARED_PROTOCOLS_AND_STORES: readonly ComparedProtocolOrStore[] = [
+  ...REPLICATION_PROTOCOL_NAMES.map((replication) => protocol(replication)),
+  protocol('raft-lease', { name: 'raft-followers', title: 'Raft, follower reads', readsAt: 'any' }),
+  protocol('raft-lease', {
+    name: 'raft-followers-only',
+    title: 'Raft, only followers read',
+    readsAt: 'any',
+    sparesLeader: true,
+  }),
+  protocol('primary-backup-local', {
+    name: 'primary-backup-spared',
+    title: 'Primary/backup, only backups read',
+    sparesLeader: true,
+  }),
+  protocol('craq', {
+    name: 'craq-eventual',
+    title: 'CRAQ, eventual reads',
+    isLinearizable: false,
+    consistency: 'eventual',
+  }),
+  protocol('craq', { name: 'catenary', title: 'Catenary', deployed: 'tcp' }),
+  protocol('craq', { name: 'catenary-nats', title: 'Catenary over NATS', deployed: 'nats' }),
+  protocol('craq', { name: 'catenary-redis', title: 'Catenary, Redis port', deployed: 'redis' }),
+  peer('etcd', 'etcd', 'linearizable'),
+  peer('etcd-serializable', 'etcd, serializable reads', 'stale'),
+  peer('zookeeper', 'ZooKeeper', 'stale'),
+  // A deposed leader can still answer a sync.
+  peer('zookeeper-sync', 'ZooKeeper, sync and read', 'stale'),
+  peer('jetstream', 'JetStream', 'stale'),
+  peer('redis', 'Redis, one server', 'linearizable'),
+  // All reads go to the master, and there is no failover.
+  peer('redis-waitaof', 'Redis, WAITAOF', 'linearizable'),
+]

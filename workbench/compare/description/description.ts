@@ -1,0 +1,140 @@
+/**
+ * The description of an experiment: a JSON file, the flags of `catenary compare`, or both. A flag has the
+ * name of its field. `catenary compare --help` and docs/COMPARISON.md explain the fields.
+ */
+import * as v from 'valibot'
+import {
+  nonArrayObjectSchema,
+  parseWithSchemaOrThrow,
+  recordSchema,
+  type SchemaOutput,
+} from '../../../protocol/json.ts'
+import { YCSB_WORKLOAD_LETTERS } from '../workload/workloads.ts'
+import { simulatedHardwareCostsSchema } from './costs.ts'
+import { ExperimentError } from './experiment-error.ts'
+import { METRIC_NAMES } from './metrics.ts'
+import { SWEEP_PARAMETER_NAMES } from './parameters.ts'
+
+export const DURABILITY_LEVELS = ['durable', 'relaxed', 'memory'] as const
+export const KEY_DISTRIBUTIONS = ['uniform', 'zipfian', 'latest'] as const
+export const REQUEST_ROUTING_POLICIES = ['spread', 'nearest', 'own'] as const
+
+const numberOrText = v.union([v.number(), v.string()])
+const numbers = v.optional(
+  v.union([numberOrText, v.array(numberOrText)], 'a number, a list of numbers, or a range such as "1..64"'),
+)
+const texts = v.optional(v.array(v.string()))
+const within = (min: number, max: number) =>
+  v.message(v.pipe(v.number(), v.minValue(min), v.maxValue(max)), `a number from ${min} to ${max}`)
+const wholeWithin = (min: number, max: number) => v.pipe(within(min, max), v.integer('a whole number'))
+
+/** The fields that can differ between the cases of one experiment. */
+const SETTINGS = {
+  replicas: numbers,
+  chains: numbers,
+  durability: v.optional(v.picklist(DURABILITY_LEVELS)),
+  cpu: numbers,
+
+  reads: numbers,
+  ycsb: v.optional(v.picklist(YCSB_WORKLOAD_LETTERS)),
+  keys: v.optional(v.picklist(KEY_DISTRIBUTIONS)),
+  records: numbers,
+  values: numbers,
+
+  outstanding: numbers,
+  rate: numbers,
+  clients: numbers,
+  route: v.optional(v.picklist(REQUEST_ROUTING_POLICIES)),
+
+  delay: numbers,
+  bandwidth: numbers,
+  site: texts,
+  link: texts,
+  disk: texts,
+
+  slow: texts,
+  kill: texts,
+
+  seconds: v.optional(within(0.05, 3600)),
+  show: v.optional(v.pipe(v.array(v.picklist(METRIC_NAMES)), v.nonEmpty('a list with at least one figure'))),
+}
+
+const CASE = { name: v.string(), ...SETTINGS }
+
+const EXPERIMENT = {
+  title: v.optional(v.string()),
+  /** Remarks that the report prints, such as the source of a paper's figure. */
+  note: v.optional(v.string()),
+  protocols: v.optional(v.array(v.string())),
+  ...SETTINGS,
+  vary: v.optional(v.picklist(SWEEP_PARAMETER_NAMES)),
+  cases: v.optional(v.pipe(v.array(onlyFields(CASE)), v.nonEmpty('a list with at least one case'))),
+  starts: v.optional(wholeWithin(1, 100)),
+  rounds: v.optional(wholeWithin(1, 1000)),
+  warmUp: v.optional(within(0, 600)),
+  seed: v.optional(wholeWithin(0, 2 ** 31)),
+  simulate: v.optional(v.boolean()),
+  costs: v.optional(simulatedHardwareCostsSchema),
+  /** The points `[x, y]` that a paper reports for each protocol, in the first figure of the first case. */
+  published: v.optional(recordSchema(v.array(v.strictTuple([v.number(), v.number()], 'a pair of numbers')))),
+}
+
+const descriptionSchema = onlyFields(EXPERIMENT)
+
+export type ExperimentDescription = SchemaOutput<typeof descriptionSchema>
+export type ExperimentCaseSettings = Pick<ExperimentDescription, keyof typeof SETTINGS>
+
+/**
+ * Checks the fields of a description and their types. `buildExperiment` checks what their values mean.
+ *
+ * @throws {ExperimentError} a field is unknown, or has a wrong type.
+ */
+export function parseExperimentDescription(data: unknown): ExperimentDescription {
+  return parseWithSchemaOrThrow(
+    descriptionSchema as v.GenericSchema<unknown, ExperimentDescription>,
+    data,
+    ({ where, what }) => {
+      return new ExperimentError(where === '' ? what : `${where}: ${what}`)
+    },
+  )
+}
+
+/** An object in which an unknown field is an error, so that a misspelled setting is never ignored. */
+function onlyFields<Entries extends v.ObjectEntries>(entries: Entries) {
+  return v.pipe(
+    nonArrayObjectSchema,
+    v.transform((data): unknown => data),
+    v.strictObject(entries, `one of the fields ${Object.keys(entries).join(', ')}`),
+  )
+}
+
+/** Settings of which an experiment can have only one. */
+export const MUTUALLY_EXCLUSIVE_SETTINGS = [
+  ['reads', 'ycsb'],
+  ['outstanding', 'rate'],
+] as const
+
+/** Returns the experiment of a file, changed by flags. A flag also replaces what a case says. */
+export function overrideExperimentWithFlags(
+  file: ExperimentDescription,
+  flags: ExperimentDescription,
+): ExperimentDescription {
+  const cases = file.cases?.map((one) => overrideExperimentSettings(one, settingsIn(flags)))
+  return { ...overrideExperimentSettings(file, flags), ...(cases && { cases }) }
+}
+
+const settingsIn = (description: ExperimentDescription): ExperimentCaseSettings =>
+  Object.fromEntries(Object.entries(description).filter(([name]) => name in SETTINGS))
+
+/** Returns `base` with the settings of `changes`. A new setting also replaces its alternative. */
+export function overrideExperimentSettings<Base extends ExperimentCaseSettings>(
+  base: Base,
+  changes: Partial<Base> | ExperimentCaseSettings,
+): Base {
+  const given = Object.entries(changes).filter(([, value]) => value !== undefined)
+  const replaced: readonly string[] = MUTUALLY_EXCLUSIVE_SETTINGS.filter((pair) =>
+    pair.some((name) => changes[name] !== undefined),
+  ).flat()
+  const kept = Object.entries(base).filter(([name]) => !replaced.includes(name))
+  return Object.fromEntries([...kept, ...given]) as Base
+}

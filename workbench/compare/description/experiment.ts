@@ -1,0 +1,340 @@
+/**
+ * An experiment with all its defaults filled in. It is a list of points, and every contender is measured at
+ * every point. Real processes (`workbench/compare/measure`) and the simulator (`workbench/compare/simulate`) run the same
+ * experiment.
+ */
+import { REPLICATION_PROTOCOLS, supportsFeature } from '../../../protocol/replication.ts'
+import type { OpenOrClosedLoop, WorkloadSpec } from '../load/load-spec.ts'
+import {
+  RECORD_COUNT_DEFAULT,
+  readWriteWorkload,
+  workloadReadFraction,
+  ycsbWorkload,
+} from '../workload/workloads.ts'
+import { ZIPFIAN_CONSTANT } from '../workload/zipfian.ts'
+import { COMPARED_PROTOCOLS_AND_STORES, type ComparedProtocolOrStore } from './contenders.ts'
+import { type SimulatedHardwareCosts, withDefaultHardwareCosts } from './costs.ts'
+import {
+  type ExperimentCaseSettings,
+  type ExperimentDescription,
+  MUTUALLY_EXCLUSIVE_SETTINGS,
+  overrideExperimentSettings,
+} from './description.ts'
+import { ExperimentError } from './experiment-error.ts'
+import {
+  hasSlowDisk,
+  parseReplicaKillsAndSlowdowns,
+  parseSlowDisks,
+  type ReplicaKillOrSlowdown,
+} from './faults.ts'
+import type { MetricName } from './metrics.ts'
+import {
+  hasNoDelaysOrLimits,
+  type NetworkConditions,
+  parseNetworkConditions,
+  valuesPerSecondOfReplica,
+} from './network.ts'
+import {
+  parseSweepParameterValues,
+  SWEEP_PARAMETER_NAMES,
+  SWEEP_PARAMETERS,
+  type SweepParameterName,
+} from './parameters.ts'
+
+export interface Experiment {
+  readonly description: ExperimentDescription
+  /** The first contender runs twice, and its second copy is the control. */
+  readonly contenders: readonly ComparedProtocolOrStore[]
+  readonly cases: readonly ExperimentCase[]
+  /** The points of all cases. A result names its point by the index in this list. */
+  readonly points: readonly MeasurementConditions[]
+  /** How often every system is started anew. In the simulator, each start has another seed. */
+  readonly starts: number
+  /** Returns the number of slices of each contender at a point in one start. */
+  roundsAt(point: MeasurementConditions): number
+  /** How long each system works after its start before it is measured. The simulator needs no warm-up. */
+  readonly warmUpMs: number
+  readonly seed: number
+  /** The costs of the simulated machines, or null if the experiment runs on real processes. */
+  readonly costs: SimulatedHardwareCosts | null
+}
+
+/** A part of an experiment that gets its own chart. At most one parameter varies in it. */
+export interface ExperimentCase {
+  /** It is empty if the experiment has only one case. */
+  readonly name: string
+  readonly settings: ExperimentCaseSettings
+  readonly varies: SweepParameterName | null
+  readonly show: readonly MetricName[]
+  readonly points: readonly MeasurementConditions[]
+}
+
+/** The conditions of one measurement. */
+export interface MeasurementConditions {
+  /** The value of the parameter that varies, or null if none does. */
+  readonly x: number | null
+  readonly replicas: number
+  readonly chains: number
+  /** `durable` syncs before it acknowledges, `relaxed` syncs periodically, and `memory` never does. */
+  readonly durability: NonNullable<ExperimentCaseSettings['durability']>
+  /** The share of a core that each replica may use, or null for no limit. */
+  readonly cpuPercent: number | null
+  readonly workload: WorkloadSpec
+  /** The load of all clients together. Each has an equal share of it. */
+  readonly loop: OpenOrClosedLoop
+  readonly clients: number
+  /**
+   * Where a client sends the requests that any replica can take: to all in turn (`spread`), to those with the
+   * lowest delay, or else to the fastest (`nearest`), or to its `own`, which is `n1` for `client1`, and so
+   * on.
+   */
+  readonly route: NonNullable<ExperimentCaseSettings['route']>
+  readonly network: NetworkConditions
+  /** How much longer each sync of a replica's log takes, `n1` first. */
+  readonly syncDelaysMs: readonly number[]
+  /** If there are any, the measurement keeps a timeline. */
+  readonly faults: readonly ReplicaKillOrSlowdown[]
+  /** The length of a slice with faults. Any other slice goes on until it has enough requests. */
+  readonly sliceMs: number
+}
+
+const DEFAULT_PROTOCOLS = ['craq', 'raft-lease', 'abd']
+const POINTS_MAX = 200
+/** The keys and values of one replica may have this size. */
+const DATA_BYTES_MAX = 16e9
+/** The default number of keys is lowered until all values together fit into this size. */
+const DEFAULT_DATA_BYTES = 10e6
+/** An open loop sends no more while this many requests are in flight. They still count as late. */
+const OUTSTANDING_MAX = 1000
+const SLICE_MS = 400
+const USUAL_SAMPLE = { slicesInStart: 40, roundsMax: 5 }
+/**
+ * The speed of a shared CPU changes from second to second. On ours, two slices of the same system differed by
+ * more than 10 % in two of three rounds. So where the CPU is the limit, each system gets many slices.
+ */
+const CPU_BOUND_SAMPLE = { slicesInStart: 400, msOfSystem: 8000 }
+/** A slice lasts for at least this many delays of its slowest link. */
+const SLICE_DELAYS = 25
+/** The default time for which a measurement goes on after the last fault. */
+const AFTER_FAULT_MS = 6000
+
+/** @throws {ExperimentError} a setting is invalid, or two settings contradict each other. */
+export function buildExperiment(description: ExperimentDescription): Experiment {
+  const isSimulated = description.simulate === true
+  if (description.costs !== undefined && !isSimulated)
+    throw new ExperimentError('costs: only simulated machines have costs; add --simulate')
+  const cases = casesOf(description)
+  const { vary } = description
+  if (vary !== undefined && !cases.some(({ varies }) => varies === vary))
+    throw new ExperimentError(`vary: ${vary} has only one value; give it a list or a range`)
+  const points = cases.flatMap((one) => one.points)
+  if (points.length > POINTS_MAX)
+    throw new ExperimentError(`the experiment has ${points.length} points, and may have ${POINTS_MAX}`)
+  const contenders = contendersOf(description.protocols ?? DEFAULT_PROTOCOLS)
+  for (const contender of contenders) refuseUnable(contender, points, isSimulated)
+  return {
+    description,
+    contenders,
+    cases,
+    points,
+    starts: description.starts ?? (isSimulated ? 2 : 3),
+    roundsAt: (point) => {
+      if (point.faults.length > 0) return 1
+      return description.rounds ?? (isSimulated ? 1 : usualRounds(point, points, contenders.length + 1))
+    },
+    warmUpMs: (description.warmUp ?? 10) * 1000,
+    seed: description.seed ?? 1,
+    costs: isSimulated ? withDefaultHardwareCosts(description.costs) : null,
+  }
+}
+
+/** A small experiment gets more rounds, and a large one still ends within minutes. */
+function usualRounds(point: MeasurementConditions, points: readonly MeasurementConditions[], sides: number) {
+  const [fitting, max] = isCpuBound(point)
+    ? [
+        CPU_BOUND_SAMPLE.slicesInStart / points.filter(isCpuBound).length,
+        CPU_BOUND_SAMPLE.msOfSystem / point.sliceMs,
+      ]
+    : [USUAL_SAMPLE.slicesInStart / points.length, USUAL_SAMPLE.roundsMax]
+  return Math.max(1, Math.min(Math.ceil(max), Math.floor(fitting / sides)))
+}
+
+function contendersOf(names: readonly string[]): ComparedProtocolOrStore[] {
+  if (names.length === 0) throw new ExperimentError('protocols: the list is empty')
+  return names.map((name, i) => {
+    if (names.indexOf(name) < i)
+      throw new ExperimentError(`protocols: ${name} is named twice; the first one always runs twice`)
+    const contender = COMPARED_PROTOCOLS_AND_STORES.find((known) => known.name === name)
+    if (contender !== undefined) return contender
+    const known = COMPARED_PROTOCOLS_AND_STORES.map((one) => one.name).join(', ')
+    throw new ExperimentError(`protocols: "${name}" is not one of ${known}`)
+  })
+}
+
+function refuseUnable(
+  contender: ComparedProtocolOrStore,
+  points: readonly MeasurementConditions[],
+  isSimulated: boolean,
+): void {
+  const { name } = contender
+  if (isSimulated && (contender.kind === 'peer' || contender.deployed !== undefined))
+    throw new ExperimentError(`protocols: ${name} runs only on real processes, so it cannot be simulated`)
+  const scans = points.some(({ workload }) => workload.shares.scan !== undefined)
+  if (
+    scans &&
+    contender.kind === 'catenary' &&
+    !supportsFeature(REPLICATION_PROTOCOLS[contender.replication], 'scan')
+  )
+    throw new ExperimentError(`ycsb: workload E has scans, which ${name} does not support`)
+}
+
+/** Returns the named cases. If two parameters vary, each value of the second one makes a further case. */
+function casesOf(description: ExperimentDescription): ExperimentCase[] {
+  refuseAlternatives(description)
+  const cases = (description.cases ?? [{ name: '' }]).flatMap(({ name, ...changes }) => {
+    refuseAlternatives(changes)
+    const settings = overrideExperimentSettings<ExperimentCaseSettings>(description, changes)
+    const { varies, second } = varyingOf(settings, description.vary)
+    if (second === null) return [caseOf(name, settings, varies)]
+    return parseSweepParameterValues(second, settings[second] ?? []).map((value) => {
+      const phrase = SWEEP_PARAMETERS[second].phrase(value)
+      return caseOf(name === '' ? phrase : `${name}, ${phrase}`, { ...settings, [second]: value }, varies)
+    })
+  })
+  const repeated = cases.find(({ name }, i) => cases.findIndex((other) => other.name === name) < i)
+  if (repeated !== undefined) throw new ExperimentError(`cases: two of them are named "${repeated.name}"`)
+  return cases
+}
+
+function refuseAlternatives(settings: ExperimentCaseSettings): void {
+  for (const [one, other] of MUTUALLY_EXCLUSIVE_SETTINGS)
+    if (settings[one] !== undefined && settings[other] !== undefined)
+      throw new ExperimentError(`${one} and ${other} exclude each other; give only one`)
+}
+
+/** Finds the parameter of the horizontal axis, and a second one that has several values. */
+function varyingOf(settings: ExperimentCaseSettings, chosen: SweepParameterName | undefined) {
+  const lists = SWEEP_PARAMETER_NAMES.filter((name) => {
+    const given = settings[name]
+    return given !== undefined && parseSweepParameterValues(name, given).length > 1
+  })
+  const names = lists.join(' and ')
+  if (lists.length > 2) throw new ExperimentError(`${names} have several values, but only two parameters may`)
+  if (lists.length === 2 && !lists.some((name) => name === chosen))
+    throw new ExperimentError(`${names} have several values; --vary chooses one for the horizontal axis`)
+  const varies = (lists.length === 2 ? chosen : lists[0]) ?? null
+  return { varies, second: lists.find((name) => name !== varies) ?? null }
+}
+
+function caseOf(
+  name: string,
+  settings: ExperimentCaseSettings,
+  varies: SweepParameterName | null,
+): ExperimentCase {
+  const points =
+    varies === null
+      ? [pointOf(settings, null)]
+      : parseSweepParameterValues(varies, settings[varies] ?? []).map((x) =>
+          pointOf({ ...settings, [varies]: x }, x),
+        )
+  const show = settings.show ?? usualMetricsAt(points)
+  if (
+    show.includes('relative-throughput') &&
+    points.some((point) => valuesPerSecondOfReplica(point) === null)
+  )
+    throw new ExperimentError('show: relative-throughput needs a bandwidth that is the same for all replicas')
+  return { name, settings, varies, show, points }
+}
+
+/** Reads and writes are shown apart, because a median of both would hide the rarer kind. */
+function usualMetricsAt(points: readonly MeasurementConditions[]): MetricName[] {
+  const hasFaults = points.some(({ faults }) => faults.length > 0)
+  if (!hasFaults && points.every(({ loop }) => loop.type === 'closed')) return ['throughput']
+  const shares = points.map(({ workload }) => workloadReadFraction(workload))
+  const metrics: MetricName[] = []
+  if (shares.some((share) => share > 0)) metrics.push('read-median', 'read-p99')
+  if (shares.some((share) => share < 1)) metrics.push('write-median', 'write-p99')
+  return hasFaults ? metrics.filter((metric) => metric.endsWith('p99')) : metrics
+}
+
+function pointOf(settings: ExperimentCaseSettings, x: number | null): MeasurementConditions {
+  const number = (name: SweepParameterName) => {
+    const given = settings[name]
+    return given === undefined ? null : (parseSweepParameterValues(name, given)[0] ?? null)
+  }
+  const replicas = number('replicas') ?? 3
+  const clients = number('clients') ?? (settings.route === 'own' ? replicas : 1)
+  const network = parseNetworkConditions({
+    replicas,
+    clients,
+    delayMs: number('delay') ?? 0,
+    megabits: number('bandwidth'),
+    sites: settings.site ?? [],
+    links: settings.link ?? [],
+  })
+  const faults = parseReplicaKillsAndSlowdowns({
+    replicas,
+    kills: settings.kill ?? [],
+    slows: settings.slow ?? [],
+  })
+  const syncDelaysMs = parseSlowDisks(settings.disk ?? [], replicas)
+  if (hasSlowDisk({ syncDelaysMs }) && (settings.durability ?? 'durable') !== 'durable')
+    throw new ExperimentError('disk: only durable writes wait for the disk; leave durability out')
+  const [perSecond, outstanding] = [number('rate'), number('outstanding') ?? 64]
+  if (perSecond === null && outstanding < clients)
+    throw new ExperimentError(`outstanding: each of the ${clients} clients needs at least one request`)
+  const hasFarHosts = (settings.link ?? []).length > 0 && network.links.some(({ delayMs }) => delayMs > 0)
+  return {
+    x,
+    replicas,
+    chains: number('chains') ?? 1,
+    durability: settings.durability ?? 'durable',
+    cpuPercent: number('cpu'),
+    workload: workloadOf(settings, number),
+    loop:
+      perSecond === null
+        ? { type: 'closed', outstanding }
+        : { type: 'open', perSecond, outstandingMax: OUTSTANDING_MAX },
+    clients,
+    route: settings.route ?? (hasFarHosts ? 'nearest' : 'spread'),
+    network,
+    syncDelaysMs,
+    faults,
+    sliceMs: sliceMsOf(settings, network, faults),
+  }
+}
+
+function workloadOf(
+  settings: ExperimentCaseSettings,
+  number: (name: SweepParameterName) => number | null,
+): WorkloadSpec {
+  const valueBytes = number('values') ?? (settings.ycsb === undefined ? 100 : 1000)
+  const recordCount =
+    number('records') ?? Math.min(RECORD_COUNT_DEFAULT, Math.ceil(DEFAULT_DATA_BYTES / valueBytes))
+  if (recordCount * valueBytes > DATA_BYTES_MAX)
+    throw new ExperimentError(`records and values make more than ${DATA_BYTES_MAX / 1e9} GB for each replica`)
+  const workload =
+    settings.ycsb === undefined
+      ? readWriteWorkload(number('reads') ?? 95, { valueBytes, recordCount })
+      : ycsbWorkload(settings.ycsb, { valueBytes, recordCount })
+  const { keys: type } = settings
+  if (type === undefined) return workload
+  return { ...workload, keys: type === 'uniform' ? { type } : { type, constant: ZIPFIAN_CONSTANT } }
+}
+
+function sliceMsOf(
+  { seconds }: ExperimentCaseSettings,
+  { links }: NetworkConditions,
+  faults: readonly ReplicaKillOrSlowdown[],
+): number {
+  const lastMs = faults.at(-1)?.atMs ?? null
+  if (seconds === undefined && lastMs !== null) return lastMs + AFTER_FAULT_MS
+  if (seconds === undefined) return Math.max(SLICE_MS, ...links.map(({ delayMs }) => SLICE_DELAYS * delayMs))
+  if (lastMs !== null && lastMs >= seconds * 1000)
+    throw new ExperimentError(`seconds: the measurement ends before its fault at ${lastMs / 1000} s`)
+  return seconds * 1000
+}
+
+/** Whether the speed of the programs decides the rate at a point, and not a fixed rate, a link or a fault. */
+export const isCpuBound = ({ loop, faults, network, cpuPercent }: MeasurementConditions): boolean =>
+  loop.type === 'closed' && faults.length === 0 && (cpuPercent !== null || hasNoDelaysOrLimits(network))

@@ -1,0 +1,85 @@
+/**
+ * Runs a server on another machine for as long as the comparison runs. This program runs at both ends:
+ * 1. A local cluster starts it here in place of a server (`forward`). It runs the command prefix of the host,
+ *    and writes a heartbeat to it every second.
+ * 2. On the host, it starts the server (`run`). When its standard input ends or falls silent, it kills the
+ *    server and removes its data. So nothing is left there, however the comparison or the connection ends.
+ */
+import { spawn } from 'node:child_process'
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { unreachable } from '../../../protocol/invariants.ts'
+import { collectMachineDescription, measureBusyCores } from '../machine.ts'
+import { digestOfBuild } from '../systems/built-files.ts'
+import { type HostReport, type HostRequest, spawnOnHost } from './remote-command.ts'
+
+const HEARTBEAT_MS = 1000
+const SILENCE_MS_MAX = 30_000
+
+type Request<Type> = Extract<HostRequest, { readonly type: Type }>
+
+function main(request: HostRequest, command: readonly string[]): void {
+  switch (request.type) {
+    case 'describe':
+      return void describe(request)
+    case 'forward':
+      return forward(request, command)
+    case 'run':
+      return run(request)
+    default:
+      return unreachable(request)
+  }
+}
+
+function newDirectoryIn(folder: string): string {
+  mkdirSync(folder, { recursive: true })
+  return mkdtempSync(join(folder, 'host-'))
+}
+
+const remove = (directory: string) => rmSync(directory, { recursive: true, force: true, maxRetries: 3 })
+
+async function describe({ folder }: Request<'describe'>): Promise<void> {
+  const busyCores = await measureBusyCores()
+  const directory = newDirectoryIn(folder)
+  try {
+    const report: HostReport = {
+      machine: collectMachineDescription(directory),
+      build: digestOfBuild(),
+      busyCores,
+    }
+    process.stdout.write(`\n${JSON.stringify(report)}\n`)
+  } finally {
+    remove(directory)
+  }
+}
+
+function forward({ prefix, folder, env }: Request<'forward'>, [, ...args]: readonly string[]): void {
+  const child = spawnOnHost(prefix, { type: 'run', args, folder, env })
+  child.stdout.pipe(process.stdout)
+  child.stderr.pipe(process.stderr)
+  setInterval(() => child.stdin.write('\n'), HEARTBEAT_MS)
+  child.once('close', (status) => process.exit(status ?? 1))
+  process.once('disconnect', () => process.exit(1))
+}
+
+function run({ args, folder, env }: Request<'run'>): void {
+  const directory = newDirectoryIn(folder)
+  const withData = args.map((word, i) => (args[i - 1] === '--data' ? directory : word))
+  // The IPC channel carries no messages. The server sees it close if this process is killed.
+  const child = spawn(process.execPath, withData, {
+    stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+    env: { ...process.env, ...env },
+  })
+  const kill = () => void child.kill('SIGKILL')
+  const silence = setTimeout(kill, SILENCE_MS_MAX)
+  process.stdin.on('data', () => silence.refresh())
+  process.stdin.on('end', kill).on('error', kill)
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, kill)
+  child.once('exit', (status) => {
+    remove(directory)
+    process.exit(status ?? 1)
+  })
+}
+
+const [json = '', ...command] = process.argv.slice(2)
+main(JSON.parse(json), command)

@@ -1,0 +1,111 @@
+/**
+ * Runs the replicas of an experiment on other machines. Each host has an address, and a command prefix that
+ * runs a program there. It needs the same build of Catenary at the same path, and no listener of ours.
+ */
+import { once } from 'node:events'
+import { text } from 'node:stream/consumers'
+import type { ProcessHost } from '../../../server/node/local/local-cluster.ts'
+import type { Experiment } from '../description/experiment.ts'
+import { ExperimentError } from '../description/experiment-error.ts'
+import { digestOfBuild } from '../systems/built-files.ts'
+import { type HostReport, type HostRequest, hostProgramPath, spawnOnHost } from './remote-command.ts'
+
+export interface RemoteHost {
+  /** The address at which the load generator and the other hosts reach it. */
+  readonly address: string
+  readonly prefix: string
+}
+
+export interface RemoteHosts {
+  /** The first host also runs the coordinator. */
+  readonly list: readonly RemoteHost[]
+  /** The absolute path of the folder in which each host keeps its data. */
+  readonly folder: string
+}
+
+/** The settings that need the relay, or signals and control groups on this machine. */
+const LOCAL_ONLY_SETTINGS = ['cpu', 'delay', 'bandwidth', 'link', 'disk', 'slow'] as const
+const ANSWER_MS_MAX = 30_000
+
+/**
+ * Reads texts such as `10.0.0.1=ssh m1`.
+ *
+ * @throws {ExperimentError} a text is malformed, or an address is named twice.
+ */
+export function parseRemoteHosts(texts: readonly string[]): RemoteHost[] {
+  const hosts = texts.map((one) => {
+    const [, address, prefix] = /^\[?(\w[\w.:-]*|::[\w:]*)\]?=\s*(\S.*)$/.exec(one) ?? []
+    if (address === undefined || prefix === undefined)
+      throw new ExperimentError(`host: write "${one}" as ADDRESS=COMMAND, such as '10.0.0.1=ssh m1'`)
+    return { address, prefix }
+  })
+  const repeated = hosts.find(({ address }, i) => hosts.findIndex((other) => other.address === address) < i)
+  if (repeated !== undefined) throw new ExperimentError(`host: ${repeated.address} is named twice`)
+  return hosts
+}
+
+/**
+ * @throws {ExperimentError} the experiment needs more hosts, or something that works only on this machine.
+ */
+export function refuseExperimentOnHosts(experiment: Experiment, hosts: readonly RemoteHost[]): void {
+  const { costs, cases, contenders, points } = experiment
+  if (costs !== null) throw new ExperimentError('simulate: a simulation runs here; leave --host out')
+  const setting = LOCAL_ONLY_SETTINGS.find((name) =>
+    cases.some(({ settings }) => settings[name] !== undefined),
+  )
+  if (setting !== undefined)
+    throw new ExperimentError(
+      `${setting}: with --host, the machines and links cannot be changed; leave this out`,
+    )
+  const local = contenders.find((one) => one.kind === 'peer' || one.deployed === 'nats')
+  if (local !== undefined) throw new ExperimentError(`protocols: ${local.name} cannot be started with --host`)
+  const replicas = Math.max(...points.map((point) => point.replicas))
+  if (replicas > hosts.length)
+    throw new ExperimentError(
+      `host: each of the ${replicas} replicas needs a host, but ${hosts.length} are given`,
+    )
+}
+
+/**
+ * Runs a program on the host, and returns the host's description.
+ *
+ * @throws {ExperimentError} the prefix fails or hangs, or the host has another build of Catenary.
+ */
+export async function inspectHost({ address, prefix }: RemoteHost, folder: string): Promise<HostReport> {
+  const child = spawnOnHost(prefix, { type: 'describe', folder })
+  child.stdin.end()
+  const answer = Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
+  const late = once(AbortSignal.timeout(ANSWER_MS_MAX), 'abort').then(() => null)
+  const [output, errors, [status]] = (await Promise.race([answer, late])) ?? ['', '', [null]]
+  child.kill('SIGKILL')
+  const failure = (why: string) => new ExperimentError(`host: ${address} (${prefix}) ${why}`)
+  if (status === null)
+    throw failure(`gave no answer in ${ANSWER_MS_MAX / 1000} s; it must not ask for a password`)
+  // A login may print a greeting before the report.
+  const line = output.trim().split('\n').at(-1) ?? ''
+  if (status !== 0 || !line.startsWith('{"machine"'))
+    throw failure(
+      `could not run ${hostProgramPath()} with Node.js: ${errors.trim().slice(0, 600) || 'it printed nothing'}`,
+    )
+  const report: HostReport = JSON.parse(line)
+  if (report.build !== digestOfBuild()) throw failure('has another build of Catenary; copy this one there')
+  return report
+}
+
+/**
+ * Tells a local cluster how to start its processes: `n1` and the coordinator on the first host, and so on.
+ */
+export const siteOnHosts =
+  ({ list, folder }: RemoteHosts, env: Readonly<Record<string, string>>) =>
+  (name: string): ProcessHost => {
+    const host = list[Number(/^n(\d+)$/.exec(name)?.[1] ?? 1) - 1]
+    if (host === undefined) throw new RangeError(`${name} has no host`)
+    // The servers have no secret, and would otherwise refuse to listen on any address but loopback.
+    const request: HostRequest = {
+      type: 'forward',
+      prefix: host.prefix,
+      folder,
+      env: { ...env, CATENARY_INSECURE: 'true' },
+    }
+    return { host: host.address, launcher: [process.execPath, hostProgramPath(), JSON.stringify(request)] }
+  }

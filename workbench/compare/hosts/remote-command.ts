@@ -1,0 +1,43 @@
+/** Starts host-process.ts on another machine, through a command prefix such as `ssh m1`. */
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
+import { quoteForShell } from '../../../runtime/shell-word.ts'
+import type { MachineDescription } from '../results.ts'
+import { buildOutputPath } from '../systems/built-files.ts'
+
+/** A request to host-process.ts, which gets it as JSON in its first argument. */
+export type HostRequest =
+  /** On the host: print a `HostReport`. */
+  | { readonly type: 'describe'; readonly folder: string }
+  /** On this machine: forward the Node.js command in the remaining arguments to the host. */
+  | ({ readonly type: 'forward'; readonly prefix: string } & ProcessEnvironment)
+  /** On the host: run Node.js with these arguments, while heartbeats arrive on standard input. */
+  | ({ readonly type: 'run'; readonly args: readonly string[] } & ProcessEnvironment)
+
+interface ProcessEnvironment {
+  /** The folder in which the process gets a data directory of its own. */
+  readonly folder: string
+  readonly env: Readonly<Record<string, string>>
+}
+
+export interface HostReport {
+  readonly machine: MachineDescription
+  /** A digest of the host's build of Catenary. */
+  readonly build: string
+  readonly busyCores: number
+}
+
+export const hostProgramPath = (): string => buildOutputPath('bundle/host-process.js')
+
+/**
+ * The prefix runs a shell, which reads the command from its standard input. As arguments, the command would
+ * need other quotes for `ssh`, which passes it to a shell, than for `ip netns exec`, which does not.
+ */
+export function spawnOnHost(prefix: string, request: HostRequest): ChildProcessWithoutNullStreams {
+  const child = spawn('sh', ['-c', `exec ${prefix} sh`])
+  const node = `"$(command -v ${quoteForShell(process.execPath)} || echo node)"`
+  child.stdin.on('error', () => {}) // the exit of the child tells what went wrong
+  child.stdin.write(
+    `exec ${node} ${quoteForShell(hostProgramPath())} ${quoteForShell(JSON.stringify(request))}\n`,
+  )
+  return child
+}

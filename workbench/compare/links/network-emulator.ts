@@ -1,0 +1,109 @@
+/**
+ * Delays and narrows the links between real processes on one machine, without root. All connections to the
+ * servers pass one relay, which is a process of its own, so its CPU time is not counted as theirs. A link
+ * that is not shaped passes it too: the protocols choose their head or leader only after they have connected.
+ *
+ * The handshake of TCP is not delayed, and neither is the refusal of a dead server.
+ */
+import { type ChildProcess, fork } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { ProcessHost } from '../../../server/node/local/local-cluster.ts'
+import { type NetworkConditions, replicaNameAtIndex } from '../description/network.ts'
+import { buildOutputPath, nodeOptionsWithPreload } from '../systems/built-files.ts'
+import type { RelayControlRequest } from './relay-process.ts'
+
+/** The folders of the sockets that are still open. They are removed even if this process crashes. */
+const directories = new Set<string>()
+const remove = (directory: string) => rmSync(directory, { recursive: true, force: true })
+process.on('exit', () => {
+  for (const directory of directories) remove(directory)
+})
+
+/**
+ * @example
+ * const links = new NetworkEmulator()
+ * const cluster = await prepareLocalCluster({ ...options, site: links.siteOf })
+ * await links.open({ servers: { n1: [cluster.port('n1')], n2: [cluster.port('n2')] }, clients: ['client1'] })
+ * for (const process of cluster.processes) process.start()
+ * await links.setNetwork(network, ['n2', 'n1'])
+ */
+export class NetworkEmulator {
+  /** The path of a Unix socket may have only about 100 bytes, so the sockets are not beside the data. */
+  readonly #directory = mkdtempSync(join(tmpdir(), 'links-'))
+  readonly #relay: ChildProcess = fork(buildOutputPath('bundle/relay-process.js'), [], { execArgv: [] })
+  readonly #exited = new Promise<void>((resolve) => {
+    this.#relay.once('exit', () => resolve()).on('error', () => resolve())
+  })
+
+  constructor() {
+    directories.add(this.#directory)
+  }
+
+  /** The id of the relay's process. If that process uses a whole core, it is the bottleneck. */
+  get pid(): number {
+    return this.#relay.pid ?? 0
+  }
+
+  /** Returns what a client needs to dial through the relay: see `createRelayedTransportFactory`. */
+  viaOf(name: string): string {
+    return join(this.#directory, name)
+  }
+
+  /** Tells a local cluster how to start a process. One that `open` does not name dials directly. */
+  readonly siteOf = (name: string): ProcessHost => ({
+    host: '127.0.0.1',
+    launcher: ['env', `NODE_OPTIONS=${nodeOptionsWithPreload()}`, `RELAY_VIA=${this.viaOf(name)}`],
+  })
+
+  /**
+   * Opens the links, at first without delays and limits. Call it before the processes start.
+   *
+   * @param hosts.servers - the ports of each server.
+   */
+  open(hosts: {
+    readonly servers: Readonly<Record<string, readonly number[]>>
+    readonly clients: readonly string[]
+  }): Promise<void> {
+    const names = [...Object.keys(hosts.servers), ...hosts.clients]
+    const ports = Object.entries(hosts.servers).flatMap(([server, own]) => {
+      const callers = names.filter((name) => name !== server).map((name) => ({ name, via: this.viaOf(name) }))
+      return own.map((port) => ({ server, port, callers }))
+    })
+    return this.#ask({ type: 'open', ports })
+  }
+
+  /**
+   * Changes the network, also for the connections that are open.
+   *
+   * @param members - the servers that are `n1`, `n2`, ... in the network. Other hosts keep their names.
+   * @throws if the relay has ended.
+   */
+  setNetwork({ links, bandwidths }: NetworkConditions, members: readonly string[] = []): Promise<void> {
+    const servers = new Map(members.map((server, position) => [replicaNameAtIndex(position), server]))
+    const nameOf = (host: string) => servers.get(host) ?? host
+    const network = {
+      links: links.map((link) => ({ ...link, from: nameOf(link.from), to: nameOf(link.to) })),
+      bandwidths: Object.fromEntries(
+        Object.entries(bandwidths).map(([host, limit]) => [nameOf(host), limit]),
+      ),
+      sites: {},
+    }
+    return this.#ask({ type: 'network', network })
+  }
+
+  /** Ends the relay, and with it all connections. Never throws. */
+  async close(): Promise<void> {
+    this.#relay.kill('SIGKILL')
+    await this.#exited
+    directories.delete(this.#directory)
+    remove(this.#directory)
+  }
+
+  async #ask(request: RelayControlRequest): Promise<void> {
+    const answered = new Promise<boolean>((resolve) => this.#relay.once('message', () => resolve(true)))
+    this.#relay.send(request)
+    if (!(await Promise.race([answered, this.#exited]))) throw new Error('the relay of the links has ended')
+  }
+}

@@ -1,0 +1,75 @@
+/** Translates the operations of a workload for Catenary's client, which may be a real or a simulated one. */
+import type { RequestDestination, SubmittedOperation } from '../../../client/core/events.ts'
+import type { ReadPolicy } from '../../../client/core/read-policy.ts'
+import type { ReadCommand } from '../../../protocol/commands.ts'
+import { asKey, asMillis, type ChainId, type Key, type RequestId } from '../../../protocol/ids.ts'
+import { slotOfKey } from '../../../protocol/slots.ts'
+import type { LoadOperationCallback, LoadTarget } from './target.ts'
+
+/** An operation fails after this time. It equals the default timeout of the client that applications use. */
+export const LOAD_OPERATION_TIMEOUT_MS = 10_000
+/** An open loop has a window for its reads, and another for its writes. */
+export const LOAD_CLIENT_IN_FLIGHT_LIMITS = { outstandingMax: 20_000 }
+const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
+
+export interface CatenaryLoadClient {
+  newId(): RequestId
+  chains(): readonly ChainId[]
+  /** Starts an operation. It must not call `done` synchronously. */
+  submit(operation: SubmittedOperation, done: LoadOperationCallback): void
+}
+
+/** @param how.policy - where reads go, and writes if any member takes them. */
+export function createCatenaryOperationSender(
+  client: CatenaryLoadClient,
+  how: { readonly policy: ReadPolicy; readonly consistency: 'strong' | 'eventual'; readonly prefix?: string },
+): LoadTarget['submit'] {
+  const { policy, prefix = '' } = how
+  const consistency = { type: how.consistency }
+  const timeoutMs = LOAD_OPERATION_TIMEOUT_MS
+  const read = (destination: RequestDestination, command: ReadCommand, done: LoadOperationCallback) => {
+    const id = client.newId()
+    client.submit({ type: 'read', id, destination, command, timeoutMs, bytes: 0, consistency, policy }, done)
+  }
+  return (operation, done) => {
+    const key = asKey(prefix + operation.key)
+    const destination = { type: 'slot', slot: slotOfKey(key) } as const
+    if (operation.type === 'read') return read(destination, { type: 'get', keys: [key] }, done)
+    if (operation.type === 'scan') {
+      // Keys are spread over all chains by their hash. Any one chain may hold all of the first `limit` keys,
+      // so ask each chain for `limit` keys.
+      const { limit } = operation
+      const command = { type: 'scan', prefix: asKey(prefix), after: keyBefore(key), limit } as const
+      const chains = client.chains()
+      const gather = onceAll(chains.length, done)
+      for (const chain of chains) read({ type: 'chain', chain }, command, gather)
+      return
+    }
+    const { value } = operation
+    const command = { type: 'put', key, value, expiry: NEVER, condition: null } as const
+    const bytes = key.length + value.length
+    client.submit({ type: 'write', id: client.newId(), destination, command, timeoutMs, bytes, policy }, done)
+  }
+}
+
+/**
+ * Returns a callback for several parallel requests. After `calls` calls, it calls `done` with the first
+ * error, if there was one.
+ */
+function onceAll(calls: number, done: LoadOperationCallback): LoadOperationCallback {
+  let left = calls
+  let first: string | null = null
+  return (error) => {
+    first ??= error
+    if (--left === 0) done(first)
+  }
+}
+
+/**
+ * Returns a key that sorts just before `key`, with no alphanumeric key between the two. It is needed because
+ * a YCSB scan includes its start key, but a Catenary scan begins after its start key.
+ */
+function keyBefore(key: Key): Key {
+  const last = key.length - 1
+  return asKey(`${key.slice(0, last)}${String.fromCharCode(Math.max(0, key.charCodeAt(last) - 1))}\xff`)
+}

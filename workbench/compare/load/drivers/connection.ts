@@ -1,0 +1,234 @@
+/**
+ * A connection to one member of a store. It does the handshake, sends the submitted operations once per
+ * event-loop iteration, and matches replies to operations. If the connection breaks, it fails the pending
+ * operations and reconnects.
+ */
+
+import { connect, type Socket } from 'node:net'
+import { parseHostPort } from '../../../../protocol/address.ts'
+import { relaySocketPath } from '../../links/relay-dialing.ts'
+import type { LoadOperationCallback, SingleRequestLoadOperation } from '../target.ts'
+import { ByteQueue } from './byte-queue.ts'
+
+const RECONNECT_MS = 100
+const TICK_MS = 1000
+/**
+ * Timeouts in seconds for an operation or a handshake. `patient` applies if any error would abort the
+ * measurement. `impatient` applies in experiments that measure failures.
+ */
+const PATIENCE = { patient: 15, impatient: 2 } as const
+
+/** Speaks the protocol of one store on one new connection. */
+export interface StoreProtocolDriver {
+  /** Writes the handshake. Operations follow after the driver has called `DriverConnection.ready`. */
+  begin(): void
+  /** Writes a request. Call numbers are consecutive. */
+  request(call: number, operation: SingleRequestLoadOperation): void
+  /**
+   * Parses the message that begins at offset `at`.
+   *
+   * @returns the offset of the next message, or -1 if this one is incomplete.
+   * @throws {StoreProtocolError} the connection is then closed.
+   */
+  take(bytes: Buffer, at: number): number
+  /**
+   * Cancels one request that has timed out. A driver omits this method if its protocol answers in request
+   * order. Later requests would then be stuck behind the timed-out request, so the connection is closed
+   * instead.
+   */
+  cancel?(call: number): void
+  /** Called before the requests of one event-loop iteration are sent. */
+  onFlush?(): void
+  /** Called once a second, to keep the connection alive. */
+  onTick?(): void
+}
+
+/**
+ * The interface through which a driver, which encodes and parses one store's protocol, uses its connection.
+ */
+export interface DriverConnection {
+  readonly out: ByteQueue
+  ready(): void
+  /** Completes a call. The call may have timed out already. */
+  answer(call: number, error: string | null): void
+  /** Completes the oldest call, for protocols that answer in order. */
+  answerOldest(error: string | null): void
+  operationOf(call: number): SingleRequestLoadOperation | undefined
+  /** Sends the contents of `out` at the end of this event-loop iteration. */
+  flushSoon(): void
+}
+
+/** The server violated the protocol, or announced that it will close the connection. */
+export class StoreProtocolError extends Error {
+  override readonly name = 'StoreProtocolError'
+}
+
+interface Waiting {
+  readonly operation: SingleRequestLoadOperation
+  readonly done: LoadOperationCallback
+  readonly beganTick: number
+}
+
+export class ThirdPartyStoreConnection implements DriverConnection {
+  readonly endpoint: string
+  readonly out = new ByteQueue()
+  /** Why the connection was last lost, or null if it never was. */
+  lastError: string | null = null
+  readonly #driverOf: (connection: DriverConnection) => StoreProtocolDriver
+  readonly #via: string | undefined
+  readonly #patienceTicks: number
+  readonly #ticker = setInterval(() => this.#onTick(), TICK_MS).unref()
+  readonly #waiting = new Map<number, Waiting>()
+  #socket: Socket | null = null
+  #driver: StoreProtocolDriver | null = null
+  /** The beginning of a message whose end has not arrived yet. */
+  readonly #rest = new ByteQueue()
+  #isReady = false
+  #isClosed = false
+  #calls = 0
+  #oldest = 0
+  #tick = 0
+  #connectedTick = 0
+  #flushIsDue = false
+
+  /**
+   * @param endpoint - the server's address, as `host:port`.
+   * @param options.via - the way through the relay of delayed links. Default: none.
+   */
+  constructor(
+    endpoint: string,
+    { retries, via }: { readonly retries: boolean; readonly via?: string | undefined },
+    driverOf: (connection: DriverConnection) => StoreProtocolDriver,
+  ) {
+    this.endpoint = endpoint
+    this.#via = via
+    this.#patienceTicks = retries ? PATIENCE.impatient : PATIENCE.patient
+    this.#driverOf = driverOf
+    this.#connect()
+  }
+
+  get isOpen(): boolean {
+    return this.#isReady
+  }
+
+  get pending(): number {
+    return this.#waiting.size
+  }
+
+  /** Whether something will be sent at the end of this event-loop iteration. */
+  get isCollecting(): boolean {
+    return this.out.length > 0
+  }
+
+  /** Submits an operation. Call it only while the connection is open. */
+  submit(operation: SingleRequestLoadOperation, done: LoadOperationCallback): void {
+    const call = this.#calls++
+    this.#waiting.set(call, { operation, done, beganTick: this.#tick })
+    this.#driver?.request(call, operation)
+    this.flushSoon()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    clearInterval(this.#ticker)
+    this.#lose(this.#socket, 'the client is closing')
+  }
+
+  ready(): void {
+    this.#isReady = true
+  }
+
+  answer(call: number, error: string | null): void {
+    const waiting = this.#waiting.get(call)
+    if (waiting === undefined) return
+    this.#waiting.delete(call)
+    waiting.done(error)
+  }
+
+  answerOldest(error: string | null): void {
+    if (this.#oldest === this.#calls) throw new StoreProtocolError('a reply without a request')
+    this.answer(this.#oldest++, error)
+  }
+
+  operationOf(call: number): SingleRequestLoadOperation | undefined {
+    return this.#waiting.get(call)?.operation
+  }
+
+  /**
+   * Schedules one socket write for the end of this event-loop iteration. By then the replies on all sockets
+   * have been handled, so the new requests that follow those replies are sent in a single write.
+   */
+  flushSoon(): void {
+    if (this.#flushIsDue) return
+    this.#flushIsDue = true
+    setImmediate(() => {
+      this.#flushIsDue = false
+      this.#driver?.onFlush?.()
+      if (this.out.length > 0) this.#socket?.write(this.out.take())
+    })
+  }
+
+  #connect(): void {
+    if (this.#isClosed) return
+    const address = parseHostPort(this.endpoint)
+    if (address === null) throw new RangeError(`${this.endpoint} is not host:port`)
+    const socket =
+      this.#via === undefined
+        ? connect({ ...address, noDelay: true })
+        : connect(relaySocketPath(this.#via, address.port))
+    const driver = this.#driverOf(this)
+    this.#socket = socket
+    this.#driver = driver
+    this.#rest.drop()
+    this.#connectedTick = this.#tick
+    driver.begin() // the socket buffers the handshake until it is connected
+    this.flushSoon()
+    socket.on('data', (chunk: Buffer) => this.#onData(socket, driver, chunk))
+    socket.on('error', (error) => this.#lose(socket, error.message))
+    socket.on('close', () => this.#lose(socket, 'the server closed the connection'))
+  }
+
+  #onData(socket: Socket, driver: StoreProtocolDriver, chunk: Buffer): void {
+    const isWhole = this.#rest.length === 0
+    if (!isWhole) this.#rest.put(chunk)
+    const bytes = isWhole ? chunk : this.#rest.peek()
+    let at = 0
+    try {
+      for (let next = at; next !== -1; next = driver.take(bytes, at)) at = next
+    } catch (error) {
+      if (!(error instanceof StoreProtocolError)) throw error
+      return this.#lose(socket, error.message)
+    }
+    if (!isWhole) this.#rest.drop(at)
+    else if (at < chunk.length) this.#rest.put(chunk.subarray(at))
+  }
+
+  #onTick(): void {
+    this.#tick++
+    const overdueTick = this.#tick - this.#patienceTicks
+    if (!this.#isReady && this.#connectedTick < overdueTick) this.#lose(this.#socket, 'no greeting in time')
+    for (const [call, { beganTick }] of this.#waiting) {
+      if (beganTick > overdueTick) break
+      if (this.#driver?.cancel === undefined) return this.#lose(this.#socket, 'no answer in time')
+      this.#driver.cancel(call)
+      this.answer(call, `${this.endpoint}: no answer in time`)
+    }
+    if (this.#isReady) this.#driver?.onTick?.()
+    this.flushSoon()
+  }
+
+  #lose(socket: Socket | null, why: string): void {
+    if (socket === null || this.#socket !== socket) return
+    this.#isReady = false
+    this.#driver = null
+    this.#socket = null
+    this.lastError = why
+    this.#oldest = this.#calls
+    this.out.drop()
+    socket.destroy()
+    if (!this.#isClosed) setTimeout(() => this.#connect(), RECONNECT_MS).unref()
+    const waiting = [...this.#waiting.values()]
+    this.#waiting.clear()
+    for (const { done } of waiting) done(`${this.endpoint}: ${why}`)
+  }
+}

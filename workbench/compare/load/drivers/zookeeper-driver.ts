@@ -1,0 +1,116 @@
+/** One ZooKeeper session. Requests are buffered for one event-loop iteration; replies come in order. */
+import { OPEN_ACL } from '../../../../coordinator/znodes/acl.ts'
+import type { ZkRequest } from '../../../../protocol/zookeeper/ops.ts'
+import { RESERVED_XIDS } from '../../../../protocol/zookeeper/ops.ts'
+import { encodeConnectRequest, encodeRequest } from '../../../../protocol/zookeeper/packets.ts'
+import type { SingleRequestLoadOperation } from '../target.ts'
+import { type DriverConnection, type StoreProtocolDriver, StoreProtocolError } from './connection.ts'
+
+/** The znode below which the keys are stored. */
+const PARENT = '/bench'
+/**
+ * The request id (xid) for helper requests, whose replies do not complete a measured operation: the creation
+ * of the parent znode, and each `sync`.
+ */
+const XID_ASIDE = 0
+const ERR = { noNode: -101, nodeExists: -110 } as const
+
+const SESSION_TIMEOUT_MS = 30_000
+const HEADER_BYTES = 16
+
+export class ZooKeeperDriver implements StoreProtocolDriver {
+  readonly #connection: DriverConnection
+  readonly #syncs: boolean
+  #state: 'connecting' | 'creating the parent znode' | 'ready' = 'connecting'
+
+  /** @param syncs - if true, a read sends `sync` and then `getData`, and completes when both are answered. */
+  constructor(connection: DriverConnection, syncs: boolean) {
+    this.#connection = connection
+    this.#syncs = syncs
+  }
+
+  begin(): void {
+    this.#connection.out.put(encodeNewSessionRequest(SESSION_TIMEOUT_MS))
+    this.#send(XID_ASIDE, { type: 'create', path: PARENT, data: new Uint8Array(0), acl: OPEN_ACL, flags: 0 })
+  }
+
+  request(call: number, operation: SingleRequestLoadOperation): void {
+    const path = keyToZnodePath(operation.key)
+    const xid = call + 1
+    if (!('value' in operation)) {
+      if (this.#syncs) this.#send(XID_ASIDE, { type: 'sync', path })
+      this.#send(xid, { type: 'getData', path, watch: false })
+    } else if (operation.type === 'update')
+      this.#send(xid, { type: 'setData', path, data: operation.value, version: -1 })
+    else this.#send(xid, { type: 'create', path, data: operation.value, acl: OPEN_ACL, flags: 0 })
+  }
+
+  take(bytes: Buffer, at: number): number {
+    if (bytes.length - at < 4) return -1
+    const end = at + 4 + bytes.readUInt32BE(at)
+    if (end > bytes.length) return -1
+    if (this.#state === 'connecting') {
+      if (end - at < 12 || bytes.readInt32BE(at + 8) <= 0)
+        throw new StoreProtocolError('no session was granted')
+      this.#state = 'creating the parent znode'
+    } else {
+      if (end - at < 4 + HEADER_BYTES) throw new StoreProtocolError('a reply without a header')
+      this.#onReply(bytes.readInt32BE(at + 4), bytes.readInt32BE(at + 16))
+    }
+    return end
+  }
+
+  /** Pings the session, much more often than its timeout requires. */
+  onTick(): void {
+    this.#send(RESERVED_XIDS.ping, { type: 'ping' })
+  }
+
+  #onReply(xid: number, err: number): void {
+    if (xid < 0) return // the reply to a ping
+    if (xid !== XID_ASIDE) return this.#onAnswer(xid - 1, err)
+    if (err !== 0 && !(err === ERR.nodeExists && this.#state !== 'ready'))
+      throw new StoreProtocolError(`${this.#state === 'ready' ? 'sync' : `create ${PARENT}`}: error ${err}`)
+    if (this.#state === 'ready') return
+    this.#state = 'ready'
+    this.#connection.ready()
+  }
+
+  #onAnswer(call: number, err: number): void {
+    if (err === 0) return this.#connection.answer(call, null)
+    const operation = this.#connection.operationOf(call)
+    if (operation === undefined || (err === ERR.noNode && operation.type === 'read'))
+      return this.#connection.answer(call, null)
+    if (err !== ERR.nodeExists || operation.type !== 'insert')
+      return this.#connection.answer(call, `${operation.type} ${keyToZnodePath(operation.key)}: error ${err}`)
+    // The key exists already, because the store is being filled again. Overwrite it, as the other stores do.
+    this.request(call, { ...operation, type: 'update' })
+    this.#connection.flushSoon()
+  }
+
+  #send(xid: number, request: ZkRequest): void {
+    this.#connection.out.put(encodeRequest(xid, request))
+  }
+}
+
+/** The first packet of a connection, which requests a new session. */
+const encodeNewSessionRequest = (timeoutMs: number): Uint8Array =>
+  encodeConnectRequest({
+    protocolVersion: 0,
+    lastZxidSeen: 0,
+    timeoutMs,
+    readOnly: false,
+    sessionId: 0n,
+    password: new Uint8Array(16),
+  })
+
+const PLAIN = /^[\w:=@+-]+$/
+
+/**
+ * Encodes a key as the last component of a path. Forbidden characters and `%` are escaped as `%` and two
+ * hexadecimal digits.
+ */
+export function keyToZnodePath(key: string): string {
+  if (PLAIN.test(key)) return `${PARENT}/${key}`
+  const escaped = key.replace(/[^\w:=@+-]/g, (char) => `%${char.charCodeAt(0).toString(16).padStart(2, '0')}`)
+  return `${PARENT}/${escaped}`
+}

@@ -1,0 +1,201 @@
+/**
+ * Measures a cluster that somebody else runs. Two load generators take the places of contender and control.
+ */
+import { randomBytes } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Client } from '../../../client/client.ts'
+import { connect } from '../../../client/connect.ts'
+import { isChainMeantToExist } from '../../../protocol/cluster.ts'
+import { COMPARED_PROTOCOLS_AND_STORES } from '../description/contenders.ts'
+import {
+  DURABILITY_LEVELS,
+  type ExperimentCaseSettings,
+  type ExperimentDescription,
+} from '../description/description.ts'
+import type { Experiment } from '../description/experiment.ts'
+import { ExperimentError } from '../description/experiment-error.ts'
+import type { SerializableConnectOptions } from '../load/target.ts'
+import type { ResultsRecorder } from '../results.ts'
+import {
+  CATENARY_CLIENT_DESCRIPTION,
+  CATENARY_DURABILITY_BY_LEVEL,
+  catenaryLoadTargetSpec,
+  servingMembersInOrder,
+} from '../systems/catenary.ts'
+import type { RunningSystemUnderTest, SystemUnderTest } from '../systems/system.ts'
+import { ycsbKeyName } from '../workload/fnv-hash.ts'
+
+/** How to reach a cluster that runs already: the options of the client's `connect`. */
+export type ExistingClusterOptions = SerializableConnectOptions
+
+/** The settings that need processes of our own. */
+const OF_OWN_PROCESSES = ['cpu', 'delay', 'bandwidth', 'site', 'link', 'disk', 'slow', 'kill'] as const
+const DELETES_AT_ONCE = 1000
+/**
+ * The writes of a load generator that was interrupted get this long to arrive before the keys are deleted.
+ */
+const LAST_WRITES_MS = 300
+const STATUS_MS = 3000
+
+/**
+ * Returns the description with the protocol, replicas, chains and durability that the cluster has.
+ *
+ * @throws {ExperimentError} the cluster cannot be reached, or a setting cannot apply to it.
+ */
+export async function adaptExperimentToExistingCluster(
+  cluster: ExistingClusterOptions,
+  description: ExperimentDescription,
+): Promise<ExperimentDescription> {
+  refuseOwnProcesses(description)
+  const client = await reach(cluster)
+  try {
+    return fitted(description, await factsOf(client))
+  } finally {
+    await client.close()
+  }
+}
+
+/**
+ * Lets `work` measure the cluster under a prefix that no other key has, and then deletes the keys.
+ *
+ * @throws {ExperimentError} the cluster cannot be reached, or is not the one that the experiment describes.
+ */
+export async function withExistingCluster(
+  cluster: ExistingClusterOptions,
+  { experiment, recorder }: { readonly experiment: Experiment; readonly recorder: ResultsRecorder },
+  work: (system: SystemUnderTest) => Promise<void>,
+): Promise<void> {
+  refuseOwnProcesses(experiment.description)
+  const client = await reach(cluster)
+  try {
+    const facts = await factsOf(client)
+    const protocols = experiment.contenders.map(({ name }) => name)
+    fitted({ ...experiment.description, protocols }, facts)
+    const prefix = `catenary-compare/${randomBytes(4).toString('hex')}/`
+    // The key does not exist, so this only finds out whether the user may write there.
+    await client.delete(prefix).catch(({ message }: Error) => {
+      throw new ExperimentError(`servers: the load needs keys that begin with catenary-compare/: ${message}`)
+    })
+    const start = async () => running(client, facts, { connect: cluster, prefix })
+    try {
+      await work({ refusal: () => null, missing: async () => null, start })
+    } finally {
+      await deleteKeys(client, prefix, experiment).catch(({ message }: Error) => {
+        const what = `its keys could not be deleted; they begin with ${prefix} (${message})`
+        recorder.problem({ contender: protocols[0] ?? '', what })
+      })
+    }
+  } finally {
+    await client.close()
+  }
+}
+
+function reach(cluster: ExistingClusterOptions): Promise<Client> {
+  return connect(cluster).catch(({ message }: Error) => {
+    throw new ExperimentError(`servers: ${message}`)
+  })
+}
+
+function refuseOwnProcesses(description: ExperimentDescription): void {
+  const refuse = (what: string, why: string) => {
+    throw new ExperimentError(`${what}: with --servers the cluster runs already, so ${why}`)
+  }
+  if (description.simulate) refuse('simulate', 'it cannot be simulated')
+  for (const settings of [description, ...(description.cases ?? [])]) {
+    const name = OF_OWN_PROCESSES.find((one) => settings[one] !== undefined)
+    if (name !== undefined) refuse(name, 'its machines and links cannot be changed; leave this out')
+    if (settings.route === 'own')
+      refuse('route', 'clients cannot have a replica of their own; use spread or nearest')
+  }
+}
+
+type Facts = Awaited<ReturnType<typeof factsOf>>
+
+async function factsOf(client: Client) {
+  const answers = await client.status({ timeoutMs: STATUS_MS })
+  const status = answers.find((answer) => answer.status?.cluster != null)?.status
+  if (status?.cluster == null) {
+    const why = answers.find(({ error }) => error !== null)?.error?.message ?? 'none has joined it yet'
+    throw new ExperimentError(`servers: no server reports the settings of its cluster: ${why}`)
+  }
+  const { cluster, configurations, version = 'unknown' } = status
+  const chains = configurations.filter(
+    ({ chain, removed }) => !removed && isChainMeantToExist(cluster, chain),
+  )
+  return {
+    version,
+    replication: cluster.replication,
+    replicas: Math.min(...chains.map(({ members }) => members.filter(({ serving }) => serving).length)),
+    chains: chains.length,
+    durability:
+      DURABILITY_LEVELS.find((name) => CATENARY_DURABILITY_BY_LEVEL[name].store === cluster.durability) ??
+      'durable',
+  }
+}
+
+function fitted(description: ExperimentDescription, facts: Facts): ExperimentDescription {
+  const { replication, replicas, chains, durability } = facts
+  const fitting = COMPARED_PROTOCOLS_AND_STORES.filter(
+    (one) => one.kind === 'catenary' && one.replication === replication && one.deployed === undefined,
+  ).map(({ name }) => name)
+  const { protocols = [replication] } = description
+  const other = protocols.find((name) => !fitting.includes(name))
+  if (other !== undefined)
+    throw new ExperimentError(
+      `protocols: the cluster runs ${replication}, so it can be ${fitting.join(' or ')}, but not ${other}`,
+    )
+  const all: readonly ExperimentCaseSettings[] = [description, ...(description.cases ?? [])]
+  for (const name of ['replicas', 'chains', 'durability'] as const)
+    if (
+      all.some((settings) => settings[name] !== undefined && String(settings[name]) !== String(facts[name]))
+    )
+      throw new ExperimentError(`${name}: the cluster has ${facts[name]}, and is not changed; leave this out`)
+  return { ...description, protocols, replicas, chains, durability }
+}
+
+function running(
+  client: Client,
+  facts: Facts,
+  way: Parameters<typeof catenaryLoadTargetSpec>[0],
+): RunningSystemUnderTest {
+  const { version, replicas, replication, durability } = facts
+  const { says, store } = CATENARY_DURABILITY_BY_LEVEL[durability]
+  const flags = [
+    `--replication ${replication}`,
+    `--durability ${store}`,
+    'all else as its operator has set it',
+  ]
+  return {
+    record: {
+      kind: 'catenary',
+      version,
+      replicas,
+      durability: says,
+      flags,
+      client: CATENARY_CLIENT_DESCRIPTION,
+    },
+    servers: [],
+    members: async () =>
+      servingMembersInOrder((await client.status({ timeoutMs: STATUS_MS })).map(({ status }) => status)),
+    target: (place) => catenaryLoadTargetSpec(way, { ...place, near: place.members }),
+    stop: async () => {},
+  }
+}
+
+/**
+ * Deletes the records by their names, because not every protocol can scan. Inserted records follow the
+ * initial ones in the order of their numbers, so they end where a whole batch is missing.
+ */
+async function deleteKeys(client: Client, prefix: string, { points }: Experiment): Promise<void> {
+  await sleep(LAST_WRITES_MS)
+  const initial = Math.max(...points.map(({ workload }) => workload.recordCount))
+  for (let first = 0; ; ) {
+    const count = first < initial ? Math.min(DELETES_AT_ONCE, initial - first) : DELETES_AT_ONCE
+    const all = Array.from({ length: count }, (_, i) => prefix + ycsbKeyName(first + i))
+    const found = first < initial ? null : await Promise.all(all.map((key) => client.get(key)))
+    const keys = all.filter((_, i) => found?.[i] !== null)
+    if (keys.length === 0) return
+    await Promise.all(keys.map((key) => client.delete(key)))
+    first += count
+  }
+}

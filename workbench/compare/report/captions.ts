@@ -1,0 +1,133 @@
+/** The sentences that say what was measured, how, and how far the numbers can be trusted. */
+import { formatLatencyUs } from '../../../runtime/number-text.ts'
+import type { ComparedProtocolOrStore } from '../description/contenders.ts'
+import { describeSimulatedHardwareCosts } from '../description/costs.ts'
+import type { ExperimentCase, MeasurementConditions } from '../description/experiment.ts'
+import { describeReplicaKillOrSlowdown } from '../description/faults.ts'
+import { hasNoDelaysOrLimits, replicaNameAtIndex } from '../description/network.ts'
+import {
+  parseSweepParameterValues,
+  SWEEP_PARAMETERS,
+  type SweepParameterName,
+} from '../description/parameters.ts'
+import type { MachineDescription } from '../results.ts'
+import { medianAndRange } from '../statistics.ts'
+import { workloadReadFraction } from '../workload/workloads.ts'
+import { CONTROL_TOLERANCE, type ResultsAnalysis } from './analysis.ts'
+
+/** Returns the name of a contender. It warns of reads that are not linearizable, which are cheaper. */
+export const comparedSystemLabel = ({ title, isLinearizable }: ComparedProtocolOrStore): string =>
+  isLinearizable ? title : `${title} (may be stale)`
+
+function routeText({ route, clients, replicas }: MeasurementConditions): string {
+  if (route !== 'own') return route === 'nearest' ? 'clients ask the nearest replicas' : ''
+  if (clients === 1 && replicas > 1) return 'the client asks n1'
+  return clients === replicas ? 'one client for each replica' : 'each client asks one replica'
+}
+
+/**
+ * Returns the title and the labels of a case's horizontal axis. If a fixed rate of writes is spread evenly
+ * over more and more keys, the labels also give the rate of each key, because that decides how often it is
+ * dirty.
+ */
+export function axisOf({ varies, points: [point] }: ExperimentCase): {
+  title: string
+  text(x: number): string
+} {
+  const { title, text } = SWEEP_PARAMETERS[varies ?? 'replicas']
+  if (varies !== 'records' || point?.loop.type !== 'open' || point.workload.keys.type !== 'uniform')
+    return { title, text }
+  const writes = point.loop.perSecond * (1 - workloadReadFraction(point.workload))
+  return {
+    title: 'keys (writes of each key)',
+    text: (keys) => `${text(keys)} (${Number((writes / keys).toPrecision(2))}/s)`,
+  }
+}
+
+/** Lists the conditions that all points of a case share. */
+export function describeSharedConditions({ settings, varies, points }: ExperimentCase): string[] {
+  const [point] = points
+  if (point === undefined) return []
+  const { workload, loop } = point
+  const phrase = (name: SweepParameterName, value: number | null | undefined) =>
+    name === varies || value === null || value === undefined ? '' : SWEEP_PARAMETERS[name].phrase(value)
+  const given = (name: SweepParameterName) => {
+    const numbers = settings[name]
+    return numbers === undefined ? '' : phrase(name, parseSweepParameterValues(name, numbers)[0])
+  }
+  const hasSameKeys = points.every((other) => other.workload.recordCount === workload.recordCount)
+  return [
+    phrase('replicas', point.replicas),
+    given('chains'),
+    settings.ycsb === undefined
+      ? phrase('reads', Number((100 * workloadReadFraction(workload)).toPrecision(10)))
+      : workload.name,
+    `${hasSameKeys ? `${workload.recordCount.toLocaleString('en')} ` : ''}${workload.keys.type} keys`,
+    phrase('values', workload.valueBytes),
+    loop.type === 'open' ? phrase('rate', loop.perSecond) : phrase('outstanding', loop.outstanding),
+    given('clients'),
+    routeText(point),
+    given('delay'),
+    given('bandwidth'),
+    ...(settings.site ?? []).map((text) => `site ${text}`),
+    ...(settings.link ?? []).map((text) => `link ${text}`),
+    ...point.syncDelaysMs.map((ms, i) =>
+      ms === 0 ? '' : `each sync of ${replicaNameAtIndex(i)} takes ${ms} ms longer`,
+    ),
+    given('cpu'),
+    { durable: 'synced writes', relaxed: 'periodic syncs', memory: 'no syncs' }[point.durability],
+    ...point.faults.map((fault) => `${describeReplicaKillOrSlowdown(fault)} at ${fault.atMs / 1000} s`),
+  ].filter((text) => text !== '')
+}
+
+/** Says whether the numbers were measured or simulated, and on what. */
+export function describeResultsProvenance({ results, experiment }: ResultsAnalysis): string {
+  const { machine, servers, hosts, began, commit } = results
+  const starts = new Set(results.slices.map(({ start }) => start)).size
+  if (experiment.costs !== null)
+    return `SIMULATED with the real protocol code and ${describeSimulatedHardwareCosts(experiment.costs)}. Median and range of ${starts} ${starts === 1 ? 'seed' : 'seeds'}.`
+  let where = `on real processes that share one machine with their clients (${machineText(machine)})`
+  if (servers !== null) where = `against the cluster at ${servers.join(', ')}`
+  else if (hosts !== undefined)
+    where = `with each replica on a host of its own: ${hosts.map((host) => `${host.address} (${machineText(host)})`).join(', ')}`
+  const links = experiment.points.every(({ network }) => hasNoDelaysOrLimits(network))
+    ? ''
+    : ' A relay shapes the links.'
+  const samples = starts === 1 ? 'the slices of one start' : `${starts} starts`
+  return `MEASURED ${where}, ${began.slice(0, 10)}, commit ${commit}.${links} Median and range of ${samples}.`
+}
+
+const machineText = (machine: MachineDescription | null) =>
+  `${machine?.cores} × ${machine?.cpu}, Node.js ${machine?.node}, a sync takes ${formatLatencyUs(machine?.fdatasyncUs ?? 0)}`
+
+/** Says on how many requests the figures rest. */
+export function describeSampleSizes(analysis: ResultsAnalysis): string {
+  const sizes = analysis.experiment.points.flatMap((point) =>
+    analysis.contenders.map((contender) => analysis.sampleSize(point, contender)),
+  )
+  const kinds = (['reads', 'writes'] as const).flatMap((kind) => {
+    const counts = medianAndRange(sizes.map((size) => size[kind]).filter((count) => count > 0))
+    if (counts === null) return []
+    const ends = [...new Set([counts.min, counts.max])].map(formatCount)
+    return [`${ends.join(' to ')} ${kind}`]
+  })
+  const capped = sizes.filter(({ isCapped }) => isCapped).length
+  const warning = capped === 0 ? '' : ` ${capped} of ${sizes.length} have slices that ended with too few.`
+  return `Each figure rests on ${kinds.join(' and ') || 'no request'}.${warning}`
+}
+
+/** Says for how many of the shown figures the first contender agreed with its second copy. */
+export function describeControlRunAgreement(analysis: ResultsAnalysis): string {
+  const agreements = analysis.experiment.cases.flatMap(({ show, points }) =>
+    points.flatMap((point) => show.flatMap((metric) => analysis.controlHolds(point, metric) ?? [])),
+  )
+  if (agreements.length === 0) return 'The control was not measured, so no winner is named.'
+  const control = `a second ${analysis.experiment.contenders[0]?.title}`
+  const failed = agreements.filter((holds) => !holds).length
+  return failed === 0
+    ? `The control holds at every point: ${control} was within ${100 * CONTROL_TOLERANCE} % of the first.`
+    : `THE CONTROL FAILS for ${failed} of ${agreements.length} figures, which name no winner: ${control} was not within ${100 * CONTROL_TOLERANCE} % of the first.`
+}
+
+export const formatRatio = (ratio: number): string => ratio.toFixed(2)
+export const formatCount = (count: number): string => count.toLocaleString('en')

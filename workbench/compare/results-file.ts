@@ -1,0 +1,63 @@
+/** Writes the results of a run as JSON, and reads them again. */
+import * as v from 'valibot'
+import { countSchema, parseJsonOrThrow, type Schema } from '../../protocol/json.ts'
+import { parseExperimentDescription } from './description/description.ts'
+import { ExperimentError } from './description/experiment-error.ts'
+import { type ExperimentResults, RESULTS_FORMAT_VERSION } from './results.ts'
+
+/** Returns JSON with one line for each slice, and with five significant digits for each fraction. */
+export function serializeResults({ slices, ...rest }: ExperimentResults): string {
+  const shorten = (_: string, value: unknown) =>
+    typeof value === 'number' && !Number.isInteger(value) ? Number(value.toPrecision(5)) : value
+  const fields = Object.entries(rest).map(([name, value]) => `"${name}": ${JSON.stringify(value)}`)
+  const lines = slices.map((slice) => JSON.stringify(slice, shorten))
+  return `{\n${fields.join(',\n')},\n"slices": [\n${lines.join(',\n')}\n]\n}\n`
+}
+
+const { array, boolean, looseObject, nullable, number, optional, string } = v
+const latencies = nullable(
+  looseObject({ count: countSchema, p50Us: number(), p99Us: number(), maxUs: number() }),
+)
+const requests = { errors: countSchema, all: latencies, reads: latencies, writes: latencies }
+const machine = { cpu: string(), cores: countSchema, node: string(), fdatasyncUs: number() }
+
+/** Checks the fields that a report uses. */
+const resultsSchema = looseObject({
+  version: v.literal(RESULTS_FORMAT_VERSION, `version ${RESULTS_FORMAT_VERSION} of the results`),
+  description: v.pipe(v.unknown(), v.transform(parseExperimentDescription)),
+  command: string(),
+  began: string(),
+  commit: string(),
+  machine: nullable(looseObject(machine)),
+  hosts: optional(array(looseObject({ address: string(), ...machine }))),
+  servers: nullable(array(string())),
+  systems: array(looseObject({ id: string(), version: string(), durability: string() })),
+  problems: array(looseObject({ contender: string(), what: string() })),
+  slices: array(
+    looseObject({
+      contender: string(),
+      isControl: boolean(),
+      point: countSchema,
+      start: countSchema,
+      round: countSchema,
+      perSecond: number(),
+      ...requests,
+      isCapped: optional(boolean()),
+      isCold: optional(boolean()),
+      dirtyShare: optional(number()),
+      cpuUs: nullable(array(number())),
+      clientCpuShare: nullable(number()),
+      machineCpuShare: nullable(number()),
+      timeline: nullable(array(looseObject({ atMs: number(), ...requests }))),
+      events: array(looseObject({ atMs: number(), what: string() })),
+    }),
+  ),
+})
+
+/** @throws {ExperimentError} the text is not what `serializeResults` writes. */
+export const parseResults = (text: string): ExperimentResults =>
+  parseJsonOrThrow(
+    resultsSchema as Schema<unknown>,
+    text,
+    (problem) => new ExperimentError(`these are not the results of a comparison: ${problem}`),
+  ) as ExperimentResults

@@ -1,0 +1,59 @@
+/** Runs the model of bandwidth that real processes get, too, in virtual time. */
+import type { TimerHandle } from '../../../protocol/timers.ts'
+import type { VirtualTimeScheduler } from '../../sim/kernel/scheduler.ts'
+import type { NetworkConditions } from '../description/network.ts'
+import { BandwidthLimiter } from '../links/bandwidth.ts'
+
+/** One direction between two hosts. Its messages pass in order. */
+export interface BandwidthLimitedLink {
+  /** Calls `onPassed` when the last byte of a message has passed. */
+  send(bytes: number, onPassed: () => void): void
+  waitingBytes(): number
+  /** Also counts the part of a message that has passed so far. */
+  passedBytes(): number
+}
+
+/** The model is advanced a little further than the scheduler's time, so that rounding cannot stall it. */
+const ROUNDING_MS = 1e-6
+
+export class BandwidthLimitedLinks {
+  readonly #scheduler: VirtualTimeScheduler
+  readonly #bandwidth = new BandwidthLimiter<() => void>((onPassed) => onPassed())
+  #timer: TimerHandle | null = null
+
+  constructor(scheduler: VirtualTimeScheduler, network: NetworkConditions) {
+    this.#scheduler = scheduler
+    this.#bandwidth.setNetwork(network, this.#nowMs)
+  }
+
+  /** Returns null if nothing limits the bandwidth between the two hosts. */
+  open(ends: { readonly from: string; readonly to: string }): BandwidthLimitedLink | null {
+    const flow = this.#bandwidth.open(ends)
+    if (this.#bandwidth.bytesPerMsMax(flow) === Number.POSITIVE_INFINITY) return null
+    let sentBytes = 0
+    const waitingBytes = () => {
+      this.#advance()
+      return flow.queue.reduce((bytes, { bytesLeft }) => bytes + bytesLeft, 0)
+    }
+    return {
+      send: (bytes, item) => {
+        sentBytes += bytes
+        this.#bandwidth.send(flow, { item, bytes }, this.#nowMs)
+        this.#advance()
+      },
+      waitingBytes,
+      passedBytes: () => sentBytes - waitingBytes(),
+    }
+  }
+
+  get #nowMs(): number {
+    return this.#scheduler.nowUs / 1000 + ROUNDING_MS
+  }
+
+  readonly #advance = (): void => {
+    this.#bandwidth.advance(this.#nowMs)
+    this.#timer?.cancel()
+    const { nextMs } = this.#bandwidth
+    this.#timer = Number.isFinite(nextMs) ? this.#scheduler.at(Math.ceil(nextMs * 1000), this.#advance) : null
+  }
+}

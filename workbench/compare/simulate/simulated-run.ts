@@ -1,0 +1,215 @@
+/** Sends the load of an experiment to a testbed, and takes its slices. */
+import { asRequestId } from '../../../protocol/ids.ts'
+import type { ReplicaStatus } from '../../../protocol/status.ts'
+import type { Rng } from '../../sim/kernel/rng.ts'
+import type { MeasurementConditions } from '../description/experiment.ts'
+import { type CatenaryLoadClient, createCatenaryOperationSender } from '../load/catenary-operations.ts'
+import { dirtyShareBetween } from '../load/dirty-share.ts'
+import { loadSpecForConditions } from '../load/load-of-point.ts'
+import type { LoadSpec } from '../load/load-spec.ts'
+import { describeReplicaOrderChange } from '../load/member-change.ts'
+import { type LoadClock, TimeSliceLoadRunner } from '../load/slice-load.ts'
+import type { LoadTarget, SingleRequestLoadOperation } from '../load/target.ts'
+import type { TimeSliceResult } from '../results.ts'
+import { WorkloadOperationGenerator } from '../workload/operation-stream.ts'
+import { workloadReadFraction } from '../workload/workloads.ts'
+import { leastSimulatedSliceMs } from './slice-length.ts'
+import { SimulatedTestbed, type TestbedClient, type TestbedOptions } from './testbed.ts'
+
+export type SimulatedTimeSliceResult = Omit<
+  TimeSliceResult,
+  'contender' | 'isControl' | 'point' | 'start' | 'round'
+>
+
+/** The members are looked at, and the caller may interrupt the run, after each step of this length. */
+const STEP_MS = 10
+/** The lead-in lasts for this long, plus the time that a request takes. */
+const LEAD_IN_MS = 5
+/** Records are loaded in waves of at most this many, and of at most this many bytes. */
+const WAVE = { records: 500, bytes: 4e6 }
+
+/** One start of one contender. It can measure several points that differ only in their load. */
+export class SimulatedBenchmarkRun {
+  /** Whether the cluster is as it began, and has no work left, so that it can take another slice. */
+  isReusable = true
+  readonly #options: TestbedOptions
+  readonly #testbed: SimulatedTestbed
+  readonly #rng: Rng
+  readonly #onStep: (share: number) => Promise<void>
+  readonly #clock: LoadClock
+  readonly #streams = new Map<string, WorkloadOperationGenerator>()
+
+  /**
+   * @param onStep - is told how much of the present slice is done, from 0 to 1. It may throw to end the run.
+   */
+  constructor(options: TestbedOptions, onStep: (share: number) => Promise<void>) {
+    const testbed = new SimulatedTestbed(options)
+    this.#options = options
+    this.#testbed = testbed
+    this.#rng = options.rng.fork('load')
+    this.#onStep = onStep
+    this.#clock = {
+      now: () => testbed.nowMs,
+      // The scheduler has whole microseconds, and a timer must not fire early.
+      after: (ms, act) => testbed.cluster.scheduler.after(Math.ceil(ms * 1000), act),
+    }
+  }
+
+  /** Starts the cluster, and writes every record once if `hasRecords`. @throws {Error} either has failed. */
+  async begin({ hasRecords }: { readonly hasRecords: boolean }): Promise<void> {
+    await this.#testbed.begin()
+    if (hasRecords) await this.#loadRecords()
+    this.#testbed.applyConditions()
+  }
+
+  /**
+   * Takes one slice. Unless `isWhole`, or the point has faults, it may be shorter than the point says.
+   *
+   * @throws {Error} the cluster has failed, or does not answer even a few requests.
+   */
+  async measure(
+    point: MeasurementConditions,
+    { isWhole }: { readonly isWhole: boolean },
+  ): Promise<SimulatedTimeSliceResult> {
+    const latencyMs = await this.#prime(point)
+    const load = {
+      ...loadSpecForConditions(point, this.#rng.below(2 ** 31)),
+      leadInMs: LEAD_IN_MS + latencyMs,
+    }
+    return this.#take(
+      isWhole || load.hasTimeline ? load : { ...load, measureMs: leastSimulatedSliceMs(point) },
+    )
+  }
+
+  async #loadRecords(): Promise<void> {
+    const { workload } = this.#options.point
+    const generator = new WorkloadOperationGenerator(workload, this.#rng.fork('records'))
+    const count = Math.min(WAVE.records, Math.ceil(WAVE.bytes / workload.valueBytes))
+    const targets = this.#targets().slice(0, 1)
+    for (let first = 0; first < workload.recordCount; first += count) {
+      const length = Math.min(count, workload.recordCount - first)
+      await this.#sendWave(
+        targets,
+        Array.from({ length }, (_, i) => generator.insertOf(first + i)),
+      )
+    }
+  }
+
+  /**
+   * Opens the connections and sessions of all clients, and lets them find out which replica is near.
+   *
+   * @returns how long a request takes at most, while there is no load.
+   */
+  async #prime({ workload, replicas }: MeasurementConditions): Promise<number> {
+    const generator = new WorkloadOperationGenerator(workload, this.#rng.fork('priming'))
+    const share = workloadReadFraction(workload)
+    const records = Array.from({ length: replicas }, (_, i) => generator.insertOf(i % workload.recordCount))
+    const writes = share < 1 ? records : []
+    const reads = share > 0 ? records.map(({ key }) => ({ type: 'read', key }) as const) : []
+    const targets = this.#targets()
+    for (const wave of [writes, reads, reads]) await this.#sendWave(targets, wave)
+    return Math.max(await this.#sendWave(targets, writes), await this.#sendWave(targets, reads))
+  }
+
+  /** Sends the operations through each target at once. @returns the time until the last answer. */
+  async #sendWave(
+    targets: readonly LoadTarget[],
+    operations: readonly SingleRequestLoadOperation[],
+  ): Promise<number> {
+    const testbed = this.#testbed
+    const beganMs = testbed.nowMs
+    const wave = { left: targets.length * operations.length, endedMs: beganMs, error: null as string | null }
+    const done = (error: string | null) => {
+      wave.left--
+      wave.endedMs = testbed.nowMs
+      wave.error ??= error
+    }
+    for (const target of targets) for (const operation of operations) target.submit(operation, done)
+    while (wave.left > 0) await this.#step(0)
+    if (wave.error !== null) throw new Error(`a request before the measurement failed: ${wave.error}`)
+    return wave.endedMs - beganMs
+  }
+
+  async #take(load: LoadSpec): Promise<SimulatedTimeSliceResult> {
+    const testbed = this.#testbed
+    for (const replica of testbed.replicas) replica.cpuUs = 0
+    const before = this.#statuses()
+    let beganMs = testbed.nowMs + load.leadInMs
+    const slice = new TimeSliceLoadRunner(load, this.#targets(), this.#clock, {
+      generator: this.#streamOf(load),
+      onBegin: () => {
+        beganMs = testbed.nowMs
+        testbed.startFaults()
+      },
+    })
+    const issue = () => {
+      slice.issueDue()
+      const { nextDueMs } = slice
+      if (Number.isFinite(nextDueMs)) this.#clock.after(Math.max(0.001, nextDueMs - testbed.nowMs), issue)
+    }
+    slice.start()
+    issue()
+    const events: { atMs: number; what: string }[] = []
+    const positions = testbed.replicas.map(({ name }) => name)
+    let members = testbed.members()
+    while (!slice.isDrained) {
+      await this.#step(Math.min(1, Math.max(0, testbed.nowMs - beganMs) / load.measureMs))
+      const now = testbed.members()
+      if (now.join() === members.join()) continue
+      members = now
+      const what = describeReplicaOrderChange(positions, now) ?? 'the members were as in the beginning'
+      events.push({ atMs: Math.max(0, Math.round(testbed.nowMs - beganMs)), what })
+    }
+    const figures = slice.finish()
+    if (load.hasTimeline || events.length > 0 || slice.inFlight + figures.errors > 0) this.isReusable = false
+    // The lead-in and the last answers count too, because a batch is charged long before it is answered.
+    const { succeeded } = slice
+    const cpuUs = succeeded === 0 ? null : testbed.replicas.map((one) => hundredths(one.cpuUs / succeeded))
+    const dirty = load.hasTimeline ? {} : dirtyShareBetween(before, this.#statuses())
+    return { ...figures, ...dirty, cpuUs, clientCpuShare: null, machineCpuShare: null, events }
+  }
+
+  #statuses(): ReplicaStatus[] {
+    const hosts = this.#testbed.replicas.flatMap(({ server }) => [
+      ...(server.server?.replicas.values() ?? []),
+    ])
+    return hosts.map(({ status }) => status)
+  }
+
+  /** Slices of the same workload share their stream, so that no insert is repeated. */
+  #streamOf({ workload }: LoadSpec): WorkloadOperationGenerator {
+    const generator =
+      this.#streams.get(workload.name) ??
+      new WorkloadOperationGenerator(workload, this.#rng.fork(workload.name))
+    this.#streams.set(workload.name, generator)
+    return generator
+  }
+
+  async #step(share: number): Promise<void> {
+    await this.#testbed.pass(STEP_MS)
+    await this.#onStep(share)
+  }
+
+  #targets(): LoadTarget[] {
+    const { consistency } = this.#options.contender
+    return this.#testbed.clients.map((client) => ({
+      submit: createCatenaryOperationSender(this.#adapted(client), { policy: client.policy, consistency }),
+      close: () => Promise.resolve(),
+    }))
+  }
+
+  #adapted(client: TestbedClient): CatenaryLoadClient {
+    const { chains, scheduler } = this.#testbed.cluster
+    return {
+      newId: () => asRequestId(0), // the simulated client numbers its operations by itself
+      chains: () => chains,
+      submit: (operation, done) =>
+        client.submit(operation, {
+          done: () => done(null),
+          failed: ({ message }) => scheduler.after(0, () => done(message)),
+        }),
+    }
+  }
+}
+
+const hundredths = (us: number) => Math.round(us * 100) / 100

@@ -1,0 +1,224 @@
+/**
+ * One contender at one point of an experiment: the real servers and clients on simulated machines. It also
+ * runs in a browser.
+ */
+
+import type { EarlyAnswerOptions } from '../../../client/core/early-answers.ts'
+import { CLIENT_TICK_MS } from '../../../client/core/limits.ts'
+import type { ReadPolicy } from '../../../client/core/read-policy.ts'
+import type { Durability } from '../../../protocol/cluster.ts'
+import { SimClient } from '../../sim/client/sim-client.ts'
+import { SimCluster } from '../../sim/cluster.ts'
+import { FAULT_FREE_ENVIRONMENT } from '../../sim/cluster-shape.ts'
+import type { SimProcess } from '../../sim/kernel/process.ts'
+import type { Rng } from '../../sim/kernel/rng.ts'
+import type { SimDataServer } from '../../sim/server/sim-data-server.ts'
+import type { ComparedCatenaryProtocol } from '../description/contenders.ts'
+import type { SimulatedHardwareCosts } from '../description/costs.ts'
+import type { MeasurementConditions } from '../description/experiment.ts'
+import { clientNameAtIndex, replicaNameAtIndex } from '../description/network.ts'
+import { replicaIndexesServingClient } from '../description/route.ts'
+import { LOAD_CLIENT_IN_FLIGHT_LIMITS } from '../load/catenary-operations.ts'
+import { describeUnevenLeaders } from '../load/member-change.ts'
+import { SimulatedHardwareCostModel, type SimulatedHost, type SimulatedMachineListener } from './machines.ts'
+
+export interface TestbedOptions extends Pick<EarlyAnswerOptions, 'listens'> {
+  readonly contender: ComparedCatenaryProtocol
+  readonly point: MeasurementConditions
+  readonly costs: SimulatedHardwareCosts
+  readonly rng: Rng
+}
+
+export interface TestbedReplica extends SimulatedHost {
+  readonly server: SimDataServer
+}
+
+export interface TestbedClient {
+  readonly name: string
+  /** The policy with which its reads follow the point's route. So do its writes, if any member takes them. */
+  readonly policy: ReadPolicy
+  readonly processes: readonly SimProcess[]
+  submit(...request: Parameters<SimClient['submit']>): void
+}
+
+const DURABILITIES = {
+  durable: 'sync',
+  relaxed: 'interval',
+  memory: 'memory',
+} as const satisfies Record<MeasurementConditions['durability'], Durability>
+
+/** The time of a sync and the latency of the network vary evenly by this share, up and down. */
+const JITTER = 0.2
+/** With batching, an idle process handles the events of this many microseconds together. */
+const ITERATION_US = 10
+/** The default of `catenary coordinator`. */
+const SESSION_TIMEOUT_MS = 2000
+
+/**
+ * @example
+ * const testbed = new SimulatedTestbed({ contender, point, costs, rng })
+ * await testbed.begin()
+ * testbed.applyConditions()
+ * testbed.startFaults()
+ * testbed.clients[0].submit(operation, waiter)
+ * await testbed.pass(100)
+ */
+export class SimulatedTestbed {
+  readonly cluster: SimCluster
+  /** The replicas by their position in the first chain at the end of `begin`. Before that it is empty. */
+  replicas: readonly TestbedReplica[] = []
+  clients: readonly TestbedClient[] = []
+  readonly #options: TestbedOptions
+  #machines: SimulatedHardwareCostModel | null = null
+
+  constructor(options: TestbedOptions) {
+    const { contender, point, costs, rng } = options
+    const around = (us: number) => [us * (1 - JITTER), us * (1 + JITTER)] as const
+    this.#options = options
+    this.cluster = new SimCluster({
+      rng,
+      shape: {
+        replication: contender.replication,
+        servers: point.replicas,
+        replicationFactor: point.replicas,
+        chains: point.chains,
+        durability: DURABILITIES[point.durability],
+        sessionTimeoutMs: SESSION_TIMEOUT_MS,
+        clients: 0,
+        iterationUs: costs.batching ? ITERATION_US : 0,
+      },
+      environment: {
+        ...FAULT_FREE_ENVIRONMENT,
+        latencyUs: around(costs.latencyUs),
+        fsyncUs: around(costs.syncUs),
+        slowMessageShare: 0,
+        slowSyncShare: 0,
+      },
+      measured: {
+        demoteSlow: point.faults.some(({ type }) => type === 'slow'),
+        onCommitted: (server, _, { writes }) => {
+          const replica = this.replicas.find((one) => one.server === server)
+          if (replica !== undefined) this.#machines?.onStored(replica, writes.length)
+        },
+      },
+    })
+  }
+
+  get nowMs(): number {
+    return this.cluster.scheduler.nowUs / 1000
+  }
+
+  /**
+   * Starts the cluster, names its replicas, and starts the clients. Until `applyConditions`, work costs no
+   * CPU time and no link is delayed or narrowed, so that keys can be loaded quickly.
+   *
+   * @throws {Error} the cluster did not form.
+   */
+  async begin(): Promise<void> {
+    const { cluster } = this
+    cluster.boot()
+    if (!(await cluster.until(() => cluster.isWhole)))
+      throw new Error(cluster.failure?.what ?? 'the cluster did not form within a simulated minute')
+    const leaders = () => cluster.chains.map((chain) => cluster.members(chain)[0]?.name ?? '')
+    const areSpread = () => describeUnevenLeaders(leaders(), cluster.servers.length) === null
+    if (!areSpread() && !(await cluster.until(() => cluster.isWhole && areSpread())))
+      throw new Error(cluster.failure?.what ?? 'the leaders were not spread within a simulated minute')
+    this.replicas = cluster.members().map((server, i) => {
+      return {
+        name: replicaNameAtIndex(i),
+        server,
+        process: server.process,
+        isReplica: true,
+        cpuUs: 0,
+        slowness: 1,
+      }
+    })
+    this.clients = Array.from({ length: this.#options.point.clients }, (_, i) => this.#startClient(i))
+  }
+
+  /** Switches on the costs, the slow disks, and the delays and bandwidths of the links. */
+  applyConditions(watcher: SimulatedMachineListener | null = null): void {
+    const { network, scheduler } = this.cluster
+    const clients = this.clients.flatMap(({ name, processes }) =>
+      processes.map((process): SimulatedHost => ({ name, process, isReplica: false, cpuUs: 0, slowness: 1 })),
+    )
+    const hosts = [...this.replicas, ...clients]
+    const machines = new SimulatedHardwareCostModel(scheduler, hosts, this.#options)
+    machines.watcher = watcher
+    this.#machines = machines
+    network.transit = machines
+    const names = hosts.map(({ process }) => process.name)
+    for (const [i, { server }] of this.replicas.entries())
+      server.disk.extraUs = 1000 * (this.#options.point.syncDelaysMs[i] ?? 0)
+    for (const from of names) for (const to of names) network.delay(from, to, machines.delayUs(from, to))
+  }
+
+  /** Schedules the faults of the point. Their times count from `afterMs` after now. */
+  startFaults(afterMs = 0): void {
+    for (const fault of this.#options.point.faults) {
+      const replica = this.replicas[fault.replica]
+      if (replica === undefined) throw new RangeError(`there is no ${replicaNameAtIndex(fault.replica)}`)
+      this.cluster.scheduler.after((afterMs + fault.atMs) * 1000, () => {
+        if (fault.type === 'kill') return replica.server.crash()
+        replica.slowness = fault.times
+        replica.server.disk.slowness = fault.times
+      })
+    }
+  }
+
+  /** Lets simulated time pass. @throws {Error} a process has ended because of a bug. */
+  async pass(ms: number): Promise<void> {
+    await this.cluster.seconds(ms / 1000)
+    if (this.cluster.failure !== null) throw new Error(this.cluster.failure.what)
+  }
+
+  /** Returns the members of a chain by their names in the experiment. The head or leader is the first. */
+  members(chain = this.cluster.chains[0]): string[] {
+    const nameOf = (server: SimDataServer) => this.replicas.find((one) => one.server === server)?.name
+    return this.cluster.members(chain).flatMap((server) => nameOf(server) ?? [])
+  }
+
+  /** A client that keeps to some replicas has one process for each of them, as on real machines. */
+  #startClient(index: number): TestbedClient {
+    const { contender, point } = this.#options
+    const { positions, seeksFastest } = replicaIndexesServingClient(contender, point, index)
+    const name = clientNameAtIndex(index)
+    const near = this.replicas.filter((_, position) => positions.includes(position))
+    const isBound = contender.readsAt === 'any' && !seeksFastest && near.length < this.replicas.length
+    const zones = isBound ? near.map(({ server }) => server.name) : [null]
+    const parts = zones.map((zone) => this.#startProcess(zone === null ? name : `${name}-${zone}`, zone))
+    const choice = isBound || seeksFastest ? 'nearest' : 'spread'
+    let turn = 0
+    return {
+      name,
+      policy: contender.readsAt === 'any' ? choice : contender.readsAt,
+      processes: parts.map(({ process }) => process),
+      submit: (operation, callbacks) => {
+        const part = parts[turn++ % parts.length]
+        // Without batching, this is an iteration of its own, so the request travels alone.
+        part?.process.run(() => part.submit(operation, callbacks))
+      },
+    }
+  }
+
+  #startProcess(name: string, zone: string | null): SimClient {
+    const { cluster, replicas } = this
+    const client = new SimClient({
+      network: cluster.network,
+      process: cluster.addProcess(name),
+      servers: replicas.map(({ server }) => server.name),
+      zone,
+      exactlyOnce: true,
+      limits: LOAD_CLIENT_IN_FLIGHT_LIMITS,
+      tickMs: CLIENT_TICK_MS,
+      codec: false,
+      caches: false,
+      lostRecalls: 0,
+      // The fast path saves only CPU time, which the model of costs sets. So all protocols take the same path.
+      hasFastPath: false,
+      listens: this.#options.listens,
+    })
+    client.boot()
+    return client
+  }
+}

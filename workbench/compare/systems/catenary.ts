@@ -1,0 +1,273 @@
+/** Catenary as a system to compare. All its protocols use the same logs, disks and client. */
+
+import type { Durability } from '../../../protocol/cluster.ts'
+import type { DataServerStatus } from '../../../protocol/status.ts'
+import { packageVersion } from '../../../runtime/package-version.ts'
+import { type LocalCluster, prepareLocalCluster } from '../../../server/node/local/local-cluster.ts'
+import { startLocalNodes } from '../../../server/node/local/local-nodes.ts'
+import { LocalClusterAdmin } from '../../sim/local-cluster/local-operator.ts'
+import type { ComparedCatenaryProtocol } from '../description/contenders.ts'
+import { hasSlowDisk } from '../description/faults.ts'
+import { hasNoDelaysOrLimits } from '../description/network.ts'
+import { type RemoteHosts, siteOnHosts } from '../hosts/hosts.ts'
+import { NetworkEmulator } from '../links/network-emulator.ts'
+import { describeUnevenLeaders } from '../load/member-change.ts'
+import type { LoadTargetSpec } from '../load/target.ts'
+import { SYNC_DELAY_FOLDER_VARIABLE, setSyncDelay } from '../slow-disk.ts'
+import { buildOutputPath, missingBuildOutputMessage, nodeOptionsWithPreload } from './built-files.ts'
+import { missingOrOutdatedNatsMessage, startNatsBroker } from './nats-broker.ts'
+import type {
+  LoadClientRouting,
+  RunningSystemUnderTest,
+  SystemUnderTest,
+  SystemUnderTestOptions,
+} from './system.ts'
+
+const ENTRY = 'cli/main.js'
+/**
+ * By default a store is written five seconds after a change. That would mostly fall into the slice of another
+ * system. A batch that is full is still written at once, and so during the system's own slice.
+ */
+const STORE_DELAY_MS = 600_000
+
+export const CATENARY_DURABILITY_BY_LEVEL: Readonly<
+  Record<SystemUnderTestOptions['durability'], { store: Durability; says: string }>
+> = {
+  durable: { store: 'sync', says: 'sync: every replica that a write waits for has synced it' },
+  relaxed: { store: 'interval', says: 'interval: in the page cache, which is synced every 100 ms' },
+  memory: { store: 'memory', says: 'memory: never synced' },
+}
+export const CATENARY_CLIENT_DESCRIPTION =
+  'the core of Catenary’s own client, with one connection to each server'
+
+type Flavour = Pick<ComparedCatenaryProtocol, 'replication' | 'deployed'>
+
+/** @param hosts - the machines of the replicas. Default: this machine. */
+export function createCatenarySystemUnderTest(
+  flavour: Flavour,
+  hosts: RemoteHosts | null = null,
+): SystemUnderTest {
+  const { deployed } = flavour
+  return {
+    lacks: deployed === 'redis' ? ['scan'] : [],
+    refusal({ network, chains, syncDelaysMs, faults }) {
+      if (deployed !== undefined && hasSlowDisk({ syncDelaysMs }))
+        return 'it would replace the member with the slow disk; craq keeps it'
+      if (deployed === 'nats' && !hasNoDelaysOrLimits(network))
+        return 'its messages pass a broker, and the experiment does not say where that is'
+      if (deployed === 'redis' && (chains > 1 || faults.length > 0))
+        return 'the Redis driver follows no redirects, so it cannot use several chains or survive a fault'
+      return null
+    },
+    missing: async () =>
+      missingBuildOutputMessage(ENTRY) ?? (deployed === 'nats' ? missingOrOutdatedNatsMessage() : null),
+    start(options) {
+      // Nodes have no options for other machines, relayed links or slow disks.
+      const isPlain = hosts === null && options.relayedClients === undefined && !options.hasSlowDisk
+      return deployed === 'tcp' && isPlain ? startNodes(options) : start(flavour, options, hosts)
+    },
+  }
+}
+
+/** Starts the store as it is shipped: nodes with all their defaults, and so with TLS and logins. */
+async function startNodes(options: SystemUnderTestOptions): Promise<RunningSystemUnderTest> {
+  const { directory, replicas, chains = 1, signal } = options
+  const durability = CATENARY_DURABILITY_BY_LEVEL[options.durability]
+  const cluster = await startLocalNodes({
+    directory,
+    entry: buildOutputPath(ENTRY),
+    count: replicas,
+    wordsOf: (name) => [`--zone=${name}`],
+    settings: [
+      ['scale', '--replicas', `${replicas}`, '--yes'],
+      ['settings', '--durability', durability.store, '--yes'],
+    ],
+    signal,
+  })
+  try {
+    if (chains > 1) await cluster.command('scale', '--chains', `${chains}`, '--wait')
+    await cluster.untilWhole({ members: replicas })
+  } catch (error) {
+    await cluster.kill()
+    throw error
+  }
+  const statuses = () => Promise.all(cluster.nodes.map((node) => node.status()))
+  const flags = ['catenary node, with TLS', `--durability ${durability.store}`]
+  const client = CATENARY_CLIENT_DESCRIPTION
+  return {
+    record: {
+      kind: 'catenary',
+      version: packageVersion(),
+      replicas,
+      durability: durability.says,
+      flags,
+      client,
+    },
+    servers: cluster.nodes.map(({ name, pid }) => ({ name, pid: pid ?? 0 })),
+    members: async () => servingMembersInOrder(await statuses()),
+    replicaStatuses: async () => (await statuses()).flatMap((status) => status?.replicas ?? []),
+    target: (place) => catenaryLoadTargetSpec({ connect: cluster.connectOptions }, place),
+    stop: () => cluster.kill(),
+  }
+}
+
+async function start(
+  { replication, deployed }: Flavour,
+  options: SystemUnderTestOptions,
+  hosts: RemoteHosts | null,
+): Promise<RunningSystemUnderTest> {
+  const { directory, replicas, chains = 1, relayedClients } = options
+  const durability = CATENARY_DURABILITY_BY_LEVEL[options.durability]
+  const isBare = deployed === undefined
+  const broker = deployed === 'nats' ? await startNatsBroker(directory) : null
+  const links = relayedClients === undefined ? null : new NetworkEmulator()
+  const env = {
+    // Node.js would read these certificates at every start, and nothing here uses TLS.
+    NODE_EXTRA_CA_CERTS: '',
+    ...(isBare && {
+      CATENARY_GROUP_COMMIT_MS: '0',
+      CATENARY_FAST_PATH: 'false',
+      CATENARY_STORE_DELAY_MS: `${STORE_DELAY_MS}`,
+    }),
+    ...(options.hasSlowDisk && {
+      NODE_OPTIONS: nodeOptionsWithPreload(),
+      [SYNC_DELAY_FOLDER_VARIABLE]: directory,
+    }),
+  }
+  let started: LocalCluster | null = null
+  const stop = async () => {
+    await started?.kill()
+    await Promise.all([broker?.group.end(), links?.close()])
+  }
+  try {
+    const cluster = await prepareLocalCluster({
+      directory,
+      entry: buildOutputPath(ENTRY),
+      coordinators: 1,
+      servers: replicas,
+      chains,
+      replication: replicas,
+      protocol: replication,
+      durability: durability.store,
+      transport: broker?.url ?? 'tcp',
+      env,
+      logLevel: 'warn',
+      ownZones: true,
+      signal: options.signal,
+      ...(deployed === 'redis' && { redis: 'cluster' }),
+      ...(links !== null && { site: links.siteOf }),
+      ...(hosts !== null && { site: siteOnHosts(hosts, env) }),
+    })
+    started = cluster
+    const ports = cluster.servers.map(({ name }) => [name, [cluster.port(name), cluster.redisPort(name)]])
+    await links?.open({ servers: Object.fromEntries(ports), clients: relayedClients ?? [] })
+    await cluster.start()
+    if (isBare) await setDemoteSlow(cluster, false)
+    const flags = [
+      `--replication ${replication}`,
+      `--durability ${durability.store}`,
+      ...(isBare
+        ? [
+            '--group-commit-ms 0',
+            '--no-fast-path',
+            `--store-delay-ms ${STORE_DELAY_MS}`,
+            '--demote-slow off, unless a member is made slow',
+          ]
+        : []),
+      ...(deployed === 'nats' ? ['--transport nats://..., with one broker'] : []),
+      'one coordinator',
+    ]
+    const client =
+      deployed === 'redis' ? 'RESP2, pipelined on one connection to each server' : CATENARY_CLIENT_DESCRIPTION
+    const version = packageVersion()
+    const statuses = () => Promise.all(cluster.servers.map(({ name }) => cluster.serverStatus(name)))
+    return {
+      record: { kind: 'catenary', version, replicas, durability: durability.says, flags, client },
+      servers: cluster.servers.map(({ name, pid }) => ({ name, pid: pid ?? 0 })),
+      isRemote: hosts !== null,
+      members: async () => membersWithSpreadLeaders(await statuses()),
+      replicaStatuses: async () => (await statuses()).flatMap((status) => status?.replicas ?? []),
+      ...(options.hasSlowDisk && { setSyncDelay: (server) => setSyncDelay(directory, server) }),
+      target(place) {
+        const via = links === null ? {} : { via: links.viaOf(place.name) }
+        if (deployed === 'redis') return { ...redisTarget(cluster, place), ...via }
+        const connect = { servers: cluster.clientServers, transport: broker?.url ?? 'tcp' }
+        return catenaryLoadTargetSpec({ connect, ...via }, place)
+      },
+      ...(links !== null && { links }),
+      ...(isBare && { demoteSlowMembers: () => setDemoteSlow(cluster, true) }),
+      stop,
+    }
+  } catch (error) {
+    await stop()
+    throw error
+  }
+}
+
+async function setDemoteSlow(cluster: LocalCluster, isOn: boolean): Promise<void> {
+  const operator = new LocalClusterAdmin(cluster)
+  await operator.setDemoteSlow(isOn).finally(() => operator.close())
+}
+
+/** @throws if all servers serve, but one of them leads more than its share of the Raft groups. */
+function membersWithSpreadLeaders(statuses: readonly (DataServerStatus | null)[]): string[] {
+  const members = servingMembersInOrder(statuses)
+  const leaders = statuses.flatMap(
+    (status) => status?.replicas.flatMap(({ role }) => (role === 'leader' ? [status.server] : [])) ?? [],
+  )
+  const uneven = members.length < statuses.length ? null : describeUnevenLeaders(leaders, members.length)
+  if (uneven !== null) throw new Error(uneven)
+  return members
+}
+
+/**
+ * Returns the serving members of the first chain in their order, with its leader first.
+ *
+ * @param statuses - null for a server that did not answer.
+ */
+export function servingMembersInOrder(statuses: readonly (DataServerStatus | null)[]): string[] {
+  const replicas = statuses.flatMap(
+    (status) => status?.replicas.map((replica) => ({ ...replica, server: status.server })) ?? [],
+  )
+  const newest = (chain: string) =>
+    replicas.filter((replica) => replica.chain === chain).sort((a, b) => b.epoch - a.epoch)[0]?.members ?? []
+  const chains = [...new Set(replicas.map(({ chain }) => chain))].sort()
+  const [first = ''] = chains
+  const serves = (server: string, chain: string) =>
+    newest(chain).some((member) => member.server === server && member.serving) &&
+    replicas.some((replica) => replica.server === server && replica.chain === chain && replica.serving)
+  // If every server has every chain, it must serve them all.
+  const needed = newest(first).length === statuses.length ? chains : [first]
+  const members = newest(first)
+    .map(({ server }) => server)
+    .filter((server) => needed.every((chain) => serves(server, chain)))
+  const leader = replicas.find(({ chain, role }) => chain === first && role === 'leader')?.server
+  return [...members.filter((server) => server === leader), ...members.filter((server) => server !== leader)]
+}
+
+type NativeSpec = Extract<LoadTargetSpec, { kind: 'catenary' }>
+
+/** A client keeps to one server by naming its zone, because each server has a zone of its own name. */
+export function catenaryLoadTargetSpec(
+  way: Pick<NativeSpec, 'connect' | 'via' | 'prefix'>,
+  { members, near, seeksFastest, reading }: LoadClientRouting,
+): LoadTargetSpec {
+  const { readsAt = 'any', consistency = 'strong' } = reading ?? {}
+  const spec = { kind: 'catenary', ...way, consistency } as const
+  if (readsAt !== 'any') return { ...spec, reads: readsAt }
+  if (seeksFastest) return { ...spec, reads: 'nearest' }
+  if (near.length === members.length) return { ...spec, reads: 'spread' }
+  const clients = near.map((zone) => ({
+    ...spec,
+    connect: { ...way.connect, zone },
+    reads: 'nearest' as const,
+  }))
+  return clients.length === 1 && clients[0] !== undefined ? clients[0] : { kind: 'clients', clients }
+}
+
+function redisTarget(cluster: LocalCluster, { members, near }: LoadClientRouting) {
+  const [head = '', ...others] = members
+  const addressOf = (server: string) => cluster.process(server).addressOf('redis-port')
+  const replicas = others.filter((server) => near.includes(server)).map(addressOf)
+  return { kind: 'redis', endpoint: addressOf(head), replicas, wait: 0 } as const
+}

@@ -1,0 +1,112 @@
+/** Builds a `SystemUnderTest` for a third-party store from a short description of that store. */
+import { mkdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { findFreePorts } from '../../../server/node/process/free-ports.ts'
+import { hasSlowDisk } from '../description/faults.ts'
+import { hasNoDelaysOrLimits } from '../description/network.ts'
+import type { ThirdPartyLoadTargetSpec } from '../load/target.ts'
+import type { SystemDescription } from '../results.ts'
+import { ThirdPartyServerGroup } from './process-group.ts'
+import type { RunningSystemUnderTest, SystemUnderTest, SystemUnderTestOptions } from './system.ts'
+
+/** One server process, before it is started. */
+export interface ThirdPartyServerSpec {
+  readonly name: string
+  /** The member's folder, which already exists. */
+  readonly directory: string
+  /** The member's ports. The first is for clients. */
+  readonly ports: readonly number[]
+}
+
+/** `refusal` gives only the store's own reasons. No peer has several chains, or delayed or narrowed links. */
+export interface ThirdPartyStoreDefinition extends Omit<SystemUnderTest, 'start'> {
+  /** The beginning of the members' names. */
+  readonly id: string
+  readonly portsEach: number
+  readonly readyMs: number
+  /** The number of server processes. Default: one for each replica. */
+  readonly size?: (options: SystemUnderTestOptions) => number
+  /** The program and its arguments. It may write files into the member's folder first. */
+  command(
+    member: ThirdPartyServerSpec,
+    all: readonly ThirdPartyServerSpec[],
+    options: SystemUnderTestOptions,
+  ): readonly string[] | Promise<readonly string[]>
+  /** Checks whether a member is ready. An exception means "not yet". */
+  isReady(member: ThirdPartyServerSpec, all: readonly ThirdPartyServerSpec[]): Promise<boolean>
+  /** Prepares the store for a load, after all members are ready. */
+  prepare?(all: readonly ThirdPartyServerSpec[], options: SystemUnderTestOptions): Promise<void>
+  /** Checks whether a member is the leader now. @throws if the member does not serve. */
+  leads(member: ThirdPartyServerSpec): Promise<boolean>
+  /** Describes how the store was run, for the report. */
+  describe(options: SystemUnderTestOptions): Omit<SystemDescription, 'id' | 'title' | 'kind' | 'replicas'>
+  /** @param addresses - the leader, and the members among which the client spreads its requests. */
+  target(
+    addresses: { readonly leader: string; readonly near: readonly string[] },
+    options: SystemUnderTestOptions,
+  ): ThirdPartyLoadTargetSpec
+}
+
+export function createThirdPartySystemUnderTest(peer: ThirdPartyStoreDefinition): SystemUnderTest {
+  const { lacks = [], missing } = peer
+  const refusal: SystemUnderTest['refusal'] = (point) => {
+    if (!hasNoDelaysOrLimits(point.network))
+      return 'only the links of Catenary’s own servers can be delayed or narrowed'
+    if (hasSlowDisk(point)) return 'only the disks of Catenary’s own servers can be made slow'
+    return point.chains > 1 ? 'it has no chains' : peer.refusal(point)
+  }
+  const start = async (options: SystemUnderTestOptions): Promise<RunningSystemUnderTest> => {
+    const { group, members } = await startThirdPartyServers(peer, options)
+    const addressOf = (server = '') => `127.0.0.1:${members.find(({ name }) => name === server)?.ports[0]}`
+    return {
+      record: { kind: 'peer', replicas: members.length, ...peer.describe(options) },
+      servers: group.running.map(({ name, pid }) => ({ name, pid })),
+      async members() {
+        const leads = await Promise.all(members.map((member) => peer.leads(member).catch(() => null)))
+        const named = (isLeader: boolean) =>
+          members.filter((_, i) => leads[i] === isLeader).map(({ name }) => name)
+        if (named(true).length !== 1) throw new Error(`${peer.id} has ${named(true).length} leaders`)
+        return [...named(true), ...named(false)]
+      },
+      target: ({ members: [leader], near }) =>
+        peer.target({ leader: addressOf(leader), near: near.map((server) => addressOf(server)) }, options),
+      stop: () => group.end(),
+    }
+  }
+  return { lacks, refusal, missing, start }
+}
+
+/**
+ * Starts only the servers of a store, without the rest of a comparison.
+ *
+ * @throws if a server is not ready in time. The error has the end of its log. Nothing is left running.
+ */
+export async function startThirdPartyServers(
+  peer: Pick<
+    ThirdPartyStoreDefinition,
+    'id' | 'portsEach' | 'readyMs' | 'size' | 'command' | 'isReady' | 'prepare'
+  >,
+  options: SystemUnderTestOptions,
+): Promise<{ group: ThirdPartyServerGroup; members: readonly ThirdPartyServerSpec[] }> {
+  const size = peer.size?.(options) ?? options.replicas
+  const ports = await findFreePorts(peer.portsEach * size)
+  const members = Array.from({ length: size }, (_, index): ThirdPartyServerSpec => {
+    const name = `${peer.id}-${index + 1}`
+    const own = ports.slice(index * peer.portsEach, (index + 1) * peer.portsEach)
+    return { name, directory: join(options.directory, name), ports: own }
+  })
+  const commands = members.map(async (member) => {
+    await mkdir(member.directory, { recursive: true })
+    const [program = '', ...args] = await peer.command(member, members, options)
+    return { ...member, program, args, isReady: () => peer.isReady(member, members) }
+  })
+  const group = new ThirdPartyServerGroup(await Promise.all(commands), peer.readyMs)
+  await group.start(options.signal)
+  try {
+    await peer.prepare?.(members, options)
+  } catch (error) {
+    await group.end()
+    throw error
+  }
+  return { group, members }
+}

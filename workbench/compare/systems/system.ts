@@ -1,0 +1,85 @@
+/** What a store must offer to take part in an experiment on real processes. */
+import type { ReplicaStatus } from '../../../protocol/status.ts'
+import type { ComparedCatenaryProtocol } from '../description/contenders.ts'
+import type { MeasurementConditions } from '../description/experiment.ts'
+import type { NetworkConditions } from '../description/network.ts'
+import type { LoadOperationType, LoadTargetSpec } from '../load/target.ts'
+import type { SystemDescription } from '../results.ts'
+
+export interface SystemUnderTest {
+  /** The operations that the system does not support. */
+  readonly lacks?: readonly LoadOperationType[]
+  /** Says why the system cannot be measured at a point. Returns null if it can. */
+  refusal(
+    point: Pick<
+      MeasurementConditions,
+      'replicas' | 'chains' | 'durability' | 'network' | 'syncDelaysMs' | 'faults'
+    >,
+  ): string | null
+  /** Returns null if the system is installed and recent enough, and otherwise advice on how to install it. */
+  missing(): Promise<string | null>
+  /**
+   * @throws if the system is not ready in time. The error has the end of its log. Nothing is left running.
+   */
+  start(options: SystemUnderTestOptions): Promise<RunningSystemUnderTest>
+}
+
+export interface SystemUnderTestOptions {
+  /** An empty directory for this system. The caller removes it. */
+  readonly directory: string
+  readonly durability: MeasurementConditions['durability']
+  readonly replicas: number
+  /** Default: 1. */
+  readonly chains?: number
+  /** The names of the clients, if links will be delayed or narrowed. The system then has `links`. */
+  readonly relayedClients?: readonly string[]
+  /** Whether some disk will be made slow. The system then has `setSyncDelay`. */
+  readonly hasSlowDisk?: boolean
+  /** Ends the wait for the start early. */
+  readonly signal?: AbortSignal
+}
+
+export interface RunningSystemUnderTest {
+  readonly record: Omit<SystemDescription, 'id' | 'title'>
+  /** The processes of the replicas. The runner limits, measures, slows down and kills them by their ids. */
+  readonly servers: readonly { readonly name: string; readonly pid: number }[]
+  /** Set if the replicas run on other machines. The processes in `servers` can then only be killed. */
+  readonly isRemote?: boolean
+  /**
+   * Returns the names of the servers that are members now, by position: the head, leader or primary first.
+   *
+   * @throws if the system has no leader at the moment, or if the leaders of its groups are not spread.
+   */
+  members(): Promise<readonly string[]>
+  /** Returns the status of each replica that answers, if the system is Catenary. */
+  replicaStatuses?(): Promise<readonly ReplicaStatus[]>
+  /** Makes each sync of a server's log take this much longer. */
+  setSyncDelay?(server: { readonly pid: number; readonly delayMs: number }): void
+  /** Describes how one client reaches the system. */
+  target(client: LoadClientRouting): LoadTargetSpec
+  /** The relay that carries the system's connections, if it has one. */
+  readonly links?: {
+    readonly pid: number
+    setNetwork(network: NetworkConditions, members: readonly string[]): Promise<void>
+  }
+  /** Lets the system replace slow members from now on, if it was started without that. */
+  demoteSlowMembers?(): Promise<void>
+  /** Ends all processes that were started, in any state. Never throws. */
+  stop(): Promise<void>
+}
+
+/** One client of an experiment. */
+export interface LoadClientRouting {
+  /** Its name in the experiment's network, such as `client1`. */
+  readonly name: string
+  /** The result of `members`. */
+  readonly members: readonly string[]
+  /**
+   * The servers among which it spreads the requests that any replica can take. This follows from the route.
+   */
+  readonly near: readonly string[]
+  /** Whether a client that measures latencies finds the fastest member by itself, in place of `near`. */
+  readonly seeksFastest?: boolean
+  /** How it reads, if the system has several ways. Default: strong reads at any replica. */
+  readonly reading?: Pick<ComparedCatenaryProtocol, 'readsAt' | 'consistency'>
+}

@@ -1,0 +1,26 @@
+/** Answers `/live/members`, with which the page shows the first members of a collection. */
+import type { CollectionType } from '../../protocol/collections.ts'
+import { bytesToJsonField } from '../../runtime/json-records.ts'
+import { type KeyCall, sendJson } from '../../server/http/call.ts'
+import { Parameters } from '../../server/http/request.ts'
+
+const MEMBERS_MAX = 100
+const BYTES_MAX = 500
+
+export async function sendFirstMembers({ query, response, signal, client }: KeyCall): Promise<void> {
+  const parameters = new Parameters(query, ['key', 'type'])
+  const [key, type] = [parameters.bytes('key') ?? '', String(parameters.bytes('type')) as CollectionType]
+  const members: object[] = []
+  for await (const { fieldBytes, value } of (await client()).members(key, type, {
+    pageSize: MEMBERS_MAX,
+    signal,
+  })) {
+    const count = members.push({
+      ...bytesToJsonField('field', fieldBytes.subarray(0, BYTES_MAX)),
+      ...bytesToJsonField('value', value.subarray(0, BYTES_MAX)),
+      isCut: Math.max(fieldBytes.length, value.length) > BYTES_MAX,
+    })
+    if (count === MEMBERS_MAX) break
+  }
+  sendJson(response, 200, members)
+}

@@ -1,0 +1,288 @@
+/**
+ * Serves the course on the loopback interface, and the page of a real cluster with its keys and its state.
+ */
+import { randomBytes, timingSafeEqual } from 'node:crypto'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { crashOnBug } from '../../client/crash-on-bug.ts'
+import type { Client } from '../../client/index.ts'
+import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
+import { StoreError } from '../../protocol/errors.ts'
+import { type HttpListener, openGuardedHttpServer, PLAIN_TEXT } from '../../runtime/http/guard.ts'
+import { KeyApi } from '../../server/http/key-api.ts'
+import { builtPageDirectory, readPageFileResponse } from '../learn/page/serve/page-files.ts'
+import { sendFirstMembers } from './members.ts'
+import type { ClusterChangeLogLine, LiveHealthReport, LiveStreamEvent } from './snapshot.ts'
+import {
+  type ClientListenerAddresses,
+  ClusterStatusPoller,
+  type ClusterStatusPollerOptions,
+} from './watch-cluster.ts'
+
+/** Controls for the cluster processes that the page's web server has started itself. */
+interface Controls {
+  /** Returns the reason why no action is allowed right now, or null if actions are allowed. */
+  busy(): string | null
+  processes(): readonly { readonly name: string; readonly runs: boolean }[]
+  kill(name: string): Promise<void>
+  restart(name: string): Promise<void>
+}
+
+export interface LabServerOptions {
+  /** The port to listen on. 0 picks a free port. */
+  readonly port: number
+  readonly watch?: ClusterStatusPollerOptions
+  readonly controls?: Controls
+  /** Runs the checks of `catenary health`. It is called only while a viewer has the health page open. */
+  readonly health?: (addresses: ClientListenerAddresses) => Promise<LiveHealthReport>
+  /** Lets the page read and write keys, with the grants of the client that `connect` opens. */
+  readonly keys?: {
+    readonly connect: (addresses: ClientListenerAddresses) => Promise<Client>
+    /** True if any account of this machine can use the store anyway. Otherwise the page needs a secret. */
+    readonly areOpen?: boolean
+  }
+  /** Handles the requests of the board that displays a student's replicas. */
+  readonly student?: (body: unknown) => Promise<unknown>
+  /** The directory of the built page. Default: the build's output directory. */
+  readonly pageDirectory?: string
+  readonly everyMs?: number
+}
+
+export interface RunningLabServer {
+  readonly port: number
+  readonly url: string
+  close(): Promise<void>
+}
+
+const HOST = '127.0.0.1'
+const EVERY_MS = 500
+/** While no browser has the page open, the interval for polling the cluster is multiplied by this factor. */
+const RESTING = 2
+const WISH_CHARACTERS_MAX = 1024
+const MOVES_CHARACTERS_MAX = 1024 * 1024
+const VIEWERS_MAX = 32
+/** A viewer is disconnected when this many bytes are waiting to be sent to it. */
+const BEHIND_BYTES_MAX = 4 * 1024 * 1024
+
+/** @throws if the web server cannot listen on the port, for example with `EADDRINUSE`. */
+export async function startLabServer(options: LabServerOptions): Promise<RunningLabServer> {
+  const lab = new LabServer(options)
+  await lab.open()
+  return lab
+}
+
+class LabServer implements RunningLabServer {
+  readonly #options: LabServerOptions
+  readonly #token = randomBytes(16).toString('hex')
+  /** It is only in `url`, after the `#`, so only those who have seen that address have it. */
+  readonly #secret: string | null
+  readonly #watch: ClusterStatusPoller | null
+  readonly #keys: KeyApi | null
+  #server: HttpListener | null = null
+  readonly #viewers = new Set<ServerResponse>()
+  readonly #closing = new AbortController()
+  #looking: Promise<void> = Promise.resolve()
+  /** The health check in progress. All viewers share it. */
+  #health: Promise<LiveHealthReport> | null = null
+
+  constructor(options: LabServerOptions) {
+    this.#options = options
+    const { keys } = options
+    const watch = options.watch === undefined ? null : new ClusterStatusPoller(options.watch)
+    this.#watch = watch
+    this.#secret = keys === undefined || keys.areOpen ? null : randomBytes(16).toString('hex')
+    this.#keys =
+      keys === undefined || watch === null
+        ? null
+        : new KeyApi({
+            connect: () => keys.connect(watch.clientAddresses),
+            routes: { '/live/members': sendFirstMembers },
+            onFault: crashOnBug,
+          })
+  }
+
+  async open(): Promise<void> {
+    this.#server = await openGuardedHttpServer(
+      { host: HOST, port: this.#options.port, isProtected: () => false },
+      (request, response, target) =>
+        void (this.#keys?.serves(target.path)
+          ? this.#keys.answer(request, response, target, () => this.#logIn(request))
+          : this.#answer(request, response, target.path)),
+    )
+    if (this.#watch === null) return
+    await this.#watch.attach()
+    this.#looking = this.#lookOn(this.#watch)
+  }
+
+  get port(): number {
+    return this.#server?.port ?? 0
+  }
+
+  get url(): string {
+    const parts = [this.#options.controls && 'cluster', this.#secret && `secret=${this.#secret}`].filter(
+      Boolean,
+    )
+    return `http://${HOST}:${this.port}/${parts.length === 0 ? '' : `#${parts.join('&')}`}`
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort()
+    for (const viewer of this.#viewers) viewer.end()
+    await this.#keys?.close()
+    await this.#server?.close()
+    await this.#looking
+    await this.#watch?.close()
+  }
+
+  /** The servers check the grants, because the client has logged in as the user of the command. */
+  async #logIn({ headers }: IncomingMessage): Promise<Principal> {
+    if (this.#secret === null || isSame(headers.authorization ?? '', `Bearer ${this.#secret}`))
+      return UNRESTRICTED_PRINCIPAL
+    throw new StoreError('FORBIDDEN', 'to see keys, open the whole address that the command has printed')
+  }
+
+  async #lookOn(watch: ClusterStatusPoller): Promise<void> {
+    const { signal } = this.#closing
+    const everyMs = this.#options.everyMs ?? EVERY_MS
+    while (!signal.aborted) {
+      const { story } = await watch.look()
+      for (const viewer of this.#viewers) this.#tell(viewer, story)
+      const pause = this.#viewers.size === 0 ? everyMs * RESTING : everyMs
+      await sleep(pause, undefined, { signal }).catch(() => {})
+    }
+  }
+
+  #tell(viewer: ServerResponse, story: readonly ClusterChangeLogLine[]): void {
+    if (viewer.writableLength > BEHIND_BYTES_MAX) {
+      viewer.destroy()
+      return
+    }
+    const snapshot = this.#watch?.last ?? null
+    if (snapshot === null) return
+    const { controls } = this.#options
+    const event: LiveStreamEvent = {
+      type: 'look',
+      snapshot,
+      story,
+      controls:
+        controls === undefined
+          ? null
+          : { token: this.#token, processes: controls.processes(), busy: controls.busy() },
+    }
+    viewer.write(`data: ${JSON.stringify(event)}\n\n`)
+  }
+
+  async #answer(request: IncomingMessage, response: ServerResponse, path: string): Promise<void> {
+    if (path === '/live/act') return this.#act(request, response)
+    if (path === '/student') return this.#askStudent(request, response)
+    if (request.method !== 'GET' && request.method !== 'HEAD')
+      return void response.writeHead(405, PLAIN_TEXT).end('only GET\n')
+    if (path === '/live/events' && this.#watch !== null) return this.#addViewer(request, response)
+    if (path === '/live/health') return this.#tellHealth(response)
+    const isLivePage = path === '/' && this.#watch !== null
+    const directory = isLivePage ? builtPageDirectory('live-page') : this.#options.pageDirectory
+    const { status, headers, body } = await readPageFileResponse(
+      directory ?? builtPageDirectory(),
+      path === '/course' ? '/' : path,
+    )
+    response.writeHead(status, {
+      ...headers,
+      // Another site could lay this page under its own, and have its buttons pressed.
+      ...(isLivePage && { 'content-security-policy': "frame-ancestors 'none'" }),
+      'x-content-type-options': 'nosniff',
+      'cache-control': 'no-cache',
+    })
+    response.end(request.method === 'HEAD' ? undefined : body)
+  }
+
+  async #tellHealth(response: ServerResponse): Promise<void> {
+    const { health } = this.#options
+    if (health === undefined || this.#watch === null)
+      return void response.writeHead(404, PLAIN_TEXT).end('no cluster is connected\n')
+    this.#health ??= health(this.#watch.clientAddresses)
+    await sendJson(response, this.#health)
+    this.#health = null
+  }
+
+  async #askStudent(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { student } = this.#options
+    // Require the JSON content type to prevent cross-site request forgery. Browsers do not let another site's
+    // page send this content type.
+    if (student === undefined || request.headers['content-type'] !== 'application/json')
+      return void response
+        .writeHead(403, PLAIN_TEXT)
+        .end('only the page of `catenary lab board` may ask this\n')
+    await sendJson(response, student(await readJson(request, MOVES_CHARACTERS_MAX)))
+  }
+
+  #addViewer(request: IncomingMessage, response: ServerResponse): void {
+    if (this.#viewers.size >= VIEWERS_MAX)
+      return void response
+        .writeHead(503, PLAIN_TEXT)
+        .end('too many watch already; close some of those pages\n')
+    response.writeHead(200, { 'content-type': 'text/event-stream', 'cache-control': 'no-store' })
+    if (request.method === 'HEAD') return void response.end()
+    this.#viewers.add(response)
+    response.on('close', () => this.#viewers.delete(response))
+    response.write('retry: 1000\n\n')
+    this.#tell(response, this.#watch?.story ?? [])
+  }
+
+  async #act(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { controls } = this.#options
+    const refuse = (status: number, why: string) =>
+      void response.writeHead(status, PLAIN_TEXT).end(`${why}\n`)
+    if (request.method !== 'POST') return refuse(405, 'only POST')
+    if (controls === undefined)
+      return refuse(403, 'this cluster was not started here: use your own tools on it')
+    const wish = await readWish(request)
+    if (wish === null) return refuse(400, 'wants JSON: {"token", "process", "do": "kill" or "restart"}')
+    if (!isSame(wish.token, this.#token)) return refuse(403, 'wrong token: reload the page')
+    if (!controls.processes().some(({ name }) => name === wish.process))
+      return refuse(404, 'no such process was started here')
+    const busy = controls.busy()
+    if (busy !== null) return refuse(409, busy)
+    await (wish.do === 'kill' ? controls.kill(wish.process) : controls.restart(wish.process))
+    response.writeHead(204).end()
+  }
+}
+
+interface Wish {
+  readonly token: string
+  readonly process: string
+  readonly do: 'kill' | 'restart'
+}
+
+async function readWish(request: IncomingMessage): Promise<Wish | null> {
+  const wish = (await readJson(request, WISH_CHARACTERS_MAX)) as Partial<Wish> | null
+  if (typeof wish?.token !== 'string' || typeof wish.process !== 'string') return null
+  return wish.do === 'kill' || wish.do === 'restart' ? (wish as Wish) : null
+}
+
+/** @returns null if the body is too long, or is not JSON. */
+async function readJson(request: IncomingMessage, charactersMax: number): Promise<unknown> {
+  let text = ''
+  try {
+    for await (const part of request) {
+      text += String(part)
+      if (text.length > charactersMax) return null
+    }
+    return JSON.parse(text)
+  } catch {
+    return null
+  }
+}
+
+async function sendJson(response: ServerResponse, answer: Promise<unknown>): Promise<void> {
+  try {
+    const body = JSON.stringify(await answer)
+    response.writeHead(200, { 'content-type': 'application/json', 'cache-control': 'no-store' }).end(body)
+  } catch (error) {
+    response.writeHead(502, PLAIN_TEXT).end(`${(error as Error).message}\n`)
+  }
+}
+
+function isSame(a: string, b: string): boolean {
+  const [left, right] = [Buffer.from(a), Buffer.from(b)]
+  return left.length === right.length && timingSafeEqual(left, right)
+}

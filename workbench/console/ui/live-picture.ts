@@ -1,0 +1,121 @@
+/** Adds to the picture of a real cluster what only a real cluster has: rates, addresses and buttons. */
+
+import {
+  type Control,
+  type Link,
+  type Picture,
+  plainText,
+  type Row,
+  rowIfAny,
+} from '../../learn/page/drawing/picture.ts'
+import type {
+  LiveChainConfig,
+  LiveClusterSnapshot,
+  LiveProcessControls,
+  LiveServerStatus,
+} from '../snapshot.ts'
+import { computeLinkTraffic, replicaCounterRatePerSecond } from './flow.ts'
+import { counted } from './keys/words.ts'
+import { missingStatusReason } from './live-board.ts'
+import { formatCompactNumber } from './short-number.ts'
+
+export interface LiveFacts {
+  readonly snapshot: LiveClusterSnapshot
+  /** An earlier snapshot, from which the rates of the links are computed. */
+  readonly before: LiveClusterSnapshot | null
+  readonly chain: LiveChainConfig | null
+  readonly controls: LiveProcessControls | null
+  readonly isDetailed: boolean
+  act(process: string, what: 'kill' | 'restart'): void
+}
+
+export function withLiveFacts(picture: Picture, facts: LiveFacts): Picture {
+  const { snapshot, before, chain, isDetailed } = facts
+  const flows = chain === null || !isDetailed ? [] : computeLinkTraffic(before, snapshot, chain)
+  const rate = (value: number | null) => (value === null ? '–' : `${formatCompactNumber(value)}/s`)
+  const withTraffic = (link: Link): Link => {
+    const flow = flows.find(({ from, to }) => from === link.from && to === link.to)
+    if (flow === undefined) return link
+    const { entriesPerSecond, acksPerSecond, hopMs, lag } = flow
+    const texts = [
+      `→ ${rate(entriesPerSecond)}`,
+      `← ${rate(acksPerSecond)}`,
+      ...(hopMs === null ? [] : [`${formatCompactNumber(hopMs)} ms`]),
+      ...(lag ? [`lag ${formatCompactNumber(lag)}`] : []),
+    ]
+    return { ...link, texts }
+  }
+  return {
+    ...picture,
+    machines: picture.machines.map((each) => ({
+      ...each,
+      rows: [...each.rows, ...rowsOf(each.name, facts)],
+    })),
+    links: picture.links.map(withTraffic),
+  }
+}
+
+/** Returns the button that stops or starts a process, if the page's web server has started that process. */
+export function killOrRestart(
+  name: string,
+  { controls, act }: LiveFacts,
+): (Control & { readonly what: string }) | null {
+  const process = controls?.processes.find((each) => each.name === name)
+  if (process === undefined) return null
+  const what = process.runs ? 'kill' : 'restart'
+  return { what, label: `${what} ${name}`, isDisabled: controls?.busy != null, press: () => act(name, what) }
+}
+
+const LATE = 'Its state is unknown: it has not answered in time. This is what it said before.'
+
+function rowsOf(name: string, facts: LiveFacts): Row[] {
+  const { snapshot, isDetailed } = facts
+  const server = snapshot.servers.find((each) => each.name === name)
+  const coordinator = snapshot.coordinators.find((each) => each.name === name)
+  const process = server ?? coordinator
+  const why = missingStatusReason(snapshot, name)
+  const control = killOrRestart(name, facts)
+  const counts = coordinator && [
+    counted(coordinator.sessions, 'session'),
+    counted(coordinator.znodes, 'znode'),
+    `${coordinator.watches} watched`,
+  ]
+  const late = process?.isLate === true && plainText(isDetailed ? LATE : 'state unknown', 'bad')
+  return [
+    ...rowIfAny([isDetailed && why !== null && plainText(why, 'bad'), late]),
+    ...(why === null && server ? serverRowsOf(server, facts) : []),
+    ...rowIfAny(isDetailed && why === null && counts ? [plainText(counts.join(', '))] : []),
+    ...rowIfAny([isDetailed && process !== undefined && plainText(process.address)]),
+    ...rowIfAny([
+      control !== null && {
+        type: 'button',
+        text: control.what,
+        tone: control.what === 'kill' ? 'bad' : 'good',
+        control,
+      },
+    ]),
+  ]
+}
+
+function serverRowsOf(
+  { name, rates, replicas, storage }: LiveServerStatus,
+  { snapshot, before, chain, isDetailed }: LiveFacts,
+): Row[] {
+  const total = (count: 'dirty' | 'keys') => replicas.reduce((sum, replica) => sum + replica[count], 0)
+  const queries =
+    chain &&
+    replicaCounterRatePerSecond(before, snapshot, { server: name, chain }, (each) => each.versionQueries)
+  const keys = total('keys')
+  const lines = [
+    rates !== null && plainText(`${formatCompactNumber(rates.readsPerSecond)} reads/s`, 'read'),
+    rates !== null && plainText(`${formatCompactNumber(rates.writesPerSecond)} writes/s`, 'write'),
+    isDetailed && total('dirty') > 0 && plainText(`${formatCompactNumber(total('dirty'))} dirty`, 'dirty'),
+    isDetailed && !!queries && plainText(`asks the tail ${formatCompactNumber(queries)}/s`, 'query'),
+    storage !== 'ok' && plainText(`disk: ${storage}`, 'bad'),
+  ]
+  const stored: Row = [
+    { type: 'value', tone: 'clean', text: formatCompactNumber(keys) },
+    plainText(keys === 1 ? 'key' : 'keys'),
+  ]
+  return [...(replicas.length > 0 ? [stored] : []), ...lines.flatMap((line) => rowIfAny([line]))]
+}

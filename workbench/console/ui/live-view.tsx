@@ -1,0 +1,188 @@
+/** Displays a real cluster from the status that its processes report. Processes may die at any time. */
+
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
+import { ALL_LAYERS, clusterPicture, type Layers } from '../../learn/page/drawing/cluster-picture.ts'
+import { ChainSelector } from '../../learn/page/ui/figure/chain-choice.tsx'
+import { Figure } from '../../learn/page/ui/figure/figure.tsx'
+import type {
+  ClusterChangeLogLine,
+  LiveChainConfig,
+  LiveClusterSnapshot,
+  LiveRatesAndLatencies,
+} from '../snapshot.ts'
+import { TimeSeriesChart } from './chart.tsx'
+import { counted } from './keys/words.ts'
+import { liveSnapshotToClusterView } from './live-board.ts'
+import { killOrRestart, type LiveFacts, withLiveFacts } from './live-picture.ts'
+import { killOrRestartProcess, type LiveStreamState, type RatesAndLatenciesSample } from './live-stream.ts'
+import { HashSlotOwnershipMap } from './slot-map.tsx'
+
+export function ClusterView({ state }: { readonly state: LiveStreamState }) {
+  const [isDetailed, setIsDetailed] = useState(false)
+  const { isLost, snapshot, story, points } = state
+  if (snapshot === null && !isLost) return <p class="loading">The cluster is being asked…</p>
+  return (
+    <>
+      {isLost && (
+        <p class="notice" role="alert">
+          The server of this page does not answer, so the picture is old.
+        </p>
+      )}
+      {snapshot !== null && <LiveFigure state={state} snapshot={snapshot} isDetailed={isDetailed} />}
+      <div class="pills">
+        <button type="button" aria-pressed={isDetailed} onClick={() => setIsDetailed(!isDetailed)}>
+          Details
+        </button>
+      </div>
+      {isDetailed && <HashSlotOwnershipMap chains={snapshot?.chains ?? []} />}
+      <Charts points={points} />
+      <StoryList story={story} />
+    </>
+  )
+}
+
+/** The details that the essay's drawing shows. */
+const PLAIN_LAYERS: Layers = { names: true, leases: true, coordinators: 'all' }
+
+/** The figure is redrawn this often, so that each lease keeps running down between two polls. */
+const EVERY_MS = 100
+
+function LiveFigure({
+  state,
+  snapshot,
+  isDetailed,
+}: {
+  readonly isDetailed: boolean
+  readonly state: LiveStreamState
+  readonly snapshot: LiveClusterSnapshot
+}) {
+  const [chosen, setChosen] = useState<string | null>(null)
+  const { controls, cameMs, leaseLengthMs } = state
+  const [problem, setProblem] = useState<string | null>(null)
+  const before = state.before[0] ?? null
+  const chain = snapshot.chains.find((each) => each.chain === chosen) ?? snapshot.chains[0] ?? null
+  const view = useMemo(
+    () => liveSnapshotToClusterView(snapshot, chain?.chain ?? null, { atMs: cameMs, leaseLengthMs }),
+    [snapshot, chain?.chain, cameMs, leaseLengthMs],
+  )
+  const [nowMs, setNowMs] = useState(Date.now)
+  useEffect(() => {
+    const timer = setInterval(() => setNowMs(Date.now()), EVERY_MS)
+    return () => clearInterval(timer)
+  }, [])
+  const facts: LiveFacts = {
+    snapshot,
+    before,
+    chain,
+    controls,
+    isDetailed,
+    act: (process, what) => void killOrRestartProcess(controls?.token ?? '', process, what).then(setProblem),
+  }
+  const layers = isDetailed ? ALL_LAYERS : PLAIN_LAYERS
+  const picture = clusterPicture(view, { nowMs, layers, chain: chain?.chain ?? null })
+  return (
+    <>
+      {problem !== null && (
+        <p class="notice" role="alert">
+          {problem}
+        </p>
+      )}
+      {controls?.busy != null && <p class="live-busy">No buttons yet: {controls.busy}.</p>}
+      <ChainSelector configs={view.configs} chosen={chosen} onChoose={setChosen} />
+      <Figure picture={withLiveFacts(picture, facts)} label="The processes of the cluster" />
+      {isDetailed && chain !== null && <ChainLine chain={chain} />}
+      {snapshot.unidentified.length > 0 && <Unidentified facts={facts} />}
+    </>
+  )
+}
+
+function ChainLine({ chain: { chain, epoch, joining, members } }: { readonly chain: LiveChainConfig }) {
+  return (
+    <p class="live-busy">
+      Chain <b>{chain}</b> is in epoch {epoch} and has {counted(members.length, 'member')}. A link shows the
+      entries (→) and the commits (←) of each second
+      {joining !== null && <span class="live-joining">; {joining} is joining</span>}
+    </p>
+  )
+}
+
+/** Lists the processes that have never answered. Their kind is unknown, so the figure cannot draw them. */
+function Unidentified({ facts }: { readonly facts: LiveFacts }) {
+  return (
+    <ul class="live-unidentified" aria-label="processes that have not answered yet">
+      {facts.snapshot.unidentified.map(({ name, address, error }) => {
+        const control = killOrRestart(name, facts)
+        return (
+          <li key={address}>
+            <b>{name}</b> has not answered yet: {error}{' '}
+            {control !== null && (
+              <button
+                type="button"
+                aria-label={control.label}
+                disabled={control.isDisabled}
+                onClick={control.press}
+              >
+                {control.what}
+              </button>
+            )}
+          </li>
+        )
+      })}
+    </ul>
+  )
+}
+
+function Charts({ points }: { readonly points: readonly RatesAndLatenciesSample[] }) {
+  const { times, rates, latencies } = useMemo(() => {
+    const line = (label: string, rate: keyof LiveRatesAndLatencies) => ({
+      label,
+      colour: rate.startsWith('read') ? '--good' : '--dirty',
+      dashed: rate.includes('P99'),
+      values: points.map((point) => point.rates?.[rate] ?? null),
+    })
+    return {
+      times: points.map(({ atMs }) => atMs / 1000),
+      rates: [line('reads', 'readsPerSecond'), line('writes', 'writesPerSecond')],
+      latencies: [
+        line('read p50', 'readP50Ms'),
+        line('read p99', 'readP99Ms'),
+        line('write p50', 'writeP50Ms'),
+        line('write p99', 'writeP99Ms'),
+      ],
+    }
+  }, [points])
+  if (points.every((point) => point.rates === null))
+    return (
+      <p class="live-busy">
+        Rates and latencies appear when the http ports of the servers have answered twice.
+      </p>
+    )
+  return (
+    <div class="live-charts">
+      <TimeSeriesChart title="Requests answered" unit="per second" times={times} lines={rates} />
+      <TimeSeriesChart title="Latency at the servers’ ports" unit="ms" times={times} lines={latencies} />
+    </div>
+  )
+}
+
+const timeText = (atMs: number) => new Date(atMs).toLocaleTimeString('en-GB')
+
+function StoryList({ story }: { readonly story: readonly ClusterChangeLogLine[] }) {
+  const list = useRef<HTMLOListElement>(null)
+  useEffect(() => {
+    if (list.current !== null) list.current.scrollTop = list.current.scrollHeight
+  }, [story.length])
+  return (
+    <section aria-label="what happened">
+      <h3>What happened</h3>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls, and keys must reach it */}
+      <ol class="live-story" ref={list} tabIndex={0} aria-live="polite">
+        {story.map((line, i) => (
+          <li key={`${line.atMs} ${i}`} class={line.kind}>
+            <time>{timeText(line.atMs)}</time> {line.text}
+          </li>
+        ))}
+      </ol>
+    </section>
+  )
+}

@@ -1,0 +1,35 @@
+import { countSlots, formatSlotRanges, SLOT_COUNT, type SlotRange } from '../../../protocol/slots.ts'
+import type { LiveChainConfig } from '../snapshot.ts'
+
+/**
+ * Shows which chain owns which hash slots (groups of keys), and which slots are moving to another chain. If
+ * there is only one chain, it owns them all.
+ */
+export function HashSlotOwnershipMap({ chains }: { readonly chains: readonly LiveChainConfig[] }) {
+  if (chains.length < 2) return null
+  return (
+    <section aria-label="slots">
+      <h3>Slots</h3>
+      {chains.map(({ chain, slots, moving }) => (
+        <p key={chain} class="live-slots">
+          <span class="bar">
+            {parts(slots, 'owned')}
+            {parts(moving?.slots ?? [], 'moving')}
+          </span>
+          <span>
+            <b>{chain}</b> owns{' '}
+            {slots.length === 0 ? 'no slots' : `${formatSlotRanges(slots)} (${countSlots(slots)} in all)`}.
+            {moving?.from === chain && ` Slots ${formatSlotRanges(moving.slots)} are moving to ${moving.to}.`}
+          </span>
+        </p>
+      ))}
+    </section>
+  )
+}
+
+const share = (slots: number) => `${(100 * slots) / SLOT_COUNT}%`
+
+const parts = (ranges: readonly SlotRange[], kind: string) =>
+  ranges.map(([first, last]) => (
+    <i key={first} class={kind} style={{ left: share(first), width: share(last - first + 1) }} />
+  ))

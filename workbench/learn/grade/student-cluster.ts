@@ -1,0 +1,330 @@
+/**
+ * A small simulated network of a student's replicas, with FIFO links, one crash, and reconfigurations. It
+ * advances by one event (a move) at a time. All graded properties are checked after each event, so a run that
+ * a student steps through by hand gets the same checks as a run of the grader.
+ */
+import { unreachable } from '../../../protocol/invariants.ts'
+import { checkLinearizability } from '../../sim/checker/check.ts'
+import { describeGraderRequest, GraderClients } from './clients.ts'
+import type { Config, StudentKeyVersion } from './contract.ts'
+import {
+  type RunnableSubmission,
+  type StudentReplicaEffect,
+  type StudentReplicaInputEvent,
+  sanitizeForTerminal,
+} from './protocol.ts'
+import { type GraderInjectedEvent, TestRunRecord } from './run-record.ts'
+
+export interface StudentNodeState {
+  readonly name: string
+  alive: boolean
+  /** The newest epoch that this replica knows. */
+  epoch: number
+  /** The replica's position in the chain in that epoch. */
+  role: 'head' | 'middle' | 'tail' | 'joining'
+  log: readonly number[]
+  versions: readonly StudentKeyVersion[]
+  /** The configurations in flight to this replica. */
+  readonly configs: Config[]
+  /** The messages in flight to this replica, oldest first. */
+  inbox: { readonly from: string; readonly message: unknown }[]
+}
+
+const KEYS = ['x', 'y']
+const JOINER = 'n4'
+const MESSAGES_MAX = 3_000
+const CONFIGURATIONS_MAX = 200_000
+
+export class StudentCluster {
+  readonly record = new TestRunRecord()
+  readonly clients = new GraderClients()
+  readonly nodes: StudentNodeState[] = []
+  config: Config = { epoch: 1, members: ['n1', 'n2', 'n3'], joining: null }
+  readonly #submission: RunnableSubmission
+  #sent = 0
+
+  constructor(submission: RunnableSubmission) {
+    this.#submission = submission
+  }
+
+  async start(): Promise<void> {
+    this.record.begin(`The replicas start in ${configText(this.config)}`)
+    for (const name of this.config.members) await this.#add(name)
+    for (const node of this.nodes) await this.#adopt(node, this.config)
+  }
+
+  /** The configurations and messages that can arrive next. */
+  get arrivals(): GraderInjectedEvent[] {
+    const moves: GraderInjectedEvent[] = []
+    for (const { name: at, configs, inbox } of this.nodes) {
+      if (configs.length > 0) moves.push({ type: 'config', at })
+      for (const from of new Set(inbox.map(({ from }) => from))) moves.push({ type: 'deliver', at, from })
+    }
+    return moves
+  }
+
+  /** The requests that clients may make in this lab. */
+  get requests(): GraderInjectedEvent[] {
+    const moves: GraderInjectedEvent[] = []
+    for (const at of this.config.members)
+      for (const type of ['put', 'get'] as const) for (const key of KEYS) moves.push({ type, at, key })
+    return moves.filter((move) => this.#submission.lab === 3 || this.mustServe(move))
+  }
+
+  /**
+   * The membership changes that are possible now. Only lab 3 has any: one crash of a replica, and one join of
+   * a new replica.
+   */
+  get changes(): GraderInjectedEvent[] {
+    const { members, joining } = this.config
+    if (this.#submission.lab !== 3 || joining !== null) return []
+    const victims = this.nodes.every(({ alive }) => alive) ? members : []
+    return [
+      ...victims.flatMap((at) =>
+        [false, true].map((losesSent) => ({ type: 'crash', at, losesSent }) as const),
+      ),
+      ...(this.nodes.some(({ name }) => name === JOINER) ? [] : [{ type: 'join', at: JOINER } as const]),
+    ]
+  }
+
+  get possible(): GraderInjectedEvent[] {
+    return this.record.isBroken ? [] : [...this.arrivals, ...this.requests, ...this.changes]
+  }
+
+  /** Repeats a move from another run, if it is possible in this run. @returns whether it was possible. */
+  async repeat(wanted: unknown): Promise<boolean> {
+    const fields = Object(wanted) as Readonly<Record<string, unknown>>
+    const move = this.possible.find((one) =>
+      Object.entries(one).every(([name, value]) => fields[name] === value),
+    )
+    if (move !== undefined) await this.make(move)
+    return move !== undefined
+  }
+
+  /**
+   * True if the request's target has the right role to answer it: the head for a put, and the tail for a get.
+   * In lab 2, every replica must answer a get.
+   */
+  mustServe({ type, at }: GraderInjectedEvent): boolean {
+    const { members } = this.config
+    return type === 'put' ? at === members[0] : this.#submission.lab === 2 || at === members.at(-1)
+  }
+
+  /** Executes one of the moves that are possible now. */
+  async make(move: GraderInjectedEvent): Promise<void> {
+    await this.#perform(move)
+    if (this.record.isBroken) return
+    this.#checkPropagation()
+    const isQuiet = this.arrivals.length === 0
+    if (isQuiet || this.#submission.lab !== 3) this.#checkAcknowledged()
+    if (isQuiet) this.#checkFinished()
+  }
+
+  node(name: string): StudentNodeState {
+    const node = this.nodes.find((one) => one.name === name)
+    if (node === undefined) throw new Error(`no replica is named ${name}`)
+    return node
+  }
+
+  async #perform(move: GraderInjectedEvent): Promise<void> {
+    switch (move.type) {
+      case 'put':
+      case 'get':
+        return this.#ask(move, move.key)
+      case 'deliver': {
+        const node = this.node(move.at)
+        const message = node.inbox.splice(
+          node.inbox.findIndex(({ from }) => from === move.from),
+          1,
+        )[0]?.message
+        this.record.begin(`${move.from} -> ${move.at}: ${messageText(message)}`, move)
+        return this.#turn(node, { type: 'message', from: move.from, message })
+      }
+      case 'config': {
+        const config = this.node(move.at).configs.shift() ?? this.config
+        this.record.begin(`${move.at} learns of ${configText(config)}`, move)
+        return this.#adopt(this.node(move.at), config)
+      }
+      case 'crash':
+        return this.#crash(move)
+      case 'join':
+        this.record.begin(`${move.at} starts, and the manager lets it join`, move)
+        await this.#add(move.at)
+        return this.#decide({ members: this.config.members, joining: move.at })
+      default:
+        return unreachable(move)
+    }
+  }
+
+  async #ask(move: GraderInjectedEvent, key: string): Promise<void> {
+    const wasQuiet = this.arrivals.length === 0
+    const asked = this.clients.ask(move.at, key, move.type === 'put')
+    const { id: request, put: value, at } = asked
+    this.record.begin(`${asked.client} asks ${at}: ${describeGraderRequest(asked)}`, move)
+    await this.#turn(
+      this.node(at),
+      value === null ? { type: 'get', request, key } : { type: 'put', request, key, value },
+    )
+    if (!wasQuiet || this.record.isBroken || !this.mustServe(move)) return
+    const { lab } = this.#submission
+    if (lab === 3 && asked.state === 'refused')
+      this.record.violate(
+        'serves',
+        `all is quiet, every replica knows its position in the chain, and ${at} refuses #${request}`,
+      )
+    if (lab === 2 && value === null && this.arrivals.length > 0)
+      this.record.violate(
+        'local-reads',
+        `no write of ${key} is on its way, and ${at} sent a message for a get`,
+      )
+  }
+
+  #crash(move: GraderInjectedEvent & { readonly type: 'crash' }): void {
+    const { at, losesSent } = move
+    this.record.begin(`${at} crashes; what it had sent ${losesSent ? 'is lost' : 'still arrives'}`, move)
+    Object.assign(this.node(at), { alive: false, inbox: [], configs: [] })
+    if (losesSent) for (const node of this.nodes) node.inbox = node.inbox.filter(({ from }) => from !== at)
+    this.clients.lose(at)
+    this.#decide({ members: this.config.members.filter((name) => name !== at), joining: null })
+  }
+
+  /** The manager decides on a new configuration. Each replica receives it at a different time. */
+  #decide(next: Omit<Config, 'epoch'>): void {
+    this.config = { epoch: this.config.epoch + 1, ...next }
+    for (const node of this.nodes) if (node.alive) node.configs.push(this.config)
+  }
+
+  #add(name: string): Promise<void> {
+    this.nodes.push({
+      name,
+      alive: true,
+      epoch: 0,
+      role: 'joining',
+      log: [],
+      versions: [],
+      configs: [],
+      inbox: [],
+    })
+    return this.#turn(this.node(name), { type: 'start', self: name })
+  }
+
+  #adopt(node: StudentNodeState, config: Config): Promise<void> {
+    const { epoch, members, joining } = config
+    node.epoch = epoch
+    if (node.name !== joining)
+      node.role = node.name === members[0] ? 'head' : node.name === members.at(-1) ? 'tail' : 'middle'
+    return this.#turn(node, { type: 'config', ...config })
+  }
+
+  async #turn(node: StudentNodeState, event: StudentReplicaInputEvent): Promise<void> {
+    if (this.record.isBroken) return
+    const turn = await this.#submission.turn(node.name, event)
+    const done = this.record.endOf(node.name, turn, 'done')
+    if (done === null) return
+    node.log = done.log
+    node.versions = done.versions ?? []
+    for (const effect of turn.effects) if (!this.record.isBroken) this.#apply(node.name, effect)
+  }
+
+  #apply(name: string, effect: StudentReplicaEffect): void {
+    if (effect.type === 'send') this.#send(name, effect)
+    else if (effect.type === 'reply') this.#conclude(name, effect.request, 'answered', effect.value ?? null)
+    else if (effect.type === 'refuse') this.#conclude(name, effect.request, 'refused', null)
+    else if (effect.type === 'caught-up') {
+      const { members, joining, epoch } = this.config
+      this.record.note(`${name} reports that it has caught up in epoch ${effect.epoch}`)
+      if (joining === name && effect.epoch === epoch)
+        this.#decide({ members: [...members, name], joining: null })
+    }
+  }
+
+  #send(from: string, { to, message }: StudentReplicaEffect & { readonly type: 'send' }): void {
+    const target = this.nodes.find(({ name }) => name === to)
+    if (target === undefined || to === from)
+      return this.record.violate(
+        'runs',
+        `${from} sent a message to ${messageText(to)}, which is not another replica`,
+      )
+    if (target.alive) target.inbox.push({ from, message })
+    this.record.note(`${from} sends a message to ${to}`)
+    if (++this.#sent <= MESSAGES_MAX) return
+    this.record.violate('quiet', `the replicas have sent ${MESSAGES_MAX} messages, and they go on`)
+    this.record.endsGrading = true
+  }
+
+  #conclude(name: string, id: number, state: 'answered' | 'refused', value: string | null): void {
+    const request = this.clients.conclude(id, state, value)
+    const isRead = state === 'answered' && request?.put === null
+    const what = isRead ? `: ${sanitizeForTerminal(value ?? 'nothing')}` : ''
+    this.record.note(`${name} ${state === 'answered' ? 'answers' : 'refuses'} #${id}${what}`)
+    if (request === null)
+      this.record.violate('once', `${name} ${state} #${id}, for which no client was waiting`)
+    if (state === 'refused' && this.#submission.lab !== 3)
+      this.record.violate('answered', `${name} refused #${id}, which is allowed only in lab 3`)
+    // A successful put needs no check: it cannot contradict any earlier answer.
+    if (isRead || (state === 'refused' && request?.put !== null)) this.#checkHistory()
+  }
+
+  #checkHistory(): void {
+    if (this.record.violations.has('linearizable')) return
+    const verdict = checkLinearizability(this.clients.history(), {
+      model: 'key-value',
+      limits: { configurationsMax: CONFIGURATIONS_MAX },
+    })
+    if (verdict.conclusion !== 'not-linearizable') return
+    const reason = verdict.parts.find((part) => part.reason !== null)?.reason
+    // The checker's message identifies operations by their start and end times, which a student would mistake
+    // for step numbers. Replace the times with request ids.
+    const named = reason?.replace(
+      /\(process [^,]+, \D*(\d+)[^)]*\)/g,
+      (_, call) => `(#${this.clients.requests.find((request) => request.call === Number(call))?.id})`,
+    )
+    this.record.violate('linearizable', named ?? 'no order explains the answers', verdict)
+  }
+
+  /** Update Propagation (Chain Replication §3): a successor's history is a prefix of its predecessor's. */
+  #checkPropagation(): void {
+    const members = this.config.members
+      .map((name) => this.node(name))
+      .filter(({ epoch }) => epoch === this.config.epoch)
+    for (const [i, { name, log }] of members.entries()) {
+      const above = members[i - 1]
+      if (above !== undefined && log.some((request, at) => above.log[at] !== request))
+        this.record.violate(
+          'propagation',
+          `${name} holds [${log}], but ${above.name} before it holds [${above.log}]`,
+        )
+    }
+  }
+
+  #checkAcknowledged(): void {
+    for (const { id, put, state } of this.clients.requests) {
+      if (put === null || state !== 'answered') continue
+      const without = this.config.members.find((name) => !this.node(name).log.includes(id))
+      if (without !== undefined)
+        this.record.violate(
+          'acknowledged',
+          `put #${id} was acknowledged, and it is not in the log of ${without}`,
+        )
+    }
+  }
+
+  #checkFinished(): void {
+    const [open] = this.clients.open
+    if (open !== undefined)
+      this.record.violate(
+        'answered',
+        `all messages have arrived, and ${describeGraderRequest(open)}, asked at ${open.at}, has no answer`,
+      )
+    if (this.config.joining !== null)
+      this.record.violate(
+        'joins',
+        `all is quiet, and ${JOINER} has not reported that it caught up in epoch ${this.config.epoch}`,
+      )
+  }
+}
+
+const messageText = (message: unknown): string => sanitizeForTerminal(JSON.stringify(message))
+
+const configText = ({ epoch, members, joining }: Config) =>
+  `epoch ${epoch}: ${members.join(' -> ')}${joining === null ? '' : `, ${joining} joins`}`

@@ -1,0 +1,121 @@
+/**
+ * All actions that a visitor can perform in a run. Each action is recorded with its time, so a link that
+ * contains all actions can replay the run.
+ */
+import * as v from 'valibot'
+import type { SchemaOutput } from '../../../../protocol/json.ts'
+import {
+  describeFirstSchemaError,
+  integerInRangeSchema,
+  numberInRangeSchema,
+  stringMatchingSchema,
+} from './field-schemas.ts'
+
+/** The highest event number or message number that an action may name. */
+export const EVENT_OR_MESSAGE_NUMBER_MAX = 1e9
+
+const node = stringMatchingSchema(
+  /^(n|coordinator-|client-)[1-9][0-9]?$/,
+  'must name a process, as n1, coordinator-1 or client-1',
+)
+const path = stringMatchingSchema(/^(\/[A-Za-z0-9._-]{1,40}){1,8}$/, 'must be a path, as /app/lock')
+// Texts must be printable, with one byte for each character, because keys are byte strings.
+const key = stringMatchingSchema(/^[\x20-\x7e]{1,64}$/, 'must be a text of 1 to 64 plain characters')
+const value = stringMatchingSchema(/^[\x20-\x7e]{0,256}$/, 'must be a text of 0 to 256 plain characters')
+
+const kind = <const Type extends string, const Fields extends v.ObjectEntries>(type: Type, fields: Fields) =>
+  v.strictObject({ type: v.literal(type), ...fields })
+
+const CLIENT_OPERATION = v.variant('type', [
+  kind('put', { key, value }),
+  kind('append', { key, value }),
+  kind('increment', { key, by: integerInRangeSchema(-1_000_000, 1_000_000) }),
+  /** If `expect` is null, the key must be absent. */
+  kind('cas', { key, expect: v.nullable(value), value }),
+  kind('delete', { key }),
+  kind('get', {
+    key,
+    /** The replica that must answer. By default the client chooses one. */
+    at: v.optional(node),
+    /** Default: strong. */
+    consistency: v.optional(v.picklist(['strong', 'eventual', 'bounded-age', 'bounded-versions'])),
+    /** The staleness bound: in ms for `bounded-age`, in versions for `bounded-versions`. */
+    bound: v.optional(integerInRangeSchema(0, 1_000_000)),
+  }),
+])
+
+const ZNODE_OPERATION = v.variant('type', [
+  kind('create', {
+    path,
+    data: value,
+    ephemeral: v.optional(v.boolean()),
+    sequential: v.optional(v.boolean()),
+  }),
+  kind('set', { path, data: value }),
+  kind('get', { path, watch: v.optional(v.boolean()) }),
+  kind('delete', { path }),
+  kind('sync', { path }),
+])
+
+const LINK = { from: node, to: node }
+
+const ACTION = v.variant('type', [
+  kind('client', { client: node, op: CLIENT_OPERATION }),
+  /** A request to the coordinators, sent in the visitor's own session. */
+  kind('znode', { op: ZNODE_OPERATION }),
+  kind('crash', { node }),
+  kind('restart', { node }),
+  kind('pause', { node }),
+  kind('resume', { node }),
+  kind('power-cut', { node }),
+  /** All servers and coordinators lose power at once. */
+  kind('blackout', {}),
+  /** Adds `costMs` to every event that the process handles. 0 restores the normal speed. */
+  kind('slow', { node, costMs: numberInRangeSchema(0, 5_000) }),
+  /** Sets the rate of the process's clock. A correct clock has rate 1. */
+  kind('skew', { node, rate: numberInRangeSchema(0.2, 5) }),
+  kind('cut', { ...LINK, both: v.boolean() }),
+  kind('heal', { ...LINK, both: v.boolean() }),
+  /** Cuts a process off from all servers and coordinators. Clients still reach it. */
+  kind('isolate', { node }),
+  kind('rejoin', { node }),
+  kind('heal-all', {}),
+  kind('slow-link', { ...LINK, factor: numberInRangeSchema(1, 1_000) }),
+  kind('message', {
+    id: integerInRangeSchema(1, EVENT_OR_MESSAGE_NUMBER_MAX),
+    /**
+     * Links are FIFO. So `deliver` also delivers the earlier messages of the link, and `hold` and `delay`
+     * also block the later ones.
+     */
+    do: v.picklist(['drop', 'deliver', 'hold', 'delay']),
+    /** Length of a `delay`. Default: 100. */
+    byMs: v.optional(numberInRangeSchema(0, 60_000)),
+  }),
+  /** The operator asks a server to leave its chains, or lets it come back. */
+  kind('drain', { node }),
+  kind('undrain', { node }),
+  /** Adds an empty server. */
+  kind('add-server', {}),
+  /** The operator moves the hash slot (the group of keys) that contains this key to the next chain. */
+  kind('move-slot', { key }),
+])
+
+export type ClientOperation = SchemaOutput<typeof CLIENT_OPERATION>
+export type ZnodeOperation = SchemaOutput<typeof ZNODE_OPERATION>
+export type VisitorAction = SchemaOutput<typeof ACTION>
+export type ReadConsistency = NonNullable<Extract<ClientOperation, { type: 'get' }>['consistency']>
+
+/** Validates an action. Returns an error message, or null if the action is valid. */
+export const validateVisitorAction = (action: unknown): string | null =>
+  describeFirstSchemaError(ACTION, action)
+
+export interface TimedVisitorAction {
+  /** Virtual ms since the run began. */
+  readonly atMs: number
+  /**
+   * The number of simulator events that run before the action. If it is omitted, as in handwritten scenarios,
+   * the action runs after all events up to `atMs`.
+   */
+  readonly after?: number
+  readonly action: VisitorAction
+}

@@ -1,0 +1,113 @@
+/** Creates the simulated cluster for a run of the page. */
+
+import type { ReplicaEvent } from '../../../../chain/events.ts'
+import { asKey } from '../../../../protocol/ids.ts'
+import { ChainHost } from '../../../../server/data/chain-host/host.ts'
+import type { ReplicaHostOptions } from '../../../../server/data/hosting/host-options.ts'
+import { stepWithBrokenRule } from '../../../sim/broken/broken-replica.ts'
+import type { BreakableRule, BrokenReplicaBehaviour } from '../../../sim/broken/rule.ts'
+import { SimCluster } from '../../../sim/cluster.ts'
+import type { SimClusterAndWorkloadSpec } from '../../../sim/cluster-shape.ts'
+import type { SimNetworkDiskClockSettings } from '../../../sim/faults/plan.ts'
+import { Rng } from '../../../sim/kernel/rng.ts'
+import type { SimReplicaHostFactory } from '../../../sim/replica-group-observer.ts'
+import type { SimulationFailure } from '../../../sim/result.ts'
+import { PAGE_RULES } from './mutants.ts'
+import { type InteractiveSimulationOptions, SLOW_MOTION_LEASE_MS } from './options.ts'
+
+/**
+ * The link latency, in ms, for which the heartbeat and election timeouts are tuned. With slower links, the
+ * timeouts are made longer.
+ */
+const USUAL_LATENCY_MS = 20
+const PACE = 2
+const SPARES_MAX = 3
+
+/** A cut link stays open for one or two seconds, as with TCP. Then both ends close it. */
+const BREAK_AFTER_US = [1_000_000, 2_000_000] as const
+
+export function createVisitorSimCluster(
+  options: InteractiveSimulationOptions,
+  onFailure: (failure: SimulationFailure) => void,
+): SimCluster {
+  const broken: BreakableRule | null = options.mutant === null ? null : PAGE_RULES[options.mutant]
+  const tailReadsOnly = options.replication === 'chain'
+  return new SimCluster({
+    shape: shapeOf(options),
+    environment: environmentOf(options),
+    rng: new Rng(options.seed).fork('page'),
+    onFailure,
+    ...(broken?.replica === undefined ? {} : { makeHost: brokenHosts(broken.replica, tailReadsOnly) }),
+  })
+}
+
+/** Creates replica hosts in which the given rule is switched off. */
+const brokenHosts =
+  (broken: BrokenReplicaBehaviour, tailReadsOnly: boolean): SimReplicaHostFactory =>
+  () =>
+  (options) =>
+    new BrokenHost({ ...options, tailReadsOnly }, broken)
+
+class BrokenHost extends ChainHost {
+  readonly #broken: BrokenReplicaBehaviour
+
+  constructor(
+    options: ReplicaHostOptions & { readonly tailReadsOnly?: boolean },
+    broken: BrokenReplicaBehaviour,
+  ) {
+    super(options)
+    this.#broken = broken
+  }
+
+  protected override stepCore(event: ReplicaEvent): void {
+    stepWithBrokenRule(this.#broken, this.replica, event, this)
+  }
+}
+
+const paceOf = ({ latencyMs }: InteractiveSimulationOptions): number =>
+  Math.max(PACE, latencyMs / (USUAL_LATENCY_MS / PACE))
+
+function shapeOf(options: InteractiveSimulationOptions): Partial<SimClusterAndWorkloadSpec> {
+  const { coordinators, servers, chains, replicationFactor, clients, durability, replication } = options
+  const { sessionTimeoutMs, snapshotEntries } = options
+  return {
+    coordinators,
+    servers,
+    chains,
+    replicationFactor,
+    clients,
+    durability,
+    replication,
+    sessionTimeoutMs,
+    steadyLeaseMs: SLOW_MOTION_LEASE_MS,
+    // The page shows what keeps a removed server from answering. Its timeout for silence would hide that.
+    noticesCutOff: false,
+    // The page shows each step of the cores, and can leave a rule out there. The fast path bypasses them.
+    hasFastPath: false,
+    rests: false,
+    snapshotEntries,
+    serversMax: servers + SPARES_MAX,
+    thinkMs: [200, 1500],
+    plainClients: options.exactlyOnce ? 0 : 1,
+    // A real client would begin to listen at the tail after three writes that are as slow as these.
+    listens: 'always',
+    ...(options.mirror && {
+      cachingClients: 1 / clients,
+      mirroringClients: 1,
+      mirroredPrefix: asKey('x'),
+      delegationMs: SLOW_MOTION_LEASE_MS,
+    }),
+    pace: paceOf(options),
+  }
+}
+
+function environmentOf({ latencyMs, fsyncMs }: InteractiveSimulationOptions): SimNetworkDiskClockSettings {
+  return {
+    latencyUs: [latencyMs * 500, latencyMs * 1500],
+    slowMessageShare: 0,
+    breakAfterUs: BREAK_AFTER_US,
+    fsyncUs: [fsyncMs * 750, fsyncMs * 1250],
+    slowSyncShare: 0,
+    clockRates: {},
+  }
+}

@@ -1,0 +1,346 @@
+import type {
+  CoordinatorMessage,
+  CoordinatorMessageBatch,
+} from '../../../../coordinator/process/peer-messages.ts'
+import type { BreakableRule } from '../../../sim/broken/rule.ts'
+import type { SimCluster } from '../../../sim/cluster.ts'
+import { RAFT_PEER_LISTENER_NAME } from '../../../sim/coordinator/sim-coordinator.ts'
+import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.ts'
+import { SimProcess } from '../../../sim/kernel/process.ts'
+import { Rng } from '../../../sim/kernel/rng.ts'
+import type { SimulationFailure } from '../../../sim/result.ts'
+import type { VisitorAction } from './action.ts'
+import { describeVisitorAction } from './action-text.ts'
+import { SpaceTimeArrowLog } from './arrows.ts'
+import { findHandlerCaption, TIMER_AND_DISK_HANDLER_CAPTIONS } from './captions.ts'
+import { IncrementalHistoryChecker } from './checker.ts'
+import { createVisitorSimCluster } from './create-cluster.ts'
+import { type ChangedProcessAndCause, TimelineMarkDetector } from './marks.ts'
+import { MessageDescriber, type MessageDescription } from './message-descriptions.ts'
+import { PAGE_RULES } from './mutants.ts'
+import type { InteractiveSimulationOptions } from './options.ts'
+import { performVisitorAction } from './perform.ts'
+import {
+  type HandlerCaptionView,
+  type InvariantViolationView,
+  isCoordinatorMessage,
+  type SimulationCheckerVerdict,
+  type TimelineMarkKind,
+  type TimelineMarkView,
+} from './view.ts'
+import { VisitorControlledClient } from './visitor-client.ts'
+import { VisitorCoordinatorSession } from './visitor-session.ts'
+
+/**
+ * A pause between the events of a long run, in which the page can draw. The function must not resolve or
+ * reject any promise of the simulated cluster.
+ */
+export type YieldToBrowser = () => Promise<void>
+
+interface Handled {
+  readonly inFlight: InFlightMessageView
+  readonly words: MessageDescription
+}
+
+const WHOLE_WITHIN_US = 120_000_000
+/** The time that clients get to fetch the cluster map. */
+const WARM_UP_US = 1_000_000
+const BREATHE_EVENTS = 512
+const MARKS_MAX = 5_000
+/** Only the first violations are kept. Later ones mostly follow from them. */
+const VIOLATIONS_MAX = 50
+const WORDS_MAX = 20_000
+/**
+ * Linearizability is checked after each of the first 50 answers to clients, and then only after every 50th.
+ */
+const ANSWERS = 50
+
+/**
+ * One simulated run, which only moves forward in time. It is deterministic: the same options, and the same
+ * actions between the same events, give the same run on every machine.
+ */
+export class ForwardOnlySimulationRun {
+  readonly options: InteractiveSimulationOptions
+  readonly cluster: SimCluster
+  readonly arrows = new SpaceTimeArrowLog()
+  /** Each change creates a new array, so that `===` detects the change. */
+  marks: readonly TimelineMarkView[] = []
+  violations: readonly InvariantViolationView[] = []
+  readonly visitors = new Map<string, VisitorControlledClient>()
+  readonly session: VisitorCoordinatorSession
+  readonly checker: IncrementalHistoryChecker
+  /** Descriptions of the messages in flight, by message id. */
+  readonly words = new Map<number, MessageDescription>()
+  /** The virtual time at which the cluster was formed. The page displays it as 0. */
+  startUs = 0
+  startCount = 0
+  actions = 0
+  answers = 0
+  caption: HandlerCaptionView | null = null
+  /** If true, stepping does not stop at events of the coordinators, and no caption describes them. */
+  quiet = false
+  readonly #yieldToBrowser: YieldToBrowser | null
+  readonly #teller = new MessageDescriber()
+  readonly #watch: TimelineMarkDetector
+  #weakReads = 0
+  #begun = false
+  #mattered = false
+  #handled: Handled | null = null
+  #wrong = false
+
+  constructor(options: InteractiveSimulationOptions, yieldToBrowser: YieldToBrowser | null) {
+    this.options = options
+    this.#yieldToBrowser = yieldToBrowser
+    this.cluster = createVisitorSimCluster(options, (failure) => this.#onFailure(failure))
+    this.checker = new IncrementalHistoryChecker(this.cluster.history.events)
+    this.#watch = new TimelineMarkDetector(this.cluster, (kind, text) => this.mark(kind, text))
+    this.cluster.network.watcher = {
+      sent: (inFlight) => this.#sent(inFlight),
+      handles: (inFlight) => this.#handles(inFlight),
+      lost: (id) => {
+        this.arrows.lost(id, this.atMs)
+        this.words.delete(id)
+      },
+    }
+    for (const client of this.cluster.clients)
+      this.visitors.set(
+        client.process.name,
+        new VisitorControlledClient({
+          client,
+          network: this.cluster.network,
+          history: this.cluster.history,
+          nowMs: () => this.atMs,
+          weakNumber: () => -++this.#weakReads,
+          onAnswer: (told) => this.#onAnswer(told),
+        }),
+      )
+    this.session = this.#makeSession()
+  }
+
+  #makeSession(): VisitorCoordinatorSession {
+    const { kernel } = this.cluster.operator.process
+    return new VisitorCoordinatorSession({
+      process: new SimProcess(kernel, 'visitor', new Rng(this.options.seed).fork('visitor')),
+      network: this.cluster.network,
+      coordinators: this.cluster.coordinators.map(({ name }) => name),
+      sessionTimeoutMs: this.options.sessionTimeoutMs,
+      nowMs: () => this.atMs,
+    })
+  }
+
+  get atMs(): number {
+    return (this.cluster.scheduler.nowUs - this.startUs) / 1000
+  }
+
+  get events(): number {
+    return this.cluster.scheduler.count - this.startCount
+  }
+
+  get hash(): string {
+    return this.cluster.trace.hash
+  }
+
+  get verdict(): SimulationCheckerVerdict {
+    return this.checker.verdict(this.violations, this.startUs)
+  }
+
+  // Advancing time.
+
+  /**
+   * Runs until every chain is formed and the clients know the chains' members. With extreme options this may
+   * not finish in time. The page then shows the unfinished cluster, so that the visitor can see why.
+   */
+  async boot(): Promise<void> {
+    const { cluster } = this
+    const { scheduler } = cluster
+    cluster.boot()
+    await this.advance(WHOLE_WITHIN_US, () => cluster.isWhole)
+    for (const name of this.visitors.keys()) this.startClient(name)
+    if (this.options.exactlyOnce) for (const visitor of this.visitors.values()) visitor.openSession()
+    await this.advance(scheduler.nowUs + WARM_UP_US)
+    this.startUs = scheduler.nowUs
+    this.startCount = scheduler.count
+    this.#begun = true
+    this.marks = []
+  }
+
+  startClient(name: string): void {
+    const visitor = this.visitors.get(name)
+    if (visitor === undefined) return
+    if (this.options.workload) this.cluster.start(name)
+    else visitor.client.boot()
+    visitor.begin()
+  }
+
+  /**
+   * Runs up to `untilUs`, or stops early if `stop` returns true after an event. @returns whether it stopped
+   * early.
+   */
+  async advance(untilUs: number, stop: () => boolean = () => false): Promise<boolean> {
+    const { scheduler } = this.cluster
+    if (scheduler.hasPromises) await scheduler.runPromises()
+    while (scheduler.step(untilUs)) {
+      if (scheduler.hasPromises) await scheduler.runPromises()
+      this.#look()
+      if (stop()) return true
+      if (this.#yieldToBrowser !== null && scheduler.count % BREATHE_EVENTS === 0)
+        await this.#yieldToBrowser()
+    }
+    await scheduler.runUntil(untilUs)
+    return false
+  }
+
+  /** Runs to the next significant event. @returns whether one came within `atMostUs`. */
+  async step(everything: boolean, atMostUs: number): Promise<boolean> {
+    const { scheduler } = this.cluster
+    this.#mattered = false
+    const from = this.events
+    return this.advance(
+      scheduler.nowUs + atMostUs,
+      () => this.#mattered || (everything && this.events > from),
+    )
+  }
+
+  /**
+   * Advances the clock to `untilUs` without running any event. This lets an action happen between two events
+   * that have the same time.
+   */
+  async pass(untilUs: number): Promise<void> {
+    const { scheduler } = this.cluster
+    if (scheduler.hasPromises) await scheduler.runPromises()
+    scheduler.pass(untilUs)
+  }
+
+  /** @returns why the action cannot be done, or null. */
+  act(action: VisitorAction): string | null {
+    const { cluster } = this
+    const refusal = performVisitorAction(this, action)
+    if (refusal !== null) return refusal
+    this.actions++
+    const text = describeVisitorAction(action)
+    cluster.trace.add(cluster.scheduler.nowUs, 'visitor', text)
+    this.mark('action', text)
+    this.#look()
+    return null
+  }
+
+  // The state that the page displays.
+
+  mark(kind: TimelineMarkKind, text: string): void {
+    if (!this.#begun) return
+    this.#mattered = true
+    const kept = this.marks.length >= MARKS_MAX ? this.marks.slice(MARKS_MAX / 4) : this.marks
+    this.marks = [...kept, { atMs: this.atMs, kind, text }]
+  }
+
+  #look(): void {
+    // A store applies its delayed entries when it is read. A view must not change the run by doing that.
+    for (const server of this.cluster.servers)
+      for (const chain of this.cluster.chains) server.hosted(chain)?.store.catchUp()
+    const changed = this.#watch.look()
+    const handled = this.#handled
+    this.#handled = null
+    const isOfCoordinators =
+      changed === null
+        ? handled !== null && isCoordinatorMessage(handled.words)
+        : changed.by === 'coordinator'
+    if (!this.quiet || !isOfCoordinators) this.#notice(changed, handled)
+    const { counts } = this.cluster.history
+    if (this.options.workload) {
+      const ended = counts.ok + counts.failed + counts.unknown
+      if (ended >= this.answers + ANSWERS) {
+        this.answers = ended
+        this.#lookAtHistory()
+      }
+    }
+  }
+
+  #notice(changed: ChangedProcessAndCause | null, handled: Handled | null): void {
+    if (handled !== null && (changed !== null || !handled.words.routine)) this.caption = captionOf(handled)
+    else if (changed !== null) this.caption = captionOfChange(changed)
+    else return
+    this.#mattered = true
+  }
+
+  #sent(inFlight: InFlightMessageView): void {
+    const words = this.#teller.tell(inFlight)
+    if (this.words.size >= WORDS_MAX) this.#forgetWords()
+    this.words.set(inFlight.id, words)
+    if (this.quiet && !words.routine && !isCoordinatorMessage(words)) this.#mattered = true
+    if (this.#begun) this.arrows.sent(inFlight, words, this.atMs)
+  }
+
+  #handles(inFlight: InFlightMessageView): unknown {
+    const words = this.words.get(inFlight.id) ?? this.#teller.tell(inFlight)
+    this.words.delete(inFlight.id)
+    this.arrows.received(inFlight.id, this.atMs)
+    this.#handled = { inFlight, words }
+    return inFlight.listener === RAFT_PEER_LISTENER_NAME ? this.#heardByMember(inFlight) : inFlight.payload
+  }
+
+  /**
+   * Returns a message as the receiving coordinator sees it. If a Raft rule is switched off, this may differ
+   * from the message that was sent.
+   */
+  #heardByMember({ to, payload }: InFlightMessageView): unknown {
+    const { mutant } = this.options
+    const broken: BreakableRule | null = mutant === null ? null : PAGE_RULES[mutant]
+    const raft = this.cluster.coordinators.find(({ name }) => name === to)?.member?.raft
+    const hears = broken?.raft?.hears
+    if (hears === undefined || raft === undefined) return payload
+    const { messages, ...rest } = payload as CoordinatorMessageBatch
+    const heard = (one: CoordinatorMessage) =>
+      one.type === 'raft' ? { ...one, message: hears(raft, one.message) } : one
+    return { ...rest, messages: messages.map(heard) }
+  }
+
+  /**
+   * Deletes the descriptions of messages that were lost in a crash. The network does not report these losses.
+   */
+  #forgetWords(): void {
+    const living = new Set(this.cluster.network.parcels().map(({ id }) => id))
+    for (const id of this.words.keys()) if (!living.has(id)) this.words.delete(id)
+  }
+
+  /**
+   * Called when a client's operation ends. `told` is true if the client knows the outcome. The history is
+   * checked only in that case, because an operation with an unknown outcome cannot violate linearizability.
+   */
+  #onAnswer(told: boolean): void {
+    this.answers++
+    this.#mattered = true
+    if (told && (this.answers < ANSWERS || this.answers % ANSWERS === 0)) this.#lookAtHistory()
+  }
+
+  #lookAtHistory(): void {
+    if (this.#wrong || this.verdict.conclusion !== 'not-linearizable') return
+    this.#wrong = true
+    this.mark(
+      'not-linearizable',
+      this.verdict.reason ?? 'no order of the operations explains what the clients saw',
+    )
+  }
+
+  #onFailure({ what, kind }: SimulationFailure): void {
+    const [who = '', invariant = '', ...said] = what.split(': ')
+    const text = kind === 'invariant' && said.length > 0 ? [who, ...said].join(': ') : what
+    const name = kind === 'invariant' ? invariant : null
+    this.violations = [...this.violations, { atMs: this.atMs, invariant: name, text }].slice(
+      0,
+      VIOLATIONS_MAX,
+    )
+    this.mark('violation', name === null ? text : `${who} breaks ${name}`)
+  }
+}
+
+function captionOf({ inFlight: { from, to }, words: { plane, kind, label } }: Handled): HandlerCaptionView {
+  return {
+    text: `${to} handles ${label} from ${from}`,
+    ...(findHandlerCaption(plane, kind) ?? TIMER_AND_DISK_HANDLER_CAPTIONS.server),
+  }
+}
+
+function captionOfChange({ who, by }: ChangedProcessAndCause): HandlerCaptionView {
+  const text = by === 'disk' ? `the disk of ${who} is done` : `${who} is woken by a timer`
+  return { text, ...TIMER_AND_DISK_HANDLER_CAPTIONS[by] }
+}

@@ -1,0 +1,33 @@
+import type { SimulatedClusterView, SimulationCheckerVerdict } from './view.ts'
+
+/** A predicate on one moment of a run. */
+export type ViewAndVerdictPredicate = (
+  view: SimulatedClusterView,
+  verdict: SimulationCheckerVerdict,
+) => boolean
+
+/**
+ * A stop is a point at which a scenario of the tutorial pauses and shows a sentence. It is defined by a
+ * condition on the cluster's state and not by a time. So it stays valid when a code change shifts the events
+ * a little.
+ */
+export interface TutorialPausePoint {
+  /** The sentence for the reader, in plain words. */
+  readonly say: string
+  /**
+   * What to highlight at this pause of the scenario: processes (`n1`), the messages in one direction
+   * (`n2>n1`), or `coordinators`. The coordinators' messages are drawn only if the upcoming pause highlights
+   * them.
+   */
+  readonly look: readonly string[]
+  /** The run pauses at the first moment after the previous stop at which this predicate is true. */
+  readonly when: ViewAndVerdictPredicate
+  /**
+   * Further conditions that must hold for the sentence `say` to be true.
+   * test/workbench/learn/page/chapters/stops.full.test.ts checks them when the scenario pauses here.
+   */
+  readonly claims: readonly ViewAndVerdictPredicate[]
+}
+
+export const highlightsCoordinators = (stop: TutorialPausePoint | undefined): boolean =>
+  stop?.look.includes('coordinators') === true

@@ -1,0 +1,150 @@
+/** Builds the data that the page displays (the view) from the present state of the simulated cluster. */
+import { asKey } from '../../../../protocol/ids.ts'
+import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.ts'
+import {
+  buildChainConfigViews,
+  buildCoordinatorView,
+  buildSessionViews,
+  buildWatchCountViews,
+  buildZnodeViews,
+  newestZnodeTree,
+} from './coordinator-view.ts'
+import { buildMessageFieldViews } from './message-descriptions.ts'
+import type { ForwardOnlySimulationRun } from './run.ts'
+import { buildProcessView, buildServerView } from './server-view.ts'
+import { reuseUnchangedParts } from './structural-sharing.ts'
+import { bytesToDisplayText } from './value-text.ts'
+import {
+  type ClientView,
+  type CoordinatorView,
+  MESSAGES_SHOWN_MAX,
+  type MessageView,
+  OPERATIONS_SHOWN_MAX,
+  type SimulatedClusterView,
+} from './view.ts'
+import { buildWorkloadOperationViews } from './workload-view.ts'
+
+const ANSWERS_SHOWN_MAX = 20
+
+/** Builds the views of one run. Each view shares all unchanged parts with the previous view. */
+export class SimulatedClusterViewBuilder {
+  readonly #run: ForwardOnlySimulationRun
+  #view: SimulatedClusterView | null = null
+  #messages = new Map<number, MessageView>()
+  #zxid = -1
+  #actions = -1
+
+  constructor(run: ForwardOnlySimulationRun) {
+    this.#run = run
+  }
+
+  look(): SimulatedClusterView {
+    const run = this.#run
+    const before = this.#view
+    const { atMs, events, actions } = run
+    if (before !== null && before.atMs === atMs && before.events === events && this.#actions === actions)
+      return before
+    this.#actions = actions
+    const { cluster } = run
+    const messages = this.#lookAtMessages()
+    const next: SimulatedClusterView = {
+      atMs,
+      events,
+      servers: cluster.servers.map((server) => buildServerView(server, run.startUs)),
+      coordinators: this.#coordinators(),
+      clients: this.#clients(),
+      configs: buildChainConfigViews(cluster),
+      messages: messages.shown,
+      messagesHidden: messages.hidden,
+      links: cluster.network.faults(),
+      ...this.#lookAtTree(before),
+      watches: buildWatchCountViews(cluster),
+      answers: run.session.answers.slice(-ANSWERS_SHOWN_MAX),
+      caption: run.caption,
+    }
+    this.#view = reuseUnchangedParts(before, next)
+    return this.#view
+  }
+
+  #coordinators(): CoordinatorView[] {
+    const { cluster } = this.#run
+    return cluster.coordinators.flatMap((coordinator) => {
+      const process = cluster.process(coordinator.name)
+      if (process === null) return []
+      const manages = cluster.managers.get(coordinator.name)?.status().leads === true
+      return [buildCoordinatorView(coordinator, process, manages)]
+    })
+  }
+
+  #clients(): ClientView[] {
+    const run = this.#run
+    return [...run.visitors.values()].map(({ client, operations }) => {
+      const own = operations.slice(-OPERATIONS_SHOWN_MAX)
+      const { process } = client
+      const copy = client.mirrored(asKey('x'))
+      const view: Omit<ClientView, 'operations'> = {
+        ...buildProcessView(process),
+        ...(copy && {
+          mirror: { value: bytesToDisplayText(copy.value), state: copy.isClean ? 'clean' : 'dirty' },
+        }),
+      }
+      if (!run.options.workload) return { ...view, operations: own }
+      const drawn = buildWorkloadOperationViews(run.cluster.history.events, process.name, run.startUs)
+      const all = [...drawn, ...own].sort((a, b) => a.calledMs - b.calledMs)
+      return { ...view, operations: all.slice(-OPERATIONS_SHOWN_MAX) }
+    })
+  }
+
+  /**
+   * Builds the view of the coordinators' znode tree. The tree is large and seldom changes, so the previous
+   * view of it is reused if possible.
+   */
+  #lookAtTree(before: SimulatedClusterView | null): Pick<SimulatedClusterView, 'znodes' | 'sessions'> {
+    const tree = newestZnodeTree(this.#run.cluster)
+    if (tree === null) return { znodes: before?.znodes ?? [], sessions: before?.sessions ?? [] }
+    if (before !== null && tree.zxid === this.#zxid)
+      return { znodes: before.znodes, sessions: before.sessions }
+    this.#zxid = tree.zxid
+    return { znodes: buildZnodeViews(tree), sessions: buildSessionViews(tree) }
+  }
+
+  #lookAtMessages(): { shown: MessageView[]; hidden: number } {
+    const run = this.#run
+    const parcels = run.cluster.network.parcels()
+    parcels.sort((a, b) => a.id - b.id)
+    const shown = parcels.length <= MESSAGES_SHOWN_MAX ? parcels : this.#mostTelling(parcels)
+    const views = shown.map((inFlight) => this.#messageView(inFlight))
+    this.#messages = new Map(views.map((view) => [view.id, view]))
+    return { shown: views, hidden: parcels.length - shown.length }
+  }
+
+  #mostTelling(parcels: readonly InFlightMessageView[]): InFlightMessageView[] {
+    const telling = parcels.filter(({ id }) => this.#run.words.get(id)?.routine !== true)
+    return telling.slice(0, MESSAGES_SHOWN_MAX)
+  }
+
+  #messageView(inFlight: InFlightMessageView): MessageView {
+    const { startUs, words } = this.#run
+    const held = inFlight.held === 'hand' ? 'visitor' : inFlight.held
+    const dueMs = inFlight.dueUs === null ? null : (inFlight.dueUs - startUs) / 1000
+    const known = this.#messages.get(inFlight.id)
+    if (known !== undefined)
+      return known.dueMs === dueMs && known.held === held ? known : { ...known, dueMs, held }
+    const told = words.get(inFlight.id)
+    return {
+      id: inFlight.id,
+      from: inFlight.from,
+      to: inFlight.to,
+      plane: told?.plane ?? 'chain',
+      label: told?.label ?? 'message',
+      kind: told?.kind ?? 'message',
+      tone: told?.tone ?? 'other',
+      sign: told?.sign ?? '',
+      fields: buildMessageFieldViews(inFlight),
+      sentMs: (inFlight.sentUs - startUs) / 1000,
+      dueMs,
+      held,
+      routine: told?.routine ?? false,
+    }
+  }
+}

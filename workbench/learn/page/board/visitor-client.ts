@@ -1,0 +1,296 @@
+import type { OperationResult } from '../../../../client/core/events.ts'
+import type { ServerToClientMessage } from '../../../../protocol/client-messages.ts'
+import type { MessageBatch } from '../../../../protocol/codec/batch.ts'
+import type { Consistency, ReadCommand, WriteCommand } from '../../../../protocol/commands.ts'
+import { asMillis, asSeq, type ChainId, type Key } from '../../../../protocol/ids.ts'
+import { slotOfKey } from '../../../../protocol/slots.ts'
+import type { KvInput, KvOutput } from '../../../sim/checker/operations.ts'
+import type { HistoryRecorder } from '../../../sim/client/history.ts'
+import { toCheckerOutput } from '../../../sim/client/kv-operations.ts'
+import type { SimClient } from '../../../sim/client/sim-client.ts'
+import type { SimConnectionEndpoint } from '../../../sim/kernel/connection.ts'
+import type { Network } from '../../../sim/kernel/network.ts'
+import { DATA_SERVER_LISTENER_NAME } from '../../../sim/server/sim-data-server.ts'
+import type { ClientOperation } from './action.ts'
+import { describeClientOperation } from './action-text.ts'
+import { bytesToDisplayText, truncateForDisplay } from './value-text.ts'
+import type { ClientOperationView } from './view.ts'
+
+/** The timeout of an operation. Until then the client retries whenever that is useful. */
+const TIMEOUT_MS = 10_000
+const encoder = new TextEncoder()
+const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
+
+interface Asked {
+  readonly input: KvInput
+  readonly command: ReadCommand | WriteCommand
+}
+
+/**
+ * A client that the visitor controls. It runs the real client's core. A read at a chosen replica uses a
+ * separate connection to that server, and is never retried.
+ */
+export class VisitorControlledClient {
+  readonly client: SimClient
+  readonly operations: ClientOperationView[] = []
+  readonly #network: Network
+  readonly #history: HistoryRecorder
+  readonly #onAnswer: (told: boolean) => void
+  readonly #nowMs: () => number
+  readonly #weakNumber: () => number
+  #indexById = new Map<number, number>()
+  #lines = new Map<string, SimConnectionEndpoint>()
+  /** The pending reads at a chosen server, by call id. */
+  #waiting = new Map<number, { readonly server: string; done(message: ServerToClientMessage | null): void }>()
+  #calls = 0
+  #open = new Set<number>()
+
+  constructor(options: {
+    readonly client: SimClient
+    readonly network: Network
+    readonly history: HistoryRecorder
+    readonly nowMs: () => number
+    /**
+     * Returns the id for a weak read. Weak reads are not part of the checked history, so their ids are
+     * negative.
+     */
+    readonly weakNumber: () => number
+    /** Called when an operation ends. `told` is true if its outcome is known. */
+    readonly onAnswer: (told: boolean) => void
+  }) {
+    this.client = options.client
+    this.#network = options.network
+    this.#history = options.history
+    this.#onAnswer = options.onAnswer
+    this.#nowMs = options.nowMs
+    this.#weakNumber = options.weakNumber
+  }
+
+  /** Must be called after each start or restart of the client's process. */
+  begin(): void {
+    this.#lines = new Map()
+    this.client.process.onCrash(() => {
+      for (const id of this.#open) this.#close(id, 'unknown', 'the client crashed', 'info')
+      this.#waiting = new Map()
+    })
+  }
+
+  /** Deletes an absent key, so that the reader's first write does not have to open the session. */
+  openSession(): void {
+    const { command } = toCommandAndCheckerInput({ type: 'delete', key: 'x' })
+    const destination = { type: 'slot', slot: slotOfKey('x' as Key) } as const
+    const write = { type: 'write', destination, command: command as WriteCommand, bytes: 64 } as const
+    this.client.submit({ ...write, timeoutMs: TIMEOUT_MS }, { done: () => {}, failed: () => {} })
+  }
+
+  /** @returns why the operation cannot be done, or null. */
+  do(operation: ClientOperation): string | null {
+    const { process } = this.client
+    if (!process.alive) return `${process.name} is down`
+    const asked = toCommandAndCheckerInput(operation)
+    const strong = operation.type !== 'get' || (operation.consistency ?? 'strong') === 'strong'
+    const id = strong ? this.#history.invoke(process.name, asked.input) : this.#weakNumber()
+    this.#indexById.set(id, this.operations.length)
+    this.operations.push({
+      id,
+      text: describeClientOperation(operation),
+      key: operation.key,
+      calledMs: this.#nowMs(),
+      returnedMs: null,
+      state: 'open',
+      answer: null,
+      checked: strong,
+    })
+    this.#open.add(id)
+    process.note('invoke', () => `${id} ${describeClientOperation(operation)}`)
+    if (operation.type === 'get' && operation.at !== undefined) {
+      const chain = this.client.chainOf(operation.key as Key)
+      if (chain === null) this.#close(id, 'failed', 'the client has no map of the cluster yet', 'fail')
+      else this.#askAt({ id, at: operation.at, chain, asked, consistency: consistencyOf(operation) })
+    } else this.#submit(id, operation, asked)
+    return null
+  }
+
+  #submit(id: number, operation: ClientOperation, { input, command }: Asked): void {
+    const common = {
+      destination: { type: 'slot', slot: slotOfKey(operation.key as Key) } as const,
+      timeoutMs: TIMEOUT_MS,
+      bytes: 64,
+    }
+    const waiter = {
+      done: (result: OperationResult) => this.#answered(id, input, result),
+      failed: (error: { readonly code: string; readonly message: string; readonly outcome: string }) => {
+        const definite = operation.type === 'get' || error.outcome === 'definite'
+        this.#close(id, definite ? 'failed' : 'unknown', error.code, definite ? 'fail' : 'info')
+      },
+    }
+    if (operation.type === 'get')
+      this.client.submit(
+        {
+          ...common,
+          type: 'read',
+          command: command as ReadCommand,
+          consistency: consistencyOf(operation),
+          policy: 'spread',
+        },
+        waiter,
+      )
+    else this.client.submit({ ...common, type: 'write', command: command as WriteCommand }, waiter)
+  }
+
+  #answered(id: number, input: KvInput, result: OperationResult): void {
+    const output = toCheckerOutput(input, result)
+    if (output === null)
+      this.#close(id, 'failed', result.type === 'refused' ? result.message : result.type, 'fail')
+    else this.#close(id, 'ok', answerText(result), 'ok', output)
+  }
+
+  #close(
+    id: number,
+    state: ClientOperationView['state'],
+    answer: string,
+    how: 'ok' | 'fail' | 'info',
+    output: KvOutput = {},
+  ): void {
+    const index = this.#indexById.get(id)
+    const operation = index === undefined ? undefined : this.operations[index]
+    if (operation === undefined || index === undefined || !this.#open.delete(id)) return
+    const { process } = this.client
+    const returnedMs = this.#nowMs()
+    this.operations[index] = { ...operation, state, returnedMs, answer: truncateForDisplay(answer, 120) }
+    process.note(state, () => `${id} ${answer}`)
+    if (id > 0) {
+      if (how === 'ok') this.#history.ok(id, output)
+      else if (how === 'fail') this.#history.fail(id, answer)
+      else this.#history.info(id, answer)
+    }
+    this.#onAnswer(how === 'ok')
+  }
+
+  // Reads at one server.
+
+  #askAt(read: {
+    readonly id: number
+    readonly at: string
+    readonly chain: ChainId
+    readonly asked: Asked
+    readonly consistency: Consistency
+  }): void {
+    const { id, at, chain, asked, consistency } = read
+    const call = ++this.#calls
+    const timer = this.client.process.timers.after(TIMEOUT_MS, () => this.#waiting.get(call)?.done(null))
+    this.#waiting.set(call, {
+      server: at,
+      done: (message) => {
+        timer.cancel()
+        this.#waiting.delete(call)
+        if (message?.type === 'read-reply') this.#answered(id, asked.input, message.result)
+        // Remove the chain's name from the error message. The early chapters of the tutorial have only one
+        // chain, and never mention its name.
+        else if (message?.type === 'failed')
+          this.#close(id, 'failed', message.failure.message.replace(`tail of ${chain}`, 'tail'), 'fail')
+        else this.#close(id, 'failed', `no answer from ${at}`, 'fail')
+      },
+    })
+    const options = { consistency, atLeast: asSeq(0) }
+    const message = { type: 'read', call, chain, command: asked.command as ReadCommand, options } as const
+    this.#lineTo(at).send({ type: 'client', messages: [message] } satisfies MessageBatch)
+  }
+
+  #lineTo(server: string): SimConnectionEndpoint {
+    const known = this.#lines.get(server)
+    if (known !== undefined) return known
+    const { process } = this.client
+    const line = this.#network.dial(
+      process,
+      server,
+      DATA_SERVER_LISTENER_NAME,
+      {
+        onReceive: (payload) => {
+          const batch = payload as MessageBatch
+          if (batch.type !== 'server') return
+          for (const message of batch.messages) this.#waiting.get(message.call)?.done(message)
+        },
+        onDown: () => {
+          if (this.#lines.get(server) === line) this.#lines.delete(server)
+          for (const waiting of [...this.#waiting.values()]) if (waiting.server === server) waiting.done(null)
+        },
+      },
+      `${process.name}.${process.incarnation}-at`,
+    )
+    this.#lines.set(server, line)
+    return line
+  }
+}
+
+export function toCommandAndCheckerInput(operation: ClientOperation): Asked {
+  const key = operation.key as Key
+  switch (operation.type) {
+    case 'get':
+      return { input: { f: 'get', key }, command: { type: 'get', keys: [key] } }
+    case 'put': {
+      const { value } = operation
+      return {
+        input: { f: 'put', key, value },
+        command: { type: 'put', key, value: encoder.encode(value), expiry: NEVER, condition: null },
+      }
+    }
+    case 'append': {
+      const { value } = operation
+      return {
+        input: { f: 'append', key, value },
+        command: { type: 'append', key, value: encoder.encode(value) },
+      }
+    }
+    case 'increment':
+      return {
+        input: { f: 'increment', key, by: operation.by },
+        command: { type: 'increment', key, by: operation.by },
+      }
+    case 'delete':
+      return { input: { f: 'delete', key }, command: { type: 'delete', key, condition: null } }
+    case 'cas': {
+      const { expect, value } = operation
+      const condition =
+        expect === null
+          ? ({ type: 'absent' } as const)
+          : ({ type: 'value', value: encoder.encode(expect) } as const)
+      return {
+        input: { f: 'cas', key, expect: { value: expect }, value },
+        command: { type: 'put', key, value: encoder.encode(value), expiry: { type: 'keep' }, condition },
+      }
+    }
+  }
+}
+
+function consistencyOf({ consistency, bound }: Extract<ClientOperation, { type: 'get' }>): Consistency {
+  switch (consistency) {
+    case 'eventual':
+      return { type: 'eventual' }
+    case 'bounded-age':
+      return { type: 'bounded-age', maxAgeMs: asMillis(bound ?? 1000) }
+    case 'bounded-versions':
+      return { type: 'bounded-versions', maxVersions: bound ?? 1 }
+    default:
+      return { type: 'strong' }
+  }
+}
+
+function answerText(result: OperationResult): string {
+  switch (result.type) {
+    case 'values': {
+      const [found = null] = result.values
+      const value =
+        found === null ? 'nothing' : `${bytesToDisplayText(found.value)} (version ${found.version})`
+      return result.committed ? value : `${value}, uncommitted`
+    }
+    case 'written':
+      return result.number === null
+        ? `version ${result.version}`
+        : `${result.number} (version ${result.version})`
+    case 'unmatched':
+      return `no: it is ${result.current === null ? 'absent' : bytesToDisplayText(result.current.value)}`
+    default:
+      return result.type
+  }
+}

@@ -1,0 +1,120 @@
+/**
+ * One chapter of the guide, as displayed on the left side of the page. Its text is in docs/guide/<id>.md.
+ * This type holds the rest: a quiz question, and scenarios that run with one click. The scenario that shows a
+ * failure comes before the one that shows the fix.
+ *
+ * There are four kinds of scenario: a simulated cluster (board), precomputed pictures (stage), a history of
+ * operations that the reader can edit, and a side-by-side run of several protocols (race).
+ */
+import type { TutorialRunScript } from '../board/guided-run.ts'
+import type { ProtocolRaceSettings, RaceProtocolName } from '../race/conditions.ts'
+import type { LiveRaftSetup } from '../raft-board/live-ensemble.ts'
+import type { SlideshowFrame } from '../stage/frame.ts'
+import type { OperationTimeBar } from './bars.ts'
+
+export interface Chapter {
+  /** The file's name without `.md`: `03-chain-replication`. Part of links to the page; never changes. */
+  readonly id: string
+  readonly number: number
+  readonly title: string
+  /** One sentence. It may give the answer away, so the chapter shows it only after the answer. */
+  readonly summary: string
+  readonly question: QuizQuestion
+  /** The scenarios in the order in which to run them. Never empty. */
+  readonly scenarios: readonly ChapterScenario[]
+}
+
+/** A quiz question, which the reader answers before the scenario runs. */
+export interface QuizQuestion {
+  readonly text: string
+  readonly choices: readonly string[]
+  /** Index in `choices`. */
+  readonly answer: number
+  /** The id of the scenario after which the answer is revealed. Default: the first one. */
+  readonly shownBy?: string
+  /** The index of the stop of that scenario whose picture stands beside the question. Default: 0. */
+  readonly picturedAt?: number
+  /** The reason for the answer. */
+  readonly because: string
+}
+
+export type ChapterScenario =
+  | SimulatedClusterScenario
+  | SlideshowScenario
+  | DraggableHistoryScenario
+  | ProtocolRaceScenario
+
+interface Named {
+  /** Unique within the chapter. It is part of URLs, so it must never change. */
+  readonly id: string
+  /** The label of the scenario's button. */
+  readonly title: string
+  /** The things to look at while it runs, one sentence each. */
+  readonly watch: readonly string[]
+  /** The outcome that the reader has seen at the end, in one sentence. test/workbench/learn/page/chapters checks it. */
+  readonly outcome: string
+}
+
+/**
+ * A scenario that runs the real protocol code in a simulated cluster (a `InteractiveSimulation`). To show the
+ * failure that a protocol rule prevents, `options.mutant` switches that rule off.
+ */
+export interface SimulatedClusterScenario extends Named, TutorialRunScript {
+  readonly kind: 'board'
+  readonly expect: {
+    readonly verdict: 'linearizable' | 'not-linearizable'
+    /**
+     * The invariants (docs/INVARIANTS.md) that the run is expected to violate, in any order. Default: none.
+     */
+    readonly violations?: readonly string[]
+  }
+}
+
+/** A scenario of precomputed frames, which are the same every time. */
+export interface SlideshowScenario extends Named {
+  readonly kind: 'stage'
+  frames(): readonly SlideshowFrame[]
+  /**
+   * The verdict of the checker on the clients' operations; null where no client does anything.
+   */
+  readonly expect: 'linearizable' | 'not-linearizable' | null
+  /**
+   * Raft logs that the reader can edit, after which the frames are recomputed. Only some scenarios have them.
+   */
+  readonly logs?: EditableRaftLogs
+  /**
+   * Raft servers that the reader drives. `frames` then has only their first picture, for the printed guide.
+   */
+  readonly live?: LiveRaftSetup
+}
+
+/** Raft logs that the reader can edit. Each server's log is a text with the terms of its entries: `5 6 7`. */
+export interface EditableRaftLogs {
+  readonly initial: Readonly<Record<string, string>>
+  /** @throws {RangeError} the logs are impossible in Raft. The message is written for the reader. */
+  frames(logs: Readonly<Record<string, string>>): readonly SlideshowFrame[]
+}
+
+/**
+ * A history of client operations. The reader drags them along a time axis, and workbench/sim/checker checks whether the
+ * history is linearizable.
+ */
+export interface DraggableHistoryScenario extends Named {
+  readonly kind: 'history'
+  readonly bars: readonly OperationTimeBar[]
+  readonly expect: 'linearizable' | 'not-linearizable'
+}
+
+/** Several protocols side by side, under conditions that the reader may change. */
+export interface ProtocolRaceScenario extends Named {
+  readonly kind: 'race'
+  readonly conditions: ProtocolRaceSettings
+  readonly stops: readonly ProtocolRacePausePoint[]
+}
+
+export interface ProtocolRacePausePoint {
+  readonly atMs: number
+  readonly text: string
+  /** The protocols to highlight during this pause of the playback. */
+  readonly look: readonly RaceProtocolName[]
+}

@@ -1,0 +1,392 @@
+/**
+ * The told runs of the essay "CRAQ in five minutes". Each begins with the value A at all three servers.
+ * test/workbench/learn/page/chapters/essay.full.test.ts checks each sentence against the run.
+ */
+import type { TimedVisitorAction } from '../board/action.ts'
+import type { TutorialRunScript } from '../board/guided-run.ts'
+import type { InteractiveSimulationOptions } from '../board/options.ts'
+import type { TutorialPausePoint, ViewAndVerdictPredicate } from '../board/stop.ts'
+import {
+  SCENARIO_START_MS,
+  timedCrashAction,
+  timedGetAction,
+  timedLinkCutAction,
+  timedLinkSlowdownAction,
+  timedPutAction,
+} from '../chapters/actions.ts'
+import {
+  allConditionsHold,
+  chainHasMembers,
+  checkerBlamesOperations,
+  isLinearizable,
+  messageIsInFlight,
+  negateCondition,
+  operationHasState,
+  operationLatencyInRange,
+  operationReturnedValue,
+  pauseTutorialWhen,
+  processesAreDown,
+  replicasHaveFields,
+  replicasHaveKeyVersions,
+  serversHaveLease,
+} from '../chapters/stop-conditions.ts'
+
+/** One of the things that a reader can try in a figure. */
+export interface EssayScenario extends TutorialRunScript {
+  /** The label of its button. */
+  readonly title: string
+}
+
+export const WRITING_CLIENT_NAME = 'client-1'
+export const READING_CLIENT_NAME = 'client-2'
+export const CLIENT_TITLES = { [WRITING_CLIENT_NAME]: 'writer', [READING_CLIENT_NAME]: 'reader' }
+const SERVERS = ['n1', 'n2', 'n3']
+
+/**
+ * A story begins at this time of its actions. Before it, A is written and the reader opens its connections.
+ */
+const STORY_MS = 500 - SCENARIO_START_MS
+const PREPARATION = [
+  timedPutAction(STORY_MS - 500, WRITING_CLIENT_NAME, 'x', 'A'),
+  ...SERVERS.map((server) => timedGetAction(STORY_MS - 500, READING_CLIENT_NAME, 'y', server)),
+]
+const WRITE = timedPutAction(STORY_MS, WRITING_CLIENT_NAME, 'x', 'B')
+const read = (afterMs: number, server: string) =>
+  timedGetAction(STORY_MS + afterMs, READING_CLIENT_NAME, 'x', server)
+const slow = (from: string, to: string, factor: number) =>
+  timedLinkSlowdownAction(STORY_MS - 100, from, to, factor)
+
+function trial(
+  title: string,
+  story: readonly TimedVisitorAction[],
+  stops: readonly TutorialPausePoint[],
+  options: Partial<InteractiveSimulationOptions> = {},
+): EssayScenario {
+  return {
+    title,
+    // The essay does not speak of disks, so the servers send no messages about them.
+    options: { coordinators: 1, durability: 'memory', exactlyOnce: true, ...options },
+    actions: [...PREPARATION, ...story],
+    fromMs: SCENARIO_START_MS + STORY_MS - 1,
+    untilMs: SCENARIO_START_MS + 20_000,
+    stops,
+  }
+}
+
+const begin = (say: string) => pauseTutorialWhen(say, '', replicasHaveKeyVersions('n1 n2 n3', 'A clean'))
+const WRITTEN = operationHasState('put x=B', 'ok')
+
+export const OPENING_FIGURE_SCENARIO = trial(
+  'One write and one dirty read',
+  [slow('n2', 'n1', 9), WRITE, read(75, 'n1')],
+  [
+    begin('Every server holds A.'),
+    pauseTutorialWhen(
+      'The head is not sure about B, so it asks the tail.',
+      'n1',
+      messageIsInFlight('n1>n3', 'version-query'),
+    ),
+    pauseTutorialWhen(
+      'The reader has B.',
+      '',
+      allConditionsHold(WRITTEN, operationReturnedValue('get x at n1', 'B')),
+    ),
+  ],
+)
+
+export const PLAIN_CHAIN_REPLICATION_SCENARIOS = [
+  trial(
+    'Write B, then read',
+    [WRITE, read(220, 'n3')],
+    [
+      begin('All three servers hold the value A.'),
+      pauseTutorialWhen(
+        'The head has B, and passes it on.',
+        'n1',
+        replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+        replicasHaveKeyVersions('n2', 'A clean'),
+      ),
+      pauseTutorialWhen(
+        'B has reached the tail, so every server has it. B is committed.',
+        'n3',
+        replicasHaveKeyVersions('n3', 'B clean'),
+      ),
+      pauseTutorialWhen('The tail has answered the writer. The write is done.', WRITING_CLIENT_NAME, WRITTEN),
+      pauseTutorialWhen(
+        'The reader asks the tail, and gets B.',
+        READING_CLIENT_NAME,
+        operationReturnedValue('get x at n3', 'B'),
+      ),
+    ],
+    { replication: 'chain' },
+  ),
+]
+
+const UNDER_WAY = [
+  begin('A is clean everywhere. The link to the tail is slow today.'),
+  pauseTutorialWhen(
+    'B is dirty at the head and the middle. It has not reached the tail.',
+    'n1 n2',
+    replicasHaveKeyVersions('n2', 'B dirty, A clean'),
+    replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+    replicasHaveKeyVersions('n3', 'A clean'),
+  ),
+]
+
+export const CLEAN_AND_DIRTY_SCENARIOS = [
+  trial(
+    'Read when clean',
+    [read(0, 'n1')],
+    [
+      begin('A is clean everywhere. The reader asks the head.'),
+      pauseTutorialWhen(
+        'The head answers A by itself. The tail has had no work.',
+        READING_CLIENT_NAME,
+        operationReturnedValue('get x at n1', 'A'),
+      ),
+    ],
+  ),
+  trial(
+    'Read when dirty',
+    [slow('n2', 'n3', 20), WRITE, read(70, 'n1')],
+    [
+      ...UNDER_WAY,
+      pauseTutorialWhen(
+        'The read finds a dirty value, so the head asks the tail. What will the reader get?',
+        'n1',
+        messageIsInFlight('n1>n3', 'version-query'),
+      ),
+      pauseTutorialWhen(
+        'The reader gets A, because the tail has not committed B. The write is not done, so that is correct.',
+        READING_CLIENT_NAME,
+        operationReturnedValue('get x at n1', 'A'),
+        replicasHaveKeyVersions('n3', 'A clean'),
+        operationHasState('put x=B', 'open'),
+      ),
+      pauseTutorialWhen(
+        'B has reached the tail. Its acknowledgement has made B clean everywhere.',
+        '',
+        replicasHaveKeyVersions('n1 n2 n3', 'B clean'),
+        WRITTEN,
+      ),
+    ],
+  ),
+]
+
+const SLOW_ACK = [slow('n2', 'n1', 40), WRITE, read(110, 'n3'), read(190, 'n1')]
+const SEEN_AT_TAIL = [
+  begin('A is clean everywhere. The link back to the head is slow today.'),
+  pauseTutorialWhen(
+    'The write of B is done, and the reader has seen B at the tail. The head does not know yet.',
+    `n3 ${READING_CLIENT_NAME}`,
+    operationReturnedValue('get x at n3', 'B'),
+    WRITTEN,
+    replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+  ),
+]
+
+export const INCORRECT_READ_SCENARIOS = [
+  trial(
+    'The dirty value',
+    [slow('n2', 'n3', 40), WRITE, read(70, 'n1'), read(150, 'n3')],
+    [
+      ...UNDER_WAY,
+      pauseTutorialWhen(
+        'The head answers with its dirty value, B.',
+        `n1 ${READING_CLIENT_NAME}`,
+        operationReturnedValue('get x at n1', 'B'),
+      ),
+      pauseTutorialWhen(
+        'Wrong: the next read, at the tail, gets A. The reader has gone back in time.',
+        READING_CLIENT_NAME,
+        operationReturnedValue('get x at n3', 'A'),
+        checkerBlamesOperations('get x at n1', 'get x at n3'),
+      ),
+    ],
+    { mutant: 'dirty-reads' },
+  ),
+  trial(
+    'The clean value',
+    SLOW_ACK,
+    [
+      ...SEEN_AT_TAIL,
+      pauseTutorialWhen(
+        'Wrong: the head answers with its clean value, A. The reader has gone back in time.',
+        READING_CLIENT_NAME,
+        operationReturnedValue('get x at n1', 'A'),
+        checkerBlamesOperations('put x=B', 'get x at n1'),
+      ),
+    ],
+    { mutant: 'old-clean-value' },
+  ),
+  trial('Ask the tail', SLOW_ACK, [
+    ...SEEN_AT_TAIL,
+    pauseTutorialWhen(
+      'The next read goes to the head, which asks the tail.',
+      'n1',
+      messageIsInFlight('n1>n3', 'version-query'),
+    ),
+    pauseTutorialWhen(
+      'Right: the reader gets B again.',
+      READING_CLIENT_NAME,
+      operationReturnedValue('get x at n1', 'B'),
+      isLinearizable,
+    ),
+  ]),
+]
+
+function death(role: string, server: string, repair: string): EssayScenario {
+  const others = SERVERS.filter((other) => other !== server).join(' ')
+  return trial(
+    `Kill the ${role}`,
+    [timedCrashAction(STORY_MS, server), timedPutAction(STORY_MS + 150, WRITING_CLIENT_NAME, 'x', 'B')],
+    [
+      begin('The chain is whole.'),
+      pauseTutorialWhen(
+        `The ${role} is dead, so the write of B has to wait.`,
+        server,
+        operationHasState('put x=B', 'open'),
+        processesAreDown(server),
+      ),
+      pauseTutorialWhen(
+        `The coordinator removes it. ${repair}`,
+        'coordinator-1',
+        chainHasMembers(others),
+        operationHasState('put x=B', 'open'),
+      ),
+      pauseTutorialWhen(
+        'The write is done, and both servers have B.',
+        WRITING_CLIENT_NAME,
+        allConditionsHold(WRITTEN, replicasHaveKeyVersions(others, 'B clean')),
+      ),
+    ],
+  )
+}
+
+export const DEAD_MEMBER_SCENARIOS = [
+  death('head', 'n1', 'The middle becomes the head.'),
+  death('middle', 'n2', 'The head now sends to the tail.'),
+  death('tail', 'n3', 'The middle becomes the tail.'),
+]
+
+const CUT_OFF = [
+  ...['n1', 'n3', WRITING_CLIENT_NAME, 'coordinator-1'].map((other) =>
+    timedLinkCutAction(STORY_MS, 'n2', other),
+  ),
+  timedPutAction(STORY_MS + 5000, WRITING_CLIENT_NAME, 'x', 'B'),
+  read(6000, 'n2'),
+]
+const LEFT_BEHIND = pauseTutorialWhen(
+  'B is written without the middle. There, the old value A still looks clean.',
+  'n2',
+  WRITTEN,
+  replicasHaveKeyVersions('n2', 'A clean'),
+)
+
+export const REMOVED_MEMBER_LEASE_SCENARIOS = [
+  trial(
+    'Without a lease',
+    CUT_OFF,
+    [
+      begin('The middle is about to lose all its links, except the one to the reader.'),
+      pauseTutorialWhen(
+        'The coordinator removes the silent middle. No message can tell it so.',
+        'n2 coordinator-1',
+        chainHasMembers('n1 n3'),
+        replicasHaveFields('n2', { role: 'middle' }),
+      ),
+      LEFT_BEHIND,
+      pauseTutorialWhen(
+        'Wrong: the removed server answers A, although the write of B was done.',
+        READING_CLIENT_NAME,
+        operationReturnedValue('get x at n2', 'A'),
+        checkerBlamesOperations('put x=B', 'get x at n2'),
+      ),
+    ],
+    { mutant: 'no-lease-check' },
+  ),
+  trial('With a lease', CUT_OFF, [
+    begin('The bar of each server is its lease. The middle is about to lose its links.'),
+    pauseTutorialWhen(
+      'The middle could not renew its lease, and it has ended.',
+      'n2',
+      negateCondition(serversHaveLease('n2')),
+      chainHasMembers('n1 n2 n3'),
+    ),
+    pauseTutorialWhen(
+      'Only now does the coordinator remove the middle.',
+      'n2 coordinator-1',
+      chainHasMembers('n1 n3'),
+    ),
+    LEFT_BEHIND,
+    pauseTutorialWhen(
+      'Right: without its lease, the removed server gives no answer. The reader can ask another one.',
+      READING_CLIENT_NAME,
+      operationHasState('get x at n2', 'failed'),
+      isLinearizable,
+    ),
+  ]),
+]
+
+const mirrorHas =
+  (wanted: string): ViewAndVerdictPredicate =>
+  ({ clients }) =>
+    clients.some(({ mirror }) => `${mirror?.value} ${mirror?.state}` === wanted)
+
+const readThroughMirror = (afterMs: number) => timedGetAction(STORY_MS + afterMs, READING_CLIENT_NAME, 'x')
+const MIRRORED = pauseTutorialWhen(
+  'The reader has a mirror, in which A is clean.',
+  READING_CLIENT_NAME,
+  mirrorHas('A clean'),
+)
+
+export const MIRROR_SCENARIOS = [
+  trial(
+    'Read when clean',
+    [readThroughMirror(0)],
+    [
+      MIRRORED,
+      pauseTutorialWhen(
+        'The reader has A at once. It has sent no message.',
+        READING_CLIENT_NAME,
+        operationReturnedValue('get x', 'A'),
+        operationLatencyInRange('get x', [0, 1]),
+      ),
+    ],
+    { mirror: true },
+  ),
+  trial(
+    'Write B, and read meanwhile',
+    [slow('n2', 'n3', 15), WRITE, readThroughMirror(130)],
+    [
+      MIRRORED,
+      pauseTutorialWhen(
+        'The head holds the write back, and first warns the mirror.',
+        'n1',
+        messageIsInFlight(`n1>${READING_CLIENT_NAME}`, 'notice'),
+        replicasHaveKeyVersions('n1', 'A clean'),
+      ),
+      pauseTutorialWhen(
+        'The mirror has marked its value as dirty, and confirms that. Then the write may begin.',
+        READING_CLIENT_NAME,
+        mirrorHas('A dirty'),
+        messageIsInFlight(`${READING_CLIENT_NAME}>n1`, 'confirms'),
+        replicasHaveKeyVersions('n1', 'A clean'),
+      ),
+      pauseTutorialWhen(
+        'A read finds the dirty value, so it has asked the chain. B is not committed yet, and it gets A.',
+        READING_CLIENT_NAME,
+        operationReturnedValue('get x', 'A'),
+        operationLatencyInRange('get x', [10, 500]),
+        replicasHaveKeyVersions('n3', 'A clean'),
+      ),
+      pauseTutorialWhen(
+        'The write is done, and the head has sent B to the mirror, where it is clean.',
+        READING_CLIENT_NAME,
+        mirrorHas('B clean'),
+        WRITTEN,
+      ),
+    ],
+    { mirror: true },
+  ),
+]

@@ -1,0 +1,94 @@
+/**
+ * Converts between the conditions of a race, which the page's controls change, and an experiment of
+ * `catenary compare`. So both simulate the same machines.
+ */
+import {
+  type ExperimentDescription,
+  parseExperimentDescription,
+} from '../../../compare/description/description.ts'
+import { buildExperiment } from '../../../compare/description/experiment.ts'
+import {
+  clientNameAtIndex,
+  findLinkConditions,
+  replicaNameAtIndex,
+} from '../../../compare/description/network.ts'
+import healthy from '../../../compare/experiments/race/healthy.json' with { type: 'json' }
+import type { TestbedOptions } from '../../../compare/simulate/testbed.ts'
+import {
+  type ProtocolRaceSettings,
+  RACE_MACHINE_AND_NETWORK_TIMINGS,
+  RACE_PROTOCOL_NAMES,
+  type RaceProtocolName,
+  type ReplicaPosition,
+  raceDurationMs,
+  replicaCountInMajoritySite,
+  replicaIndexAtPosition,
+} from './conditions.ts'
+
+/**
+ * Reads a file of workbench/compare/experiments/race. @throws {RangeError} it is not one point with an offered rate.
+ */
+export function experimentToRaceSettings(description: ExperimentDescription): ProtocolRaceSettings {
+  const { seed, contenders, points } = buildExperiment(description)
+  const [point] = points
+  if (point?.loop.type !== 'open' || points.length > 1) throw new RangeError('a race has one offered rate')
+  const { replicas, faults, network, workload } = point
+  const slow = faults.find((fault) => fault.type === 'slow')
+  const kill = faults.find((fault) => fault.type === 'kill')
+  const far = findLinkConditions(network, {
+    from: replicaNameAtIndex(0),
+    to: replicaNameAtIndex(replicas - 1),
+  })
+  return {
+    seed,
+    protocols: RACE_PROTOCOL_NAMES.filter((known) => contenders.some(({ name }) => name === known)),
+    replicas,
+    rate: point.loop.perSecond,
+    readPercent: Math.round(100 * (workload.shares.read ?? 0)),
+    valueBytes: workload.valueBytes,
+    slowness: slow?.times ?? 1,
+    slow: positionAt(slow?.replica ?? 1),
+    distanceMs: far.delayMs - RACE_MACHINE_AND_NETWORK_TIMINGS.delayMs,
+    crash: kill === undefined ? null : { position: positionAt(kill.replica), atMs: kill.atMs },
+  }
+}
+
+const positionAt = (index: number): ReplicaPosition => (['first', 'second'] as const)[index] ?? 'last'
+
+/** Returns the machines and the network on which one protocol runs under these conditions. */
+export function raceSettingsToTestbedOptions(
+  protocol: RaceProtocolName,
+  conditions: ProtocolRaceSettings,
+): Omit<TestbedOptions, 'rng'> {
+  const { contenders, points, costs } = buildExperiment({
+    ...descriptionOf(conditions),
+    protocols: [protocol],
+  })
+  const [[contender], [point]] = [contenders, points]
+  if (contender?.kind !== 'catenary' || point === undefined || costs === null)
+    throw new RangeError(`${protocol} cannot be simulated`)
+  return { contender, point, costs }
+}
+
+function descriptionOf(conditions: ProtocolRaceSettings): ExperimentDescription {
+  const { replicas, rate, readPercent, slowness, slow, distanceMs, crash } = conditions
+  const nameAt = (position: ReplicaPosition) =>
+    replicaNameAtIndex(replicaIndexAtPosition(position, conditions))
+  const atB = Array.from({ length: replicas }, (_, i) => replicaNameAtIndex(i)).slice(
+    replicaCountInMajoritySite(conditions),
+  )
+  return {
+    ...parseExperimentDescription(healthy),
+    replicas,
+    rate,
+    reads: readPercent,
+    values: conditions.valueBytes,
+    seconds: raceDurationMs(conditions) / 1000,
+    route: distanceMs > 0 || slowness > 1 ? 'nearest' : 'spread',
+    slow: slowness > 1 ? [`${nameAt(slow)}=${slowness}x`] : [],
+    // A replica cannot turn slow at the moment of its death, so no crash is at 0 ms.
+    kill: crash === null ? [] : [`${nameAt(crash.position)}@${Math.max(1, crash.atMs)}ms`],
+    site: distanceMs > 0 ? [`b=${[...atB, clientNameAtIndex(1)].join(',')}`] : [],
+    link: distanceMs > 0 ? [`b=${distanceMs}ms`] : [],
+  }
+}

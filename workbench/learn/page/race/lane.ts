@@ -1,0 +1,228 @@
+import type { MessageBatch } from '../../../../protocol/codec/batch.ts'
+import type { WriteCommand } from '../../../../protocol/commands.ts'
+import type { Key } from '../../../../protocol/ids.ts'
+import { isHealthProbeOrReply } from '../../../../protocol/peer-messages.ts'
+import { slotOfKey } from '../../../../protocol/slots.ts'
+import type { SimulatedMachineListener } from '../../../compare/simulate/machines.ts'
+import { SimulatedTestbed } from '../../../compare/simulate/testbed.ts'
+import { HistoryRecorder } from '../../../sim/client/history.ts'
+import { toCheckerOutput } from '../../../sim/client/kv-operations.ts'
+import type { OperationCallbacks } from '../../../sim/client/sim-client.ts'
+import { Rng } from '../../../sim/kernel/rng.ts'
+import { toCommandAndCheckerInput } from '../board/visitor-client.ts'
+import {
+  generateRaceRequests,
+  type ProtocolRaceSettings,
+  type RaceProtocolName,
+  type RaceWorkloadRequest,
+  raceDurationMs,
+  WORKLOAD_KEYS,
+} from './conditions.ts'
+import { raceSettingsToTestbedOptions } from './experiment.ts'
+import {
+  type MessagePurpose,
+  memberReplicasAtTime,
+  type ProtocolMembersAndMessages,
+  type ProtocolPanelDataSource,
+  type ProtocolPanelView,
+  type ProtocolRunRecord,
+  protocolStatisticsAtTime,
+  raceClientViewAtTime,
+  replicaBusyFractionsAtTime,
+} from './record.ts'
+
+const STEP_MS = 50
+/** Long enough that no request times out during a race. */
+const TIMEOUT_MS = 60_000
+/**
+ * A client has at most this many reads and this many writes in flight. Further requests wait in a queue, and
+ * the wait counts towards their latency.
+ */
+const WINDOW = 24
+
+/**
+ * A lane is one protocol's part of a side-by-side comparison (a race). It holds a simulated cluster of real
+ * servers and clients, and the record of its run.
+ */
+export class ProtocolRunSimulator implements ProtocolPanelDataSource {
+  readonly protocol: RaceProtocolName
+  readonly conditions: ProtocolRaceSettings
+  readonly record: ProtocolRunRecord
+  readonly history: HistoryRecorder
+  /** The simulation has been recorded up to this time. The value is negative until the cluster is ready. */
+  recordedMs = -1
+  readonly #testbed: SimulatedTestbed
+  /** When the race began on the simulator's clock, or null during the warm-up. */
+  #startMs: number | null = null
+  /** The names of the replicas and the clients, in the order in which the record numbers them. */
+  #names: readonly string[] = []
+  readonly #windows = new Map<string, { open: number; readonly queue: RaceWorkloadRequest[] }>()
+
+  constructor(protocol: RaceProtocolName, conditions: ProtocolRaceSettings) {
+    this.protocol = protocol
+    this.conditions = conditions
+    this.record = {
+      requests: generateRaceRequests(conditions),
+      flights: [],
+      answers: [],
+      work: [],
+      lineups: [],
+    }
+    this.#testbed = new SimulatedTestbed({
+      ...raceSettingsToTestbedOptions(protocol, conditions),
+      rng: new Rng(conditions.seed).fork('race'),
+      listens: 'always', // a real client would begin to after three writes, and a race may have only one
+    })
+    this.history = new HistoryRecorder(this.#testbed.cluster.scheduler)
+  }
+
+  /** Runs the race, and yields after each small piece of work. @throws {Error} a process has found a bug. */
+  async *run(): AsyncGenerator<void> {
+    const { conditions, record } = this
+    const testbed = this.#testbed
+    yield await testbed.begin()
+    this.#names = [...testbed.replicas, ...testbed.clients].map(({ name }) => name)
+    yield* this.#warmUp()
+    this.#startMs = testbed.nowMs
+    testbed.startFaults()
+    for (const request of record.requests)
+      testbed.cluster.scheduler.after(request.atMs * 1000, () => this.#ask(request))
+    for (let atMs = 0; this.recordedMs < raceDurationMs(conditions); atMs += STEP_MS) {
+      record.lineups.push({ atMs, members: testbed.members().map((name) => this.#names.indexOf(name)) })
+      this.recordedMs = atMs
+      yield await testbed.pass(STEP_MS)
+    }
+  }
+
+  trafficAt(nowMs: number): ProtocolMembersAndMessages {
+    const flying = this.record.flights.filter(({ sentMs, arrivesMs }) => sentMs <= nowMs && nowMs < arrivesMs)
+    return { members: memberReplicasAtTime(this.record, nowMs), flying }
+  }
+
+  viewAt(nowMs: number): ProtocolPanelView {
+    const { record, conditions } = this
+    return {
+      ...this.trafficAt(nowMs),
+      figures: protocolStatisticsAtTime(record, nowMs),
+      busy: Array.from({ length: conditions.replicas }, (_, replica) =>
+        replicaBusyFractionsAtTime(record, { replica, nowMs }),
+      ),
+      clients: [0, 1].map((client) => raceClientViewAtTime(record, { client, nowMs })),
+    }
+  }
+
+  get #nowMs(): number {
+    return this.#testbed.nowMs - (this.#startMs ?? 0)
+  }
+
+  /** Writes every key, opens all connections, and lets the clients learn which replica is near. */
+  async *#warmUp(): AsyncGenerator<void> {
+    const testbed = this.#testbed
+    testbed.applyConditions(this.#watcher)
+    for (const kind of ['write', 'read', 'read'] as const) {
+      let open = WORKLOAD_KEYS.length
+      for (const [i, key] of WORKLOAD_KEYS.entries())
+        this.#submit({ atMs: 0, client: i % 2, kind, key }, () => open--)
+      while (open > 0) yield await testbed.pass(STEP_MS)
+    }
+  }
+
+  readonly #watcher: SimulatedMachineListener = {
+    onMessage: ({ from, to, batch, leftUs, arrivesUs }) => {
+      const purposes = purposesIn(batch, this.conditions)
+      if (this.#startMs === null || purposes.length === 0) return
+      this.record.flights.push({
+        from: this.#names.indexOf(from),
+        to: this.#names.indexOf(to),
+        purpose: chiefOf(purposes),
+        messages: purposes.length,
+        sentMs: leftUs / 1000 - this.#startMs,
+        arrivesMs: arrivesUs / 1000 - this.#startMs,
+      })
+    },
+    onWork: ({ host, batch, fromUs, untilUs }) => {
+      if (this.#startMs === null) return
+      this.record.work.push({
+        replica: this.#names.indexOf(host),
+        purpose: batch === null ? 'write' : chiefOf(purposesIn(batch, this.conditions)),
+        fromMs: fromUs / 1000 - this.#startMs,
+        untilMs: untilUs / 1000 - this.#startMs,
+      })
+    },
+  }
+
+  #ask(request: RaceWorkloadRequest): void {
+    const name = `${request.client} ${request.kind}`
+    const slots = this.#windows.get(name) ?? { open: 0, queue: [] }
+    this.#windows.set(name, slots)
+    if (slots.open === WINDOW) {
+      slots.queue.push(request)
+      return
+    }
+    slots.open++
+    this.#submit(request, () => {
+      this.record.answers.push({ request, atMs: this.#nowMs, tookMs: this.#nowMs - request.atMs })
+      slots.open--
+      const next = slots.queue.shift()
+      if (next !== undefined) this.#ask(next)
+    })
+  }
+
+  #submit(request: RaceWorkloadRequest, onAnswer: () => void): void {
+    const { history } = this
+    const { cluster, clients } = this.#testbed
+    const { client, kind, key } = request
+    const { valueBytes } = this.conditions
+    const value = String(history.operations).padEnd(valueBytes, '.')
+    const { input, command } = toCommandAndCheckerInput(
+      kind === 'read' ? { type: 'get', key } : { type: 'put', key, value },
+    )
+    const id = history.invoke(`request ${history.operations}`, input)
+    const callbacks: OperationCallbacks = {
+      done: (result) => {
+        history.ok(id, toCheckerOutput(input, result) ?? {})
+        onAnswer()
+      },
+      failed: ({ code, outcome, message }) => {
+        if (kind === 'read' || outcome === 'definite') return cluster.fail('bug', message)
+        // Without a leader, the client does not repeat a write whose member has died. The application then
+        // makes a new write.
+        history.info(id, code)
+        this.#submit(request, onAnswer)
+      },
+    }
+    const destination = { type: 'slot', slot: slotOfKey(key as Key) } as const
+    const usual = clients[client]?.policy ?? 'spread'
+    // During the warm-up, a client that seeks the fastest replica tries all of them.
+    const policy = this.#startMs === null && usual === 'nearest' ? 'spread' : usual
+    const common = { destination, policy, timeoutMs: TIMEOUT_MS, bytes: valueBytes }
+    clients[client]?.submit(
+      command.type === 'get'
+        ? { ...common, type: 'read', command, consistency: { type: 'strong' } }
+        : { ...common, type: 'write', command: command as WriteCommand },
+      callbacks,
+    )
+  }
+}
+
+const CLIENT_PURPOSES: Readonly<Record<string, MessagePurpose>> = {
+  read: 'read',
+  'read-reply': 'read',
+  write: 'write',
+  'write-reply': 'write',
+  'early-answer': 'write',
+}
+
+/** Returns the purpose of each message in a batch. Between replicas, a message with a value is a write. */
+function purposesIn(batch: MessageBatch, { valueBytes }: ProtocolRaceSettings): MessagePurpose[] {
+  if (batch.type !== 'chain') return batch.messages.map(({ type }) => CLIENT_PURPOSES[type] ?? 'other')
+  // Probes serve the manager, and are the same in all protocols. So they are not shown.
+  const items = batch.items.filter(({ message }) => !isHealthProbeOrReply(message))
+  return items.map(({ message }) => {
+    if (message.type === 'append') return message.entries.length > 0 ? 'write' : 'other'
+    return message.type === 'encoded' && message.payload.length >= valueBytes ? 'write' : 'other'
+  })
+}
+
+const chiefOf = (purposes: readonly MessagePurpose[]): MessagePurpose =>
+  purposes.find((each) => each !== 'other') ?? 'other'

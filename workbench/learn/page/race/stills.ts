@@ -1,0 +1,47 @@
+/**
+ * Precomputed still pictures for the races, which run several protocols side by side. A race takes seconds to
+ * simulate, but a key press must jump immediately to the next moment that the tutorial explains. So the page
+ * displays a still picture of that moment until the simulation gets there.
+ *
+ * The folder stills/ has a file for each race, with a line for each protocol.
+ * test/workbench/learn/page/chapters/races.full.test.ts writes the files, and fails if they differ from the simulation.
+ */
+import type { ProtocolRaceScenario } from '../chapters/chapter.ts'
+import { generateRaceRequests, type RaceProtocolName } from './conditions.ts'
+import type { ProtocolPanelDataSource, ProtocolPanelView } from './record.ts'
+
+export interface PrecomputedProtocolPanelViews {
+  readonly protocol: RaceProtocolName
+  /** The picture for each moment at which playback pauses. */
+  readonly views: readonly ProtocolPanelView[]
+  /** The latency of each request in ms, within 5 %, for the chart. Null for a request without an answer. */
+  readonly timesMs: readonly (number | null)[]
+}
+
+/**
+ * Parses a file of still pictures. Returns one picture for each protocol and each pause (stop) of the
+ * playback. A picture's `recordedMs` is the time of its pause.
+ */
+export function decodePrecomputedProtocolPanels(
+  { conditions, stops }: ProtocolRaceScenario,
+  text: string,
+): ProtocolPanelDataSource[] {
+  const requests = generateRaceRequests(conditions)
+  return (text.match(/.+/g) ?? []).flatMap((line) => {
+    const { protocol, views, timesMs } = JSON.parse(line) as PrecomputedProtocolPanelViews
+    const answers = requests
+      .flatMap((request, i) => {
+        const tookMs = timesMs[i] ?? null
+        return tookMs === null ? [] : [{ request, tookMs, atMs: request.atMs + tookMs }]
+      })
+      .sort((a, b) => a.atMs - b.atMs)
+    return views.map((view, i) => ({
+      protocol,
+      conditions,
+      record: { answers },
+      recordedMs: stops[i]?.atMs ?? -1,
+      trafficAt: () => view,
+      viewAt: () => view,
+    }))
+  })
+}

@@ -1,0 +1,357 @@
+/**
+ * A few servers that run the real Raft code step by step, for the tutorial's pictures. Nothing happens
+ * automatically, and disk writes take no time. All messages in flight are delivered together (a wave). A
+ * picture (a frame) shows the servers, and the waves that `deliver` has passed on since the previous one.
+ *
+ * Elections are those of the paper, unless a story asks for our pre-votes. The core always holds a pre-vote,
+ * so this class grants it at once, and lets every request for a vote through.
+ */
+
+import type { LogEntry } from '../../../../coordinator/raft/entry.ts'
+import type { RaftEvent } from '../../../../coordinator/raft/events.ts'
+import { asLogIndex, asProposalId, asRaftMemberId, asTerm } from '../../../../coordinator/raft/ids.ts'
+import { DEFAULT_RAFT_LIMITS } from '../../../../coordinator/raft/limits.ts'
+import type { RaftMessage } from '../../../../coordinator/raft/messages.ts'
+import type { RaftNodeState } from '../../../../coordinator/raft/state.ts'
+import { InvariantViolation } from '../../../../protocol/invariants.ts'
+import { BREAKABLE_RAFT_RULES } from '../../../sim/broken/raft-rules.ts'
+import { Rng } from '../../../sim/kernel/rng.ts'
+import { EMPTY_RAFT_DISK_CONTENT, type RaftEffectRecorder, RaftNode } from '../../../sim/raft-node.ts'
+import type {
+  GoodBadOrPlainTone,
+  SlideshowFrame,
+  SlideshowFrameOptions,
+  SlideshowLogEntry,
+  SlideshowMessageArrow,
+  SlideshowNode,
+  SlideshowWave,
+} from '../stage/frame.ts'
+import {
+  type RaftMessageInFlight,
+  raftMessageLabel,
+  raftMessageLook,
+  raftMessageTooltipLines,
+} from './labels.ts'
+
+interface RaftBoardSetup {
+  /** The terms of each log's entries, from index 1. */
+  readonly logs: Readonly<Record<string, readonly number[]>>
+  /**
+   * The election timeout that each server draws, in ticks.
+   * Default: the longest for all, so that the script decides which server becomes a candidate.
+   */
+  readonly timeouts?: Readonly<Record<string, number>> | 'random'
+  readonly preVotes?: boolean
+  readonly batchEntriesMax?: number
+  /** Switches off the rule that a higher last term wins against a longer log (Raft §5.4.1). */
+  readonly longestLogWins?: boolean
+}
+
+const LIMITS = { ...DEFAULT_RAFT_LIMITS, retainedEntriesMax: 0, retainedBytesMax: 0 }
+/** Creates a fake random number generator, from which Raft always draws this election timeout. */
+const drawing = (ticks = LIMITS.electionTicksMax) => ({
+  next: () =>
+    (ticks - LIMITS.electionTicksMin + 0.5) / (LIMITS.electionTicksMax - LIMITS.electionTicksMin + 1),
+})
+const WAVES_MAX = 60
+const bytesOf = (text: string) => new TextEncoder().encode(text)
+
+export class ScriptedRaftCluster {
+  readonly frames: SlideshowFrame[] = []
+  /** The invariant that has stopped a server's Raft code, by server. */
+  readonly #violations = new Map<string, string>()
+  readonly #servers = new Map<string, RaftNode>()
+  readonly #cut = new Set<string>()
+  #inFlight: RaftMessageInFlight[] = []
+  #before = new Map<string, readonly SlideshowLogEntry[]>()
+  #proposals = 0
+  readonly #hasPreVotes: boolean
+  /** The steps that lead to the next picture. */
+  readonly #waves: SlideshowWave[] = []
+
+  constructor(setup: RaftBoardSetup) {
+    const { logs, timeouts, longestLogWins = false, batchEntriesMax = LIMITS.batchEntriesMax } = setup
+    this.#hasPreVotes = setup.preVotes ?? false
+    const known = Math.max(0, ...Object.values(logs).flat())
+    for (const [id, terms] of Object.entries(logs)) {
+      const server = new RaftNode({
+        id: asRaftMemberId(id),
+        voters: Object.keys(logs).map(asRaftMemberId),
+        limits: { ...LIMITS, batchEntriesMax },
+        rng: timeouts === 'random' ? new Rng(1).fork(id) : drawing(timeouts?.[id]),
+        disk: {
+          ...EMPTY_RAFT_DISK_CONTENT,
+          hardState: { term: asTerm(known), votedFor: null },
+          entries: entriesOf(terms),
+        },
+        send: (to, message) => {
+          if (this.#hasPreVotes || message.type !== 'pre-vote-request')
+            this.#inFlight.push({ from: id, to, message })
+        },
+        ...(longestLogWins ? { broken: BREAKABLE_RAFT_RULES['longest-log'].raft } : {}),
+      })
+      this.#servers.set(id, server)
+    }
+    for (const id of this.#servers.keys()) this.#before.set(id, this.#slots(id))
+  }
+
+  /** @throws {RangeError} no server has that name. */
+  #server(id: string): RaftNode {
+    const server = this.#servers.get(id)
+    if (server === undefined) throw new RangeError(`no server ${id} on this board`)
+    return server
+  }
+
+  raft(id: string): RaftNodeState {
+    return this.#server(id).raft
+  }
+
+  /** Returns the terms of a log's entries. */
+  termsOf(id: string): readonly number[] {
+    return this.#slots(id).map(({ text }) => Number(text))
+  }
+
+  get leaders(): readonly string[] {
+    return [...this.#servers].flatMap(([id, { up, raft }]) => (up && raft.role.type === 'leader' ? [id] : []))
+  }
+
+  crash(id: string): void {
+    this.#server(id).crash()
+    this.#inFlight = this.#inFlight.filter(({ from }) => from !== id)
+  }
+
+  /**
+   * Restarts a server from the state on its disk. With `forgetful`, it loses its term and its vote (Raft
+   * §5.1).
+   */
+  restart(id: string, { forgetful = false }: { readonly forgetful?: boolean } = {}): void {
+    const server = this.#server(id)
+    const forgotten = { term: server.raft.log.lastTerm, votedFor: null }
+    if (forgetful) server.disk = { ...server.disk, hardState: forgotten }
+    server.start()
+  }
+
+  /** Cuts the link between two servers. */
+  cut(a: string, b: string): void {
+    this.#cut.add(`${a} ${b}`).add(`${b} ${a}`)
+  }
+
+  mend(a: string, b: string): void {
+    for (const way of [`${a} ${b}`, `${b} ${a}`]) this.#cut.delete(way)
+  }
+
+  heal(): void {
+    this.#cut.clear()
+  }
+
+  /**
+   * Starts an election: no server has heard from a leader for a long time, and this server times out first.
+   */
+  stand(id: string): void {
+    const tick = this.#beginTicks()
+    for (const [other, { up, raft }] of this.#servers) {
+      if (other === id || !up || raft.role.type === 'leader') continue
+      while (raft.electionElapsed < LIMITS.electionTicksMin) tick(other)
+    }
+    this.timeOut(id, tick)
+  }
+
+  /** Lets the election timer of one server run out. No time passes at the others. */
+  timeOut(id: string, tick = this.#beginTicks()): void {
+    const { electionTimeout, electionElapsed } = this.raft(id)
+    for (let ticks = electionElapsed; ticks < electionTimeout; ticks++) tick(id)
+  }
+
+  /** Begins a step in which time passes. @returns a function that lets one tick pass at a server. */
+  #beginTicks(): (id: string) => void {
+    const ticks: Record<string, number> = {}
+    this.#waves.push({ nodes: this.#nodes(), arrows: [], ticks })
+    return (id) => {
+      ticks[id] = (ticks[id] ?? 0) + 1
+      this.#step(id, { type: 'tick' })
+    }
+  }
+
+  /** Lets a server win an election, without drawing its messages. */
+  elect(id: string): void {
+    this.stand(id)
+    this.settle(() => this.leaders.includes(id))
+  }
+
+  /** Lets time pass at all servers. No message is delivered meanwhile. */
+  tick(count: number): void {
+    const tick = this.#beginTicks()
+    for (let i = 0; i < count; i++) for (const id of this.#servers.keys()) tick(id)
+  }
+
+  /** The leader takes a client's command. */
+  propose(id: string, command: string): void {
+    const commands = [{ id: asProposalId(++this.#proposals), command: bytesOf(command) }]
+    this.#step(id, { type: 'propose', commands })
+  }
+
+  /** Replaces the committed entries of this server's log with a snapshot (Raft §7). */
+  compact(id: string): void {
+    const server = this.#server(id)
+    const { commit, log } = server.raft
+    const lastTerm = log.termAt(commit)
+    if (lastTerm !== null) server.compact({ meta: { lastIndex: commit, lastTerm }, bytes: bytesOf('state') })
+  }
+
+  /** The leader sends heartbeats, and learns from the replies which entries were lost. */
+  heartbeat(id: string): void {
+    for (let tick = 0; tick < LIMITS.heartbeatTicks; tick++) this.#step(id, { type: 'tick' })
+  }
+
+  /** A copy of a message that was delivered long ago arrives again. */
+  again(message: RaftMessageInFlight): void {
+    this.#inFlight.push(message)
+  }
+
+  /**
+   * Delivers some waves of messages, which the next picture shows.
+   *
+   * @returns the messages, including the lost ones.
+   */
+  deliver(waves: number): readonly RaftMessageInFlight[] {
+    const sent: RaftMessageInFlight[] = []
+    for (let wave = 0; wave < waves && this.#inFlight.length > 0; wave++) {
+      const [nodes, messages] = [this.#nodes(), this.#inFlight.splice(0)]
+      sent.push(...messages)
+      this.#waves.push({ nodes, arrows: messages.map((each) => this.#deliver(each)), ticks: {} })
+    }
+    return sent
+  }
+
+  /** Delivers waves that no picture shows, until no message is left or `until` returns true. */
+  settle(until: () => boolean = () => false): void {
+    for (let wave = 0; wave < WAVES_MAX && this.#inFlight.length > 0 && !until(); wave++)
+      for (const each of this.#inFlight.splice(0)) this.#deliver(each)
+  }
+
+  draw(caption: string, { tone = 'plain', cites = null }: Omit<SlideshowFrameOptions, 'arrows'> = {}): void {
+    this.frames.push(this.#frame(this.#waves.splice(0), { caption, tone, cites }))
+    for (const id of this.#servers.keys()) this.#before.set(id, this.#slots(id))
+  }
+
+  /** Delivers the messages in flight, and lets one tick pass. Deleted entries are drawn until the
+   * server knows its whole log to be committed. */
+  advance(): void {
+    for (const id of this.#servers.keys())
+      if (this.#node(id).dropped.length === 0 || this.raft(id).commit === this.raft(id).log.last)
+        this.#before.set(id, this.#slots(id))
+    this.deliver(1)
+    this.tick(1)
+    this.#waves.length = 0
+  }
+
+  /** Returns the picture of this moment. Its one wave is the step that `advance` will take. */
+  present(caption: string, tone: GoodBadOrPlainTone): SlideshowFrame {
+    const arrows = this.#inFlight.map((each) => this.#arrowOf(each))
+    const ticks = Object.fromEntries([...this.#servers.keys()].map((id) => [id, 1]))
+    return this.#frame([{ nodes: this.#nodes(), arrows, ticks }], { caption, tone, cites: null })
+  }
+
+  #frame(waves: SlideshowWave[], text: Pick<SlideshowFrame, 'caption' | 'tone' | 'cites'>): SlideshowFrame {
+    const arrows = waves.flatMap((wave) => wave.arrows)
+    const links = [...this.#cut].flatMap((pair) => {
+      const [from = '', to = ''] = pair.split(' ')
+      return from < to ? [{ from, to, isCut: true }] : []
+    })
+    return { ...text, nodes: this.#nodes(), arrows, links, waves, operations: [] }
+  }
+
+  #arrowOf({ from, to, message }: RaftMessageInFlight): SlideshowMessageArrow {
+    const content = { label: raftMessageLabel(message), fields: raftMessageTooltipLines(message) }
+    const isLost = !this.#server(to).up || this.#cut.has(`${from} ${to}`)
+    const outcome = isLost ? 'lost' : isRefusal(message) ? 'refused' : 'delivered'
+    return { from, to, ...content, ...raftMessageLook(message), outcome }
+  }
+
+  #deliver(sent: RaftMessageInFlight): SlideshowMessageArrow {
+    const arrow = this.#arrowOf(sent)
+    // A server that hears its leader ignores a request for a vote, unless it is part of a transfer.
+    const isForced = !this.#hasPreVotes && sent.message.type === 'vote-request'
+    const message = isForced ? { ...sent.message, transfer: true } : sent.message
+    if (arrow.outcome !== 'lost')
+      this.#step(sent.to, { type: 'message', from: asRaftMemberId(sent.from), message })
+    return arrow
+  }
+
+  /** Passes an event to a server, followed by the completions of the disk writes that it causes. */
+  #step(id: string, event: RaftEvent): void {
+    const server = this.#server(id)
+    const finish = (effects: RaftEffectRecorder) => {
+      for (const wanted of effects.of('read-snapshot')) finish(server.readSnapshot(wanted))
+      if (server.pending.length > 0) finish(server.sync())
+    }
+    try {
+      finish(server.step(event))
+      for (const from of this.#hasPreVotes ? [] : server.raft.voters) {
+        const { role, term } = server.raft
+        const message = { type: 'pre-vote-reply', term, forTerm: term, granted: true } as const
+        if (role.type === 'pre-candidate' && from !== id)
+          finish(server.step({ type: 'message', from, message }))
+      }
+    } catch (error) {
+      if (!(error instanceof InvariantViolation)) throw error
+      this.#violations.set(id, error.invariant)
+      server.crash()
+    }
+  }
+
+  #slots(id: string): readonly SlideshowLogEntry[] {
+    const { log, commit } = this.raft(id)
+    const covered = Array.from({ length: log.base.lastIndex }, (_, i) => ({
+      index: i + 1,
+      text: '',
+      mark: 'snapshot' as const,
+    }))
+    const held = log
+      .slice(asLogIndex(log.base.lastIndex + 1), log.last)
+      .map(({ index, term }): SlideshowLogEntry => {
+        return { index, text: `${term}`, mark: index <= commit ? 'committed' : 'open' }
+      })
+    return [...covered, ...held]
+  }
+
+  #nodes(): readonly SlideshowNode[] {
+    return [...this.#servers.keys()].map((id) => this.#node(id))
+  }
+
+  #node(id: string): SlideshowNode {
+    const { up, raft } = this.#server(id)
+    const before = this.#before.get(id) ?? []
+    const now = this.#slots(id)
+    const isThere = (slot: SlideshowLogEntry) =>
+      now.some(({ index, text, mark }) => index === slot.index && (text === slot.text || mark === 'snapshot'))
+    const notes = [`commit ${raft.commit}`]
+    if (raft.votedFor !== null) notes.push(`voted for ${raft.votedFor} in term ${raft.term}`)
+    if (raft.log.snapshot.lastIndex > 0) notes.push(`snapshot up to ${raft.log.snapshot.lastIndex}`)
+    if (this.#violations.has(id)) notes.push(`stopped: ${this.#violations.get(id)}`)
+    return {
+      id,
+      role: up ? raft.role.type : 'down',
+      state: up ? 'up' : 'down',
+      term: raft.term,
+      slots: now,
+      dropped: before.filter((slot) => !isThere(slot)),
+      values: [],
+      notes,
+      ...(up &&
+        raft.role.type !== 'leader' && {
+          timer: { elapsed: raft.electionElapsed, timeout: raft.electionTimeout },
+        }),
+    }
+  }
+}
+
+/**
+ * Creates log entries from a list of terms. Entries with the same index and term are equal on all servers.
+ */
+const entriesOf = (terms: readonly number[]): readonly LogEntry[] =>
+  terms.map((term, i) => ({ term: asTerm(term), index: asLogIndex(i + 1), command: bytesOf(`${term}`) }))
+
+const isRefusal = (message: RaftMessage): boolean =>
+  ((message.type === 'vote-reply' || message.type === 'pre-vote-reply') && !message.granted) ||
+  (message.type === 'append-reply' && message.outcome.type === 'conflict')

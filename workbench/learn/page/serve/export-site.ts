@@ -1,0 +1,116 @@
+/** Writes the page and the guide as files that any web server can host, under any path. */
+import { chmod, mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { escapeHtml } from '../../../sim/checker/explain/text.ts'
+import type { Chapter, ChapterScenario } from '../chapters/chapter.ts'
+import { CHAPTERS } from '../chapters/chapters.ts'
+import { formatGuideUrlFragment } from '../chapters/position.ts'
+import { builtPageDirectory } from './page-files.ts'
+import { renderRacePictures, renderSlideshowPictures, renderTutorialRunPictures } from './pictures/figures.ts'
+import { renderOperationHistoryPictures } from './pictures/history.ts'
+import { type CaptionedPicture, htmlSpan } from './pictures/parts.ts'
+
+/** The files of docs/guide as HTML, by their names on the site. workbench/learn/page/guide-text.ts builds them. */
+type Texts = Readonly<Record<string, { readonly title: string; readonly html: string }>>
+/** The files of workbench/learn/page/race/stills, by the ids of their races. */
+type Stills = Readonly<Record<string, string>>
+
+/** The explanation of each mark in the pictures. A chapter gets those that its pictures need. */
+const LEGEND: Readonly<Record<string, string>> = {
+  'value is-clean': `${htmlSpan('word is-clean', 'A')} is a clean value.`,
+  'value is-dirty': `${htmlSpan('word is-dirty', 'B')} is a dirty value, which is not known here to be committed.`,
+  'letter is-write': `A circle is a message: a ${htmlSpan('word is-write', 'write')}, a ${htmlSpan('word is-read', 'read')}, an ${htmlSpan('word is-ack', 'acknowledgement')} or a ${htmlSpan('word is-query', 'question')}.`,
+  timer:
+    'The ring around a server is its election timer. An entry of a log shows its term, and is dashed until the server knows that it is committed.',
+  point: 'A dot marks a moment at which the operation may have taken effect.',
+  'drawing is-race': 'The bar of a replica shows how busy it was in the last second. The times are medians.',
+}
+
+/**
+ * Writes the site. Existing files with the same names are replaced, and other files are kept.
+ *
+ * @param options.umask - the permissions that the files and folders do not get, also if they exist already.
+ * @returns the number of files written.
+ */
+export async function exportSite(
+  directory: string,
+  { pageDirectory = builtPageDirectory(), chapters = CHAPTERS, umask = 0o022 } = {},
+): Promise<number> {
+  const built = (name: string) => readFile(join(pageDirectory, name), 'utf8')
+  const write = async (name: string, text: string) => {
+    await writeFile(join(directory, name), text)
+    await setMode(join(directory, name), 0o666 & ~umask)
+  }
+  const texts: Texts = JSON.parse(await built('guide.json'))
+  const stills: Stills = JSON.parse(await built('stills.json'))
+  await mkdir(join(directory, 'guide'), { recursive: true })
+  await setMode(join(directory, 'guide'), 0o777 & ~umask)
+  // A folder that holds other files may be private on purpose, such as a home directory.
+  const isOurs = (await readdir(directory)).every((name) => name === 'guide' || name === 'index.html')
+  if (isOurs) await setMode(directory, 0o777 & ~umask)
+  await write('guide/site.css', await built('site.css'))
+  const hint = ' <a href="guide/index.html">The guide</a> can be read without them.</noscript>'
+  await write('index.html', (await built('index.html')).replace('</noscript>', hint))
+  for (const [name, { title, html }] of Object.entries(texts)) {
+    const chapter = chapters.find(({ id }) => id === name)
+    const runs = chapter === undefined ? '' : await runsOf(chapter, stills)
+    const body = html.replace(/<h2>Exercises|$/, (heading) => runs + heading)
+    await write(`guide/${name}.html`, pageOf({ title, body }, chapter))
+  }
+  return Object.keys(texts).length + 2
+}
+
+/** Sets the permissions of a file or folder, if this account owns it. Bits such as setgid are kept. */
+async function setMode(path: string, permissions: number): Promise<void> {
+  const { mode, uid } = await stat(path)
+  if (uid === process.getuid?.()) await chmod(path, (mode & 0o7000) | permissions)
+}
+
+function pageOf(
+  { title, body }: { readonly title: string; readonly body: string },
+  chapter?: Chapter,
+): string {
+  const linkTo = (by: number, text: string) => {
+    const to = chapter && CHAPTERS.find(({ number }) => number === chapter.number + by)
+    return to === undefined ? '' : `<a href="${to.id}.html">${text}</a>`
+  }
+  const nav = `<nav>${linkTo(-1, '‹ Previous')} <a href="index.html">All chapters</a>
+<a href="../index.html#${chapter?.number ?? ''}">Run it in your browser</a> ${linkTo(1, 'Next ›')}</nav>`
+  return `<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<meta name="color-scheme" content="light dark">
+<title>${escapeHtml(title)} · Catenary</title>
+<link rel="stylesheet" href="site.css">
+${nav}
+<main>${body}</main>
+${nav}
+</html>
+`
+}
+
+async function runsOf(chapter: Chapter, stills: Stills): Promise<string> {
+  let html = ''
+  for (const slide of chapter.scenarios) {
+    const stops = (await stopsOf(slide, chapter, stills)).map(
+      ({ say, picture }) => `<li>${escapeHtml(say)}<figure>${picture}</figure></li>\n`,
+    )
+    const link = `<a href="../index.html#${formatGuideUrlFragment({ chapter, slide, stop: 0 })}">Run it.</a>`
+    html += `<details class="run" id="${slide.id}" open><summary>${escapeHtml(slide.title)}</summary>
+<ol>${stops.join('')}</ol><p>${escapeHtml(slide.outcome)} ${link}</p></details>\n`
+  }
+  const legend = Object.entries(LEGEND).flatMap(([mark, text]) => (html.includes(`"${mark}"`) ? text : []))
+  return `<h2>The runs</h2>\n<p class="legend">${legend.join(' ')}</p>\n${html}`
+}
+
+async function stopsOf(
+  scenario: ChapterScenario,
+  { number }: Chapter,
+  stills: Stills,
+): Promise<readonly CaptionedPicture[]> {
+  if (scenario.kind === 'stage') return renderSlideshowPictures(scenario.frames())
+  if (scenario.kind === 'race') return renderRacePictures(scenario, stills[scenario.id] ?? '')
+  if (scenario.kind === 'history') return renderOperationHistoryPictures(scenario.bars)
+  return renderTutorialRunPictures(scenario, number)
+}

@@ -1,0 +1,163 @@
+/** Converts a run of a student's replicas (workbench/learn/grade) to frames for the page, and to a text for a URL. */
+
+import { decodeBase64UrlJson, encodeBase64UrlJson } from '../board/base64url.ts'
+import type { SlideshowFrame, SlideshowMessageArrow, SlideshowNode } from './frame.ts'
+import { createSlideshowNode } from './scene-builder.ts'
+
+interface RunTrace {
+  /** A title such as `lab 3, failures`. */
+  readonly title: string
+  /** The property that does not hold, and why, in words. */
+  readonly failure: string
+  /** The grader's description of each step. */
+  readonly steps: readonly string[]
+}
+
+const VERSION = '1'
+const LENGTH_MAX = 200_000
+const STEPS_MAX = 2_000
+const TEXT_MAX = 2_000
+
+/**
+ * Returns `1.` followed by base64url of JSON. If the run is too long for a URL, only its last steps are kept.
+ */
+export function encodeRunTraceForUrl({ title, failure, steps }: RunTrace): string {
+  const kept = steps.slice(-STEPS_MAX).map((step) => step.slice(0, TEXT_MAX))
+  for (;;) {
+    const text = `${VERSION}.${encodeBase64UrlJson([title, failure.slice(0, TEXT_MAX), kept])}`
+    if (text.length <= LENGTH_MAX || kept.length === 0) return text
+    kept.splice(0, Math.ceil(kept.length / 4))
+  }
+}
+
+/** Decodes the result of `encodeRunTraceForUrl`. It accepts any text and never throws. */
+export function decodeRunTraceFromUrl(text: string): RunTrace | { readonly error: string } {
+  const damaged = {
+    error: 'This link to a run is damaged: a part of it may be missing. Grade the file again, with --link.',
+  }
+  if (text.length > LENGTH_MAX || !text.startsWith(`${VERSION}.`)) return damaged
+  const data = decodeBase64UrlJson(text.slice(VERSION.length + 1))
+  if (!Array.isArray(data) || data.length !== 3) return damaged
+  const [title, failure, steps] = data as unknown[]
+  if (typeof title !== 'string' || typeof failure !== 'string' || !Array.isArray(steps)) return damaged
+  if (steps.length > STEPS_MAX || !steps.every((step) => typeof step === 'string')) return damaged
+  return { title, failure, steps }
+}
+
+/**
+ * Patterns that extract the sender and the receiver from a step's text. Steps that match none get no arrow.
+ */
+const SAYINGS: readonly { readonly form: RegExp; readonly outcome: SlideshowMessageArrow['outcome'] }[] = [
+  { form: /^(?<from>\S+) asks (?<to>\S+): (?<label>.*)$/s, outcome: 'delivered' },
+  { form: /^(?<from>\S+) -> (?<to>\S+): (?<label>.*)$/s, outcome: 'delivered' },
+  { form: /^\s+(?<from>\S+) answers #(?<request>\d+)(?<label>.*)$/s, outcome: 'delivered' },
+  { form: /^\s+(?<from>\S+) refuses #(?<request>\d+)(?<label>)$/, outcome: 'refused' },
+]
+const ABOUT_ONE = /^\s*(?<node>\S+?):? (?:learns|reports|crashes|prints|nextIndex|\{)/
+const LABEL_MAX = 40
+
+/** Returns one frame for each step, from the beginning of the run to its failure. */
+export function runTraceToSlideshowFrames({ failure, steps }: RunTrace): readonly SlideshowFrame[] {
+  const askers = new Map<string, string>()
+  const arrows = steps.map((step) => arrowOf(step, askers))
+  const names = namesIn(steps, arrows)
+  const notes = new Map<string, string>()
+  const down = new Set<string>()
+  const frames = steps.map((step, i): SlideshowFrame => {
+    const about = ABOUT_ONE.exec(step)?.groups?.['node']
+    if (about !== undefined && names.includes(about)) {
+      notes.set(about, step.trim().slice(about.length).replace(/^:? /, ''))
+      if (step.startsWith(`${about} crashes`)) down.add(about)
+    }
+    const arrow = arrows[i]
+    return {
+      caption: `${i + 1}. ${step.trim()}`,
+      cites: null,
+      nodes: names.map((name) => nodeOf(name, down.has(name), notes.get(name))),
+      arrows: arrow === null || arrow === undefined ? [] : [arrow],
+      links: [],
+      tone: 'plain',
+      operations: [],
+    }
+  })
+  const nodes = frames.at(-1)?.nodes ?? []
+  return [
+    ...frames,
+    { caption: failure, cites: null, nodes, arrows: [], links: [], tone: 'bad', operations: [] },
+  ]
+}
+
+function arrowOf(step: string, askers: Map<string, string>): SlideshowMessageArrow | null {
+  for (const { form, outcome } of SAYINGS) {
+    const groups = form.exec(step)?.groups
+    if (groups === undefined) continue
+    const { from = '', label = '', request } = groups
+    const to = groups['to'] ?? askers.get(request ?? '') ?? ''
+    if (from === '' || to === '') return null
+    const asked = /\(#(\d+)\)/.exec(label)?.[1]
+    if (asked !== undefined && groups['request'] === undefined && !askers.has(asked)) askers.set(asked, from)
+    const text = request === undefined ? label : `#${request}${label}`
+    const short = inShort(text)
+    const cut = short.length > LABEL_MAX ? `${short.slice(0, LABEL_MAX)}…` : short
+    const sign = outcome === 'refused' ? '✕' : request === undefined ? '≡' : '✓'
+    return {
+      from,
+      to,
+      label: cut,
+      fields: [text],
+      outcome,
+      tone: request === undefined ? 'other' : 'ack',
+      sign,
+    }
+  }
+  return null
+}
+
+/**
+ * Shortens a JSON message from a student's replica for display. The result has the message's kind, if it has
+ * one, and then its other fields.
+ */
+function inShort(text: string): string {
+  if (!text.startsWith('{')) return text
+  try {
+    const message = JSON.parse(text) as object
+    return wordsOf(Object.entries(message)).join(' ')
+  } catch {
+    return text
+  }
+}
+
+const KINDS: ReadonlySet<string> = new Set(['type', 'kind'])
+
+const wordsOf = (fields: readonly (readonly [string, unknown])[]): string[] =>
+  [...fields]
+    .sort(([a], [b]) => Number(KINDS.has(b)) - Number(KINDS.has(a)))
+    .flatMap(([name, value]) => {
+      if (KINDS.has(name)) return [String(value)]
+      if (typeof value !== 'object' || value === null) return [`${name} ${value}`]
+      return wordsOf(Object.entries(value))
+    })
+
+/** Clients first, then servers, by name. */
+function namesIn(
+  steps: readonly string[],
+  arrows: readonly (SlideshowMessageArrow | null)[],
+): readonly string[] {
+  const names = new Set<string>()
+  for (const arrow of arrows) if (arrow !== null) for (const name of [arrow.from, arrow.to]) names.add(name)
+  for (const step of steps) {
+    const about = /^(?<node>n\d+) /.exec(step)?.groups?.['node']
+    if (about !== undefined) names.add(about)
+  }
+  return [...names].sort((a, b) => Number(isServer(a)) - Number(isServer(b)) || (a < b ? -1 : 1))
+}
+
+const isServer = (name: string) => /^n\d+$/.test(name) || name === 'follower'
+
+function nodeOf(id: string, isDown: boolean, note: string | undefined): SlideshowNode {
+  const role = id === 'leader' || id === 'follower' ? id : isServer(id) ? 'replica' : 'client'
+  return createSlideshowNode(id, role, {
+    notes: note === undefined ? [] : [note],
+    state: isDown ? 'down' : 'up',
+  })
+}

@@ -1,0 +1,160 @@
+/**
+ * The quorum runs of chapter 14: three members run the real ABD core, with or without the write-back of a
+ * read. Disk writes take no time, and no timer fires, so a lost message is not repeated during the run.
+ */
+import { MemoryStore } from '../../../../chain/store/memory-store.ts'
+import { asKey, asRequestId } from '../../../../protocol/ids.ts'
+import type { AbdMessage } from '../../../protocols/abd/core/messages.ts'
+import {
+  type AbdEvent,
+  type AbdOutbox,
+  type AbdState,
+  createAbdState,
+} from '../../../protocols/abd/core/state.ts'
+import { step } from '../../../protocols/abd/core/step.ts'
+import { RegisterStore } from '../../../protocols/leaderless/registers.ts'
+import { describeAbdMessage } from '../board/abd-descriptions.ts'
+import type { SlideshowFrame, SlideshowFrameOptions, SlideshowMessageArrow } from './frame.ts'
+import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from './scene-builder.ts'
+import { checkSceneLinearizable } from './verdict.ts'
+
+const NAMES = ['n1', 'n2', 'n3']
+const nameOf = (member: number) => NAMES[member] ?? ''
+const KEY = asKey('x')
+
+const textOf = (value: Uint8Array | null | undefined) => (value ? new TextDecoder().decode(value) : 'nothing')
+
+class Quorum {
+  readonly story = new SlideshowBuilder([
+    createSlideshowNode('Ann', 'client'),
+    ...NAMES.map((name) => createSlideshowNode(name, 'replica')),
+    createSlideshowNode('Bob', 'client'),
+  ])
+  readonly #members: readonly AbdState[]
+  /** The client of each request. The index is the id of the request, and of the story's operation. */
+  readonly #clients: string[] = []
+  #inFlight: { readonly from: number; readonly to: number; readonly message: AbdMessage }[] = []
+  #arrows: SlideshowMessageArrow[] = []
+
+  constructor(writesBack: boolean) {
+    const options = { memberCount: NAMES.length, incarnation: 1, isFounder: true, writesBack }
+    this.#members = NAMES.map((_, self) =>
+      createAbdState({ ...options, self, registers: new RegisterStore(new MemoryStore()) }),
+    )
+  }
+
+  /** A client asks a member to write the value, or to read if there is none. */
+  ask(client: string, name: string, value?: string): void {
+    const text = value === undefined ? 'get x' : `put x = ${value}`
+    const request = asRequestId(
+      this.story.call(
+        client,
+        text,
+        value === undefined ? { f: 'get', key: KEY } : { f: 'put', key: KEY, value },
+      ),
+    )
+    this.#clients.push(client)
+    this.#arrows.push(createSlideshowArrow(client, name, value === undefined ? SAYS.get : SAYS.put(value)))
+    this.#step(
+      NAMES.indexOf(name),
+      value === undefined
+        ? { type: 'read', request, key: KEY }
+        : { type: 'write', request, key: KEY, value: new TextEncoder().encode(value) },
+    )
+  }
+
+  /** Delivers or loses the messages in flight, and then those that they cause, `waves` times in all. */
+  deliver(waves: number, outcome: SlideshowMessageArrow['outcome'] = 'delivered'): void {
+    for (let wave = 0; wave < waves; wave++)
+      for (const { from, to, message } of this.#inFlight.splice(0)) {
+        // Round 0 is a probe, which only measures the link.
+        if (message.header.round > 0)
+          this.#arrows.push(
+            createSlideshowArrow(nameOf(from), nameOf(to), describeAbdMessage(message), outcome),
+          )
+        if (outcome === 'delivered') this.#step(to, { type: 'message', from, message })
+      }
+  }
+
+  draw(caption: string, drawn: SlideshowFrameOptions = {}): void {
+    for (const { self, registers } of this.#members) {
+      const { value, tag } = registers.synced(KEY)
+      this.story.change(nameOf(self), {
+        values: [{ value: value && textOf(value), note: `tag ${tag.counter}` }],
+      })
+    }
+    this.story.draw(caption, { ...drawn, arrows: this.#arrows.splice(0) })
+  }
+
+  #step(from: number, event: AbdEvent): void {
+    const abd = this.#members[from]
+    if (abd === undefined) throw new RangeError(`no member ${from} on this stage`)
+    const out: AbdOutbox = {
+      send: (to, message) => this.#inFlight.push({ from, to, message }),
+      reply: (request, result) => {
+        const value = result.type === 'values' ? textOf(result.values[0]?.value) : null
+        this.story.answer(request, value === null ? {} : { found: { value } })
+        this.#arrows.push(
+          createSlideshowArrow(
+            nameOf(from),
+            this.#clients[request] ?? '',
+            value === null ? SAYS.ok : SAYS.got(value),
+          ),
+        )
+      },
+      queuedBytes: () => 0,
+    }
+    step(abd, event, out)
+    step(abd, { type: 'flush' }, out)
+    for (const { number } of abd.registers.takeRecords()) abd.registers.onDurable(number)
+    step(abd, { type: 'durable' }, out)
+  }
+}
+
+/** A write reaches only n1. Bob reads from n1 and n2, and then from n2 and n3. */
+export function quorumReadWriteBackScene({
+  writesBack,
+}: {
+  readonly writesBack: boolean
+}): readonly SlideshowFrame[] {
+  const quorum = new Quorum(writesBack)
+  quorum.ask('Ann', 'n1', 'A')
+  quorum.deliver(2)
+  quorum.draw(
+    'Three replicas have no leader, and any two are a quorum. Ann writes A at n1. The value gets a tag: a number above the highest one that n1 and n2 have.',
+  )
+  quorum.deliver(2)
+  quorum.draw('n1 sends the value to the others, and answers Ann as soon as a quorum has stored it.')
+  quorum.ask('Ann', 'n1', 'B')
+  quorum.deliver(2)
+  quorum.deliver(1, 'lost')
+  quorum.draw('Ann writes B, but both copies are lost on the way. Only n1 has B, and Ann waits.')
+  quorum.ask('Bob', 'n1')
+  quorum.deliver(1)
+  quorum.draw(
+    'Bob reads at n1. A read asks a quorum, here n1 and n2, and takes the value with the highest tag.',
+  )
+  quorum.deliver(writesBack ? 3 : 1)
+  quorum.draw(
+    writesBack
+      ? 'The tags differ, so n1 first writes B back to the others. It answers Bob only when a quorum has stored it.'
+      : 'n1 has the higher tag, and gives Bob B at once. But still no other replica has it.',
+  )
+  quorum.ask('Bob', 'n2')
+  quorum.deliver(1)
+  quorum.draw('Bob reads again, now at n2. This time the quorum is n2 and n3, without n1.')
+  quorum.deliver(1)
+  quorum.draw(
+    writesBack
+      ? 'n2 and n3 have B, so Bob gets it again. After the write-back, every quorum would find it.'
+      : 'n2 and n3 agree on A, so Bob gets it, after he has seen B. This read is stale.',
+  )
+  const isLinearizable = checkSceneLinearizable(quorum.story.frames)?.conclusion === 'linearizable'
+  quorum.draw(
+    isLinearizable
+      ? 'The checker says: linearizable. The open write of Ann can take effect before both reads.'
+      : 'The checker says: not linearizable. The open write of Ann would have to come before the first read, but after the second.',
+    { tone: isLinearizable ? 'good' : 'bad', cites: 'Attiya, Bar-Noy and Dolev, 1995' },
+  )
+  return quorum.story.frames
+}

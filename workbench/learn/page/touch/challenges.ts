@@ -1,0 +1,45 @@
+/** Three things to try on the chain. test/workbench/learn/page/touch.full.test.ts solves each one as its hint says. */
+import type { SimulatedClusterView, SimulationCheckerVerdict } from '../board/view.ts'
+import { CHAIN_VARIANTS, type Variant } from './start.ts'
+
+export interface Challenge {
+  readonly title: string
+  readonly variant: Variant
+  readonly task: string
+  readonly hint: string
+  /** The sentence that appears when it is solved. */
+  readonly lesson: string
+  isSolved(view: SimulatedClusterView, verdict: SimulationCheckerVerdict): boolean
+}
+
+const isWrong: Challenge['isSolved'] = (_, { conclusion }) => conclusion === 'not-linearizable'
+
+export const CHALLENGES: readonly Challenge[] = [
+  {
+    title: 'Go back in time',
+    variant: CHAIN_VARIANTS.dirty,
+    task: 'Here a server answers with its dirty value, and never asks the tail. Make the reader get a new value, and after that an older one.',
+    hint: 'Write B, and press it between two servers to hold it. Read at the head, and wait for the answer. Then read at the tail.',
+    lesson: 'That is why a server with a dirty value asks the tail.',
+    isSolved: isWrong,
+  },
+  {
+    title: 'Ask a removed server',
+    variant: CHAIN_VARIANTS.noLease,
+    task: 'Here a server answers even if its lease has ended. Finish a write, and after that make the reader get an older value.',
+    hint: 'Cut the middle off, and wait until it is removed. Write B, and wait for the answer. Then read at the removed server.',
+    lesson: 'That is why a server stops answering when its lease has ended.',
+    isSolved: isWrong,
+  },
+  {
+    title: 'Replace a server',
+    variant: CHAIN_VARIANTS.correct,
+    task: 'All rules are kept. Get a fourth server into the chain, and read there.',
+    hint: 'Add a server. It waits as a spare until the chain has fewer than three members, so kill one. Read at the new server when it has become the tail.',
+    lesson: 'A new server copies all data, and only then answers reads.',
+    isSolved: ({ clients }) =>
+      clients.some(({ operations }) =>
+        operations.some(({ text, state }) => state === 'ok' && / at n[4-9]/.test(text)),
+      ),
+  },
+]

@@ -1,0 +1,47 @@
+/**
+ * Decides how fast time passes in the cluster that a reader can touch. Messages travel slowly enough to be
+ * pressed, long waits pass quickly, and time stands still when nothing is due.
+ */
+import { isLeaderless } from '../../../../protocol/replication.ts'
+import type { InteractiveSimulation } from '../board/board.ts'
+import { isCoordinatorMessage } from '../board/view.ts'
+import { isHolding, repairInWords } from './situation.ts'
+
+/** Returns the virtual time that passes in one unit of real time, or 0 if time should stand still. */
+export type Pacer = (board: InteractiveSimulation) => number
+
+const SPEEDS = { betweenServers: 1 / 90, withClient: 1 / 40, unseen: 0.25, retry: 0.2, waiting: 2 }
+/** After the last message, a disk or a timer may still cause the next one within this time. */
+const SETTLES_MS = 60
+const FIRST_ATTEMPT_MS = 150
+/** A quorum needs some time to give up on a held message, and to ask another member. */
+const QUORUM_SETTLES_MS = 600
+/** No wait is played for longer than this after the reader's last action. */
+const WAIT_MAX_MS = 40_000
+
+export function createPacer(): Pacer {
+  let busyMs = 0
+  return ({ view, options, actions }) => {
+    const { atMs, clients } = view
+    const actedMs = actions.at(-1)?.atMs ?? 0
+    const messages = view.messages.filter((message) => !message.routine && !isCoordinatorMessage(message))
+    const moving = messages.filter(({ held }) => held === null)
+    const seen = moving.filter(({ tone }) => tone !== 'other')
+    if (moving.length > 0) busyMs = atMs
+    const isQuorum = isLeaderless(options.replication)
+    const repairs = !isQuorum && repairInWords(view, options.replicationFactor) !== null
+    if (seen.some(({ plane }) => plane === 'chain')) return SPEEDS.betweenServers
+    // A client repeats its request again and again during a repair. To watch each attempt would take minutes.
+    if (seen.length > 0)
+      return repairs && atMs - actedMs > FIRST_ATTEMPT_MS ? SPEEDS.retry : SPEEDS.withClient
+    const quietMs = atMs - Math.max(Math.min(busyMs, atMs), actedMs)
+    if (quietMs < SETTLES_MS) return SPEEDS.unseen
+    const isOpen = clients.some(({ operations }) => operations.some(({ state }) => state === 'open'))
+    // If time went on, the servers would take a held message for a broken link.
+    if (isHolding(view)) {
+      const connects = messages.some(({ held }) => held === 'connecting')
+      return (connects || (isQuorum && isOpen)) && quietMs < QUORUM_SETTLES_MS ? SPEEDS.waiting : 0
+    }
+    return (isOpen || repairs) && atMs - actedMs < WAIT_MAX_MS ? SPEEDS.waiting : 0
+  }
+}

@@ -1,0 +1,79 @@
+/** Says in words what the cluster that a reader can touch is doing, or is waiting for. */
+import { isLeaderless } from '../../../../protocol/replication.ts'
+import type { InteractiveSimulationOptions } from '../board/options.ts'
+import { remainingLeaseFraction, type SimulatedClusterView } from '../board/view.ts'
+
+export const isHolding = ({ messages }: SimulatedClusterView): boolean =>
+  messages.some(({ held }) => held === 'visitor')
+
+export const isCutOff = ({ links, coordinators }: SimulatedClusterView, server: string): boolean =>
+  coordinators.every(({ name }) => links.some(({ from, to, cut }) => cut && from === server && to === name))
+
+const workingServers = (view: SimulatedClusterView) =>
+  view.servers.filter(({ name, state }) => state === 'up' && !isCutOff(view, name))
+
+/** Says which repair of the first chain is under way, or returns null if none is. */
+export function repairInWords(view: SimulatedClusterView, wantedMembers: number): string | null {
+  const [config] = view.configs
+  if (config === undefined) return null
+  const members = config.members.map(({ server }) => server)
+  const working = workingServers(view)
+  const silent = members.filter((member) => !working.some(({ name }) => name === member))
+  if (silent.length === members.length) return null
+  if (silent.length > 0)
+    return `The coordinator hears nothing from ${silent.join(' and ')}. It waits until the lease has ended, and then shortens the chain.`
+  if (config.joining !== null) return `${config.joining} copies the data from the tail.`
+  const spare = working.find(({ name }) => !members.includes(name))
+  if (spare !== undefined && members.length < wantedMembers)
+    return `The chain is too short, so the coordinator will let ${spare.name} join.`
+  const isSettled = working.every(
+    ({ name, replicas: [replica] }) =>
+      !members.includes(name) || (replica?.serving === true && replica.epoch === config.epoch),
+  )
+  const hasRestarted = working.some(
+    ({ name, replicas: [replica] }) => members.includes(name) && (replica?.role ?? 'outside') === 'outside',
+  )
+  if (hasRestarted)
+    return 'A server that has restarted is not trusted at once. The coordinator checks its data, and forms the chain anew.'
+  return isSettled && config.members.every(({ serving }) => serving)
+    ? null
+    : 'The servers learn of the new chain.'
+}
+
+export function situationInWords(view: SimulatedClusterView, options: InteractiveSimulationOptions): string {
+  return isLeaderless(options.replication) ? quorumInWords(view, options) : chainInWords(view, options)
+}
+
+function chainInWords(
+  view: SimulatedClusterView,
+  { replicationFactor }: InteractiveSimulationOptions,
+): string {
+  const members = view.configs[0]?.members.map(({ server }) => server) ?? []
+  const working = workingServers(view).map(({ name }) => name)
+  const spare = working.find((name) => !members.includes(name))
+  const asking = view.servers.find(
+    ({ lease, replicas: [replica] }) =>
+      (replica?.waitingReads ?? 0) > 0 && remainingLeaseFraction(lease, view.atMs) === 0,
+  )
+  if (!members.some((member) => working.includes(member)))
+    return `No member works, so nothing is answered. The newest data is only at ${members.join(' and ')}. Bring a member back.`
+  const isOpen = view.clients.some(({ operations }) => operations.some(({ state }) => state === 'open'))
+  if (asking !== undefined && isOpen)
+    return `The lease of ${asking.name} has ended, so it may not answer by itself. The read waits.`
+  return (
+    repairInWords(view, replicationFactor) ??
+    (spare === undefined
+      ? 'The bar of a server is its lease.'
+      : `${spare} waits as a spare, because the chain wants only ${replicationFactor} members. It joins when one of them fails.`)
+  )
+}
+
+function quorumInWords(view: SimulatedClusterView, { replication }: InteractiveSimulationOptions): string {
+  if (2 * workingServers(view).length <= view.servers.length)
+    return 'No majority works, so nothing is answered. Bring a server back.'
+  if (view.clients.some(({ operations }) => operations.at(-1)?.state === 'unknown'))
+    return 'The server that the writer chose has not answered. ABD cannot tell whether that write happened, so it does not repeat it. Write again.'
+  return replication === 'abd'
+    ? 'A server asks a majority for their tags (?), which number the writes. Before it answers, it makes sure that a majority has the newest value. For a read, this is the write-back.'
+    : 'A read now returns the newest value that it finds, even if only one server has it. Lose both copies of a write, and let two reads disagree.'
+}

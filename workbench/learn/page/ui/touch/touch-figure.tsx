@@ -1,0 +1,220 @@
+/** Shows a cluster on the real code that the reader can touch, at the essay's end and on the board. */
+import { useState } from 'preact/hooks'
+import { isLeaderless } from '../../../../../protocol/replication.ts'
+import type { VisitorAction } from '../../board/action.ts'
+import type { InteractiveSimulation } from '../../board/board.ts'
+import type { SimulatedClusterView } from '../../board/view.ts'
+import { ALL_LAYERS, type Layers } from '../../drawing/cluster-picture.ts'
+import type { Heights } from '../../drawing/layout.ts'
+import type { Control, Item, Machine, Message } from '../../drawing/picture.ts'
+import { CLIENT_TITLES, READING_CLIENT_NAME, WRITING_CLIENT_NAME } from '../../essay/runs.ts'
+import { CHALLENGES, type Challenge } from '../../touch/challenges.ts'
+import { isCutOff, isHolding, situationInWords } from '../../touch/situation.ts'
+import { CHAIN_VARIANTS, QUORUM_VARIANTS, startOf, type Variant } from '../../touch/start.ts'
+import { isPhone } from '../figure/figure.tsx'
+import { RunFigure } from '../figure/run-figure.tsx'
+import { VerdictLine } from '../panels/verdict-bar.tsx'
+import { Select } from '../parts/select.tsx'
+import { usePageStore } from '../run/page.ts'
+import type { SimulationPlayer } from '../run/simulation-player.ts'
+
+const CHAIN: Layers = { names: true, dirty: true, leases: true, coordinators: 'one' }
+const QUORUM: Layers = { names: true, versions: true }
+/** A client begins with room for three operations, so that the figure does not grow under the finger. */
+const HEIGHTS: Heights = { server: 0, coordinator: 0, client: 76, beside: 0 }
+
+/** @param props.isInColumn - whether it stands in the essay's column, whose wide row holds four servers. */
+export function TouchFigure({ isInColumn = false, isDetailed = false }) {
+  const { runner, state } = usePageStore()
+  const [challenge, setChallenge] = useState<Challenge | null>(null)
+  const { board } = runner
+  if (board === null || runner.told !== null) return <p class="loading">The servers start…</p>
+  const { options, view, verdict } = board
+  const isQuorum = isLeaderless(options.replication)
+  const start = (variant: Variant, next: Challenge | null = null) => {
+    setChallenge(next)
+    void runner.load(startOf(variant))
+  }
+  const variants: readonly Variant[] = Object.values(isQuorum ? QUORUM_VARIANTS : CHAIN_VARIANTS)
+  const isRunning = ({ options: { mutant, replication } }: Variant) =>
+    mutant === options.mutant && replication === options.replication
+  const variant = variants.find(isRunning) ?? { title: 'Your own rules', options }
+  const open = challenge !== null && isRunning(challenge.variant) ? challenge : null
+  const layers = isDetailed ? ALL_LAYERS : isQuorum ? QUORUM : CHAIN
+  return (
+    <div class="touch" aria-busy={runner.loading}>
+      <div class="pills">
+        <button type="button" aria-pressed={!isQuorum} onClick={() => start(CHAIN_VARIANTS.correct)}>
+          Chain
+        </button>
+        <button type="button" aria-pressed={isQuorum} onClick={() => start(QUORUM_VARIANTS.correct)}>
+          Quorum
+        </button>
+        <Select
+          name="leave out a rule"
+          value={variant.title}
+          options={[...new Set([...variants, variant].map(({ title }) => title))]}
+          onChange={(wanted) => start(variants.find(({ title }) => title === wanted) ?? variant)}
+        />
+      </div>
+      {open !== null && (
+        <Task key={open.title} challenge={open} isSolved={!runner.loading && open.isSolved(view, verdict)} />
+      )}
+      <Requests board={board} onRestart={() => start(variant, open)} />
+      <div class="scene">
+        <RunFigure
+          label={isQuorum ? 'A quorum that you can touch' : 'A chain that you can touch'}
+          layers={layers}
+          isNarrow={isPhone() || (isInColumn && view.servers.length !== 4)}
+          heights={HEIGHTS}
+          chain={state.chain}
+          showsCoordinatorMessages={isDetailed}
+          {...(!isDetailed && { titles: CLIENT_TITLES })}
+          touchMachine={(machine, now) => withButtons(machine, now, runner)}
+          touchMessage={(message) => holding(message, runner)}
+        />
+      </div>
+      <VerdictLine verdict={verdict} clients={view.clients} titles={isDetailed ? {} : CLIENT_TITLES} />
+      <Situation board={board} isDetailed={isDetailed} />
+      <div class="pills challenges">
+        <span>Challenges</span>
+        {CHALLENGES.map((each) => (
+          <button
+            key={each.title}
+            type="button"
+            aria-pressed={each === open}
+            onClick={() => start(each.variant, each)}
+          >
+            {each.title}
+          </button>
+        ))}
+      </div>
+    </div>
+  )
+}
+
+function Task({ challenge, isSolved }: { readonly challenge: Challenge; readonly isSolved: boolean }) {
+  const [showsHint, setShowsHint] = useState(false)
+  return (
+    <p class={`task ${isSolved ? 'is-good' : ''}`} role="status">
+      {isSolved ? (
+        <>
+          <b>Solved.</b> {challenge.lesson}
+        </>
+      ) : (
+        <>
+          {showsHint ? challenge.hint : challenge.task}{' '}
+          <button type="button" class="link" onClick={() => setShowsHint(!showsHint)}>
+            {showsHint ? 'Show the task' : 'Show a hint'}
+          </button>
+        </>
+      )}
+    </p>
+  )
+}
+
+function Requests({
+  board,
+  onRestart,
+}: {
+  readonly board: InteractiveSimulation
+  readonly onRestart: () => void
+}) {
+  const { runner } = usePageStore()
+  const writes = board.actions.filter(({ action }) => action.type === 'client' && action.op.type === 'put')
+  const value = String.fromCharCode('A'.charCodeAt(0) + (writes.length % 26))
+  const write = { type: 'client', client: WRITING_CLIENT_NAME, op: { type: 'put', key: 'x', value } } as const
+  const isQuorum = isLeaderless(board.options.replication)
+  const add = () =>
+    isQuorum
+      ? runner.fail(
+          'ABD cannot add a server: its members never change. Only a chain has a coordinator that replaces them.',
+        )
+      : runner.touch({ type: 'add-server' })
+  return (
+    <div class="pills">
+      <button type="button" class="primary" onClick={() => void runner.touch(write)}>
+        Write {value}
+      </button>
+      <button
+        type="button"
+        class="pause-touch"
+        onClick={() => (runner.isPaused ? runner.follow() : runner.hold())}
+      >
+        {runner.isPaused ? 'Go on' : 'Pause'}
+      </button>
+      <button type="button" onClick={add}>
+        Add a server
+      </button>
+      <button type="button" onClick={onRestart}>
+        Start again
+      </button>
+    </div>
+  )
+}
+
+/** Says what the cluster waits for, and what the reader can do. */
+function Situation({
+  board,
+  isDetailed,
+}: {
+  readonly board: InteractiveSimulation
+  readonly isDetailed: boolean
+}) {
+  const { runner, state } = usePageStore()
+  const { view, options } = board
+  const toAllHeld = (what: 'deliver' | 'drop') => {
+    for (const { id, held } of view.messages)
+      if (held === 'visitor') void runner.touch({ type: 'message', id, do: what })
+  }
+  const usual = `Press a server to read there, or a message to ${isDetailed ? 'look into' : 'hold'} it.`
+  return (
+    <p class="situation" aria-live="polite">
+      {(state.route.type === 'essay' ? runner.error : null) ??
+        (isHolding(view) ? (
+          <>
+            You hold a message, and all that follows it on its link. You can still read and write.{' '}
+            <button type="button" class="link" onClick={() => toAllHeld('deliver')}>
+              Let it go
+            </button>
+            {' or '}
+            <button type="button" class="link" onClick={() => toAllHeld('drop')}>
+              lose it
+            </button>
+            . Its sender will notice a loss, and send it again.
+          </>
+        ) : (
+          <>
+            {situationInWords(view, options)} <b>{usual}</b>
+          </>
+        ))}
+    </p>
+  )
+}
+
+function withButtons(machine: Machine, view: SimulatedClusterView, runner: SimulationPlayer): Machine {
+  const server = view.servers.find(({ name }) => name === machine.name)
+  if (server === undefined) return machine
+  const { name: node, state } = server
+  const button = (text: string, action: VisitorAction): Item => ({
+    type: 'button',
+    text,
+    tone: 'soft',
+    control: { label: `${text} ${node}`, press: () => void runner.touch(action) },
+  })
+  const link = isCutOff(view, node)
+    ? button('reconnect', { type: 'rejoin', node })
+    : button('cut off', { type: 'isolate', node })
+  const buttons =
+    state === 'crashed'
+      ? [button('restart', { type: 'restart', node })]
+      : [button('kill', { type: 'crash', node }), link]
+  const client = view.clients.length > 1 ? READING_CLIENT_NAME : WRITING_CLIENT_NAME
+  const press = () => void runner.touch({ type: 'client', client, op: { type: 'get', key: 'x', at: node } })
+  return { ...machine, rows: [...machine.rows, buttons], control: { label: `read at ${node}`, press } }
+}
+
+const holding = ({ id, hint, isHeld }: Message, runner: SimulationPlayer): Control => ({
+  label: `${isHeld ? 'let go' : 'hold'} ${hint}`,
+  press: () => void runner.touch({ type: 'message', id: Number(id), do: isHeld ? 'deliver' : 'hold' }),
+})

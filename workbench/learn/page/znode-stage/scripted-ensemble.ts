@@ -1,0 +1,366 @@
+/**
+ * A few coordinators that share one log, each with the real znode tree, watches and request queue. Every
+ * entry in the log is committed, but a member applies it only when the scene says so. So a member can lag
+ * behind for as long as a chapter needs.
+ */
+import { applyCommandToTree } from '../../../../coordinator/znodes/apply.ts'
+import type { ZnodeCommand } from '../../../../coordinator/znodes/command.ts'
+import { identitiesOfIpAddress } from '../../../../coordinator/znodes/identities.ts'
+import type { RequestQueueOutbox } from '../../../../coordinator/znodes/queue-events.ts'
+import { RequestQueue } from '../../../../coordinator/znodes/request-queue.ts'
+import { newTreeWithBuiltInZnodes, type ZnodeTree } from '../../../../coordinator/znodes/tree.ts'
+import { ConnectionWatchRegistry } from '../../../../coordinator/znodes/watches.ts'
+import { zkErrorName } from '../../../../protocol/zookeeper/errors.ts'
+import { WATCHER_TYPES, type ZkRequest, type ZkResponse } from '../../../../protocol/zookeeper/ops.ts'
+import type {
+  GoodBadOrPlainTone,
+  SlideshowFrame,
+  SlideshowMessageArrow,
+  SlideshowNode,
+  SlideshowZnode,
+} from '../stage/frame.ts'
+import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from '../stage/scene-builder.ts'
+import {
+  watchEventLabel,
+  znodeRequestLabel,
+  znodeRequestLook,
+  znodeResponseLabel,
+  znodeResponseLook,
+} from './texts.ts'
+
+interface StageMember {
+  readonly name: string
+  readonly tree: ZnodeTree
+  readonly watches: ConnectionWatchRegistry
+  readonly queue: RequestQueue
+}
+
+interface StageOptions {
+  readonly members: readonly string[]
+  readonly clients: readonly string[]
+  /** Whether the pictures show the version of each znode. Default: false. */
+  readonly showsVersions?: boolean
+}
+
+interface Client {
+  readonly name: string
+  member: StageMember
+  connection: number
+  isConnected: boolean
+  session: bigint
+  xid: number
+  /** The highest zxid that the client has seen in a reply. */
+  zxid: number
+}
+
+export interface ScriptedEnsembleReply {
+  readonly text: string
+  readonly zxid: number
+  readonly isError: boolean
+  readonly response: ZkResponse | null
+}
+
+const FOUNDED = ['/', '/zookeeper', '/zookeeper/quota', '/zookeeper/config']
+const bytesOf = (text: string) => new TextEncoder().encode(text)
+const textOf = (bytes: Uint8Array | null) => (bytes === null ? '' : new TextDecoder().decode(bytes))
+
+export class ScriptedEnsemble {
+  readonly #members = new Map<string, StageMember>()
+  readonly #clients = new Map<string, Client>()
+  readonly #log: ZnodeCommand[] = []
+  readonly #story: SlideshowBuilder
+  readonly #showsVersions: boolean
+  /** Every path that a client has asked for. A path can be watched although its znode does not exist. */
+  readonly #paths = new Set<string>()
+  /** Arrows since the last frame. */
+  #arrows: SlideshowMessageArrow[] = []
+  readonly #replies = new Map<string, ScriptedEnsembleReply[]>()
+  readonly #events = new Map<string, string[]>()
+  /** The number of watch events delivered to all clients so far. */
+  wakeUps = 0
+
+  constructor(options: StageOptions) {
+    this.#showsVersions = options.showsVersions ?? false
+    const nodes = [
+      ...options.clients.map((name) => createSlideshowNode(name, 'client')),
+      ...options.members.map((name, i) => createSlideshowNode(name, i === 0 ? 'leader' : 'follower')),
+    ]
+    this.#story = new SlideshowBuilder(nodes)
+    for (const [i, name] of options.members.entries()) this.#addMember(name, i + 1)
+    for (const [i, name] of options.clients.entries()) this.#openSession(name, i)
+  }
+
+  get frames(): readonly SlideshowFrame[] {
+    return this.#story.frames
+  }
+
+  /**
+   * Sends a request to the coordinator that the client is connected to. The coordinator processes it as far
+   * as possible without applying more log entries.
+   */
+  ask(client: string, request: ZkRequest): void {
+    const one = this.#client(client)
+    const content = { label: znodeRequestLabel(request), ...znodeRequestLook(request) }
+    this.#arrows.push(createSlideshowArrow(client, one.member.name, content))
+    if ('path' in request) this.#paths.add(request.path)
+    one.xid += 1
+    one.member.queue.step({ type: 'request', connection: one.connection, xid: one.xid, request, bytes: 50 })
+  }
+
+  /** The named coordinator applies the next `count` entries of the log, by default all of them. */
+  apply(name: string, count = Number.POSITIVE_INFINITY): void {
+    const member = this.#member(name)
+    for (let applied = 0; applied < count && member.tree.zxid < this.#log.length; applied++) {
+      const zxid = member.tree.zxid + 1
+      const command = this.#log[zxid - 1]
+      if (command === undefined) return
+      const result = applyCommandToTree(member.tree, zxid, { ...command, timeWallMs: zxid })
+      member.queue.step({ type: 'applied', command, result })
+    }
+  }
+
+  /**
+   * Moves the client's session to another coordinator. That coordinator answers only after it has applied the
+   * newest change (zxid) that the client has seen.
+   */
+  move(client: string, to: string): void {
+    const one = this.#client(client)
+    const member = this.#member(to)
+    const connection = one.connection + 100
+    member.queue.step({
+      type: 'connect',
+      connection,
+      session: one.session,
+      passwordMatches: true,
+      timeoutMs: 10_000,
+      lastZxidSeen: one.zxid,
+      identities: identitiesOfIpAddress('127.0.0.1'),
+    })
+    this.#arrows.push(createSlideshowArrow(client, to, SAYS.other(`go on from zxid ${one.zxid}`)))
+    one.member = member
+    one.connection = connection
+    one.isConnected = true
+  }
+
+  /** Breaks the client's connection. Its session continues. */
+  disconnect(client: string): void {
+    const one = this.#client(client)
+    one.member.queue.step({ type: 'connection-lost', connection: one.connection })
+    one.isConnected = false
+  }
+
+  /** Lets the client die. Its session continues until `expire` is called. */
+  crash(client: string): void {
+    this.disconnect(client)
+    this.#story.change(client, { state: 'down' })
+  }
+
+  /** Appends the command with which the leader ends a silent session. */
+  expire(client: string): void {
+    const { session } = this.#client(client)
+    this.#log.push({
+      session,
+      owner: null,
+      order: 0,
+      identities: null,
+      timeWallMs: 0,
+      op: { type: 'expire-session' },
+    })
+  }
+
+  /** Sets the client's watch on a znode again, as a client library does after it has reconnected. */
+  watchAgain(client: string, path: string): void {
+    const relativeZxid = this.#client(client).zxid
+    this.ask(client, { type: 'setWatches', relativeZxid, data: [path], exist: [], child: [] })
+  }
+
+  /** Returns the replies that the client has received since the last call. */
+  takeReplies(client: string): readonly ScriptedEnsembleReply[] {
+    const replies = this.#replies.get(client) ?? []
+    this.#replies.set(client, [])
+    return replies
+  }
+
+  /** Returns the watch events that the client has received since the last call. */
+  takeEvents(client: string): readonly string[] {
+    const events = this.#events.get(client) ?? []
+    this.#events.set(client, [])
+    return events
+  }
+
+  draw(
+    caption: string,
+    {
+      cites = null,
+      tone = 'plain',
+    }: { readonly cites?: string | null; readonly tone?: GoodBadOrPlainTone } = {},
+  ): void {
+    for (const member of this.#members.values())
+      this.#story.change(member.name, { notes: [`zxid ${member.tree.zxid}`], znodes: this.#znodesOf(member) })
+    this.#story.links = [...this.#clients.values()]
+      .filter(({ session, member }) => member.tree.sessions.has(session))
+      .map(({ name, member, isConnected }) => ({ from: name, to: member.name, isCut: !isConnected }))
+    this.#story.draw(caption, { cites, tone, arrows: this.#arrows })
+    this.#arrows = []
+  }
+
+  /**
+   * Discards the message arrows collected so far, so that the first picture does not show the messages of the
+   * setup.
+   */
+  forgetArrows(): void {
+    this.#arrows = []
+  }
+
+  note(client: string, notes: readonly string[]): void {
+    this.#story.change(client, { notes } satisfies Partial<SlideshowNode>)
+  }
+
+  #client(name: string): Client {
+    const client = this.#clients.get(name)
+    if (client === undefined) throw new RangeError(`no client ${name} on this stage`)
+    return client
+  }
+
+  #member(name: string): StageMember {
+    const member = this.#members.get(name)
+    if (member === undefined) throw new RangeError(`no member ${name} on this stage`)
+    return member
+  }
+
+  #addMember(name: string, number: number): void {
+    const tree = newTreeWithBuiltInZnodes()
+    const watches = new ConnectionWatchRegistry()
+    const queue = new RequestQueue({ member: number, tree, watches, out: this.#outbox(name) })
+    this.#members.set(name, { name, tree, watches, queue })
+  }
+
+  /** A znode that was deleted since the last picture is still listed, as absent. */
+  #znodesOf({ name, tree, watches }: StageMember): readonly SlideshowZnode[] {
+    const before = this.frames.at(-1)?.nodes.find(({ id }) => id === name)?.znodes ?? []
+    const drawn = before.flatMap(({ path, value }) => (value === null ? [] : [path]))
+    const clients = [...this.#clients.values()]
+    const paths = [...new Set([...tree.nodes.keys(), ...this.#paths, ...drawn])].filter(
+      (path) => !FOUNDED.includes(path),
+    )
+    return paths.sort().flatMap((path) => {
+      const node = tree.nodes.get(path)
+      const watchers = clients
+        .filter(({ connection }) => watches.has(WATCHER_TYPES.data, path, connection))
+        .map(({ name }) => name)
+      if (node === undefined && watchers.length === 0 && !drawn.includes(path)) return []
+      return {
+        path,
+        value: node === undefined ? null : textOf(node.data),
+        version: this.#showsVersions ? (node?.dataVersion ?? null) : null,
+        owner: clients.find(({ session }) => session === node?.ephemeralOwner)?.name ?? null,
+        watchers,
+      }
+    })
+  }
+
+  /** Opens a client's session. Clients are assigned to the coordinators round-robin. */
+  #openSession(name: string, i: number): void {
+    const names = [...this.#members.keys()]
+    const member = this.#member(names[i % names.length] ?? '')
+    const client: Client = {
+      name,
+      member,
+      connection: i + 1,
+      isConnected: true,
+      session: 0n,
+      xid: 0,
+      zxid: 0,
+    }
+    this.#clients.set(name, client)
+    member.queue.step({
+      type: 'connect',
+      connection: client.connection,
+      session: 0n,
+      passwordMatches: true,
+      timeoutMs: 10_000,
+      lastZxidSeen: 0,
+      identities: identitiesOfIpAddress('127.0.0.1'),
+    })
+    for (const each of names) this.apply(each)
+  }
+
+  #outbox(member: string): RequestQueueOutbox {
+    const clientOf = (connection: number) =>
+      [...this.#clients.values()].find((one) => one.connection === connection && one.member.name === member)
+    return {
+      forward: (command) => void this.#log.push(command),
+      // Every entry in the log is committed, so the read index is the end of the log.
+      askReadIndex: (token) => {
+        this.#arrows.push(
+          createSlideshowArrow(member, [...this.#members.keys()][0] ?? '', {
+            label: 'sync',
+            tone: 'query',
+            sign: '?',
+          }),
+        )
+        this.apply(member)
+        this.#member(member).queue.step({ type: 'read-index-reached', token })
+      },
+      connected: (connection, session) => {
+        const client = clientOf(connection)
+        if (client !== undefined) client.session = session
+      },
+      refused: () => {},
+      reply: (connection, _xid, zxid, err, response) => {
+        const client = clientOf(connection)
+        if (client === undefined) return
+        const text = err === 0 ? znodeResponseLabel(response, this.#showsVersions) : zkErrorName(err)
+        client.zxid = Math.max(client.zxid, zxid)
+        this.#replies.set(client.name, [
+          ...(this.#replies.get(client.name) ?? []),
+          { text, zxid, isError: err !== 0, response },
+        ])
+        const look = err === 0 ? znodeResponseLook(response) : ({ tone: 'bad', sign: '✕' } as const)
+        this.#arrows.push({
+          ...createSlideshowArrow(member, client.name, { label: text, ...look }),
+          fields: [`zxid: ${zxid}`],
+        })
+      },
+      notify: (connection, event) => {
+        const client = clientOf(connection)
+        if (client === undefined) return
+        const text = watchEventLabel(event)
+        this.wakeUps += 1
+        this.#events.set(client.name, [...(this.#events.get(client.name) ?? []), text])
+        this.#arrows.push(
+          createSlideshowArrow(member, client.name, { label: `watch: ${text}`, tone: 'query', sign: '!' }),
+        )
+      },
+      pause: () => {},
+      resume: () => {},
+      close: () => {},
+    }
+  }
+}
+
+/** Constructors for the requests that the scenes send. */
+export const ZOOKEEPER_REQUEST_BUILDERS = {
+  create: (
+    path: string,
+    data = '',
+    flags: 'plain' | 'ephemeral' | 'ephemeral-sequential' = 'plain',
+  ): ZkRequest => ({
+    type: 'create',
+    path,
+    data: bytesOf(data),
+    acl: [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }],
+    flags: flags === 'plain' ? 0 : flags === 'ephemeral' ? 1 : 3,
+  }),
+  remove: (path: string): ZkRequest => ({ type: 'delete', path, version: -1 }),
+  set: (path: string, data: string, version = -1): ZkRequest => ({
+    type: 'setData',
+    path,
+    data: bytesOf(data),
+    version,
+  }),
+  get: (path: string, watch = false): ZkRequest => ({ type: 'getData', path, watch }),
+  exists: (path: string, watch = false): ZkRequest => ({ type: 'exists', path, watch }),
+  children: (path: string): ZkRequest => ({ type: 'getChildren', path, watch: false }),
+  sync: (path: string): ZkRequest => ({ type: 'sync', path }),
+} as const

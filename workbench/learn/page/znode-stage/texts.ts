@@ -1,0 +1,58 @@
+import { WATCH_EVENT_TYPES, type ZkRequest, type ZkResponse } from '../../../../protocol/zookeeper/ops.ts'
+import type { WatcherEvent } from '../../../../protocol/zookeeper/records.ts'
+import type { MessageLook } from '../drawing/picture.ts'
+
+const textOf = (bytes: Uint8Array | null) => (bytes === null ? '' : new TextDecoder().decode(bytes))
+
+export function znodeRequestLabel(request: ZkRequest): string {
+  switch (request.type) {
+    case 'create':
+    case 'delete':
+    case 'sync':
+      return `${request.type} ${request.path}`
+    case 'setData':
+      return `set ${request.path} = ${textOf(request.data)}${request.version < 0 ? '' : ` if version ${request.version}`}`
+    case 'setWatches':
+      return `watch ${request.data.join(' ')} since zxid ${request.relativeZxid}`
+    case 'getData':
+    case 'exists':
+    case 'getChildren':
+      return `${request.type === 'getData' ? 'get' : request.type} ${request.path}${request.watch ? ', watch' : ''}`
+    default:
+      return request.type
+  }
+}
+
+export function znodeResponseLabel(response: ZkResponse | null, withVersion: boolean): string {
+  switch (response?.type) {
+    case 'getData':
+      return `${textOf(response.data)}${withVersion ? `, version ${response.stat.version}` : ''}`
+    case 'exists':
+      return 'it is there'
+    case 'getChildren':
+      return response.children.join(' ')
+    case 'create':
+      return `created ${response.path}`
+    case 'setData':
+      return `version ${response.stat.version}`
+    default:
+      return 'ok'
+  }
+}
+
+export function znodeRequestLook(request: ZkRequest): MessageLook {
+  if (request.type === 'setData') return { tone: 'write', sign: textOf(request.data) }
+  if (request.type === 'create') return { tone: 'write', sign: '+' }
+  if (request.type === 'delete') return { tone: 'write', sign: '−' }
+  return { tone: request.type === 'sync' || request.type === 'setWatches' ? 'query' : 'read', sign: '?' }
+}
+
+export function znodeResponseLook(response: ZkResponse | null): MessageLook {
+  if (response?.type === 'getData') return { tone: 'read', sign: textOf(response.data) }
+  return { tone: response?.type === 'exists' ? 'read' : 'ack', sign: '✓' }
+}
+
+export function watchEventLabel({ type, path }: WatcherEvent): string {
+  const what = Object.entries(WATCH_EVENT_TYPES).find(([, number]) => number === type)?.[0] ?? 'changed'
+  return `${path} ${what === 'dataChanged' ? 'changed' : what === 'childrenChanged' ? 'has other children' : what}`
+}

@@ -1,0 +1,75 @@
+/** Encodes ABD's messages. */
+import { beginPayload, type FieldWriter } from '../../../protocol/codec/field-writer.ts'
+import { FieldReader, throwUnknownKind } from '../../../protocol/codec/fields.ts'
+import { decodeRegisterFields, encodeRegisterFields } from '../leaderless/register.ts'
+import type { KeyedRegister } from '../leaderless/registers.ts'
+import { decodeTagFields, encodeTagFields } from '../leaderless/tag.ts'
+import type { AbdMessage, RegisterQuery } from './core/messages.ts'
+
+const KIND = { query: 0, store: 1, answer: 2, ack: 3 } as const
+
+export function encodeAbdMessage(message: AbdMessage): Uint8Array {
+  const writer = beginPayload()
+  const { incarnation, round, serial, sentAtMs } = message.header
+  writer.byte(KIND[message.type])
+  writer.count(incarnation)
+  writer.count(round)
+  writer.count(serial)
+  writer.millis(sentAtMs)
+  if (message.type === 'query') writer.list(message.items, writeQuery)
+  else if (message.type === 'store') writer.list(message.items, writeKeyed)
+  else writer.flag(message.settles)
+  if (message.type === 'answer') writer.list(message.registers, encodeRegisterFields)
+  return writer.end()
+}
+
+/** @throws {CodecError} the bytes do not come from `encodeAbdMessage`. */
+export function decodeAbdMessage(payload: Uint8Array): AbdMessage {
+  const reader = new FieldReader(payload)
+  const message = readMessage(reader)
+  reader.end()
+  return message
+}
+
+function readMessage(reader: FieldReader): AbdMessage {
+  const kind = reader.byte()
+  const header = {
+    incarnation: reader.count(),
+    round: reader.count(),
+    serial: reader.count(),
+    sentAtMs: reader.millis(),
+  }
+  switch (kind) {
+    case KIND.query:
+      return { type: 'query', header, items: reader.list(readQuery) }
+    case KIND.store:
+      return { type: 'store', header, items: reader.list(readKeyed) }
+    case KIND.answer:
+      return { type: 'answer', header, settles: reader.flag(), registers: reader.list(decodeRegisterFields) }
+    case KIND.ack:
+      return { type: 'ack', header, settles: reader.flag() }
+    default:
+      return throwUnknownKind('message', kind)
+  }
+}
+
+function writeQuery(writer: FieldWriter, { key, known }: RegisterQuery): void {
+  writer.key(key)
+  writer.flag(known !== null)
+  if (known !== null) encodeTagFields(writer, known)
+}
+
+const readQuery = (reader: FieldReader): RegisterQuery => ({
+  key: reader.key(),
+  known: reader.flag() ? decodeTagFields(reader) : null,
+})
+
+function writeKeyed(writer: FieldWriter, { key, register }: KeyedRegister): void {
+  writer.key(key)
+  encodeRegisterFields(writer, register)
+}
+
+const readKeyed = (reader: FieldReader): KeyedRegister => ({
+  key: reader.key(),
+  register: decodeRegisterFields(reader),
+})

@@ -1,0 +1,303 @@
+/**
+ * The member that a client asks *coordinates* the update (Hermes §3.2, §3.6). It waits until the key is
+ * valid, stores the new value under a higher tag, and sends an INV to all. With every ACK, it answers and
+ * sends a VAL.
+ *
+ * Departs: all waiting updates of a key share one round, so that a hot key takes more than one write in a
+ * round trip. Each gets a tag of its own, and only the last is sent. They are all concurrent, so they may
+ * take effect one directly after the other.
+ */
+import { type EvaluationContext, evaluateWriteCommand } from '../../../../chain/commands/evaluate.ts'
+import { newFailure, validateWriteFields } from '../../../../chain/commands/validation.ts'
+import type { Failure, WriteCommand, WriteResult } from '../../../../protocol/commands.ts'
+import { asMillis, type RequestId } from '../../../../protocol/ids.ts'
+import { registerToVersionedValue, type TaggedRegister, tagToWriteResult } from '../../leaderless/register.ts'
+import { type LogicalTimestampTag, versionOfTag } from '../../leaderless/tag.ts'
+import {
+  REQUEST_OVERHEAD_BYTES,
+  RMWS_PER_ROUND_MAX,
+  TAG_COUNTER_MAX,
+  TAG_COUNTER_STEP_PER_WRITE,
+} from './limits.ts'
+import { invalidationBytes, outgoingBatchForPeer } from './links.ts'
+import {
+  answerOnceMembershipConfirmed,
+  answerWaitingReads,
+  refuseUnlessServing,
+  releaseWriteMemoryBudget,
+} from './reads.ts'
+import {
+  beginTrackingKey,
+  dequeueWhile,
+  type HermesOutbox,
+  type HermesState,
+  type InvalidationRound,
+  type InvalidOrPendingKey,
+  type PendingClientWrite,
+} from './state.ts'
+
+type Answer = InvalidationRound['answers'][number]
+
+export function onWrite(
+  state: HermesState,
+  request: RequestId,
+  command: WriteCommand,
+  out: HermesOutbox,
+): void {
+  const refusal =
+    refuseUnlessServing(state) ?? validateWriteFields(command, state.limits) ?? refuseOverload(state)
+  if (refusal !== null) return out.reply(request, refusal)
+  if (!('key' in command))
+    return out.reply(request, newFailure('BAD_ARGUMENT', 'Hermes writes one key at a time'))
+  const { key } = command
+  const known = state.keys.get(key)
+  const register = known?.register ?? state.registers.newest(key)
+  if (register.tag.counter >= TAG_COUNTER_MAX)
+    return out.reply(request, newFailure('TOO_LARGE', 'the key has used up its versions; use another key'))
+  const busy = known ?? beginTrackingKey(state, key, register)
+  if (known === undefined) state.due.push(busy)
+  const bytes = REQUEST_OVERHEAD_BYTES + key.length + ('value' in command ? (command.value?.length ?? 0) : 0)
+  state.updateCount++
+  state.updateBytes += bytes
+  // A delete is a read-modify-write, because its answer says whether the key existed.
+  const isPlain = command.type === 'put' && command.condition === null
+  const queue = isPlain ? busy.writes : busy.rmws
+  queue.push({ request, command, bytes, aborts: 0 })
+}
+
+function refuseOverload({ updateCount, updateBytes, limits, self, chain }: HermesState): Failure | null {
+  if (updateCount < limits.dirtyEntriesMax && updateBytes < limits.dirtyBytesMax) return null
+  return newFailure('OVERLOADED', `${self}: ${updateCount} writes of ${chain} wait; try again later`)
+}
+
+/** Begins the rounds of the writes that have just arrived for valid keys. */
+export function beginRoundsForNewWrites(state: HermesState, out: HermesOutbox): void {
+  if (state.due.length === 0) return
+  for (const busy of state.due.splice(0)) if (busy.isValid) beginNext(state, busy, out)
+}
+
+/** Makes a key valid, and serves what has waited for that. */
+export function markKeyValid(state: HermesState, busy: InvalidOrPendingKey, out: HermesOutbox): void {
+  busy.isValid = true
+  answerWaitingReads(state, busy, out)
+  beginNext(state, busy, out)
+}
+
+/** Begins the next round of a valid key, or stops tracking the key if no update waits. */
+function beginNext(state: HermesState, busy: InvalidOrPendingKey, out: HermesOutbox): void {
+  while (busy.isValid && busy.writes.length + busy.rmws.length > 0) {
+    busy.hadRmws = busy.writes.length === 0 || (busy.rmws.length > 0 && !busy.hadRmws)
+    if (busy.hadRmws) beginRmws(state, busy, out)
+    else beginWrites(state, busy)
+  }
+  if (busy.isValid) state.keys.delete(busy.key)
+}
+
+function beginWrites(state: HermesState, busy: InvalidOrPendingKey): void {
+  // Mutant: hermes-write-ties-with-rmw
+  const step = TAG_COUNTER_STEP_PER_WRITE
+  let { tag, value } = busy.register
+  let counter = tag.counter + step
+  const answers: Answer[] = []
+  for (const update of busy.writes) {
+    tag = ownTag(state, counter++)
+    if (update.command.type === 'put') value = update.command.value
+    answers.push({ update, result: tagToWriteResult(tag) })
+  }
+  busy.writes = []
+  beginRound(state, busy, { tag, value, isRmw: false }, answers)
+}
+
+/**
+ * Evaluates the waiting read-modify-writes one after the other. Of the rounds that race from one value, that
+ * with the highest tag wins. So a round gets higher counters the more often it was aborted. Otherwise the
+ * same busy member could win every time.
+ */
+function beginRmws(state: HermesState, busy: InvalidOrPendingKey, out: HermesOutbox): void {
+  const updates = busy.rmws.splice(0, RMWS_PER_ROUND_MAX)
+  const aborts = Math.min(updates[0]?.aborts ?? 0, RMWS_PER_ROUND_MAX - 1)
+  let { register } = busy
+  let counter = register.tag.counter + (aborts === 0 ? 0 : RMWS_PER_ROUND_MAX + aborts - updates.length)
+  const answers: Answer[] = []
+  for (const update of updates) {
+    const tag = ownTag(state, counter + 1)
+    const { writes, result } = evaluateWriteCommand(update.command, contextOf(state, register, tag))
+    const [write] = writes
+    if (write !== undefined) {
+      register = { tag, value: write.value, isRmw: true }
+      counter++
+    }
+    // An update that changes nothing, such as one whose condition fails, is a read of the valid value.
+    if (register === busy.register) answerOnceMembershipConfirmed(state, update.request, result, update, out)
+    else answers.push({ update, result })
+  }
+  if (answers.length > 0) beginRound(state, busy, register, answers)
+}
+
+const contextOf = (
+  { limits }: HermesState,
+  register: TaggedRegister,
+  tag: LogicalTimestampTag,
+): EvaluationContext => ({
+  newest: () => registerToVersionedValue(register),
+  seq: versionOfTag(tag),
+  wallMs: asMillis(0),
+  limits,
+  keepsResult: false,
+  call: () => {
+    throw new RangeError('a program names no single key, so `onWrite` has refused it')
+  },
+})
+
+/**
+ * Returns a tag that no other write of the key has. It names the epoch, because a server that joins again has
+ * forgotten its counters. The server's incarnation would not do: it can be dropped and join without a
+ * restart.
+ */
+function ownTag({ config, position }: HermesState, counter: number): LogicalTimestampTag {
+  // Mutant: hermes-tag-without-epoch
+  const incarnation = config?.epoch ?? 0
+  return { counter, incarnation, member: position }
+}
+
+function beginRound(
+  state: HermesState,
+  busy: InvalidOrPendingKey,
+  register: TaggedRegister,
+  answers: readonly Answer[],
+): void {
+  state.registers.put(busy.key, register)
+  busy.register = register
+  busy.isValid = false
+  openInvalidationRound(state, busy, answers)
+}
+
+/** Opens a round for the newest register of an invalid key. Without answers, it is a replay (Hermes §3.4). */
+export function openInvalidationRound(
+  state: HermesState,
+  busy: InvalidOrPendingKey,
+  answers: readonly Answer[],
+): void {
+  const { key, register } = busy
+  const round: InvalidationRound = {
+    number: ++state.lastRound,
+    key,
+    register,
+    tag: register.tag,
+    answers,
+    acks: 0,
+    isOvertaken: false,
+    sentAtMs: null,
+    sentAfterProbe: 0,
+  }
+  busy.round = round
+  state.rounds.set(round.number, round)
+  queueInvalidationRound(state, round)
+}
+
+/** Queues a round for the peers and for the own disk. The INV does not wait for the own sync. */
+export function queueInvalidationRound(state: HermesState, round: InvalidationRound): void {
+  // Mutant: hermes-answer-before-own-sync
+  const syncPoint = state.registers.syncPoint
+  state.unsent.push(round)
+  state.unsynced.push({ round, syncPoint })
+}
+
+/** Counts this member's own ACK for each round that its log has synced. */
+export function countOwnAcks(state: HermesState, out: HermesOutbox): void {
+  if (state.unsynced.length === 0) return
+  const { durable } = state.registers
+  for (const { round } of dequeueWhile(state.unsynced, ({ syncPoint }) => syncPoint <= durable))
+    if (state.rounds.has(round.number)) onInvalidationAck(state, round, 1 << state.position, out)
+}
+
+/**
+ * Counts the ACK of the member with this bit, and ends the round once all have acknowledged. A write that was
+ * overtaken succeeds, too: it took effect just before the higher one, and nobody ever reads it.
+ */
+export function onInvalidationAck(
+  state: HermesState,
+  round: InvalidationRound,
+  bit: number,
+  out: HermesOutbox,
+): void {
+  round.acks |= bit
+  if (round.acks >>> 0 !== 2 ** (state.peers.length + 1) - 1) return
+  completeInvalidationRound(state, round, out)
+  const busy = state.keys.get(round.key)
+  if (busy === undefined) return
+  const isNewest = busy.round === round
+  if (isNewest) {
+    busy.round = null
+    busy.coordinator = null
+    busy.invalidSinceMs = state.nowMs
+  }
+  // Mutant: hermes-overtaken-write-validates
+  if (!isNewest || round.isOvertaken) return
+  for (const peer of state.peers) outgoingBatchForPeer(peer).vals.push(round)
+  markKeyValid(state, busy, out)
+}
+
+/**
+ * Counts the ACK of a member that has a higher tag. The round then does not validate its key.
+ *
+ * Departs: in the paper, it does so unless the higher INV has reached the coordinator. That is too early:
+ * 1. n1 writes x, and n2 writes y with a higher tag. n2 acknowledges x, but its INV of y to n1 is late.
+ * 2. n1 validates x, and begins to increment it. That tag is higher than the tag of y.
+ * 3. n1 acknowledges y as an older write. n2 validates y, and a client reads it.
+ * 4. The increment commits on top of x, although y was read after x had been written.
+ */
+export function onAckWithHigherTag(
+  state: HermesState,
+  round: InvalidationRound,
+  bit: number,
+  out: HermesOutbox,
+): void {
+  // Mutant: hermes-ack-hides-higher-tag
+  round.isOvertaken = true
+  onInvalidationAck(state, round, bit, out)
+}
+
+/** Ends a round, and answers its clients. */
+export function completeInvalidationRound(
+  state: HermesState,
+  round: InvalidationRound,
+  out: HermesOutbox,
+): void {
+  closeInvalidationRound(state, round)
+  for (const { update, result } of round.answers) answerClientWrite(state, update, result, out)
+  state.counters.writes += round.answers.length
+}
+
+export function answerClientWrite(
+  state: HermesState,
+  update: PendingClientWrite,
+  result: WriteResult | Failure,
+  out: HermesOutbox,
+): void {
+  releaseWriteMemoryBudget(state, update)
+  out.reply(update.request, result)
+}
+
+/**
+ * Ends the round of a read-modify-write that a higher tag has overtaken (Hermes §3.6). Its clients are not
+ * told. If the higher write dies with its members, another member may still replay the aborted one. Once the
+ * key is valid here, that is over, and the updates are evaluated again.
+ */
+// Mutant: hermes-abort-is-told
+export function abortInvalidationRound(
+  state: HermesState,
+  busy: InvalidOrPendingKey,
+  round: InvalidationRound,
+  _out: HermesOutbox,
+): void {
+  closeInvalidationRound(state, round)
+  const updates = round.answers.map(({ update }) => update)
+  for (const update of updates) update.aborts++
+  busy.rmws.unshift(...updates)
+}
+
+export function closeInvalidationRound(state: HermesState, round: InvalidationRound): void {
+  state.rounds.delete(round.number)
+  if (round.sentAtMs !== null) state.inFlightBytes -= invalidationBytes(round)
+}

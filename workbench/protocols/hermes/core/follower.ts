@@ -1,0 +1,96 @@
+/** What a member does with the INVs and VALs of other coordinators (Hermes §3.2, §3.6). */
+import type { Key } from '../../../../protocol/ids.ts'
+import type { TaggedRegister } from '../../leaderless/register.ts'
+import { compareTags, sameTag } from '../../leaderless/tag.ts'
+import {
+  abortInvalidationRound,
+  closeInvalidationRound,
+  completeInvalidationRound,
+  markKeyValid,
+} from './coordinator.ts'
+import { replyWhenLogSynced, sendInvalidation } from './links.ts'
+import { type Invalidation, NO_INVALIDATION_ROUND, type Validation } from './messages.ts'
+import {
+  beginTrackingKey,
+  type HermesOutbox,
+  type HermesPeer,
+  type HermesState,
+  type InvalidOrPendingKey,
+} from './state.ts'
+
+export function onInvalidation(
+  state: HermesState,
+  peer: HermesPeer,
+  inv: Invalidation,
+  out: HermesOutbox,
+): void {
+  const { number, key, register } = inv
+  if (state.registers.put(key, register)) {
+    const busy = markKeyInvalid(state, key, register, out)
+    busy.coordinator = peer
+    busy.coordinatorRound = number
+    if (number !== NO_INVALIDATION_ROUND) acknowledge(state, peer, number)
+    return
+  }
+  if (number === NO_INVALIDATION_ROUND) return
+  const own = state.registers.newest(key)
+  if (compareTags(register.tag, own.tag) < 0) return onOlderInv(state, peer, inv, own, out)
+  // This member may still abort its own read-modify-write, and evaluate it again. If a replay had committed
+  // it meanwhile, it would take effect twice. So only the own round may commit it.
+  // Mutant: hermes-own-rmw-replayed
+  if (register.isRmw && (state.keys.get(key)?.round?.answers.length ?? 0) > 0) return
+  acknowledge(state, peer, number)
+}
+
+function acknowledge(state: HermesState, peer: HermesPeer, number: number): void {
+  // Mutant: hermes-ack-before-sync
+  const syncPoint = state.registers.syncPoint
+  replyWhenLogSynced(state, { type: 'ack', peer, number, syncPoint })
+}
+
+function onOlderInv(
+  state: HermesState,
+  peer: HermesPeer,
+  inv: Invalidation,
+  own: TaggedRegister,
+  out: HermesOutbox,
+): void {
+  // A read-modify-write must not commit, because the higher one may come from the same value. The INV of the
+  // higher one aborts it.
+  // Mutant: hermes-old-rmw-acked
+  if (inv.register.isRmw)
+    return sendInvalidation(state, peer, { number: NO_INVALIDATION_ROUND, key: inv.key, register: own }, out)
+  // This member does not store the older write. So its ACK vouches for the newer one, and waits for its sync.
+  // Mutant: hermes-old-ack-before-sync
+  const syncPoint = state.registers.syncPoint
+  replyWhenLogSynced(state, { type: 'overtaken', peer, number: inv.number, syncPoint })
+}
+
+/** Makes a key invalid, because a register with a higher tag was just stored. */
+export function markKeyInvalid(
+  state: HermesState,
+  key: Key,
+  register: TaggedRegister,
+  out: HermesOutbox,
+): InvalidOrPendingKey {
+  const busy = state.keys.get(key) ?? beginTrackingKey(state, key, register)
+  const { round } = busy
+  busy.register = register
+  busy.isValid = false
+  busy.round = null
+  busy.coordinator = null
+  busy.invalidSinceMs = state.nowMs
+  // The own round of a plain write goes on. A replay has become needless.
+  if (round?.answers.length === 0) closeInvalidationRound(state, round)
+  else if (round?.register.isRmw) abortInvalidationRound(state, busy, round, out)
+  return busy
+}
+
+export function onValidation(state: HermesState, { key, tag }: Validation, out: HermesOutbox): void {
+  const busy = state.keys.get(key)
+  if (busy === undefined || busy.isValid || !sameTag(tag, busy.register.tag)) return
+  // An own round for this tag has been finished by another member.
+  if (busy.round !== null) completeInvalidationRound(state, busy.round, out)
+  busy.round = null
+  markKeyValid(state, busy, out)
+}

@@ -1,0 +1,110 @@
+/**
+ * The read path (Hermes §3.2). A member answers from its own store if the key is valid and its lease lives.
+ * Every consistency level gets this linearizable read, because nothing is cheaper while the key is valid.
+ */
+import { newFailure, validateReadFields } from '../../../../chain/commands/validation.ts'
+import type { Failure, ReadCommand, ReadResult, WriteResult } from '../../../../protocol/commands.ts'
+import type { RequestId } from '../../../../protocol/ids.ts'
+import { registerToReadResult } from '../../leaderless/register.ts'
+import { sendEchoProbeToPeers } from './links.ts'
+import {
+  dequeueWhile,
+  type HermesOutbox,
+  type HermesState,
+  hasLease,
+  type InvalidOrPendingKey,
+  isServing,
+  type PendingClientWrite,
+} from './state.ts'
+
+export function onRead(
+  state: HermesState,
+  request: RequestId,
+  command: ReadCommand,
+  out: HermesOutbox,
+): void {
+  const refusal =
+    refuseUnlessServing(state) ?? validateReadFields(command, state.limits) ?? refuseWaiting(state)
+  if (refusal !== null) return out.reply(request, refusal)
+  const key = command.type === 'get' && command.keys.length === 1 ? command.keys[0] : undefined
+  if (key === undefined)
+    return out.reply(request, newFailure('BAD_ARGUMENT', 'Hermes reads one key at a time'))
+  const busy = state.keys.get(key)
+  if (busy === undefined || busy.isValid)
+    return answerOnceMembershipConfirmed(
+      state,
+      request,
+      registerToReadResult(state.registers.newest(key)),
+      null,
+      out,
+    )
+  busy.reads.push(request)
+  state.waitingReads++
+}
+
+/** Refuses a request unless this member serves. One that leaves only finishes what it has begun. */
+export function refuseUnlessServing(state: HermesState): Failure | null {
+  if (isServing(state) && state.config?.members[state.position]?.leaving === false) return null
+  return newFailure('NOT_SERVING', `${state.self} does not serve ${state.chain} now`)
+}
+
+function refuseWaiting({ waitingReads, unconfirmed, limits, self, chain }: HermesState): Failure | null {
+  const count = waitingReads + unconfirmed.length
+  if (count < limits.waitingReadsMax) return null
+  return newFailure('OVERLOADED', `${self}: ${count} reads of ${chain} wait; try again later`)
+}
+
+/**
+ * Answers the reads that have waited for a key, at the moment at which it becomes valid. If they looked again
+ * later, the next INV of a hot key would always have come first.
+ */
+export function answerWaitingReads(state: HermesState, busy: InvalidOrPendingKey, out: HermesOutbox): void {
+  if (busy.reads.length === 0) return
+  const result = registerToReadResult(busy.register)
+  for (const request of busy.reads) answerOnceMembershipConfirmed(state, request, result, null, out)
+  state.waitingReads -= busy.reads.length
+  busy.reads = []
+}
+
+/**
+ * Sends an answer that was read from a valid key. It is right only if this server was still a member then,
+ * because the keys of a member that was dropped stay valid for ever. The lease proves that. Without one, the
+ * answer waits until all peers have confirmed the epoch, which needs no clock (Hermes §8).
+ *
+ * @param update - the read-modify-write that gets the answer, because it has changed nothing.
+ */
+export function answerOnceMembershipConfirmed(
+  state: HermesState,
+  request: RequestId,
+  result: ReadResult | WriteResult,
+  update: PendingClientWrite | null,
+  out: HermesOutbox,
+): void {
+  // Mutant: hermes-read-without-lease
+  if (hasLease(state)) {
+    state.counters.localReads++
+    if (update !== null) releaseWriteMemoryBudget(state, update)
+    out.reply(request, result)
+  } else state.unconfirmed.push({ request, result, probe: state.lastProbe + 1, update })
+}
+
+/** Sends the answers that a new lease or the peers' echoes have confirmed, and probes for the others. */
+export function sendMembershipConfirmedAnswers(state: HermesState, out: HermesOutbox): void {
+  const { unconfirmed, counters } = state
+  if (unconfirmed.length === 0) return
+  const upTo = hasLease(state) ? Infinity : Math.min(...state.peers.map(({ echoed }) => echoed))
+  for (const { request, result, update } of dequeueWhile(unconfirmed, ({ probe }) => probe <= upTo)) {
+    counters.barrierReads++
+    if (update !== null) releaseWriteMemoryBudget(state, update)
+    out.reply(request, result)
+  }
+  if ((unconfirmed.at(-1)?.probe ?? 0) <= state.lastProbe) return
+  counters.barriers++
+  sendEchoProbeToPeers(state)
+}
+
+/** Gives back the memory that an update may use, because it gets its answer. */
+export function releaseWriteMemoryBudget(state: HermesState, { bytes }: PendingClientWrite): void {
+  state.updateCount--
+  state.updateBytes -= bytes
+}

@@ -1,0 +1,43 @@
+import type { WriteAheadLogRecord } from '../../../chain/events.ts'
+import { BaseHost, type ProtocolEvent, payloadToWalRecord } from '../../../server/data/hosting/base-host.ts'
+import { RegisterStore } from './registers.ts'
+
+/**
+ * The part of a host that joins `RegisterStore` to the server's log and store. A subclass only calls `put`. The
+ * writes are logged at the end of the iteration, and `registers.durable` has grown when `run` gets `durable`.
+ */
+export abstract class RegisterHost<
+  Message,
+  OwnEvent extends { readonly type: string } = never,
+> extends BaseHost<Message, OwnEvent> {
+  readonly registers = new RegisterStore(this.store)
+
+  override get keyCount(): number {
+    return this.registers.keyCount
+  }
+
+  restore(records: readonly WriteAheadLogRecord[]): void {
+    this.registers.restore(
+      records.flatMap((record) =>
+        record.type === 'encoded' ? { number: record.to.seq, payload: record.payload } : [],
+      ),
+    )
+  }
+
+  override step(event: ProtocolEvent<Message> | OwnEvent): void {
+    if (isDurable(event)) this.registers.onDurable(event.position.seq)
+    // No member is rebuilt: an empty one would forget what it has acknowledged.
+    if (event.type === 'damaged') this.stopForDamage()
+    super.step(event)
+  }
+
+  override flush(): void {
+    super.flush()
+    for (const { number, payload } of this.registers.takeRecords())
+      this.persist(payloadToWalRecord(number, payload))
+  }
+}
+
+const isDurable = (event: {
+  readonly type: string
+}): event is Extract<ProtocolEvent<never>, { type: 'durable' }> => event.type === 'durable'

@@ -1,0 +1,197 @@
+/**
+ * The read path of primary/backup. The primary answers strong reads under its lease, or after all backups
+ * have confirmed that it is still the primary. It answers the backups' version queries under the same
+ * conditions. Every member answers eventual reads.
+ */
+
+import { newFailure } from '../../../chain/commands/validation.ts'
+import type { ReadClearedToAnswerEvent, ReplicaEvent, ReplicaOutbox } from '../../../chain/events.ts'
+import { onWeakRead } from '../../../chain/extensions/weak-reads/weak-reads.ts'
+import {
+  answerFromCleanStore,
+  answerReadLocally,
+  failReads,
+  isReadStillAnswerable,
+  isServingMemberWithLease,
+  scheduleReadAnswer,
+  serveStrongRead,
+  toWaitingRead,
+  validateRead,
+} from '../../../chain/read-path.ts'
+import type { Seq, ServerId } from '../../../protocol/ids.ts'
+import { isPrimary, type PrimaryBackupState, type PrimaryConfirmationRound } from './state.ts'
+
+type Read = Extract<ReplicaEvent, { type: 'read' }>
+type Waiting = Pick<PrimaryConfirmationRound, 'reads' | 'queries'>
+
+export function onRead(state: PrimaryBackupState, read: Read, out: ReplicaOutbox): void {
+  const { replica } = state
+  const { request } = read
+  const refusal = validateRead(replica, read.command)
+  if (refusal !== null) return out.reply(request, refusal)
+  switch (read.options.consistency.type) {
+    case 'strong':
+      return onStrongRead(state, read, out)
+    case 'eventual':
+      return onWeakRead(replica, read, out)
+    default:
+      return out.reply(
+        request,
+        newFailure('BAD_ARGUMENT', 'primary/backup answers strong and eventual reads, no bounded ones'),
+      )
+  }
+}
+
+function onStrongRead(state: PrimaryBackupState, read: Read, out: ReplicaOutbox): void {
+  const { replica } = state
+  if (isPrimary(state)) {
+    if (mayAnswer(state)) answerReadLocally(replica, read, out)
+    else replica.waitingReads.push(toWaitingRead(replica, read))
+  } else if (state.localReads) serveStrongRead(replica, read, out)
+  else {
+    const message = `${replica.self} is a backup of ${replica.chain}; the primary answers strong reads`
+    out.reply(read.request, newFailure('NOT_SERVING', message))
+  }
+}
+
+export function onClearedRead(
+  state: PrimaryBackupState,
+  read: ReadClearedToAnswerEvent,
+  out: ReplicaOutbox,
+): void {
+  const { request, command, options } = read
+  if (isReadStillAnswerable(state.replica, read)) answerFromCleanStore(state.replica, read, out)
+  else onRead(state, { type: 'read', request, command, options }, out)
+}
+
+/**
+ * Whether the primary may answer a strong read from its store now. It needs no version query, because it
+ * decides the commits itself.
+ */
+const mayAnswer = (state: PrimaryBackupState): boolean => isReadable(state) && isSurelyPrimary(state)
+
+// Mutant: primary-without-lease
+function isSurelyPrimary({ replica }: PrimaryBackupState): boolean {
+  return isServingMemberWithLease(replica)
+}
+
+/**
+ * Whether the primary has committed every entry that the former primary may have committed and returned to
+ * clients.
+ */
+// Mutant: new-primary-answers-early
+function isReadable({ replica, readableFrom }: PrimaryBackupState): boolean {
+  return replica.log.commit.seq >= readableFrom
+}
+
+/** Takes a backup's version query. It is answered like a strong read, when the iteration ends. */
+export function onVersionQuery(state: PrimaryBackupState, from: ServerId, query: number): void {
+  // A query must not join the round in flight, because backups may have replied before its reads began.
+  // Mutant: query-joins-round
+  const queries = state.waitingQueries
+  if (isPrimary(state)) queries.set(from, query)
+}
+
+function answer(
+  { replica, config }: PrimaryBackupState,
+  { reads, queries }: Waiting,
+  out: ReplicaOutbox,
+): void {
+  if (config === null) return
+  for (const [backup, query] of queries)
+    out.send(backup, { type: 'version-reply', epoch: config.epoch, query, commit: replica.log.commit.seq })
+  for (const read of reads) {
+    replica.counters.localReads++
+    scheduleReadAnswer(replica, { isAsked: true, ...read }, out)
+  }
+}
+
+function takeWaiting(state: PrimaryBackupState): Waiting {
+  const waiting = { reads: state.replica.waitingReads.splice(0), queries: state.waitingQueries }
+  state.waitingQueries = new Map()
+  return waiting
+}
+
+/**
+ * Answers the waiting reads and version queries at the end of an event loop iteration. A primary without a
+ * lease first asks all backups to confirm that it is still the primary (a barrier). Reads that arrive
+ * meanwhile share the next barrier.
+ */
+export function answerReadsOrConfirmPrimary(state: PrimaryBackupState, out: ReplicaOutbox): void {
+  const { replica, config } = state
+  if (replica.waitingReads.length + state.waitingQueries.size === 0 && state.round === null) return
+  if (config === null || !replica.serving || !isReadable(state)) return
+  if (isSurelyPrimary(state)) {
+    if (state.round !== null) answer(state, state.round, out) // the lease has come before the replies
+    state.round = null
+    return answer(state, takeWaiting(state), out)
+  }
+  if (state.round !== null) return
+  const backups = config.members.filter(({ server }) => server !== replica.self)
+  const query = ++state.rounds
+  state.round = {
+    query,
+    waitsFor: new Set(backups.map(({ server }) => server)),
+    requestedAt: replica.nowMs,
+    ...takeWaiting(state),
+  }
+  replica.counters.barriers++
+  replica.counters.barrierReads += state.round.reads.length
+  for (const { server } of backups)
+    out.send(server, { type: 'barrier', epoch: config.epoch, query, origin: replica.self })
+  answerRound(state, out)
+}
+
+export function onBarrierReply(
+  state: PrimaryBackupState,
+  from: ServerId,
+  query: number,
+  out: ReplicaOutbox,
+): void {
+  if (state.round?.query !== query) return
+  state.round.waitsFor.delete(from)
+  answerRound(state, out)
+}
+
+/**
+ * Answers the reads of a round once all backups have replied. They confirmed this primary after the reads had
+ * begun, so no newer primary can have committed anything before the reads.
+ */
+function answerRound(state: PrimaryBackupState, out: ReplicaOutbox): void {
+  const { round } = state
+  if (round === null || round.waitsFor.size > 0) return
+  state.round = null
+  answer(state, round, out)
+}
+
+/** Replies to the primary's barrier, which confirms that this backup is still in the same epoch. */
+export function onBarrier(
+  { replica, config }: PrimaryBackupState,
+  from: ServerId,
+  query: number,
+  out: ReplicaOutbox,
+): void {
+  if (config === null) return
+  const commit: Seq = replica.log.commit.seq
+  out.send(from, { type: 'barrier-reply', epoch: config.epoch, query, commit })
+}
+
+/** Cancels the round of an epoch that ends. Its reads wait for the next one, and the backups ask again. */
+export function cancelBarrierRound(state: PrimaryBackupState): void {
+  if (state.round !== null) state.replica.waitingReads.unshift(...state.round.reads)
+  state.round = null
+  state.waitingQueries.clear()
+}
+
+/** Sends the barrier again to the backups that have not replied. Replies to the earlier copy still count. */
+export function resendBarrier({ round, replica, config }: PrimaryBackupState, out: ReplicaOutbox): void {
+  if (round === null || config === null || replica.nowMs - round.requestedAt < replica.limits.retryMs) return
+  round.requestedAt = replica.nowMs
+  for (const server of round.waitsFor)
+    out.send(server, { type: 'barrier', epoch: config.epoch, query: round.query, origin: replica.self })
+}
+
+export function failReadsAndQueries(state: PrimaryBackupState, reason: string, out: ReplicaOutbox): void {
+  cancelBarrierRound(state)
+  failReads(state.replica, state.replica.waitingReads.splice(0), reason, out)
+}

@@ -1,0 +1,131 @@
+/**
+ * Lets the leader answer reads without a round of messages (Raft thesis §6.4.1). A follower promises not to
+ * vote for a while after each message from the leader. So for that time after a quorum has received the
+ * leader's heartbeat, no other leader can commit anything.
+ *
+ * Departs: the length of the promise is not the follower's election timeout. The leader states it in each
+ * message, as a chain's member states its lease. So members need not agree on the timeout while an operator
+ * changes it, and a leader without readers delays no election. Members keep the promise by the clock alone,
+ * whatever the term, because the Raft core forgets its leader when the term changes.
+ */
+import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
+import { highestValueReachedByQuorum, type RaftNodeState } from '../../../coordinator/raft/state.ts'
+import type { Millis } from '../../../protocol/ids.ts'
+import { UNDETECTED_SUSPEND_MS_MAX } from '../../../protocol/suspend-detector.ts'
+import { CLOCK_DRIFT_BOUND, NO_VOTE_PROMISE_MS_MAX } from './limits.ts'
+
+/** A round of heartbeats: when it began, and the promise that all its messages ask for. */
+interface Round {
+  readonly round: number
+  readonly atMs: number
+  readonly promiseMs: number
+}
+
+/** Computes the leader's lease from the rounds of heartbeats that a quorum has answered. */
+export class LeaderLease {
+  /** The rounds of the current term that no majority has answered yet, oldest first. */
+  #open: Round[] = []
+  #newest: Round | null = null
+  #term = -1
+  #endsAtMs = 0
+  #wokeAtMs = Number.NEGATIVE_INFINITY
+  /** When the newest round began that a majority has answered, or null if there is none. */
+  confirmedAtMs: number | null = null
+  /** How long a majority needed to answer that round. */
+  roundTripMs = 0
+
+  /** The time on this process's clock until which no other leader can have committed anything. */
+  get endsAtMs(): number {
+    return this.#endsAtMs
+  }
+
+  /**
+   * Notes that a message of a round leaves.
+   *
+   * @param nowMs - a time before the message is sent.
+   * @param wantedMs - the promise to ask for, if this is the round's first message.
+   * @returns the promise that the message must ask for.
+   */
+  onSend({ term, round }: { term: number; round: number }, nowMs: Millis, wantedMs: number): number {
+    if (term !== this.#term) {
+      this.resign()
+      this.#term = term
+    }
+    if (this.#newest === null || this.#newest.round < round) {
+      this.#newest = { round, atMs: nowMs, promiseMs: wantedMs }
+      this.#open.push(this.#newest)
+    }
+    return this.#newest.promiseMs
+  }
+
+  /** Extends the lease if a majority has answered a newer round. */
+  observe(raft: RaftNodeState, nowMs: Millis): void {
+    const { role } = raft
+    if (role.type !== 'leader') return
+    // A leader without followers sends nothing, and nobody can replace it.
+    if (raft.voters.length === 1) {
+      this.confirmedAtMs = nowMs
+      this.#endsAtMs = Number.MAX_SAFE_INTEGER
+    }
+    if (this.#open.length === 0) return
+    const confirmed = highestValueReachedByQuorum(raft, (voter) =>
+      voter === raft.self ? role.round : (role.progress.get(voter)?.round ?? 0),
+    )
+    const answered = this.#open.find(({ round }) => round === confirmed)
+    if (answered === undefined) return
+    this.#open = this.#open.filter(({ round }) => round > confirmed)
+    this.confirmedAtMs = answered.atMs
+    this.roundTripMs = nowMs - answered.atMs
+    if (answered.atMs <= this.#wokeAtMs) return
+    // A member of the majority may have missed this round, and answered a later one with a shorter promise.
+    const endsAtMs = this.#open.reduce((least, round) => Math.min(least, endOf(round)), endOf(answered))
+    this.#endsAtMs = Math.max(this.#endsAtMs, endsAtMs)
+  }
+
+  /** Ends the lease, because the machine was suspended. Rounds that began until `atMs` give no new one. */
+  onWoke(atMs: Millis): void {
+    this.#wokeAtMs = atMs
+    this.#endsAtMs = 0
+  }
+
+  resign(): void {
+    this.#open = []
+    this.#newest = null
+    this.#endsAtMs = 0
+    this.confirmedAtMs = null
+  }
+}
+
+const endOf = ({ atMs, promiseMs }: Round): number =>
+  atMs + promiseMs * (1 - CLOCK_DRIFT_BOUND) - UNDETECTED_SUSPEND_MS_MAX
+
+/** Keeps a member from voting while a leader may still have a lease. */
+export class NoVotePromise {
+  #untilMs = 0
+
+  /** Renews the longest possible promise, which the process may have given just before it restarted. */
+  // Mutant: restart-ends-promise
+  onStart(nowMs: Millis): void {
+    this.promise(nowMs, NO_VOTE_PROMISE_MS_MAX)
+  }
+
+  promise(nowMs: Millis, forMs: number): void {
+    this.#untilMs = Math.max(this.#untilMs, nowMs + forMs)
+  }
+
+  holds(nowMs: Millis): boolean {
+    return nowMs < this.#untilMs
+  }
+
+  /**
+   * Whether a message must be ignored for now, because it could lead to a vote. That includes the answer to
+   * our own pre-vote, and the leader's request to take over. After either, we would vote for ourselves.
+   */
+  // Mutant: votes-under-promise
+  forbids({ type }: RaftMessage, nowMs: Millis): boolean {
+    const isOfElection = type === 'vote-request' || type === 'pre-vote-request' || type === 'pre-vote-reply'
+    // Mutant: takes-over-under-promise
+    if (type === 'timeout-now') return this.holds(nowMs)
+    return isOfElection && this.holds(nowMs)
+  }
+}

@@ -1,0 +1,611 @@
+/**
+ * A member of a quorum in a data server (`--replication raft`, `raft-lease`). Writes are commands in a log
+ * that Raft replicates, and each replica applies committed ones to the same kind of store that a chain has.
+ * The coordinator's `RaftHost` and `RaftStorage` run the core; this file joins them to the data server.
+ */
+
+import { newFailure, validateWriteFields } from '../../../chain/commands/validation.ts'
+import type { WriteAheadLogRecord } from '../../../chain/events.ts'
+import { CHAIN_LIMITS, checkChainLimits } from '../../../chain/extensions/limits.ts'
+import type { ProgramRunner } from '../../../chain/extensions/programs/programs.ts'
+import type { ChainLimits } from '../../../chain/limits.ts'
+import { RaftHost, type RaftHostCallbacks } from '../../../coordinator/process/raft-host.ts'
+import type { LogEntry, SnapshotMeta } from '../../../coordinator/raft/entry.ts'
+import type { ProposalRejectReason, RaftProposal, Rng } from '../../../coordinator/raft/events.ts'
+import {
+  asLogIndex,
+  asProposalId,
+  asRaftMemberId,
+  type LogIndex,
+  type ProposalId,
+  type RaftMemberId,
+} from '../../../coordinator/raft/ids.ts'
+import type { AppendEntries, RaftMessage, SnapshotChunk } from '../../../coordinator/raft/messages.ts'
+import { answerReadIndexUnderLease } from '../../../coordinator/raft/read-index.ts'
+import { trimRaftLogToBytes } from '../../../coordinator/raft/snapshot.ts'
+import type { LeaderState, RaftNodeState } from '../../../coordinator/raft/state.ts'
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import type { Failure, WriteResult } from '../../../protocol/commands.ts'
+import {
+  asEpoch,
+  asMillis,
+  asSeq,
+  asServerId,
+  type LogPosition,
+  type Millis,
+  type RequestId,
+  type SessionId,
+} from '../../../protocol/ids.ts'
+import { invariant, unreachable } from '../../../protocol/invariants.ts'
+import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
+import type { ReplicaStatus } from '../../../protocol/status.ts'
+import { BaseHost, type ProtocolEvent } from '../../../server/data/hosting/base-host.ts'
+import type { ReplicaHostOptions } from '../../../server/data/hosting/host-options.ts'
+import type { ReplicaHost, ReplicaHostEvent } from '../../../server/data/hosting/replica-host.ts'
+import { CommandApplier } from './command-applier.ts'
+import { decodeQuorumCommand, encodeQuorumCommand, type QuorumCommand } from './commands.ts'
+import { configWithLeader, termToEpoch } from './group-config.ts'
+import { HandOverBackoff } from './hand-over-backoff.ts'
+import { LeaderGarbageCollector } from './housekeeping.ts'
+import { LeaderLease, NoVotePromise } from './leader-lease.ts'
+import {
+  FOLLOWER_LIVENESS_WINDOW_MS,
+  NO_VOTE_PROMISE_MS_MAX,
+  QUORUM_RAFT_LIMITS,
+  RAFT_TIMING_PARAMETERS,
+} from './limits.ts'
+import { type PendingWrite, PendingWrites } from './pending-writes.ts'
+import { QuorumLog } from './quorum-log.ts'
+import { RaftTicker } from './raft-ticker.ts'
+import { QuorumReadHandler } from './reads.ts'
+import { hardStateWithTermAtLeast, type RecoveredQuorumLog, recoverQuorumLog } from './recover.ts'
+import { raftCommandToStoreEntry } from './state-machine.ts'
+import { QuorumSnapshotStore, replaceStoreFromSnapshot } from './store-snapshot.ts'
+import { QUORUM_CODEC, type QuorumMessage } from './wire.ts'
+
+interface QuorumOptions extends ReplicaHostOptions {
+  /** Whether strong reads at the leader use a lease, instead of a round of messages. */
+  readonly lease: boolean
+  readonly rng: Rng
+}
+
+/** A command that this leader has proposed, or will propose at the end of this iteration. */
+interface OwnProposal extends RaftProposal, PendingWrite {
+  /** The request to answer. It is null for cleanup commands, and for the entries of earlier leaders. */
+  readonly asker: RequestId | null
+  /** The term of its entry, or 0 until it has one. */
+  term: number
+}
+
+type WriteEvent = Extract<ReplicaHostEvent, { type: 'write' }>
+
+export class QuorumHost extends BaseHost<QuorumMessage> {
+  readonly limits: ChainLimits
+  readonly programRunner: ProgramRunner
+  readonly committed = new CommandApplier(this.server.scheduler)
+  readonly #self: RaftMemberId
+  readonly #rng: Rng
+  readonly #withLease: boolean
+  readonly #log: QuorumLog
+  readonly #lease = new LeaderLease()
+  readonly #reads: QuorumReadHandler
+  readonly #housekeeping = new LeaderGarbageCollector()
+  readonly #snapshots: QuorumSnapshotStore
+  readonly #loyalty = new NoVotePromise()
+  readonly #handOver = new HandOverBackoff()
+  /** When each other member last sent a message. */
+  readonly #heardAt = new Map<RaftMemberId, Millis>()
+  #ticker: RaftTicker | null = null
+  #recovered: RecoveredQuorumLog | null = null
+  #group: ChainConfig | null = null
+  #config: ChainConfig | null = null
+  #raftHost: RaftHost | null = null
+  #failed = false
+  #nowMs = asMillis(0)
+  wallMs = asMillis(0)
+  /** When this member last had a read that needs the leader, and when it last had a command to propose. */
+  #readAtMs = Number.NEGATIVE_INFINITY
+  #proposedAtMs = Number.NEGATIVE_INFINITY
+  /** The proposals of this iteration. Their ids are their positions here. */
+  #proposals: OwnProposal[] = []
+  #proposalCount = 0
+  /** The proposals that are in the log and not applied yet, by index. */
+  readonly #waiters = new ShortLivedEntryMap<number, OwnProposal>()
+  readonly #pending = new PendingWrites()
+  #writes = 0
+
+  constructor(options: QuorumOptions) {
+    super(options, QUORUM_CODEC)
+    this.#self = asRaftMemberId(options.self)
+    this.#rng = options.rng
+    this.#withLease = options.lease
+    this.limits = checkChainLimits({ ...CHAIN_LIMITS, ...options.limits })
+    this.programRunner = options.programRunner
+    this.#reads = new QuorumReadHandler({ quorumHost: this, limits: this.limits })
+    this.#snapshots = new QuorumSnapshotStore(
+      this.store,
+      () => this.raft?.log.base.lastIndex ?? 0,
+      (follower) => this.#isAlive(follower),
+    )
+    this.#log = new QuorumLog({
+      persist: (record) => this.persist(record),
+      release: (position) => this.releaseRecords(position),
+    })
+  }
+
+  // State that the server and the read path use.
+
+  /**
+   * The state of the Raft core. It is null until the first configuration has named the group's members, and
+   * after the disk has failed.
+   */
+  get raft(): RaftNodeState | null {
+    return this.#failed ? null : (this.#raftHost?.raft ?? null)
+  }
+
+  /**
+   * The configuration for clients, with the leader first. Its epoch grows with each new leader, as a chain's
+   * epoch does.
+   */
+  get config(): ChainConfig | null {
+    return this.#config ?? this.#group
+  }
+
+  get held(): ReplicaHost['held'] {
+    const { raft } = this
+    const term = raft?.term ?? this.#recovered?.stored.hardState.term ?? 0
+    if (term === 0) return null
+    const { applied: at } = this.store.meta
+    return { epoch: this.config?.epoch ?? termToEpoch(term), last: raft?.log.last ?? at.seq, commit: at.seq }
+  }
+
+  get writesOrdered(): number {
+    return this.#proposalCount
+  }
+
+  get nowMs(): Millis {
+    return this.#nowMs
+  }
+
+  /** Until when strong reads may be answered at once; 0 without leases. */
+  get leaseUntilMs(): number {
+    return this.#withLease && this.raft?.role.type === 'leader' ? this.#lease.endsAtMs : 0
+  }
+
+  /** Whether this member is the leader, has its lease, and knows what earlier leaders committed (Raft §8). */
+  get leadsUnderLease(): boolean {
+    const { raft } = this
+    if (raft?.role.type !== 'leader' || raft.commit < raft.role.noopIndex) return false
+    // Mutant: leads-after-lease
+    return this.#nowMs < this.leaseUntilMs
+  }
+
+  get isIdle(): boolean {
+    const { raft } = this
+    if (raft === null) return true
+    if (this.#isRecent(this.#readAtMs) || this.#reads.waiting > 0) return false
+    if (raft.role.type !== 'leader') return this.#ticker?.followsIdleLeader(this.#nowMs) === true
+    return raft.commit === raft.log.last && !this.#isRecent(this.#proposedAtMs)
+  }
+
+  #isRecent(atMs: number): boolean {
+    return this.#nowMs - atMs < RAFT_TIMING_PARAMETERS.idleAfterMs
+  }
+
+  get tickMsMax(): number | undefined {
+    return this.#failed ? undefined : this.#ticker?.tickMs(this.#nowMs)
+  }
+
+  /** When the leader was last known to be in office, or null if unknown. Bounded-age reads use it. */
+  get heardAtMs(): number | null {
+    const { raft } = this
+    if (raft === null) return null
+    return raft.role.type === 'leader' ? this.#lease.confirmedAtMs : (this.#ticker?.leaderHeardAtMs ?? null)
+  }
+
+  get status(): ReplicaStatus {
+    const { raft, store, config } = this
+    const last = asSeq(raft?.log.last ?? 0)
+    const durable = asSeq(raft?.writes.durableLast ?? 0)
+    const commit = store.meta.applied.seq
+    const leaseMs = Math.max(0, Math.round(Math.min(this.leaseUntilMs - this.#nowMs, NO_VOTE_PROMISE_MS_MAX)))
+    return {
+      chain: this.chain,
+      role: raft?.role.type ?? 'none',
+      epoch: config?.epoch ?? 0,
+      members: config?.members ?? [],
+      serving: raft !== null && raft.leader !== null,
+      last,
+      durable,
+      commit,
+      dirty: Math.max(0, last - commit),
+      keys: store.keyCount,
+      sessions: store.sessionCount,
+      isLeaseValid: leaseMs > 0,
+      leaseMs,
+      receivingSnapshot: this.#log.isWaiting || raft?.incoming != null,
+      waitingReads: this.#reads.waiting,
+      counters: { writes: this.#writes, ...this.#reads.counters },
+    }
+  }
+
+  // Recovery and events.
+
+  restore(records: readonly WriteAheadLogRecord[]): void {
+    this.#recovered = recoverQuorumLog(this, this.#log, records)
+  }
+
+  /** Forms the group with the first configuration. Its members never change. */
+  #onConfig(config: ChainConfig): void {
+    const isMember = config.members.some(({ server }) => asRaftMemberId(server) === this.#self)
+    if (this.#raftHost !== null || !isMember || this.#failed) return
+    // A chain that is new here has no log to recover.
+    this.#recovered ??= recoverQuorumLog(this, this.#log, [])
+    const { storage, stored } = this.#recovered
+    const { retainedBytesMax } = this.limits
+    this.#group = config
+    if (this.#withLease && config.members.length > 1) this.#loyalty.onStart(this.#nowMs)
+    this.#raftHost = new RaftHost({
+      self: this.#self,
+      voters: config.members.map(({ server }) => asRaftMemberId(server)),
+      membership: null,
+      limits: { ...QUORUM_RAFT_LIMITS, retainedBytesMax },
+      hasEagerFollowers: false,
+      readsSkipDisk: true,
+      hardState: hardStateWithTermAtLeast(stored.hardState, this.#snapshots.newest),
+      entries: stored.entries,
+      storage,
+      snapshots: this.#snapshots,
+      rng: this.#rng,
+      user: this.#user,
+    })
+    this.#ticker = new RaftTicker(this.server, this.#raftHost, this.#nowMs)
+  }
+
+  protected run(event: ProtocolEvent<QuorumMessage>): void {
+    switch (event.type) {
+      case 'clock':
+        this.#nowMs = event.nowMs
+        this.wallMs = event.wallMs
+        return
+      case 'tick':
+        return this.#onTick()
+      case 'message':
+        return this.#onMessage(asRaftMemberId(event.from), event.message)
+      case 'write':
+        return this.#onWrite(event)
+      case 'read':
+        if (event.options.consistency.type === 'strong') this.#readAtMs = this.#nowMs
+        return this.#reads.onRead(event)
+      case 'durable':
+        if (this.#log.hasForgotten(event.position.seq)) this.flushStore()
+        return this.#stepped((host) =>
+          this.#recovered?.storage.onDurable(event.position.seq, (write) => host.onDurable(write)),
+        )
+      case 'store-flushed':
+        return this.#failed ? undefined : this.#log.stateFlushed()
+      case 'config':
+        return this.#onConfig(event.config)
+      case 'storage-failed':
+        return this.#onStorageFailed(event.reason)
+      case 'flush':
+        return this.#onFlush()
+      case 'peer-down':
+        return this.#stepped(() => this.#ticker?.checkLeader(this.#nowMs))
+      case 'lease':
+      case 'session-lost':
+      case 'incarnation':
+        return // Raft needs no coordinator
+      case 'damaged':
+        return this.stopForDamage() // a member that was emptied would forget its promises
+      case 'space':
+      case 'returned':
+      case 'changes':
+        return // the Raft protocols support neither client caches nor the changefeed
+      default:
+        return unreachable(event)
+    }
+  }
+
+  get loggedBytes(): number {
+    return this.raft?.log.totalBytes ?? 0
+  }
+
+  retain(bytesMax: number): void {
+    if (this.raft !== null) trimRaftLogToBytes(this.raft, bytesMax)
+  }
+
+  onWoke(atMs: Millis): void {
+    this.#lease.onWoke(atMs)
+  }
+
+  #stepped(run: (raftHost: RaftHost) => void): void {
+    const raftHost = this.#raftHost
+    if (raftHost === null || this.#failed) return
+    const { raft } = raftHost
+    const { term, votedFor } = raft
+    run(raftHost)
+    if (raft.votedFor !== null && (raft.votedFor !== votedFor || raft.term !== term))
+      invariant(
+        'PromiseKept',
+        !this.#loyalty.holds(this.#nowMs),
+        () => `${this.#self} votes in term ${raft.term}`,
+      )
+    this.#lease.observe(raft, this.#nowMs)
+  }
+
+  #onTick(): void {
+    this.#stepped(() => this.#ticker?.onTick(this.#nowMs))
+    this.#reads.retry()
+    const { raft } = this
+    if (raft?.role.type !== 'leader') return
+    const sending = [...raft.role.progress.values()].some(({ mode }) => mode.type === 'snapshot')
+    if (!sending) this.#snapshots.drop()
+    if (raft.commit < raft.role.noopIndex) return
+    for (const command of this.#housekeeping.due(this.store, this.limits, this.#nowMs, this.wallMs))
+      this.#propose(command, null)
+    if (this.server.replicas.size > 1) this.#handOverToFirstMember(raft.role, raft.log.last)
+  }
+
+  /**
+   * Spreads the leaders of several groups over the servers, as the heads of chains are spread. The manager
+   * lists a different server first in each group, and a leader hands over to it (Raft thesis §3.10).
+   * Only an idle leader does so, because writes are refused meanwhile, and reads renew the no-vote promises.
+   */
+  #handOverToFirstMember(leader: LeaderState, last: LogIndex): void {
+    const first = asRaftMemberId(this.#group?.members[0]?.server ?? this.#self)
+    if (!this.#isAlive(first)) return this.#handOver.postpone(this.#nowMs)
+    if (!this.isIdle || leader.progress.get(first)?.match !== last || !this.#handOver.begins(this.#nowMs))
+      return
+    this.#stepped((host) => host.step({ type: 'transfer-leadership', to: first }))
+  }
+
+  #isAlive(member: RaftMemberId): boolean {
+    return this.#nowMs - (this.#heardAt.get(member) ?? Number.NEGATIVE_INFINITY) < FOLLOWER_LIVENESS_WINDOW_MS
+  }
+
+  #onMessage(from: RaftMemberId, { message, promiseMs, isIdle }: QuorumMessage): void {
+    const nowMs = this.#nowMs
+    this.#stepped((host) => {
+      const { raft } = host
+      if (!raft.voters.includes(from) || this.#loyalty.forbids(message, nowMs)) return
+      this.#heardAt.set(from, nowMs)
+      // The election timeout begins again at this message, so earlier ticks must not come after it.
+      if (raft.role.type !== 'leader') this.#ticker?.catchUp(nowMs)
+      if (message.type === 'read-index-request') {
+        this.#readAtMs = nowMs
+        if (message.term <= raft.term && this.leadsUnderLease)
+          return answerReadIndexUnderLease(raft, from, message, host)
+      }
+      host.step({ type: 'message', from, message })
+      if (!isOfLeader(message) || raft.leader !== from || raft.term !== message.term) return
+      this.#loyalty.promise(nowMs, promiseMs)
+      this.#ticker?.onLeaderHeard(nowMs, isIdle)
+    })
+  }
+
+  #send(to: RaftMemberId, message: RaftMessage): void {
+    if (!isOfLeader(message)) return this.send(asServerId(to), { message, promiseMs: 0, isIdle: false })
+    const hasReaders = this.#withLease && this.#isRecent(this.#readAtMs)
+    const wantedMs = hasReaders ? (this.#ticker?.timing.promiseMs(this.#lease.roundTripMs) ?? 0) : 0
+    const promiseMs = this.#lease.onSend(message, this.#nowMs, wantedMs)
+    this.send(asServerId(to), { message, promiseMs, isIdle: this.isIdle })
+  }
+
+  #onFlush(): void {
+    this.#stepped((host) => {
+      host.propose(this.#proposals)
+      this.#proposals = []
+      this.#reads.ask((id) => host.askRead(id))
+      host.endIteration()
+    })
+  }
+
+  override onStoreFlushed(at: LogPosition): void {
+    const meta = { lastIndex: at.seq as number, lastTerm: at.epoch as number } as SnapshotMeta
+    this.#stepped((host) => {
+      const { log } = host.raft
+      // The flushed store serves as Raft's snapshot. Ignore the flush if it is not newer than the current
+      // snapshot. Also ignore it if the store's content came from the leader's snapshot, which has its own
+      // log record.
+      if (meta.lastIndex > log.snapshot.lastIndex && log.termAt(meta.lastIndex) === meta.lastTerm)
+        host.onCompacted(meta)
+    })
+  }
+
+  restate(): readonly WriteAheadLogRecord[] | null {
+    const log = this.raft?.log
+    const storage = this.#recovered?.storage
+    if (log === undefined || storage === undefined || this.#log.isWaiting) return null
+    const { snapshot, last } = log
+    const entries = log.slice(asLogIndex(snapshot.lastIndex + 1), last)
+    return this.#log.capture(() => storage.restate(snapshot, entries))
+  }
+
+  #onStorageFailed(reason: string): void {
+    this.#failed = true
+    this.#abandonWrites(`has left the quorum: ${reason}`)
+    for (const { id } of this.#proposals) this.#reject(id, this.#notServing())
+    this.#proposals = []
+    this.#reads.failAll(this.#notServing())
+  }
+
+  // Writes.
+
+  #onWrite({ request, owner, identity, command }: WriteEvent): void {
+    const { raft } = this
+    if (raft === null) return this.reply(request, this.#notServing())
+    if (raft.role.type !== 'leader') return this.reply(request, this.#notLeader())
+    const refusal = validateWriteFields(command, this.limits)
+    if (refusal !== null) return this.reply(request, refusal)
+    if (this.committed.count >= this.limits.dirtyEntriesMax) return this.reply(request, this.#overloaded())
+    const results = identity === null ? null : this.store.results(identity.session)
+    if (identity !== null && results?.owner === owner) {
+      this.#housekeeping.heard(identity.session, this.#nowMs)
+      const result = results.result(identity.requestNumber)
+      if (result !== null) return this.reply(request, result)
+    }
+    const decoded = { type: 'write', wallMs: this.wallMs, owner, identity, command } as const
+    // Mutant: replicates-repeats
+    const first = this.#pending.firstOf(decoded)
+    if (first === null) return this.#propose(decoded, request)
+    first.repeats ??= []
+    first.repeats.push(request)
+  }
+
+  /** Answers the request of a proposal, and its repeats. */
+  #answer(proposal: OwnProposal, answer: WriteResult | Failure): void {
+    this.#pending.delete(proposal)
+    if (proposal.asker !== null) this.reply(proposal.asker, answer)
+    if (proposal.repeats !== null) for (const request of proposal.repeats) this.reply(request, answer)
+  }
+
+  /** Notes the entries of earlier leaders that are not applied yet, because their clients will repeat them. */
+  #inheritWrites({ log }: RaftNodeState): void {
+    const applied = Math.max(this.store.meta.applied.seq, log.base.lastIndex)
+    for (const { index, term, command } of log.slice(asLogIndex(applied + 1), log.last)) {
+      if (command === null) continue
+      const decoded = decodeQuorumCommand(command)
+      const proposal = { id: asProposalId(0), command, decoded, asker: null, repeats: null, term }
+      this.#waiters.set(index, proposal)
+      this.#pending.add(proposal)
+    }
+  }
+
+  #propose(decoded: QuorumCommand, asker: RequestId | null): void {
+    const id = asProposalId(this.#proposals.length)
+    this.#proposalCount++
+    this.#proposedAtMs = this.#nowMs
+    const proposal = { id, command: encodeQuorumCommand(decoded), decoded, asker, repeats: null, term: 0 }
+    this.#proposals.push(proposal)
+    this.#pending.add(proposal)
+  }
+
+  #reject(id: ProposalId, answer: Failure): void {
+    const proposal = this.#proposals[id]
+    if (proposal === undefined || proposal.asker === null) this.#housekeeping.done()
+    else this.#answer(proposal, answer)
+  }
+
+  #onRejected(id: ProposalId, reason: ProposalRejectReason): void {
+    switch (reason) {
+      case 'not-leader':
+      case 'transferring':
+      case 'change-pending': // a group's members never change
+      case 'not-one-change':
+        return this.#reject(id, this.#notLeader())
+      case 'overloaded':
+        return this.#reject(id, this.#overloaded())
+      case 'too-large':
+        return this.#reject(
+          id,
+          newFailure('TOO_LARGE', `${this.chain}: the command is too large for one entry`),
+        )
+      default:
+        return unreachable(reason)
+    }
+  }
+
+  #overloaded(): Failure {
+    return newFailure('OVERLOADED', `${this.chain}: too many writes wait for their commit; try again later`)
+  }
+
+  #notServing(): Failure {
+    return newFailure('NOT_SERVING', `${this.#self} takes no part in ${this.chain}`)
+  }
+
+  #notLeader(): Failure {
+    return newFailure('NOT_HEAD', `${this.#self} is not the leader of ${this.chain}`)
+  }
+
+  /**
+   * Fails the pending writes when this member stops being the leader. A later leader may still commit them.
+   */
+  #abandonWrites(reason: string): void {
+    const waiters = [...this.#waiters.values()]
+    this.#waiters.clear()
+    const message = `${this.#self} ${reason}; the write may have happened`
+    for (const waiter of waiters) this.#answer(waiter, newFailure('CONNECTION_LOST', message))
+  }
+
+  #onCommit(entries: readonly LogEntry[]): void {
+    for (const { term, index, command } of entries) {
+      const at = { epoch: asEpoch(term), seq: asSeq(index) }
+      const decoded = this.#waiterAt(at)?.decoded ?? (command === null ? null : decodeQuorumCommand(command))
+      const mayBeLong = decoded?.type === 'write' && decoded.command.type === 'call'
+      if (this.committed.count === 0 && !mayBeLong) this.#apply(at, decoded)
+      else this.committed.run(() => this.#apply(at, decoded), { mayBeLong })
+    }
+  }
+
+  /** Returns the proposal that became this entry, unless the entry is another leader's. */
+  #waiterAt({ epoch, seq }: LogPosition): OwnProposal | null {
+    const waiter = this.#waiters.get(seq)
+    return waiter?.term === epoch ? waiter : null
+  }
+
+  #apply(at: LogPosition, command: QuorumCommand | null): void {
+    // A snapshot from the leader may have replaced the store while this command was queued.
+    if (this.#failed || at.seq <= this.store.meta.applied.seq) return
+    try {
+      this.#applyNext(at, command)
+    } catch (error) {
+      this.stopAtDamagedRow(error)
+    }
+  }
+
+  #applyNext(at: LogPosition, command: QuorumCommand | null): void {
+    const { entry, answer } = raftCommandToStoreEntry(this.store, at, command, this)
+    this.store.apply(entry)
+    if (command !== null && command.type !== 'write') this.#housekeeping.done()
+    if (entry.sessions?.opens) this.#housekeeping.heard(at.seq as number as SessionId, this.#nowMs)
+    const waiter = this.#waiterAt(at)
+    if (waiter === null) return
+    this.#waiters.delete(at.seq)
+    if (waiter.asker !== null) this.#writes++
+    if (answer !== null) this.#answer(waiter, answer)
+  }
+
+  // Effects that the Raft core requests.
+
+  readonly #user: RaftHostCallbacks = {
+    send: (to, message) => this.#send(to, message),
+    commit: (entries) => this.#onCommit(entries),
+    proposed: (id, { index, term }) => {
+      const proposal = this.#proposals[id]
+      if (proposal === undefined) return
+      proposal.term = term
+      this.#waiters.set(index, proposal)
+    },
+    rejected: (id, reason) => this.#onRejected(id, reason),
+    readReady: (id) => this.committed.run(() => this.#reads.onReady(id), { mayBeLong: false }),
+    readRefused: (id) => this.#reads.onRefused(id),
+    roleChanged: (role, term, leader) => this.#onRole(role, term, leader),
+    restore: ({ meta, payload }) => {
+      this.note(`takes over the leader's state at ${meta.lastIndex}`)
+      this.#log.awaitState()
+      replaceStoreFromSnapshot(this.store, payload, meta)
+      this.flushStore()
+    },
+    touched: () => {}, // the server flushes by itself after each iteration
+    failed: (error) => {
+      throw error
+    },
+  }
+
+  #onRole(role: string, term: number, leader: RaftMemberId | null): void {
+    this.note(`${role} of term ${term}${leader === null ? '' : `, led by ${leader}`}`)
+    this.#handOver.postpone(this.#nowMs)
+    if (role !== 'leader') {
+      this.#lease.resign()
+      this.#abandonWrites('is no longer the leader')
+      this.#housekeeping.forget()
+      this.#snapshots.drop()
+    } else if (this.raft !== null) this.#inheritWrites(this.raft)
+    if (leader !== null && this.#group !== null)
+      this.#config = configWithLeader(this.#group, leader, termToEpoch(term))
+  }
+}
+
+const isOfLeader = (message: RaftMessage): message is AppendEntries | SnapshotChunk =>
+  message.type === 'append-entries' || message.type === 'snapshot-chunk'

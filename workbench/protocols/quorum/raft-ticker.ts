@@ -1,0 +1,115 @@
+/**
+ * Turns the time into ticks of the Raft core, and decides how long a member waits for its leader. It also
+ * tells the server how often to wake up: rarely while the group is idle, and often during an election.
+ */
+
+import type { RaftHost } from '../../../coordinator/process/raft-host.ts'
+import { setRaftTimeouts } from '../../../coordinator/raft/election.ts'
+import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
+import { serverSilenceTimeoutMs } from '../../../protocol/cluster.ts'
+import { asServerId, type Millis } from '../../../protocol/ids.ts'
+import type { DataServerForHost } from '../../../server/data/hosting/host-options.ts'
+import { RAFT_TICK_MS, RAFT_TIMING_PARAMETERS } from './limits.ts'
+import { type ElectionTimeoutInputs, RaftTimeouts } from './timing.ts'
+
+export class RaftTicker {
+  timing: RaftTimeouts
+  /** When this process last received a message from the leader, or null if it never has. */
+  leaderHeardAtMs: number | null = null
+  readonly #server: DataServerForHost
+  readonly #raftHost: RaftHost
+  readonly #firstTerm: number
+  /** The ticks of the clock that have been passed to the core, or skipped. */
+  #ticks: number
+  /** The term of the last leader whose process was found to have ended. */
+  #deathTerm = Number.NEGATIVE_INFINITY
+  #isLeaderIdle = false
+  #isSaturated = false
+  /** The transport's count of the bytes from the leader, as of the last tick. */
+  #receivedBytes = 0
+
+  constructor(server: DataServerForHost, raftHost: RaftHost, nowMs: Millis) {
+    this.#server = server
+    this.#raftHost = raftHost
+    this.#firstTerm = raftHost.raft.term
+    this.#ticks = Math.floor(nowMs / RAFT_TICK_MS)
+    this.timing = this.#presentTiming()
+  }
+
+  #presentTiming(): RaftTimeouts {
+    return new RaftTimeouts(serverSilenceTimeoutMs(this.#server.environment.savedState?.options ?? {}))
+  }
+
+  onLeaderHeard(nowMs: Millis, isIdle: boolean): void {
+    this.leaderHeardAtMs = nowMs
+    this.#isLeaderIdle = isIdle
+  }
+
+  /** Handles the server's timer. */
+  onTick(nowMs: Millis): void {
+    this.timing = this.#presentTiming()
+    this.#isSaturated = this.#carriesBulk(this.#raftHost.raft)
+    this.catchUp(nowMs)
+    this.checkLeader(nowMs)
+  }
+
+  /** Passes the ticks that are due by the clock. The server's timer is coarser, and may be early or late. */
+  catchUp(nowMs: Millis): void {
+    const ticks = Math.floor(nowMs / RAFT_TICK_MS)
+    if (ticks === this.#ticks) return
+    const { timing } = this
+    const { raft } = this.#raftHost
+    const situation: ElectionTimeoutInputs = {
+      isNew: this.leaderHeardAtMs === null && raft.term === this.#firstTerm,
+      isLeaderDead: raft.leader === null && raft.term <= this.#deathTerm + RAFT_TIMING_PARAMETERS.quickTerms,
+      isLeaderIdle: this.#isLeaderIdle && raft.role.type === 'follower' && raft.leader !== null,
+      isSaturated: this.#isSaturated,
+    }
+    const electionTicksMin = timing.electionTicks(situation)
+    const electionTicksMax = Math.ceil(electionTicksMin * RAFT_TIMING_PARAMETERS.electionSpread)
+    setRaftTimeouts(raft, { electionTicksMin, electionTicksMax, heartbeatTicks: timing.heartbeatTicks })
+    const due = Math.min(ticks - this.#ticks, timing.ticksAtOnceMax(raft, situation))
+    this.#ticks = ticks
+    for (let i = 0; i < due; i++) this.#raftHost.step({ type: 'tick' })
+  }
+
+  /** Begins an election at once if nobody listens at the leader's address. A chain has the same evidence. */
+  checkLeader(nowMs: Millis): void {
+    const { leader, role, term } = this.#raftHost.raft
+    if (role.type !== 'follower' || leader === null || !this.#server.health.refuses(asServerId(leader)))
+      return
+    // Followers become candidates some ticks apart. Overdue ticks would make all of them start at once.
+    this.catchUp(nowMs)
+    this.#deathTerm = term
+    this.#raftHost.step({ type: 'member-gone', member: leader })
+  }
+
+  /**
+   * Whether much data is on its way from the leader to its followers. On a narrow link, one message may take
+   * longer than the election timeout. A chain also takes a part of a large payload as a sign of life.
+   */
+  #carriesBulk({ role, leader, log, commit }: RaftNodeState): boolean {
+    if (role.type === 'leader') return log.bytesBetween(commit, log.last) >= RAFT_TIMING_PARAMETERS.bulkBytes
+    const before = this.#receivedBytes
+    this.#receivedBytes =
+      leader === null ? 0 : (this.#server.outgoing.sender.receivedBytes?.(asServerId(leader)) ?? 0)
+    return this.#receivedBytes - before >= RAFT_TIMING_PARAMETERS.bulkBytesPerTick
+  }
+
+  /** Whether this member follows a leader that is idle, and whose heartbeats arrive. */
+  followsIdleLeader(nowMs: Millis): boolean {
+    return this.#isLeaderIdle && !this.#missesLeader(nowMs)
+  }
+
+  /** Returns the interval that the server's timer may have at most, unless the server rests. */
+  tickMs(nowMs: Millis): number {
+    const isCalm = this.#raftHost.raft.role.type === 'leader' || !this.#missesLeader(nowMs)
+    // The timer is a little slower than the heartbeats, so that one is due at every tick.
+    return isCalm ? this.timing.heartbeatMs + RAFT_TIMING_PARAMETERS.timerSlackMs : RAFT_TICK_MS
+  }
+
+  #missesLeader(nowMs: Millis): boolean {
+    if (this.#raftHost.raft.leader === null || this.leaderHeardAtMs === null) return true
+    return nowMs - this.leaderHeardAtMs > (this.#isLeaderIdle ? 10 : 3) * this.timing.heartbeatMs
+  }
+}

@@ -1,0 +1,204 @@
+/**
+ * The read path of a quorum. Any member answers a strong read once it has applied everything that the leader
+ * had committed when the read arrived (ReadIndex, Raft §8). The leader may also answer under its lease. An
+ * eventual read returns what this member has applied, which is committed but may be stale. Every read is
+ * atomic, because the store is always at one applied index.
+ */
+
+import { newFailure, validateReadFields } from '../../../chain/commands/validation.ts'
+import type { ReplicaEvent } from '../../../chain/events.ts'
+import {
+  type ProgramRunner,
+  readOnlyProgramAnswer,
+  runReadOnlyProgram,
+} from '../../../chain/extensions/programs/programs.ts'
+import {
+  UndeclaredKeyCollector,
+  validateKeysUsedByProgram,
+} from '../../../chain/extensions/programs/undeclared-keys.ts'
+import { scanPageOfClientVisibleKeys } from '../../../chain/extensions/scans/visible-keys.ts'
+import type { ChainLimits } from '../../../chain/limits.ts'
+import { orIfDamaged } from '../../../chain/recovery/damage.ts'
+import type { ReadIndexRequestId } from '../../../coordinator/raft/ids.ts'
+import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import type {
+  Failure,
+  ReadCommand,
+  ReadOptions,
+  ReadResult,
+  VersionedValue,
+} from '../../../protocol/commands.ts'
+import type { Millis, RequestId } from '../../../protocol/ids.ts'
+import { unreachable } from '../../../protocol/invariants.ts'
+import type { DeferredApplyStore } from '../../../storage/deferred-store.ts'
+import { ReadIndexBatches, type WaitingRead } from './read-rounds.ts'
+
+/** The fields and methods of a Raft member (`QuorumHost`) that the read path uses. */
+interface ReadingHost {
+  readonly raft: RaftNodeState | null
+  readonly store: DeferredApplyStore
+  readonly committed: { readonly count: number }
+  readonly limits: ChainLimits
+  readonly config: ChainConfig | null
+  readonly programRunner: ProgramRunner
+  readonly nowMs: Millis
+  readonly wallMs: Millis
+  readonly leadsUnderLease: boolean
+  readonly heardAtMs: number | null
+  reply(request: RequestId, result: ReadResult | Failure): void
+  isWanted(request: RequestId): boolean
+  later(request: RequestId, piece: () => void): void
+}
+
+type ReadEvent = Extract<ReplicaEvent, { type: 'read' | 'cleared-read' }>
+
+const STOPPED = newFailure('NOT_SERVING', 'this member takes no part in its quorum; ask another one')
+
+export class QuorumReadHandler {
+  /**
+   * Counters for the server's status. They have the same names as a chain's counters, so asking the leader
+   * for its commit index counts as a `versionQuery`.
+   */
+  readonly counters = { localReads: 0, versionQueries: 0, versionQueryReads: 0 }
+  readonly #quorumHost: ReadingHost
+  readonly #limits: ChainLimits
+  readonly #rounds = new ReadIndexBatches()
+
+  constructor(options: { readonly quorumHost: ReadingHost; readonly limits: ChainLimits }) {
+    this.#quorumHost = options.quorumHost
+    this.#limits = options.limits
+  }
+
+  get waiting(): number {
+    return this.#rounds.count
+  }
+
+  onRead({ request, command, options }: ReadEvent): void {
+    const quorumHost = this.#quorumHost
+    const refusal = this.#refusal(command)
+    if (refusal !== null) return quorumHost.reply(request, refusal)
+    if (this.#mayAnswerHere(options)) {
+      this.counters.localReads++
+      return quorumHost.reply(request, this.#answer(command))
+    }
+    this.#rounds.add({ request, command, since: quorumHost.nowMs })
+  }
+
+  #refusal(command: ReadCommand): Failure | null {
+    if (this.#quorumHost.raft === null) return STOPPED
+    if (this.#rounds.count >= this.#limits.waitingReadsMax)
+      return newFailure('OVERLOADED', `${this.#rounds.count} reads wait; try again later`)
+    return validateReadFields(command, this.#limits)
+  }
+
+  /**
+   * Whether this member's store is fresh enough to answer the read immediately. If it is not, the read asks
+   * the leader, as a strong read does. So a client never gets an older result than it has already seen.
+   */
+  #mayAnswerHere({ consistency, atLeast }: ReadOptions): boolean {
+    const { nowMs, heardAtMs, store } = this.#quorumHost
+    switch (consistency.type) {
+      case 'strong':
+        return this.#leads()
+      case 'eventual':
+      case 'bounded-versions': // a quorum never returns uncommitted values
+        return atLeast <= store.meta.applied.seq
+      case 'bounded-age':
+        if (this.#quorumHost.committed.count > 0) return false
+        return (
+          atLeast <= store.meta.applied.seq && heardAtMs !== null && nowMs - heardAtMs <= consistency.maxAgeMs
+        )
+      default:
+        return unreachable(consistency)
+    }
+  }
+
+  /**
+   * Whether this member is the leader, has a valid lease, and has applied all that earlier leaders committed
+   * (Raft §8).
+   */
+  #leads(): boolean {
+    // Do not answer while committed entries still wait to be applied here. A follower may already have
+    // applied one of them, and returned its value to a client.
+    return this.#quorumHost.committed.count === 0 && this.#quorumHost.leadsUnderLease
+  }
+
+  /**
+   * Asks Raft for one read index for all reads that have arrived since the last call. Called at the end of
+   * each event loop iteration.
+   */
+  ask(askRead: (id: ReadIndexRequestId) => void): void {
+    const id = this.#rounds.ask()
+    if (id === null) return
+    this.counters.versionQueries++
+    askRead(id)
+  }
+
+  onReady(id: ReadIndexRequestId): void {
+    const reads = this.#rounds.ready(id)
+    this.counters.versionQueryReads += reads.length
+    for (const { request, command } of reads)
+      this.#quorumHost.later(request, () => this.#quorumHost.reply(request, this.#answer(command)))
+  }
+
+  onRefused(id: ReadIndexRequestId): void {
+    this.#rounds.refused(id)
+  }
+
+  retry(): void {
+    const { nowMs } = this.#quorumHost
+    const late = this.#rounds.retry(nowMs, (request) => this.#quorumHost.isWanted(request))
+    this.#fail(late, newFailure('NOT_SERVING', 'no leader of the quorum is known here; ask another member'))
+  }
+
+  failAll(why: Failure): void {
+    this.#fail(this.#rounds.takeAll(), why)
+  }
+
+  #fail(reads: readonly WaitingRead[], why: Failure): void {
+    for (const { request } of reads) this.#quorumHost.reply(request, why)
+  }
+
+  #answer(command: ReadCommand): ReadResult | Failure {
+    return (this.#quorumHost.raft === null ? null : orIfDamaged(() => this.#read(command), null)) ?? STOPPED
+  }
+
+  #read(command: ReadCommand): ReadResult | Failure {
+    const { store } = this.#quorumHost
+    const at = store.meta.applied.seq
+    if (command.type === 'scan') {
+      const { prefix, after, limit } = command
+      const { items, more } = scanPageOfClientVisibleKeys(store, {
+        prefix,
+        after,
+        limit,
+        bytesMax: this.#limits.pageBytesMax,
+      })
+      const keys = items.map(({ key }) => key)
+      const counted = prefix === '' ? { keyCount: store.keyCount } : null
+      return { type: 'page', keys, values: items, more, committed: true, at, ...counted }
+    }
+    if (command.type === 'call') {
+      const used = new UndeclaredKeyCollector(command, this.#quorumHost.config)
+      const outcome = runReadOnlyProgram(command, this.#quorumHost, { at, undeclared: used })
+      const { all } = used
+      return (
+        (all && validateKeysUsedByProgram(all, this.#quorumHost)) ??
+        readOnlyProgramAnswer(outcome, at, this.#limits)
+      )
+    }
+    const values: (VersionedValue | null)[] = []
+    let bytes = 0
+    for (const key of command.keys) {
+      const value = store.get(key)
+      values.push(value)
+      bytes += value?.value.length ?? 0
+      if (bytes > this.#limits.readBytesMax) {
+        const message = `get: the values of these keys have more than ${this.#limits.readBytesMax} bytes together; read fewer at a time`
+        return newFailure('TOO_LARGE', message)
+      }
+    }
+    return { type: 'values', values, committed: true, at }
+  }
+}

@@ -1,0 +1,49 @@
+/** Reads what a member of a quorum has on its disk. */
+import type { WriteAheadLogRecord } from '../../../chain/events.ts'
+import { RAFT_RECORD_TYPES } from '../../../coordinator/process/raft-records.ts'
+import { RaftStorage, type StoredRaftState } from '../../../coordinator/process/raft-storage.ts'
+import type { SnapshotMeta } from '../../../coordinator/raft/entry.ts'
+import { asTerm } from '../../../coordinator/raft/ids.ts'
+import type { ReplicaHost } from '../../../server/data/hosting/replica-host.ts'
+import type { QuorumLog } from './quorum-log.ts'
+import { storeSnapshotMeta } from './store-snapshot.ts'
+
+export interface RecoveredQuorumLog {
+  readonly storage: RaftStorage
+  readonly stored: StoredRaftState
+}
+
+export function recoverQuorumLog(
+  { chain, store }: Pick<ReplicaHost, 'chain' | 'store'>,
+  log: QuorumLog,
+  records: readonly WriteAheadLogRecord[],
+): RecoveredQuorumLog {
+  const found = log.read(records)
+  const torso = store.meta.receivingSnapshot
+  if (torso) {
+    // The process stopped while it wrote a snapshot to the store, and the log cannot repair that. Start with
+    // an empty store. The other members, which form a majority, still have the data.
+    store.clear()
+    store.setMeta({ receivingSnapshot: false })
+  }
+  const state = storeSnapshotMeta(store)
+  const recovered = RaftStorage.recover({
+    log,
+    where: `the log of ${chain}`,
+    records: torso ? found.filter(({ type }) => type === RAFT_RECORD_TYPES['hard-state']) : found,
+    snapshot: state,
+  })
+  if (torso) log.forget()
+  return recovered
+}
+
+/**
+ * Returns the stored Raft term and vote, but raises the term to that of the snapshot if it is lower. That can
+ * happen after a crash, because the store may reach the disk before the record of the new term. The member
+ * cannot have voted in that term yet, so the vote is null.
+ */
+export const hardStateWithTermAtLeast = (
+  hardState: StoredRaftState['hardState'],
+  { lastTerm }: SnapshotMeta,
+): StoredRaftState['hardState'] =>
+  hardState.term >= lastTerm ? hardState : { term: asTerm(lastTerm), votedFor: null }

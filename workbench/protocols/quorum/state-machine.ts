@@ -1,0 +1,229 @@
+/**
+ * Applies committed commands to the store. Every replica gets the same result, because it only depends on the
+ * command and on earlier ones. The rules are those of a chain's head (docs/architecture/chain.md), applied to
+ * the committed state.
+ */
+
+import { type EvaluationContext, evaluateWriteCommand } from '../../../chain/commands/evaluate.ts'
+import { newFailure } from '../../../chain/commands/validation.ts'
+import { BackgroundStepBudget } from '../../../chain/extensions/background/budget.ts'
+import {
+  findPurgeablePartsAndTombstones,
+  tombstonesForDeletedCollections,
+} from '../../../chain/extensions/collections/tombstones.ts'
+import {
+  nextTrimCleanupWrites,
+  type TrimCleanupStoreView,
+} from '../../../chain/extensions/collections/trims.ts'
+import type {
+  ProgramOutcome,
+  ProgramRunner,
+  ProgramStoreView,
+} from '../../../chain/extensions/programs/programs.ts'
+import { newEntryOrigin, newSessionOpeningChange } from '../../../chain/extensions/sessions/exactly-once.ts'
+import { sessionOwnerQuota } from '../../../chain/extensions/sessions/quotas.ts'
+import { validateEarlierWritesExecuted } from '../../../chain/extensions/sessions/write-order.ts'
+import type { ChainLimits } from '../../../chain/limits.ts'
+import type { CleanStore, StoredItem } from '../../../chain/store/clean-store.ts'
+import type { ExactlyOnceWriteId } from '../../../protocol/client-messages.ts'
+import { isReservedKey, TRIM_RECORD_KEY_PREFIX } from '../../../protocol/collections.ts'
+import {
+  type Failure,
+  isExpired,
+  type ProgramCall,
+  type VersionedValue,
+  type WriteResult,
+} from '../../../protocol/commands.ts'
+import type { Entry, KeyWrite } from '../../../protocol/entry.ts'
+import { asMillis, type Key, type LogPosition, type Millis, type Seq } from '../../../protocol/ids.ts'
+import { unreachable } from '../../../protocol/invariants.ts'
+import type { QuorumCommand } from './commands.ts'
+
+/**
+ * What a command's effect depends on besides the store and the command itself. It must be the same at every
+ * replica.
+ */
+interface Rules {
+  readonly limits: ChainLimits
+  readonly programRunner: ProgramRunner
+}
+
+/** The entry that a command produces, and the reply to its client, if there is a client. */
+interface Applied {
+  readonly entry: Entry
+  readonly answer: WriteResult | Failure | null
+}
+
+/**
+ * Turns a command into an entry, which the caller applies.
+ *
+ * @param at - `epoch` is the term. `seq` is the log index, which becomes the version of the written keys.
+ * @param command - null for a no-op. It becomes an empty entry, so that the store's position is the applied
+ * index.
+ * @param rules - they must be the same at every replica, or the states diverge.
+ */
+export function raftCommandToStoreEntry(
+  store: CleanStore,
+  at: LogPosition,
+  command: QuorumCommand | null,
+  rules: Rules,
+): Applied {
+  if (command === null) return { entry: emptyEntry(at), answer: null }
+  switch (command.type) {
+    case 'write':
+      return appliedWrite(store, at, command, rules)
+    case 'expire': {
+      const isDue = (key: Key) => isExpired(store.get(key), command.wallMs)
+      const writes = withTombstones(store, command.keys.filter(isDue).map(tombstone))
+      return { entry: { ...emptyEntry(at), writes }, answer: null }
+    }
+    case 'empty-tombstones': {
+      const writes = findPurgeablePartsAndTombstones(store, new BackgroundStepBudget(rules.limits), {
+        from: null,
+        isOwn: null,
+      }).keys.map(tombstone)
+      return { entry: { ...emptyEntry(at), writes }, answer: null }
+    }
+    case 'finish-trims':
+      return { entry: { ...emptyEntry(at), writes: trimWrites(store, at, rules) }, answer: null }
+    case 'expire-sessions':
+      return { entry: { ...emptyEntry(at), sessions: { expired: command.sessions } }, answer: null }
+    default:
+      return unreachable(command)
+  }
+}
+
+const emptyEntry = ({ epoch, seq }: LogPosition): Entry => ({
+  epoch,
+  seq,
+  origin: null,
+  writes: [],
+  sessions: null,
+})
+
+function withTombstones(store: CleanStore, writes: readonly KeyWrite[]): readonly KeyWrite[] {
+  // If the store has no parts of collections, no write has to delete any. That saves a read of each key.
+  if (!store.hasParts && !writes.some(isInternal)) return writes
+  const tombstones = tombstonesForDeletedCollections(writes, (key) => store.get(key))
+  return tombstones.length === 0 ? writes : [...writes, ...tombstones]
+}
+
+const isInternal = ({ key }: KeyWrite): boolean => isReservedKey(key)
+
+const tombstone = (key: Key): KeyWrite => ({ key, value: null, expiresAtWallMs: asMillis(0) })
+
+function trimWrites(store: CleanStore, { seq }: LogPosition, { limits, programRunner }: Rules): KeyWrite[] {
+  const [record] = store.scan({ prefix: TRIM_RECORD_KEY_PREFIX, after: null, limit: 1 })
+  if (record === undefined) return []
+  const keys: TrimCleanupStoreView = {
+    newest: (key) => store.get(key),
+    newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),
+    seq,
+  }
+  return nextTrimCleanupWrites(record.key, keys, programRunner, new BackgroundStepBudget(limits))
+}
+
+function appliedWrite(
+  store: CleanStore,
+  at: LogPosition,
+  { owner, identity, command, wallMs }: Extract<QuorumCommand, { type: 'write' }>,
+  rules: Rules,
+): Applied {
+  const { limits } = rules
+  const opens = command.type === 'open-session'
+  const refusal = opens ? refuseSession(store, owner, limits) : null
+  const known = refusal ?? (identity === null ? null : answerWithout(store, identity, owner, limits))
+  if (known !== null) return { entry: emptyEntry(at), answer: known }
+  const context = new CommittedContext(store, rules, { seq: at.seq, wallMs, keepsResult: identity !== null })
+  const { writes, result } = evaluateWriteCommand(command, context)
+  const { expired } = context
+  if (expired !== null) for (const { key } of writes) expired.delete(key)
+  const entry: Entry = {
+    epoch: at.epoch,
+    seq: at.seq,
+    origin: identity === null ? null : newEntryOrigin(identity, result),
+    // A command that finds an expired key deletes it, so that no replica returns it later.
+    writes: withTombstones(store, expired === null ? writes : [...writes, ...[...expired].map(tombstone)]),
+    sessions: opens ? newSessionOpeningChange(owner) : null,
+  }
+  return { entry, answer: result }
+}
+
+/** The state that every replica evaluates a committed command against. */
+class CommittedContext implements EvaluationContext, ProgramStoreView {
+  readonly isRepeated = true
+  readonly seq: Seq
+  readonly wallMs: Millis
+  readonly keepsResult: boolean
+  readonly limits: ChainLimits
+  /** The keys that the command has found expired, or null if there are none. */
+  expired: Set<Key> | null = null
+  readonly #store: CleanStore
+  readonly #programRunner: ProgramRunner
+
+  constructor(store: CleanStore, rules: Rules, write: { seq: Seq; wallMs: Millis; keepsResult: boolean }) {
+    this.#store = store
+    this.#programRunner = rules.programRunner
+    this.limits = rules.limits
+    this.seq = write.seq
+    this.wallMs = write.wallMs
+    this.keepsResult = write.keepsResult
+  }
+
+  newest(key: Key): VersionedValue | null {
+    const newest = this.#store.get(key)
+    if (!isExpired(newest, this.wallMs)) return newest
+    this.expired ??= new Set()
+    this.expired.add(key)
+    return null
+  }
+
+  newestFrom(options: { prefix: Key; after: Key | null; limit: number }): readonly StoredItem[] {
+    return this.#store.scan({ bytesMax: this.limits.pageBytesMax, ...options })
+  }
+
+  call(call: ProgramCall): ProgramOutcome {
+    return this.#programRunner(call, this)
+  }
+}
+
+function refuseSession(store: CleanStore, owner: string, limits: ChainLimits): Failure | null {
+  const own = store.sessionUse(owner).count
+  const hasRoom = own < sessionOwnerQuota(owner, own, store.sessionCount, limits.sessionsMax)
+  return hasRoom ? null : newFailure('OVERLOADED', `you have ${own} client sessions open; idle ones expire`)
+}
+
+/**
+ * Returns the reply to a request that must not be executed. For example, a retry gets the stored result of
+ * its first attempt (docs/PROTOCOL.md, trap 13). Returns null if the request may be executed.
+ */
+function answerWithout(
+  store: CleanStore,
+  identity: ExactlyOnceWriteId,
+  owner: string,
+  limits: ChainLimits,
+): WriteResult | Failure | null {
+  const { session, requestNumber, answeredBelow } = identity
+  const results = store.results(session)
+  if (results?.owner !== owner)
+    return newFailure(
+      'SESSION_EXPIRED',
+      `client session ${session} expired after being idle, or is not yours`,
+    )
+  const first = results.result(requestNumber)
+  if (first !== null) return first
+  if (requestNumber < results.answeredBelow) {
+    const message = `request ${requestNumber} of session ${session} was answered before; its result is forgotten`
+    return newFailure('BAD_ARGUMENT', message)
+  }
+  const isFull = results.count >= limits.sessionResultsMax || results.bytes >= limits.sessionResultBytesMax
+  // Refuse a write if its session stores too many results, unless it is the client's oldest unanswered
+  // request. A client confirms results in order, and only confirmed results are dropped. So the session
+  // cannot shrink until that request is answered.
+  if (!isFull || requestNumber === answeredBelow)
+    return validateEarlierWritesExecuted(identity, (earlier) => results.result(earlier))
+  return newFailure(
+    'OVERLOADED',
+    `${results.count} results with ${results.bytes} bytes of values are kept for client session ${session}, which has not acknowledged them`,
+  )
+}

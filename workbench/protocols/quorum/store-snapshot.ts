@@ -1,0 +1,164 @@
+/**
+ * Serializes a store as a snapshot, for a follower that needs entries which the log no longer has. The whole
+ * snapshot is built in memory at once. That is enough for a comparison, but not for a store of gigabytes.
+ */
+
+import type { CleanStore } from '../../../chain/store/clean-store.ts'
+import { DamagedRowError } from '../../../chain/store/clean-store.ts'
+import type { SnapshotStore } from '../../../coordinator/process/raft-host.ts'
+import type { SnapshotMeta } from '../../../coordinator/raft/entry.ts'
+import type { SnapshotChunkFromDisk } from '../../../coordinator/raft/events.ts'
+import type { RaftMemberId } from '../../../coordinator/raft/ids.ts'
+import { decodePeerBatch, encodePeerBatch } from '../../../protocol/codec/chain-codec.ts'
+import { CodecError } from '../../../protocol/codec/fields.ts'
+import { concatBytes } from '../../../protocol/concat-bytes.ts'
+import { asChainId, asEpoch, asKey, asSeq, asSessionId, NO_SEQ } from '../../../protocol/ids.ts'
+
+const PAGE_BYTES = 256 * 1024
+const ITEMS_PER_PAGE = 1_000
+/** Each page of a snapshot has only one client session, because one session may hold many write results. */
+const SESSIONS_PER_PAGE = 1
+const LENGTH_BYTES = 4
+const CHAIN = asChainId('store')
+const EPOCH = asEpoch(0)
+
+/** Returns the position of the store's last applied entry as a Raft log index and term. */
+export const storeSnapshotMeta = ({ meta }: CleanStore): SnapshotMeta =>
+  ({ lastIndex: meta.applied.seq as number, lastTerm: meta.applied.epoch as number }) as SnapshotMeta
+
+/** @throws {DamagedRowError} a row is damaged or missing. */
+export function encodeStoreSnapshot(store: CleanStore): Uint8Array {
+  const pages: Uint8Array[] = []
+  let rows = 0
+  for (let after = null as ReturnType<typeof asKey> | null; ; ) {
+    const items = store.scan({ prefix: asKey(''), after, limit: ITEMS_PER_PAGE, bytesMax: PAGE_BYTES })
+    const last = items.at(-1)
+    if (last === undefined) break
+    pages.push(pageOf({ items }))
+    rows += items.length
+    after = last.key
+  }
+  if (rows !== store.rowCount)
+    throw new DamagedRowError(`the store should have ${store.rowCount} rows, but ${rows} can be read`)
+  for (let after = asSessionId(0); ; ) {
+    const sessions = store.sessionsAfter(after, SESSIONS_PER_PAGE)
+    const last = sessions.at(-1)
+    if (last === undefined) break
+    pages.push(pageOf({ sessions }))
+    after = last.session
+  }
+  return withLengths(pages)
+}
+
+type Page = Extract<Parameters<typeof encodePeerBatch>[0][number]['message'], { type: 'snapshot-page' }>
+
+function pageOf({ items = [], sessions = [] }: Partial<Pick<Page, 'items' | 'sessions'>>): Uint8Array {
+  const message: Page = {
+    type: 'snapshot-page',
+    epoch: EPOCH,
+    attempt: 0,
+    page: 0,
+    items,
+    sessions,
+    done: false,
+    upTo: NO_SEQ,
+    rowCount: 0,
+    sessionCount: 0,
+  }
+  return encodePeerBatch([{ chain: CHAIN, message }])
+}
+
+function withLengths(pages: readonly Uint8Array[]): Uint8Array {
+  const bytes = new Uint8Array(pages.reduce((sum, page) => sum + LENGTH_BYTES + page.length, 0))
+  const view = new DataView(bytes.buffer)
+  let at = 0
+  for (const page of pages) {
+    view.setUint32(at, page.length)
+    bytes.set(page, at + LENGTH_BYTES)
+    at += LENGTH_BYTES + page.length
+  }
+  return bytes
+}
+
+/**
+ * Replaces the content of a store with a snapshot. If a crash interrupts it, the store's `receivingSnapshot`
+ * stays set.
+ *
+ * @throws {CodecError} the bytes do not come from `encodeStoreSnapshot`.
+ */
+export function replaceStoreFromSnapshot(store: CleanStore, bytes: Uint8Array, meta: SnapshotMeta): void {
+  store.clear()
+  store.setMeta({ receivingSnapshot: true })
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  for (let at = 0; at < bytes.length; ) {
+    const end = at + LENGTH_BYTES + view.getUint32(at)
+    for (const { message } of decodePeerBatch(bytes.subarray(at + LENGTH_BYTES, end))) {
+      if (message.type !== 'snapshot-page') throw new CodecError('not a page of a store')
+      for (const item of message.items) store.putSnapshotItem(item)
+      for (const session of message.sessions) store.putSnapshotSession(session)
+    }
+    at = end
+  }
+  const applied = { epoch: asEpoch(meta.lastTerm), seq: asSeq(meta.lastIndex) }
+  store.setMeta({ applied, receivingSnapshot: false })
+}
+
+/**
+ * Provides snapshots of the store for followers that are far behind, and receives a snapshot from the leader.
+ */
+export class QuorumSnapshotStore implements SnapshotStore {
+  readonly #store: CleanStore
+  readonly #logBegins: () => number
+  readonly isWantedBy: (follower: RaftMemberId) => boolean
+  /** The snapshot that followers are being sent. It is kept as long as a follower needs it. */
+  #outgoing: { readonly meta: SnapshotMeta; readonly bytes: Uint8Array } | null = null
+  #incoming: Uint8Array[] = []
+
+  /**
+   * @param logBegins - returns the index after which the leader's log begins. A snapshot older than that is
+   * useless.
+   * @param isAlive - whether a follower answers. Making a snapshot stalls the leader, so a dead one gets
+   * none.
+   */
+  constructor(
+    store: CleanStore,
+    logBegins: () => number,
+    isAlive: (follower: RaftMemberId) => boolean = () => true,
+  ) {
+    this.isWantedBy = isAlive
+    this.#store = store
+    this.#logBegins = logBegins
+  }
+
+  get newest(): SnapshotMeta {
+    return storeSnapshotMeta(this.#store)
+  }
+
+  read({
+    meta: wanted,
+    offset: from,
+    bytesMax,
+  }: Parameters<SnapshotStore['read']>[0]): SnapshotChunkFromDisk {
+    const held = this.#outgoing
+    const goesOn = wanted !== null && held?.meta.lastIndex === wanted.lastIndex
+    const isUseful = held !== null && (goesOn || held.meta.lastIndex >= this.#logBegins())
+    const { meta, bytes } = isUseful ? held : { meta: this.newest, bytes: encodeStoreSnapshot(this.#store) }
+    this.#outgoing = { meta, bytes }
+    const offset = goesOn ? from : 0
+    const end = Math.min(bytes.length, offset + bytesMax)
+    return { meta, offset, bytes: bytes.subarray(offset, end), done: end === bytes.length }
+  }
+
+  drop(): void {
+    this.#outgoing = null
+  }
+
+  stage({ offset, bytes }: SnapshotChunkFromDisk): void {
+    if (offset === 0) this.#incoming = []
+    this.#incoming.push(bytes)
+  }
+
+  finishStaged(): Uint8Array {
+    return concatBytes(this.#incoming.splice(0))
+  }
+}

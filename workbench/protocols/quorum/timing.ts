@@ -1,0 +1,67 @@
+/**
+ * Gives a Raft group the times by which a chain notices a failure (docs/architecture/health.md). All of them
+ * follow the cluster's time of silence, which an operator may change at any moment. Safety depends on none.
+ */
+import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
+import { NO_VOTE_PROMISE_MS_MAX, RAFT_TICK_MS, RAFT_TIMING_PARAMETERS } from './limits.ts'
+
+/** What a member knows that changes its timeout. */
+export interface ElectionTimeoutInputs {
+  /** The member has neither heard a leader nor seen an election since its start. */
+  readonly isNew: boolean
+  /** The leader's process has ended, and the first elections after that have no winner yet. */
+  readonly isLeaderDead: boolean
+  /** The leader has said that it is idle, so its heartbeats may be four times rarer. */
+  readonly isLeaderIdle: boolean
+  /** Heartbeats or their answers may wait behind bulk data. */
+  readonly isSaturated: boolean
+}
+
+export class RaftTimeouts {
+  /** The cluster's time of silence, as far as Raft's ticks can measure it. */
+  readonly silenceMs: number
+  readonly heartbeatTicks: number
+
+  constructor(silenceMs: number) {
+    this.silenceMs = Math.max(silenceMs, RAFT_TIMING_PARAMETERS.silenceMsMin)
+    const heartbeatMs = Math.min(
+      RAFT_TIMING_PARAMETERS.heartbeatMsMax,
+      this.silenceMs / RAFT_TIMING_PARAMETERS.heartbeatsPerTimeout,
+    )
+    this.heartbeatTicks = Math.max(1, Math.floor(heartbeatMs / RAFT_TICK_MS))
+  }
+
+  get heartbeatMs(): number {
+    return this.heartbeatTicks * RAFT_TICK_MS
+  }
+
+  /** Returns the shortest election timeout, in ticks. A leader resigns after this long without a majority. */
+  electionTicks({ isNew, isLeaderDead, isLeaderIdle, isSaturated }: ElectionTimeoutInputs): number {
+    let ms = this.silenceMs
+    // Pre-votes protect a leader that is alive, so neither the first election nor a split vote after a death
+    // needs a long timeout.
+    if (isNew || isLeaderDead) ms = Math.min(ms, RAFT_TIMING_PARAMETERS.firstElectionMsMax)
+    else if (isSaturated) ms = Math.max(ms, RAFT_TIMING_PARAMETERS.saturatedMs)
+    else if (isLeaderIdle) ms = Math.max(ms, RAFT_TIMING_PARAMETERS.idleHeartbeats * this.heartbeatMs)
+    return Math.ceil(ms / RAFT_TICK_MS)
+  }
+
+  /**
+   * Returns how many ticks may pass at once. A pause of the process counts for no more, so that the messages
+   * which arrived meanwhile are handled before a timeout fires.
+   */
+  ticksAtOnceMax({ role }: RaftNodeState, { isLeaderIdle }: ElectionTimeoutInputs): number {
+    if (role.type === 'leader') return this.heartbeatTicks
+    return isLeaderIdle ? 5 * this.heartbeatTicks : this.heartbeatTicks + 1
+  }
+
+  /**
+   * Returns the promise that a leader with readers asks for. It is as long as the lease of a chain's member,
+   * and never longer than the election timeout.
+   */
+  promiseMs(roundTripMs: number): number {
+    const usualMs = Math.min(RAFT_TIMING_PARAMETERS.promiseMs, this.silenceMs / 2)
+    const wantedMs = Math.max(usualMs, RAFT_TIMING_PARAMETERS.promiseRoundTrips * roundTripMs)
+    return Math.ceil(Math.min(wantedMs, this.silenceMs, NO_VOTE_PROMISE_MS_MAX))
+  }
+}

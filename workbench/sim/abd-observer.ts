@@ -1,0 +1,61 @@
+import type { ChainId } from '../../protocol/ids.ts'
+import type { AbdOperation } from '../protocols/abd/core/state.ts'
+import { AbdHost } from '../protocols/abd/host.ts'
+import type { TaggedRegister } from '../protocols/leaderless/register.ts'
+import { isHigherTag, sameTag } from '../protocols/leaderless/tag.ts'
+import { AnyProtocolReplicaObserver } from './generic-group-observer.ts'
+import { assertInvariant } from './rules/violation.ts'
+
+/** Observes ABD groups. Whenever an operation succeeds, it looks at the key's register at every member. */
+export class AbdInvariantObserver extends AnyProtocolReplicaObserver {
+  /** Begins to watch the replicas that a server has opened. */
+  override look(name: string): void {
+    const server = this.servers.find((one) => one.name === name)
+    for (const chain of this.logs.keys()) {
+      const host = server?.hosted(chain)
+      if (host instanceof AbdHost) host.outbox.onSuccess ??= (operation) => this.#check(name, host, operation)
+    }
+  }
+
+  #check(name: string, { chain, config, abd }: AbdHost, { key, register, isWrite }: AbdOperation): void {
+    if (abd === null || config === null) return
+    const what = () => `${isWrite ? 'a write' : 'a read'} of "${key}" with ${JSON.stringify(register.tag)}`
+    // The registers of a member that is down cannot be seen, so it counts as a holder.
+    const seen = config.members.flatMap(
+      ({ server }) => this.#hostAt(server, chain)?.registers.synced(key) ?? [],
+    )
+    checkOneValue(name, register, seen, what)
+    // Without the write-back, reads break this invariant by design. The checker is to show what follows.
+    if (!isWrite && !abd.writesBack) return
+    const holders = abd.memberCount - seen.filter(({ tag }) => isHigherTag(register.tag, tag)).length
+    assertInvariant(
+      'SyncedAtMajority',
+      holders >= abd.majority,
+      name,
+      () => `${what()} ends with ${holders} holders`,
+    )
+  }
+
+  #hostAt(id: string, chain: ChainId): AbdHost | null {
+    const host = this.servers.find((server) => server.id === id)?.hosted(chain)
+    return host instanceof AbdHost ? host : null
+  }
+}
+
+function checkOneValue(
+  name: string,
+  ours: TaggedRegister,
+  seen: readonly TaggedRegister[],
+  what: () => string,
+): void {
+  const differs = ({ tag, value }: TaggedRegister) => sameTag(tag, ours.tag) && !isSame(value, ours.value)
+  assertInvariant(
+    'OneValuePerTag',
+    !seen.some(differs),
+    name,
+    () => `a member has another value than ${what()}`,
+  )
+}
+
+const isSame = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
+  a === null || b === null ? a === b : a.length === b.length && a.every((byte, i) => byte === b[i])

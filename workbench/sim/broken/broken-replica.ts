@@ -1,0 +1,122 @@
+/**
+ * A replica with one protocol rule disabled. It is the real replica code, in a wrapper that changes its
+ * events or its state.
+ */
+import type { ReplicaEvent, ReplicaOutbox } from '../../../chain/events.ts'
+import { SLOT_HANDOVER_KEY } from '../../../chain/extensions/slots/slot-records.ts'
+import { answerFromCleanStore, validateRead } from '../../../chain/read-path.ts'
+import { isLeaseValid, ownMemberRecord, type Replica } from '../../../chain/state.ts'
+import { step } from '../../../chain/step.ts'
+import type { ChainMessage } from '../../../protocol/chain-messages.ts'
+import { asMillis, asSeq, NO_SEQ } from '../../../protocol/ids.ts'
+import type { BrokenReplicaBehaviour } from './rule.ts'
+
+const FOREVER = asMillis(Number.MAX_SAFE_INTEGER)
+
+type Step = (event: ReplicaEvent) => void
+type Read = Extract<ReplicaEvent, { type: 'read' }>
+
+/** Lets the replica handle one event, with the rule that `broken` describes disabled. */
+export function stepWithBrokenRule(
+  broken: BrokenReplicaBehaviour,
+  replica: Replica,
+  event: ReplicaEvent,
+  out: ReplicaOutbox,
+): void {
+  const real: Step = (given) => step(replica, given, out)
+  if (broken.ignoresLease === 'always' || (broken.ignoresLease !== undefined && isVersionQuery(event)))
+    asIfLeased(replica, event, real)
+  else if (broken.step !== undefined) broken.step(replica, event, real, out)
+  else real(event)
+}
+
+const isVersionQuery = (event: ReplicaEvent): boolean =>
+  event.type === 'message' && event.message.type === 'version-query'
+
+/** Lets the replica handle one event as if its lease were valid. The real lease is put back afterwards. */
+function asIfLeased(replica: Replica, event: ReplicaEvent, step: Step): void {
+  if (event.type === 'lease') return step(event)
+  const { leaseUntil } = replica
+  replica.leaseUntil = FOREVER
+  step(event)
+  replica.leaseUntil = leaseUntil
+}
+
+/**
+ * Lets the replica handle one event as if every entry that is on its own disk were also on the disks of its
+ * predecessors.
+ */
+export function stepAssumingUpstreamDurable(replica: Replica, event: ReplicaEvent, step: Step): void {
+  replica.upstreamDurable = replica.log.last
+  step(event)
+}
+
+export function stepForgettingUpstreamDurable(replica: Replica, event: ReplicaEvent, step: Step): void {
+  if (event.type === 'config') replica.upstreamDurable = NO_SEQ
+  step(event)
+}
+
+/**
+ * Lets the replica handle one event as if its whole log were already on its own disk and on those of its
+ * predecessors.
+ */
+export function stepAssumingWholeLogDurable(replica: Replica, event: ReplicaEvent, step: Step): void {
+  if (event.type === 'durable') return step(event)
+  const { walDurable } = replica
+  const { last } = replica.log
+  replica.upstreamDurable = last
+  replica.walDurable = last
+  step(event)
+  if (replica.walDurable === last) replica.walDurable = asSeq(Math.min(walDurable, replica.log.last))
+}
+
+/** Runs one step in which a message of an older epoch is treated as one of the current epoch. */
+export function stepWithoutEpochFence({ config }: Replica, event: ReplicaEvent, step: Step): void {
+  const isOld = event.type === 'message' && config !== null && event.message.epoch < config.epoch
+  if (!isOld || event.message.type === 'config' || event.message.type === 'config-request') step(event)
+  else step({ ...event, message: { ...event.message, epoch: config.epoch } })
+}
+
+export const rewriteLinkAcceptToCommitSeq = ({ log }: Replica, message: ChainMessage): ChainMessage =>
+  message.type === 'link-accept' ? { ...message, last: log.commit.seq } : message
+
+export function stepServingBeforeCatchUp(replica: Replica, event: ReplicaEvent, step: Step): void {
+  step(event)
+  if (ownMemberRecord(replica) !== null && replica.incoming === null) replica.serving = true
+}
+
+/**
+ * Lets the head handle one event as if no slots were moving to another chain. So it wrongly accepts writes to
+ * the moving slots, until the log entry that gives them away has committed.
+ */
+export function stepIgnoringSlotMove(replica: Replica, event: ReplicaEvent, step: Step): void {
+  const { config, log } = replica
+  if (event.type !== 'write' || config === null || !log.isDirty(SLOT_HANDOVER_KEY)) return step(event)
+  const { moving: _, ...resting } = config
+  replica.config = resting
+  step(event)
+  replica.config = config
+}
+
+export function stepReadingDirtyVersion(replica: Replica, event: ReplicaEvent, step: Step): void {
+  if (isDirtyRead(replica, event))
+    step({ ...event, options: { ...event.options, consistency: { type: 'eventual' } } })
+  else step(event)
+}
+
+export function stepReadingStaleCleanVersion(
+  replica: Replica,
+  event: ReplicaEvent,
+  step: Step,
+  out: ReplicaOutbox,
+): void {
+  if (isDirtyRead(replica, event) && validateRead(replica, event.command) === null)
+    answerFromCleanStore(replica, event, out)
+  else step(event)
+}
+
+function isDirtyRead(replica: Replica, event: ReplicaEvent): event is Read {
+  if (event.type !== 'read' || event.options.consistency.type !== 'strong') return false
+  if (event.command.type !== 'get' || !isLeaseValid(replica)) return false
+  return event.command.keys.some((key) => replica.log.isDirty(key))
+}

@@ -1,0 +1,298 @@
+/** The rules of a chain, its members and its manager, and how to disable each. */
+
+import type { ClientWrite, WaitingRead } from '../../../chain/events.ts'
+import type { ProgramStoreView } from '../../../chain/extensions/programs/programs.ts'
+import { localDurableSeq, type Replica } from '../../../chain/state.ts'
+import type { AssessedChain } from '../../../coordinator/manager/assess/grades.ts'
+import type { ChainConfigChange } from '../../../coordinator/manager/chain-context.ts'
+import type { reorder } from '../../../coordinator/manager/step/reordering.ts'
+import {
+  type ChainConfig,
+  findMember,
+  type Member,
+  rotateHeadToTail,
+} from '../../../protocol/chain-config.ts'
+import type { ChainMessage } from '../../../protocol/chain-messages.ts'
+import { asEpoch, type Key, NO_SEQ } from '../../../protocol/ids.ts'
+import {
+  rewriteLinkAcceptToCommitSeq,
+  stepAssumingUpstreamDurable,
+  stepAssumingWholeLogDurable,
+  stepForgettingUpstreamDurable,
+  stepReadingDirtyVersion,
+  stepReadingStaleCleanVersion,
+  stepServingBeforeCatchUp,
+  stepWithoutEpochFence,
+} from './broken-replica.ts'
+import type { BreakableRule } from './rule.ts'
+
+export const BREAKABLE_CHAIN_RULES = {
+  'no-lease-check': {
+    rule: 'a replica answers strong reads by itself only while its lease is valid',
+    replica: { ignoresLease: 'always' },
+    mutant: { change: 'remove', noticed: { profile: 'reads' } },
+  },
+  'tail-without-lease': {
+    rule: 'a tail answers version queries only while its lease is valid',
+    replica: { ignoresLease: 'for-version-queries' },
+    mutant: { change: 'remove', noticed: { profile: 'reads' } },
+  },
+  'session-before-lease': {
+    rule: 'a member whose session has ended is dropped only after its lease',
+    endsSessionsEarly: true,
+  },
+  'own-durable-only': {
+    rule: 'a tail commits what is durable at every member, not only at itself',
+    replica: { step: stepAssumingUpstreamDurable },
+    mutant: {
+      change: (_real: unknown, replica: Replica) => localDurableSeq(replica),
+      noticed: { profile: 'failover' },
+    },
+  },
+  'forget-upstream': {
+    rule: 'a replica remembers across a reconfiguration what is durable above it',
+    replica: { step: stepForgettingUpstreamDurable },
+    mutant: { change: resettingUpstreamDurable, noticed: { profile: 'failover' } },
+  },
+  'ack-before-durable': {
+    rule: 'an entry is durable once it was synced, not once it was written',
+    replica: { step: stepAssumingWholeLogDurable },
+    mutant: { change: () => Number.MAX_SAFE_INTEGER, noticed: { profile: 'failover' } },
+  },
+  'no-fence': {
+    rule: 'a message of an older epoch changes nothing',
+    replica: { step: stepWithoutEpochFence },
+    mutant: { change: exceptAcks, noticed: { profile: 'failover' } },
+  },
+  'handoff-to-commit': {
+    rule: 'a handoff names all that the predecessor holds, not only what it calls committed',
+    replica: { sends: rewriteLinkAcceptToCommitSeq },
+    mutant: {
+      change: (_real: unknown, { log }: Replica) => log.commit.seq,
+      noticed: { profile: 'failover' },
+    },
+  },
+  'no-handoff': {
+    rule: 'a new member serves only once it durably holds what its predecessor held',
+    replica: { step: stepServingBeforeCatchUp },
+    mutant: { change: () => true, noticed: { profile: 'failover' } },
+  },
+  'joiner-serves-at-once': {
+    rule: 'the manager appends a new member as one that does not serve yet',
+    manager: {
+      writes: ({ step, config }) => (step === 'append' ? withAllServing(config) : config),
+    },
+    mutant: {
+      change: (real: () => Member) => ({ ...real(), serving: true }),
+      noticed: { profile: 'failover' },
+    },
+  },
+  'served-without-handoff': {
+    rule: 'the manager marks a new member as serving only after that member has said so',
+    manager: {
+      proposes: (config) =>
+        config.members.every(({ serving }) => serving) ? null : nextEpoch(withAllServing(config)),
+    },
+  },
+  'last-one-dropped': {
+    rule: 'the manager never drops the last serving member',
+    manager: { proposes: withoutTheDead },
+    mutant: { change: 'remove', noticed: { profile: 'failover' } },
+  },
+  'dirty-reads': {
+    rule: 'a replica asks the tail before it answers a strong read of a dirty key',
+    replica: { step: stepReadingDirtyVersion },
+    mutant: { change: 'remove', noticed: { profile: 'reads' } },
+  },
+  'old-clean-value': {
+    rule: 'a replica does not answer a strong read of a dirty key with the newest clean version',
+    replica: { step: stepReadingStaleCleanVersion },
+  },
+} as const satisfies Readonly<Record<string, BreakableRule>>
+
+/** Only a mutant can leave these rules out. They have a table of their own, which the page does not carry. */
+export const CHAIN_RULES_FOR_MUTANTS = {
+  'asker-does-not-look-again': {
+    rule: 'a replica that asked the tail looks at its lease again when the answer comes',
+    mutant: { change: () => true, noticed: { profile: 'reads' } },
+  },
+  'new-leader-keeps-no-clocks': {
+    rule: 'a new leader of the coordinators gives every session its full time again',
+    mutant: { change: 'remove', noticed: { story: 'a new leader of the coordinators' } },
+  },
+  'log-stays-held': {
+    rule: 'a head that has collected writes lets them go to its disk when their batch starts',
+    mutant: { change: 'remove', noticed: { profile: 'failover' } },
+  },
+  'new-tail-shows-first': {
+    rule: 'a new tail commits all that the dead one can have committed before it answers',
+    mutant: { change: 'remove', noticed: { story: 'tail-fails:' } },
+  },
+  'no-truncation': {
+    rule: 'a successor drops what its predecessor does not hold',
+    mutant: { change: () => true, noticed: { story: 'rejoiner:' } },
+  },
+  'index-keeps-dropped-entries': {
+    rule: 'the log on the disk never gives out an entry that was dropped',
+    mutant: { change: 'remove', noticed: { story: 'log-on-disk-after-truncation' } },
+  },
+  'index-joins-other-log': {
+    rule: 'the log on the disk does not reach back beyond a copy of the store',
+    mutant: { change: () => false, noticed: { story: 'log-on-disk-after-snapshot' } },
+  },
+  'writes-outrun-joiner': {
+    rule: 'a tail commits less than its lagging joiner confirms',
+    mutant: {
+      change: (_real: unknown, _replica: Replica, durable: number) => durable,
+      noticed: { story: 'joiner-sets-the-pace' },
+    },
+  },
+  'slow-joiner-sets-the-pace': {
+    rule: 'while two members serve, a slow joiner costs the writers at most a quarter',
+    mutant: { change: 'remove', noticed: { story: 'a joiner with a thin link' } },
+  },
+  'writers-never-yield': {
+    rule: 'writers that saturate a chain leave some of their rate to a joiner',
+    mutant: { change: () => ({ type: 'free' }), noticed: { story: 'a joiner that is as quick' } },
+  },
+  'heir-not-told': {
+    rule: 'a new member serves only once it has heard what is durable above it',
+    mutant: { change: 'remove', noticed: { story: 'heir-of-a-dead-tail' } },
+  },
+  'gap-ignored': {
+    rule: 'a replica links again when there is a gap in what arrives',
+    mutant: { change: 'remove', noticed: { profile: 'failover' } },
+  },
+  'overtaken-head-serves': {
+    rule: 'a head that becomes the tail while it has dirty entries takes no part',
+    mutant: { change: () => false, noticed: { story: 'overtaken-head' } },
+  },
+  'rotation-without-yielding': {
+    rule: 'a chain only rotates after an epoch in which its head has yielded',
+    mutant: { change: rotatingAtOnce, noticed: { profile: 'manager' } },
+  },
+  'leaving-tail-answers': {
+    rule: 'a leaving tail names no commit point',
+    mutant: { change: 'remove', noticed: { profile: 'manager' } },
+  },
+  'share-query-in-flight': {
+    rule: 'a read never joins a version query that is already on its way',
+    mutant: { change: joiningTheQuery, noticed: { profile: 'reads' } },
+  },
+  'acks-answer-without-lease': {
+    rule: 'acks answer a waiting read only if it arrived under a lease',
+    mutant: { change: 'remove', noticed: { profile: 'reads' } },
+  },
+  'acks-answer-too-early': {
+    rule: 'acks answer a waiting read only once the newest version of each of its keys has committed',
+    mutant: { change: 'remove', noticed: { profile: 'reads' } },
+  },
+  'forget-dirty-requests': {
+    rule: 'a retry of a write that is not committed yet waits for that entry',
+    mutant: { change: () => null, noticed: { profile: 'failover' } },
+  },
+  'forget-first-results': {
+    rule: 'a retry of a committed write gets the result of the first try',
+    mutant: { change: () => null, noticed: { profile: 'failover' } },
+  },
+  'programs-see-the-clean-store': {
+    rule: 'a program that writes runs on the newest versions, committed or not',
+    mutant: { change: withCleanStoreForPrograms, noticed: { profile: 'failover' } },
+  },
+  'undeclared-keys-unchecked': {
+    rule: 'a replica checks the keys that a program has used without declaring them',
+    mutant: { change: 'remove', noticed: { story: 'a script that reads an undeclared' } },
+  },
+  'hashes-without-tombstones': {
+    rule: 'whatever ends a hash leaves a tombstone, by which the head deletes its fields',
+    mutant: { change: () => false, noticed: { profile: 'failover' } },
+  },
+  'trims-see-the-clean-store': {
+    rule: 'the head deletes a trimmed part only if the newest root, committed or not, does not use it',
+    mutant: { change: withCleanVersions, noticed: { profile: 'failover' } },
+  },
+  'unpacked-without-tombstone': {
+    rule: 'an entry that unpacks a collection and then ends it leaves a tombstone',
+    mutant: { change: () => false, noticed: { profile: 'failover' } },
+  },
+  'borrowed-sessions': {
+    rule: 'only its owner can use a client session',
+    mutant: { change: ownedByTheSender, noticed: { profile: 'failover' } },
+  },
+  'sessions-outlive-heads': {
+    rule: 'a new head does not begin the timeout of an idle client session anew',
+    mutant: { change: () => 0, noticed: { story: 'session-time-marks' } },
+  },
+  'session-outlives-its-server': {
+    rule: 'a server whose session is over serves nothing',
+    mutant: { change: 'remove', noticed: { profile: 'reads' } },
+  },
+  'earlier-incarnation-counts': {
+    rule: 'a configuration that names an earlier incarnation of a server does not count for this incarnation',
+    mutant: {
+      change: (_real: unknown, { config, self }: Replica) => config && findMember(config, self),
+      noticed: { story: 'session-lost' },
+    },
+  },
+  'follows-any-cluster': {
+    rule: 'a server takes part only in its own cluster',
+    mutant: { change: () => true, noticed: { profile: 'recovery' } },
+  },
+  'obeyed-before-stored': {
+    rule: 'a member stores a configuration before it obeys it',
+    mutant: { change: () => true, noticed: { profile: 'failover' } },
+  },
+} as const satisfies Readonly<Record<string, BreakableRule>>
+
+const withAllServing = (config: ChainConfig, members: readonly Member[] = config.members): ChainConfig => ({
+  ...config,
+  members: members.map((member) => ({ ...member, serving: true })),
+})
+
+const nextEpoch = (config: ChainConfig): ChainConfig => ({ ...config, epoch: asEpoch(config.epoch + 1) })
+
+/** Drops all dead members, even the last serving one, and marks the remaining members as serving. */
+function withoutTheDead(config: ChainConfig, isAlive: (server: string) => boolean): ChainConfig | null {
+  const alive = config.members.filter(({ server }) => isAlive(server))
+  if (alive.length === 0 || alive.some(({ serving }) => serving)) return null
+  return nextEpoch(withAllServing(config, alive))
+}
+
+function rotatingAtOnce(real: typeof reorder, chain: AssessedChain): ChainConfigChange | null {
+  const change = real(chain)
+  return change && { ...change, step: 'rotate', members: rotateHeadToTail(chain.config.members) }
+}
+
+function resettingUpstreamDurable(real: () => unknown, replica: Replica): unknown {
+  replica.upstreamDurable = NO_SEQ
+  return real()
+}
+
+function exceptAcks(isOld: () => boolean, _config: unknown, _from: unknown, message: ChainMessage): boolean {
+  return message.type !== 'ack' && isOld()
+}
+
+function joiningTheQuery(wait: () => void, { query, waitingReads }: Replica): void {
+  wait()
+  if (query !== null) (query.reads as WaitingRead[]).push(...waitingReads.splice(-1))
+}
+
+function withCleanStoreForPrograms(newRun: () => ProgramStoreView, replica: Replica): ProgramStoreView {
+  const run = newRun()
+  run.newest = (key: Key) => replica.store.get(key)
+  run.newestFrom = () => []
+  return run
+}
+
+function withCleanVersions(view: () => object, replica: Replica): object {
+  return { ...view(), newest: (key: Key) => replica.store.get(key) }
+}
+
+function ownedByTheSender(
+  ownerOf: () => unknown,
+  _replica: Replica,
+  _identity: unknown,
+  write: ClientWrite,
+): unknown {
+  return ownerOf() === null ? null : write.owner
+}

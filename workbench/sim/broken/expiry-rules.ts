@@ -1,0 +1,20 @@
+/** The rules of expiry (docs/architecture/chain.md), and how to disable each. */
+
+import type { Replica } from '../../../chain/state.ts'
+import { isExpired, type VersionedValue } from '../../../protocol/commands.ts'
+import type { BreakableRule } from './rule.ts'
+
+export const BREAKABLE_KEY_EXPIRY_RULES = {
+  'expired-key-shown': {
+    rule: 'a replica that finds a key past its time waits for the verdict of the head',
+    mutant: { change: () => true, noticed: { profile: 'reads' } },
+  },
+  'expired-key-hidden': {
+    rule: 'a replica hides no key by its own clock',
+    mutant: { change: hidingExpired, noticed: { story: 'expiry-clocks-differ' } },
+  },
+} as const satisfies Readonly<Record<string, BreakableRule>>
+
+function hidingExpired(read: () => (VersionedValue | null)[] | null, { wallMs }: Replica): unknown {
+  return read()?.map((value) => (isExpired(value, wallMs) ? null : value)) ?? null
+}

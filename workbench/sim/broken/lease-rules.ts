@@ -1,0 +1,112 @@
+/** The rules of leases and fences (docs/architecture/leases.md), and how to disable each. */
+import type { ManagerClusterView } from '../../../coordinator/manager/view.ts'
+import type { ServerId } from '../../../protocol/ids.ts'
+import type { BreakableRule } from './rule.ts'
+
+const FENCE = { story: 'a fence stops the renewals' }
+const RESTARTS = { story: 'each restart waits' }
+const COVER = { story: 'a new incarnation covers' }
+const STUCK = { story: 'a stuck member' }
+const FAR = { story: 'a lease is longer where' }
+
+export const BREAKABLE_LEASE_RULES = {
+  // At the server.
+  'renewal-ignores-fence': {
+    rule: 'a renewal commits only at the version of the fence that the server has read',
+    mutant: { change: () => [], noticed: FENCE },
+  },
+  'renewal-while-fenced': {
+    rule: 'a server that has read a raised fence does not renew',
+    mutant: { change: () => false, noticed: FENCE },
+  },
+  'renewal-before-configuration': {
+    rule: 'a server takes the configurations after it has read its fence, and before it renews',
+    mutant: { change: 'remove', noticed: STUCK },
+  },
+  'unreadable-configuration-trusted': {
+    rule: 'a server does not renew after a fence while the configuration of one of its chains is unreadable',
+    mutant: { change: () => true, noticed: { story: 'an unreadable configuration' } },
+  },
+  'lease-from-the-reply': {
+    rule: 'a lease counts from the moment when its renewal was sent, not from the reply',
+    mutant: { change: readingTheClockLate, noticed: FAR },
+  },
+  'no-drift-margin': {
+    rule: 'a server uses nine tenths of the length that it has stated',
+    mutant: { change: () => 1, noticed: COVER },
+  },
+  'earlier-lease-uncovered': {
+    rule: 'a renewal states a length that also covers every earlier lease',
+    mutant: { change: () => 0, noticed: COVER },
+  },
+  'restart-forgets-lease': {
+    rule: 'a new incarnation takes over the lease that the earlier one has stated',
+    mutant: { change: () => 0, noticed: COVER },
+  },
+  'statement-outlives-incarnation': {
+    rule: 'a renewal commits only while its incarnation is registered',
+    mutant: { change: () => [], noticed: { story: 'a late renewal' } },
+  },
+  'return-keeps-lease': {
+    rule: 'a server stops its local reads before it returns its lease',
+    mutant: { change: 'remove', noticed: { story: 'a member that leaves' } },
+  },
+  'return-keeps-delegations': {
+    rule: 'a server returns its lease only when its delegations have ended',
+    mutant: { change: 'remove', noticed: { story: 'a member that leaves' } },
+  },
+  // At the manager.
+  'dropped-under-its-lease': {
+    rule: 'the manager drops a member only when its stated lease has run out',
+    mutant: { change: onceFenced, noticed: RESTARTS },
+  },
+  'lease-read-before-fence': {
+    rule: 'the manager reads the length of a lease after its fence has committed',
+    mutant: { change: readingOnce, noticed: RESTARTS },
+  },
+  'wait-of-an-earlier-fence': {
+    rule: 'the wait for a lease begins anew with each raise of the fence',
+    mutant: { change: () => true, noticed: RESTARTS },
+  },
+  'drop-ignores-fence': {
+    rule: 'a drop commits only while the same fence still stands',
+    mutant: { change: 'remove', noticed: { story: 'a drop fails' } },
+  },
+  'fence-never-lifted': {
+    rule: 'a manager lifts a fence that nothing waits for, also one that it has found',
+    mutant: { change: () => [], noticed: FENCE },
+  },
+  'no-sign-of-life': {
+    rule: 'a member is dropped only after those that stay have given a sign of life',
+    mutant: { change: () => [], noticed: { story: 'a member is not dropped' } },
+  },
+  'leaver-not-awaited': {
+    rule: 'a member that leaves on purpose gets time to finish its writes',
+    mutant: { change: () => false, noticed: STUCK },
+  },
+} as const satisfies Readonly<Record<string, BreakableRule>>
+
+/**
+ * Returns a fake timestamp that reads the clock only when it is used in arithmetic. So a lease wrongly counts
+ * from the arrival of the reply to its renewal, not from the moment when the renewal was sent.
+ */
+function readingTheClockLate(now: () => number): object {
+  return { valueOf: now }
+}
+
+function onceFenced(
+  _real: unknown,
+  { fences }: ManagerClusterView,
+  _state: unknown,
+  server: ServerId,
+): boolean {
+  return fences.get(server)?.isRaised === true
+}
+
+const lengths = new Map<ServerId, unknown>()
+
+/** Reads the lease of a server only at its first fence, and so before every later one. */
+function readingOnce(read: (server: ServerId) => unknown, server: ServerId): unknown {
+  if (!lengths.has(server)) lengths.set(server, read(server))
+  return lengths.get(server)
+}

@@ -1,0 +1,100 @@
+/** The rules of mirrors, and how to disable each (docs/architecture/mirrors.md). */
+import type { Replica } from '../../../chain/state.ts'
+import type { ClientState } from '../../../client/core/state.ts'
+import type { BreakableRule } from './rule.ts'
+
+export const BREAKABLE_MIRROR_RULES = {
+  'mirror-write-not-held': {
+    rule: 'the head holds a write until the mirrors have confirmed its notice, or their delegations have ended',
+    mutant: { change: () => 0, noticed: { profile: 'mirrors' } },
+  },
+  'mirror-reads-dirty-key': {
+    rule: 'a mirror does not answer for a key with an open notice',
+    mutant: { change: 'remove', noticed: { profile: 'mirrors' } },
+  },
+  'notice-ends-early': {
+    rule: 'a notice ends only when no write of its key is held or uncommitted',
+    mutant: { change: () => () => false, noticed: { story: 'a mirrored key is dirty' } },
+  },
+  'mirror-misses-open-writes': {
+    rule: 'the first delegation of a prefix lists the writes that are under way',
+    mutant: { change: () => [], noticed: { story: 'a new mirror is told' } },
+  },
+  'mirror-delegated-behind': {
+    rule: 'only a page that reaches the commit point carries a delegation',
+    mutant: { change: () => true, noticed: { story: 'a mirror that is behind' } },
+  },
+  'changes-before-commit': {
+    rule: 'a page has only committed changes',
+    mutant: {
+      change: (_real: never, { log }: Replica) => log.last,
+      noticed: { story: 'a page for a mirror has no' },
+    },
+  },
+  'delegation-outlasts-lease': {
+    rule: 'a delegation ends with the lease of its head, for which the next head waits',
+    mutant: { change: () => Infinity, noticed: { story: 'a mirror stops answering before' } },
+  },
+  'mirror-lease-from-the-reply': {
+    rule: 'a mirror counts the time of a delegation from its request',
+    mutant: {
+      change: (_real: never, { state }: { state: ClientState }) => state.nowMs,
+      noticed: { story: 'a frozen mirror delays only' },
+    },
+  },
+  'mirror-survives-suspension': {
+    rule: 'a mirror gives its delegations up when its machine was suspended',
+    mutant: { change: 'remove', noticed: { story: 'a mirror does not answer after' } },
+  },
+  'commit-passes-mirror': {
+    rule: 'an entry that was not held commits only when no mirror answers for its keys',
+    mutant: { change: () => Number.MAX_SAFE_INTEGER, noticed: { story: 'after a jump of the wall clock' } },
+  },
+  'mirror-shows-expired': {
+    rule: 'a mirror reads a key at the chain once it is past its time',
+    mutant: { change: () => false, noticed: { story: 'the deletion of an expired key' } },
+  },
+  'mirror-trusts-the-wall-clock': {
+    rule: 'the deletion of an expired key waits for the mirrors that may still show it',
+    mutant: { change: () => true, noticed: { story: 'after a jump of the wall clock' } },
+  },
+  'listing-skips-commit-point': {
+    rule: 'a listing with dirty keys waits until its copy has reached the commit point',
+    mutant: { change: () => true, noticed: { story: 'a listing waits for the commit point' } },
+  },
+  'mirror-catch-up-is-clean': {
+    rule: 'a key that changes between two delegations is dirty until the second',
+    mutant: { change: 'remove', noticed: { story: 'a key that a listing has brought' } },
+  },
+  'mirror-delegated-in-handover': {
+    rule: 'a head that is about to hand slots over delegates no prefix',
+    mutant: { change: 'remove', noticed: { story: 'a mirror returns its delegation before' } },
+  },
+  'mirror-ignores-moves': {
+    rule: 'a chain refuses a mirror that has read its copy before the last slot move',
+    mutant: { change: () => false, noticed: { story: 'a mirror returns its delegation before' } },
+  },
+  'history-survives-outage': {
+    rule: 'a chain that was down begins a new history',
+    mutant: { change: () => false, noticed: { profile: 'recovery' } },
+  },
+  'epoch-names-history': {
+    rule: 'a client’s position names its history, because epochs can repeat',
+    mutant: {
+      change: (_real: never, _config: never, epoch: number) => epoch,
+      noticed: { story: 'a mirror from another history' },
+    },
+  },
+  'snapshot-of-two-histories': {
+    rule: 'the log must have the position of each page of a snapshot',
+    mutant: { change: 'remove', noticed: { story: 'a snapshot from another history' } },
+  },
+  'commit-point-of-other-history': {
+    rule: 'a listing compares its copy only with a commit point of the same history',
+    mutant: { change: 'remove', noticed: { story: 'a listing shows no copy from' } },
+  },
+  'client-keeps-vanished-epoch': {
+    rule: 'a client follows a later history, even if its epoch is lower',
+    mutant: { change: () => false, noticed: { story: 'a client follows a later history' } },
+  },
+} as const satisfies Readonly<Record<string, BreakableRule>>

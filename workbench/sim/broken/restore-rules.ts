@@ -1,0 +1,65 @@
+/** The rules that restore a chain that was down (docs/architecture/failover.md), and how to disable each. */
+import type { Replica } from '../../../chain/state.ts'
+import type { ChainContext } from '../../../coordinator/manager/chain-context.ts'
+import type { Restorer } from '../../../coordinator/manager/restore/last-member.ts'
+import type { ServerRegistration } from '../../../protocol/cluster.ts'
+import type { BreakableRule } from './rule.ts'
+
+export const BREAKABLE_RESTORE_RULES = {
+  'first-back-restores': {
+    rule: 'a chain that was down waits until two of its last members are back',
+    mutant: { change: () => true, noticed: { story: 'a server that was dropped before' } },
+  },
+  'emptied-members-begin-anew': {
+    rule: 'a chain begins anew without data only if one of its empty members has never stopped',
+    mutant: { change: () => true, noticed: { story: 'three emptied members' } },
+  },
+  'set-back-node-restores': {
+    rule: 'a chain waits for all its last members if one that has returned is damaged or lacks a commit',
+    mutant: { change: () => null, noticed: { story: 'an empty member counts' } },
+  },
+  'longest-log-restores': {
+    rule: 'the log whose last entry has the higher epoch restores a chain, and only then the longer one',
+    mutant: { change: byLengthAlone, noticed: { story: 'an old copy with a longer log' } },
+  },
+  'one-copy-commits': {
+    rule: 'a chain that was down forgets none of its last members until two serve',
+    mutant: { change: onlyTheRestorer, noticed: { story: 'the chosen member commits nothing' } },
+  },
+  'restorer-serves-at-once': {
+    rule: 'a chain that was down takes no write and commits nothing until two members serve',
+    mutant: { change: () => false, noticed: { profile: 'failover' } },
+  },
+  'restorer-logs-nothing': {
+    rule: 'a member that restores a chain first logs an empty entry of its epoch',
+    mutant: { change: 'remove', noticed: { story: 'the chosen member commits nothing' } },
+  },
+  'damaged-member-restores': {
+    rule: 'a member that finds damage gives way to another last member, even if no other one serves yet',
+    mutant: { change: () => false, noticed: { story: 'a chosen member that finds damage' } },
+  },
+  'joiner-drops-to-commit': {
+    rule: 'a joiner drops entries only from the first that differs',
+    mutant: { change: atTheCommitPoint, noticed: { story: 'a joiner keeps the acknowledged' } },
+  },
+  'joiner-overwritten': {
+    rule: 'a joiner that has writes that the chain lacks keeps them aside',
+    mutant: { change: () => false, noticed: { story: 'a joiner with writes that the chain lacks' } },
+  },
+} as const satisfies Readonly<Record<string, BreakableRule>>
+
+function byLengthAlone(_real: unknown, { config }: ChainContext, { holds }: ServerRegistration) {
+  return [-(holds[config.chain]?.last ?? 0)]
+}
+
+function onlyTheRestorer(_real: unknown, _chain: unknown, { registration }: Restorer) {
+  return [registration.server]
+}
+
+function atTheCommitPoint(
+  _real: unknown,
+  { log }: Replica,
+  { commit }: { commit: Replica['log']['commit'] },
+) {
+  return log.has(commit) ? commit : null
+}

@@ -1,0 +1,33 @@
+/** The rules of a snapshot that compares ranges (docs/architecture/repair.md), and how to disable each. */
+import type { Replica } from '../../../chain/state.ts'
+import type { BreakableRule } from './rule.ts'
+
+export const BREAKABLE_SNAPSHOT_RULES = {
+  'missed-deletions-stay': {
+    rule: 'a joiner deletes the rows that the sender does not have',
+    mutant: { change: () => false, noticed: { story: 'snapshot-of-the-difference' } },
+  },
+  'versions-alone-compared': {
+    rule: 'two rows count as equal only if their values have the same checksum',
+    mutant: { change: () => true, noticed: { story: 'snapshot-after-another-history' } },
+  },
+  'pages-stored-early': {
+    rule: 'a page is stored only at the position at which it was read',
+    mutant: { change: () => true, noticed: { story: 'snapshot-page-waits' } },
+  },
+  'old-progress-trusted': {
+    rule: 'a snapshot that skips entries forgets how far the previous one had come',
+    mutant: {
+      change: (_: never, { store }: Replica) => store.meta.snapshotProgress ?? null,
+      noticed: { story: 'snapshot-begins-again' },
+    },
+  },
+  'half-copy-counts': {
+    rule: 'a store whose snapshot was interrupted is no copy after a restart',
+    mutant: { change: () => false, noticed: { story: 'snapshot-after-a-restart' } },
+  },
+  'pages-confirmed-from-memory': {
+    rule: 'a joiner confirms no page while its disk is behind',
+    mutant: { change: () => false, noticed: { story: 'snapshot-to-a-slow-disk' } },
+  },
+} as const satisfies Readonly<Record<string, BreakableRule>>

@@ -1,0 +1,142 @@
+import * as v from 'valibot'
+import { countSchema, recordSchema } from '../../../../protocol/json.ts'
+import {
+  FieldValidationError,
+  finiteNumberSchema,
+  stringOrNumberSchema,
+  stringSchema,
+  validateFields,
+} from '../../field-schemas.ts'
+import {
+  KV_OUTPUT_SCHEMAS,
+  kvInputSchema,
+  REGISTER_OUTPUT_SCHEMAS,
+  type RegisterInput,
+  registerInputSchema,
+  ZNODE_OUTPUT_SCHEMAS,
+  type ZnodeInput,
+  znodeInputSchema,
+} from '../operation-schemas.ts'
+import type { CheckerModelName, KvInput } from '../operations.ts'
+import { HistoryError, type HistoryLine, type ParsedHistory, truncateForErrorMessage } from './history.ts'
+import { CallResponseMatcher } from './pairing.ts'
+
+export const CHECKER_MODEL_NAMES: readonly CheckerModelName[] = [
+  'register',
+  'key-value',
+  'transactions',
+  'znodes',
+]
+
+export const isNdjson = (line: string): boolean => /^\s*\{\s*("|\})/.test(line)
+
+const CALLS = {
+  register: { input: registerInputSchema, answers: REGISTER_OUTPUT_SCHEMAS },
+  'key-value': { input: kvInputSchema, answers: KV_OUTPUT_SCHEMAS },
+  transactions: { input: kvInputSchema, answers: KV_OUTPUT_SCHEMAS },
+  znodes: { input: znodeInputSchema, answers: ZNODE_OUTPUT_SCHEMAS },
+} as const
+
+const headerLine = v.object({
+  format: v.literal('catenary-history', 'catenary-history'),
+  version: v.literal(1, '1, the only version that is known here'),
+  model: v.picklist(CHECKER_MODEL_NAMES),
+  initial: v.exactOptional(v.nullable(stringSchema)),
+  about: v.exactOptional(recordSchema(stringOrNumberSchema)),
+})
+const common = { op: countSchema, time: finiteNumberSchema }
+const event = v.variant('type', [
+  v.object({ type: v.literal('invoke'), ...common, process: stringSchema, input: v.unknown() }),
+  v.object({ type: v.literal('ok'), ...common, output: v.unknown() }),
+  v.object({ type: v.literal('fail'), ...common }),
+  v.object({ type: v.literal('info'), ...common }),
+])
+
+/** Reads our own format: a header, then one JSON object for each call and each answer. */
+export function parseNdjsonHistory(lines: readonly HistoryLine[]): ParsedHistory {
+  const [first, ...rest] = lines
+  if (first === undefined) throw new HistoryError({ line: 1 }, 'nothing is there')
+  const header = readLine(first, () => validateFields(headerLine, parsed(first)))
+  const matcher = new CallResponseMatcher('op')
+  let isTruncated = false
+  for (const line of rest) {
+    let json: unknown
+    try {
+      json = parsed(line)
+    } catch (error) {
+      if (!line.isUnfinished) throw error
+      isTruncated = true
+      continue
+    }
+    readLine(line, () => onEvent(matcher, line, json, header.model))
+  }
+  return {
+    format: 'catenary',
+    model: header.model,
+    initial: header.initial ?? null,
+    operations: matcher.operations(),
+    about: header.about ?? {},
+    isTruncated,
+    nilReads: null,
+  }
+}
+
+function parsed(line: HistoryLine): unknown {
+  try {
+    return JSON.parse(line.text)
+  } catch {
+    throw new HistoryError({ line: line.number }, `no JSON: ${truncateForErrorMessage(line.text)}`)
+  }
+}
+
+/** Runs a schema's parser, and adds the line number to its errors. */
+function readLine<Value>(line: HistoryLine, read: () => Value): Value {
+  try {
+    return read()
+  } catch (error) {
+    if (!(error instanceof FieldValidationError)) throw error
+    const { where, what } = error
+    throw new HistoryError(where === '' ? { line: line.number } : { line: line.number, field: where }, what)
+  }
+}
+
+function onEvent(
+  matcher: CallResponseMatcher,
+  { number }: HistoryLine,
+  json: unknown,
+  model: CheckerModelName,
+): void {
+  const read = validateFields(event, json)
+  const { op, time } = read
+  if (read.type === 'invoke') {
+    const input = validateFields<RegisterInput | KvInput | ZnodeInput>(
+      CALLS[model].input,
+      read.input,
+      'input',
+    )
+    if (model === 'key-value' && (input.f === 'multi-get' || input.f === 'txn'))
+      throw new FieldValidationError(
+        'input.f',
+        `${input.f} joins several keys: the model of such a history is "transactions"`,
+      )
+    matcher.invoke(number, op, { id: op, process: read.process, input, call: time }, true)
+    return
+  }
+  const input = matcher.invocationOf(number, op).input as KvInput
+  if (read.type !== 'ok') return matcher.answer(number, op, time, { type: read.type })
+  const output = validateFields(
+    (CALLS[model].answers as typeof KV_OUTPUT_SCHEMAS)[input.f],
+    read.output,
+    'output',
+  )
+  checkCount('values', output.values, input.f === 'multi-get' ? input.keys : [])
+  // The answer of a transaction whose conditions failed need not list the values that it read.
+  const isShort = output.applied === false && output.reads?.length === 0
+  checkCount('reads', output.reads, input.f === 'txn' && !isShort ? input.reads : [])
+  matcher.answer(number, op, time, { type: 'ok', output })
+}
+
+function checkCount(name: string, values: readonly unknown[] = [], keys: readonly string[]): void {
+  if (values.length !== keys.length)
+    throw new FieldValidationError(`output.${name}`, `${values.length} values for ${keys.length} keys`)
+}

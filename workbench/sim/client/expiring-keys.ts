@@ -1,0 +1,163 @@
+/**
+ * A client that writes keys with a short time to live, and reads them in every read mode around their expiry.
+ */
+import type { OperationResult } from '../../../client/core/events.ts'
+import { READ_POLICIES } from '../../../client/core/read-policy.ts'
+import type { ReadCommand, VersionedValue, WriteCommand } from '../../../protocol/commands.ts'
+import { asKey, asMillis, type Key } from '../../../protocol/ids.ts'
+import { slotOfKey } from '../../../protocol/slots.ts'
+import type { SimProcess } from '../kernel/process.ts'
+import type { Rng } from '../kernel/rng.ts'
+import { assertInvariant } from '../rules/violation.ts'
+import { buildGetOperation, type GeneratedKvOperation } from './kv-operations.ts'
+import { operationToProgram, programResultToOperationResult } from './programs.ts'
+import type { SimClient } from './sim-client.ts'
+
+interface ExpiringKeysOptions {
+  readonly client: SimClient
+  readonly rng: Rng
+  /** Returns the processes of all data servers. */
+  readonly servers: () => readonly SimProcess[]
+  /**
+   * Whether a replica asks the head of its chain to decide if a key has expired. False for the quorum
+   * protocol.
+   */
+  readonly asksHead: boolean
+}
+
+/** A key that the client tracks, from its only write to its last read. */
+interface Followed {
+  readonly key: Key
+  readonly inHash: boolean
+  readonly readsLeft: number
+  /** The key's expiry time, or null until a read has returned it. */
+  readonly expiresAtWallMs: number | null
+  readonly wasAbsent: boolean
+}
+
+const LIVES_MS = [5, 800] as const
+const READS_MAX = 5
+/**
+ * The longest pause before the client reads its key again or writes the next key. A read that waits for the
+ * key's expiry may be delayed for longer.
+ */
+const REST_MS = 300
+const TIMEOUT_MS = 5_000
+
+export class ExpiryWorkload {
+  readonly #options: ExpiringKeysOptions
+  readonly #rng: Rng
+  #keys = 0
+  #finishing = false
+
+  constructor(options: ExpiringKeysOptions) {
+    this.#options = options
+    this.#rng = options.rng
+  }
+
+  start(): void {
+    this.#options.client.boot()
+    this.#after(0, () => this.#put())
+  }
+
+  /** Begins no new operation. */
+  finish(): void {
+    this.#finishing = true
+  }
+
+  #after(ms: number, next: () => void): void {
+    this.#options.client.process.timers.after(ms, () => {
+      if (!this.#finishing) next()
+    })
+  }
+
+  #put(): void {
+    const rng = this.#rng
+    const [key, inHash] = [asKey(`expiring ${++this.#keys}.`), rng.chance(0.3)]
+    const expiry = { type: 'span', ms: asMillis(Math.round(rng.scale(...LIVES_MS))) } as const
+    const plain: WriteCommand = { type: 'put', key, value: Uint8Array.of(49), expiry, condition: null }
+    const drawn: GeneratedKvOperation = {
+      type: 'write',
+      input: { f: 'put', key, value: '1' },
+      command: plain,
+    }
+    const { command } = inHash ? operationToProgram(drawn, true) : drawn
+    const followed = {
+      key,
+      inHash,
+      readsLeft: rng.below(READS_MAX + 1),
+      expiresAtWallMs: null,
+      wasAbsent: false,
+    }
+    this.#options.client.submit(
+      { type: 'write', command, ...sending(key) },
+      { done: () => this.#goOn(followed), failed: () => this.#goOn({ ...followed, readsLeft: 0 }) },
+    )
+  }
+
+  /**
+   * Schedules the next read of the key. Half of the reads are timed for the moment when the slowest server
+   * clock reaches the key's expiry time.
+   */
+  #goOn(followed: Followed): void {
+    const restMs = this.#rng.fraction() * REST_MS
+    if (followed.readsLeft === 0) return this.#after(restMs, () => this.#put())
+    const leftMs = (followed.expiresAtWallMs ?? 0) - this.#slowestClock()()
+    const waits = leftMs > 0 && leftMs < 5 * REST_MS && this.#rng.chance(0.5)
+    this.#after(waits ? leftMs * 1.1 + 2 : restMs / 10, () => this.#read(followed))
+  }
+
+  #read(followed: Followed): void {
+    const { key, inHash } = followed
+    const way = this.#rng.pick(['get', 'get', 'several', 'scan', 'program'] as const)
+    const plain = buildGetOperation(way === 'several' ? [key, asKey(`{${key}}`)] : [key])
+    const drawn = way === 'program' ? operationToProgram(plain, inHash) : plain
+    const command: ReadCommand =
+      way === 'scan' ? { type: 'scan', prefix: key, after: null, limit: 2 } : drawn.command
+    const began = this.#slowestClock()
+    const next = { ...followed, readsLeft: followed.readsLeft - 1 }
+    const policy = this.#rng.pick(READ_POLICIES)
+    const done = (result: OperationResult) => {
+      const answer = programResultToOperationResult(drawn, result)
+      const found = answer.type === 'values' || answer.type === 'page' ? (answer.values[0] ?? null) : null
+      // A scan that misses the key does not prove that the key has expired. It may have moved out of the
+      // scanned chain.
+      if (found === null && way === 'scan') return this.#goOn(next)
+      this.#check(followed, found, began())
+      this.#goOn({ ...next, expiresAtWallMs: found?.expiresAtWallMs ?? null, wasAbsent: found === null })
+    }
+    this.#options.client.submit(
+      { type: 'read', command, consistency: { type: 'strong' }, policy, ...sending(key) },
+      { done, failed: () => this.#goOn(next) },
+    )
+  }
+
+  /**
+   * Returns a function that gives a lower bound on all servers' wall clocks, from now until that function is
+   * called. The bound allows for faults that set a clock back in the meantime.
+   */
+  #slowestClock(): () => number {
+    const clocks = this.#options.servers().map((process) => ({ process, ms: process.unskewedWallMs() }))
+    return () => Math.min(...clocks.map(({ process, ms }) => ms + process.leastWallSkewMs))
+  }
+
+  #check({ key, wasAbsent }: Followed, found: VersionedValue | null, beganWallMs: number): void {
+    if (found === null) return
+    const { name } = this.#options.client.process
+    assertInvariant('ExpiryByHead', !wasAbsent, name, () => `"${key}" was absent, and is shown again`)
+    assertInvariant(
+      'ExpiryByHead',
+      // Allow 1 ms of error, because clocks and the time limits of client caches are rounded to whole
+      // milliseconds.
+      !this.#options.asksHead || found.expiresAtWallMs >= beganWallMs - 1,
+      name,
+      () => `"${key}" is shown ${beganWallMs - found.expiresAtWallMs} ms after its end, by the slowest clock`,
+    )
+  }
+}
+
+const sending = (key: Key) => ({
+  destination: { type: 'slot', slot: slotOfKey(key) } as const,
+  timeoutMs: TIMEOUT_MS,
+  bytes: 64,
+})

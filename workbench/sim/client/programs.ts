@@ -1,0 +1,178 @@
+/**
+ * Programs (batches of commands that a replica runs atomically) for the simulated servers. Each only wraps an
+ * ordinary read or write, so the checker knows its effect.
+ */
+import { evaluateWriteCommand } from '../../../chain/commands/evaluate.ts'
+import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
+import {
+  noOpProgramRunner,
+  type ProgramOutcome,
+  type ProgramStoreView,
+} from '../../../chain/extensions/programs/programs.ts'
+import type { OperationResult } from '../../../client/core/events.ts'
+import {
+  readWriteCommand,
+  readWriteResult,
+  writeWriteCommand,
+  writeWriteResult,
+} from '../../../protocol/codec/command-fields.ts'
+import { beginPayload } from '../../../protocol/codec/field-writer.ts'
+import { FieldReader } from '../../../protocol/codec/fields.ts'
+import {
+  type CollectionRoot,
+  changefeedHintKey,
+  collectionPartKeyPrefix,
+  decodeCollectionRoot,
+  encodeCollectionRoot,
+  MEMBER_KEY_TYPE_TAGS,
+  trimRecordKey,
+} from '../../../protocol/collections.ts'
+import { keysOfCommand } from '../../../protocol/command-keys.ts'
+import type {
+  Mutation,
+  ProgramCall,
+  ReadCommand,
+  VersionedValue,
+  WriteCommand,
+} from '../../../protocol/commands.ts'
+import type { KeyWrite } from '../../../protocol/entry.ts'
+import { asKey, asMillis, type Key, type Seq } from '../../../protocol/ids.ts'
+import type { GeneratedKvOperation } from './kv-operations.ts'
+
+/**
+ * Converts a random operation into a program (a batch that a replica runs atomically) with the same effect
+ * and answer. With `inHashes`, the program stores each value inside a hash.
+ */
+export function operationToProgram<D extends GeneratedKvOperation>(drawn: D, inHashes: boolean): D {
+  const keys = keysOfCommand(drawn.command)
+  const command: WriteCommand | ReadCommand =
+    drawn.type === 'write' ? drawn.command : { type: 'transaction', compares: [], reads: keys, writes: [] }
+  const to = beginPayload()
+  to.flag(inHashes)
+  writeWriteCommand(to, command as WriteCommand)
+  // A program normally declares all its keys. A read declares only the first, to imitate a Redis script that
+  // uses undeclared keys.
+  const declared = drawn.type === 'write' ? keys : keys.slice(0, 1)
+  return { ...drawn, command: { type: 'call', keys: declared, payload: to.end() } satisfies ProgramCall }
+}
+
+/** Runs a program from `operationToProgram` on a replica. */
+export function runKvOperationProgram(
+  { keys, payload }: ProgramCall,
+  state: ProgramStoreView,
+): ProgramOutcome {
+  if (state.trimBudget !== undefined)
+    return { writes: keys.flatMap((key) => new RegistersInHashes(state).cleanupOf(key)), reply: payload }
+  const reader = new FieldReader(payload)
+  const hashes = reader.flag() ? new RegistersInHashes(state) : null
+  const command = readWriteCommand(reader)
+  for (const key of keysOfCommand(command)) if (!keys.includes(key)) state.undeclared?.use(key)
+  const { seq, wallMs } = state
+  const newest: ProgramStoreView['newest'] = (key) => (hashes ?? state).newest(key)
+  const context = { newest, seq, wallMs, limits: CHAIN_LIMITS, keepsResult: true, call: noOpProgramRunner }
+  const { writes, result } = evaluateWriteCommand(command, context)
+  const to = beginPayload()
+  writeWriteResult(to, result)
+  const changes = writes.flatMap((write) => hashes?.changesOf(write) ?? [mutationOf(write)])
+  return { writes: changes, reply: to.end() }
+}
+
+const mutationOf = ({ key, value, expiresAtWallMs }: KeyWrite): Mutation =>
+  value === null
+    ? { type: 'delete', key }
+    : { type: 'put', key, value, expiry: { type: 'set', atWallMs: expiresAtWallMs } }
+
+/**
+ * Stores the value of each key as the only field of a hash (Redis's map type). The field has one of two
+ * names, and the root says which. Some hashes begin packed, with the value in their root.
+ */
+class RegistersInHashes {
+  readonly #state: ProgramStoreView
+
+  constructor(state: ProgramStoreView) {
+    this.#state = state
+  }
+
+  newest(key: Key): VersionedValue | null {
+    const found = this.#state.newest(key)
+    const root = this.#rootOf(key)
+    if (found !== null && root?.body !== undefined) return { ...found, value: root.body }
+    const field = root === null ? null : this.#state.newest(fieldOf(key, root.born, sideOf(root)))
+    return found === null || field === null ? null : { ...found, value: field.value }
+  }
+
+  /**
+   * Converts a write into changes of the key's hash. Half of the writes replace the hash, so that the servers
+   * must clean up many old hashes. The others switch to the field's other name and leave the old field
+   * behind, like a large trim. So the next write uses a part again that the head is about to delete.
+   */
+  changesOf({ key, value, expiresAtWallMs }: KeyWrite): readonly Mutation[] {
+    if (value === null) return this.#deletionOf(key)
+    const { seq } = this.#state
+    if (seq % 4 === 0) {
+      const packed = encodeCollectionRoot({
+        type: 'hash',
+        born: seq,
+        counts: [1, 0],
+        body: value,
+        isPacked: true,
+      })
+      const note = mutationOf({ key: changefeedHintKey(fieldOf(key, seq, 0)), value, expiresAtWallMs: NEVER })
+      return [note, mutationOf({ key, value: packed, expiresAtWallMs })]
+    }
+    const old = seq % 2 === 0 ? null : this.#rootOf(key)
+    const [born, side] = old === null ? [seq, 0] : [old.born, 1 - sideOf(old)]
+    const root = encodeCollectionRoot({ type: 'hash', born, counts: [1, side] })
+    const record = { key: trimRecordKey(key, born), value: new Uint8Array(0), expiresAtWallMs: NEVER }
+    return [
+      mutationOf({ key: fieldOf(key, born, side), value, expiresAtWallMs: NEVER }),
+      mutationOf({ key, value: root, expiresAtWallMs }),
+      ...(old === null ? [] : [mutationOf(record)]),
+    ]
+  }
+
+  /** Deletes a hash. If it is packed, the same entry first gives it a part, as a transaction can. */
+  #deletionOf(key: Key): readonly Mutation[] {
+    const root = this.#rootOf(key)
+    const deletion = { type: 'delete', key } as const
+    if (root?.body === undefined) return [deletion]
+    return [
+      mutationOf({ key: fieldOf(key, root.born, 0), value: root.body, expiresAtWallMs: NEVER }),
+      deletion,
+    ]
+  }
+
+  /** Deletes the field that a write has left behind, and the trim record. */
+  cleanupOf(key: Key): readonly Mutation[] {
+    const root = this.#rootOf(key)
+    if (root === null) return []
+    const keys = [fieldOf(key, root.born, 1 - sideOf(root)), trimRecordKey(key, root.born)]
+    return keys.map((each) => ({ type: 'delete', key: each }))
+  }
+
+  #rootOf(key: Key): CollectionRoot | null {
+    const found = this.#state.newest(key)
+    return found === null ? null : decodeCollectionRoot(found.value)
+  }
+}
+
+const NEVER = asMillis(0)
+
+const sideOf = (root: CollectionRoot): number => root.counts[1] ?? 0
+
+const fieldOf = (key: Key, born: Seq, side: number): Key =>
+  asKey(`${collectionPartKeyPrefix(key, born)}${MEMBER_KEY_TYPE_TAGS.hash}1234value${side}`)
+
+/** Converts a program's result into the result that the plain command would have returned. */
+export function programResultToOperationResult(
+  drawn: GeneratedKvOperation,
+  result: OperationResult,
+): OperationResult {
+  if (drawn.command.type !== 'call') return result
+  const values = result.type === 'values' ? result.values : result.type === 'read-back' ? result.reads : []
+  const [reply] = values
+  if (reply === undefined || reply === null) return result
+  const answer = readWriteResult(new FieldReader(reply.value))
+  if (result.type !== 'values' || answer.type !== 'read-back') return answer
+  return { ...result, values: answer.reads }
+}

@@ -1,0 +1,433 @@
+import { READ_POLICIES } from '../../../client/core/read-policy.ts'
+import { keysOfCommand } from '../../../protocol/command-keys.ts'
+import type { Consistency } from '../../../protocol/commands.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import {
+  findUnsupportedFeature,
+  REPLICATION_PROTOCOLS,
+  type ReplicationProtocolTraits,
+  supportsFeature,
+} from '../../../protocol/replication.ts'
+import { slotOfKey } from '../../../protocol/slots.ts'
+import type { SimProcess } from '../kernel/process.ts'
+import type { Rng } from '../kernel/rng.ts'
+import { padToBoundaryLength, withBoundaryValues } from './boundary-values.ts'
+import type { HistoryRecorder } from './history.ts'
+import type { WorkloadKeyGroup, WorkloadKeyGroupPool } from './key-groups.ts'
+import {
+  buildGetOperation,
+  type GeneratedKvOperation,
+  generateKvOperation,
+  generateRandomGet,
+  type KvOperationKind,
+  pickWeakConsistencyLevel,
+  supportedKindsRepeatedByWeight,
+  toCheckerOutput,
+} from './kv-operations.ts'
+import { operationToProgram, programResultToOperationResult } from './programs.ts'
+import type { SimClient } from './sim-client.ts'
+import { type CommittedWritesByKey, WeakReadChecker } from './weak-reads.ts'
+
+/** A client, and the process in which it runs. */
+export interface WorkloadClient extends Pick<SimClient, 'boot' | 'submit'> {
+  readonly process: Pick<SimProcess, 'name' | 'alive' | 'incarnation' | 'timers' | 'note' | 'onCrash'>
+}
+
+interface WorkloadOptions {
+  readonly client: WorkloadClient
+  readonly rng: Rng
+  /** The history and the groups of keys are shared by all clients of a run. */
+  readonly history: HistoryRecorder
+  readonly groups: WorkloadKeyGroupPool
+  /** Range of the pause between an answer and the next operation. */
+  readonly thinkMs: readonly [number, number]
+  /**
+   * An echo is a read of a key that is just being written, meant to hit a dirty version. `share`: the share
+   * of writes that get one. `afterMs`: the range of its delay after the write is sent.
+   */
+  readonly echoes: { readonly share: number; readonly afterMs: readonly [number, number] }
+  /** Share of the operations that use a boundary value for a time, a number or a size. */
+  readonly edgeShare: number
+  /** Only operations that this protocol supports are drawn. Default: craq. */
+  readonly protocol?: ReplicationProtocolTraits
+  /** The committed history that weak reads are checked against, or null if it is not available. */
+  readonly committed: CommittedWritesByKey | null
+  /**
+   * Whether the servers can run the simulator's programs (`runKvOperationProgram`), so that operations may be sent as
+   * programs.
+   */
+  readonly programs: boolean
+  /** Whether the client has a cache or a mirror. If so, the workload reads some keys repeatedly. */
+  readonly caches: boolean
+}
+
+const STRONG: Consistency = { type: 'strong' }
+/** Share of the operations that are weak reads. */
+const WEAK_SHARE = 0.1
+/**
+ * Among the operations that are not weak reads, the share that is wrapped in a program (a batch that a
+ * replica runs atomically).
+ */
+const PROGRAM_SHARE = 0.1
+/**
+ * A client with a cache reads some keys repeatedly, to get cache hits. `share`: the share of operations that
+ * are followed by repeated reads. `times`: the number of reads. `withinMs`: the longest pause between them.
+ */
+const AGAIN = { share: 0.4, times: 8, withinMs: 300 } as const
+/**
+ * Without a leader, this share of the echoes are any operation on the key, so that writes race each other.
+ */
+const RIVAL_SHARE = 0.5
+/** Range of an operation's timeout, which is drawn on a logarithmic scale. */
+const TIMEOUT_MS = [2_000, 8_000] as const
+
+/**
+ * A process in the checker's sense: it runs one operation at a time. After an operation with an unknown
+ * outcome it takes a new name, because that operation may still be running.
+ */
+interface LogicalProcess {
+  readonly number: number
+  name: string
+  names: number
+  open: { readonly op: number; readonly isRead: boolean; readonly group: WorkloadKeyGroup } | null
+  /**
+   * The client's incarnation (number of its run) when the operation began. Results and timers from before a
+   * restart are ignored.
+   */
+  incarnation: number
+}
+
+/**
+ * The workload of one client. It draws random operations, runs them with the real client, and records the
+ * answers.
+ */
+export class KvClientWorkload {
+  readonly #options: WorkloadOptions
+  readonly #client: WorkloadClient
+  readonly #rng: Rng
+  readonly #history: HistoryRecorder
+  readonly #processes: LogicalProcess[]
+  /** Logical clients that do nothing but use keys while another client is writing them. */
+  readonly #echoes: LogicalProcess[] = []
+  readonly #protocol: ReplicationProtocolTraits
+  readonly #kinds: readonly KvOperationKind[]
+  readonly #echoRng: Rng
+  readonly #edgeRng: Rng
+  readonly #programRng: Rng
+  readonly #againRng: Rng
+  #thinkMs: readonly [number, number]
+  #checker: WeakReadChecker | null = null
+  #values = 0
+  #incarnation = 0
+  #isResting = false
+  #finishing = false
+
+  constructor(options: WorkloadOptions) {
+    this.#options = options
+    this.#client = options.client
+    this.#rng = options.rng
+    this.#protocol = options.protocol ?? REPLICATION_PROTOCOLS.craq
+    this.#kinds = supportedKindsRepeatedByWeight(this.#protocol)
+    this.#echoRng = options.rng.fork('echoes')
+    this.#edgeRng = options.rng.fork('edges')
+    this.#programRng = options.rng.fork('procedures') // keep this label: it is part of the rng's seed
+    this.#againRng = options.rng.fork('again')
+    this.#history = options.history
+    this.#thinkMs = options.thinkMs
+    const { name } = options.client.process
+    this.#processes = [{ number: 0, name: `${name}/0`, names: 1, open: null, incarnation: 0 }]
+  }
+
+  /** Boots the client and starts the workload. It is called again after a crash of the client's process. */
+  start(): void {
+    this.#client.boot()
+    const { process } = this.#client
+    process.onCrash(() => this.#abandon())
+    const { committed } = this.#options
+    this.#checker =
+      committed === null ? null : new WeakReadChecker(`${process.name}.${process.incarnation}`, committed)
+    this.#incarnation++
+    for (const one of this.#processes) {
+      one.incarnation = this.#incarnation
+      this.#think(one)
+    }
+  }
+
+  /**
+   * Makes the pauses between operations at least as long as `thinkMs`, and lets only one logical client go
+   * on. Those of a burst begin again at each restart, so there may be hundreds.
+   */
+  rest(thinkMs: readonly [number, number]): void {
+    this.#isResting = true
+    const [from, to] = this.#thinkMs
+    this.#thinkMs = [Math.max(from, thinkMs[0]), Math.max(to, thinkMs[1])]
+  }
+
+  /** Begins no new operation. */
+  finish(): void {
+    this.#finishing = true
+  }
+
+  /** Starts a burst of this many extra operations, all at the same time. */
+  burst(operations: number): void {
+    if (this.#finishing || !this.#client.process.alive) return
+    for (let i = 0; i < operations; i++) {
+      const number = this.#processes.length
+      const name = `${this.#client.process.name}/${number}`
+      const one: LogicalProcess = { number, name, names: 1, open: null, incarnation: this.#incarnation }
+      this.#processes.push(one)
+      const { groups } = this.#options
+      const group = groups.of(this.#rng.pick(groups.chains))
+      this.#run(one, group, this.#draw(group, this.#newValue(one)), () => {})
+    }
+  }
+
+  /** Number of operations that wait for their answer. */
+  get open(): number {
+    return [...this.#processes, ...this.#echoes].filter(({ open }) => open !== null).length
+  }
+
+  /**
+   * Reads every key of these groups once more with strong reads, one group after the other, and repeats a
+   * read until it is answered.
+   */
+  readAll(groups: readonly WorkloadKeyGroup[], done: () => void): void {
+    const [one] = this.#processes
+    if (one === undefined) return
+    const reads = groups.flatMap((group) => {
+      const keys = [...group.registers, group.counter]
+      return supportsFeature(this.#protocol, 'multi-get')
+        ? [{ group, keys }]
+        : keys.map((key) => ({ group, keys: [key] }))
+    })
+    const next = (at: number): void => {
+      const read = reads[at]
+      if (read === undefined) return done()
+      this.#run(one, read.group, buildGetOperation(read.keys), (answered) => next(answered ? at + 1 : at))
+    }
+    next(0)
+  }
+
+  /**
+   * Called after a crash of the client's process. Its open operations may still take effect, but get no
+   * answer.
+   */
+  #abandon(): void {
+    for (const one of [...this.#processes, ...this.#echoes])
+      if (one.open !== null) this.#endUnknown(one, 'the client crashed')
+    this.#checker = null
+  }
+
+  #think(one: LogicalProcess): void {
+    if (this.#finishing || (this.#isResting && one.number > 0)) return
+    const [from, to] = this.#thinkMs
+    const { incarnation } = one
+    this.#client.process.timers.after(from + this.#rng.fraction() * (to - from), () => {
+      if (!this.#finishing && one.incarnation === incarnation && one.open === null) this.#next(one)
+    })
+  }
+
+  #next(one: LogicalProcess): void {
+    const { groups } = this.#options
+    const group = groups.of(this.#rng.pick(groups.chains))
+    if (this.#rng.chance(WEAK_SHARE)) return this.#readWeakly(one, group)
+    const drawn = this.#draw(group, this.#newValue(one))
+    if (drawn.type === 'write') this.#echo(group, keyOf(drawn))
+    if (this.#options.caches && this.#againRng.chance(AGAIN.share))
+      this.#readAgain(group, keyOf(drawn), AGAIN.times)
+    this.#run(one, group, drawn, () => this.#think(one))
+  }
+
+  #draw(group: WorkloadKeyGroup, value: string): GeneratedKvOperation {
+    const [edges, share] = [this.#edgeRng, this.#options.edgeShare]
+    const drawn = generateKvOperation(
+      this.#rng,
+      group,
+      edges.chance(share / 2) ? padToBoundaryLength(edges, value) : value,
+      this.#kinds,
+    )
+    const extreme = edges.chance(share) ? withBoundaryValues(edges, drawn) : drawn
+    const shown = findUnsupportedFeature(this.#protocol, extreme.command) === null ? extreme : drawn
+    const hasPrograms = this.#options.programs && supportsFeature(this.#protocol, 'call')
+    const isProgram = hasPrograms && this.#programRng.chance(PROGRAM_SHARE)
+    return isProgram && !group.inHashes ? operationToProgram(shown, false) : shown
+  }
+
+  /** Schedules an operation, by another process, on the key that is about to be written. */
+  #echo(group: WorkloadKeyGroup, key: Key): void {
+    const { share, afterMs } = this.#options.echoes
+    if (!this.#echoRng.chance(share)) return
+    const [from, to] = afterMs
+    this.#client.process.timers.after(from + this.#echoRng.fraction() * (to - from), () => {
+      if (this.#finishing) return
+      const one = this.#idleEcho()
+      const isRival = this.#protocol.writers === 'any' && this.#echoRng.chance(RIVAL_SHARE)
+      const registers = key === group.counter ? group.registers : [key]
+      const drawn = isRival
+        ? this.#draw({ ...group, registers }, this.#newValue(one))
+        : buildGetOperation([key])
+      this.#run(one, group, drawn, () => {})
+    })
+  }
+
+  /**
+   * Reads a key repeatedly, for longer than the client may cache it, so that the reads also test the cache's
+   * expiry.
+   */
+  #readAgain(group: WorkloadKeyGroup, key: Key, times: number): void {
+    this.#client.process.timers.after(this.#againRng.fraction() * AGAIN.withinMs, () => {
+      if (this.#finishing || times === 0) return
+      this.#run(this.#idleEcho(), group, buildGetOperation([key]), () =>
+        this.#readAgain(group, key, times - 1),
+      )
+    })
+  }
+
+  #idleEcho(): LogicalProcess {
+    const idle = this.#echoes.find(({ open }) => open === null)
+    if (idle !== undefined) return idle
+    const number = this.#echoes.length
+    const name = `${this.#client.process.name}/echo-${number}`
+    const one: LogicalProcess = { number, name, names: 1, open: null, incarnation: this.#incarnation }
+    this.#echoes.push(one)
+    return one
+  }
+
+  /** Creates a value that no other write of the run uses. */
+  #newValue(one: LogicalProcess): string {
+    return `${this.#client.process.name.replace(/\D+/g, '')}.${one.number}.${++this.#values}`
+  }
+
+  #timeoutMs(): number {
+    return this.#rng.scale(...TIMEOUT_MS)
+  }
+
+  #run(
+    one: LogicalProcess,
+    group: WorkloadKeyGroup,
+    wanted: GeneratedKvOperation,
+    then: (answered: boolean) => void,
+  ): void {
+    const drawn = group.inHashes ? operationToProgram(wanted, true) : wanted
+    const { process } = this.#client
+    if (!process.alive) return
+    const op = this.#history.invoke(one.name, drawn.input)
+    const isRead = drawn.type === 'read'
+    one.open = { op, isRead, group }
+    group.operations++
+    group.open++
+    process.note('invoke', () => `${op} ${one.name} ${JSON.stringify(drawn.input)}`)
+    const key = keyOf(drawn)
+    const common = {
+      destination: { type: 'slot', slot: slotOfKey(key) } as const,
+      timeoutMs: this.#timeoutMs(),
+      bytes: 64,
+    }
+    const waiter = {
+      done: (result: Parameters<typeof toCheckerOutput>[1]) => {
+        close(one)
+        // Without a leader, a delete may store a tombstone even if the key is absent. The checker's model
+        // gives such a delete no version.
+        const isBlind = this.#protocol.writers === 'any' && drawn.input.f === 'delete'
+        const output =
+          isBlind && result.type === 'written'
+            ? {}
+            : toCheckerOutput(drawn.input, programResultToOperationResult(drawn, result))
+        process.note('ok', () => `${op} ${JSON.stringify(output)}`)
+        this.#checker?.saw(group.chain, result)
+        if (output === null) this.#history.fail(op, result.type)
+        else {
+          this.#history.ok(op, output)
+          remember(group, drawn, output)
+        }
+        then(true)
+      },
+      failed: (error: { readonly code: string; readonly outcome: 'definite' | 'indefinite' }) => {
+        process.note('failed', () => `${op} ${error.code}`)
+        if (isRead || error.outcome === 'definite') {
+          close(one)
+          this.#history.fail(op, error.code)
+        } else this.#endUnknown(one, error.code)
+        then(false)
+      },
+    }
+    if (drawn.type === 'write') {
+      const policy = this.#protocol.writers === 'any' ? this.#rng.pick(READ_POLICIES) : 'head'
+      this.#client.submit({ ...common, type: 'write', command: drawn.command, policy }, waiter)
+      return
+    }
+    const policy = this.#rng.pick(READ_POLICIES)
+    this.#client.submit(
+      { ...common, type: 'read', command: drawn.command, consistency: STRONG, policy },
+      waiter,
+    )
+  }
+
+  #endUnknown(one: LogicalProcess, reason: string): void {
+    const { open } = one
+    if (open === null) return
+    close(one)
+    if (open.isRead) return this.#history.fail(open.op, reason)
+    this.#history.info(open.op, reason)
+    open.group.unknown++
+    one.name = `${one.name.replace(/\.\d+$/, '')}.${++one.names}`
+  }
+
+  #readWeakly(one: LogicalProcess, group: WorkloadKeyGroup): void {
+    const { chain } = group
+    const checker = this.#checker
+    const read = generateRandomGet(this.#rng, group)
+    const floor = checker?.floor(chain) ?? 0
+    this.#client.submit(
+      {
+        type: 'read',
+        destination: { type: 'slot', slot: slotOfKey(keyOf(read)) },
+        timeoutMs: this.#timeoutMs(),
+        bytes: 64,
+        command: read.command,
+        consistency: pickWeakConsistencyLevel(this.#rng),
+        policy: this.#rng.pick(READ_POLICIES),
+      },
+      {
+        done: (result) => {
+          if (result.type === 'values' && read.command.type === 'get')
+            checker?.check({ chain, keys: read.command.keys, floor, result })
+          checker?.saw(chain, result)
+          this.#think(one)
+        },
+        failed: () => this.#think(one),
+      },
+    )
+  }
+}
+
+function close(one: LogicalProcess): void {
+  if (one.open !== null) one.open.group.open--
+  one.open = null
+}
+
+function keyOf({ command }: GeneratedKvOperation): Key {
+  if (command.type === 'transaction') return (command.writes[0]?.key ?? command.reads[0]) as Key
+  return keysOfCommand(command)[0] as Key
+}
+
+/** Remembers the returned values and versions, for the conditions of later writes. */
+function remember(
+  group: WorkloadKeyGroup,
+  drawn: GeneratedKvOperation,
+  output: ReturnType<typeof toCheckerOutput>,
+): void {
+  const { input } = drawn
+  if (output === null) return
+  const note = (key: string, value: string | null, version: number | undefined) => {
+    if (value === null || version === undefined) group.shown.delete(key)
+    else group.shown.set(key, { version, value })
+  }
+  if (input.f === 'get' && 'found' in output)
+    note(input.key, output.found?.value ?? null, output.found?.version)
+  else if (input.f === 'put' && 'version' in output) note(input.key, input.value, output.version)
+  else if (input.f === 'cas' && 'matched' in output) {
+    if (output.matched) note(input.key, input.value, output.version)
+    else note(input.key, output.current?.value ?? null, output.current?.version)
+  }
+}

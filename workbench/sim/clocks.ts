@@ -1,0 +1,44 @@
+/** Checks what a wrong wall clock does to the chains, and then sets the clocks. */
+import { CLOCK_OFFSET_MS_MAX } from '../../protocol/health.ts'
+import type { ChainId } from '../../protocol/ids.ts'
+import { hasFixedMembers } from '../../protocol/replication.ts'
+import type { SimCluster } from './cluster.ts'
+import { advanceTimeUntilOrFail } from './finish.ts'
+import type { SimDataServer } from './server/sim-data-server.ts'
+
+/** The bound allows for a rotation that has failed during the faults, and the pause after it. */
+const HEAD_MOVES_WITHIN_S = 60
+
+/**
+ * Call this when the chains are whole. If one server's clock is far from all others, which agree, it must not
+ * stay the head of a chain in which two members outvote it.
+ */
+export async function checkHeadsHaveRightClocks(cluster: SimCluster): Promise<void> {
+  const { servers } = cluster
+  if (hasFixedMembers(cluster.shape.replication)) return
+  const apartMs = (a: SimDataServer, b: SimDataServer) => Math.abs(a.process.wallMs() - b.process.wallMs())
+  const isOutlier = (server: SimDataServer) => {
+    const others = servers.filter((other) => other !== server)
+    return others.every(
+      (a) =>
+        apartMs(a, server) > 2 * CLOCK_OFFSET_MS_MAX &&
+        others.every((b) => apartMs(a, b) < CLOCK_OFFSET_MS_MAX / 2),
+    )
+  }
+  const hasWrongHead = (chain: ChainId) => {
+    const [head, ...others] = cluster.members(chain)
+    return head !== undefined && others.length >= 2 && isOutlier(head)
+  }
+  await advanceTimeUntilOrFail(
+    cluster,
+    'no head has a wrong clock',
+    HEAD_MOVES_WITHIN_S,
+    () => !cluster.chains.some(hasWrongHead),
+  )
+}
+
+/** Sets the clocks of all servers to the latest one. A clock that is set back could hide a suspension. */
+export function setWallClocks({ servers }: SimCluster): void {
+  const latestMs = Math.max(...servers.map(({ process }) => process.wallMs()))
+  for (const { process } of servers) process.skewWallClock(latestMs - process.wallMs())
+}

@@ -1,0 +1,211 @@
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import { rebuildsDamagedMembers } from '../../protocol/replication.ts'
+import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
+import type { SimCluster } from './cluster.ts'
+import { replaceCoordinator } from './control/replace-coordinator.ts'
+import { type NodeSetBack, type SetBackNodeInjector, setBackNode } from './faults/set-back-node.ts'
+import { UnrelatedSimCluster } from './foreign-cluster.ts'
+import type { MessageFaultRates } from './kernel/transport.ts'
+import { ReserveChecker } from './rules/reserve.ts'
+import { Violation } from './rules/violation.ts'
+
+export type FaultInjectorClusterAccess = ReturnType<typeof createFaultInjectorClusterAccess>
+
+/**
+ * The interface through which the fault injector (nemesis) inspects and acts on the cluster. Faults of single
+ * processes, disks and links are injected directly, not through it.
+ */
+export function createFaultInjectorClusterAccess(cluster: SimCluster) {
+  const server = (name: string) => cluster.servers.find((one) => one.name === name)
+  const coordinator = (name: string) => cluster.coordinators.find((one) => one.name === name)
+  const reserves = new ReserveChecker()
+  let other: UnrelatedSimCluster | null = null
+  return {
+    scheduler: cluster.scheduler,
+    network: cluster.network,
+    view: cluster.view,
+    /** Names of all client processes: plans name clients by their index in this list. */
+    clients: [
+      ...cluster.clients.map(({ process }) => process.name),
+      ...cluster.znodeClients.map(({ name }) => name),
+      ...cluster.furtherClients.map(({ name }) => name),
+    ],
+    get chains() {
+      return cluster.chains
+    },
+    /** Adds a line to the trace. */
+    note: (text: string) => cluster.trace.add(cluster.scheduler.nowUs, 'nemesis', text),
+    config: (chain: string) => cluster.config(chain),
+    /** Name of the process that runs the manager now. */
+    manager: () => [...cluster.managers].find(([, manager]) => manager.status().leads)?.[0] ?? null,
+    process: (name: string) => cluster.process(name),
+    disk: (name: string) => server(name)?.disk ?? coordinator(name)?.disk ?? null,
+    /**
+     * Restarts a process that is down. A process that rejects its damaged log stays down, which is not a bug.
+     */
+    start: (name: string) => cluster.start(name),
+    /** Flips bits in a log of a process that is down. */
+    rot: (name: string) => {
+      server(name)?.rot()
+      coordinator(name)?.rot('log')
+    },
+    /** Returns the data server with this name, if its protocol rebuilds a damaged member by itself. */
+    repairableServer: (name: string) =>
+      rebuildsDamagedMembers(cluster.shape.replication) ? server(name) : undefined,
+    atlas: cluster.atlas,
+    /** Empties all disks of a process that is down. */
+    wipe: (name: string) => {
+      server(name)?.wipe()
+      coordinator(name)?.wipe()
+      cluster.observer.wiped(name)
+    },
+    /** Whether the ensemble has admitted all coordinators, and each of them has learnt of the ensemble. */
+    areCoordinatorsAdmitted: (): boolean =>
+      cluster.coordinators.every(({ knowsEnsemble }) => knowsEnsemble) &&
+      cluster.observer.raft.members.every(({ directory }) => directory !== undefined),
+    replaceCoordinator: (name: string) => replaceCoordinator(cluster, name),
+    /**
+     * Makes the network between coordinators lose, duplicate and delay messages. Null restores the normal
+     * network.
+     */
+    harshRaft: (model: MessageFaultRates | null) => cluster.harsh.set(model),
+    /** Starts an additional, empty server. @returns its name, or null if the maximum is reached. */
+    addServer: (): string | null => {
+      if (cluster.servers.length >= cluster.shape.serversMax) return null
+      const added = cluster.addServer()
+      added.boot()
+      return added.name
+    },
+    ...ordersOf(cluster),
+    override: (chain: string) => override(cluster, chain),
+    copyCoordinators: (what: 'disks' | 'nothing') => copyCoordinators(cluster, what),
+    setBackNode: (injector: SetBackNodeInjector, fault: NodeSetBack) =>
+      setBackNode(cluster, injector, fault, (except) => copyCoordinators(cluster, 'disks', except)),
+    /**
+     * With `true`, data servers that dial our coordinators' addresses reach the coordinator of a different
+     * cluster. With `false`, they reach our coordinators again.
+     */
+    giveAddressesAway: (away: boolean): void => {
+      if (!away) return other?.giveAddressesBack()
+      other ??= new UnrelatedSimCluster(cluster)
+      other.takeAddresses()
+    },
+    checkReserves: () => {
+      try {
+        reserves.check(cluster.servers, cluster.chains)
+      } catch (error) {
+        if (!(error instanceof Violation)) throw error
+        cluster.fail('invariant', error.message)
+      }
+    },
+    /** Makes a client send a burst of requests at once. */
+    burst: (name: string, requests: number) => {
+      const index = cluster.clients.findIndex(({ process }) => process.name === name)
+      cluster.workloads[index]?.burst(requests)
+      cluster.znodeClients.find((one) => one.name === name)?.burst(requests)
+      cluster.furtherClients.find((one) => one.name === name)?.burst(requests)
+    },
+  }
+}
+
+/** The operator commands that the fault injector can issue. */
+function ordersOf(cluster: SimCluster) {
+  let drains = 0
+  let wanted = cluster.shape.replicationFactor
+  return {
+    /**
+     * Drains a server: removes it from its chains. Drains alternate between removing the server immediately
+     * and waiting for a replacement first.
+     */
+    drain: (name: string) => cluster.operator.drain(name, drains++ % 2 === 0 ? 'at-once' : 'once-replaced'),
+    undrain: (name: string) => cluster.operator.undrain(name),
+    /** Sets the replication factor of all chains. Null restores the initial value. */
+    scale: (replicas: number | null) => {
+      const next = replicas ?? cluster.shape.replicationFactor
+      if (next !== wanted) cluster.operator.scale(next)
+      wanted = next
+    },
+    /**
+     * Orders that a range of hash slots moves to the chain `to`. The range includes keys that clients are
+     * using. @returns a function that cancels the order.
+     */
+    moveSlots: ({ to, from, share }: { to: string; from: number; share: number }): (() => void) => {
+      const used = cluster.groups.inUse.map(({ counter }) => slotOfKey(counter))
+      const middle = used[Math.floor(from * used.length)] ?? 0
+      const first = Math.max(0, Math.floor(middle - (share * SLOT_COUNT) / 2))
+      const last = Math.min(SLOT_COUNT - 1, Math.ceil(middle + (share * SLOT_COUNT) / 2))
+      return cluster.operator.moveSlots(resolveFaultTargetChain(cluster, to), [[first, last]])
+    },
+    /** Sets the number of chains. Each chain gets an equal share of the slots. */
+    scaleChains: (count: number) => cluster.operator.scaleChains(count),
+    /** Orders that a server becomes the head of a chain. */
+    moveHead: (chain: string, name: string) => cluster.operator.moveHead(chain, name),
+    /** Orders that members are moved to even out the work of the servers. */
+    balance: () => cluster.operator.balance(),
+  }
+}
+
+/**
+ * Backs up the disks of all coordinators, but that of `except`. With `nothing`, the backup is empty.
+ *
+ * @returns a function that restores the backup and repairs the tree. Call it while all coordinators are down.
+ */
+function copyCoordinators(cluster: SimCluster, what: 'disks' | 'nothing', except?: string): () => void {
+  const coordinators = cluster.coordinators.filter(({ name }) => name !== except)
+  const copies = what === 'nothing' ? [] : coordinators.map((one) => one.copy())
+  const kept = what === 'nothing' ? 0 : cluster.observer.raft.committed.length
+  return () => {
+    cluster.harsh.dropLate()
+    for (const one of coordinators) one.wipe()
+    for (const putBack of copies) putBack()
+    if (what === 'nothing') cluster.clusterId = 'founded-anew'
+    // The coordinator that keeps its disk may have taken a snapshot since the copies were made.
+    const known = Math.max(kept, cluster.coordinators.find(({ name }) => name === except)?.snapshotIndex ?? 0)
+    cluster.observer.coordinatorsSetBack(known, (chain) => newestRemembered(cluster, chain))
+    cluster.operator.recover(cluster.servers)
+  }
+}
+
+/** The newest configuration of a chain that a data server has on its disk, or would report to an operator. */
+function newestRemembered({ servers }: SimCluster, chain: string): ChainConfig | null {
+  const all = servers
+    .flatMap(({ savedState, server }) => [
+      ...savedState.configurations,
+      ...(server?.view.newestConfigs ?? []),
+    ])
+    .filter((one) => one.chain === chain)
+  return all.reduce<ChainConfig | null>((best, one) => (one.epoch > (best?.epoch ?? 0) ? one : best), null)
+}
+
+/**
+ * Forces a dead chain to restart from the running server that has the newest data. As with the real manager,
+ * this is refused while a member of the chain is alive.
+ */
+function override(cluster: SimCluster, chain: string): boolean {
+  const config = cluster.observer.tree.config(chain)
+  if (config === null) return false
+  const isUp = (name: string) => cluster.process(name)?.alive === true
+  if (config.members.some(({ server, serving }) => serving && isUp(server))) return false
+  const held = cluster.servers
+    .filter(({ name }) => isUp(name))
+    .map((server) => ({
+      server,
+      last: server.replicas?.get(config.chain)?.log.last ?? -1,
+    }))
+    .filter(({ last }) => last >= 0)
+    .sort((a, b) => b.last - a.last)
+  const best = held[0]?.server
+  if (best === undefined) return false
+  cluster.observer.overridden(chain)
+  cluster.operator.reset(config, best.name)
+  return true
+}
+
+/**
+ * Returns the chain that a fault should hit. A fault plan names only the chains that existed at the start. If
+ * the named chain has been removed, the newest chain is used instead.
+ */
+export const resolveFaultTargetChain = (
+  cluster: { readonly chains: readonly string[]; config(chain: string): ChainConfig | null },
+  chain: string,
+): string => (cluster.config(chain)?.removed ? (cluster.chains.at(-1) ?? chain) : chain)

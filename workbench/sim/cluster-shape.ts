@@ -1,0 +1,161 @@
+import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
+import type { EarlyAnswerOptions } from '../../client/core/early-answers.ts'
+import type { Durability } from '../../protocol/cluster.ts'
+import type { Key } from '../../protocol/ids.ts'
+import type { ReplicationProtocolName } from '../../protocol/replication.ts'
+import type { SimNetworkDiskClockSettings } from './faults/plan.ts'
+import { SSD_LATENCY_MODEL } from './kernel/disk.ts'
+import { LAN_TIMING_MODEL } from './kernel/network-model.ts'
+import type { DatacenterLayout } from './sites.ts'
+
+/** The parts of a simulated cluster, and the behaviour of its clients. */
+export interface SimClusterAndWorkloadSpec {
+  readonly coordinators: number
+  readonly servers: number
+  /** An operator may add servers up to this number. */
+  readonly serversMax: number
+  readonly chains: number
+  readonly replicationFactor: number
+  /** Absent: no server has a site, and all processes are near each other. */
+  readonly sites?: DatacenterLayout
+  readonly clients: number
+  readonly durability: Durability
+  readonly replication: ReplicationProtocolName
+  readonly sessionTimeoutMs: number
+  /** If set, servers keep a lease of this length also without readers. Absent: as in production. */
+  readonly steadyLeaseMs?: number
+  /** If false, a server that is cut off goes on taking requests. Absent: as in production. */
+  readonly noticesCutOff?: boolean
+  /** Range of a client's pause between an answer and its next request. */
+  readonly thinkMs: readonly [number, number]
+  /**
+   * Share of the clients that write without a session. They cannot retry safely, so their writes may end with
+   * an unknown outcome.
+   */
+  readonly plainClients: number
+  /**
+   * Number of clients that also pipeline writes: they send several without waiting for the answers. These
+   * writes belong to a session, so they can be retried.
+   */
+  readonly pipeliningClients: number
+  /**
+   * Share of the clients that answer reads from their cache while they hold a delegation (a time-limited
+   * permission to cache a key).
+   */
+  readonly cachingClients: number
+  /** Number of clients that have a mirror, with or without a cache. */
+  readonly mirroringClients: number
+  /** The prefix that these clients mirror. Default: the keys of the workload. */
+  readonly mirroredPrefix?: Key
+  /**
+   * Whether caching clients have the cluster's secret, so that servers trust them. If an untrusted client
+   * misses an invalidation, servers forbid it to cache for a while. That would hide bugs in caching.
+   */
+  readonly trustedCaches: boolean
+  /**
+   * How long a client may cache a key (the length of a delegation). With a longer time, more faults happen
+   * while keys are cached.
+   */
+  readonly delegationMs: number
+  /** Share of the recalls (messages that tell a client to stop caching a key) that never reach the client. */
+  readonly lostRecalls: number
+  /** Share of the writes whose key another client reads while they are in flight. */
+  readonly echoShare: number
+  /** Share of the operations that use a boundary value for a time, a number or a size. */
+  readonly edgeShare: number
+  /** Whether some keys store their value in a hash (Redis's map type). */
+  readonly hashes: boolean
+  /**
+   * Whether messages and log records are encoded to bytes and decoded again, instead of being passed as
+   * objects.
+   */
+  readonly codec: boolean
+  /** A coordinator takes a Raft snapshot each time that its log has grown by this many entries. */
+  readonly snapshotEntries: number
+  /**
+   * A replica keeps this many bytes of committed entries, to resend them to replicas that lag. With a higher
+   * limit, a lagging replica needs a snapshot less often.
+   */
+  readonly retainedBytesMax: number
+  /** The size of the largest value. Default: a small one, which simulated clients reach. */
+  readonly valueBytesMax?: number
+  /**
+   * The size of a segment of each log. A chain may hold a server's log back by as much. Default: as in
+   * production.
+   */
+  readonly segmentBytes?: number
+  /** A server keeps old segments of its log up to this size. Default: 64 KiB. */
+  readonly retainedLogBytesMax?: number
+  /** The rate of reads at which a chain counts as busy, so that its head collects writes. */
+  readonly busyReadsPerSecond: number
+  /** Entries of this size count as large, so that heads hold them back. Default: as in production. */
+  readonly largeWriteBytes?: number
+  /**
+   * One event-loop iteration handles all events that arrive within this many microseconds. With 0, each event
+   * is a separate iteration.
+   */
+  readonly iterationUs: number
+  /** Slows all periodic work down by this factor: ticks, heartbeats, retries and timeouts. */
+  readonly pace: number
+  /** Whether data servers tick less often while they have nothing to do, as real ones do. */
+  readonly rests: boolean
+  /** Whether clean reads and plain puts take the fast paths of servers and clients, as real ones do. */
+  readonly hasFastPath: boolean
+  /** When the clients listen for early answers. Real ones do so `if-sooner`. */
+  readonly listens: NonNullable<EarlyAnswerOptions['listens']>
+  /** Whether scrubs run all the time. If not, the first one begins after minutes, as in production. */
+  readonly scrubsOften: boolean
+  /** Number of clients of the tree that `addZnodeClients` creates, and the range of their pauses. */
+  readonly znodeClients: number
+  readonly znodeThinkMs: readonly [number, number]
+}
+
+/** Whether some clients answer reads by themselves, from a cache or a mirror. */
+export const hasCachesOrMirrors = (shape: SimClusterAndWorkloadSpec): boolean =>
+  shape.cachingClients > 0 || shape.mirroringClients > 0
+
+/** One chain of three servers with a few busy clients. Servers and clients have the settings that we ship. */
+export const SMALL_CLUSTER_SPEC: SimClusterAndWorkloadSpec = {
+  coordinators: 1,
+  servers: 3,
+  serversMax: 5,
+  chains: 1,
+  replicationFactor: 3,
+  clients: 4,
+  durability: 'sync',
+  replication: 'craq',
+  sessionTimeoutMs: 2_000,
+  thinkMs: [5, 50],
+  plainClients: 0,
+  pipeliningClients: 0,
+  cachingClients: 0,
+  mirroringClients: 0,
+  trustedCaches: false,
+  delegationMs: 1_000,
+  lostRecalls: 0,
+  echoShare: 0,
+  edgeShare: 0,
+  hashes: false,
+  codec: false,
+  snapshotEntries: 10_000,
+  retainedBytesMax: 64 * 1024 * 1024,
+  busyReadsPerSecond: CHAIN_LIMITS.busyReadsPerSecond,
+  iterationUs: 0,
+  pace: 1,
+  rests: true,
+  hasFastPath: true,
+  listens: 'if-sooner',
+  scrubsOften: false,
+  znodeClients: 0,
+  znodeThinkMs: [50, 800],
+}
+
+/** Fast links and disks, and clocks that agree. */
+export const FAULT_FREE_ENVIRONMENT: SimNetworkDiskClockSettings = {
+  latencyUs: LAN_TIMING_MODEL.latencyUs,
+  slowMessageShare: LAN_TIMING_MODEL.slowShare,
+  breakAfterUs: LAN_TIMING_MODEL.breakAfterUs,
+  fsyncUs: SSD_LATENCY_MODEL.fsyncUs,
+  slowSyncShare: SSD_LATENCY_MODEL.slowShare,
+  clockRates: {},
+}

@@ -1,0 +1,665 @@
+import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
+import type { ChainLimits } from '../../chain/limits.ts'
+import type { Replica } from '../../chain/state.ts'
+import { CLIENT_TICK_MS } from '../../client/core/limits.ts'
+import { chainIdsForCount } from '../../coordinator/manager/choose/placement.ts'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import { type ClusterOptions, isChainMeantToExist } from '../../protocol/cluster.ts'
+import type { Entry } from '../../protocol/entry.ts'
+import { asChainId, asKey, type ChainId, type Key } from '../../protocol/ids.ts'
+import { InvariantViolation } from '../../protocol/invariants.ts'
+import {
+  isLeaderless,
+  REPLICATION_PROTOCOLS,
+  type ReplicationProtocolName,
+  supportsFeature,
+} from '../../protocol/replication.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
+import { AbdInvariantObserver } from './abd-observer.ts'
+import { SIM_VALUE_BYTES_MAX } from './client/boundary-values.ts'
+import type { PluggableSimClient } from './client/extra-client.ts'
+import { HistoryRecorder } from './client/history.ts'
+import { WorkloadKeyGroupPool } from './client/key-groups.ts'
+import type { PipelinedWriteWorkload } from './client/pipelines.ts'
+import { SimClient } from './client/sim-client.ts'
+import { CommittedWritesByKey, WeakReadViolation } from './client/weak-reads.ts'
+import { KvClientWorkload } from './client/workload.ts'
+import {
+  FAULT_FREE_ENVIRONMENT,
+  hasCachesOrMirrors,
+  type SimClusterAndWorkloadSpec,
+  SMALL_CLUSTER_SPEC,
+} from './cluster-shape.ts'
+import type { SimProcessAndNetwork } from './control/session-platform.ts'
+import { SimChainManager } from './control/sim-manager.ts'
+import { SimCoordinator } from './coordinator/sim-coordinator.ts'
+import { FaultAtlas, PromiseSuspended } from './faults/fault-atlas.ts'
+import type { SimNetworkDiskClockSettings } from './faults/plan.ts'
+import { AnyProtocolReplicaObserver } from './generic-group-observer.ts'
+import { HermesInvariantObserver } from './hermes-observer.ts'
+import type { DiskLatencyModel } from './kernel/disk.ts'
+import type { SimProcess } from './kernel/process.ts'
+import type { Rng } from './kernel/rng.ts'
+import type { HashedEventTrace } from './kernel/trace.ts'
+import { AdjustableMessageFaultRates } from './kernel/transport.ts'
+import { SimWorld } from './kernel/world.ts'
+import { ClusterInvariantObserver } from './observer/observer.ts'
+import type { ObservedCluster } from './observer/view.ts'
+import { SimHumanOperator } from './operator.ts'
+import { PrimaryBackupInvariantObserver } from './primary-backup-observer.ts'
+import { RaftGroupInvariantObserver } from './quorum-observer.ts'
+import {
+  isReplicaGroupFullyFormed,
+  type ReplicaGroupObserver,
+  type SimReplicaHostFactory,
+} from './replica-group-observer.ts'
+import type { SimulationFailure } from './result.ts'
+import { checkScrubInvariants } from './rules/scrub.ts'
+import { RuleViolation } from './rules/violation.ts'
+import type { SimServerExtension } from './server/extension.ts'
+import { DEFAULT_SIM_CLUSTER_ID, SimDataServer } from './server/sim-data-server.ts'
+import { createDatacenterDelayFunction, datacenterOfProcess, isChainOrderedByDatacenter } from './sites.ts'
+import type { ZnodeWorkload } from './znode-client/znode-workload.ts'
+
+const TICK_MS = 50
+const ZOOKEEPER_TICK_MS = 500
+const MANAGER_ROUND_MS = 250
+/**
+ * How long the manager waits before it removes a chain that has no slots left. The time is short, so that
+ * some requests arrive after the chain is gone.
+ */
+const LINGER_MS = 300
+/** The longest probation. It is short, so that a run does not wait long for its chains to be whole again. */
+const PROBATION_MAX_MS = 16_000
+/** How long a member waits before it goes on alone. It is short, so that many outages outlast it. */
+const ALONE_AFTER_MS = 8_000
+/** The manager's times for a stalled slot move. They are short, so that many faults outlast them. */
+export const slotMoveTimeouts = (pace: number) => ({
+  moveStalledMs: 3_000 * pace,
+  copyDeadlineMs: 6_000 * pace,
+  handoverDeadlineMs: 3_000 * pace,
+  moveBackoffMs: 1_000 * pace,
+})
+/**
+ * Delay before a store flushes to disk, in runs of the quorum protocol. That protocol truncates its log after
+ * each flush. So with a short delay, a lagging member often needs entries that are already deleted, which we
+ * want to test.
+ */
+const QUORUM_BATCH_MS = 500
+/**
+ * A limit on the results of earlier writes that the head remembers for one client session. It is so low that
+ * pipelined writes reach it, and the head answers OVERLOADED.
+ */
+const SESSION_RESULTS_FEW = 16
+
+/** Limits with which scrubs follow each other closely, and take several steps even in a small store. */
+const FREQUENT_SCRUB_LIMITS = {
+  scrubDelayMs: 500,
+  scrubIntervalMs: 1_000,
+  scrubPauseMs: 100,
+  scrubRowsMax: 8,
+}
+
+export interface SimClusterOptions {
+  readonly rng: Rng
+  /** Missing fields default to those of `SMALL_CLUSTER_SPEC`. */
+  readonly shape?: Partial<SimClusterAndWorkloadSpec>
+  /** Default: `CALM`. */
+  readonly environment?: SimNetworkDiskClockSettings
+  readonly trace?: HashedEventTrace
+  /**
+   * If false, clocks may drift by more than leases allow, so lease guarantees do not apply. Default: true.
+   */
+  readonly leasesHold?: boolean
+  /**
+   * If false, keys may move between chains. Two weak reads of one key may then return log positions of
+   * different chains, and such positions cannot be compared. Default: true.
+   */
+  readonly slotsStay?: boolean
+  /** Default: `ALONE_AFTER_MS`. */
+  readonly aloneAfterMs?: number | 'never'
+  /** Replaces the implementation of the replication protocol, so that tests can run mutants of it. */
+  readonly makeHost?: SimReplicaHostFactory
+  /**
+   * Creates an extension, such as the Redis listener, for each data server. The servers then run the
+   * extension's programs instead of `runKvOperationProgram`.
+   */
+  readonly extend?: (processAndNetwork: SimProcessAndNetwork) => SimServerExtension
+  /**
+   * If given, receives each violation that the observer finds, and the run continues. For runs that are meant
+   * to demonstrate a violation.
+   */
+  readonly onFailure?: (failure: SimulationFailure) => void
+  /**
+   * If given, the run measures performance. The data servers then have the limits and timers of production,
+   * without the chain's group commit. Each is a zone of its own, and no observer checks them.
+   */
+  readonly measured?: {
+    readonly demoteSlow: boolean
+    /** Is called when a replica applies an entry to its store. */
+    onCommitted(server: SimDataServer, chain: ChainId, entry: Entry): void
+  }
+}
+
+/**
+ * The invariant checker of each replication protocol. Null means that `ChainInvariantObserver` does the checks. A
+ * protocol that is not listed gets `AnyProtocolReplicaObserver`.
+ */
+const GROUPS: {
+  readonly [Name in ReplicationProtocolName]?:
+    | (new (
+        ...args: ConstructorParameters<typeof ReplicaGroupObserver>
+      ) => ReplicaGroupObserver)
+    | null
+} = {
+  craq: null,
+  chain: null,
+  raft: RaftGroupInvariantObserver,
+  'raft-lease': RaftGroupInvariantObserver,
+  abd: AbdInvariantObserver,
+  'abd-no-write-back': AbdInvariantObserver,
+  'primary-backup': PrimaryBackupInvariantObserver,
+  hermes: HermesInvariantObserver,
+  'primary-backup-local': PrimaryBackupInvariantObserver,
+}
+
+/** The part of a wait in which copies go on with the small pages that let faults meet them. */
+export const SMALL_COPIES_S = 30
+
+/**
+ * A whole cluster in virtual time: coordinators with their managers, data servers, clients, an operator, the
+ * network and the disks between them. The code is the real one, the machines are simulated. An observer
+ * checks every invariant after each step.
+ *
+ * @example
+ * const cluster = new SimCluster({ rng: new Rng(7) })
+ * await cluster.begin()
+ * cluster.server('n2').crash()
+ * cluster.cut('n1', 'n3')
+ * await cluster.seconds(5)
+ */
+export class SimCluster extends SimWorld {
+  readonly shape: SimClusterAndWorkloadSpec
+  readonly observer: ClusterInvariantObserver
+  /**
+   * Checks the invariants if the cluster runs the quorum or the primary/backup protocol. Null for chain
+   * replication.
+   */
+  readonly copies: ReplicaGroupObserver | null
+  readonly coordinators: SimCoordinator[]
+  readonly managers = new Map<string, SimChainManager>()
+  readonly servers: SimDataServer[] = []
+  readonly workloads: readonly KvClientWorkload[]
+  readonly clients: readonly SimClient[]
+  /** The pipelined writes that `simulate` gives to the last `shape.pipeliningClients` of `clients`. */
+  readonly pipelines = new Map<SimClient, PipelinedWriteWorkload>()
+  readonly znodeClients: ZnodeWorkload[] = []
+  readonly furtherClients: PluggableSimClient[] = []
+  readonly operator: SimHumanOperator
+  readonly history: HistoryRecorder
+  readonly groups: WorkloadKeyGroupPool
+  readonly atlas: FaultAtlas = new FaultAtlas(this)
+  readonly harsh = new AdjustableMessageFaultRates()
+  readonly view: ObservedCluster
+  readonly diskModel: DiskLatencyModel
+  /** The first failure that was detected. */
+  failure: SimulationFailure | null = null
+  /** The id that a manager uses when it has to create the cluster. */
+  clusterId = DEFAULT_SIM_CLUSTER_ID
+  readonly #options: SimClusterOptions
+  readonly #limits: ChainLimits
+  #hasSmallCopies = true
+  /** The committed history, against which weak reads are checked. */
+  readonly #committed = new CommittedWritesByKey((chain, seq) =>
+    (this.copies ?? this.observer.chains).committed(chain).at(seq),
+  )
+  /**
+   * How long an entry stays dirty, in ms: from its arrival at the first server until the last server learns
+   * of its commit.
+   */
+  readonly #dirtyMs: readonly [number, number]
+
+  constructor(options: SimClusterOptions) {
+    const shape = { ...SMALL_CLUSTER_SPEC, ...options.shape }
+    const { latencyUs, slowMessageShare, breakAfterUs, fsyncUs, slowSyncShare } =
+      options.environment ?? FAULT_FREE_ENVIRONMENT
+    super({
+      ...options,
+      iterationUs: shape.iterationUs,
+      network: {
+        latencyUs,
+        slowShare: slowMessageShare,
+        breakAfterUs,
+        dialTimeoutUs: 1_000_000,
+        ...(shape.sites && { distanceUs: createDatacenterDelayFunction(shape.sites) }),
+      },
+    })
+    this.shape = shape
+    this.#limits = chainLimitsFor(shape)
+    this.#options = options
+    this.diskModel = { fsyncUs, slowShare: slowSyncShare }
+    this.#dirtyMs = [0, (2 * shape.replicationFactor * latencyUs[0] + fsyncUs[0]) / 1000]
+    this.coordinators = this.coordinatorNames.map((name) => this.#makeCoordinator(name))
+    this.view = { coordinators: this.coordinators, servers: this.servers }
+    const { durability, clients } = shape
+    this.observer = new ClusterInvariantObserver(this.view, {
+      durability,
+      leasesHold: options.leasesHold ?? true,
+    })
+    this.copies = this.#makeCopies()
+    for (let i = 0; i < shape.servers; i++) this.addServer()
+    this.history = new HistoryRecorder(this.scheduler)
+    this.groups = new WorkloadKeyGroupPool(this.chains, shape)
+    this.clients = Array.from({ length: clients }, (_, i) => this.#makeClient(i))
+    this.workloads = this.clients.map((client, i) => this.#makeWorkload(client, i))
+    this.operator = new SimHumanOperator(this.addProcess('operator'), this.network, this.coordinatorNames)
+  }
+
+  // Chains and processes.
+
+  /** All current chains: the initial and the added ones, without the removed ones. */
+  get chains(): ChainId[] {
+    const { tree } = this.observer
+    const all = new Set([...chainIdsForCount(this.shape.chains), ...tree.chains])
+    return [...all].filter((chain) => !tree.config(chain)?.removed)
+  }
+
+  /** The first coordinators. Servers and clients know only their addresses. */
+  get coordinatorNames(): string[] {
+    return Array.from({ length: this.shape.coordinators }, (_, i) => `coordinator-${i + 1}`)
+  }
+
+  get options(): Omit<ClusterOptions, 'clusterId'> {
+    const { chains, replicationFactor, durability, replication, sessionTimeoutMs } = this.shape
+    // A cluster has at least one chain. If there are no data servers, that chain never gets members.
+    return {
+      chainCount: Math.max(1, chains),
+      ...(this.shape.sites && { placement: this.shape.sites.placement }),
+      replicationFactor,
+      durability,
+      replication,
+      sessionTimeoutMs,
+      aloneAfterMs: this.#options.aloneAfterMs ?? ALONE_AFTER_MS,
+      ...(this.#options.measured && { demoteSlow: this.#options.measured.demoteSlow }),
+    }
+  }
+
+  /** @throws {RangeError} there is no server of this name. */
+  server(name: string): SimDataServer {
+    const server = this.servers.find((one) => one.name === name)
+    if (server === undefined) throw new RangeError(`there is no server ${name}`)
+    return server
+  }
+
+  /** Members of a chain in the newest configuration, head first. */
+  members(chain = this.chains[0]): SimDataServer[] {
+    return (this.config(chain ?? '')?.members ?? []).map((member) => this.server(member.server))
+  }
+
+  #makeCopies(): ReplicaGroupObserver | null {
+    const { [this.shape.replication]: Groups = AnyProtocolReplicaObserver } = GROUPS
+    return Groups === null ? null : new Groups(this.servers, this.chains)
+  }
+
+  /** Adds a coordinator with a new id that waits to be added to the ensemble, but does not start it. */
+  addCoordinator(): SimCoordinator {
+    const coordinator = this.#makeCoordinator(`coordinator-${this.coordinators.length + 1}`, true)
+    this.coordinators.push(coordinator)
+    return coordinator
+  }
+
+  #makeCoordinator(name: string, joins = false): SimCoordinator {
+    const { snapshotEntries, pace } = this.shape
+    return new SimCoordinator({
+      process: this.addProcess(name),
+      network: this.network,
+      members: joins ? [name] : this.coordinatorNames,
+      diskModel: this.diskModel,
+      segmentBytes: this.shape.segmentBytes,
+      harsh: this.harsh,
+      onLeading: (term) => this.managers.get(name)?.onHostLeads(term),
+      settings: { tickMs: TICK_MS * pace, zookeeperTickMs: ZOOKEEPER_TICK_MS * pace, snapshotEntries, joins },
+    })
+  }
+
+  /**
+   * Waits `SMALL_COPIES_S` for a condition. If that is in vain, the pages of snapshots and slot moves get
+   * their real size, and so do the batches of the stores. Small ones hold a few rows, so a copy over a slow
+   * network or to a slow disk can take longer than any time limit.
+   */
+  async waitWithSmallCopies(holds: () => boolean): Promise<void> {
+    if (await this.until(holds, SMALL_COPIES_S)) return
+    this.#hasSmallCopies = false
+    const running = this.servers.flatMap(({ replicas }) => [...(replicas?.values() ?? [])])
+    for (const limits of [this.#limits, ...running.map((replica) => replica.limits)])
+      Object.assign(limits, { snapshotPageBytes: CHAIN_LIMITS.snapshotPageBytes })
+  }
+
+  /** Adds a data server with an empty disk, but does not start it. */
+  addServer(): SimDataServer {
+    const { pace, sessionTimeoutMs, durability, replication, codec } = this.shape
+    const { makeHost, onFailure, measured } = this.#options
+    const process = this.addProcess(`n${this.servers.length + 1}`)
+    const server = new SimDataServer({
+      network: this.network,
+      process,
+      diskModel: this.diskModel,
+      segmentBytes: this.shape.segmentBytes,
+      coordinators: this.coordinatorNames,
+      sessionTimeoutMs,
+      steadyLeaseMs: this.shape.steadyLeaseMs,
+      noticesCutOff: this.shape.noticesCutOff,
+      durability,
+      codec,
+      ...(this.shape.sites && { site: datacenterOfProcess(this.shape.sites, process.name) }),
+      extend: this.#options.extend,
+      trustsClients: hasCachesOrMirrors(this.shape) && this.shape.trustedCaches,
+      hasSmallCopies: () => this.#hasSmallCopies,
+      ...(this.copies === null ? {} : { batchDelayMs: QUORUM_BATCH_MS }),
+      ...(makeHost === undefined ? {} : { makeHost }),
+      settings: {
+        replication,
+        tickMs: TICK_MS * pace,
+        rests: this.shape.rests,
+        hasFastPath: this.shape.hasFastPath,
+        retainedLogBytesMax: this.shape.retainedLogBytesMax ?? 64 * 1024,
+        limits: this.#limits,
+      },
+      hooks: {
+        onAppended: ({ name, process }, chain, record) =>
+          this.#see(process, () => this.observer.chains.wrote(name, chain, record)),
+        onVersionAnswered: (_, replica, epoch) => this.observer.versionAnswered(replica, epoch),
+        ...(onFailure === undefined
+          ? {}
+          : { onWrongVersion: ({ process }, wrong) => this.onBug(process, wrong) }),
+        onEarlyAnswer: (server, sent) =>
+          this.#see(server.process, () => this.observer.answeredEarly(server, sent)),
+        fence: (replica, message) => this.#fence(replica, message),
+        onMessage: (server) => this.#see(server.process, () => this.observer.lookAtServer(server)),
+        // Without a leader, the replicas have no common log whose entries could be compared.
+        ...(this.copies === null || isLeaderless(replication)
+          ? {}
+          : { onCommitted: this.copies.onCommitted }),
+      },
+      ...(measured && {
+        zone: process.name,
+        hasIntruder: false,
+        settings: { replication, limits: { ...CHAIN_LIMITS, batchIntervalMsMax: 0 } },
+        hooks: { onCommitted: measured.onCommitted },
+      }),
+    })
+    this.servers.push(server)
+    return server
+  }
+
+  #caches(client: number): boolean {
+    const { cachingClients, clients } = this.shape
+    return clients - client <= cachingClients * clients
+  }
+
+  /** The keys of the workload begin with a hash tag. The third mirror has a part of them. */
+  #mirroredPrefix(client: number): Key | undefined {
+    const { mirroringClients, clients, replication } = this.shape
+    const rank = clients - 1 - client
+    const isOffered = supportsFeature(REPLICATION_PROTOCOLS[replication], 'delegations')
+    if (!isOffered || rank >= mirroringClients) return undefined
+    return this.shape.mirroredPrefix ?? asKey(rank === 2 ? '{1' : '{')
+  }
+
+  #pipelines(client: number): boolean {
+    return this.shape.clients - client <= this.shape.pipeliningClients
+  }
+
+  #makeClient(index: number): SimClient {
+    const { codec, plainClients, clients, lostRecalls } = this.shape
+    return new SimClient({
+      network: this.network,
+      process: this.addProcess(`client-${index + 1}`),
+      servers: this.servers.map(({ name }) => name),
+      exactlyOnce: index >= plainClients * clients || this.#pipelines(index),
+      ...(this.#pipelines(index) && { limits: { sessionWindowMax: 2 * SESSION_RESULTS_FEW } }),
+      mayLoseMessages: index % 3 === 2,
+      caches: this.#caches(index),
+      mirrors: this.#mirroredPrefix(index),
+      lostRecalls,
+      hasFastPath: this.shape.hasFastPath,
+      listens: this.shape.listens,
+      codec,
+      tickMs: CLIENT_TICK_MS,
+    })
+  }
+
+  #makeWorkload(client: SimClient, index: number): KvClientWorkload {
+    const { thinkMs, echoShare, edgeShare, replication } = this.shape
+    const hasOneLog = this.#options.slotsStay !== false && !isLeaderless(replication)
+    return new KvClientWorkload({
+      client,
+      rng: client.process.rng.fork('workload'),
+      history: this.history,
+      groups: this.groups,
+      thinkMs,
+      echoes: { share: echoShare, afterMs: this.#dirtyMs },
+      edgeShare,
+      protocol: REPLICATION_PROTOCOLS[replication],
+      committed: hasOneLog ? this.#committed : null,
+      programs: this.#options.extend === undefined,
+      caches: this.#caches(index) || this.#mirroredPrefix(index) !== undefined,
+    })
+  }
+
+  // Starting processes.
+
+  /** Starts everything but the clients. */
+  boot(): void {
+    for (const { name } of this.coordinators) this.start(name)
+    for (const { name } of this.servers) this.start(name)
+    this.operator.start()
+  }
+
+  startClients(): void {
+    for (const { process } of this.clients) this.start(process.name)
+    for (const { name } of [...this.znodeClients, ...this.furtherClients]) this.start(name)
+  }
+
+  /**
+   * Starts the cluster, and then the clients once all chains are complete.
+   *
+   * @returns whether the chains became complete within a virtual minute.
+   */
+  async begin(): Promise<boolean> {
+    this.boot()
+    const isWhole = await this.until(() => this.isWhole)
+    this.startClients()
+    return isWhole
+  }
+
+  /** Begins the next incarnation of a process that is down. */
+  start(name: string): void {
+    const coordinator = this.coordinators.find((one) => one.name === name)
+    if (coordinator !== undefined) return this.#startCoordinator(coordinator)
+    const server = this.servers.find((one) => one.name === name)
+    if (server !== undefined) return server.boot()
+    this.znodeClients.find((one) => one.name === name)?.start()
+    this.furtherClients.find((one) => one.name === name)?.start()
+    const index = this.clients.findIndex(({ process }) => process.name === name)
+    this.workloads[index]?.start()
+    for (const [client, pipelines] of this.pipelines) if (client.process.name === name) pipelines.start()
+  }
+
+  #startCoordinator(coordinator: SimCoordinator): void {
+    const process = this.process(coordinator.name)
+    process?.start(() => {
+      if (coordinator.boot()) this.#startManager(process)
+    })
+  }
+
+  /** The manager runs in the coordinator's process, as in production. */
+  #startManager(process: SimProcess): void {
+    const manager = new SimChainManager(
+      { process, network: this.network },
+      {
+        coordinators: this.coordinatorNames,
+        name: process.name,
+        options: this.options,
+        clusterId: this.clusterId,
+        limits: {
+          ...slotMoveTimeouts(this.shape.pace),
+          lingerMs: LINGER_MS,
+          probationMaxMs: PROBATION_MAX_MS,
+        },
+        roundEveryMs: MANAGER_ROUND_MS * this.shape.pace,
+      },
+    )
+    this.managers.set(process.name, manager)
+    process.onCrash(() => this.managers.delete(process.name))
+  }
+
+  // Observing the cluster.
+
+  /**
+   * A chain's configuration as committed by the coordinators. For the quorum protocol, the configuration that
+   * the members report, leader first.
+   */
+  config(chain: string): ChainConfig | null {
+    return this.copies?.config(asChainId(chain)) ?? this.observer.tree.config(chain)
+  }
+
+  /** Whether each chain has the wanted number of members, all of them serve, and no change is in progress. */
+  get isWhole(): boolean {
+    const wanted = Math.min(this.shape.replicationFactor, this.servers.length)
+    return this.chains.every((chain) => {
+      const config = this.observer.tree.config(chain)
+      if (this.copies !== null) return this.copies.isWhole(chain, config, wanted)
+      return isReplicaGroupFullyFormed(
+        config,
+        wanted,
+        (name) => this.server(name).replicas?.get(chain) ?? null,
+      )
+    })
+  }
+
+  /** Whether every chain has its sites in order. */
+  get hasSitesInOrder(): boolean {
+    const { sites } = this.shape
+    return (
+      sites === undefined ||
+      this.chains.every((chain) => isChainOrderedByDatacenter(sites, this.config(chain)))
+    )
+  }
+
+  /** Whether all orders to move slots and to remove chains were carried out. */
+  get slotsRest(): boolean {
+    const { tree } = this.observer
+    const { options } = tree
+    const orders = tree.tree.nodes.get(CLUSTER_ZNODE_PATHS.slotOrders)?.children.size ?? 0
+    // After the coordinators' lost data was rebuilt, the cluster's options may name only chains that no
+    // longer exist. No existing chain is then wanted, but the manager keeps them all. So `wanted === 0` also
+    // counts as done.
+    const wanted = this.chains.filter(
+      (chain) => options === null || isChainMeantToExist(options, chain),
+    ).length
+    const isMoving = this.chains.some((chain) => tree.config(chain)?.moving !== undefined)
+    return orders === 0 && !isMoving && (wanted === 0 || wanted === this.chains.length)
+  }
+
+  /**
+   * Runs an invariant check while this process handles an event. A violation is thrown inside the process and
+   * ends it, unless `onFailure` is set.
+   */
+  #see(process: SimProcess, look: () => void): void {
+    if (this.#options.onFailure === undefined) look()
+    else this.#guarded(process, look)
+  }
+
+  #guarded(process: SimProcess, look: () => void): void {
+    if (this.failure !== null) return
+    try {
+      look()
+    } catch (error) {
+      this.onBug(process, error)
+    }
+  }
+
+  #fence(replica: Replica, message: ChainMessage): (() => void) | null {
+    if (this.#options.onFailure === undefined) return this.observer.replicas.fence(replica, message)
+    const process = this.process(replica.self)
+    if (this.failure !== null || process === null) return null
+    const handled = this.observer.replicas.fence(replica, message)
+    return handled === null ? null : () => this.#see(process, handled)
+  }
+
+  protected override onRan(process: SimProcess): void {
+    // The configurations of the chains are known only from watching the coordinators.
+    if (this.#options.measured !== undefined && !this.managers.has(process.name)) return
+    this.#guarded(process, () => {
+      this.observer.look(process.name)
+      this.copies?.look(process.name)
+      for (const server of this.servers)
+        if (server.process === process) {
+          checkScrubInvariants(server, this.servers)
+          process.noteWallOffset(server.server?.health.wallClock.offsetMs ?? 0)
+        }
+      this.atlas.look()
+    })
+  }
+
+  protected override onBug(process: SimProcess, error: unknown): void {
+    // The failure's text begins with the name of the process, so remove that name from the error's message.
+    const what = error instanceof Error ? error.message.replace(`: ${process.name}: `, ': ') : String(error)
+    this.fail(kindOf(error), `${process.name}: ${what}`, error instanceof Error ? callsOf(error) : '')
+  }
+
+  /** Records a failure. Only the first one is kept. */
+  fail(kind: SimulationFailure['kind'], what: string, details = ''): void {
+    const { nowUs } = this.scheduler
+    const failure = { kind, what, details, atSeconds: nowUs / 1e6, verdict: null }
+    if (this.failure === null && this.#options.onFailure === undefined)
+      this.trace.endWith(nowUs, 'FAILED', `${kind}: ${what}`)
+    this.failure ??= failure
+    this.#options.onFailure?.(failure)
+  }
+
+  protected override get isOver(): boolean {
+    return this.failure !== null || this.atlas.suspension !== null
+  }
+
+  /** @throws {PromiseSuspended} a member that has lost files goes on alone, so nothing more can be checked. */
+  override async seconds(count: number): Promise<void> {
+    await super.seconds(count)
+    if (this.failure === null && this.atlas.suspension !== null)
+      throw new PromiseSuspended(this.atlas.suspension)
+  }
+}
+
+function kindOf(error: unknown): SimulationFailure['kind'] {
+  if (error instanceof InvariantViolation) return 'invariant'
+  if (error instanceof RuleViolation) return 'rule'
+  return error instanceof WeakReadViolation ? 'history' : 'bug'
+}
+
+/** Returns the stack trace of an error, without the message at its top. */
+function callsOf({ stack = '' }: Error): string {
+  const start = stack.search(/^ {4}at /m)
+  return start === -1 ? '' : stack.slice(start)
+}
+
+function chainLimitsFor(shape: SimClusterAndWorkloadSpec): ChainLimits {
+  const { retainedBytesMax, pace } = shape
+  return {
+    ...CHAIN_LIMITS,
+    delegationMs: shape.delegationMs,
+    valueBytesMax: shape.valueBytesMax ?? SIM_VALUE_BYTES_MAX,
+    largeWriteBytes: shape.largeWriteBytes ?? CHAIN_LIMITS.largeWriteBytes,
+    retainedBytesMax,
+    // A snapshot of a few pages would end before any fault could meet it.
+    snapshotPageBytes: Math.min(CHAIN_LIMITS.snapshotPageBytes, retainedBytesMax / 20),
+    ...(retainedBytesMax < CHAIN_LIMITS.snapshotPageBytes && { snapshotPagesInFlight: 1 }),
+    busyReadsPerSecond: shape.busyReadsPerSecond,
+    ...(shape.pipeliningClients > 0 && { sessionResultsMax: SESSION_RESULTS_FEW }),
+    ...(shape.scrubsOften && FREQUENT_SCRUB_LIMITS),
+    heartbeatMs: CHAIN_LIMITS.heartbeatMs * pace,
+    retryMs: CHAIN_LIMITS.retryMs * pace,
+    stallMs: CHAIN_LIMITS.stallMs * pace,
+  }
+}

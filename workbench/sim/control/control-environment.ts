@@ -1,0 +1,41 @@
+import { openCoordinatorClient } from '../../../client/coordinator/session-client.ts'
+import type { ControlPlaneEnvironment } from '../../../runtime/control-environment.ts'
+import type { Logger } from '../../../runtime/logger.ts'
+import type { SimProcess } from '../kernel/process.ts'
+import {
+  createSimSessionEnvironment,
+  SimIncarnationTimersAndLinks,
+  type SimProcessAndNetwork,
+} from './session-platform.ts'
+
+/**
+ * Creates the simulated environment of the chain manager and of a server's membership code. It works
+ * until the process crashes.
+ */
+export function createSimControlPlaneEnvironment(
+  processAndNetwork: SimProcessAndNetwork,
+  incarnation = new SimIncarnationTimersAndLinks(processAndNetwork),
+): ControlPlaneEnvironment {
+  const platform = createSimSessionEnvironment(processAndNetwork, incarnation)
+  return {
+    openSession: (options) => openCoordinatorClient(options, platform),
+    timers: incarnation.timers,
+    logger: traceLogger(processAndNetwork.process),
+    onBug: incarnation.onBug,
+  }
+}
+
+/** A logger that writes a process's log lines into the trace. */
+export function traceLogger(process: SimProcess): Logger {
+  const line = (fields: object | string, text?: string) => {
+    if (typeof fields === 'string') process.note(fields)
+    else process.note(text ?? '', () => JSON.stringify(fields, readable))
+  }
+  return { debug: line, info: line, warn: line, error: line }
+}
+
+/** A JSON replacer for values that JSON cannot express. */
+function readable(_key: string, value: unknown): unknown {
+  if (typeof value === 'bigint') return value.toString(16)
+  return value instanceof Error ? value.message : value
+}

@@ -1,0 +1,48 @@
+import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
+import { chainIdsForCount } from '../../../coordinator/manager/choose/placement.ts'
+import {
+  recoverChainConfigs,
+  withChainCountCoveringKnownChains,
+} from '../../../coordinator/manager/restore/recovery.ts'
+import {
+  readZnodesBeforeRecovery,
+  writeRecoveredClusterState,
+} from '../../../coordinator/manager-process/write-tree.ts'
+import { newestClusterOptions } from '../../../protocol/cluster.ts'
+import { toCoordinatorRecoveryReport } from '../../../server/data/status/report.ts'
+import type { SimDataServer } from '../server/sim-data-server.ts'
+
+/**
+ * Rebuilds the coordinators' tree from the state of the data servers, after the coordinators were wiped or
+ * restored from an old backup.
+ *
+ * @returns false if a server that is down may have newer state. The operator then starts it and tries again.
+ * @throws {CoordinatorError} the tree has changed meanwhile, or cannot be reached.
+ */
+export async function rebuildZnodeTreeFromServers(
+  client: CoordinatorClient,
+  servers: readonly SimDataServer[],
+): Promise<boolean> {
+  const old = await readZnodesBeforeRecovery(client)
+  const heard = servers.flatMap(({ server }) => (server === null ? [] : [server.status()]))
+  const there = old.cluster?.options ?? null
+  const newest = newestClusterOptions(heard.flatMap(({ cluster }) => cluster ?? []))
+  if (newest === null) return false
+  const reports = heard.map(toCoordinatorRecoveryReport)
+  const options = withChainCountCoveringKnownChains(newest, reports)
+  const kept = there?.clusterId === options.clusterId ? old.chains.flatMap(({ config }) => config ?? []) : []
+  const found = recoverChainConfigs(chainIdsForCount(options.chainCount), reports, kept)
+  if (found.unknown.length > 0 && heard.length < servers.length) return false
+  // A server may have been assigned to a new chain without knowing it yet. Recovery then suspects that the
+  // server has lost its disk, and retrying does not help. So once all servers have answered, ignore this
+  // suspicion for chains that own no slots, as an operator would with `--force`.
+  const used = found.configurations.filter(({ slots }) => slots.length > 0).map(({ chain }) => chain)
+  const { doubts } = heard.length < servers.length ? found : recoverChainConfigs(used, reports, kept)
+  if (doubts.length > 0) return false
+  const generation = (options.generation ?? 0) + 1
+  await writeRecoveredClusterState(client, old, {
+    options: { ...options, generation },
+    configurations: found.configurations,
+  })
+  return true
+}

@@ -1,0 +1,43 @@
+import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
+import { parseMemberNumber } from '../../../coordinator/process/options.ts'
+import type { SimCluster } from '../cluster.ts'
+import { openSimCoordinatorSession } from './sim-session.ts'
+
+/** The name of the operator's process. Without a login, only a client on the same machine may reconfigure. */
+const LOOPBACK = '127.0.0.1'
+const AGAIN_MS = 500
+const SESSION_TIMEOUT_MS = 4000
+
+/**
+ * Starts a coordinator with a new id, and does what `catenary coordinator replace` does, until it has
+ * succeeded. Call it at most once in a run.
+ *
+ * @returns a function that says whether the replacement is complete.
+ */
+export function replaceCoordinator(cluster: SimCluster, old: string): () => boolean {
+  const { name } = cluster.addCoordinator()
+  cluster.start(name)
+  const change = {
+    joining: `server.${parseMemberNumber(name)}=${name}:1:1001;${name}:1`,
+    leaving: String(parseMemberNumber(old)),
+  }
+  const process = cluster.addProcess(LOOPBACK)
+  let isDone = false
+  process.start(() => {
+    const session = openSimCoordinatorSession(
+      { process, network: cluster.network },
+      { servers: cluster.coordinatorNames, sessionTimeoutMs: SESSION_TIMEOUT_MS, renewExpired: true },
+    )
+    const attempt = async (): Promise<void> => {
+      try {
+        await session.reconfig(change)
+        isDone = true
+      } catch (error) {
+        if (!isCoordinatorError(error)) throw error
+        process.promiseTimers.after(AGAIN_MS, () => void attempt())
+      }
+    }
+    process.promiseTimers.after(AGAIN_MS, () => void attempt())
+  })
+  return () => isDone
+}

@@ -1,0 +1,120 @@
+import type {
+  CoordinatorSessionEnvironment,
+  CoordinatorSocket,
+  CoordinatorSocketEvents,
+} from '../../../client/coordinator/platform.ts'
+import type { TimerHandle, Timers } from '../../../protocol/timers.ts'
+import type { SimConnectionEndpoint } from '../kernel/connection.ts'
+import type { Network } from '../kernel/network.ts'
+import type { SimProcess } from '../kernel/process.ts'
+
+/**
+ * Name of the listener at which a coordinator accepts its clients. The links carry bytes (Uint8Array) both
+ * ways. Addresses are `<process>` or `<process>:<port>`.
+ */
+export const COORDINATOR_CLIENT_LISTENER_NAME = 'client'
+
+/** The environment of simulated code: its process and the network. */
+export interface SimProcessAndNetwork {
+  readonly process: SimProcess
+  readonly network: Network
+}
+
+const NO_TIMER: TimerHandle = { cancel: () => {} }
+const NO_LINK: CoordinatorSocket = { write: () => {}, destroy: () => {} }
+
+/**
+ * Timers and network links for promise-based code in one incarnation of a process (its run from a start to a
+ * crash). A promise callback may still run just after the crash, and must not affect the next incarnation. So
+ * this class ignores all calls once its incarnation has ended.
+ */
+export class SimIncarnationTimersAndLinks {
+  readonly #processAndNetwork: SimProcessAndNetwork
+  readonly #incarnation: number
+
+  constructor(processAndNetwork: SimProcessAndNetwork) {
+    this.#processAndNetwork = processAndNetwork
+    this.#incarnation = processAndNetwork.process.incarnation
+  }
+
+  get isOver(): boolean {
+    return (
+      !this.#processAndNetwork.process.alive ||
+      this.#processAndNetwork.process.incarnation !== this.#incarnation
+    )
+  }
+
+  /** Timers that run by the process's own clock. */
+  readonly timers: Timers = {
+    nowMs: () => this.#processAndNetwork.process.nowMs(),
+    after: (ms, run) =>
+      this.isOver ? NO_TIMER : this.#processAndNetwork.process.promiseTimers.after(ms, run),
+    every: (ms, run) =>
+      this.isOver ? NO_TIMER : this.#processAndNetwork.process.promiseTimers.every(ms, run),
+  }
+
+  readonly onBug = (error: unknown): void => {
+    if (!this.isOver) this.#processAndNetwork.process.bug(error)
+  }
+
+  /**
+   * Tells the scheduler to run pending promise callbacks before the next event. Call it before code that
+   * resolves or rejects promises. The timers and links of this class call it automatically.
+   */
+  promised(): void {
+    this.#processAndNetwork.process.kernel.scheduler.promised()
+  }
+
+  dial(host: string, events: CoordinatorSocketEvents): CoordinatorSocket {
+    if (this.isOver) return NO_LINK
+    const { network, process } = this.#processAndNetwork
+    const link: SimConnectionEndpoint = network.dial(
+      process,
+      network.standIn(process.name, host),
+      COORDINATOR_CLIENT_LISTENER_NAME,
+      {
+        onOpen: () => events.onConnect(),
+        onReceive: (payload) => {
+          this.promised()
+          events.onData(payload as Uint8Array)
+        },
+        onDown: (reason) => {
+          this.promised()
+          events.onClose(reason)
+        },
+      },
+    )
+    return {
+      write: (bytes) => link.send(bytes),
+      destroy: () => {
+        // Closing the link rejects the promises of requests that wait for a reply. Tell the scheduler to run
+        // their callbacks.
+        this.promised()
+        link.close()
+      },
+    }
+  }
+}
+
+/**
+ * Builds the simulated timers, random numbers and links that the coordinators' client library needs for a
+ * session.
+ */
+export function createSimSessionEnvironment(
+  processAndNetwork: SimProcessAndNetwork,
+  incarnation = new SimIncarnationTimersAndLinks(processAndNetwork),
+): CoordinatorSessionEnvironment {
+  return {
+    timers: {
+      ...incarnation.timers,
+      // This timer sends heartbeats, the most frequent event of a quiet cluster. For speed, it does not ask
+      // the scheduler to run promise callbacks afterwards. That is safe: a heartbeat can settle a promise
+      // only by closing the link, and closing a link already asks the scheduler.
+      every: (ms, run) => (incarnation.isOver ? NO_TIMER : processAndNetwork.process.timers.every(ms, run)),
+    },
+    random: () => processAndNetwork.process.rng.fraction(),
+    uniqueId: () => processAndNetwork.process.rng.fraction().toString(36).slice(2),
+    dial: ({ host }, events) => incarnation.dial(host, events),
+    onBug: incarnation.onBug,
+  }
+}

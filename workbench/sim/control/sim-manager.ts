@@ -1,0 +1,68 @@
+import type { ManagerClusterView } from '../../../coordinator/manager/view.ts'
+import {
+  type Manager,
+  ManagerLoop,
+  type ManagerOptions,
+} from '../../../coordinator/manager-process/manager-loop.ts'
+import type { ManagerStatus } from '../../../coordinator/manager-process/status.ts'
+import { toHistoryId } from '../../../protocol/history.ts'
+import { checkRedundancyFirst } from '../rules/probation.ts'
+import { DEFAULT_SIM_CLUSTER_ID } from '../server/sim-data-server.ts'
+import { createSimControlPlaneEnvironment } from './control-environment.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from './session-platform.ts'
+
+type SimManagerOptions = Omit<ManagerOptions, 'coordinator'> & {
+  /** Names of the coordinators' processes. */
+  readonly coordinators: readonly string[]
+  /** The id that the manager uses if it has to create the cluster. Default: `DEFAULT_SIM_CLUSTER_ID`. */
+  readonly clusterId?: string
+}
+
+/**
+ * Runs the real chain manager in a simulated process, until that process ends. The process may be a
+ * coordinator, as in production, or a separate one.
+ */
+export class SimChainManager {
+  /** The cluster as this manager saw it in its last plan, or null if it has made none. */
+  lastView: ManagerClusterView | null = null
+  readonly #incarnation: SimIncarnationTimersAndLinks
+  readonly #manager: Manager
+
+  constructor(
+    processAndNetwork: SimProcessAndNetwork,
+    { coordinators, clusterId = DEFAULT_SIM_CLUSTER_ID, ...options }: SimManagerOptions,
+  ) {
+    this.#incarnation = new SimIncarnationTimersAndLinks(processAndNetwork)
+    const { process } = processAndNetwork
+    const rng = process.rng.fork(`histories ${process.incarnation}`)
+    this.#manager = new ManagerLoop(
+      { ...options, coordinator: coordinators },
+      {
+        ...createSimControlPlaneEnvironment(processAndNetwork, this.#incarnation),
+        newClusterId: () => clusterId,
+        newHistoryId: () => toHistoryId({ wallMs: process.wallMs(), fraction: rng.fraction() }),
+        treeAcl: null,
+        onPlan: (view, state, plan) => {
+          this.lastView = view
+          checkRedundancyFirst(view, state, plan)
+        },
+      },
+    )
+  }
+
+  status(): ManagerStatus {
+    return this.#manager.status()
+  }
+
+  /** See `Manager.onHostLeads`. */
+  onHostLeads(raftTerm: number | null): void {
+    this.#incarnation.promised()
+    this.#manager.onHostLeads(raftTerm)
+  }
+
+  /** Stops being the active manager, so that a standby manager takes over. */
+  stop(): void {
+    this.#incarnation.promised()
+    this.#manager.stop().catch(this.#incarnation.onBug)
+  }
+}

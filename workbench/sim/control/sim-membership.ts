@@ -1,0 +1,51 @@
+import type { ReplicaReport } from '../../../protocol/cluster.ts'
+import type { ChainId, Incarnation, ServerId } from '../../../protocol/ids.ts'
+import { ClusterMembershipAgent } from '../../../server/data/membership/membership.ts'
+import type { MembershipOptions } from '../../../server/data/membership/membership-options.ts'
+import { createSimControlPlaneEnvironment } from './control-environment.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from './session-platform.ts'
+
+/**
+ * Runs the real membership code of a data server (its session with the coordinators, and its lease) in a
+ * simulated process, until that process ends.
+ */
+export class SimMembershipAgent {
+  readonly #incarnation: SimIncarnationTimersAndLinks
+  readonly #membership: ClusterMembershipAgent
+
+  /** @param options.coordinators - names of the coordinators' processes. */
+  constructor(processAndNetwork: SimProcessAndNetwork, options: Omit<MembershipOptions, 'environment'>) {
+    this.#incarnation = new SimIncarnationTimersAndLinks(processAndNetwork)
+    this.#membership = new ClusterMembershipAgent({
+      ...options,
+      environment: createSimControlPlaneEnvironment(processAndNetwork, this.#incarnation),
+    })
+  }
+
+  start(incarnation: Incarnation): void {
+    this.#incarnation.promised()
+    this.#membership.start(incarnation)
+  }
+
+  report(chain: ChainId, report: ReplicaReport): void {
+    this.#incarnation.promised()
+    this.#membership.report(chain, report)
+  }
+
+  noteReader(isCaching: boolean): void {
+    if (this.#membership.noteReader(isCaching)) this.#incarnation.promised()
+  }
+
+  meet(server: ServerId): void {
+    this.#incarnation.promised()
+    this.#membership.meet(server)
+  }
+
+  /**
+   * Closes the session, so that the cluster need not wait for its expiry. Stop serving before you call this.
+   */
+  stop(): void {
+    this.#incarnation.promised()
+    this.#membership.stop().catch(this.#incarnation.onBug)
+  }
+}

@@ -1,0 +1,306 @@
+import { CoordinatorMember } from '../../../coordinator/process/member.ts'
+import type { CoordinatorMemberEnvironment } from '../../../coordinator/process/member-environment.ts'
+import { type CoordinatorMemberSettings, findOwnMember } from '../../../coordinator/process/options.ts'
+import type {
+  CoordinatorMessage,
+  CoordinatorMessageBatch,
+} from '../../../coordinator/process/peer-messages.ts'
+import { openRaftWal } from '../../../coordinator/process/raft-wal.ts'
+import { asRaftMemberId } from '../../../coordinator/raft/ids.ts'
+import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
+import type { ZnodeTree } from '../../../coordinator/znodes/tree.ts'
+import { FrameError } from '../../../protocol/frame.ts'
+import type { DataDirectory } from '../../../storage/directory/directory-identity.ts'
+import type { Wal } from '../../../storage/wal/wal.ts'
+import { traceLogger } from '../control/control-environment.ts'
+import { COORDINATOR_CLIENT_LISTENER_NAME, type SimProcessAndNetwork } from '../control/session-platform.ts'
+import { isReasonNotToStart, SimDataDirectory } from '../kernel/data-directory.ts'
+import { type DiskLatencyModel, SimDisk } from '../kernel/disk.ts'
+import { type MessageFaultRates, SimTransport } from '../kernel/transport.ts'
+import type { ObservedCoordinator } from '../observer/view.ts'
+import { acceptCoordinatorClient } from './client-socket.ts'
+import { type RaftPeerMessageCodec, SimRaftPeerTransport, unpackRaftPeerMessages } from './peers.ts'
+import { createFakeCrypto } from './sim-secrets.ts'
+import { CorruptSimSnapshotError, SimSnapshotStorage } from './snapshot-disk.ts'
+
+/** Name of the listener at which a coordinator accepts connections from the other coordinators. */
+export const RAFT_PEER_LISTENER_NAME = 'peer'
+const STOP_LOOK_MS = 1
+
+export interface SimCoordinatorOptions extends SimProcessAndNetwork {
+  /**
+   * The process names of all coordinators, including this one. Each name ends in a number, as in
+   * `coordinator-1`.
+   */
+  readonly members: readonly string[]
+  readonly settings?: Omit<Partial<CoordinatorMemberSettings>, 'id' | 'members'>
+  readonly diskModel?: DiskLatencyModel
+  /** The size of a segment of the log. Default: as in production. */
+  readonly segmentBytes?: number | undefined
+  /** Makes messages between members get lost, duplicated or delayed. Default: links as reliable as TCP. */
+  readonly harsh?: MessageFaultRates | null
+  /** If set, members exchange encoded bytes. Default: null, which passes messages by reference. */
+  readonly codec?: RaftPeerMessageCodec | null
+  /**
+   * Called when this coordinator has failed and no longer takes part in Raft. Its process keeps running, as
+   * in production.
+   */
+  readonly onFailure?: (error: Error) => void
+  /** Called when the role changes, with the Raft term in which this coordinator leads, or null. */
+  readonly onLeading?: (term: number | null) => void
+}
+
+/**
+ * One coordinator of the simulated cluster. It runs the real `CoordinatorMember` in a simulated process,
+ * whose disk survives restarts. Clients connect to `COORDINATOR_CLIENT_LISTENER_NAME` and use ZooKeeper's protocol.
+ *
+ * @example
+ * const coordinator = new SimCoordinator({ process, network, members: ['coordinator-1'] })
+ * coordinator.start()
+ * process.crash()
+ * coordinator.start() // with what the disk still holds
+ */
+export class SimCoordinator implements ObservedCoordinator {
+  readonly disk: SimDisk
+  readonly #options: SimCoordinatorOptions
+  readonly #settings: CoordinatorMemberSettings
+  readonly #directory: SimDataDirectory
+  readonly #snapshots: SimSnapshotStorage
+  #wal: Wal | null = null
+  #member: CoordinatorMember | null = null
+  #failure: Error | null = null
+  #refusal: Error | null = null
+
+  constructor(options: SimCoordinatorOptions) {
+    const { process, members, settings, diskModel } = options
+    this.#options = options
+    this.#settings = { ...settings, id: process.name, members: members.map((id) => ({ id })) }
+    findOwnMember(this.#settings)
+    this.disk = new SimDisk(process, diskModel)
+    this.#directory = new SimDataDirectory(this.disk, 'coordinator', options.segmentBytes)
+    this.#snapshots = new SimSnapshotStorage(this.disk)
+  }
+
+  get name(): string {
+    return this.#options.process.name
+  }
+
+  /**
+   * The member in the present incarnation; null while the process is down. Tests only look at it: its `raft`,
+   * `tree` (with the sessions), `watches`, `status()`.
+   */
+  get member(): CoordinatorMember | null {
+    return this.#member
+  }
+
+  /** Whether its directory is bound to an ensemble. This is also known while the process is down. */
+  get knowsEnsemble(): boolean {
+    return this.#directory.inspect().clusterId !== null
+  }
+
+  get dataId(): string {
+    return this.#directory.atRest.dataId
+  }
+
+  /** The last index of the newest snapshot on its disk. */
+  get snapshotIndex(): number {
+    return this.#snapshots.newest.lastIndex
+  }
+
+  get raft(): RaftNodeState | null {
+    return this.#member?.raft ?? null
+  }
+
+  get tree(): ZnodeTree | null {
+    return this.#member?.tree ?? null
+  }
+
+  /**
+   * The error that made this coordinator stop taking part in Raft, or null if there was none since its last
+   * start.
+   */
+  get failure(): Error | null {
+    return this.#failure
+  }
+
+  /** Why the last start failed: the disk is full, or it is corrupt and the operator must `wipe` it. */
+  get refusal(): Error | null {
+    return this.#refusal
+  }
+
+  /**
+   * Starts the process with only the coordinator in it, and no chain manager. @returns false if it
+   * refuses to start.
+   */
+  start(): boolean {
+    this.#options.process.start(() => this.boot())
+    return this.#options.process.alive
+  }
+
+  /**
+   * Builds the member from its disk. Call it when an incarnation of the process starts.
+   *
+   * @returns false if the disk is corrupt or full. The process has then exited.
+   */
+  boot(): boolean {
+    const { process } = this.#options
+    this.#failure = null
+    this.#refusal = null
+    try {
+      this.#member = this.#recover()
+    } catch (error) {
+      if (!(isReasonNotToStart(error) || error instanceof CorruptSimSnapshotError)) throw error
+      this.#refusal = error
+      process.crash('refuses to start')
+      return false
+    }
+    process.onCrash(() => {
+      this.#member = null
+    })
+    this.#member.start()
+    return true
+  }
+
+  #recover(): CoordinatorMember {
+    const { process, network, harsh = null, codec = null } = this.#options
+    // A member that has failed, or does not exist yet, neither receives nor sends messages.
+    const present = () => (this.#failure === null ? this.#member : null)
+    const transport = new SimTransport({
+      network,
+      process,
+      listener: RAFT_PEER_LISTENER_NAME,
+      listens: true,
+      harsh,
+      events: {
+        onPayload: (from, payload) => this.#onPayload(from, payload),
+        onDown: (peer, _reason, isRefused) => present()?.onLinkLost(asRaftMemberId(peer), isRefused),
+      },
+    })
+    network.listen(process, COORDINATOR_CLIENT_LISTENER_NAME, (link, from) => {
+      const member = present()
+      return member === null ? null : acceptCoordinatorClient(process, member.listener, link, from)
+    })
+    const snapshot = this.#snapshots.load()
+    const data = this.#directory.open()
+    const { storage, stored, wal } = openRaftWal(
+      {
+        ...data.wal,
+        fsync: 'sync',
+        onDurable: (write) => this.#member?.onDurable(write),
+        onFailure: (error) => this.#member?.fail(error),
+      },
+      this.#snapshots.newest,
+    )
+    this.#wal = wal
+    const peers = new SimRaftPeerTransport(transport, (to) => member.headerFor(to), codec)
+    const member: CoordinatorMember = new CoordinatorMember(this.#settings, this.#environment(peers, data), {
+      storage,
+      stored,
+      snapshot,
+    })
+    return member
+  }
+
+  #environment(peers: SimRaftPeerTransport, identity: DataDirectory): CoordinatorMemberEnvironment {
+    const { process } = this.#options
+    const rng = process.rng.fork(`member ${process.incarnation}`)
+    return {
+      timers: process.timers,
+      wallMs: () => process.wallMs(),
+      atIterationEnd: (run) => process.atIterationEnd(run),
+      rng,
+      secrets: createFakeCrypto(rng),
+      identity,
+      peers: {
+        send: (to, message) => peers.send(to, message),
+        flush: () => (this.#failure === null ? peers.flush() : []),
+      },
+      snapshots: this.#snapshots,
+      writeSnapshot: (meta, parts, done) => this.#snapshots.write(meta, parts, done),
+      logger: traceLogger(process),
+      onLeading: (term) => this.#options.onLeading?.(term),
+      onFailure: (error) => {
+        this.#failure = error
+        this.#options.onFailure?.(error)
+      },
+    }
+  }
+
+  #onPayload(from: string, payload: unknown): void {
+    const { process, network, codec = null } = this.#options
+    if (this.#failure !== null) return
+    process.note('hears', () => `${from}: ${wordsOf(payload)}`)
+    try {
+      this.#member?.onPayload(asRaftMemberId(from), unpackRaftPeerMessages(payload, codec))
+    } catch (error) {
+      if (!(error instanceof FrameError)) throw error
+      process.note('not our protocol', () => `${from}: ${error.message}`)
+      network.break(process.name, from)
+    }
+  }
+
+  // Operator actions and disk faults.
+
+  /**
+   * Shuts down gracefully: a leader transfers its leadership, all writes are synced, and the process exits.
+   */
+  stop(): void {
+    const { process } = this.#options
+    const member = this.#member
+    process.run(() =>
+      member?.handOver(() => {
+        member.stop()
+        const looks = process.timers.every(STOP_LOOK_MS, () => {
+          if (this.#wal?.syncedPosition !== this.#wal?.lastPosition && this.#failure === null) return
+          looks.cancel()
+          process.crash('stop')
+        })
+      }),
+    )
+  }
+
+  /** Flips a bit on the disk, in the log or in the newest snapshot. The next start then fails. */
+  rot(where: 'log' | 'snapshot'): boolean {
+    if (where === 'snapshot') return this.#snapshots.rot()
+    this.#directory.flipLogBit('provably-synced')
+    return true
+  }
+
+  /**
+   * Backs up the data directory.
+   *
+   * @returns a function that restores the backup while the process is down. The member then forgets all that
+   * it has acknowledged since the backup.
+   */
+  copy(): () => void {
+    const copies = [this.#directory.copy().all, this.#snapshots.copy()]
+    return () => {
+      for (const putBack of copies) putBack()
+      this.#options.process.note('restored from an old copy')
+    }
+  }
+
+  /** Empties the data directory of a stopped process, as an operator would. The directory gets a new id. */
+  wipe(): void {
+    if (this.#options.process.alive) throw new Error(`${this.name} still uses its disk`)
+    this.#directory.wipe()
+    this.#snapshots.wipe()
+    this.#options.process.note('wiped')
+  }
+}
+
+/**
+ * Describes a batch of messages for the trace: the type of each message, and its term if it is a Raft
+ * message.
+ */
+const wordsOf = (payload: unknown): string =>
+  payload instanceof Uint8Array
+    ? `${payload.length} bytes`
+    : (payload as CoordinatorMessageBatch).messages.map(describeMessage).join(', ')
+
+function describeMessage(message: CoordinatorMessage): string {
+  if (message.type !== 'raft') return message.type
+  const { type, term } = message.message
+  const entries = message.message.type === 'append-entries' ? ` +${message.message.entries.length}` : ''
+  return `${type}/${term}${entries}`
+}

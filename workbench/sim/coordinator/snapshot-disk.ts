@@ -1,0 +1,164 @@
+/**
+ * A coordinator's Raft snapshots on a simulated disk: like coordinator/process/snapshot-files.ts, but without
+ * files.
+ */
+
+import type { OpenedRaftStorageAndSnapshot } from '../../../coordinator/process/member-environment.ts'
+import type { SnapshotStore } from '../../../coordinator/process/raft-host.ts'
+import type { SnapshotMeta } from '../../../coordinator/raft/entry.ts'
+import type { SnapshotChunkFromDisk } from '../../../coordinator/raft/events.ts'
+import { EMPTY_SNAPSHOT_META } from '../../../coordinator/raft/state.ts'
+import { concatBytes } from '../../../protocol/concat-bytes.ts'
+import type { SimDisk } from '../kernel/disk.ts'
+
+/**
+ * Number of snapshots that are kept: the newest, and the previous one, which may be in transfer to a
+ * follower.
+ */
+const KEPT = 2
+const SUM_BYTES = 4
+/** Bytes that a disk writes in a microsecond. */
+const BYTES_PER_US = 200
+
+/** A snapshot is corrupt. */
+export class CorruptSimSnapshotError extends Error {}
+
+interface StoredSnapshot {
+  readonly meta: SnapshotMeta
+  /** Checksum and payload. A follower receives the same bytes and verifies the checksum. */
+  readonly bytes: Uint8Array
+}
+
+/**
+ * A coordinator's snapshots, which survive restarts of its process. A crash loses only a snapshot that is
+ * still being written or received.
+ */
+export class SimSnapshotStorage implements SnapshotStore {
+  readonly #disk: SimDisk
+  /** Sorted, newest first. */
+  #stored: StoredSnapshot[] = []
+  #staged: Uint8Array[] | null = null
+
+  constructor(disk: SimDisk) {
+    this.#disk = disk
+  }
+
+  get newest(): SnapshotMeta {
+    return this.#stored[0]?.meta ?? EMPTY_SNAPSHOT_META
+  }
+
+  /** Loads the newest snapshot for a new incarnation. @throws {CorruptSimSnapshotError} */
+  load(): OpenedRaftStorageAndSnapshot['snapshot'] {
+    this.#staged = null
+    const [newest] = this.#stored
+    return newest === undefined ? null : { meta: newest.meta, payload: verified(newest.bytes) }
+  }
+
+  /** Calls `done` once the snapshot would survive a crash, or with the disk's error. */
+  write(meta: SnapshotMeta, parts: readonly Uint8Array[], done: (error: Error | null) => void): void {
+    const { process } = this.#disk
+    const bytes = withSum(parts)
+    const us = this.#disk.fsyncUs() + (bytes.length / BYTES_PER_US) * this.#disk.slowness
+    process.timers.after(us / 1000, () => {
+      try {
+        this.#publish({ meta, bytes })
+        done(null)
+      } catch (error) {
+        if (!(error instanceof DiskFullError)) throw error
+        done(error)
+      }
+    })
+  }
+
+  #publish(snapshot: StoredSnapshot): void {
+    this.#needRoom()
+    const others = this.#stored.filter(({ meta }) => !isSame(meta, snapshot.meta))
+    this.#stored = [snapshot, ...others]
+      .sort((a, b) => b.meta.lastIndex - a.meta.lastIndex || b.meta.lastTerm - a.meta.lastTerm)
+      .slice(0, KEPT)
+  }
+
+  read({
+    meta: wanted,
+    offset: wantedOffset,
+    bytesMax,
+  }: Parameters<SnapshotStore['read']>[0]): SnapshotChunkFromDisk | null {
+    const same = wanted === null ? undefined : this.#stored.find(({ meta }) => isSame(meta, wanted))
+    const found = same ?? this.#stored[0]
+    if (found === undefined) return null
+    const offset = same === undefined ? 0 : wantedOffset
+    const bytes = found.bytes.slice(offset, offset + bytesMax)
+    return { meta: found.meta, offset, bytes, done: offset + bytes.length >= found.bytes.length }
+  }
+
+  stage({ offset, bytes }: SnapshotChunkFromDisk): void {
+    this.#needRoom()
+    if (offset === 0) this.#staged = []
+    const staged = this.#staged?.reduce((sum, part) => sum + part.length, 0)
+    if (this.#staged === null || staged !== offset)
+      throw new RangeError(`part of a snapshot at ${offset}, staged ${staged ?? 'nothing'}`)
+    this.#staged.push(bytes)
+  }
+
+  finishStaged(meta: SnapshotMeta): Uint8Array {
+    const bytes = concatBytes(this.#staged ?? [])
+    this.#staged = null
+    const payload = verified(bytes)
+    this.#publish({ meta, bytes })
+    return payload
+  }
+
+  #needRoom(): void {
+    if (this.#disk.full) throw new DiskFullError('no space left on device')
+  }
+
+  /**
+   * Flips a bit in the newest snapshot. The next incarnation detects that, and so does a follower that
+   * receives the snapshot.
+   *
+   * @returns false if there is no snapshot.
+   */
+  rot(): boolean {
+    const [newest] = this.#stored
+    if (newest === undefined) return false
+    const at = this.#disk.process.rng.below(newest.bytes.length)
+    newest.bytes[at] = (newest.bytes[at] ?? 0) ^ 1
+    return true
+  }
+
+  copy(): () => void {
+    const stored = this.#stored.map(({ meta, bytes }) => ({ meta, bytes: bytes.slice() }))
+    return () => {
+      this.#stored = stored
+    }
+  }
+
+  wipe(): void {
+    this.#stored = []
+  }
+}
+
+class DiskFullError extends Error {}
+
+const isSame = (a: SnapshotMeta, b: SnapshotMeta) => a.lastIndex === b.lastIndex && a.lastTerm === b.lastTerm
+
+function withSum(parts: readonly Uint8Array[]): Uint8Array {
+  const bytes = concatBytes([new Uint8Array(SUM_BYTES), ...parts])
+  new DataView(bytes.buffer).setUint32(0, sumOf(bytes.subarray(SUM_BYTES)))
+  return bytes
+}
+
+function verified(bytes: Uint8Array): Uint8Array {
+  const payload = bytes.slice(SUM_BYTES)
+  const holds =
+    bytes.length >= SUM_BYTES && new DataView(bytes.buffer, bytes.byteOffset).getUint32(0) === sumOf(payload)
+  if (!holds) throw new CorruptSimSnapshotError('a snapshot does not match its checksum')
+  return payload
+}
+
+/** FNV-1a: enough to notice a flipped bit. */
+function sumOf(bytes: Uint8Array): number {
+  let hash = 0x811c9dc5
+  for (const byte of bytes) hash = Math.imul(hash ^ byte, 0x01000193)
+  return hash >>> 0
+}

@@ -1,0 +1,54 @@
+/** Tests key expiry during a run, while faults skew the servers' clocks. */
+
+import { asKey, asMillis } from '../../protocol/ids.ts'
+import { hasFixedMembers, REPLICATION_PROTOCOLS, supportsFeature } from '../../protocol/replication.ts'
+import { ExpiryWorkload } from './client/expiring-keys.ts'
+import { SimClient } from './client/sim-client.ts'
+import type { SimCluster } from './cluster.ts'
+import { type FaultPlan, guaranteesUnderFaultPlan } from './faults/plan.ts'
+import { advanceTimeUntilOrFail } from './finish.ts'
+
+/** Share of the runs in which keys expire. The other runs leave this out, so that chains can become idle. */
+const SHARE_OF_RUNS = 0.5
+const CLIENT_TICK_MS = 50
+const DELETED_WITHIN_S = 30
+
+/** Starts the client with expiring keys. No fault targets it. Returns null in a run without expiry. */
+export function startExpiryWorkload(cluster: SimCluster, plan: FaultPlan): ExpiryWorkload | null {
+  if (!supportsFeature(REPLICATION_PROTOCOLS[cluster.shape.replication], 'expiry')) return null
+  const { leasesHold, writesStay } = guaranteesUnderFaultPlan(plan)
+  const rng = cluster.clients[0]?.process.rng.fork('expiring keys')
+  if (rng === undefined || !leasesHold || !writesStay || !rng.chance(SHARE_OF_RUNS)) return null
+  const { cachingClients, mirroringClients, codec, replication, lostRecalls, hasFastPath } = cluster.shape
+  const mirrors = mirroringClients > 0 && supportsFeature(REPLICATION_PROTOCOLS[replication], 'delegations')
+  const client = new SimClient({
+    network: cluster.network,
+    process: cluster.addProcess('expiry-client'),
+    servers: cluster.servers.map(({ name }) => name),
+    exactlyOnce: true,
+    caches: cachingClients > 0,
+    mirrors: mirrors ? asKey('expiring ') : undefined,
+    lostRecalls,
+    hasFastPath,
+    codec,
+    tickMs: CLIENT_TICK_MS,
+  })
+  const keys = new ExpiryWorkload({
+    client,
+    rng,
+    servers: () => cluster.servers.map(({ process }) => process),
+    asksHead: !hasFixedMembers(replication),
+  })
+  keys.start()
+  return keys
+}
+
+/** Checks that a key which has expired on all clocks is deleted soon, even if no client reads it. */
+export async function checkExpiredKeysDeleted(cluster: SimCluster): Promise<void> {
+  const wallMs = asMillis(Math.min(...cluster.servers.map(({ process }) => process.wallMs())))
+  const copies = () =>
+    cluster.servers.flatMap((server) => cluster.chains.flatMap((chain) => server.hosted(chain) ?? []))
+  await advanceTimeUntilOrFail(cluster, 'expired keys are deleted', DELETED_WITHIN_S, () =>
+    copies().every(({ status, store }) => !status.serving || store.expired(wallMs, 1).length === 0),
+  )
+}

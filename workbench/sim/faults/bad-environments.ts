@@ -1,0 +1,35 @@
+/** Recognizes the disks and networks that a seed has made so bad that they act like a fault. */
+import { DEFAULT_PLANNER_LIMITS } from '../../../coordinator/manager/limits.ts'
+import { HEALTH_SENSOR_PARAMETERS } from '../../../server/data/health/limits.ts'
+import { type DiskLatencyModel, SLOW_SYNC_FACTOR_MAX } from '../kernel/disk.ts'
+import { SLOW_MESSAGE_FACTOR_MAX } from '../kernel/network.ts'
+import type { NetworkTimingModel } from '../kernel/network-model.ts'
+
+/** Late messages count as frequent from this share on. */
+const FREQUENT_SHARE = 0.1
+
+/** Whether a sync can take so long that its disk counts as hung. */
+export const hasHangingDisks = ({ slowShare, fsyncUs }: DiskLatencyModel): boolean =>
+  slowShare > 0 && (SLOW_SYNC_FACTOR_MAX * fsyncUs[1]) / 1000 >= HEALTH_SENSOR_PARAMETERS.hungMs
+
+/**
+ * Whether so many messages are so late that a link in use counts as slow. A late message holds up those
+ * behind it, as a lost packet does, so an idle link to a spare is really the quicker one.
+ */
+export const hasLossyLinks = ({ slowShare, latencyUs }: NetworkTimingModel): boolean =>
+  slowShare >= FREQUENT_SHARE &&
+  (SLOW_MESSAGE_FACTOR_MAX * latencyUs[0]) / 1000 >= DEFAULT_PLANNER_LIMITS.slowMs
+
+/** Whether many messages are late, and a round trip may then outlast a session. */
+export const losesSessions = (
+  { slowShare, latencyUs }: NetworkTimingModel,
+  sessionTimeoutMs: number,
+): boolean =>
+  slowShare >= FREQUENT_SHARE && (2 * SLOW_MESSAGE_FACTOR_MAX * latencyUs[1]) / 1000 > sessionTimeoutMs
+
+/**
+ * Whether the mean round trip inside a site counts as slow. The manager avoids a slow link between
+ * neighbours, even if that leaves a site in two pieces.
+ */
+export const hasSlowLinksInSites = ({ latencyUs: [leastUs, mostUs] }: NetworkTimingModel): boolean =>
+  (leastUs + mostUs) / 1000 >= DEFAULT_PLANNER_LIMITS.slowMs

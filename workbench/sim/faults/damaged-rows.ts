@@ -1,0 +1,108 @@
+/** Damages rows in the stores of data servers, and follows them until the damage is gone. */
+import { SLOT_HANDOVER_KEY, SLOT_MOVE_STATE_KEY } from '../../../chain/extensions/slots/slot-records.ts'
+import { isRowLost } from '../../../chain/recovery/damage.ts'
+import { findMember, lastMembersOf } from '../../../protocol/chain-config.ts'
+import type { ChainId, RowId } from '../../../protocol/ids.ts'
+import type { FaultInjectorClusterAccess } from '../cluster-faults.ts'
+import type { Rng } from '../kernel/rng.ts'
+import type { RowDamageKind } from '../server/damageable-store.ts'
+import type { SimDataServer } from '../server/sim-data-server.ts'
+
+const LOOK_EVERY_US = 100_000
+/** Half of the damage hits one of the newest rows or a record of a slot move, because those are in use. */
+const NEWEST_ROWS = 8
+
+interface Damage {
+  readonly server: SimDataServer
+  readonly chain: ChainId
+  readonly kind: RowDamageKind
+  readonly foundAtUs: number
+}
+
+export class DamagedRows {
+  /** Set when the faults are over. Damage that nobody has met is then found, as the next scrub would. */
+  isHealing = false
+  readonly #cluster: FaultInjectorClusterAccess
+
+  constructor(cluster: FaultInjectorClusterAccess) {
+    this.#cluster = cluster
+  }
+
+  /** Whether no server has a damaged row or a damage mark. */
+  get areRepaired(): boolean {
+    return this.#cluster.view.servers.every(({ name }) => {
+      const server = this.#cluster.repairableServer(name)
+      const stores = [...(server?.stores.values() ?? [])]
+      return (server?.damage.marks().size ?? 0) === 0 && stores.every(({ damage }) => damage === null)
+    })
+  }
+
+  /**
+   * Damages a row of one of the server's stores. Unless it is met earlier, it is found after `hiddenMs`. In a
+   * chain that repairs single rows, half of the damaged values come with one at every other member. That is
+   * sometimes the same row.
+   *
+   * @returns false if the server has no such row, or may not be damaged now.
+   */
+  damage(server: SimDataServer, kind: RowDamageKind, hiddenMs: number, rng: Rng): boolean {
+    if (server.stores.size === 0) return false
+    const { atlas, scheduler } = this.#cluster
+    const chain = rng.pick([...server.stores.keys()])
+    const damage = { server, chain, kind, foundAtUs: scheduler.nowUs + hiddenMs * 1000 }
+    const row = this.#damageOne(damage, null, rng)
+    if (row === null || !atlas.isRepairedAlone(kind) || rng.chance(0.5)) return row !== null
+    for (const { server: name } of this.#cluster.config(chain)?.members ?? []) {
+      const other = this.#cluster.repairableServer(name)
+      if (other === undefined || other === server || !atlas.mayDamage(other, kind)) continue
+      this.#damageOne({ ...damage, server: other }, rng.chance(0.3) ? row : null, rng)
+    }
+    return true
+  }
+
+  /** @param wanted - the row to damage, or null for a random one. */
+  #damageOne(damage: Damage, wanted: RowId | null, rng: Rng): RowId | null {
+    const { server, chain, kind } = damage
+    const store = server.stores.get(chain)
+    if (store === undefined) return null
+    const rows: RowId[] = kind === 'session' ? store.sessionsToDamage.reverse() : store.keysToDamage(kind)
+    const mayAdd = store.damage === 'item' && this.#cluster.atlas.isRepairedAlone(kind)
+    if (rows.length === 0 || (store.damage !== null && !mayAdd)) return null
+    const records = rows.filter((one) => one === SLOT_HANDOVER_KEY || one === SLOT_MOVE_STATE_KEY)
+    const likely =
+      kind === 'item' && records.length > 0 && rng.chance(0.5) ? records : rows.slice(0, NEWEST_ROWS)
+    const row = rows.find((one) => one === wanted) ?? rng.pick(rng.chance(0.5) ? likely : rows)
+    server.process.note('damaged row', () => `${chain} ${kind} ${JSON.stringify(row)}`)
+    store.wasTamperedWith = true
+    if (kind === 'position') store.damageRow(kind)
+    else store.damageRow(kind, row)
+    this.#follow(damage, row)
+    return row
+  }
+
+  #follow(damage: Damage, row: RowId): void {
+    const { server, chain, foundAtUs } = damage
+    const { scheduler, atlas } = this.#cluster
+    const store = server.stores.get(chain)
+    const config = this.#cluster.config(chain)
+    const isMarked = server.damage.marks().has(chain)
+    if (store === undefined || config === null) return
+    // A crash may bring the damage back, as long as its repair is not on the disk.
+    if (store.damage === null && !isMarked && !store.hasUnflushedRepairs) return
+    if (store.damage === 'skipped' && typeof row === 'string')
+      atlas.onRowMissing(row, scheduler.nowUs + LOOK_EVERY_US)
+    const isFound = this.isHealing || scheduler.nowUs >= foundAtUs
+    const replica = server.replicas?.get(chain)
+    const isValue = store.damagedValues.has(row)
+    const isUnknown = isValue ? replica?.damagedRows.has(row) !== true : (store.damage ?? 'item') !== 'item'
+    if (isFound && isUnknown && !isMarked && server.process.alive)
+      server.process.run(() => store.onDamage('a row is damaged', { key: null, row: isValue ? row : null }))
+    // No sound copy may be left. An operator can then overwrite keys, but no missing row.
+    if (lastMembersOf(config).join() === server.id) {
+      if (replica?.lacksRows)
+        atlas.suspension ??= `${server.name} lacks a row, and is the only last member of ${chain}`
+      else if (isFound && store.damage !== 'position') store.mend()
+    } else if (isFound && typeof row === 'string' && replica?.serving && findMember(config, server.id))
+      if (isRowLost(replica, row)) store.damagedValues.delete(row)
+    scheduler.after(LOOK_EVERY_US, () => this.#follow(damage, row))
+  }
+}

@@ -1,0 +1,91 @@
+/** Links of low bandwidth to and from data servers. A message waits until the bytes before it have passed. */
+import type { MessageBatch } from '../../../protocol/codec/batch.ts'
+import { encodePeerPayloads } from '../../../protocol/codec/chain-codec.ts'
+import { encodeClientPayloads, encodeServerToClientPayloads } from '../../../protocol/codec/client-codec.ts'
+import { FRAME_HEADER_BYTES } from '../../../protocol/frame.ts'
+import type { TransmissionCostModel } from '../kernel/network-model.ts'
+import type { VirtualTimeScheduler } from '../kernel/scheduler.ts'
+import { DATA_SERVER_LISTENER_NAME } from '../server/sim-data-server.ts'
+
+interface Link {
+  readonly bytesPerUs: number
+  /** The functions that let the waiting messages leave, oldest first. */
+  readonly waiting: (() => void)[]
+  sentBytes: number
+  /** When the last byte that was sent will have passed. */
+  freeAtUs: number
+}
+
+export class NarrowLinks implements TransmissionCostModel {
+  readonly #scheduler: VirtualTimeScheduler
+  readonly #links = new Map<string, Link>()
+
+  constructor(scheduler: VirtualTimeScheduler) {
+    this.#scheduler = scheduler
+  }
+
+  /** Narrows one direction of a link. @returns false if it is narrow already. */
+  narrow(from: string, to: string, bytesPerSecond: number): boolean {
+    const pair = `${from}>${to}`
+    if (this.#links.has(pair)) return false
+    this.#links.set(pair, { bytesPerUs: bytesPerSecond / 1e6, waiting: [], sentBytes: 0, freeAtUs: 0 })
+    return true
+  }
+
+  widen(from: string, to: string): void {
+    this.#widen(`${from}>${to}`)
+  }
+
+  widenAll(): void {
+    for (const pair of [...this.#links.keys()]) this.#widen(pair)
+  }
+
+  #widen(pair: string): void {
+    for (const leave of this.#links.get(pair)?.waiting.splice(0) ?? []) leave()
+    this.#links.delete(pair)
+  }
+
+  carry(
+    { from, to, listener, payload }: Parameters<TransmissionCostModel['carry']>[0],
+    leave: () => void,
+  ): null {
+    const link = this.#link(from, to)
+    if (link === undefined || listener !== DATA_SERVER_LISTENER_NAME) {
+      leave()
+      return null
+    }
+    const bytes =
+      payload instanceof Uint8Array
+        ? FRAME_HEADER_BYTES + payload.length
+        : wireBytesOf(payload as MessageBatch)
+    link.sentBytes += bytes
+    link.freeAtUs = Math.max(link.freeAtUs, this.#scheduler.nowUs) + bytes / link.bytesPerUs
+    link.waiting.push(leave)
+    this.#scheduler.at(Math.ceil(link.freeAtUs), () => link.waiting.shift()?.())
+    return null
+  }
+
+  waitingBytes(from: string, to: string): number {
+    const link = this.#link(from, to)
+    return link === undefined ? 0 : Math.max(0, link.freeAtUs - this.#scheduler.nowUs) * link.bytesPerUs
+  }
+
+  passedBytes(from: string, to: string): number {
+    return (this.#link(from, to)?.sentBytes ?? 0) - this.waitingBytes(from, to)
+  }
+
+  #link(from: string, to: string): Link | undefined {
+    return this.#links.size === 0 ? undefined : this.#links.get(`${from}>${to}`)
+  }
+}
+
+/** Returns the size of a batch on a real connection. */
+export function wireBytesOf(batch: MessageBatch): number {
+  const payloads =
+    batch.type === 'server'
+      ? encodeServerToClientPayloads(batch.messages)
+      : batch.type === 'client'
+        ? encodeClientPayloads(batch.messages, batch.cluster)
+        : encodePeerPayloads(batch.items, batch.cluster)
+  return payloads.reduce((bytes, { length }) => bytes + FRAME_HEADER_BYTES + length, 0)
+}

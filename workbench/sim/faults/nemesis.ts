@@ -1,0 +1,784 @@
+import { LEASE_MS_MAX } from '../../../protocol/leases.ts'
+import type { TimerHandle } from '../../../protocol/timers.ts'
+import type { FaultInjectorClusterAccess } from '../cluster-faults.ts'
+import { Rng } from '../kernel/rng.ts'
+import { DamagedRows } from './damaged-rows.ts'
+import { FAULTS_ALLOWED_AFTER_OLD_RESTORE } from './kinds.ts'
+import { LinkFaultTracker } from './link-faults.ts'
+import { type CopyOfFiles, loseFiles } from './lost-files.ts'
+import { NarrowLinks } from './narrow-links.ts'
+import { type OldTermLeaderFault, OldTermLeaderScenario } from './old-leader.ts'
+import {
+  describeScheduledFault,
+  type Fault,
+  type FaultPlan,
+  type FaultTargetSelector,
+  guaranteesUnderFaultPlan,
+  type NetworkPartitionShape,
+  type ScheduledFault,
+} from './plan.ts'
+import {
+  findChainHeadsOfSlotMove,
+  isDiskLossTolerable,
+  mayRestoreStaleBackup,
+  resolveFaultTarget,
+} from './targets.ts'
+
+/** Interval at which the simulated operator checks whether an old copy may be restored. */
+const OPERATOR_MS = 200
+/**
+ * Some faults target a replica that is waiting for the tail's reply to a version query. The wait is brief, so
+ * the fault injector polls for such a replica at this interval, for at most `ASKER_WITHIN_MS`.
+ */
+const ASKER_MS = 0.5
+const ASKER_WITHIN_MS = 2_000
+/**
+ * An `ambush` fault waits until some process has a given role, for example in a slot move. This is its poll
+ * interval. It is longer than `ASKER_MS`, because a slot move lasts longer than a version query.
+ */
+const AMBUSH_MS = 10
+/** Snapshots are rare, so a fault waits longer for one. */
+const COPIER_WITHIN_MS = 15_000
+const FILL_STEPS = 10
+const RESERVE_CHECK_MS = 100
+
+/**
+ * The fault injector. It applies the faults of a plan to a cluster at the planned times, and `heal` ends them
+ * all. Every fault is one line of the trace. Faults may overlap: a process restarts when its last crash is
+ * over, and a link recovers when its last cut has ended. Removing an action from the plan does not affect the
+ * others.
+ *
+ * @example
+ * const nemesis = new NemesisFaultInjector(cluster, plan)
+ * nemesis.begin()
+ * await scheduler.runUntil(plan.durationMs * 1000)
+ * nemesis.heal()
+ */
+export class NemesisFaultInjector {
+  readonly #cluster: FaultInjectorClusterAccess
+  readonly #plan: FaultPlan
+  readonly #links: LinkFaultTracker
+  readonly #narrow: NarrowLinks
+  readonly #rows: DamagedRows
+  readonly #timers = new Set<TimerHandle>()
+  /** Processes that a fault has stopped, with the time at which they may start again. */
+  readonly #downUntilUs = new Map<string, number>()
+  readonly #paused = new Map<string, number>()
+  readonly #slow = new Map<string, number>()
+  readonly #suspended = new Map<string, number>()
+  readonly #throttled = new Map<string, number>()
+  readonly #slowDisks = new Map<string, number>()
+  readonly #slowSyncs = new Map<string, number>()
+  readonly #deadNames = new Map<string, number>()
+  readonly #hung = new Map<string, number>()
+  readonly #full = new Map<string, number>()
+  readonly #filling = new Map<string, number>()
+  #isCheckingReserves = false
+  readonly #drained = new Map<string, number>()
+  readonly #scaled = new Map<string, number>()
+  readonly #away = new Map<string, number>()
+  readonly #rotten = new Set<string>()
+  /** Old copies of the files of each data server. One from a crash may have entries that never committed. */
+  readonly #copies = new Map<string, CopyOfFiles[]>()
+  #play: OldTermLeaderScenario | null = null
+  /** The coordinator that has lost its disk. `isReplaced` is null until its replacement begins. */
+  #emptied: { readonly name: string; isReplaced: (() => boolean) | null } | null = null
+  #hasLostCoordinators = false
+  #hasOldCopy = false
+  /** The time until which coordinators stay down after they have got an old copy of their disks. */
+  #leasesEndUs = 0
+  #harsh = 0
+  #healing = false
+
+  constructor(cluster: FaultInjectorClusterAccess, plan: FaultPlan) {
+    this.#cluster = cluster
+    this.#plan = plan
+    this.#links = new LinkFaultTracker(cluster.network)
+    this.#narrow = new NarrowLinks(cluster.scheduler)
+    this.#rows = new DamagedRows(cluster)
+  }
+
+  /** Sets the clock rates from the plan, and schedules all its actions relative to now. */
+  begin(): void {
+    const { environment, actions } = this.#plan
+    for (const [name, rate] of Object.entries(environment.clockRates))
+      this.#cluster.process(name)?.setClockRate(rate)
+    for (const action of actions) this.#after(action.atMs, () => this.do(action))
+  }
+
+  /**
+   * Performs one action now, ignoring its planned time. For a user who clicks on a fault in the teaching
+   * page.
+   */
+  do(action: ScheduledFault): void {
+    if (this.#healing || (this.#hasOldCopy && !FAULTS_ALLOWED_AFTER_OLD_RESTORE.includes(action.kind))) return
+    this.#cluster.note(describeScheduledFault(action))
+    const { fault } = action
+    if (fault.type === 'ambush' || ('target' in fault && fault.target.role === 'asker'))
+      this.#whenAsked(
+        fault,
+        fault.target,
+        fault.target.role === 'copier' ? COPIER_WITHIN_MS : ASKER_WITHIN_MS,
+      )
+    else this.#act(fault)
+  }
+
+  /** Lets the faults that are active now last until `heal`, and begins no new one. */
+  keepFaults(): void {
+    this.#cluster.note('the faults last')
+    this.#cancelTimers()
+  }
+
+  #cancelTimers(): void {
+    for (const timer of this.#timers) timer.cancel()
+    this.#timers.clear()
+  }
+
+  /** True once all repairs that `heal` has started are complete. */
+  get healed(): boolean {
+    const isEnsembleWhole = this.#emptied === null || this.#emptied.isReplaced?.() === true
+    return this.#healing && isEnsembleWhole && this.#downUntilUs.size === 0 && this.#rows.areRepaired
+  }
+
+  /**
+   * Ends all faults: links work, disks have space and normal speed, processes run, and no server is drained.
+   * A clock that drifts more than leases tolerate is reset to the rate 1. Corrupt disks are wiped, and an
+   * emptied coordinator is replaced (see `healed`). From now on the cluster must make progress.
+   */
+  heal(): void {
+    if (this.#healing) return
+    const waitUs = this.#leasesEndUs - this.#cluster.scheduler.nowUs
+    if (waitUs > 0) return this.#after(Math.ceil(waitUs / 1000), () => this.heal())
+    this.#cluster.note('heal')
+    this.#healing = true
+    this.#rows.isHealing = true
+    this.#cancelTimers()
+    this.#links.end()
+    this.#narrow.widenAll()
+    this.#cluster.harshRaft(null)
+    this.#cluster.giveAddressesAway(false)
+    // Cancel the drain (removal from the chains) of every server, not only the active drains. Coordinators
+    // that were restored from an old backup may still list a drain that had already ended.
+    for (const { name } of this.#cluster.view.servers) this.#cluster.undrain(name)
+    this.#cluster.scale(null)
+    const beyond = this.#plan.kinds.includes('drift-beyond')
+    for (const name of this.#everybody()) {
+      const process = this.#cluster.process(name)
+      const disk = this.#cluster.disk(name)
+      if (disk !== null) {
+        disk.full = false
+        disk.free()
+        disk.slowness = 1
+        disk.extraUs = 0
+        disk.release()
+      }
+      if (this.#slow.has(name)) process?.slowDown(0)
+      if (beyond) process?.setClockRate(1)
+      process?.unthrottle()
+      process?.wake()
+      process?.resume()
+      if (this.#full.has(name)) process?.crash('restart by the operator')
+      if (process?.alive === false && !this.#rotten.has(name)) this.#cluster.start(name)
+    }
+    this.#downUntilUs.clear()
+    for (const name of [...this.#rotten]) this.#empty(name)
+    this.#replaceEmptied()
+  }
+
+  /** The names of all processes, in a fixed order that does not depend on the events of the run. */
+  #everybody(): string[] {
+    const { view, clients } = this.#cluster
+    return [...view.coordinators.map(({ name }) => name), ...view.servers.map(({ name }) => name), ...clients]
+  }
+
+  #after(ms: number, run: () => void): void {
+    const timer = this.#cluster.scheduler.after(ms * 1000, () => {
+      this.#timers.delete(timer)
+      run()
+    })
+    this.#timers.add(timer)
+  }
+
+  #whenAsked(fault: Fault, asker: FaultTargetSelector, leftMs: number): void {
+    const everyMs = asker.role === 'mover' || asker.role === 'copier' ? AMBUSH_MS : ASKER_MS
+    if (this.#who(asker) !== null) this.#act(fault)
+    else if (leftMs > 0) this.#after(everyMs, () => this.#whenAsked(fault, asker, leftMs - everyMs))
+  }
+
+  #who(target: FaultTargetSelector): string | null {
+    return resolveFaultTarget(this.#cluster, target)
+  }
+
+  #act(fault: Fault): void {
+    switch (fault.type) {
+      case 'crash':
+        return this.#crashAll(
+          fault.targets.map((target) => this.#who(target)),
+          fault.downMs,
+        )
+      case 'stalls':
+        return this.#stalls(fault)
+      case 'slow-pair':
+        for (const slow of fault.slow) this.#toOne({ type: 'slow-sync', forMs: fault.forMs, ...slow })
+        return
+      case 'power-cut':
+        return this.#powerCut(fault)
+      case 'coordinator-outage':
+        return this.#coordinatorOutage(fault.downMs)
+      case 'other-coordinators':
+        this.#coordinatorOutage(fault.forMs)
+        this.#cluster.giveAddressesAway(true)
+        return this.#hold(this.#away, 'addresses', fault.forMs, () => this.#cluster.giveAddressesAway(false))
+      case 'coordinators-emptied':
+        return this.#loseCoordinators('nothing', 0, fault.downMs)
+      case 'coordinators-restored':
+        return this.#loseCoordinators('disks', fault.copyAgeMs, fault.downMs)
+      case 'node-set-back':
+        return this.#setBackNode(fault)
+      case 'partition':
+        return this.#partition(fault.shape, fault.forMs)
+      case 'one-way':
+        return this.#oneWay(fault)
+      case 'server-cut':
+        return this.#serverCut(fault)
+      case 'forgotten-connections':
+        return this.#forgetConnections(fault.of)
+      case 'link-break':
+      case 'slow-link':
+      case 'narrow-link':
+        return this.#oneLink(fault)
+      case 'harsh-raft':
+        return this.#harshRaft(fault)
+      case 'old-leader':
+        return this.#oldLeader(fault)
+      case 'add-server': {
+        const name = this.#cluster.addServer()
+        if (name !== null) this.#cluster.note(`adds ${name}`)
+        return
+      }
+      case 'scale':
+        this.#cluster.scale(fault.replicas)
+        return this.#hold(this.#scaled, 'replicas', fault.forMs, () => this.#cluster.scale(null))
+      case 'scale-chains':
+        return this.#cluster.scaleChains(fault.chains)
+      case 'balance':
+        return this.#cluster.balance()
+      case 'override':
+        if (!this.#cluster.override(fault.chain)) this.#cluster.note(`override of ${fault.chain} is refused`)
+        return
+      case 'move-slots': {
+        const takeBack = this.#cluster.moveSlots(fault)
+        return this.#after(fault.forMs, takeBack)
+      }
+      case 'in-move':
+        return this.#inMove(fault, ASKER_WITHIN_MS)
+      case 'client-crash':
+        return this.#crashAll([this.#client(fault.client)], [fault.downMs])
+      case 'client-burst': {
+        const client = this.#client(fault.client)
+        if (client !== null) this.#cluster.burst(client, fault.requests)
+        return
+      }
+      default:
+        return this.#toOne(fault)
+    }
+  }
+
+  #inMove(fault: Extract<Fault, { type: 'in-move' }>, leftMs: number): void {
+    const { what, stage, forMs } = fault
+    const heads = findChainHeadsOfSlotMove(this.#cluster, stage)
+    if (heads === null) {
+      // A handover may last only a few milliseconds, so look for it more often while slots move.
+      const everyMs = findChainHeadsOfSlotMove(this.#cluster, 'copy') === null ? AMBUSH_MS : 2 * ASKER_MS
+      if (leftMs > 0) this.#after(everyMs, () => this.#inMove(fault, leftMs - everyMs))
+    } else if (what === 'outage') this.#coordinatorOutage(forMs)
+    else if (heads[0] !== heads[1]) {
+      const pairs = bothWays(...heads)
+      this.#links.cut(pairs)
+      this.#after(forMs, () => this.#links.restore(pairs))
+    }
+  }
+
+  #stalls({ targets, pauseMs, runMs, times }: Extract<Fault, { type: 'stalls' }>): void {
+    const names = targets.flatMap((target) => this.#who(target) ?? [])
+    for (const [i, name] of names.entries())
+      for (let time = 0; time < times; time++)
+        this.#after(Math.round((time + i / names.length) * (pauseMs + runMs)), () =>
+          this.#toOne({ type: 'pause', target: { role: 'process', name }, forMs: pauseMs }),
+        )
+  }
+
+  /** Runs the `OldTermLeaderScenario` scenario. Only one runs at a time, because it has several steps. */
+  #oldLeader(fault: OldTermLeaderFault): void {
+    if (this.#play?.over === false) return
+    this.#play = new OldTermLeaderScenario(
+      {
+        cluster: this.#cluster,
+        after: (ms, run) => this.#after(ms, run),
+        cut: (pairs) => this.#links.cut(pairs),
+        restore: (pairs) => this.#links.restore(pairs),
+        crash: (name, downMs) => this.#crash(name, downMs),
+      },
+      fault,
+    )
+    this.#play.begin()
+  }
+
+  #client(index: number): string | null {
+    const { clients } = this.#cluster
+    return clients.length === 0 ? null : (clients[index % clients.length] ?? null)
+  }
+
+  /** Applies a fault to one process. */
+  #toOne(fault: Extract<Fault, { readonly target: FaultTargetSelector }>): void {
+    const name = this.#who(fault.target)
+    const process = name === null ? null : this.#cluster.process(name)
+    if (name === null || process === null) return
+    switch (fault.type) {
+      case 'pause':
+        process.pause()
+        return this.#hold(this.#paused, name, fault.forMs, () => process.resume())
+      case 'suspend':
+        process.suspend()
+        return this.#hold(this.#suspended, name, fault.forMs, () => process.wake())
+      case 'throttle':
+        process.throttle(fault.runMs, fault.everyMs)
+        return this.#hold(this.#throttled, name, fault.forMs, () => process.unthrottle())
+      case 'vanish':
+        this.#partition({ type: 'alone', target: { role: 'process', name }, clientsToo: true }, fault.forMs)
+        return this.#crash(name, fault.forMs)
+      case 'dead-name':
+        this.#cluster.network.deadNames.add(name)
+        return this.#hold(this.#deadNames, name, fault.forMs, () =>
+          this.#cluster.network.deadNames.delete(name),
+        )
+      case 'distance':
+        return this.#distance(name, fault)
+      case 'held-acks':
+        return this.#holdAcks(name, fault)
+      case 'ambush':
+        return this.#after(fault.afterMs, () => this.#crash(name, fault.downMs))
+      case 'slow-process':
+        process.slowDown(fault.costUs)
+        return this.#hold(this.#slow, name, fault.forMs, () => process.slowDown(0))
+      case 'slow-disk':
+        return this.#slowDisk(name, fault)
+      case 'slow-sync':
+        return this.#slowSync(name, fault)
+      case 'hung-disk':
+        this.#cluster.disk(name)?.hang()
+        return this.#hold(this.#hung, name, fault.forMs, () => this.#cluster.disk(name)?.release())
+      case 'filling-disk':
+        return this.#fillingDisk(name, fault)
+      case 'full-disk':
+        return this.#fullDisk(name, fault)
+      case 'bit-rot':
+        return this.#bitRot(name, fault.downMs)
+      case 'damaged-row':
+        return this.#damageRow(name, fault)
+      case 'lost-files':
+        return this.#lostFiles(name, fault)
+      case 'clock-rate':
+        return process.setClockRate(fault.rate)
+      case 'wall-jump':
+        // A wall clock that is set back during a suspension hides it, which leases do not survive.
+        return process.skewWallClock(this.#plan.kinds.includes('suspend') ? Math.abs(fault.ms) : fault.ms)
+      case 'move-head': {
+        const { chain, cutMs: forMs, crashes } = fault
+        const target = { role: 'yielder', chain } as const
+        const atRotation = (then: Fault) => this.#whenAsked(then, target, ASKER_WITHIN_MS)
+        if (forMs)
+          atRotation({ type: 'partition', shape: { type: 'alone', target, clientsToo: false }, forMs })
+        if (crashes) atRotation({ type: 'crash', targets: [crashes], downMs: [500] })
+        return this.#cluster.moveHead(chain, name)
+      }
+      case 'drain':
+        if (!this.#isServer(name)) return
+        this.#cluster.drain(name)
+        return this.#hold(this.#drained, name, fault.forMs, () => this.#cluster.undrain(name))
+      default:
+        return // `one-way` and `server-cut` affect links, not a process
+    }
+  }
+
+  /**
+   * Keeps a fault active for `forMs`, and then calls `end`. If faults on the same target overlap, `end` is
+   * called only when the last of them is over.
+   */
+  #hold(holds: Map<string, number>, name: string, forMs: number, end: () => void): void {
+    holds.set(name, (holds.get(name) ?? 0) + 1)
+    this.#after(forMs, () => {
+      const left = (holds.get(name) ?? 1) - 1
+      if (left > 0) {
+        holds.set(name, left)
+        return
+      }
+      holds.delete(name)
+      end()
+    })
+  }
+
+  // Crashes and restarts.
+
+  #crashAll(names: readonly (string | null)[], downMs: readonly number[]): void {
+    names.forEach((name, i) => {
+      if (name !== null) this.#crash(name, downMs[i] ?? 0)
+    })
+  }
+
+  /**
+   * Replaces the disks of all coordinators with an old backup, or empties them. This happens only once in a
+   * run, because a backup from before an earlier loss must not be restored. The loss of a single
+   * coordinator's disk counts as such a loss.
+   */
+  #loseCoordinators(copied: 'disks' | 'nothing', copyAgeMs: number, downMs: number): void {
+    if (this.#hasLostCoordinators || this.#emptied !== null) return
+    this.#hasLostCoordinators = true
+    const putBack = this.#cluster.copyCoordinators(copied)
+    const [chain] = this.#cluster.chains
+    // Drain a server, so that the chains change and the backup becomes outdated.
+    if (copied === 'disks' && chain !== undefined)
+      this.#toOne({ type: 'drain', target: { role: 'tail', chain }, forMs: copyAgeMs / 2 })
+    const lose = () => {
+      if (copied === 'disks' && !mayRestoreStaleBackup(this.#cluster)) return this.#after(OPERATOR_MS, lose)
+      this.#hasOldCopy = copied === 'disks'
+      // An old copy has forgotten the leases, so the operator lets them run out first
+      // (docs/architecture/leases.md).
+      const leaseMs = this.#hasOldCopy ? LEASE_MS_MAX : 0
+      this.#leasesEndUs = this.#cluster.scheduler.nowUs + leaseMs * 1000
+      this.#coordinatorOutage(Math.max(downMs, leaseMs))
+      putBack()
+    }
+    this.#after(copyAgeMs, lose)
+  }
+
+  #setBackNode(fault: Extract<Fault, { type: 'node-set-back' }>): void {
+    if (this.#hasLostCoordinators || this.#emptied !== null) return
+    this.#hasLostCoordinators = true
+    this.#hasOldCopy = true
+    this.#cluster.setBackNode(
+      {
+        after: (ms, run) => this.#after(ms, run),
+        crash: (name, downMs) => this.#crash(name, downMs),
+        delayHealing: (ms) => {
+          this.#leasesEndUs = this.#cluster.scheduler.nowUs + ms * 1000
+        },
+      },
+      fault,
+    )
+  }
+
+  #coordinatorOutage(downMs: number): void {
+    const names = this.#cluster.view.coordinators.map(({ name }) => name)
+    this.#crashAll(
+      names,
+      names.map(() => downMs),
+    )
+  }
+
+  #crash(name: string, downMs: number): void {
+    const process = this.#cluster.process(name)
+    if (process === null) return
+    process.crash()
+    if (this.#plan.kinds.includes('lost-files')) this.#copyFiles(name)
+    const untilUs = this.#cluster.scheduler.nowUs + downMs * 1000
+    this.#downUntilUs.set(name, Math.max(untilUs, this.#downUntilUs.get(name) ?? 0))
+    this.#after(downMs, () => this.#startIfDue(name))
+  }
+
+  #startIfDue(name: string): void {
+    const untilUs = this.#downUntilUs.get(name)
+    if (untilUs === undefined || untilUs > this.#cluster.scheduler.nowUs) return
+    this.#downUntilUs.delete(name)
+    // A returning server is about to read the retained logs, so their damage shows now.
+    if (this.#plan.kinds.includes('bit-rot') && this.#rng('retained log').chance(0.5))
+      for (const server of this.#cluster.view.servers)
+        this.#cluster.repairableServer(server.name)?.damageRetainedLog()
+    // The process tries to start and rejects its corrupt log. From then on it stays down.
+    if (this.#cluster.process(name)?.alive === false) this.#cluster.start(name)
+  }
+
+  #powerCut({ downMs, spreadMs }: Extract<Fault, { type: 'power-cut' }>): void {
+    const { coordinators, servers } = this.#cluster.view
+    const names = [...coordinators, ...servers].map(({ name }) => name)
+    const rng = this.#rng('power-cut')
+    this.#crashAll(
+      names,
+      names.map(() => Math.round(downMs + spreadMs * rng.fraction())),
+    )
+  }
+
+  /** The rng of a fault depends only on the seed and the time, not on what other faults have drawn. */
+  #rng(name: string): Rng {
+    return new Rng(this.#plan.seed).fork(`${name} ${this.#cluster.scheduler.nowUs}`)
+  }
+
+  // Links.
+
+  /** Spares the connections of Redis clients, whose listeners are named by ports. Those clients are not ours. */
+  #forgetConnections(target: FaultTargetSelector | undefined): void {
+    const name = target === undefined ? undefined : this.#who(target)
+    if (name === null) return
+    this.#cluster.network.forgetConnections(
+      (ends, listener) => Number.isNaN(Number(listener)) && (name === undefined || ends.includes(name)),
+    )
+  }
+
+  #partition(shape: NetworkPartitionShape, forMs: number): void {
+    const names = this.#everybody()
+    const pairs = this.#pairsOf(shape, names)
+    this.#links.cut(pairs)
+    this.#after(forMs, () => this.#links.restore(pairs))
+  }
+
+  /** Returns the pairs (sender, receiver) of processes between which the partition blocks messages. */
+  #pairsOf(shape: NetworkPartitionShape, names: readonly string[]): [string, string][] {
+    if (shape.type === 'control') {
+      const alone = this.#who(shape.target)
+      const { coordinators } = this.#cluster.view
+      return alone === null
+        ? []
+        : coordinators.flatMap(({ name }) => (name === alone ? [] : bothWays(alone, name)))
+    }
+    if (shape.type === 'alone') {
+      const alone = this.#who(shape.target)
+      if (alone === null) return []
+      const { clients } = this.#cluster
+      const others = names.filter((name) => name !== alone && (shape.clientsToo || !clients.includes(name)))
+      return others.flatMap((other) => bothWays(alone, other))
+    }
+    const over = shape.type === 'bridge' ? this.#who(shape.over) : null
+    const shuffled = new Rng(shape.order).shuffled(names.filter((name) => name !== over))
+    const left = shuffled.splice(0, Math.max(1, Math.round(shuffled.length * shape.share)))
+    return left.flatMap((a) => shuffled.flatMap((b) => bothWays(a, b)))
+  }
+
+  #oneWay({ target, mute, share, forMs }: Extract<Fault, { type: 'one-way' }>): void {
+    const name = this.#who(target)
+    if (name === null) return
+    const rng = this.#rng(`one-way ${name}`)
+    const others = this.#everybody().filter((other) => other !== name && rng.chance(share))
+    const pairs = others.map((other): [string, string] => (mute === 'out' ? [name, other] : [other, name]))
+    this.#links.cut(pairs)
+    this.#after(forMs, () => this.#links.restore(pairs))
+  }
+
+  #serverCut({ target, peer, mute, forMs }: Extract<Fault, { type: 'server-cut' }>): void {
+    const name = this.#who(target)
+    if (name === null) return
+    const pairs = this.#serversBut(name)
+      .filter((other) => peer === undefined || other === this.#who(peer))
+      .flatMap((other) => bothWays(name, other))
+      .filter(([from]) => mute === 'both' || (from === name) === (mute === 'out'))
+    this.#links.cut(pairs)
+    this.#after(forMs, () => this.#links.restore(pairs))
+  }
+
+  #distance(name: string, { extraMs, forMs }: Extract<Fault, { type: 'distance' }>): void {
+    const pairs = this.#serversBut(name).flatMap((other) => bothWays(name, other))
+    const oneWayUs = Math.round(extraMs * 500)
+    this.#links.delay(pairs, oneWayUs)
+    this.#after(forMs, () => this.#links.delay(pairs, -oneWayUs))
+  }
+
+  /** Delays the messages that a server gets from its successors. The entries still go down at full speed. */
+  #holdAcks(name: string, { extraMs, forMs }: Extract<Fault, { type: 'held-acks' }>): void {
+    const replicas =
+      this.#cluster.view.servers.find((server) => server.name === name)?.replicas?.values() ?? []
+    const successors = new Set([...replicas].flatMap(({ downstream }) => downstream?.server ?? []))
+    const pairs = [...successors].map((successor) => [successor, name] as const)
+    const extraUs = Math.round(extraMs * 1000)
+    this.#links.delay(pairs, extraUs)
+    this.#after(forMs, () => this.#links.delay(pairs, -extraUs))
+  }
+
+  #serversBut(name: string): string[] {
+    return this.#cluster.view.servers.map((server) => server.name).filter((other) => other !== name)
+  }
+
+  #oneLink(fault: Extract<Fault, { type: 'link-break' | 'slow-link' | 'narrow-link' }>): void {
+    const [a, b] =
+      fault.type === 'link-break'
+        ? [this.#who(fault.a), this.#who(fault.b)]
+        : [this.#who(fault.from), this.#who(fault.to)]
+    if (a === null || b === null || a === b) return
+    if (fault.type === 'link-break') return this.#cluster.network.break(a, b)
+    if (fault.type === 'narrow-link') {
+      this.#cluster.network.transit = this.#narrow
+      if (!this.#narrow.narrow(a, b, fault.bytesPerSecond)) return
+      this.#after(fault.forMs, () => this.#narrow.widen(a, b))
+    }
+    // A narrow link has more latency, too. So the checks do not count it as healthy.
+    this.#links.slow(a, b, fault.type === 'slow-link' ? fault.factor : 2)
+    this.#after(fault.forMs, () => this.#links.endSlow(a, b))
+  }
+
+  #harshRaft({ model, forMs }: Extract<Fault, { type: 'harsh-raft' }>): void {
+    const mine = ++this.#harsh
+    this.#cluster.harshRaft(model)
+    this.#after(forMs, () => {
+      if (this.#harsh === mine) this.#cluster.harshRaft(null)
+    })
+  }
+
+  // Disks.
+
+  #slowDisk(name: string, { factor, forMs }: Extract<Fault, { type: 'slow-disk' }>): void {
+    const disk = this.#cluster.disk(name)
+    if (disk === null) return
+    disk.slowness = factor
+    this.#hold(this.#slowDisks, name, forMs, () => {
+      disk.slowness = 1
+    })
+  }
+
+  #slowSync(name: string, { extraMs, forMs }: Extract<Fault, { type: 'slow-sync' }>): void {
+    const disk = this.#cluster.disk(name)
+    if (disk === null) return
+    disk.extraUs = extraMs * 1000
+    this.#hold(this.#slowSyncs, name, forMs, () => {
+      disk.extraUs = 0
+    })
+  }
+
+  /** Fills disks step by step, from three times their reserve on. No write to them fails. */
+  #fillingDisk(target: string, fault: Extract<Fault, { type: 'filling-disk' }>): void {
+    const { isEverywhere, fillMs, leftReserves, forMs } = fault
+    for (const name of isEverywhere ? this.#cluster.view.servers.map((one) => one.name) : [target]) {
+      const disk = this.#cluster.disk(name)
+      for (let step = 0; step <= FILL_STEPS; step++) {
+        const share = step / FILL_STEPS
+        this.#after(share * fillMs, () => disk?.fill(3 + share * (leftReserves - 3)))
+      }
+      this.#hold(this.#filling, name, fillMs + forMs + 1, () => disk?.free())
+    }
+    if (!this.#isCheckingReserves) this.#checkReserves()
+  }
+
+  #checkReserves(): void {
+    this.#cluster.checkReserves()
+    this.#isCheckingReserves = this.#filling.size > 0
+    if (this.#isCheckingReserves) this.#after(RESERVE_CHECK_MS, () => this.#checkReserves())
+  }
+
+  /**
+   * Fills a process's disk. The process must cope with the failed writes itself. Later the space is freed and
+   * the process is restarted, so that it rejoins.
+   */
+  #fullDisk(name: string, { forMs, downMs }: Extract<Fault, { type: 'full-disk' }>): void {
+    const disk = this.#cluster.disk(name)
+    if (disk === null) return
+    disk.full = true
+    this.#hold(this.#full, name, forMs, () => {
+      disk.full = false
+      this.#crash(name, downMs)
+    })
+  }
+
+  #damageRow(name: string, { row, forMs }: Extract<Fault, { type: 'damaged-row' }>): void {
+    const server = this.#cluster.repairableServer(name)
+    if (server === undefined) return
+    if (!guaranteesUnderFaultPlan(this.#plan).treeStays || !this.#cluster.atlas.mayDamage(server, row))
+      return this.#spare(name)
+    if (!this.#rows.damage(server, row, forMs, this.#rng('damaged-row'))) return
+    if (row !== 'session' && row !== 'position') return
+    this.#crash(name, forMs / 10)
+    if (row === 'position') this.#cluster.atlas.onFilesLost(server)
+  }
+
+  #copyFiles(name: string): void {
+    const copy = this.#cluster.repairableServer(name)?.copyFiles()
+    if (copy !== undefined) this.#copies.set(name, [...(this.#copies.get(name) ?? []), copy])
+  }
+
+  #lostFiles(name: string, fault: Extract<Fault, { type: 'lost-files' }>): void {
+    const { loss, dying, copyAgeMs, downMs, spreadMs } = fault
+    const server = this.#cluster.repairableServer(name)
+    if (server === undefined) return
+    this.#copyFiles(name)
+    this.#after(copyAgeMs, () => {
+      const rng = this.#rng('lost-files')
+      const copy = rng.pick(this.#copies.get(name) ?? [])
+      const { coordinators, servers } = this.#cluster.view
+      const others = { target: [], servers, all: [...coordinators, ...servers] }[dying].map((one) => one.name)
+      // A tree that was lost is rebuilt from what the servers remember, so their files must be whole for that.
+      if (!guaranteesUnderFaultPlan(this.#plan).treeStays || !this.#cluster.atlas.mayDamage(server))
+        return this.#spare(name)
+      const returnsFirst = rng.chance(0.5)
+      for (const one of new Set([name, ...others])) {
+        const share = returnsFirst ? Number(one !== name && this.#isServer(one)) : rng.fraction()
+        this.#crash(one, Math.round(downMs + spreadMs * share))
+      }
+      loseFiles(server, loss, copy, rng)
+      this.#cluster.atlas.onFilesLost(server)
+    })
+  }
+
+  /**
+   * Corrupts a log on a disk. A member of a chain finds that when it restarts, and is rebuilt. A member of
+   * another protocol is replaced, and an operator empties its disk. A coordinator is emptied at any moment,
+   * runs under its old id for `downMs`, and is then replaced under a new one.
+   */
+  #bitRot(name: string, downMs: number): void {
+    if (this.#cluster.disk(name) === null) return
+    if (this.#cluster.repairableServer(name) !== undefined) {
+      const target = { role: 'process', name } as const
+      const times = { copyAgeMs: 0, downMs: 0, spreadMs: downMs }
+      return this.#lostFiles(name, {
+        type: 'lost-files',
+        target,
+        loss: 'rotten-log',
+        dying: 'target',
+        ...times,
+      })
+    }
+    if (!this.#isServer(name)) {
+      const isFirstLoss = this.#emptied === null && !this.#hasLostCoordinators
+      if (!isFirstLoss || !isDiskLossTolerable(this.#cluster, name, this.#rotten)) return this.#spare(name)
+      const emptyAfterMs = Math.ceil(this.#rng('bit-rot').scale(1, downMs + 1))
+      this.#crash(name, emptyAfterMs / 2)
+      this.#emptied = { name, isReplaced: null }
+      this.#rotten.add(name)
+      this.#cluster.rot(name)
+      this.#after(emptyAfterMs, () => this.#empty(name))
+      return this.#after(emptyAfterMs + downMs, () => this.#replaceEmptied())
+    }
+    this.#crash(name, downMs + 1)
+    this.#after(downMs, () => {
+      if (!isDiskLossTolerable(this.#cluster, name, this.#rotten)) return this.#spare(name)
+      this.#rotten.add(name)
+      this.#cluster.rot(name)
+      this.#after(downMs, () => this.#empty(name))
+    })
+  }
+
+  #spare(name: string): void {
+    this.#cluster.note(`the fault spares ${name}: what it holds is held by nobody else for certain`)
+  }
+
+  /** Wipes a disk, after its process has detected the corruption and refused to start. */
+  #empty(name: string): void {
+    if (!this.#rotten.delete(name)) return
+    this.#cluster.process(name)?.crash()
+    this.#cluster.note(`the operator empties ${name}`)
+    this.#cluster.wipe(name)
+    this.#cluster.start(name)
+  }
+
+  /** Replaces the emptied coordinator under a new id, unless that has begun. */
+  #replaceEmptied(): void {
+    const emptied = this.#emptied
+    if (emptied === null || emptied.isReplaced !== null) return
+    this.#cluster.note(`the operator replaces ${emptied.name}`)
+    emptied.isReplaced = this.#cluster.replaceCoordinator(emptied.name)
+  }
+
+  #isServer(name: string): boolean {
+    return this.#cluster.view.servers.some((server) => server.name === name)
+  }
+}
+
+const bothWays = (a: string, b: string): [string, string][] => [
+  [a, b],
+  [b, a],
+]

@@ -1,0 +1,194 @@
+import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
+import type { FaultInjectorClusterAccess } from '../cluster-faults.ts'
+import type { Fault } from './plan.ts'
+import { findRaftLeader } from './targets.ts'
+
+export type OldTermLeaderFault = Extract<Fault, { readonly type: 'old-leader' }>
+
+/**
+ * Functions with which this scenario injects faults. The fault injector (`NemesisFaultInjector`) provides them, and ends
+ * these faults when it heals the cluster.
+ */
+interface OldLeaderTools {
+  readonly cluster: FaultInjectorClusterAccess
+  after(ms: number, run: () => void): void
+  cut(pairs: readonly (readonly [string, string])[]): void
+  restore(pairs: readonly (readonly [string, string])[]): void
+  crash(name: string, downMs: number): void
+}
+
+/**
+ * Poll interval of the scenario. It is shorter than the network latency, so that the scenario can cut a new
+ * leader off before its first message arrives.
+ */
+const LOOK_MS = 0.2
+const TAIL_WITHIN_MS = 600
+const ELECTED_WITHIN_MS = 6_000
+const HELD_WITHIN_MS = 1_000
+const STALLED = 10_000
+
+/**
+ * A scripted scenario that tests Raft's rules about entries of old terms. Random faults hardly ever produce
+ * it:
+ *
+ * 1. A leader A is cut off while clients keep writing, so only A holds some entries of its term.
+ * 2. The others elect C. Either C commits an entry in its term while A has the longer log (Raft §5.4.1), or
+ *    none of C's messages as leader reaches another member (Raft Figure 8).
+ * 3. C is cut off, and A is reconnected to just enough members for a majority.
+ * 4. In Figure 8, A's disk stalls: a majority holds A's old entries before A's own disk holds what A appended
+ *    in its new term. At that moment A crashes, and restarts on C's side of the partition.
+ */
+export class OldTermLeaderScenario {
+  readonly #tools: OldLeaderTools
+  readonly #fault: OldTermLeaderFault
+  readonly #names: readonly string[]
+  over = false
+  #pairs: readonly [string, string][] = []
+
+  constructor(tools: OldLeaderTools, fault: OldTermLeaderFault) {
+    this.#tools = tools
+    this.#fault = fault
+    this.#names = tools.cluster.view.coordinators.map(({ name }) => name)
+  }
+
+  begin(): void {
+    const { cluster } = this.#tools
+    const a = findRaftLeader(cluster.view)
+    const raft = a === null ? null : this.#raft(a)
+    if (a === null || raft === null || this.#names.length < 3) return this.#end()
+    const { term } = raft
+    // Cut the leader `a` off from the other coordinators only. It still receives the requests of clients.
+    this.#cutPairs(this.#names.filter((name) => name !== a).map((name) => [a, name]))
+    for (const client of cluster.clients) cluster.burst(client, this.#fault.tail)
+    const hasTail = () => raft.log.last - raft.commit >= this.#fault.tail
+    this.#when(
+      hasTail,
+      TAIL_WITHIN_MS,
+      () => this.#elect(a, term),
+      () => this.#elect(a, term),
+    )
+  }
+
+  #elect(a: string, term: number): void {
+    const isReady = () => {
+      const c = this.#leaderAbove(term)
+      if (c === null) return false
+      const raft = this.#raft(c)
+      if (raft?.role.type !== 'leader') return false
+      return this.#fault.meanwhile === 'nothing' || raft.commit >= raft.role.noopIndex
+    }
+    this.#when(isReady, ELECTED_WITHIN_MS, () => this.#return(a, this.#leaderAbove(term)))
+  }
+
+  /** Reconnects the old leader `a` to just enough coordinators to form a majority. */
+  #return(a: string, c: string | null): void {
+    if (c === null) return this.#end()
+    this.#tools.cluster.note(`old leader ${a} returns, ${c} is cut off`)
+    const term = this.#raft(c)?.term ?? 0
+    const helpers = this.#names.filter((name) => name !== a && name !== c)
+    const majority = [a, ...helpers.slice(0, Math.floor(this.#names.length / 2))]
+    this.#only(majority)
+    if (this.#fault.meanwhile === 'commits')
+      return this.#when(
+        () => this.#leaderAbove(term) !== null,
+        ELECTED_WITHIN_MS,
+        () => this.#end(),
+      )
+    // Wait until the old leader `a` is a candidate and has saved its vote for itself. That is the last write
+    // that its disk finishes before it stalls.
+    const hasVoted = () => this.#raft(a)?.role.type === 'candidate' && this.#isDurable(a)
+    this.#when(
+      () => hasVoted() || this.#leaderAbove(term) === a,
+      ELECTED_WITHIN_MS,
+      () => this.#stall(a, term, majority),
+    )
+  }
+
+  #stall(a: string, term: number, majority: readonly string[]): void {
+    this.#slow(a, STALLED)
+    this.#when(
+      () => this.#leaderAbove(term) === a,
+      HELD_WITHIN_MS,
+      () => this.#spread(a, majority),
+      () => this.#strike(a, majority),
+    )
+  }
+
+  /**
+   * Crashes the re-elected leader `a` once its followers hold the entry that it appended in its new term. Its
+   * own disk is stalled, and does not hold that entry yet.
+   */
+  #spread(a: string, majority: readonly string[]): void {
+    const isSpread = () => {
+      const raft = this.#raft(a)
+      if (raft?.role.type !== 'leader') return true
+      const { noopIndex, progress } = raft.role
+      return [...progress].every(([name, { match }]) => !majority.includes(name) || match >= noopIndex)
+    }
+    const strike = () => this.#strike(a, majority)
+    this.#when(isSpread, HELD_WITHIN_MS, strike, strike)
+  }
+
+  #strike(a: string, majority: readonly string[]): void {
+    const { cluster } = this.#tools
+    cluster.note(`old leader ${a} crashes`)
+    const term = this.#raft(a)?.term ?? 0
+    this.#slow(a, 1)
+    this.#tools.crash(a, this.#fault.downMs)
+    this.#only([a, ...this.#names.filter((name) => !majority.includes(name))])
+    this.#when(
+      () => this.#leaderAbove(term) !== null,
+      ELECTED_WITHIN_MS,
+      () => this.#end(),
+    )
+  }
+
+  #end(): void {
+    this.#cutPairs([])
+    this.over = true
+  }
+
+  /** Partitions the coordinators into `side` and the rest. */
+  #only(side: readonly string[]): void {
+    const others = this.#names.filter((name) => !side.includes(name))
+    this.#cutPairs(
+      side.flatMap((a) =>
+        others.flatMap((b): [string, string][] => [
+          [a, b],
+          [b, a],
+        ]),
+      ),
+    )
+  }
+
+  /** Replaces all earlier cuts atomically, so that no message slips through in between. */
+  #cutPairs(pairs: readonly [string, string][]): void {
+    this.#tools.cut(pairs)
+    this.#tools.restore(this.#pairs)
+    this.#pairs = pairs
+  }
+
+  #slow(name: string, factor: number): void {
+    const disk = this.#tools.cluster.disk(name)
+    if (disk !== null) disk.slowness = factor
+  }
+
+  #raft(name: string): RaftNodeState | null {
+    return this.#tools.cluster.view.coordinators.find((one) => one.name === name)?.raft ?? null
+  }
+
+  #isDurable(name: string): boolean {
+    return this.#raft(name)?.writes.lastPending === null
+  }
+
+  #leaderAbove(term: number): string | null {
+    const name = findRaftLeader(this.#tools.cluster.view)
+    return name !== null && (this.#raft(name)?.term ?? 0) > term ? name : null
+  }
+
+  #when(holds: () => boolean, leftMs: number, then: () => void, inVain = () => this.#end()): void {
+    if (holds()) then()
+    else if (leftMs <= 0) inVain()
+    else this.#tools.after(LOOK_MS, () => this.#when(holds, leftMs - LOOK_MS, then, inVain))
+  }
+}

@@ -1,0 +1,326 @@
+/**
+ * A fault plan: all faults of a run, as data that can be stored, replayed and shrunk. The schemas below
+ * define the types, and validate hand-written plans.
+ */
+import * as v from 'valibot'
+import { countSchema, recordSchema, type SchemaOutput } from '../../../protocol/json.ts'
+import {
+  booleanSchema,
+  FieldValidationError,
+  finiteNumberSchema,
+  fractionSchema,
+  nonNegativeSchema,
+  numberRangeSchema,
+  positiveNumberSchema,
+  stringSchema,
+  validateFields,
+} from '../field-schemas.ts'
+import { ROW_DAMAGE_KINDS } from '../server/damageable-store.ts'
+import { ALL_FAULT_KINDS, COORDINATOR_DATA_LOSS_FAULT_KINDS } from './kinds.ts'
+import { FILE_LOSSES } from './lost-files.ts'
+
+/** A process, named directly or by its role at the moment when the fault strikes. */
+const target = v.variant('role', [
+  v.object({ role: v.literal('process'), name: stringSchema }),
+  // The server at this position in the chain's newest configuration. If there is none, the fault is skipped.
+  v.object({ role: v.literal('head'), chain: stringSchema }),
+  v.object({ role: v.literal('middle'), chain: stringSchema }),
+  v.object({ role: v.literal('tail'), chain: stringSchema }),
+  v.object({ role: v.literal('joiner'), chain: stringSchema }),
+  // A replica of this chain that waits for the reply to a version query. If there is none, the fault is
+  // skipped.
+  v.object({ role: v.literal('asker'), chain: stringSchema }),
+  // The head of this chain while it hands its position to another member: it has stopped acting as the head,
+  // but has not yet received the new configuration.
+  v.object({ role: v.literal('yielder'), chain: stringSchema }),
+  // The coordinators' leader, a follower, or the coordinator that runs the manager.
+  v.object({ role: v.literal('leader') }),
+  v.object({ role: v.literal('follower') }),
+  v.object({ role: v.literal('manager') }),
+  // During a slot move: the manager, or the head of the source or the destination chain.
+  v.object({ role: v.literal('mover'), part: v.picklist(['manager', 'from', 'to']) }),
+  // One side of a snapshot that has stored some rows.
+  v.object({ role: v.literal('copier'), part: v.picklist(['sender', 'receiver']) }),
+  // The client with this number, modulo the number of clients.
+  v.object({ role: v.literal('client'), index: countSchema }),
+])
+export type FaultTargetSelector = SchemaOutput<typeof target>
+
+/**
+ * How a network partition splits the processes. `order` is a seed for shuffling them, and `share` is the
+ * fraction that goes to one side. So the same shape fits a cluster of any size.
+ */
+const shape = v.variant('type', [
+  v.object({ type: v.literal('halves'), share: fractionSchema, order: countSchema }),
+  v.object({ type: v.literal('alone'), target, clientsToo: booleanSchema }),
+  // One process is cut off from all coordinators, but still reaches everything else. It may then be removed
+  // from its chain without knowing it, which is why leases exist.
+  v.object({ type: v.literal('control'), target }),
+  // The processes are split into two sides, and only the process `over` can reach both.
+  v.object({ type: v.literal('bridge'), over: target, share: fractionSchema, order: countSchema }),
+])
+export type NetworkPartitionShape = SchemaOutput<typeof shape>
+
+/**
+ * The shares of messages between coordinators that are duplicated, delayed or lost. See `MessageFaultRates`.
+ */
+const harsh = v.object({
+  duplicate: fractionSchema,
+  late: fractionSchema,
+  lateUs: nonNegativeSchema,
+  lose: fractionSchema,
+})
+
+/**
+ * One fault. A fault that lasts includes its duration, instead of being ended by a second action. So any
+ * single action can be removed from a plan.
+ */
+const fault = v.variant('type', [
+  // All targets crash at the same moment. Each restarts after its own delay in `downMs`.
+  v.object({ type: v.literal('crash'), targets: v.array(target), downMs: v.array(nonNegativeSchema) }),
+  v.object({ type: v.literal('power-cut'), downMs: nonNegativeSchema, spreadMs: nonNegativeSchema }),
+  v.object({ type: v.literal('pause'), target, forMs: nonNegativeSchema }),
+  // Each target pauses for `pauseMs`, runs for `runMs`, and so on. They begin one after the other.
+  v.object({
+    type: v.literal('stalls'),
+    targets: v.array(target),
+    pauseMs: positiveNumberSchema,
+    runMs: positiveNumberSchema,
+    times: countSchema,
+  }),
+  v.object({ type: v.literal('suspend'), target, forMs: nonNegativeSchema }),
+  // The process dies, and its machine answers nothing until the process restarts.
+  v.object({ type: v.literal('vanish'), target, forMs: nonNegativeSchema }),
+  v.object({ type: v.literal('partition'), shape, forMs: nonNegativeSchema }),
+  v.object({
+    type: v.literal('one-way'),
+    target,
+    mute: v.picklist(['out', 'in']),
+    share: fractionSchema,
+    forMs: nonNegativeSchema,
+  }),
+  // The target is cut off from the data server `peer`, or from all other data servers. `mute` names the
+  // direction, as the target sees it. Coordinators and clients still reach everybody.
+  v.object({
+    type: v.literal('server-cut'),
+    target,
+    peer: v.exactOptional(target),
+    mute: v.picklist(['out', 'in', 'both']),
+    forMs: nonNegativeSchema,
+  }),
+  // The round trips between the target and the other data servers take `extraMs` longer.
+  v.object({ type: v.literal('distance'), target, extraMs: nonNegativeSchema, forMs: nonNegativeSchema }),
+  v.object({ type: v.literal('held-acks'), target, extraMs: nonNegativeSchema, forMs: nonNegativeSchema }),
+  // Without a target, the connections of all processes are forgotten.
+  v.object({ type: v.literal('forgotten-connections'), of: v.exactOptional(target) }),
+  v.object({ type: v.literal('dead-name'), target, forMs: nonNegativeSchema }),
+  v.object({ type: v.literal('link-break'), a: target, b: target }),
+  v.object({
+    type: v.literal('slow-link'),
+    from: target,
+    to: target,
+    factor: positiveNumberSchema,
+    forMs: nonNegativeSchema,
+  }),
+  v.object({
+    type: v.literal('narrow-link'),
+    from: target,
+    to: target,
+    bytesPerSecond: positiveNumberSchema,
+    forMs: nonNegativeSchema,
+  }),
+  v.object({ type: v.literal('slow-process'), target, costUs: nonNegativeSchema, forMs: nonNegativeSchema }),
+  v.object({ type: v.literal('slow-disk'), target, factor: positiveNumberSchema, forMs: nonNegativeSchema }),
+  v.object({
+    type: v.literal('throttle'),
+    target,
+    runMs: positiveNumberSchema,
+    everyMs: positiveNumberSchema,
+    forMs: nonNegativeSchema,
+  }),
+  v.object({ type: v.literal('slow-sync'), target, extraMs: nonNegativeSchema, forMs: nonNegativeSchema }),
+  v.object({
+    type: v.literal('slow-pair'),
+    slow: v.array(v.object({ target, extraMs: nonNegativeSchema })),
+    forMs: nonNegativeSchema,
+  }),
+  v.object({ type: v.literal('hung-disk'), target, forMs: nonNegativeSchema }),
+  v.object({
+    type: v.literal('filling-disk'),
+    target,
+    // Whether the disks of all other data servers fill, too.
+    isEverywhere: v.boolean(),
+    fillMs: nonNegativeSchema,
+    // The free space at the end, in reserves.
+    leftReserves: nonNegativeSchema,
+    // How long the disk stays so.
+    forMs: nonNegativeSchema,
+  }),
+  v.object({ type: v.literal('full-disk'), target, forMs: nonNegativeSchema, downMs: nonNegativeSchema }),
+  v.object({ type: v.literal('bit-rot'), target, downMs: nonNegativeSchema }),
+  // A scrub finds the row after `forMs`, unless it is met earlier. A row that is read only when the store is
+  // opened is met by a restart.
+  v.object({
+    type: v.literal('damaged-row'),
+    target,
+    row: v.picklist(ROW_DAMAGE_KINDS),
+    forMs: nonNegativeSchema,
+  }),
+  // The target's files are copied now. After `copyAgeMs` it dies, alone or with others, and loses files. The
+  // processes return in any order within `spreadMs`.
+  v.object({
+    type: v.literal('lost-files'),
+    target,
+    loss: v.picklist(FILE_LOSSES),
+    dying: v.picklist(['target', 'servers', 'all']),
+    copyAgeMs: nonNegativeSchema,
+    downMs: nonNegativeSchema,
+    spreadMs: nonNegativeSchema,
+  }),
+  v.object({ type: v.literal('clock-rate'), target, rate: positiveNumberSchema }),
+  v.object({ type: v.literal('wall-jump'), target, ms: finiteNumberSchema }),
+  v.object({ type: v.literal('coordinator-outage'), downMs: nonNegativeSchema }),
+  v.object({ type: v.literal('other-coordinators'), forMs: nonNegativeSchema }),
+  v.object({ type: v.literal('coordinators-emptied'), downMs: nonNegativeSchema }),
+  // The coordinators' disks are backed up now, and the backup is restored after `copyAgeMs`.
+  v.object({
+    type: v.literal('coordinators-restored'),
+    copyAgeMs: nonNegativeSchema,
+    downMs: nonNegativeSchema,
+  }),
+  // See `setBackNode`. One node is away for `absentMs`. The other processes return `lateMs` after the two
+  // nodes.
+  v.object({
+    type: v.literal('node-set-back'),
+    firstMember: nonNegativeSchema,
+    absentMs: nonNegativeSchema,
+    lateMs: nonNegativeSchema,
+  }),
+  v.object({ type: v.literal('harsh-raft'), model: harsh, forMs: nonNegativeSchema }),
+  // A scripted scenario in which a Raft leader is cut off and later returns (see `OldTermLeaderScenario`).
+  // `tail`: the number of requests that fill its log meanwhile. `meanwhile`: what the next leader does before
+  // it is cut off too.
+  v.object({
+    type: v.literal('old-leader'),
+    meanwhile: v.picklist(['commits', 'nothing']),
+    tail: nonNegativeSchema,
+    downMs: nonNegativeSchema,
+  }),
+  v.object({ type: v.literal('add-server') }),
+  v.object({ type: v.literal('drain'), target, forMs: nonNegativeSchema }),
+  // Changes the replication factor of all chains for a while.
+  v.object({ type: v.literal('scale'), replicas: positiveNumberSchema, forMs: nonNegativeSchema }),
+  // Moves a range of hash slots to the chain `to`. `share` is the size of the range, as a fraction of all
+  // slots. `from` selects a slot whose keys are in use, and the range surrounds it. The move is cancelled if
+  // it is not done after `forMs`.
+  v.object({
+    type: v.literal('move-slots'),
+    to: stringSchema,
+    from: fractionSchema,
+    share: fractionSchema,
+    forMs: nonNegativeSchema,
+  }),
+  v.object({ type: v.literal('scale-chains'), chains: positiveNumberSchema }),
+  // Waits until some process has the target's role, and crashes it `afterMs` later.
+  v.object({ type: v.literal('ambush'), target, afterMs: nonNegativeSchema, downMs: nonNegativeSchema }),
+  // Waits until a slot move is in this stage. Then all coordinators die, or the link between the heads of the
+  // two chains is cut.
+  v.object({
+    type: v.literal('in-move'),
+    what: v.picklist(['outage', 'cut']),
+    stage: v.picklist(['copy', 'handover']),
+    forMs: nonNegativeSchema,
+  }),
+  // Makes the target the head of the chain, if it is a member. During that change, the old head may be cut
+  // off from everything except clients, and a process may crash.
+  v.object({
+    type: v.literal('move-head'),
+    target,
+    chain: stringSchema,
+    cutMs: v.exactOptional(nonNegativeSchema),
+    crashes: v.exactOptional(target),
+  }),
+  v.object({ type: v.literal('balance') }),
+  v.object({ type: v.literal('override'), chain: stringSchema }),
+  v.object({ type: v.literal('client-crash'), client: countSchema, downMs: nonNegativeSchema }),
+  v.object({ type: v.literal('client-burst'), client: countSchema, requests: countSchema }),
+])
+export type Fault = SchemaOutput<typeof fault>
+
+const kind = v.picklist(ALL_FAULT_KINDS)
+const action = v.object({ kind, atMs: nonNegativeSchema, fault })
+export type ScheduledFault = SchemaOutput<typeof action>
+
+/** Conditions that stay the same for a whole run. */
+const environment = v.object({
+  latencyUs: numberRangeSchema,
+  slowMessageShare: fractionSchema,
+  breakAfterUs: numberRangeSchema,
+  fsyncUs: numberRangeSchema,
+  slowSyncShare: fractionSchema,
+  // Rate of each process's clock, by name. Default: 1.
+  clockRates: recordSchema(positiveNumberSchema),
+})
+export type SimNetworkDiskClockSettings = SchemaOutput<typeof environment>
+
+const plan = v.object({
+  seed: countSchema,
+  durationMs: countSchema,
+  clients: countSchema,
+  // Kinds of faults that are on in this run.
+  kinds: v.array(kind),
+  environment,
+  // Actions in order of time.
+  actions: v.array(action),
+})
+export type FaultPlan = SchemaOutput<typeof plan> & {
+  /**
+   * True for an election storm: a run with only coordinators and frequent Raft elections (see
+   * `generateElectionStormPlan`).
+   */
+  readonly storm?: true
+}
+
+/** Validates a plan that was parsed from JSON. @throws {RangeError} with the field and its allowed values. */
+export function validateFaultPlan(data: unknown, where: string): FaultPlan {
+  const read = validateFields(plan, data, where)
+  for (const [i, { fault: done }] of read.actions.entries())
+    if (done.type === 'crash' && done.targets.length !== done.downMs.length)
+      throw new FieldValidationError(`${where}.actions.${i}.fault.downMs`, 'has not one time for each target')
+  return read
+}
+
+/** Describes an action in one line of a trace. */
+export function describeScheduledFault({ fault }: ScheduledFault): string {
+  const details = Object.entries(fault)
+    .filter(([name]) => name !== 'type')
+    .map(([name, value]) => `${name}=${describeValue(value)}`)
+  return [fault.type, ...details].join(' ')
+}
+
+function describeValue(value: unknown): string {
+  if (Array.isArray(value)) return value.map(describeValue).join('+')
+  if (typeof value !== 'object' || value === null) return String(value)
+  if ('role' in value) return describeTarget(value as FaultTargetSelector)
+  return JSON.stringify(value)
+}
+
+function describeTarget(target: FaultTargetSelector): string {
+  if (target.role === 'process') return target.name
+  if (target.role === 'client') return `client ${target.index}`
+  if ('part' in target) return `${target.role} (${target.part})`
+  return 'chain' in target ? `${target.role} of ${target.chain}` : target.role
+}
+
+/** Returns which guarantees hold in a run with this plan. */
+export const guaranteesUnderFaultPlan = ({ kinds }: Pick<FaultPlan, 'kinds'>) => ({
+  /** Strong reads are linearizable, and the observer may check leases. */
+  leasesHold: !kinds.includes('drift-beyond'),
+  /** No acknowledged write is ever lost. */
+  writesStay: !kinds.includes('override') && !kinds.includes('lossy-power-cut'),
+  /**
+   * The coordinators never lose committed data. If false, their data may be lost, and only the part that data
+   * servers know is restored.
+   */
+  treeStays: !kinds.some((kind) => COORDINATOR_DATA_LOSS_FAULT_KINDS.includes(kind)),
+})

@@ -1,0 +1,154 @@
+import type { Replica } from '../../../chain/state.ts'
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
+import { type FaultInjectorClusterAccess, resolveFaultTargetChain } from '../cluster-faults.ts'
+import type { ObservedCluster } from '../observer/view.ts'
+import { findMemberByIncarnation } from '../rules/configurations.ts'
+import type { FaultTargetSelector } from './plan.ts'
+
+/**
+ * Finds the process that a symbolic target refers to now. Returns null if there is none: the fault is
+ * skipped.
+ */
+export function resolveFaultTarget(
+  cluster: FaultInjectorClusterAccess,
+  target: FaultTargetSelector,
+): string | null {
+  switch (target.role) {
+    case 'process':
+      return cluster.process(target.name) === null ? null : target.name
+    case 'leader':
+      return findRaftLeader(cluster.view)
+    case 'follower':
+      return cluster.view.coordinators.find(({ raft }) => raft?.role.type === 'follower')?.name ?? null
+    case 'manager':
+      return cluster.manager()
+    case 'mover':
+      return moverOf(cluster, target.part)
+    case 'copier':
+      return copierOf(cluster.view, target.part)
+    case 'client':
+      return cluster.clients[target.index % Math.max(1, cluster.clients.length)] ?? null
+    case 'asker':
+      return replicaThat(cluster.view, target.chain, ({ query }) => query?.kind === 'version')
+    case 'yielder':
+      if (cluster.config(target.chain)?.yielding) return null
+      return replicaThat(cluster.view, target.chain, ({ reportState }) => reportState === 'yielded')
+    default: {
+      const config = cluster.config(resolveFaultTargetChain(cluster, target.chain))
+      return config === null ? null : memberAt(config, target.role)
+    }
+  }
+}
+
+function moverOf(cluster: FaultInjectorClusterAccess, part: 'manager' | 'from' | 'to'): string | null {
+  const [move] = cluster.chains.flatMap((chain) => cluster.config(chain)?.moving ?? [])
+  if (move === undefined) return null
+  return part === 'manager'
+    ? cluster.manager()
+    : resolveFaultTarget(cluster, { role: 'head', chain: move[part] })
+}
+
+/** Returns the heads of the old and the new chain, if a slot move is in this stage. */
+export function findChainHeadsOfSlotMove(
+  cluster: FaultInjectorClusterAccess,
+  stage: 'copy' | 'handover',
+): [string, string] | null {
+  const moves = cluster.chains.flatMap((chain) => cluster.config(chain)?.moving ?? [])
+  if (moves.some(({ handover }) => handover) !== (stage === 'handover')) return null
+  const [from, to] = [moverOf(cluster, 'from'), moverOf(cluster, 'to')]
+  return from === null || to === null ? null : [from, to]
+}
+
+/** The leader of the highest term. An older leader that was cut off may still believe that it leads. */
+export function findRaftLeader({ coordinators }: ObservedCluster): string | null {
+  let best: { readonly name: string; readonly term: number } | null = null
+  for (const { name, raft } of coordinators) {
+    if (raft?.role.type === 'leader' && raft.term > (best?.term ?? -1)) best = { name, term: raft.term }
+  }
+  return best?.name ?? null
+}
+
+function copierOf({ servers }: ObservedCluster, part: 'sender' | 'receiver'): string | null {
+  for (const { name, replicas } of servers)
+    for (const { incoming } of replicas?.values() ?? [])
+      if (incoming?.state === 'copying' && incoming.nextPage > 0)
+        return part === 'sender' ? incoming.from : name
+  return null
+}
+
+function replicaThat(
+  { servers }: ObservedCluster,
+  chain: string,
+  fits: (replica: Replica) => boolean,
+): string | null {
+  for (const { name, replicas } of servers)
+    for (const replica of replicas?.values() ?? []) if (replica.chain === chain && fits(replica)) return name
+  return null
+}
+
+function memberAt(
+  { members, joining }: ChainConfig,
+  role: 'head' | 'middle' | 'tail' | 'joiner',
+): string | null {
+  if (role === 'head') return members[0]?.server ?? null
+  if (role === 'tail') return members.at(-1)?.server ?? null
+  if (role === 'joiner') return joining?.server ?? members.find(({ serving }) => !serving)?.server ?? null
+  return members.length > 2 ? (members[1]?.server ?? null) : null
+}
+
+/**
+ * Whether an old backup of the coordinators' disks may be restored now. All data servers must be present for
+ * that (docs/OPERATIONS.md, Data directories), for two reasons:
+ * - The backup brings back old sessions and members. A server that was removed since then, and does not know
+ *   it, would get its lease back.
+ * - An absent server may be the only one with the newest data.
+ *
+ * A server counts as present if it is connected with a live session, and has heard of its drops. A session
+ * alone is not enough, because a frozen member is dropped before its session ends.
+ */
+export function mayRestoreStaleBackup(cluster: FaultInjectorClusterAccess): boolean {
+  const { view } = cluster
+  const trees = view.coordinators.flatMap(({ tree }) => tree ?? [])
+  const [newest] = trees.sort((a, b) => b.zxid - a.zxid)
+  return view.servers.every(
+    (server) =>
+      cluster.process(server.name)?.alive === true &&
+      newest?.nodes.has(`${CLUSTER_ZNODE_PATHS.servers}/${server.name}`) === true &&
+      server.hearsCoordinators === true &&
+      ![...(server.replicas?.values() ?? [])].some((replica) => hasMissedItsDrop(cluster, replica)),
+  )
+}
+
+function hasMissedItsDrop(
+  cluster: FaultInjectorClusterAccess,
+  { chain, serving, self, incarnation }: Replica,
+): boolean {
+  const config = cluster.config(chain)
+  return serving && config !== null && findMemberByIncarnation(config, { server: self, incarnation }) === null
+}
+
+/**
+ * Whether a process's disk may be lost permanently. That is allowed only if other processes surely have its
+ * data:
+ *
+ * - A stopped server's disk may be lost once no configuration lists the server. The serving members then hold
+ *   all committed entries. Before that, the server's session may still be valid, so it could become the last
+ *   serving member although its disk is gone. Only one server's disk may be lost at a time.
+ * - A coordinator's disk may be lost at any moment after all coordinators were admitted, if the others are a
+ *   majority. The fault injector lets that happen once in a run.
+ */
+export function isDiskLossTolerable(
+  cluster: FaultInjectorClusterAccess,
+  name: string,
+  rotten: ReadonlySet<string>,
+): boolean {
+  const { coordinators, servers } = cluster.view
+  if (coordinators.some((one) => one.name === name))
+    return coordinators.length > 2 && cluster.areCoordinatorsAdmitted()
+  if (servers.some((one) => rotten.has(one.name)) || cluster.process(name)?.alive !== false) return false
+  return cluster.chains.every((chain) => {
+    const config = cluster.config(chain)
+    return config !== null && !config.members.some(({ server }) => server === name)
+  })
+}

@@ -1,0 +1,88 @@
+import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
+import type { SimCluster } from './cluster.ts'
+import { SimChainManager } from './control/sim-manager.ts'
+import { SimCoordinator } from './coordinator/sim-coordinator.ts'
+import type { SimProcess } from './kernel/process.ts'
+import { assertInvariant } from './rules/violation.ts'
+import { SimDataServer } from './server/sim-data-server.ts'
+
+const COORDINATOR = 'other-coordinator-1'
+const SERVER = 'other-n1'
+const CLUSTER_ID = 'another'
+
+/**
+ * A second cluster on the same network: one coordinator with its manager, and one data server. A fault gives
+ * this cluster our coordinators' addresses, to test that our data servers refuse to join it. At the first
+ * such fault the cluster is new, so it resembles our own after a loss of the coordinators' disks, with one
+ * new server registered. At later faults it has a history of its own.
+ */
+export class UnrelatedSimCluster {
+  readonly #ours: SimCluster
+  readonly #process: SimProcess
+  readonly #coordinator: SimCoordinator
+  readonly #server: SimDataServer
+
+  constructor(ours: SimCluster) {
+    const { network, diskModel } = ours
+    this.#ours = ours
+    this.#process = ours.addProcess(COORDINATOR)
+    const processAndNetwork = { network, process: this.#process }
+    this.#coordinator = new SimCoordinator({ ...processAndNetwork, members: [COORDINATOR], diskModel })
+    const process = ours.addProcess(SERVER)
+    this.#server = new SimDataServer({
+      network,
+      process,
+      diskModel,
+      coordinators: [COORDINATOR],
+      clusterId: CLUSTER_ID,
+      sessionTimeoutMs: ours.shape.sessionTimeoutMs,
+    })
+    ours.observer.watch(COORDINATOR, () => this.#look())
+  }
+
+  /**
+   * Checks the invariant OneCluster: none of our servers has written anything to the other cluster's
+   * coordinator.
+   */
+  #look(): void {
+    const servers = this.#coordinator.member?.tree.nodes.get(CLUSTER_ZNODE_PATHS.servers)?.children ?? []
+    for (const name of servers)
+      assertInvariant(
+        'OneCluster',
+        name === SERVER,
+        name,
+        () => `registers with the coordinators of cluster "${CLUSTER_ID}"`,
+      )
+  }
+
+  /** Redirects our data servers from our coordinators' addresses to this cluster's coordinator. */
+  takeAddresses(): void {
+    const { network, servers, coordinatorNames } = this.#ours
+    network.standIn = (from, to) =>
+      coordinatorNames.includes(to) && servers.some(({ name }) => name === from) ? COORDINATOR : to
+    if (this.#process.alive) return
+    this.#process.start(() => {
+      if (this.#coordinator.boot()) this.#startManager()
+    })
+    this.#server.boot()
+  }
+
+  #startManager(): void {
+    void new SimChainManager(
+      { network: this.#ours.network, process: this.#process },
+      {
+        coordinators: [COORDINATOR],
+        name: COORDINATOR,
+        options: this.#ours.options,
+        clusterId: CLUSTER_ID,
+        limits: { gatherMs: 0 },
+      },
+    )
+  }
+
+  giveAddressesBack(): void {
+    this.#ours.network.standIn = (_, to) => to
+    this.#server.process.crash()
+    this.#process.crash()
+  }
+}

@@ -1,0 +1,31 @@
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { ChainId } from '../../protocol/ids.ts'
+import { isReplicaGroupFullyFormed, ReplicaGroupObserver } from './replica-group-observer.ts'
+import type { SimDataServer } from './server/sim-data-server.ts'
+
+/**
+ * Observes the groups of any protocol, through the status of their replicas. It knows no invariant of the
+ * protocol, so a run relies on the checker of the clients' history. A subclass may add invariants.
+ */
+export class AnyProtocolReplicaObserver extends ReplicaGroupObserver {
+  protected readonly sameness = 'CleanMeansCommitted'
+
+  check(): void {}
+
+  /**
+   * Whether all members serve. A fixed member stays a member when it restarts, so incarnations are ignored.
+   */
+  isWhole(chain: ChainId, formed: ChainConfig | null, wanted: number): boolean {
+    return isReplicaGroupFullyFormed(formed, wanted, (name) => {
+      const status = this.servers.find(({ id }) => id === name)?.hosted(chain)?.status
+      const member = formed?.members.find(({ server }) => server === name)
+      if (status === undefined || member === undefined) return null
+      return { serving: status.serving && status.epoch === formed?.epoch, incarnation: member.incarnation }
+    })
+  }
+
+  protected describeCopy(server: SimDataServer, chain: ChainId): string | null {
+    const status = server.hosted(chain)?.status
+    return status === undefined ? null : JSON.stringify(status)
+  }
+}

@@ -1,0 +1,86 @@
+import { conditionHolds } from '../../chain/commands/evaluate.ts'
+import type { ChainId, Key } from '../../protocol/ids.ts'
+import type { HermesState } from '../protocols/hermes/core/state.ts'
+import { HermesHost } from '../protocols/hermes/host.ts'
+import { registerToVersionedValue, type TaggedRegister } from '../protocols/leaderless/register.ts'
+import { isHigherTag, sameTag } from '../protocols/leaderless/tag.ts'
+import { AnyProtocolReplicaObserver } from './generic-group-observer.ts'
+import { assertInvariant } from './rules/violation.ts'
+
+/** Observes Hermes groups. It checks a key whenever a member has made it invalid, or valid again. */
+export class HermesInvariantObserver extends AnyProtocolReplicaObserver {
+  /** The keys that were invalid at a member after its last event, with their registers. */
+  readonly #invalid = new WeakMap<HermesState, ReadonlyMap<Key, TaggedRegister>>()
+
+  override look(name: string): void {
+    const server = this.servers.find((one) => one.name === name)
+    for (const chain of this.logs.keys()) {
+      const hosted = server?.hosted(chain)
+      if (hosted instanceof HermesHost) this.#lookAt(hosted.state)
+    }
+  }
+
+  #lookAt(state: HermesState): void {
+    const before = this.#invalid.get(state)
+    if (state.keys.size === 0 && before === undefined) return
+    const invalid = new Map<Key, TaggedRegister>()
+    for (const { key, register, isValid } of state.keys.values()) if (!isValid) invalid.set(key, register)
+    if (invalid.size === 0) this.#invalid.delete(state)
+    else this.#invalid.set(state, invalid)
+    for (const [key, register] of invalid) if (before?.get(key) !== register) this.#checkTag(state, key)
+    for (const key of before?.keys() ?? []) if (!invalid.has(key)) this.#checkValid(state, key)
+  }
+
+  /** Checks all keys, also those that a member has copied or read from its disk. */
+  override check(): void {
+    for (const chain of this.logs.keys())
+      for (const state of this.#statesOf(chain))
+        for (const { key } of state.registers.page(null, Number.POSITIVE_INFINITY).items) {
+          this.#checkTag(state, key)
+          if (state.keys.get(key)?.isValid ?? true) this.#checkValid(state, key)
+        }
+  }
+
+  #checkValid(state: HermesState, key: Key): void {
+    const { tag } = state.registers.newest(key)
+    for (const other of this.#servingWith(state))
+      assertInvariant(
+        'ValidMeansSynced',
+        !isHigherTag(tag, other.registers.synced(key).tag),
+        state.self,
+        () => `has ${key} valid with the tag ${JSON.stringify(tag)}, which ${other.self} has not synced`,
+      )
+  }
+
+  #checkTag(state: HermesState, key: Key): void {
+    const { tag, value } = state.registers.newest(key)
+    for (const other of this.#servingWith(state)) {
+      const theirs = other.registers.newest(key)
+      assertInvariant(
+        'OneValuePerTag',
+        !sameTag(tag, theirs.tag) ||
+          conditionHolds(
+            value === null ? { type: 'absent' } : { type: 'value', value },
+            registerToVersionedValue(theirs),
+          ),
+        state.self,
+        () => `and ${other.self} have different values of ${key} with the tag ${JSON.stringify(tag)}`,
+      )
+    }
+  }
+
+  /** Returns the members that serve in the epoch of a serving member, that one included. */
+  #servingWith({ chain, config, phase }: HermesState): HermesState[] {
+    if (phase !== 'serving') return []
+    return this.#statesOf(chain).filter(
+      (other) => other.phase === 'serving' && other.config?.epoch === config?.epoch,
+    )
+  }
+
+  #statesOf(chain: ChainId): HermesState[] {
+    return this.servers.flatMap((server) => {
+      const hosted = server.hosted(chain)
+      return hosted instanceof HermesHost ? [hosted.state] : []
+    })
+  }
+}

@@ -1,0 +1,152 @@
+import { baseName, parentPath } from '../../../storage/files/directories.ts'
+import type { FileSystem, OpenFile, OpenMode } from '../../../storage/files/storage-environment.ts'
+import { SimDirectory, SimFile, type SimInode } from './page-cache.ts'
+
+/** How the user of a file system reaches its disk. */
+export interface DiskAccess {
+  /** Whether its process has ended. Its last promise callbacks may still run, and must change nothing. */
+  readonly isOver: boolean
+  /** Whether every write fails. */
+  readonly isFull: boolean
+  /** Does work in a pool thread. A `sync` takes as long as the disk needs. */
+  inBackground<Result>(kind: 'sync' | 'write', work: () => Result): Promise<Result>
+}
+
+/** The reading part of a simulated file system. Paths begin at `root`. */
+export class SimFileReader implements Pick<FileSystem, 'read' | 'size' | 'list'> {
+  readonly #root: SimDirectory
+  readonly #state: 'cached' | 'durable'
+
+  /** @param state - `durable` shows what would survive a power cut now. */
+  constructor(root: SimDirectory, state: 'cached' | 'durable') {
+    this.#root = root
+    this.#state = state
+  }
+
+  /** The result is no copy, so it is valid only until the file changes. */
+  read(path: string): Uint8Array {
+    return this.file(path)[this.#state].bytes
+  }
+
+  size(path: string): number | null {
+    const inode = this.find(path)
+    if (inode === undefined) return null
+    return inode instanceof SimFile ? inode[this.#state].length : 0
+  }
+
+  list(path: string): string[] {
+    return [...this.directory(path)[this.#state].keys()].sort()
+  }
+
+  find(path: string): SimInode | undefined {
+    if (path === '/') return this.#root
+    const parent = this.find(parentPath(path))
+    return parent instanceof SimDirectory ? parent[this.#state].get(baseName(path)) : undefined
+  }
+
+  file(path: string): SimFile {
+    const inode = this.find(path)
+    if (inode instanceof SimFile) return inode
+    throw systemError('ENOENT', `no such file, ${path}`)
+  }
+
+  directory(path: string): SimDirectory {
+    const inode = this.find(path)
+    if (inode instanceof SimDirectory) return inode
+    throw systemError('ENOENT', `no such directory, ${path}`)
+  }
+}
+
+/** A file system on a simulated disk. A blocking call takes no time, so no crash falls between two. */
+export class SimFileSystem extends SimFileReader implements FileSystem {
+  readonly #access: DiskAccess
+
+  constructor(root: SimDirectory, access: DiskAccess) {
+    super(root, 'cached')
+    this.#access = access
+  }
+
+  open(path: string, mode: OpenMode): OpenFile {
+    if (this.#access.isOver) return this.#handle(new SimFile())
+    const found = this.find(path)
+    if (mode === 'to-sync' && found !== undefined) return this.#handle(found)
+    const creates = mode === 'new' || (found === undefined && (mode === 'any' || mode === 'emptied'))
+    if (creates) this.#add(path, new SimFile())
+    const handle = this.#handle(this.file(path))
+    if (mode === 'emptied') handle.truncate(0)
+    return handle
+  }
+
+  createDirectory(path: string): void {
+    this.#add(path, new SimDirectory())
+  }
+
+  rename(from: string, to: string): void {
+    if (this.#access.isOver) return
+    const file = this.file(from)
+    this.directory(parentPath(to)).change((entries) => {
+      entries.delete(baseName(from))
+      entries.set(baseName(to), file)
+    })
+  }
+
+  renameAsync(from: string, to: string): Promise<void> {
+    return this.#access.inBackground('write', () => this.rename(from, to))
+  }
+
+  link(from: string, to: string): void {
+    this.#add(to, this.file(from))
+  }
+
+  remove(path: string): void {
+    if (this.#access.isOver || this.find(path) === undefined) return
+    this.directory(parentPath(path)).change((entries) => entries.delete(baseName(path)))
+  }
+
+  #add(path: string, inode: SimInode): void {
+    if (this.#access.isOver) return
+    if (this.find(path) !== undefined) throw systemError('EEXIST', `file already exists, ${path}`)
+    this.directory(parentPath(path)).change((entries) => entries.set(baseName(path), inode))
+  }
+
+  #handle(inode: SimInode): OpenFile {
+    const access = this.#access
+    let isOpen = true
+    const opened = (): SimInode => {
+      if (!isOpen) throw systemError('EBADF', 'the file is closed')
+      return access.isOver ? new SimFile() : inode
+    }
+    const file = (): SimFile => {
+      const found = opened()
+      if (found instanceof SimFile) return found
+      throw systemError('EISDIR', 'a directory cannot be written')
+    }
+    const write = (bytes: Uint8Array, position: number): number => {
+      // Even an overwrite needs room, as on a file system that copies on write.
+      if (access.isFull && !access.isOver) throw systemError('ENOSPC', 'no space left on device')
+      const copy = bytes.slice()
+      file().change((content) => content.write(copy, position))
+      return copy.length
+    }
+    return {
+      write: (buffers, position) => void buffers.reduce((at, bytes) => at + write(bytes, at), position),
+      writeAsync: (bytes, position) => access.inBackground('write', () => write(bytes, position)),
+      readAsync: (length, position) =>
+        access.inBackground('sync', () => file().cached.bytes.slice(position, position + length)),
+      truncate: (length) => file().change((content) => content.resize(length)),
+      sync: () => opened().beginSync()(),
+      syncAsync: () => {
+        const end = opened().beginSync()
+        return access.inBackground('sync', () => {
+          opened()
+          end()
+        })
+      },
+      close: () => {
+        isOpen = false
+      },
+    }
+  }
+}
+
+const systemError = (code: string, what: string) => Object.assign(new Error(`${code}: ${what}`), { code })

@@ -1,0 +1,291 @@
+/**
+ * The liveness check for faults that last. When the time of the faults is over, those that are active stay
+ * so. Each chain that *can* go on must then acknowledge a write, and become as good as it can be
+ * (docs/SIMULATOR.md, Progress).
+ */
+
+import { CLIENT_TICK_MS } from '../../client/core/limits.ts'
+import { waitAfterStreakMs } from '../../coordinator/manager/assess/futile-replacements.ts'
+import { DEFAULT_PLANNER_LIMITS } from '../../coordinator/manager/limits.ts'
+import { SLOT_MOVE_BACKOFF_DOUBLINGS_MAX } from '../../coordinator/manager/slots/move-progress.ts'
+import { isServerDraining } from '../../coordinator/manager/view.ts'
+import {
+  type ChainConfig,
+  hasNeverOwnedSlots,
+  type Member,
+  servingMembers,
+  toServerIds,
+} from '../../protocol/chain-config.ts'
+import { desiredChainLength } from '../../protocol/cluster.ts'
+import { asKey, asMillis, asServerId, type ChainId, type Key } from '../../protocol/ids.ts'
+import {
+  intersectRanges,
+  mergeRanges,
+  rangesContainSlot,
+  type SlotRange,
+  slotOfKey,
+  subtractRanges,
+} from '../../protocol/slots.ts'
+import { SimClient } from './client/sim-client.ts'
+import { type SimCluster, SMALL_COPIES_S, slotMoveTimeouts } from './cluster.ts'
+import { losesSessions } from './faults/bad-environments.ts'
+import { advanceTimeUntilOrFail } from './finish.ts'
+import { findBetterChain, type WorkingServer } from './rules/best-chain.ts'
+
+/** The bound of the check on a quick network, in virtual seconds. It allows for the timeouts of any seed. */
+const PROGRESS_WITHIN_S = 30
+/**
+ * The bound grows by this many round trips, each with a sync. A manager that takes over sends dozens of
+ * requests in a row, and each takes several hops.
+ */
+const PROGRESS_ROUND_TRIPS = 200
+const WRITE_EVERY_MS = 1_000
+/** The number of keys that are tried to find one of a chain. A chain with too few slots is not checked. */
+const KEYS_TRIED = 200
+
+/** A server that is cut off must say so in this time, also if it has only just started. */
+const CUT_OFF_WITHIN_S = 30
+
+/** A chain must become as good as it can be, unless a probation or a slow member's wait is longer than this. */
+const PROBATION_AWAITED_S = 60
+/** A disk counts as plainly slow if each sync takes this much longer. */
+const SLOW_SYNC_US_MIN = 150_000
+
+/** One part of the check. */
+interface Demand {
+  /** The name of the writer's process. */
+  readonly client: string
+  readonly withinS: number
+  /** Returns the slots in which a chain owes a write. */
+  readonly slotsOf: (config: ChainConfig) => readonly SlotRange[]
+}
+
+/**
+ * Fails the run with `stuck` if a chain has a carrier for the whole bound, and acknowledges no write. Slots
+ * that are moving away get more time, because the manager may first have to take a stalled handover back.
+ */
+export async function checkLiveness(cluster: SimCluster): Promise<void> {
+  const syncUs = Math.max(...cluster.coordinators.map(({ disk }) => disk.model.fsyncUs[1]))
+  const roundTripS = (2 * cluster.network.model.latencyUs[1] + syncUs) / 1e6
+  const withinS = PROGRESS_WITHIN_S + Math.floor(PROGRESS_ROUND_TRIPS * roundTripS)
+  await demand(cluster, {
+    client: 'progress-client',
+    withinS,
+    slotsOf: ({ slots, moving }) => subtractRanges(slots, moving?.slots ?? []),
+  })
+  const moving = mergeRanges(cluster.chains.flatMap((chain) => cluster.config(chain)?.moving?.slots ?? []))
+  const longestHandoverMs =
+    slotMoveTimeouts(cluster.shape.pace).handoverDeadlineMs * 2 ** SLOT_MOVE_BACKOFF_DOUBLINGS_MAX
+  await demand(cluster, {
+    client: 'progress-client-2',
+    withinS: withinS + longestHandoverMs / 1000,
+    slotsOf: ({ slots }) => intersectRanges(slots, moving),
+  })
+  await checkCutOffServers(cluster)
+  const whyNotBest = () => cluster.chains.flatMap((chain) => whyChainCouldBeBetter(cluster, chain) ?? [])
+  const what = () => `while the faults last, ${whyNotBest().join('; ')}`
+  const isBest = () => whyNotBest().length === 0
+  await cluster.waitWithSmallCopies(isBest)
+  await advanceTimeUntilOrFail(cluster, what, 2 * withinS + PROBATION_AWAITED_S - SMALL_COPIES_S, isBest)
+}
+
+/**
+ * Returns why safe steps could improve a chain, or null if they cannot, or if the faults leave that in doubt.
+ */
+function whyChainCouldBeBetter(cluster: SimCluster, chain: ChainId): string | null {
+  const { network, coordinators, managers } = cluster
+  const config = cluster.config(chain)
+  if (config === null || config.lastMembers !== undefined || carrierOf(cluster, config) === null) return null
+  const [host, manager] = [...managers].find(([, one]) => one.status().leads) ?? []
+  const view = manager?.lastView
+  if (!view?.chains.get(chain)?.config) return null
+  const isHostWell = coordinators.some((one) => one.name === host && isHealthy(one))
+  const waitsLong = view.probations?.some(
+    (one) =>
+      Math.max(one.isOver ? 0 : one.lengthMs, waitAfterStreakMs(DEFAULT_PLANNER_LIMITS, one)) >
+      1000 * PROBATION_AWAITED_S,
+  )
+  if (!isHostWell || waitsLong) return null
+  const isCut = (a: string, b: string) => network.isCut(a, b) || network.isCut(b, a)
+  const members: string[] = toServerIds(config.members)
+  const working: WorkingServer[] = []
+  for (const server of cluster.servers) {
+    const { name } = server
+    const fault = plainFaultOf(cluster, server)
+    const hasPlainLinks = members.every((other) => network.isHealthy(name, other) || isCut(name, other))
+    const isInDoubt = fault === 'unclear' || !hasPlainLinks || cluster.atlas.isDamaged(server, chain)
+    if (isInDoubt && fault !== 'down' && members.includes(name)) return null
+    if (isInDoubt || fault === 'down') continue
+    const [isSlow, isFull] = [fault === 'slow', fault === 'full']
+    const [isDrained, site] = [
+      isServerDraining(view, asServerId(name)),
+      view.servers.get(asServerId(name))?.site,
+    ]
+    const cannotJoin =
+      isFull ||
+      isSlow ||
+      members.some(
+        (other) =>
+          other !== name && isCut(name, other) && plainFaultOf(cluster, cluster.server(other)) !== 'down',
+      )
+    working.push({ name, isSlow, isFull, isDrained, site, cannotJoin })
+  }
+  // An idle spare may be quick only for lack of load, so only a quick member shows that another is slow.
+  if (working.every(({ name, isSlow }) => isSlow || !members.includes(name))) return null
+  const { placement = [] } = view.options
+  const truth = { working, isCut, placement, wanted: desiredChainLength(view.options, chain) }
+  const why = findBetterChain(truth, toServerIds(servingMembers(config)), members)
+  return why && `${chain} with ${why}`
+}
+
+/**
+ * Names the fault of a server, if it has at most one, and that is far beyond the thresholds of the sensors.
+ */
+function plainFaultOf(
+  cluster: SimCluster,
+  { name, disk, server }: SimCluster['servers'][number],
+): 'none' | 'down' | 'slow' | 'full' | 'unclear' {
+  const { process, space, extraUs, model } = disk
+  const { latencyUs } = cluster.network.model
+  const isSync = cluster.shape.durability === 'sync'
+  if (!process.alive || process.paused || (disk.isHung && isSync)) return 'down'
+  if (!process.isHealthy || server?.storageError !== null || !reachesCoordinators(cluster, name))
+    return 'unclear'
+  if (disk.isHealthy) return 'none'
+  const isLow = space !== null && space.freeBytes < 3 * space.reserveBytes
+  if (disk.isHung || disk.full || disk.slowness !== 1 || isLow === extraUs > 0) return 'unclear'
+  if (isLow) return space.freeBytes < space.reserveBytes ? 'full' : 'unclear'
+  // A late message takes up to ten times the usual latency.
+  const isFar = extraUs >= Math.max(SLOW_SYNC_US_MIN, 8 * (model.fsyncUs[1] + 20 * latencyUs[1]))
+  return isFar && isSync && cluster.shape.sites === undefined ? 'slow' : 'unclear'
+}
+
+/** Fails the run with `stuck` if a server that needs others, and reaches nobody, lets its clients wait. */
+async function checkCutOffServers(cluster: SimCluster): Promise<void> {
+  const { network, servers, coordinators } = cluster
+  const letsClientsWait = ({ name, server, disk }: SimCluster['servers'][number]) => {
+    if (server === null || server.storageError !== null || !disk.process.isHealthy) return false
+    const isAlone = [...servers, ...coordinators].every(
+      (to) => to.name === name || network.isCut(to.name, name),
+    )
+    const { chains } = server.view
+    const needsOthers = ({ members }: ChainConfig) => members.some((member) => member.server !== name)
+    const refusesClients = server.health.cutOff !== null && server.local.count === 0
+    return isAlone && chains.length > 0 && chains.every(needsOthers) && !refusesClients
+  }
+  const what = () => `${servers.find(letsClientsWait)?.name} is cut off, and must refuse its clients`
+  await advanceTimeUntilOrFail(cluster, what, CUT_OFF_WITHIN_S, () => !servers.some(letsClientsWait))
+}
+
+async function demand(cluster: SimCluster, demanded: Demand): Promise<void> {
+  const owing = new Set(cluster.chains)
+  const isDone = () => {
+    for (const chain of owing) {
+      const config = cluster.config(chain)
+      if (config === null || carrierOf(cluster, config) === null || keyIn(demanded.slotsOf(config)) === null)
+        owing.delete(chain)
+    }
+    return owing.size === 0
+  }
+  if (cluster.failure !== null || isDone()) return
+  const writer = startWriter(cluster, owing, demanded)
+  const what = () => {
+    const configs = [...owing].flatMap((chain) => cluster.config(chain) ?? [])
+    const carriers = configs.map((config) => `${carrierOf(cluster, config)} could carry ${config.chain}`)
+    return `a write is acknowledged while the faults last: ${carriers.join(', ')}`
+  }
+  await advanceTimeUntilOrFail(cluster, what, demanded.withinS, isDone)
+  writer.process.crash('stop')
+}
+
+/**
+ * Finds a member with which the chain can go on. It serves and has its data, its process and its disk are
+ * healthy, and it has healthy links to a majority of the coordinators. These are healthy, too, and have
+ * healthy links to each other. All other processes and links may have any fault.
+ */
+function carrierOf(cluster: SimCluster, config: ChainConfig): string | null {
+  const { chain, members } = config
+  // A member may have died before it heard of a new chain. It then looks like one whose disk was emptied.
+  const mayLackData = ({ leaving }: Member) => leaving || hasNeverOwnedSlots(config)
+  const carrier = members.find(
+    (member) =>
+      member.serving &&
+      !cluster.atlas.isDamaged(cluster.server(member.server), chain) &&
+      isHealthy(cluster.server(member.server)) &&
+      (!mayLackData(member) || hasItsData(cluster, chain, member)) &&
+      reachesCoordinators(cluster, member.server),
+  )
+  return carrier?.server ?? null
+}
+
+const isHealthy = ({ disk }: SimCluster['coordinators' | 'servers'][number]): boolean =>
+  disk.isHealthy && disk.process.isHealthy
+
+function reachesCoordinators(cluster: SimCluster, server: string): boolean {
+  const { network, coordinators, harsh, shape } = cluster
+  if (harsh.lose + harsh.late > 0 || losesSessions(network.model, shape.sessionTimeoutMs)) return false
+  const hasClique = (names: readonly string[], size: number): boolean =>
+    size === 0 || names.some((name, i) => hasClique(reachedBy(name, names.slice(i + 1)), size - 1))
+  const reachedBy = (name: string, names: readonly string[]) =>
+    names.filter((other) => network.isHealthy(name, other) && network.standIn(name, other) === other)
+  const voters = cluster.observer.raft.members.filter(({ voter }) => voter)
+  // A coordinator that was emptied, or is not admitted yet, is no part of a majority.
+  const votes = ({ name, dataId }: (typeof coordinators)[number]) =>
+    voters.length === 0 || voters.some(({ id, directory }) => id === name && directory === dataId)
+  const healthy = coordinators.filter((one) => isHealthy(one) && votes(one)).map(({ name }) => name)
+  const majority = Math.floor((voters.length || coordinators.length) / 2) + 1
+  return hasClique(reachedBy(server, healthy), majority)
+}
+
+/** Whether a member certainly has every acknowledged write. After a restart, that needs durability `sync`. */
+function hasItsData(cluster: SimCluster, chain: ChainId, { server, incarnation }: Member): boolean {
+  const replicas = cluster.server(server).server?.replicas
+  const held = replicas?.holds[chain]
+  if (held === undefined || held.epoch < 1 || held.unreadable !== undefined) return false
+  return replicas?.incarnation === incarnation || cluster.shape.durability === 'sync'
+}
+
+/** Starts a client that no fault hits. It writes to each chain of `owing`, and deletes those that answer. */
+function startWriter(cluster: SimCluster, owing: Set<ChainId>, demanded: Demand): SimClient {
+  const client = new SimClient({
+    network: cluster.network,
+    process: cluster.addProcess(demanded.client),
+    servers: cluster.servers.map(({ name }) => name),
+    exactlyOnce: true,
+    caches: false,
+    lostRecalls: 0,
+    codec: cluster.shape.codec,
+    tickMs: CLIENT_TICK_MS,
+  })
+  const write = () => {
+    for (const chain of owing) {
+      const config = cluster.config(chain)
+      const key = config === null ? null : keyIn(demanded.slotsOf(config))
+      if (key === null) continue
+      const expiry = { type: 'set', atWallMs: asMillis(0) } as const
+      client.submit(
+        {
+          type: 'write',
+          command: { type: 'put', key, value: new TextEncoder().encode('x'), expiry, condition: null },
+          destination: { type: 'slot', slot: slotOfKey(key) },
+          timeoutMs: demanded.withinS * 1000,
+          bytes: 64,
+        },
+        { done: () => owing.delete(chain), failed: () => {} },
+      )
+    }
+  }
+  client.boot()
+  for (const { name } of cluster.servers) cluster.network.tellAddress(client.process, name)
+  client.process.run(write)
+  client.process.timers.every(WRITE_EVERY_MS, write)
+  return client
+}
+
+function keyIn(slots: readonly SlotRange[]): Key | null {
+  for (let number = 0; slots.length > 0 && number < KEYS_TRIED; number++) {
+    const key = asKey(`progress ${number}`)
+    if (rangesContainSlot(slots, slotOfKey(key))) return key
+  }
+  return null
+}

@@ -1,0 +1,74 @@
+/**
+ * Sends operator commands to the manager of a local cluster. The comparison and tests use it.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
+import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
+import {
+  slotMoveOrderCreateOp,
+  submitChainCountOrder,
+} from '../../../coordinator/manager-process/chain-orders.ts'
+import { changeClusterOptions } from '../../../coordinator/manager-process/cluster-znode.ts'
+import type { ChainId } from '../../../protocol/ids.ts'
+import type { SlotMoveOrder } from '../../../protocol/orders.ts'
+import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
+import { deriveZnodeAuthAndAcl } from '../../../runtime/security/znode-access.ts'
+import type { LocalCluster } from '../../../server/node/local/local-cluster.ts'
+
+const AGAIN_MS = 500
+/**
+ * The poll interval. Polling more often would take noticeable CPU time from the cluster on a small machine.
+ */
+const LOOK_EVERY_MS = 200
+const PATIENCE_MS = 120_000
+
+export class LocalClusterAdmin {
+  readonly #client: CoordinatorClient
+
+  constructor({ coordinatorAddresses: servers, secret }: LocalCluster) {
+    this.#client = coordinator({ servers, renewExpired: true, ...deriveZnodeAuthAndAcl(secret) })
+  }
+
+  /** Decides whether the manager replaces members that make their chain slow. */
+  async setDemoteSlow(demoteSlow: boolean): Promise<void> {
+    await this.#insist(() => changeClusterOptions(this.#client, () => ({ demoteSlow })))
+  }
+
+  /** Orders a new number of chains, and returns the chains that the cluster will have. */
+  scaleChains(count: number): Promise<ChainId[]> {
+    return this.#insist(() => submitChainCountOrder(this.#client, count))
+  }
+
+  async moveSlots(order: Omit<SlotMoveOrder, 'name'>): Promise<void> {
+    await this.#insist(() => this.#client.multi([slotMoveOrderCreateOp(order)]))
+  }
+
+  /** Waits until the manager has completed all requested slot moves. */
+  untilSlotsRest(): Promise<void> {
+    return this.#until(
+      'slots are still moving',
+      async () => (await this.#client.getChildren(CLUSTER_ZNODE_PATHS.slotOrders)).length === 0,
+    )
+  }
+
+  async #until(problem: string, holds: () => Promise<boolean>): Promise<void> {
+    for (const endMs = performance.now() + PATIENCE_MS; performance.now() < endMs; await sleep(LOOK_EVERY_MS))
+      if (await this.#insist(holds)) return
+    throw new Error(`${problem} after ${PATIENCE_MS} ms`)
+  }
+
+  close(): Promise<void> {
+    return this.#client.close()
+  }
+
+  /** Retries an order while the coordinators are unavailable. */
+  async #insist<Result>(order: () => Promise<Result>): Promise<Result> {
+    for (const endMs = performance.now() + PATIENCE_MS; ; await sleep(AGAIN_MS)) {
+      try {
+        return await order()
+      } catch (error) {
+        if (!isCoordinatorError(error) || error.code === 'CLOSED' || performance.now() > endMs) throw error
+      }
+    }
+  }
+}

@@ -1,0 +1,589 @@
+import type { WriteAheadLogRecord } from '../../../chain/events.ts'
+import {
+  decodeStoredSlotMoveState,
+  SLOT_HANDOVER_KEY,
+  SLOT_MOVE_STATE_KEY,
+} from '../../../chain/extensions/slots/slot-records.ts'
+import type { IncomingSnapshot } from '../../../chain/recovery/snapshot-state.ts'
+import {
+  isHead,
+  isTail,
+  localDurableSeq,
+  ownMemberRecord,
+  type ReadQueryInFlight,
+  type Replica,
+} from '../../../chain/state.ts'
+import {
+  awaitsSecondMember,
+  type ChainConfig,
+  findMember,
+  type Member,
+} from '../../../protocol/chain-config.ts'
+import { isReservedKey } from '../../../protocol/collections.ts'
+import type { Entry, KeyWrite } from '../../../protocol/entry.ts'
+import { asChainId, asSeq, isSameLogPosition, type LogPosition } from '../../../protocol/ids.ts'
+import { subtractRanges } from '../../../protocol/slots.ts'
+import { checkEntrySurvivesPowerCut } from '../rules/committed-entries.ts'
+import {
+  checkConfigTransition,
+  describeChainConfig,
+  findMemberByIncarnation,
+} from '../rules/configurations.ts'
+import { checkCopiedRows } from '../rules/copied-rows.ts'
+import { checkAdjacentReplicaInvariants } from '../rules/neighbours.ts'
+import { assertInvariant } from '../rules/violation.ts'
+import { dumpStoreContent } from '../server/crashable-store.ts'
+import { CommittedLog } from './committed-log.ts'
+import {
+  createObservedReplicaState,
+  findNewReadWaitingForTail,
+  matchesObservedState,
+  type ObservedReplicaState,
+  updateObservedState,
+} from './observed-replica-state.ts'
+import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from './view.ts'
+
+/** One chain: its history, its configurations, and its replicas as they were seen last. */
+interface Chain {
+  readonly log: CommittedLog
+  /** Every configuration that the coordinators committed, by epoch. */
+  readonly configs: Map<number, ChainConfig>
+  /** The configurations that coordinators committed in epochs which they had lost, in words. */
+  readonly inLostEpochs: Set<string>
+  /** The newest configuration. */
+  newest: ChainConfig | null
+  /** Replicas by server, also those of servers that are down now. */
+  readonly seen: Map<string, ObservedReplicaState>
+  /**
+   * True while the chain is being reset by an operator, which may lose committed entries. It becomes false
+   * when a replica serves again.
+   */
+  overridden: boolean
+  /** The newest epoch in which a replica has begun to serve. */
+  beganInEpoch: number
+  /** Servers that have lost files, and have not served this chain since. */
+  readonly wiped: Set<string>
+  isRemoved?: true
+}
+
+/**
+ * Checks the invariants of a chain over all its replicas and all time. It is called after each step or
+ * iteration of a server, and checks only what can have changed.
+ */
+export class ChainInvariantObserver {
+  /** Called for each entry when the first replica commits it. */
+  onCommitted: (chain: string, entry: Entry) => void = () => {}
+  readonly #checkedSnapshots = new WeakSet<IncomingSnapshot>()
+  readonly #view: ObservedCluster
+  readonly #sync: boolean
+  readonly #leasesHold: boolean
+  readonly #chains = new Map<string, Chain>()
+
+  constructor(view: ObservedCluster, options: InvariantObserverOptions = {}) {
+    this.#view = view
+    this.#sync = (options.durability ?? 'sync') === 'sync'
+    this.#leasesHold = options.leasesHold ?? true
+  }
+
+  // Events that are reported to this observer.
+
+  onConfig(before: ChainConfig | null, config: ChainConfig): void {
+    const chain = this.#chain(config.chain)
+    checkConfigTransition(before, config, chain.overridden)
+    // Coordinators that were restored from a backup may repeat the configuration that ends a slot move. Do
+    // not compare the data of the two chains again, because the source chain may have deleted its copy by
+    // now.
+    const isRepeated = JSON.stringify(chain.configs.get(config.epoch)) === JSON.stringify(config)
+    chain.configs.set(config.epoch, config)
+    // The configuration that removes a chain is not recorded as its newest one. Members that have not
+    // received it yet keep working in the previous configuration. That is harmless, because the chain owns no
+    // keys.
+    if (config.removed) chain.isRemoved = true
+    else chain.newest = config
+    if (!isRepeated) this.#checkMoved(before, config)
+    if (!this.#sync && before !== null) this.#followRestorer(chain, before, config)
+  }
+
+  /** Returns how many members a chain has dropped since it was created. */
+  dropCount(chain: string): number {
+    const lengths = [...this.#chain(chain).configs.values()].map(({ members }) => members.length)
+    return lengths.reduce((sum, length, i) => sum + Math.max(0, (lengths[i - 1] ?? 0) - length), 0)
+  }
+
+  /** Coordinators that were set back have used an epoch again. The chain's history does not change. */
+  onConfigInLostEpoch(config: ChainConfig): void {
+    this.#chain(config.chain).inLostEpochs.add(describeChainConfig(config))
+  }
+
+  /** Without `sync`, the history goes on from what the member has kept that restores a chain. */
+  #followRestorer(chain: Chain, before: ChainConfig, config: ChainConfig): void {
+    const restorer = config.members.find(
+      (one) => one.serving && findMemberByIncarnation(before, one) === null,
+    )
+    const log = restorer && chain.seen.get(restorer.server)?.replica.log
+    if (log === undefined) return
+    for (let seq = log.last; seq > log.commit.seq; seq--) {
+      const entry = log.entryAt(asSeq(seq))
+      if (entry !== null && chain.log.returnTo(entry)) return
+    }
+    chain.log.returnTo(log.commit)
+  }
+
+  /**
+   * OneOwner: a chain that receives slots has committed exactly the same data in them as the old owner. The
+   * old owner has given the slots up, so its data can no longer change.
+   */
+  #checkMoved(before: ChainConfig | null, { chain, slots, moved }: ChainConfig): void {
+    const gained = before === null ? [] : subtractRanges(slots, before.slots)
+    if (gained.length === 0 || moved === undefined) return
+    const [had, has] = [moved.with, chain].map((one) => this.#chain(one).log.contentOf(gained))
+    assertInvariant(
+      'OneOwner',
+      had === has,
+      chain,
+      () => `${moved.with} has\n${had}\nin its slots; ${chain} got\n${has}`,
+    )
+  }
+
+  /** A server has written this record to its log. */
+  wrote(server: string, name: string, record: WriteAheadLogRecord): void {
+    const { got, replica } = this.#chain(name).seen.get(server) ?? {}
+    if (record.type === 'entries')
+      for (const entry of record.entries) {
+        if (replica !== undefined) checkRecalled(replica, entry)
+        this.#checkHandover(name, entry)
+        got?.set(entry.seq, entry)
+      }
+    else if (record.type === 'reset') got?.clear()
+    else if (record.type === 'truncate')
+      for (const seq of got?.keys() ?? []) if (seq > record.to.seq) got?.delete(seq)
+  }
+
+  /**
+   * HandoverOnOrder: the entry that gives slots up is of an epoch whose configuration orders that. So is the
+   * last page, with which the new chain takes its copy to be whole.
+   */
+  #checkHandover(name: string, { epoch, writes }: Entry): void {
+    const { key, value = null } = writes.at(-1) ?? {}
+    if (key === SLOT_HANDOVER_KEY) this.#checkOrdered(name, epoch)
+    const copy =
+      key === SLOT_MOVE_STATE_KEY && value !== null ? decodeStoredSlotMoveState({ value }).copy : null
+    if (copy?.wholeIn != null) this.#checkOrdered(copy.from, copy.wholeIn)
+  }
+
+  #checkOrdered(name: string, epoch: number): void {
+    const config = this.#chain(name).configs.get(epoch)
+    const isOrdered = config === undefined || config.moving?.handover === true
+    assertInvariant(
+      'HandoverOnOrder',
+      isOrdered,
+      name,
+      () => `it hands slots over in epoch ${epoch}, without an order`,
+    )
+  }
+
+  /** An operator orders a reset of this chain. Entries that only its former members hold are lost. */
+  overridden(chain: string): void {
+    this.#chain(chain).overridden = true
+  }
+
+  /** A server has lost some or all of its files. */
+  wiped(server: string): void {
+    for (const { wiped } of this.#chains.values()) wiped.add(server)
+  }
+
+  /** The committed history of a chain so far. */
+  committed(chain: string): CommittedLog {
+    return this.#chain(chain).log
+  }
+
+  #chain(name: string): Chain {
+    let chain = this.#chains.get(name)
+    if (chain === undefined) {
+      chain = {
+        log: new CommittedLog(name),
+        configs: new Map(),
+        inLostEpochs: new Set(),
+        newest: null,
+        seen: new Map(),
+        overridden: false,
+        beganInEpoch: 0,
+        wiped: new Set(),
+      }
+      this.#chains.set(name, chain)
+    }
+    return chain
+  }
+
+  // Checks.
+
+  /** Called after a step or an iteration of this server. */
+  look(server: ObservedServer): void {
+    for (const replica of server.replicas?.values() ?? []) this.#lookAt(server, replica)
+  }
+
+  #lookAt(server: ObservedServer, replica: Replica): void {
+    const chain = this.#chain(replica.chain)
+    let seen = chain.seen.get(server.name)
+    if (replica.incoming !== null) this.#checkSnapshot(chain, server, replica.incoming)
+    if (seen?.replica === replica && matchesObservedState(seen, replica)) return
+    if (seen?.replica !== replica) {
+      seen = createObservedReplicaState(replica)
+      chain.seen.set(server.name, seen)
+    }
+    if (replica.config !== seen.config) this.#checkConfig(chain, seen, replica)
+    if (replica.serving && (!seen.serving || replica.incarnation !== seen.incarnation))
+      this.#checkBegins(chain, replica)
+    if (replica.log.commit.seq !== seen.commit) this.#checkCommit(chain, seen, replica)
+    if (chain.newest !== null && replica.config?.epoch === chain.newest.epoch) checkTail(chain.log, replica)
+    this.#checkReads(chain, seen, replica)
+    checkAdjacentReplicaInvariants(replica, (name) => chain.seen.get(name)?.replica ?? null)
+    updateObservedState(seen, replica)
+  }
+
+  /** Checks the rows of a snapshot whenever it goes on after a restart or with a new link. That is slow. */
+  #checkSnapshot({ log }: Chain, { stores, name }: ObservedServer, incoming: IncomingSnapshot): void {
+    if (this.#checkedSnapshots.has(incoming)) return
+    this.#checkedSnapshots.add(incoming)
+    const store = stores?.get(asChainId(log.chain))
+    // A sender's damage may hide a row. The numbers of rows show that only at the end.
+    const isDamaged = this.#view.servers.some((one) => one.stores?.get(asChainId(log.chain))?.wasTamperedWith)
+    if (store !== undefined && !isDamaged)
+      checkCopiedRows(dumpStoreContent(store), (seq) => log.at(seq), name)
+  }
+
+  /**
+   * EpochFence: no replica goes back to an older configuration, and each uses exactly the configuration that
+   * the coordinators have committed for its epoch.
+   */
+  #checkConfig(chain: Chain, seen: ObservedReplicaState, { config, self }: Replica): void {
+    if (config === null) return
+    const before = seen.config
+    assertInvariant(
+      'EpochFence',
+      before === null || config.epoch > before.epoch,
+      self,
+      () => `${describeChainConfig(config)} after ${describeChainConfig(before)}`,
+    )
+    const [obeyed, committed] = [config, chain.configs.get(config.epoch) ?? null].map(describeChainConfig)
+    assertInvariant(
+      'EpochFence',
+      obeyed === committed || chain.inLostEpochs.has(describeChainConfig(config)),
+      self,
+      () => `obeys ${obeyed}; committed is ${committed}`,
+    )
+  }
+
+  /**
+   * HandoffBeforeServing: a replica that begins to serve durably holds every entry that was ever committed.
+   */
+  #checkBegins(chain: Chain, replica: Replica): void {
+    const { log, self, config, incarnation } = replica
+    // A joining replica may still receive its predecessor's data and begin to serve after the newest
+    // configuration has removed it. That is harmless: it has no lease, and it commits only entries that the
+    // other replicas have too.
+    if (
+      chain.newest !== null &&
+      findMemberByIncarnation(chain.newest, { server: self, incarnation }) === null
+    )
+      return
+    assertInvariant(
+      'SecondCopyFirst',
+      config === null || !awaitsSecondMember(config),
+      self,
+      () => `serves before a second member does: ${describeChainConfig(config)}`,
+    )
+    const alone = config?.members.filter(({ serving }) => serving).length === 1
+    const wasDown = [...chain.configs.values()].some(
+      (one) => one.epoch > chain.beganInEpoch && awaitsSecondMember(one),
+    )
+    chain.beganInEpoch = Math.max(chain.beganInEpoch, config?.epoch ?? 0)
+    if ((alone && chain.overridden) || ((alone || wasDown) && !this.#sync)) {
+      // Data loss is allowed here, after an operator's reset or a power cut without `sync`.
+      chain.log.forgetAbove(newestSharedSeq(chain.log, replica))
+      chain.overridden = false
+    }
+    const { last } = chain.log
+    const newest = chain.log.at(last)
+    const holdsIt = newest === null || holds(replica, newest)
+    assertInvariant(
+      'HandoffBeforeServing',
+      holdsIt && (!this.#sync || localDurableSeq(replica) >= last),
+      self,
+      () =>
+        `serves from epoch ${config?.epoch} on with ${localDurableSeq(replica)} durable of ${log.last}; ` +
+        `committed is up to ${last} of epoch ${newest?.epoch}`,
+    )
+    chain.wiped.delete(self)
+  }
+
+  #checkCommit(chain: Chain, seen: ObservedReplicaState, replica: Replica): void {
+    const { log, self } = replica
+    const upTo = log.commit.seq
+    // A replica's commit point may go back only while it is not serving. That happens when it restarts from a
+    // snapshot, or when a crash has lost the unsynced log record of its commit point.
+    assertInvariant(
+      'CleanMeansCommitted',
+      upTo > seen.commit || !replica.serving,
+      self,
+      () => `${replica.chain}: commit ${upTo} after ${seen.commit}`,
+    )
+    // A server that returns late may have committed what a power cut has taken from the others.
+    if (!this.#sync && !replica.serving && chain.log.isLost(log.commit)) return
+    // Entries that the replica has already trimmed from its log can be taken from `seen.got`, the entries
+    // that it received. Do that only for a serving replica. A joining replica's commit point may be ahead of
+    // its log, and that log may still hold entries that the chain has discarded.
+    const got = replica.serving ? seen.got : null
+    const from = Math.min(seen.commit, upTo)
+    let first: Entry | null = null
+    for (let seq = from + 1; seq <= upTo; seq++) {
+      const entry = log.entryAt(asSeq(seq)) ?? got?.get(seq) ?? null
+      if (entry === null) continue
+      if (seq > chain.log.last) {
+        first ??= entry
+        chain.log.push(entry, self)
+        this.onCommitted(replica.chain, entry)
+      } else this.#checkSame(chain, entry, self)
+    }
+    this.#checkPosition(chain, log.commit, self)
+    if (first !== null) this.#checkNews(chain, seen, replica, first)
+  }
+
+  #checkSame(chain: Chain, entry: Entry, self: string): void {
+    assertInvariant('CleanMeansCommitted', chain.log.isSame(entry), self, () => {
+      const known = chain.log.at(entry.seq)
+      return `calls ${entry.seq} of epoch ${entry.epoch} committed; committed before: that of epoch ${known?.epoch}`
+    })
+  }
+
+  /**
+   * Checks that the epoch and seq of a committed entry match the chain's history. Used when the entries
+   * themselves are not available, because they were trimmed or came in a snapshot.
+   */
+  #checkPosition(chain: Chain, position: LogPosition, self: string): void {
+    if (position.seq === 0) return
+    const known = chain.log.at(position.seq)
+    assertInvariant(
+      'CleanMeansCommitted',
+      known !== null && isSameLogPosition(known, position),
+      self,
+      () => `commit is ${position.epoch}/${position.seq}; nobody committed that (${known?.epoch ?? 'none'})`,
+    )
+  }
+
+  /**
+   * Checks the first replica that commits an entry. It must be a tail, and the whole chain must hold the
+   * entry.
+   */
+  #checkNews(chain: Chain, seen: ObservedReplicaState, replica: Replica, first: Entry): void {
+    const { self } = replica
+    const epochBefore = seen.config?.epoch ?? 0
+    const epochNow = replica.config?.epoch ?? 0
+    const now = isTail(replica) && replica.serving ? replica.config : null
+    // Also consider the configuration at the previous check. The replica may have committed as the tail, and
+    // then adopted an epoch in which it is no longer the tail, all in one event-loop iteration.
+    const before = seen.serving && wasTail(seen, self) ? seen.config : null
+    const config = now ?? before
+    // Skip the check if we cannot know whether the replica was the tail. It may have passed through an epoch
+    // between two of our checks, or may have been the tail until its disk failed just now.
+    if (config === null && (epochNow > epochBefore + 1 || (replica.storageFailed && epochNow > epochBefore)))
+      return
+    assertInvariant(
+      'CleanMeansCommitted',
+      config !== null,
+      self,
+      () => `commits ${first.seq} first, and is no serving tail of ${describeChainConfig(replica.config)}`,
+    )
+    const newest = chain.log.at(chain.log.last)
+    if (newest === null) return
+    const unsure = epochNow !== epochBefore && before !== null && now !== null
+    const members = config.members.filter(
+      (member) =>
+        (member.serving || member.server === self) &&
+        (!unsure || (before !== null && findMemberByIncarnation(before, member) !== null)),
+    )
+    if (this.#sync && !chain.isRemoved)
+      checkEntrySurvivesPowerCut(newest, self, { members }, (member) =>
+        this.#survivesAt(chain, member, newest, config.epoch),
+      )
+    this.#checkServing(chain, newest, self)
+  }
+
+  /** Whether a member of this epoch has the entry on disk, or is no longer responsible for keeping it. */
+  #survivesAt(chain: Chain, member: Member, entry: Entry, epoch: number): boolean {
+    const { server, incarnation } = member
+    const replica = chain.seen.get(server)?.replica
+    if (replica === undefined || chain.wiped.has(server)) return true
+    // A member that has moved to a newer epoch may have discarded its copy. The serving members of the newer
+    // epoch are then responsible for the entry.
+    const movedOn =
+      replica.incarnation === incarnation
+        ? !replica.serving && (replica.config?.epoch ?? 0) > epoch
+        : chain.newest !== null && chain.newest.epoch > epoch
+    if (movedOn) return true
+    const view = this.#view.servers.find(({ name }) => name === server)
+    return view?.durablyHolds === undefined
+      ? localDurableSeq(replica) >= entry.seq && holds(replica, entry)
+      : view.durablyHolds(replica.chain, entry) !== null
+  }
+
+  /**
+   * Checks the invariant UpdatePropagation: every replica that serves in the newest configuration holds all
+   * committed entries. That includes entries that a tail commits while it is still in an older epoch.
+   */
+  #checkServing(chain: Chain, newest: Entry, self: string): void {
+    if (chain.newest === null) return
+    for (const { server, incarnation } of chain.newest.members) {
+      const replica = chain.seen.get(server)?.replica
+      if (replica === undefined || !replica.serving || replica.incarnation !== incarnation) continue
+      assertInvariant(
+        'UpdatePropagation',
+        holds(replica, newest),
+        self,
+        () =>
+          `commits ${newest.seq} of epoch ${newest.epoch}, which ${server} lacks (${replica.log.last}) and serves`,
+      )
+    }
+  }
+
+  /**
+   * Checks the invariant ReadUnderLease: once a committed configuration has removed a replica, that replica
+   * answers no strong read locally, and lets no new read wait for acks alone.
+   */
+  #checkReads(chain: Chain, seen: ObservedReplicaState, replica: Replica): void {
+    const { counters, query, self, incarnation } = replica
+    const asked = seen.query
+    const answered =
+      asked !== null && asked !== query && asked.kind === 'version' && tookAnswer(replica, asked)
+    const waitsForAcks = findNewReadWaitingForTail(seen, replica)?.newestDirtySeq !== undefined
+    if (counters.localReads === seen.localReads && !answered && !waitsForAcks) return
+    if (!this.#leasesHold || chain.newest === null) return
+    assertInvariant(
+      'ReadUnderLease',
+      findMemberByIncarnation(chain.newest, { server: self, incarnation }) !== null,
+      self,
+      () =>
+        `incarnation ${incarnation} answers strong reads under its lease; the newest is ${describeChainConfig(chain.newest)}`,
+    )
+  }
+
+  /**
+   * Checks that a tail holds a lease when it answers a version query. The lease of the asking replica does
+   * not prove that, because the tail may have been replaced. Call this for each `version-reply` that carries
+   * a commit point.
+   */
+  versionAnswered(replica: Replica): void {
+    const { newest, log } = this.#chain(replica.chain)
+    checkTail(log, replica)
+    if (!this.#leasesHold || newest === null) return
+    const { self, incarnation } = replica
+    assertInvariant(
+      'ReadUnderLease',
+      findMemberByIncarnation(newest, { server: self, incarnation }) !== null,
+      self,
+      () =>
+        `incarnation ${incarnation} answers a version query; the newest is ${describeChainConfig(newest)}`,
+    )
+  }
+
+  /** Checks every log and every clean store as a whole, which is slow. */
+  check(): void {
+    for (const chain of this.#chains.values()) {
+      for (const { replicas, name } of this.#view.servers) {
+        const replica = [...(replicas?.values() ?? [])].find((one) => one.chain === chain.log.chain)
+        if (replica !== undefined) this.#checkWhole(chain, replica, name)
+      }
+    }
+  }
+
+  #checkWhole(chain: Chain, replica: Replica, self: string): void {
+    const { log, store } = replica
+    for (let seq = log.base.seq + 1; seq <= log.commit.seq; seq++) {
+      const entry = log.entryAt(asSeq(seq))
+      if (entry !== null) this.#checkSame(chain, entry, self)
+    }
+    this.#checkPosition(chain, log.commit, self)
+    if (log.commit.seq === chain.log.last && replica.incoming === null) chain.log.checkStore(store, self)
+    const newest = chain.log.at(chain.log.last)
+    const member = chain.newest === null ? null : findMember(chain.newest, replica.self)
+    if (newest === null || !replica.serving || member?.incarnation !== replica.incarnation) return
+    assertInvariant(
+      'UpdatePropagation',
+      holds(replica, newest),
+      self,
+      () => `serves without ${newest.seq}, which is committed`,
+    )
+  }
+}
+
+/**
+ * Checks the invariant CleanMeansCommitted at a tail: its commit point includes every entry that was ever
+ * committed. So a new tail must commit all that the former tail may have returned to clients, before it
+ * answers anything. A tail of an old epoch may know less, but it has no lease and cannot answer.
+ */
+function checkTail({ last }: CommittedLog, replica: Replica): void {
+  if (!replica.serving || !isTail(replica)) return
+  assertInvariant(
+    'CleanMeansCommitted',
+    replica.log.commit.seq >= last,
+    replica.self,
+    () =>
+      `is the tail of ${describeChainConfig(replica.config)} at commit ${replica.log.commit.seq}; committed is up to ${last}`,
+  )
+}
+
+/**
+ * Checks the invariant RecallBeforeAppend. The head's own deletions of expired keys may meet a delegation
+ * after a jump of its clock, so a deletion counts only if it has a client's session.
+ */
+function checkRecalled(replica: Replica, { writes, origin, copied }: Entry): void {
+  const { delegations } = replica
+  if (delegations.count === 0 || !isHead(replica)) return
+  // A mirror has no keys of other chains, and does not show a key that is past its time.
+  const isMirrored = ({ key, value, expiresAtWallMs }: KeyWrite) =>
+    copied === undefined &&
+    !isReservedKey(key) &&
+    (value !== null || expiresAtWallMs === 0) &&
+    delegations.has(key)
+  const cached = writes.find(
+    (write) =>
+      isMirrored(write) || ((write.value !== null || origin !== null) && delegations.isCached(write.key)),
+  )
+  assertInvariant(
+    'RecallBeforeAppend',
+    cached === undefined,
+    replica.self,
+    () => `appends a write of ${JSON.stringify(cached?.key)}, which a client still caches`,
+  )
+}
+
+const wasTail = ({ config, incarnation }: ObservedReplicaState, self: string): boolean => {
+  const tail = config?.members.at(-1)
+  return tail?.server === self && tail.incarnation === incarnation
+}
+
+/** Whether a log has this very entry, or has trimmed it. */
+const holds = ({ log }: Replica, entry: LogPosition): boolean => entry.seq < log.base.seq || log.has(entry)
+
+/** Returns the seq of the newest committed entry that a replica has. Its empty entry may have replaced one. */
+function newestSharedSeq(committed: CommittedLog, replica: Replica): number {
+  for (let seq = Math.min(committed.last, replica.log.last); seq > 0; seq--) {
+    const entry = committed.at(seq)
+    if (entry === null || holds(replica, entry)) return seq
+  }
+  return 0
+}
+
+/**
+ * Whether the replica has answered the reads that were waiting for this version query. It has if those reads
+ * are no longer waiting and the replica still serves. If it has stopped serving, it has refused the reads
+ * instead.
+ */
+function tookAnswer(replica: Replica, query: ReadQueryInFlight): boolean {
+  // Acks may have answered the other reads, for which no lease is needed any more.
+  const read = query.reads.find(
+    ({ newestDirtySeq }) => newestDirtySeq === undefined || newestDirtySeq > replica.log.commit.seq,
+  )
+  if (read === undefined || !replica.serving || ownMemberRecord(replica)?.leaving !== false) return false
+  return !replica.waitingReads.includes(read) && replica.query?.reads.includes(read) !== true
+}

@@ -1,0 +1,181 @@
+import { slotOfStoredKey } from '../../../chain/extensions/slots/slot-records.ts'
+import type { CleanStore } from '../../../chain/store/clean-store.ts'
+import { MemoryStore } from '../../../chain/store/memory-store.ts'
+import type { Entry } from '../../../protocol/entry.ts'
+import { asSeq, type Key, type LogPosition, type Seq } from '../../../protocol/ids.ts'
+import { rangesContainSlot, type SlotRange } from '../../../protocol/slots.ts'
+import { assertInvariant } from '../rules/violation.ts'
+
+/**
+ * The single true history of a chain: every entry that any replica has ever committed, and the resulting
+ * state. Nothing in it may change or disappear.
+ */
+export class CommittedLog {
+  readonly chain: string
+  /** `#entries[i]` has seq i + 1. */
+  #entries: Entry[] = []
+  /** The log position (seq) of each committed write, by client session and request number. */
+  #requests = new Map<number, Map<number, Seq>>()
+  #store = new MemoryStore()
+  /** The history as it was before each loss. */
+  readonly #earlier: Entry[][] = []
+
+  constructor(chain: string) {
+    this.chain = chain
+  }
+
+  get last(): Seq {
+    return asSeq(this.#entries.length)
+  }
+
+  at(seq: number): Entry | null {
+    return this.#entries[seq - 1] ?? null
+  }
+
+  /** Returns the committed entry of a client's request, or null. */
+  entryOfRequest(session: number, requestNumber: number): Entry | null {
+    return this.at(this.#requests.get(session)?.get(requestNumber) ?? 0)
+  }
+
+  /** Whether any committed entries were ever lost. */
+  get hasLosses(): boolean {
+    return this.#earlier.length > 0
+  }
+
+  /**
+   * Appends the next committed entry. Checks the invariant ExactlyOnce: no client request is committed twice.
+   */
+  push(entry: Entry, who: string): void {
+    assertInvariant(
+      'CleanMeansCommitted',
+      entry.seq === this.last + 1,
+      who,
+      () => `commits ${entry.seq} after ${this.last}`,
+    )
+    if (entry.origin !== null) this.#index(entry, who)
+    this.#entries.push(entry)
+    this.#store.apply(entry)
+  }
+
+  #index({ origin, seq }: Entry, who: string): void {
+    if (origin === null) return
+    const { session, requestNumber } = origin
+    let requests = this.#requests.get(session)
+    if (requests === undefined) {
+      requests = new Map()
+      this.#requests.set(session, requests)
+    }
+    const first = requests.get(requestNumber)
+    assertInvariant(
+      'ExactlyOnce',
+      first === undefined,
+      who,
+      () => `request ${requestNumber} of session ${session} took effect at ${first} and again at ${seq}`,
+    )
+    requests.set(requestNumber, seq)
+  }
+
+  /**
+   * Removes the committed entries above `seq`. Such a loss is allowed only after an operator has reset the
+   * chain, or after a power cut when the durability is not `sync`.
+   */
+  forgetAbove(seq: number): void {
+    if (seq >= this.last) return
+    this.#replaceBy(this.#entries.slice(0, seq))
+  }
+
+  /** Whether this position was committed once, and is no longer part of the history. */
+  isLost(position: LogPosition): boolean {
+    return !hasPosition(this.#entries, position) && this.#earlier.some((one) => hasPosition(one, position))
+  }
+
+  /**
+   * Makes the history end at this position, which may be one that was lost before.
+   *
+   * @returns false, and changes nothing, if the position was never committed.
+   */
+  returnTo(position: LogPosition): boolean {
+    const history = [this.#entries, ...this.#earlier].find((one) => hasPosition(one, position))
+    if (history !== undefined) this.#replaceBy(history.slice(0, position.seq))
+    return history !== undefined
+  }
+
+  #replaceBy(kept: readonly Entry[]): void {
+    this.#earlier.push(this.#entries)
+    this.#entries = []
+    this.#requests = new Map()
+    this.#store = new MemoryStore()
+    for (const entry of kept) this.push(entry, this.chain)
+  }
+
+  /** The keys in these slots, with their versions and values, as one text. */
+  contentOf(slots: readonly SlotRange[]): string {
+    const all = this.#store.scan({ prefix: '' as Key, after: null, limit: Number.MAX_SAFE_INTEGER })
+    const own = all.filter(({ key }) => {
+      const slot = slotOfStoredKey(key)
+      return slot !== null && rangesContainSlot(slots, slot)
+    })
+    const quoted = (bytes: Uint8Array) =>
+      JSON.stringify(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''))
+    return own
+      .map(({ key, value, version }) => `${JSON.stringify(key)} = ${quoted(value)} (version ${version})`)
+      .join('\n')
+  }
+
+  /** Whether this entry is the committed one at its seq, and not a different one that another head wrote. */
+  isSame(entry: Entry): boolean {
+    const known = this.at(entry.seq)
+    return known !== null && (known === entry || (known.epoch === entry.epoch && sameWrites(known, entry)))
+  }
+
+  /**
+   * Checks that a replica's store of committed values matches this history: keys, versions, values and expiry
+   * times. The store must have applied the newest entry. This is slow.
+   */
+  checkStore(store: CleanStore, who: string): void {
+    const words = (key: Key) => () =>
+      `${this.chain}: its clean ${JSON.stringify(key)} differs at seq ${this.last}`
+    const all = { prefix: '' as Key, after: null, limit: Number.MAX_SAFE_INTEGER }
+    const [mine, clean] = [this.#store.scan(all), store.scan(all)]
+    assertInvariant(
+      'CleanMeansCommitted',
+      clean.length === mine.length && store.sessionCount === this.#store.sessionCount,
+      who,
+      () =>
+        `${this.chain}: ${clean.length} items and ${store.sessionCount} sessions are clean at seq ${this.last}; ` +
+        `committed are ${mine.length} and ${this.#store.sessionCount}`,
+    )
+    for (const { key, version, value, expiresAtWallMs } of mine) {
+      const held = store.get(key)
+      const same =
+        held !== null &&
+        held.version === version &&
+        held.expiresAtWallMs === expiresAtWallMs &&
+        sameBytes(held.value, value)
+      assertInvariant('CleanMeansCommitted', same, who, words(key))
+    }
+  }
+}
+
+function sameWrites(a: Entry, b: Entry): boolean {
+  if (a.writes === b.writes) return true
+  if (a.writes.length !== b.writes.length) return false
+  return a.writes.every((write, i) => {
+    const other = b.writes[i]
+    if (other === undefined || other.key !== write.key || other.expiresAtWallMs !== write.expiresAtWallMs)
+      return false
+    return write.value === null || other.value === null
+      ? write.value === other.value
+      : sameBytes(write.value, other.value)
+  })
+}
+
+export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
+  if (a === b) return true
+  if (a.length !== b.length) return false
+  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false
+  return true
+}
+
+const hasPosition = (history: readonly Entry[], { epoch, seq }: LogPosition): boolean =>
+  seq === 0 || history[seq - 1]?.epoch === epoch

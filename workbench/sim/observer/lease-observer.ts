@@ -1,0 +1,119 @@
+import { ownMemberRecord, type Replica } from '../../../chain/state.ts'
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import { describeChainConfig, findMemberByIncarnation } from '../rules/configurations.ts'
+import { assertInvariant } from '../rules/violation.ts'
+import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from './view.ts'
+
+/** Leases allow the rates of two clocks to differ by this share. */
+const DRIFT_BOUND = 0.1
+/** Allows for the rounding of times. */
+const EPSILON_MS = 1e-6
+
+/** What this observer needs to know from the committed tree. */
+interface Known {
+  isFenced(server: string): boolean
+  config(chain: string): ChainConfig | null
+}
+
+/**
+ * Checks the invariant ReadUnderLease: no member is dropped while it may answer a read. It also checks each
+ * step of the argument for that (docs/architecture/leases.md), because a stale read needs several faults at
+ * the right moments, and so is rare.
+ */
+export class LeaseInvariantObserver {
+  readonly #view: ObservedCluster
+  readonly #known: Known
+  readonly #leasesHold: boolean
+  /** For each server, the time on its own clock by which its last committed statement lets its lease end. */
+  readonly #statedUntilMs = new Map<string, number>()
+  readonly #leaseUntil = new WeakMap<Replica, number>()
+
+  constructor(view: ObservedCluster, known: Known, options: InvariantObserverOptions = {}) {
+    this.#view = view
+    this.#known = known
+    this.#leasesHold = options.leasesHold ?? true
+  }
+
+  /** Checks that a committed statement covers all that rests on the lease, and does not pass the fence. */
+  onStated(name: string, ms: number, isRenewal: boolean): void {
+    const server = this.#view.servers.find((one) => one.name === name)
+    if (server === undefined || !this.#leasesHold) return
+    const nowMs = server.nowMs()
+    this.#statedUntilMs.set(name, nowMs + ms * (1 - DRIFT_BOUND))
+    const passesFence = isRenewal && ms > 0 && this.#known.isFenced(name)
+    assertInvariant(
+      'ReadUnderLease',
+      !passesFence,
+      name,
+      () => 'renews its lease although its fence is raised',
+    )
+    for (const { chain, config, leaseUntil, delegations } of server.replicas?.values() ?? []) {
+      if (config?.removed) continue // the server no longer runs this replica
+      assertInvariant(
+        'ReadUnderLease',
+        leaseUntil <= nowMs + ms && (ms > 0 || delegations.count === 0),
+        name,
+        () =>
+          `states a lease of ${ms} ms, while ${chain} has one for another ${Math.round(leaseUntil - nowMs)} ms ` +
+          `and ${delegations.count} delegations`,
+      )
+    }
+  }
+
+  /** Checks that each member that a configuration drops has no lease. */
+  onConfig(before: ChainConfig | null, config: ChainConfig): void {
+    if (before === null || !this.#leasesHold) return
+    for (const member of before.members) {
+      if (findMemberByIncarnation(config, member) !== null) continue
+      const server = this.#view.servers.find(({ name }) => name === member.server)
+      const replica = [...(server?.replicas?.values() ?? [])].find(({ chain }) => chain === config.chain)
+      if (server === undefined || replica?.incarnation !== member.incarnation) continue
+      assertInvariant(
+        'ReadUnderLease',
+        replica.leaseUntil <= server.nowMs(),
+        member.server,
+        () => `still has its lease on ${config.chain}, and is dropped: ${describeChainConfig(config)}`,
+      )
+    }
+  }
+
+  look(server: ObservedServer): void {
+    if (!this.#leasesHold) return
+    for (const replica of server.replicas?.values() ?? []) {
+      if (replica.leaseUntil === (this.#leaseUntil.get(replica) ?? 0)) continue
+      this.#leaseUntil.set(replica, replica.leaseUntil)
+      if (replica.leaseUntil > server.nowMs()) this.#checkRenewed(server.name, replica)
+    }
+  }
+
+  /**
+   * Checks a renewed lease. It counts from the sending of the renewal, which was before the commit. And a
+   * replica that was dropped has heard of that.
+   */
+  #checkRenewed(name: string, replica: Replica): void {
+    const endMs = this.#statedUntilMs.get(name) ?? 0
+    assertInvariant(
+      'ReadUnderLease',
+      replica.leaseUntil <= endMs + EPSILON_MS,
+      name,
+      () =>
+        `by its own clock, its lease ends at ${replica.leaseUntil} ms, but must end by ${endMs.toFixed(3)} ms: ` +
+        `it may use ${1 - DRIFT_BOUND} of the length that it has stated`,
+    )
+    const [newest, member] = [this.#known.config(replica.chain), ownMemberRecord(replica)]
+    if (
+      newest === null ||
+      member === null ||
+      !replica.serving ||
+      newest.epoch <= (replica.config?.epoch ?? 0)
+    )
+      return
+    assertInvariant(
+      'ReadUnderLease',
+      findMemberByIncarnation(newest, member) !== null,
+      name,
+      () =>
+        `gets a lease on ${replica.chain}, and has not heard that it was dropped: ${describeChainConfig(newest)}`,
+    )
+  }
+}

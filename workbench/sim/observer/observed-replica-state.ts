@@ -1,0 +1,95 @@
+import type { WaitingRead } from '../../../chain/events.ts'
+import type { ReadQueryInFlight, Replica } from '../../../chain/state.ts'
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import type { Entry } from '../../../protocol/entry.ts'
+import { asSeq } from '../../../protocol/ids.ts'
+
+/** The state of one replica when the observer looked at it last. */
+export interface ObservedReplicaState {
+  replica: Replica
+  config: ChainConfig | null
+  incarnation: number
+  serving: boolean
+  commit: number
+  localReads: number
+  query: ReadQueryInFlight | null
+  /** When the newest read arrived that has waited for the tail, by the replica's clock. */
+  waitingSince: number
+  /**
+   * The uncommitted entries that the replica has received, by seq. The observer keeps them, because the
+   * replica's log may already have dropped an entry when the observer sees its commit.
+   */
+  readonly got: Map<number, Entry>
+  last: number
+  /**
+   * The replica's view of its neighbours. `sent`: the last seq that it has sent to its successor. `received`:
+   * the last seq that the successor has confirmed. `linked`: whether its link to its predecessor is set up.
+   */
+  sent: number
+  received: number
+  linked: boolean
+}
+
+export const createObservedReplicaState = (replica: Replica): ObservedReplicaState => ({
+  replica,
+  config: null,
+  incarnation: replica.incarnation,
+  serving: false,
+  commit: 0,
+  localReads: replica.counters.localReads,
+  query: null,
+  waitingSince: -1,
+  got: dirtyOf(replica),
+  last: -1,
+  sent: 0,
+  received: 0,
+  linked: false,
+})
+
+/** True if nothing that the observer checks has changed, which is the case after most events. */
+export const matchesObservedState = (seen: ObservedReplicaState, replica: Replica): boolean =>
+  seen.last === replica.log.last &&
+  seen.commit === replica.log.commit.seq &&
+  seen.localReads === replica.counters.localReads &&
+  seen.query === replica.query &&
+  findNewReadWaitingForTail(seen, replica) === null &&
+  seen.config === replica.config &&
+  seen.serving === replica.serving &&
+  seen.incarnation === replica.incarnation &&
+  seen.sent === (replica.downstream?.sent ?? 0) &&
+  seen.received === (replica.downstream?.received ?? 0) &&
+  seen.linked === (replica.upstream?.linked ?? false)
+
+export function updateObservedState(seen: ObservedReplicaState, replica: Replica): void {
+  seen.config = replica.config
+  seen.incarnation = replica.incarnation
+  seen.serving = replica.serving
+  seen.commit = replica.log.commit.seq
+  seen.localReads = replica.counters.localReads
+  seen.query = replica.query
+  seen.waitingSince = findNewReadWaitingForTail(seen, replica)?.since ?? seen.waitingSince
+  for (const seq of seen.got.keys()) if (seq <= seen.commit) seen.got.delete(seq)
+  seen.last = replica.log.last
+  seen.sent = replica.downstream?.sent ?? 0
+  seen.received = replica.downstream?.received ?? 0
+  seen.linked = replica.upstream?.linked ?? false
+}
+
+/** Returns the newest read that waits for the tail, if it has arrived since the observer looked last. */
+export function findNewReadWaitingForTail(
+  seen: ObservedReplicaState,
+  { waitingReads, query }: Replica,
+): WaitingRead | null {
+  const read = waitingReads.at(-1) ?? query?.reads.at(-1)
+  return read !== undefined && read.since > seen.waitingSince ? read : null
+}
+
+/** The uncommitted entries in a replica's log, by seq. Used when the replica has just started. */
+function dirtyOf({ log }: Replica): Map<number, Entry> {
+  const dirty = new Map<number, Entry>()
+  for (let seq = log.commit.seq + 1; seq <= log.last; seq++) {
+    const entry = log.entryAt(asSeq(seq))
+    if (entry !== null) dirty.set(seq, entry)
+  }
+  return dirty
+}

@@ -1,0 +1,167 @@
+import type { Replica } from '../../../chain/state.ts'
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import { checkEarlyAnswer, type SentEarlyAnswer } from '../rules/early-answers.ts'
+import { ChainInvariantObserver } from './chain-observer.ts'
+import { LeaseInvariantObserver } from './lease-observer.ts'
+import { RaftInvariantObserver } from './raft-observer.ts'
+import { ReplicaRuleObserver } from './replica-observer.ts'
+import { CommittedZnodeTreeObserver, type CoordinatorCommitCallbacks } from './tree-observer.ts'
+import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from './view.ts'
+
+/**
+ * Sees all processes at once and checks every invariant of protocol/invariants.ts, over all members and all
+ * time. `lookAll` is cheap enough to call after each event. `check` verifies the whole state, and is called
+ * occasionally and at the end. Both throw a `Violation`.
+ *
+ * @example
+ * const observer = new ClusterInvariantObserver(view)
+ * while (scheduler.step()) observer.lookAll()
+ * observer.check()
+ */
+export class ClusterInvariantObserver {
+  readonly #view: ObservedCluster
+  raft: RaftInvariantObserver
+  tree: CommittedZnodeTreeObserver
+  readonly chains: ChainInvariantObserver
+  readonly replicas: ReplicaRuleObserver
+  readonly leases: LeaseInvariantObserver
+  /** The check function of each process, by process name. */
+  readonly #looks = new Map<string, () => void>()
+
+  constructor(view: ObservedCluster, options: InvariantObserverOptions = {}) {
+    this.#view = view
+    this.chains = new ChainInvariantObserver(view, options)
+    const known = {
+      committed: (chain: string) => this.chains.committed(chain).last,
+      config: (chain: string) => this.tree.config(chain),
+      isFenced: (server: string) => this.tree.isFenced(server),
+    }
+    this.replicas = new ReplicaRuleObserver(view, known, options)
+    this.leases = new LeaseInvariantObserver(view, known, options)
+    this.tree = new CommittedZnodeTreeObserver(view, this.#treeListener)
+    this.raft = new RaftInvariantObserver(view, (entry, who) => this.tree.commit(entry, who))
+  }
+
+  readonly #treeListener: CoordinatorCommitCallbacks = {
+    onConfig: (before, config) => {
+      this.chains.onConfig(before, config)
+      this.leases.onConfig(before, config)
+    },
+    onStated: (server, ms, isRenewal) => this.leases.onStated(server, ms, isRenewal),
+  }
+
+  /** Checks one process after it has handled an event. Unknown names are ignored. */
+  look(name: string): void {
+    let look = this.#looks.get(name)
+    if (look === undefined) {
+      look = this.#lookAt(name)
+      this.#looks.set(name, look)
+    }
+    look()
+  }
+
+  /**
+   * Replaces the usual check of the process `name` with the function `look`, which is called after each event
+   * of that process.
+   */
+  watch(name: string, look: () => void): void {
+    this.#looks.set(name, look)
+  }
+
+  #lookAt(name: string): () => void {
+    const server = this.#view.servers.find((one) => one.name === name)
+    if (server !== undefined) return () => this.lookAtServer(server)
+    const coordinator = this.#view.coordinators.find((one) => one.name === name)
+    if (coordinator === undefined) return () => {}
+    return () => {
+      this.raft.look(coordinator)
+      this.tree.look(coordinator)
+    }
+  }
+
+  /**
+   * Checks all processes. Call it after each event of the scheduler; it is almost free if nothing has
+   * changed. A delayed call could report a false violation, because it would check a read against a
+   * configuration that was committed after the read.
+   */
+  lookAll(): void {
+    for (const coordinator of this.#view.coordinators) {
+      this.raft.look(coordinator)
+      this.tree.look(coordinator)
+    }
+    for (const server of this.#view.servers) this.lookAtServer(server)
+  }
+
+  /**
+   * Checks one server. This is also called between two messages that the server handles in one event-loop
+   * iteration.
+   */
+  lookAtServer(server: ObservedServer): void {
+    this.chains.look(server)
+    this.replicas.look(server)
+    this.leases.look(server)
+  }
+
+  /** Checks all logs, trees and clean stores as a whole, which is slow. */
+  check(): void {
+    this.lookAll()
+    this.raft.check()
+    this.tree.check()
+    this.chains.check()
+  }
+
+  /** Called when a tail answers a version query with its commit point. `epoch` is the epoch of the reply. */
+  versionAnswered(replica: Replica, epoch: number): void {
+    this.chains.versionAnswered(replica)
+    this.replicas.versionAnswered(replica, epoch)
+  }
+
+  /** Called when a member sends an early answer. */
+  answeredEarly(server: ObservedServer, sent: SentEarlyAnswer): void {
+    this.chains.look(server)
+    checkEarlyAnswer(this.chains.committed(sent.chain), sent, server.name)
+  }
+
+  /** An operator has emptied the disk of a process that is down. */
+  wiped(name: string): void {
+    this.raft.wiped(name)
+    this.chains.wiped(name)
+  }
+
+  /**
+   * Called when all coordinators have lost data, and keep only their first `kept` committed entries.
+   * `remembered` returns the newest configuration of a chain that any data server knows. The chain's history
+   * continues from that configuration.
+   */
+  coordinatorsSetBack(kept: number, remembered: (chain: string) => ChainConfig | null): void {
+    const entries = this.raft.committed.slice(0, kept)
+    const { onStated, onConfig } = this.#treeListener
+    const newest = new Map<string, ChainConfig>()
+    let replays = true
+    this.tree = new CommittedZnodeTreeObserver(this.#view, {
+      onStated: (server, ms, isRenewal) => {
+        if (!replays) onStated?.(server, ms, isRenewal)
+      },
+      onConfig: (_, config) => {
+        if (replays) return
+        const known = [newest.get(config.chain) ?? null, remembered(config.chain)]
+        const before = known.reduce((a, b) => ((a?.epoch ?? 0) >= (b?.epoch ?? 0) ? a : b))
+        if (before !== null && config.epoch <= before.epoch) return this.chains.onConfigInLostEpoch(config)
+        newest.set(config.chain, config)
+        onConfig(before, config)
+      },
+    })
+    for (const entry of entries) this.tree.commit(entry, 'an old copy')
+    replays = false
+    this.raft = new RaftInvariantObserver(this.#view, (entry, who) => this.tree.commit(entry, who), entries)
+  }
+
+  /**
+   * An operator has ordered a reset of this chain, which may lose data. Call this before the order can take
+   * effect.
+   */
+  overridden(chain: string): void {
+    this.chains.overridden(chain)
+    this.replicas.overridden(chain)
+  }
+}

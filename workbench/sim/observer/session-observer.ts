@@ -1,0 +1,346 @@
+import type {
+  CoordinatorSessionEnvironment,
+  CoordinatorSocket,
+  CoordinatorSocketEvents,
+} from '../../../client/coordinator/platform.ts'
+import { PacketSplitter } from '../../../protocol/zookeeper/frames.ts'
+import { RESERVED_XIDS, WATCH_EVENT_TYPES, type ZkRequest } from '../../../protocol/zookeeper/ops.ts'
+import {
+  decodeConnectRequest,
+  decodeConnectResponse,
+  decodeRequest,
+  decodeResponseBody,
+  decodeWatchNotification,
+  splitReplyHeaderAndBody,
+} from '../../../protocol/zookeeper/packets.ts'
+import type { ReplyHeader, WatcherEvent } from '../../../protocol/zookeeper/records.ts'
+import { assertInvariant } from '../rules/violation.ts'
+import type { WatchKind } from './tree-observer.ts'
+
+/** What a session's observer needs to know about the committed tree. */
+export interface CommittedZnodeTreeHistory {
+  /** The zxid of the newest committed change. */
+  readonly zxid: number
+  /**
+   * Returns the zxid of the first change after the zxid `after` that would fire a watch of this kind on
+   * `path`, or null.
+   */
+  firstChange(kind: WatchKind, path: string, after: number): number | null
+}
+
+interface Sent {
+  readonly xid: number
+  readonly request: ZkRequest
+  /** The newest zxid (ZooKeeper's transaction id) that was committed when the request was sent. */
+  readonly committed: number
+}
+
+/**
+ * Checks the session guarantees of one ZooKeeper client. It reads the packets in both directions, so it
+ * trusts neither end.
+ * - SessionFifo: replies come in the order of the requests.
+ * - ZxidMonotone: zxids never decrease, across all connections of a session.
+ * - WatchBeforeRead: the event for a change of a watched znode comes before any reply that shows the change.
+ */
+export class SessionGuaranteeObserver {
+  readonly name: string
+  readonly #tree: CommittedZnodeTreeHistory
+  #session = 0n
+  /** Newest zxid that this session has seen. */
+  #zxid = 0
+  /** Zxid of the newest successful setData. The writes of a session take effect in their order. */
+  #written = 0
+  /**
+   * For each kind of watch and each path, the zxid at which the client set its oldest watch that has not
+   * fired yet.
+   */
+  readonly #watches: Record<WatchKind, Map<string, number>> = { data: new Map(), child: new Map() }
+  /** The watches of the previous connection. */
+  #forgotten: Record<WatchKind, Map<string, number>> = { data: new Map(), child: new Map() }
+  /** Reply headers that `takeReply` has not returned yet, by xid. */
+  readonly #replies = new Map<number, ReplyHeader>()
+  /** For each path, the `mzxid` (zxid of the znode's last change) that this client has read last. */
+  readonly #read = new Map<string, number>()
+
+  constructor(name: string, tree: CommittedZnodeTreeHistory) {
+    this.name = name
+    this.#tree = tree
+  }
+
+  get zxid(): number {
+    return this.#zxid
+  }
+
+  get committed(): number {
+    return this.#tree.zxid
+  }
+
+  /**
+   * Wraps the client's network interface, so that this observer reads every packet before it is passed on. A
+   * violation is thrown from the code that receives the packet.
+   */
+  watching(platform: CoordinatorSessionEnvironment): CoordinatorSessionEnvironment {
+    return {
+      ...platform,
+      dial: (address, events) => {
+        const connection = new ObservedConnection(this)
+        return connection.over((inner) => platform.dial(address, inner), events)
+      },
+    }
+  }
+
+  /**
+   * Removes and returns the header of the reply to this request, or null if there was none. Histories need
+   * the reply's zxid, which the client does not expose.
+   */
+  takeReply(xid: number): ReplyHeader | null {
+    const reply = this.#replies.get(xid) ?? null
+    this.#replies.delete(xid)
+    return reply
+  }
+
+  // Packets of a connection.
+
+  replied(header: ReplyHeader): void {
+    this.#replies.set(header.xid, header)
+  }
+
+  /**
+   * Called when the coordinator answers the client's connect request. It has resumed the session, opened a
+   * new one, or refused it (with the timeout 0).
+   */
+  opened(session: bigint): void {
+    this.#forgotten = { data: new Map(this.#watches.data), child: new Map(this.#watches.child) }
+    this.#watches.data.clear()
+    this.#watches.child.clear()
+    if (session === this.#session) return
+    this.#session = session
+    this.#zxid = 0
+    this.#written = 0
+    this.#forgotten = { data: new Map(), child: new Map() }
+    this.#read.clear()
+  }
+
+  /**
+   * Called when the client sets its watches again after a reconnect. That is needed because a coordinator
+   * forgets the watches of a closed connection.
+   */
+  setAgain(request: Extract<ZkRequest, { type: 'setWatches' }>): void {
+    const kinds = { data: [...(request.data ?? []), ...(request.exist ?? [])], child: request.child ?? [] }
+    for (const kind of ['data', 'child'] as const) {
+      for (const path of kinds[kind]) {
+        if (path !== null)
+          this.#watches[kind].set(path, this.#forgotten[kind].get(path) ?? request.relativeZxid)
+      }
+    }
+  }
+
+  /**
+   * These watched znodes are still absent after a reconnect, so expect events only for changes after `zxid`.
+   * Departs from the watch guarantee: if a znode was created and deleted again while the client was
+   * disconnected, its watch does not fire. ZooKeeper behaves the same.
+   */
+  stillAbsent(paths: readonly string[], zxid: number): void {
+    for (const path of paths) if (this.#watches.data.has(path)) this.#watches.data.set(path, zxid)
+  }
+
+  /**
+   * Checks that a reconnecting client reports the newest zxid that its session has seen. If it reported a
+   * lower zxid, a lagging coordinator would accept the session, and the client could read older data than
+   * before.
+   */
+  offered(session: bigint, lastZxidSeen: number): void {
+    if (session === 0n || session !== this.#session) return
+    assertInvariant(
+      'ZxidMonotone',
+      lastZxidSeen >= this.#zxid,
+      this.name,
+      () => `offers zxid ${lastZxidSeen}, its session has seen ${this.#zxid}`,
+    )
+  }
+
+  event({ type, path }: WatcherEvent): void {
+    if (type !== WATCH_EVENT_TYPES.childrenChanged) this.#watches.data.delete(path)
+    if (type === WATCH_EVENT_TYPES.childrenChanged || type === WATCH_EVENT_TYPES.deleted)
+      this.#watches.child.delete(path)
+  }
+
+  reply(
+    sent: Sent,
+    answer: { readonly zxid: number; readonly err: number; readonly stat: StatSeen | null },
+  ): void {
+    const { zxid, err } = answer
+    assertInvariant(
+      'ZxidMonotone',
+      zxid >= this.#zxid,
+      this.name,
+      () =>
+        `session ${this.#session.toString(16)} has seen ${this.#zxid}; ${sent.request.type} is answered at ${zxid}`,
+    )
+    this.#zxid = zxid
+    // After a sync, a client sees no state that is older than what any client had seen before the sync (Raft
+    // §8).
+    assertInvariant(
+      'ZxidMonotone',
+      sent.request.type !== 'sync' || err !== 0 || zxid >= sent.committed,
+      this.name,
+      () => `sync is answered at ${zxid}, and ${sent.committed} was committed when it was sent`,
+    )
+    this.#checkWatches(sent, zxid)
+    this.#remember(sent, err, zxid)
+    if (err === 0 && answer.stat !== null) this.#checkStat(sent, answer.stat, zxid)
+  }
+
+  /**
+   * Checks the invariant WatchBeforeRead: if a watched znode has changed at or before this reply's zxid, the
+   * watch must have fired before the reply.
+   */
+  #checkWatches({ request }: Sent, zxid: number): void {
+    for (const kind of ['data', 'child'] as const) {
+      for (const [path, setAt] of this.#watches[kind]) {
+        const change = this.#tree.firstChange(kind, path, setAt)
+        assertInvariant(
+          'WatchBeforeRead',
+          change === null || change > zxid,
+          this.name,
+          () =>
+            `${request.type} is answered at ${zxid}; ${path}, watched since ${setAt}, changed at ${change}: no event yet`,
+        )
+      }
+    }
+  }
+
+  #remember({ request }: Sent, err: number, zxid: number): void {
+    const reads =
+      request.type === 'getData' || request.type === 'getChildren' || request.type === 'getChildren2'
+    if (!reads && request.type !== 'exists') return
+    // Only `exists` sets a watch on an absent znode.
+    if (!request.watch || (err !== 0 && request.type !== 'exists')) return
+    const kind = request.type === 'getData' || request.type === 'exists' ? 'data' : 'child'
+    const path = request.path ?? ''
+    if (!this.#watches[kind].has(path)) this.#watches[kind].set(path, zxid)
+  }
+
+  #checkStat({ request }: Sent, { path, mzxid }: StatSeen, zxid: number): void {
+    assertInvariant(
+      'ZxidMonotone',
+      mzxid <= zxid && mzxid >= (this.#read.get(path) ?? 0),
+      this.name,
+      () =>
+        `${request.type} of ${path} at ${zxid} shows its change ${mzxid} after ${this.#read.get(path) ?? 0}`,
+    )
+    this.#read.set(path, mzxid)
+    if (request.type !== 'setData') return
+    assertInvariant(
+      'SessionFifo',
+      mzxid > this.#written,
+      this.name,
+      () => `setData of ${path} took effect at ${mzxid}, an earlier one of the session at ${this.#written}`,
+    )
+    this.#written = mzxid
+  }
+
+  /** SessionFifo: replies come in the order of the requests. */
+  inOrder(next: Sent | undefined, xid: number): asserts next is Sent {
+    assertInvariant(
+      'SessionFifo',
+      next?.xid === xid,
+      this.name,
+      () => `request ${xid} is answered where ${next === undefined ? 'none is awaited' : next.xid} is next`,
+    )
+  }
+}
+
+interface StatSeen {
+  readonly path: string
+  readonly mzxid: number
+}
+
+/** Reads both directions of one connection, packet by packet. */
+class ObservedConnection {
+  readonly #observer: SessionGuaranteeObserver
+  readonly #sent: Sent[] = []
+  /**
+   * For each unanswered `setWatches` request, the paths of absent znodes whose creation the client is
+   * watching for.
+   */
+  readonly #absent: string[][] = []
+  readonly #out = new PacketSplitter()
+  readonly #in = new PacketSplitter(64 * 1024 * 1024)
+  #asked = false
+  #answered = false
+
+  constructor(observer: SessionGuaranteeObserver) {
+    this.#observer = observer
+  }
+
+  over(
+    dial: (events: CoordinatorSocketEvents) => CoordinatorSocket,
+    events: CoordinatorSocketEvents,
+  ): CoordinatorSocket {
+    const link = dial({
+      onConnect: () => events.onConnect(),
+      onClose: (reason) => events.onClose(reason),
+      onData: (chunk) => {
+        for (const packet of this.#in.push(chunk)) this.#received(packet)
+        events.onData(chunk)
+      },
+    })
+    return {
+      write: (bytes) => {
+        for (const packet of this.#out.push(bytes)) this.#sends(packet)
+        link.write(bytes)
+      },
+      destroy: () => link.destroy(),
+    }
+  }
+
+  #sends(packet: Uint8Array): void {
+    if (!this.#asked) {
+      this.#asked = true
+      const { sessionId, lastZxidSeen } = decodeConnectRequest(packet)
+      this.#observer.offered(sessionId, lastZxidSeen)
+      return
+    }
+    const decoded = decodeRequest(packet)
+    if (decoded.type !== 'request') return
+    if (decoded.request.type === 'setWatches') {
+      this.#observer.setAgain(decoded.request)
+      this.#absent.push((decoded.request.exist ?? []).filter((path) => path !== null))
+    }
+    // Do not track pings and `setWatches`, which have negative request ids (xids). Their replies show no
+    // state of the tree.
+    const { committed } = this.#observer
+    if (decoded.xid >= 0) this.#sent.push({ xid: decoded.xid, request: decoded.request, committed })
+  }
+
+  #received(packet: Uint8Array): void {
+    if (!this.#answered) {
+      this.#answered = true
+      const { sessionId, timeoutMs } = decodeConnectResponse(packet)
+      if (timeoutMs > 0) this.#observer.opened(sessionId)
+      return
+    }
+    const { header, body: payload } = splitReplyHeaderAndBody(packet)
+    if (header.xid === -1) {
+      this.#observer.event(decodeWatchNotification(payload))
+      return
+    }
+    if (header.xid === RESERVED_XIDS.setWatches)
+      this.#observer.stillAbsent(this.#absent.shift() ?? [], header.zxid)
+    if (header.xid < 0) return
+    this.#observer.replied(header)
+    const next = this.#sent.shift()
+    this.#observer.inOrder(next, header.xid)
+    const { request } = next
+    let stat: StatSeen | null = null
+    if (
+      header.err === 0 &&
+      (request.type === 'getData' || request.type === 'exists' || request.type === 'setData')
+    ) {
+      const { mzxid } = decodeResponseBody(request.type, payload).stat
+      stat = { path: request.path ?? '', mzxid }
+    }
+    this.#observer.reply(next, { zxid: header.zxid, err: header.err, stat })
+  }
+}

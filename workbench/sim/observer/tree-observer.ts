@@ -1,0 +1,228 @@
+import { CoordinatorStateMachine } from '../../../coordinator/process/state-machine.ts'
+import type { LogEntry } from '../../../coordinator/raft/entry.ts'
+import type { ZnodeCommandResult } from '../../../coordinator/znodes/apply.ts'
+import type { ZnodeCommand } from '../../../coordinator/znodes/command.ts'
+import { encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
+import type { SessionOwnerConnection, ZnodeChange, ZnodeTree } from '../../../coordinator/znodes/tree.ts'
+import { type ChainConfig, parseChainConfigJson } from '../../../protocol/chain-config.ts'
+import type { ClusterOptions } from '../../../protocol/cluster.ts'
+import type { ChainId } from '../../../protocol/ids.ts'
+import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
+import {
+  CLUSTER_ZNODE_PATHS,
+  clusterOptionsFromJson,
+  leaseFenceFromJson,
+  leaseFencePath,
+  leaseMsFromJson,
+} from '../../../runtime/cluster-znodes.ts'
+import { assertInvariant } from '../rules/violation.ts'
+import type { ObservedCluster, ObservedCoordinator } from './view.ts'
+
+const CHAINS = `${CLUSTER_ZNODE_PATHS.chains}/`
+const LEASES = `${CLUSTER_ZNODE_PATHS.leases}/`
+const TEXT = new TextDecoder()
+
+/** Receives the changes that the coordinators have committed. */
+export interface CoordinatorCommitCallbacks {
+  /** A configuration was written. `before` is the one that it replaces. */
+  onConfig(before: ChainConfig | null, config: ChainConfig): void
+  /** A server has stated the length of its lease. `isRenewal` is false if that has created the znode. */
+  onStated?(server: string, ms: number, isRenewal: boolean): void
+}
+
+/** Kinds of watches that a member of the ensemble distinguishes. */
+export type WatchKind = 'data' | 'child'
+
+/**
+ * The observer's own copy of the znode tree, to which each entry is applied when it commits. It tells what
+ * was true at each zxid, even while coordinators are down. The tree of each coordinator must equal it.
+ */
+export class CommittedZnodeTreeObserver {
+  readonly #view: ObservedCluster
+  readonly #listener: CoordinatorCommitCallbacks
+  readonly #machine = new CoordinatorStateMachine()
+  readonly #configs = new Map<string, ChainConfig>()
+  /** The zxids of all changes, ascending, by kind and path. */
+  readonly #changes: Record<WatchKind, Map<string, number[]>> = { data: new Map(), child: new Map() }
+
+  /**
+   * For each session, three things. `owner`: the client connection that uses the session now. `order`: the
+   * sequence number of that connection's last write. `newest`: for each coordinator, the newest connection
+   * there that has used the session.
+   */
+  readonly #owners = new Map<
+    bigint,
+    { owner: SessionOwnerConnection; order: number; readonly newest: Map<number, number> }
+  >()
+
+  constructor(view: ObservedCluster, listener: CoordinatorCommitCallbacks) {
+    this.#view = view
+    this.#listener = listener
+  }
+
+  get zxid(): number {
+    return this.tree.zxid
+  }
+
+  get tree(): ZnodeTree {
+    return this.#machine.tree
+  }
+
+  get chains(): ChainId[] {
+    return [...this.#configs.values()].map(({ chain }) => chain)
+  }
+
+  get options(): ClusterOptions | null {
+    return clusterOptionsFromJson(this.#textOf(CLUSTER_ZNODE_PATHS.cluster))
+  }
+
+  isFenced(server: string): boolean {
+    return leaseFenceFromJson(this.#textOf(leaseFencePath(server))).isRaised
+  }
+
+  /** Newest committed configuration of a chain. */
+  config(chain: string): ChainConfig | null {
+    return this.#configs.get(chain) ?? null
+  }
+
+  /**
+   * Returns the zxid of the first change after the zxid `after` that would fire a watch of this kind on
+   * `path`, or null.
+   */
+  firstChange(kind: WatchKind, path: string, after: number): number | null {
+    const zxids = this.#changes[kind].get(path)
+    if (zxids === undefined || (zxids.at(-1) ?? 0) <= after) return null
+    let low = 0
+    let high = zxids.length - 1
+    while (low < high) {
+      const middle = (low + high) >> 1
+      if ((zxids[middle] ?? 0) > after) high = middle
+      else low = middle + 1
+    }
+    return zxids[low] ?? null
+  }
+
+  /** Applies the next entry of the committed log. */
+  commit(entry: LogEntry, who: string): void {
+    const { command, result } = this.#machine.apply(entry)
+    this.#checkOrder(command, result, who)
+    for (const change of result.changes) this.#onChange(change, result.zxid)
+    if (result.changes.length > 0 || result.closed.length > 0) checkEphemeralOwners(this.tree, who)
+  }
+
+  /**
+   * Checks the invariant SessionFifo as commands are applied. The writes that a session sends over one
+   * connection must take effect in the order of sending. Once the session has moved to another connection, no
+   * write from the old one may take effect, because a session never returns to an earlier connection.
+   */
+  #checkOrder(command: ZnodeCommand, result: ZnodeCommandResult, who: string): void {
+    const { owner, order } = command
+    for (const session of result.closed) this.#owners.delete(session)
+    if (owner === null || result.status !== 'applied' || result.err === ZK_ERRORS.SessionMoved) return
+    if (result.opened !== 0n) return this.#checkOwner(result.opened, owner, who)
+    const now = this.#owners.get(command.session)
+    if (now === undefined || result.err === ZK_ERRORS.SessionExpired) return
+    assertInvariant(
+      'SessionFifo',
+      isSame(now.owner, owner) && order === now.order + 1,
+      who,
+      () =>
+        `write ${order} of ${nameOf(owner)} takes effect after write ${now.order} of ${nameOf(now.owner)}`,
+    )
+    now.order = order
+  }
+
+  #checkOwner(session: bigint, owner: SessionOwnerConnection, who: string): void {
+    const now = this.#owners.get(session)
+    if (now !== undefined && isSame(now.owner, owner)) return // this connection already owns the session
+    const newest = now?.newest ?? new Map<number, number>()
+    const before = newest.get(owner.member) ?? -1
+    assertInvariant(
+      'SessionFifo',
+      owner.connection > before,
+      who,
+      () =>
+        `${nameOf(owner)} gets session ${session.toString(16)} back, which went on to its connection ${before}`,
+    )
+    newest.set(owner.member, owner.connection)
+    this.#owners.set(session, { owner, order: 0, newest })
+  }
+
+  #textOf(path: string): string {
+    return TEXT.decode(this.tree.nodes.get(path)?.data ?? new Uint8Array(0))
+  }
+
+  #onChange({ type, path }: ZnodeChange, zxid: number): void {
+    this.#note('data', path, zxid)
+    if (type === 'deleted') this.#note('child', path, zxid)
+    if (type !== 'data-changed') this.#note('child', path.slice(0, path.lastIndexOf('/')) || '/', zxid)
+    if (type === 'deleted') return
+    if (path.startsWith(LEASES))
+      this.#listener.onStated?.(
+        path.slice(LEASES.length),
+        leaseMsFromJson(this.#textOf(path)),
+        type === 'data-changed',
+      )
+    if (!path.startsWith(CHAINS)) return
+    const name = path.slice(CHAINS.length)
+    const config = name.includes('/') ? null : parseChainConfigJson(this.#textOf(path))
+    if (config === null || config.chain !== name) return
+    const before = this.config(name)
+    this.#configs.set(name, config)
+    this.#listener.onConfig(before, config)
+  }
+
+  #note(kind: WatchKind, path: string, zxid: number): void {
+    const zxids = this.#changes[kind].get(path)
+    if (zxids === undefined) this.#changes[kind].set(path, [zxid])
+    else if (zxids.at(-1) !== zxid) zxids.push(zxid)
+  }
+
+  /** Called after a step of this member. Checks that it has applied only committed entries. */
+  look({ name, tree }: ObservedCoordinator): void {
+    if (tree === null) return
+    assertInvariant(
+      'StateMachineSafety',
+      tree.zxid <= this.tree.zxid,
+      name,
+      () => `has applied ${tree.zxid}, committed are ${this.tree.zxid}`,
+    )
+  }
+
+  /** Compares the trees of all members that have applied the newest zxid, byte by byte. This is slow. */
+  check(): void {
+    checkEphemeralOwners(this.tree, 'the committed log')
+    let mine: string | null = null
+    for (const { name, tree } of this.#view.coordinators) {
+      if (tree === null) continue
+      checkEphemeralOwners(tree, name)
+      if (tree.zxid !== this.tree.zxid) continue
+      mine ??= String(encodeTreeSnapshot(this.tree))
+      assertInvariant(
+        'StateMachineSafety',
+        String(encodeTreeSnapshot(tree)) === mine,
+        name,
+        () => `its tree differs at ${tree.zxid}`,
+      )
+    }
+  }
+}
+
+const isSame = (a: SessionOwnerConnection, b: SessionOwnerConnection) =>
+  a.member === b.member && a.connection === b.connection
+const nameOf = ({ member, connection }: SessionOwnerConnection) =>
+  `connection ${connection} of member ${member}`
+
+/** EphemeralOwner: in every committed state, the session that owns an ephemeral exists. */
+export function checkEphemeralOwners(tree: ZnodeTree, who: string): void {
+  for (const [path, { ephemeralOwner }] of tree.nodes) {
+    if (ephemeralOwner === 0n) continue
+    const owner = tree.sessions.get(ephemeralOwner)
+    assertInvariant(
+      'EphemeralOwner',
+      owner?.ephemerals.has(path) === true,
+      who,
+      () => `${path} at zxid ${tree.zxid} belongs to session ${ephemeralOwner.toString(16)}, which is over`,
+    )
+  }
+}

@@ -1,0 +1,179 @@
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import {
+  cancelSlotMoveOrders,
+  submitChainCountOrder,
+} from '../../coordinator/manager-process/chain-orders.ts'
+import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import { asChainId } from '../../protocol/ids.ts'
+import type { ServerDrainMode } from '../../protocol/orders.ts'
+import type { SlotRange } from '../../protocol/slots.ts'
+import {
+  BALANCE_ORDER_PATH,
+  chainResetOrderPath,
+  drainOrderPath,
+  drainOrderToZnodeData,
+  headChangeOrderPath,
+  slotMoveOrderPath,
+  slotMoveOrderToJson,
+} from '../../runtime/cluster-znodes.ts'
+import { rebuildZnodeTreeFromServers } from './control/recover-tree.ts'
+import { openSimCoordinatorSession } from './control/sim-session.ts'
+import type { Network } from './kernel/network.ts'
+import type { SimProcess } from './kernel/process.ts'
+import type { SimDataServer } from './server/sim-data-server.ts'
+
+/** A failed order is retried after this time. */
+const AGAIN_MS = 500
+const SESSION_TIMEOUT_MS = 4000
+/** Range of the time that an operator needs to notice that the coordinators have lost data. */
+const NOTICED_MS = [2_000, 30_000] as const
+
+/**
+ * A simulated human operator. It gives orders to the manager by writing znodes, as `catenary chain` does: for
+ * example, to remove a server from its chains or to reset a dead chain. Each order is retried until it
+ * succeeds.
+ */
+export class SimHumanOperator {
+  readonly process: SimProcess
+  readonly #network: Network
+  readonly #coordinators: readonly string[]
+  #session: CoordinatorClient | null = null
+  /** The newest order for each path. */
+  readonly #orders = new Map<string, 'create' | 'delete'>()
+  /** The replication factor that was ordered last, or null if none was. */
+  #replicas: number | null = null
+  #slotOrders = 0
+  #isRecovering = false
+
+  constructor(process: SimProcess, network: Network, coordinators: readonly string[]) {
+    this.process = process
+    this.#network = network
+    this.#coordinators = coordinators
+  }
+
+  start(): void {
+    this.process.start(() => {
+      this.#session = openSimCoordinatorSession(
+        { process: this.process, network: this.#network },
+        { servers: this.#coordinators, sessionTimeoutMs: SESSION_TIMEOUT_MS, renewExpired: true },
+      )
+    })
+  }
+
+  drain(server: string, order: ServerDrainMode = 'at-once'): void {
+    this.#order(drainOrderPath(server), 'create', drainOrderToZnodeData(order))
+  }
+
+  undrain(server: string): void {
+    this.#order(drainOrderPath(server), 'delete')
+  }
+
+  moveHead(chain: string, server: string): void {
+    this.#order(headChangeOrderPath(chain), 'create', server)
+  }
+
+  balance(): void {
+    this.#order(BALANCE_ORDER_PATH, 'create')
+  }
+
+  /** Changes the replication factor of all chains. */
+  scale(replicas: number): void {
+    this.#replicas = replicas
+    this.process.kernel.scheduler.promised()
+    void this.#scale(replicas)
+  }
+
+  async #scale(replicas: number): Promise<void> {
+    if (this.#session === null || this.#replicas !== replicas) return // a newer order has replaced this one
+    try {
+      // Use the newest value, because `changeClusterOptions` may retry after a newer order has succeeded.
+      await changeClusterOptions(this.#session, () => ({ replicationFactor: this.#replicas ?? replicas }))
+    } catch (error) {
+      if (!isCoordinatorError(error)) throw error
+      this.process.promiseTimers.after(AGAIN_MS, () => void this.#scale(replicas))
+    }
+  }
+
+  /** Does what `catenary scale --chains` does, also while slots move. It is tried once. */
+  scaleChains(count: number): void {
+    if (this.#session === null || this.#isRecovering) return
+    this.process.kernel.scheduler.promised()
+    submitChainCountOrder(this.#session, count).catch((error) => {
+      if (!isCoordinatorError(error)) throw error
+    })
+  }
+
+  /** Orders a slot move, as `catenary slots move` does. @returns a function that cancels the order. */
+  moveSlots(to: string, slots: readonly SlotRange[]): () => void {
+    const path = slotMoveOrderPath(`order-${String(++this.#slotOrders).padStart(10, '0')}-by-hand`)
+    this.#order(path, 'create', slotMoveOrderToJson({ to: asChainId(to), slots }))
+    return () => this.#order(path, 'delete')
+  }
+
+  /** Does what `catenary slots cancel` does. It is tried once. */
+  cancelSlots(): void {
+    if (this.#session === null || this.#isRecovering) return
+    this.process.kernel.scheduler.promised()
+    cancelSlotMoveOrders(this.#session).catch((error) => {
+      if (!isCoordinatorError(error)) throw error
+    })
+  }
+
+  /** Orders a reset of the chain, which restarts it from whatever data this server holds. */
+  reset(config: ChainConfig, server: string): void {
+    const path = chainResetOrderPath(config.chain)
+    const order = JSON.stringify({ server, incarnation: null })
+    this.process.kernel.scheduler.promised()
+    void this.#session?.create(path, order).catch(() => null)
+  }
+
+  /**
+   * Rebuilds the coordinators' lost data from what the data servers know, as `catenary coordinator recover
+   * --from-servers` does. Retries until the result is unambiguous and no other client has changed the tree
+   * meanwhile.
+   */
+  recover(servers: readonly SimDataServer[]): void {
+    this.#isRecovering = true
+    const noticedMs = this.process.rng.scale(...NOTICED_MS)
+    this.process.promiseTimers.after(noticedMs, () => void this.#recover(servers))
+  }
+
+  async #recover(servers: readonly SimDataServer[]): Promise<void> {
+    try {
+      if (this.#session !== null && (await rebuildZnodeTreeFromServers(this.#session, servers))) {
+        this.#isRecovering = false
+        // Repeat the last order to change the replication factor. If no data server had seen that order, it
+        // was lost with the coordinators' data, and the recovery could not restore it.
+        if (this.#replicas !== null) void this.#scale(this.#replicas)
+        return
+      }
+    } catch (error) {
+      if (!isCoordinatorError(error)) throw error
+    }
+    this.process.promiseTimers.after(AGAIN_MS, () => void this.#recover(servers))
+  }
+
+  #order(path: string, what: 'create' | 'delete', data: string | null = null): void {
+    this.#orders.set(path, what)
+    this.process.kernel.scheduler.promised()
+    void this.#carryOut(path, what, data)
+  }
+
+  async #carryOut(path: string, what: 'create' | 'delete', data: string | null): Promise<void> {
+    try {
+      if (what === 'create') await this.#session?.create(path, data)
+      else await this.#session?.delete(path)
+    } catch (error) {
+      if (
+        isCoordinatorError(error, 'NODE_EXISTS', 'NO_NODE') &&
+        (what === 'create') === isCoordinatorError(error, 'NODE_EXISTS')
+      )
+        return
+      this.process.promiseTimers.after(AGAIN_MS, () => {
+        if (this.#orders.get(path) === what) void this.#carryOut(path, what, data)
+      })
+    }
+  }
+}

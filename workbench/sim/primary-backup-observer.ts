@@ -1,0 +1,85 @@
+import { type ChainConfig, findMember } from '../../protocol/chain-config.ts'
+import type { Entry } from '../../protocol/entry.ts'
+import type { ChainId } from '../../protocol/ids.ts'
+import { PrimaryBackupHost } from '../protocols/primary-backup/host.ts'
+import { isPrimary, type PrimaryBackupState } from '../protocols/primary-backup/state.ts'
+import { isReplicaGroupFullyFormed, ReplicaGroupObserver } from './replica-group-observer.ts'
+import { checkEntrySurvivesPowerCut } from './rules/committed-entries.ts'
+import { assertInvariant } from './rules/violation.ts'
+import type { SimDataServer } from './server/sim-data-server.ts'
+
+/**
+ * Observes primary/backup groups, which the manager forms and changes like chains. Checks that no entry is
+ * committed while a member could still lose it, and that backups with local reads never commit first.
+ */
+export class PrimaryBackupInvariantObserver extends ReplicaGroupObserver {
+  protected readonly sameness = 'CleanMeansCommitted'
+  /** The highest commit point that any member of a group has had. */
+  readonly #commits = new Map<ChainId, number>()
+  /** The members that were primaries after their last event. One event may both commit and end that role. */
+  readonly #primaries = new WeakSet<PrimaryBackupState>()
+
+  override look(name: string): void {
+    const server = this.servers.find((one) => one.name === name)
+    if (server === undefined) return
+    for (const chain of this.logs.keys()) {
+      const state = stateAt(server, chain)
+      if (state === null || !state.localReads) continue
+      const { seq } = state.replica.log.commit
+      const highest = this.#commits.get(chain) ?? 0
+      assertInvariant(
+        'CommitAtPrimary',
+        seq <= highest || isPrimary(state) || this.#primaries.has(state) || !state.replica.serving,
+        name,
+        () => `commits ${seq} of ${chain} as a backup; no primary has committed more than ${highest}`,
+      )
+      if (seq > highest) this.#commits.set(chain, seq)
+      if (isPrimary(state)) this.#primaries.add(state)
+      else this.#primaries.delete(state)
+    }
+  }
+
+  protected override checkNext(server: SimDataServer, chain: ChainId, entry: Entry): void {
+    checkEntrySurvivesPowerCut(entry, server.name, stateAt(server, chain)?.config ?? null, (member) => {
+      // The observer sees an entry only when a store applies it, which can be long after the commit. A member
+      // may have joined in between. So a member that is not serving yet need not hold an entry of an earlier
+      // epoch.
+      if (!member.serving && entry.epoch < (stateAt(server, chain)?.config?.epoch ?? 0)) return true
+      const found = this.servers.find(({ id }) => id === member.server)
+      const replica = found === undefined ? null : (stateAt(found, chain)?.replica ?? null)
+      return replica?.incarnation !== member.incarnation || found?.durablyHolds(chain, entry) !== null
+    })
+  }
+
+  /** Compares each replica that has applied the newest committed entry with the history. */
+  check(): void {
+    for (const [chain, log] of this.logs) {
+      for (const server of this.servers) {
+        const state = stateAt(server, chain)
+        const isMember = state?.config != null && findMember(state.config, server.id) !== null
+        if (state === null || !isMember || !state.replica.serving) continue
+        if (state.replica.log.commit.seq === log.last) log.checkStore(state.replica.store, server.name)
+      }
+    }
+  }
+
+  isWhole(chain: ChainId, formed: ChainConfig | null, wanted: number): boolean {
+    return isReplicaGroupFullyFormed(formed, wanted, (name) => {
+      const server = this.servers.find(({ id }) => id === name)
+      return server === undefined ? null : (stateAt(server, chain)?.replica ?? null)
+    })
+  }
+
+  protected describeCopy(server: SimDataServer, chain: ChainId): string | null {
+    const state = stateAt(server, chain)
+    if (state === null) return null
+    const { serving, log, walDurable, reportState } = state.replica
+    const role = isPrimary(state) ? 'primary' : 'backup'
+    return `${role} in epoch ${state.config?.epoch}, serving ${serving}, last ${log.last}, durable ${walDurable}, commit ${log.commit.seq}, report ${reportState}`
+  }
+}
+
+function stateAt(server: SimDataServer, chain: ChainId): PrimaryBackupState | null {
+  const hosted = server.hosted(chain)
+  return hosted instanceof PrimaryBackupHost ? hosted.state : null
+}

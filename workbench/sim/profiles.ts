@@ -1,0 +1,183 @@
+/**
+ * Small simulations with one subject. A large seed draws from all features and faults, so it rarely meets
+ * the one that a change concerns. A seed of a profile meets it often, in a fraction of the time.
+ */
+import {
+  isLinearizable,
+  REPLICATION_PROTOCOL_NAMES,
+  type ReplicationProtocolName,
+} from '../../protocol/replication.ts'
+import type { SimClusterAndWorkloadSpec } from './cluster-shape.ts'
+import { CLIENT_CACHE_FAULT_KINDS, type FaultKind } from './faults/kinds.ts'
+
+export interface SimulationProfile {
+  /** The settings that all seeds share. The others are drawn as for a large seed. */
+  readonly shape?: Partial<SimClusterAndWorkloadSpec>
+  /** Whether Redis listeners and their clients take part. Default: false. */
+  readonly redis?: boolean
+  /** Virtual seconds in which faults happen. */
+  readonly faultSeconds: number
+  /** The mean number of faults that begin in a second. A storm of elections draws its own. */
+  readonly faultsPerSecond?: number
+  /** Each seed draws one of these. */
+  readonly variants: readonly ProfileVariant[]
+}
+
+interface ProfileVariant {
+  /** The kinds of faults. Unlike a large seed, a seed of a profile turns none of them off. */
+  readonly faults: readonly FaultKind[]
+  /** The settings that differ from the profile's. */
+  readonly shape?: Partial<SimClusterAndWorkloadSpec>
+  /** Default: craq. */
+  readonly replication?: ReplicationProtocolName
+}
+
+/** A few busy clients, which read each key while it is being written. */
+const ONE_CHAIN = {
+  coordinators: 1,
+  servers: 3,
+  chains: 1,
+  clients: 4,
+  thinkMs: [10, 100],
+  echoShare: 1,
+  sessionTimeoutMs: 1_000,
+  pipeliningClients: 0,
+  cachingClients: 0,
+  mirroringClients: 0,
+  znodeClients: 0,
+  scrubsOften: false,
+} as const
+
+/** A light load, for profiles in which the native clients of the store are not the subject. */
+const ONE_QUIET_CLIENT = { clients: 1, thinkMs: [50, 1_500] } as const
+
+const MIRRORS = { mirroringClients: 3 } as const
+const CACHES = { cachingClients: 1, trustedCaches: true, lostRecalls: 0.3, delegationMs: 1_000 } as const
+const OTHER_PROTOCOLS = REPLICATION_PROTOCOL_NAMES.filter((name) => name !== 'craq' && isLinearizable(name))
+
+/** The profiles by name. Mutants rely on them, so run `npm run mutants -- NAME` after a change. */
+export const SIMULATION_PROFILES = {
+  /** Members die, are replaced, and join again. */
+  failover: {
+    shape: { ...ONE_CHAIN, servers: 4, pipeliningClients: 1, hashes: true },
+    faultSeconds: 4,
+    faultsPerSecond: 1.5,
+    variants: [
+      { faults: ['crash', 'link-break', 'slow-disk'] },
+      { faults: ['crash-pair', 'crash-in-snapshot', 'power-cut', 'client-crash'] },
+      { faults: ['vanish', 'server-cut', 'held-acks', 'link-break'] },
+    ],
+  },
+  /** Reads meet dirty keys, expired keys, and members whose leases have ended. */
+  reads: {
+    shape: { ...ONE_CHAIN, replicationFactor: 3 },
+    faultSeconds: 4,
+    faultsPerSecond: 2,
+    variants: [
+      { faults: ['long-pause', 'partition', 'cut-off', 'clock-rate'] },
+      { faults: ['suspend'] },
+      { faults: ['slow-link', 'held-acks', 'wall-jump'] },
+    ],
+  },
+  /** The manager changes a chain whose members are alive: on an order, or because one is slow. */
+  manager: {
+    shape: { ...ONE_CHAIN, servers: 4 },
+    faultSeconds: 4,
+    faultsPerSecond: 2,
+    variants: [
+      { faults: ['operator'] },
+      { faults: ['reshape'] },
+      { faults: ['slow-sync', 'slow-pair', 'hung-disk'] },
+    ],
+  },
+  /** Disks lose data and run full, while scrubs run. */
+  damage: {
+    shape: { ...ONE_CHAIN, replicationFactor: 3, scrubsOften: true },
+    faultSeconds: 4,
+    faultsPerSecond: 1,
+    variants: [
+      { faults: ['damaged-row'] },
+      { faults: ['lost-files', 'bit-rot', 'full-disk'] },
+      { faults: ['filling-disk'] },
+    ],
+  },
+  /** Clients answer reads by themselves, from mirrors and caches. */
+  mirrors: {
+    shape: ONE_CHAIN,
+    faultSeconds: 4,
+    faultsPerSecond: 0.5,
+    variants: [
+      { shape: MIRRORS, faults: [...CLIENT_CACHE_FAULT_KINDS, 'slow-link'] },
+      { shape: MIRRORS, faults: ['crash', 'partition', 'reshape'] },
+      { shape: CACHES, faults: CLIENT_CACHE_FAULT_KINDS },
+      { shape: { ...CACHES, mirroringClients: 1 }, faults: ['crash', 'partition', 'reshape'] },
+    ],
+  },
+  /** Slots move between chains, beside pipelined writes. */
+  slots: {
+    shape: { ...ONE_CHAIN, chains: 2, replicationFactor: 2, clients: 3, pipeliningClients: 3 },
+    faultSeconds: 4,
+    faultsPerSecond: 1.5,
+    variants: [
+      { faults: ['slot-moves'] },
+      { faults: ['slot-moves', 'scale-chains', 'crash-in-move'] },
+      { faults: ['slot-moves', 'outage-in-move', 'cut-in-move'] },
+    ],
+  },
+  /** Redis clients use listeners and proxies. Only a run without faults shows that long work drops no member. */
+  redis: {
+    shape: { ...ONE_CHAIN, ...ONE_QUIET_CLIENT, chains: 2 },
+    redis: true,
+    faultSeconds: 10,
+    faultsPerSecond: 0.6,
+    variants: [
+      { faults: [] },
+      { faults: ['slot-moves', 'scale-chains'] },
+      { faults: ['operator', 'reshape', 'crash', 'link-break'] },
+    ],
+  },
+  /** A storm of Raft elections among the coordinators, without data servers. */
+  elections: { faultSeconds: 10, variants: [{ faults: ['elections'] }] },
+  /** Sessions and watches of the znode tree move between the coordinators. */
+  znodes: {
+    shape: {
+      ...ONE_CHAIN,
+      ...ONE_QUIET_CLIENT,
+      coordinators: 3,
+      servers: 1,
+      znodeClients: 5,
+      znodeThinkMs: [3, 60],
+    },
+    faultSeconds: 5,
+    faultsPerSecond: 1.5,
+    variants: [
+      { faults: ['harsh-raft', 'link-break'] },
+      { faults: ['harsh-raft', 'crash', 'client-crash', 'client-burst'] },
+    ],
+  },
+  /** The coordinators lose their data, or those of another cluster answer. */
+  recovery: {
+    shape: { ...ONE_CHAIN, coordinators: 3, clients: 2, thinkMs: [50, 500] },
+    faultSeconds: 6,
+    faultsPerSecond: 0.5,
+    variants: [
+      { faults: ['other-coordinators'] },
+      { faults: ['coordinators-emptied'] },
+      { faults: ['coordinators-restored'] },
+      { faults: ['node-set-back'] },
+    ],
+  },
+  /** The protocols that we compare CRAQ with. */
+  protocols: {
+    shape: ONE_CHAIN,
+    faultSeconds: 3,
+    faultsPerSecond: 1.5,
+    variants: OTHER_PROTOCOLS.flatMap((replication): ProfileVariant[] => [
+      { replication, faults: ['crash', 'power-cut', 'link-break', 'slow-disk'] },
+      { replication, faults: ['long-pause', 'partition', 'one-way', 'suspend'] },
+    ]),
+  },
+} as const satisfies Readonly<Record<string, SimulationProfile>>
+
+export type ProfileName = keyof typeof SIMULATION_PROFILES
+export const PROFILE_NAMES = Object.keys(SIMULATION_PROFILES) as readonly ProfileName[]

@@ -1,0 +1,87 @@
+import type { RaftNodeState } from '../../coordinator/raft/state.ts'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { ChainId } from '../../protocol/ids.ts'
+import { QuorumHost } from '../protocols/quorum/quorum-host.ts'
+import { decodeQuorumMessage } from '../protocols/quorum/wire.ts'
+import { RaftInvariantObserver } from './observer/raft-observer.ts'
+import { ReplicaGroupObserver } from './replica-group-observer.ts'
+import type { SimDataServer } from './server/sim-data-server.ts'
+
+/** Observes groups that replicate with Raft, and checks Raft's five properties in each group. */
+export class RaftGroupInvariantObserver extends ReplicaGroupObserver {
+  protected readonly sameness = 'StateMachineSafety'
+  readonly #rafts = new Map(
+    Array.from(this.logs.keys(), (chain) => [
+      chain,
+      new RaftInvariantObserver(membersOf(this.servers, chain)),
+    ]),
+  )
+
+  override look(name: string): void {
+    const server = this.servers.find((one) => one.name === name)
+    if (server === undefined) return
+    for (const [chain, observer] of this.#rafts) observer.look(memberAt(server, chain))
+  }
+
+  check(): void {
+    for (const observer of this.#rafts.values()) observer.check()
+  }
+
+  /** The newest configuration that a member knows, leader first. */
+  override config(chain: ChainId): ChainConfig | null {
+    let newest: ChainConfig | null = null
+    for (const server of this.servers) {
+      const config = server.hosted(chain)?.config ?? null
+      if (config !== null && config.epoch > (newest?.epoch ?? -1)) newest = config
+    }
+    return newest
+  }
+
+  /** Whether all members are up, follow one leader, and have applied what that leader has committed. */
+  isWhole(chain: ChainId, formed: ChainConfig | null): boolean {
+    if (formed === null || formed.members.length === 0) return false
+    const rafts = formed.members.map(({ server }) => {
+      const found = this.servers.find(({ id }) => id === server)
+      return found === undefined ? null : raftAt(found, chain)
+    })
+    const leader = rafts.find((raft) => raft?.role.type === 'leader')
+    if (leader == null || leader.role.type !== 'leader' || leader.commit < leader.role.noopIndex) return false
+    const { noopIndex } = leader.role
+    return rafts.every(
+      (raft) => raft?.term === leader.term && raft.leader !== null && raft.commit >= noopIndex,
+    )
+  }
+
+  protected describeCopy(server: SimDataServer, chain: ChainId): string | null {
+    const raft = raftAt(server, chain)
+    if (raft === null) return null
+    const { role, term, leader, log, commit, writes } = raft
+    return `${role.type} of term ${term}, led by ${leader}, last ${log.last}, durable ${writes.durableLast}, commit ${commit}`
+  }
+}
+
+/** Counts the log entries in a message between two members of a quorum. */
+export function countRaftEntriesInMessage(payload: Uint8Array): number {
+  const { message } = decodeQuorumMessage(payload)
+  return message.type === 'append-entries' ? message.entries.length : 0
+}
+
+/** The server's Raft core for a group, or null if the process is down or is not in the group. */
+function raftAt(server: SimDataServer, chain: ChainId): RaftNodeState | null {
+  const hosted = server.hosted(chain)
+  return hosted instanceof QuorumHost ? hosted.raft : null
+}
+
+const memberAt = (server: SimDataServer, chain: ChainId) => ({
+  name: server.name,
+  raft: raftAt(server, chain),
+  tree: null,
+})
+
+/** Presents the servers of one Raft group in the form that `RaftInvariantObserver` expects. */
+const membersOf = (servers: readonly SimDataServer[], chain: ChainId) => ({
+  servers: [],
+  get coordinators() {
+    return servers.map((server) => memberAt(server, chain))
+  },
+})

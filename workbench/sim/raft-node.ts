@@ -1,0 +1,390 @@
+/**
+ * One Raft member that its caller drives step by step: the real core, a disk that loses unsynced writes, and
+ * the messages that wait for that disk. The exploration, the teaching page and the core's tests use it. The
+ * simulator runs whole coordinators instead (`workbench/sim/coordinator`).
+ */
+
+import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/entry.ts'
+import type {
+  HardState,
+  ProposalRejectReason,
+  RaftDiskWrite,
+  RaftEvent,
+  RaftOutbox,
+  RaftRoleName,
+  Rng,
+  SnapshotChunkFromDisk,
+} from '../../coordinator/raft/events.ts'
+import type {
+  DiskWriteId,
+  LogIndex,
+  ProposalId,
+  RaftMemberId,
+  ReadIndexRequestId,
+  Term,
+} from '../../coordinator/raft/ids.ts'
+import { asLogIndex } from '../../coordinator/raft/ids.ts'
+import type { RaftLimits } from '../../coordinator/raft/limits.ts'
+import type { Membership } from '../../coordinator/raft/membership.ts'
+import type { RaftMessage } from '../../coordinator/raft/messages.ts'
+import {
+  createRaftNodeState,
+  EMPTY_HARD_STATE,
+  EMPTY_SNAPSHOT_META,
+  type RaftNodeState,
+} from '../../coordinator/raft/state.ts'
+import { step } from '../../coordinator/raft/step.ts'
+import type { BrokenRaftBehaviour } from './broken/rule.ts'
+import { deepFreeze } from './deep-freeze.ts'
+import { isSameRaftEntry } from './rules/raft.ts'
+
+export interface StoredSnapshot {
+  readonly meta: SnapshotMeta
+  readonly bytes: Uint8Array
+}
+
+/** The content of a member's disk, as the member reads it at startup. */
+export interface RaftDiskContent {
+  readonly hardState: HardState
+  readonly entries: readonly LogEntry[]
+  readonly snapshot: StoredSnapshot
+}
+
+export const EMPTY_RAFT_DISK_CONTENT: RaftDiskContent = {
+  hardState: EMPTY_HARD_STATE,
+  entries: [],
+  snapshot: { meta: EMPTY_SNAPSHOT_META, bytes: new Uint8Array() },
+}
+
+/** One write that the core has asked to make durable. */
+type RaftWrite = { readonly write: DiskWriteId } & (
+  | { readonly type: 'record'; readonly record: RaftDiskWrite }
+  | { readonly type: 'install'; readonly snapshot: StoredSnapshot }
+)
+
+export type RaftEffect =
+  | { readonly type: 'persist'; readonly record: RaftDiskWrite }
+  | {
+      readonly type: 'send'
+      readonly to: RaftMemberId
+      readonly message: RaftMessage
+      readonly after: DiskWriteId
+    }
+  | { readonly type: 'commit'; readonly entries: readonly LogEntry[] }
+  | { readonly type: 'proposed'; readonly id: ProposalId; readonly index: LogIndex; readonly term: Term }
+  | {
+      readonly type: 'rejected'
+      readonly id: ProposalId
+      readonly leader: RaftMemberId | null
+      readonly reason: ProposalRejectReason
+    }
+  | { readonly type: 'read-ready'; readonly id: ReadIndexRequestId; readonly index: LogIndex }
+  | { readonly type: 'read-refused'; readonly id: ReadIndexRequestId }
+  | ({ readonly type: 'read-snapshot'; readonly to: RaftMemberId } & WantedPart)
+  | { readonly type: 'install'; readonly part: SnapshotChunkFromDisk; readonly write: DiskWriteId }
+  | {
+      readonly type: 'role'
+      readonly role: RaftRoleName
+      readonly term: Term
+      readonly leader: RaftMemberId | null
+    }
+
+type WantedPart = Parameters<RaftOutbox['readSnapshot']>[1]
+type EffectOf<Type extends RaftEffect['type']> = Extract<RaftEffect, { type: Type }>
+
+/**
+ * The effects that Raft requested while it handled one event, in order: messages to send, disk writes and so
+ * on.
+ */
+export class RaftEffectRecorder {
+  readonly all: readonly RaftEffect[]
+
+  constructor(all: readonly RaftEffect[]) {
+    this.all = all
+  }
+
+  of<Type extends RaftEffect['type']>(type: Type): EffectOf<Type>[] {
+    return this.all.filter((effect): effect is EffectOf<Type> => effect.type === type)
+  }
+}
+
+export interface RaftNodeOptions {
+  readonly id: RaftMemberId
+  readonly voters: readonly RaftMemberId[]
+  /** Reads the membership from a snapshot. Default: snapshots contain none. */
+  readonly membershipIn?: (snapshot: StoredSnapshot) => Membership | null
+  readonly limits: RaftLimits
+  readonly rng: Rng
+  /** The initial content of the disk. Default: empty. */
+  readonly disk?: RaftDiskContent
+  /** Called to send a message, once the writes that it depends on are durable. */
+  readonly send?: (to: RaftMemberId, message: RaftMessage) => void
+  /** A Raft rule that is disabled in this member. */
+  readonly broken?: BrokenRaftBehaviour
+}
+
+interface HeldMessage {
+  readonly to: RaftMemberId
+  readonly message: RaftMessage
+  readonly after: DiskWriteId
+}
+
+export class RaftNode {
+  readonly id: RaftMemberId
+  /** The member's Raft state. While the member is down, this is its state from before the crash. */
+  raft: RaftNodeState
+  up = true
+  /** The disk as a power cut would leave it. */
+  disk: RaftDiskContent
+  /** What the disk will hold once all writes have reached it. */
+  written: RaftDiskContent
+  /** Writes that have not reached the disk yet, oldest first. */
+  pending: readonly RaftWrite[] = []
+  /** Outgoing messages that are held back until the disk write that they depend on is durable. */
+  held: readonly HeldMessage[] = []
+  /**
+   * The id of the newest write that the disk has reported as durable. Ids start again at 1 after each
+   * restart.
+   */
+  lastDurable = 0
+  readonly #options: RaftNodeOptions
+  #staged: Uint8Array[] = []
+
+  constructor(options: RaftNodeOptions) {
+    this.#options = options
+    this.id = options.id
+    this.disk = options.disk ?? EMPTY_RAFT_DISK_CONTENT
+    this.written = this.disk
+    this.raft = this.#newCore()
+  }
+
+  #newCore(): RaftNodeState {
+    const { id: self, voters, membershipIn, rng, limits } = this.#options
+    const { hardState, entries, snapshot } = this.disk
+    const membership = membershipIn?.(snapshot) ?? null
+    return createRaftNodeState({
+      self,
+      voters,
+      membership,
+      hardState,
+      entries,
+      snapshot: snapshot.meta,
+      rng,
+      limits,
+    })
+  }
+
+  // Crashing and restarting.
+
+  /**
+   * Ends an incarnation. Unfinished writes stay in `pending`; `start` decides which of them reached the disk.
+   */
+  crash(): void {
+    this.up = false
+    this.held = []
+  }
+
+  /**
+   * Begins the next incarnation. `kept` of the pending writes had reached the disk before the crash; the
+   * others are lost.
+   */
+  start(kept = 0): void {
+    for (const write of this.pending.slice(0, kept)) this.#store(write)
+    this.pending = []
+    this.lastDurable = 0
+    this.written = this.disk
+    this.raft = this.#newCore()
+    this.up = true
+  }
+
+  // Events.
+
+  /** Hands an event to the core. While the member is down, nothing happens. */
+  step(event: RaftEvent): RaftEffectRecorder {
+    if (!this.up) return new RaftEffectRecorder([])
+    const { broken } = this.#options
+    const recorder = new Recorder()
+    const before = this.pending.length
+    step(
+      this.raft,
+      deepFreeze(broken?.hears === undefined ? event : heard(broken.hears, this.raft, event)),
+      recorder,
+    )
+    for (const effect of recorder.effects) this.#perform(effect)
+    if (broken === undefined) this.checkPersisted()
+    const last = this.pending.at(-1)
+    if (broken?.diskLies !== true || last === undefined || this.pending.length === before)
+      return new RaftEffectRecorder(recorder.effects)
+    return new RaftEffectRecorder([...recorder.effects, ...this.#reported(last.write).all])
+  }
+
+  #perform(effect: RaftEffect): void {
+    if (effect.type === 'persist')
+      this.#write({ type: 'record', write: effect.record.write, record: effect.record })
+    else if (effect.type === 'install') this.#install(effect)
+    else if (effect.type === 'send') {
+      const { to, message, after } = effect
+      if (after <= this.lastDurable || this.#options.broken?.impatient === true)
+        this.#options.send?.(to, message)
+      else this.held = [...this.held, { to, message, after }]
+    }
+  }
+
+  #install({ part, write }: EffectOf<'install'>): void {
+    const { meta, offset, bytes, done } = part
+    if (offset === 0) this.#staged = []
+    this.#staged.push(bytes)
+    if (done)
+      this.#write({
+        type: 'install',
+        write,
+        snapshot: { meta, bytes: Uint8Array.from(this.#staged.flatMap((staged) => [...staged])) },
+      })
+  }
+
+  #write(write: RaftWrite): void {
+    this.pending = [...this.pending, write]
+    this.written = afterWrite(this.written, write)
+  }
+
+  // The disk.
+
+  /** Makes the oldest `count` writes durable, and releases the messages that waited for them. */
+  sync(count = this.pending.length): RaftEffectRecorder {
+    const done = this.pending.slice(0, count)
+    const last = done.at(-1)
+    if (last === undefined) return new RaftEffectRecorder([])
+    this.pending = this.pending.slice(count)
+    for (const write of done) this.#store(write)
+    return last.write > this.lastDurable ? this.#reported(last.write) : new RaftEffectRecorder([])
+  }
+
+  #store(write: RaftWrite): void {
+    const { hardState, ...rest } = afterWrite(this.disk, write)
+    const forgets = this.#options.broken?.forgetsVote === true
+    this.disk = { ...rest, hardState: forgets ? { ...hardState, votedFor: null } : hardState }
+  }
+
+  #reported(write: DiskWriteId): RaftEffectRecorder {
+    this.lastDurable = write
+    const free = this.held.filter(({ after }) => after <= write)
+    this.held = this.held.filter(({ after }) => after > write)
+    for (const { to, message } of free) this.#options.send?.(to, message)
+    return this.step({ type: 'durable', write })
+  }
+
+  /**
+   * Stores a snapshot of the member's own state machine on the disk.
+   *
+   * @param options.keepsLog - if true, the log on the disk keeps the entries that the snapshot covers.
+   */
+  compact(
+    snapshot: StoredSnapshot,
+    { keepsLog = false }: { readonly keepsLog?: boolean } = {},
+  ): RaftEffectRecorder {
+    this.disk = diskContentWithSnapshot(this.disk, snapshot, keepsLog)
+    this.written = diskContentWithSnapshot(this.written, snapshot, false)
+    return this.step({ type: 'compacted', meta: snapshot.meta })
+  }
+
+  /** Reads the part of the snapshot that the core wants to send, or the first part of a newer snapshot. */
+  readSnapshot({ to, meta: wanted, offset: from, bytesMax }: EffectOf<'read-snapshot'>): RaftEffectRecorder {
+    const { meta, bytes } = this.written.snapshot
+    const offset = wanted?.lastIndex === meta.lastIndex ? from : 0
+    const end = offset + bytesMax
+    const part = { meta, offset, bytes: bytes.slice(offset, end), done: end >= bytes.length }
+    return this.step({ type: 'snapshot-chunk-read', to, ...part })
+  }
+
+  /**
+   * Checks that term, vote and log never change without being persisted (Raft §5.1).
+   *
+   * @throws if they differ from what was written.
+   */
+  checkPersisted(): void {
+    const { term, votedFor, log, staleLogFrom } = this.raft
+    const { hardState, entries } = this.written
+    if (term !== hardState.term || votedFor !== hardState.votedFor)
+      throw new Error(
+        `AckAfterDurable: term ${term}, vote ${votedFor} not persisted: ${JSON.stringify(hardState)}`,
+      )
+    const from = asLogIndex(log.snapshot.lastIndex + 1)
+    const stored = staleLogFrom === null ? entries.filter(({ index }) => index >= from) : []
+    const held = log.slice(from, log.last)
+    if (held.length !== stored.length || held.some((entry, n) => !isSameRaftEntry(entry, stored[n])))
+      throw new Error(`AckAfterDurable: log ${printEntries(held)} not persisted: ${printEntries(stored)}`)
+  }
+}
+
+function heard(
+  hears: NonNullable<BrokenRaftBehaviour['hears']>,
+  raft: RaftNodeState,
+  event: RaftEvent,
+): RaftEvent {
+  return event.type === 'message' ? { ...event, message: hears(raft, event.message) } : event
+}
+
+function afterWrite(disk: RaftDiskContent, write: RaftWrite): RaftDiskContent {
+  if (write.type === 'install') return { ...diskContentWithSnapshot(disk, write.snapshot, true), entries: [] }
+  const { hardState = disk.hardState, truncateFrom, entries = [] } = write.record
+  const kept =
+    truncateFrom === undefined ? disk.entries : disk.entries.filter(({ index }) => index < truncateFrom)
+  return { ...disk, hardState, entries: [...kept, ...entries] }
+}
+
+/**
+ * Returns the content of the disk after this snapshot is stored. A newer snapshot on the disk is not
+ * replaced.
+ */
+export function diskContentWithSnapshot(
+  disk: RaftDiskContent,
+  snapshot: StoredSnapshot,
+  keepsLog: boolean,
+): RaftDiskContent {
+  const { lastIndex } = snapshot.meta
+  if (lastIndex <= disk.snapshot.meta.lastIndex) return disk
+  const entries = keepsLog ? disk.entries : disk.entries.filter(({ index }) => index > lastIndex)
+  return { ...disk, snapshot, entries }
+}
+
+const printEntries = (entries: readonly LogEntry[]): string =>
+  `[${entries.map(({ index, term }) => `${index}t${term}`).join(' ')}]`
+
+/** An outbox that records the effects of the core. */
+class Recorder implements RaftOutbox {
+  readonly effects: RaftEffect[] = []
+
+  #add(effect: RaftEffect): void {
+    this.effects.push(deepFreeze(effect))
+  }
+  persist(record: RaftDiskWrite): void {
+    this.#add({ type: 'persist', record })
+  }
+  send(to: RaftMemberId, message: RaftMessage, after: DiskWriteId): void {
+    this.#add({ type: 'send', to, message, after })
+  }
+  commit(entries: readonly LogEntry[]): void {
+    this.#add({ type: 'commit', entries })
+  }
+  proposed(id: ProposalId, at: { readonly index: LogIndex; readonly term: Term }): void {
+    this.#add({ type: 'proposed', id, ...at })
+  }
+  rejectProposal(id: ProposalId, leader: RaftMemberId | null, reason: ProposalRejectReason): void {
+    this.#add({ type: 'rejected', id, leader, reason })
+  }
+  readReady(id: ReadIndexRequestId, index: LogIndex): void {
+    this.#add({ type: 'read-ready', id, index })
+  }
+  readRefused(id: ReadIndexRequestId): void {
+    this.#add({ type: 'read-refused', id })
+  }
+  readSnapshot(to: RaftMemberId, part: WantedPart): void {
+    this.#add({ type: 'read-snapshot', to, ...part })
+  }
+  installSnapshot(part: SnapshotChunkFromDisk, write: DiskWriteId): void {
+    this.#add({ type: 'install', part, write })
+  }
+  roleChanged(role: RaftRoleName, term: Term, leader: RaftMemberId | null): void {
+    this.#add({ type: 'role', role, term, leader })
+  }
+}

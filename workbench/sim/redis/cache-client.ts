@@ -1,0 +1,152 @@
+/** A client with a client-side cache, in any mode of CLIENT TRACKING. */
+
+import type { Key } from '../../../protocol/ids.ts'
+import { databaseKeyPrefix, splitDatabaseKey } from '../../../server/redis/keys/databases.ts'
+import type { SimRedisClientConnection } from './connection.ts'
+import type { RedisWorkloadContext } from './context.ts'
+import { formatRepliesForComparison, type RedisModelInput } from './model.ts'
+import { type ExpectedNotification, NotificationClient } from './notification-client.ts'
+import { type GeneratedRedisCommand, redisOperationKeys } from './operation.ts'
+import { isErrorReply, RESP_NULL, type RespReply, stringsInArrayReply } from './resp.ts'
+import {
+  ANY_KEY_TYPE_COMMAND_TEMPLATES,
+  COMMAND_TEMPLATES_BY_KEY_TYPE,
+  FREQUENT_COMMAND_TEMPLATES,
+} from './templates.ts'
+
+interface Cached {
+  readonly input: RedisModelInput
+  readonly keys: readonly Key[]
+  readonly replies: string
+  readonly askedUs: number
+  /**
+   * The invalidation message that the server still has to send because these cached replies have become
+   * stale, or null if none is due.
+   */
+  debt: ExpectedNotification | null
+}
+
+const MODES = [[], ['OPTIN'], ['OPTOUT'], ['BCAST'], ['BCAST', 'PREFIX', '{']]
+const READS_PER_ROUND = 2
+
+export class CacheInvalidationCheckingClient extends NotificationClient {
+  protected readonly rule = 'a cached key that changes is invalidated'
+  /**
+   * An invalidation must arrive before the server has answered this many pings. That takes longer than 3 s.
+   * After 3 s without contact with the cluster, a server must tell its clients to flush their caches.
+   */
+  protected readonly pingsMax = 11
+  #cache: Cached[] = []
+  #database = 0
+  #isOptIn = false
+  /** The connection on which the server has confirmed CLIENT TRACKING, or null if there is none yet. */
+  #tracked: SimRedisClientConnection | null = null
+
+  constructor(context: RedisWorkloadContext, name: string) {
+    super(context, name)
+    context.changeListeners.push(({ key }) => this.#onChange(key))
+  }
+
+  protected greet(connection: SimRedisClientConnection): void {
+    const { rng, context } = this
+    const mode = rng.pick(MODES)
+    const databases = context.isProxy(connection.server)
+      ? context.groups.inUse.map(({ database }) => database)
+      : []
+    this.#cache = []
+    this.#database = rng.pick([0, ...databases])
+    this.#isOptIn = mode.includes('OPTIN')
+    this.#tracked = null
+    connection.onPush = ([, names]) => this.#invalidate(names)
+    connection.send(['hello', '3'])
+    connection.send(this.#database === 0 ? ['readonly'] : ['select', `${this.#database}`])
+    connection.send(['client', 'tracking', 'on', ...mode], (reply) => {
+      if (reply === '+OK') this.#tracked = connection
+      else connection.close()
+    })
+  }
+
+  #invalidate(names: RespReply | undefined): void {
+    const keys = new Set(stringsInArrayReply(names).map((name) => databaseKeyPrefix(this.#database) + name))
+    this.#cache =
+      names === RESP_NULL ? [] : this.#cache.filter((cached) => !cached.keys.some((key) => keys.has(key)))
+  }
+
+  protected async work(connection: SimRedisClientConnection): Promise<readonly ExpectedNotification[]> {
+    if (this.#tracked === connection && this.context.phase !== 'ending')
+      for (let i = 0; i < READS_PER_ROUND; i++)
+        this.#read(connection, this.#drawReads(this.rng.chance(0.3) ? 2 : 1))
+    for (const cached of this.#cache) cached.debt ??= this.#debtFor(cached)
+    return this.#cache.flatMap(({ debt }) => debt ?? [])
+  }
+
+  /** Reads a cached key again at the moment of its change, so that the reply races with the invalidation. */
+  #onChange(key: Key): void {
+    const connection = this.#tracked
+    if (connection === null || !this.#cache.some(({ keys }) => keys.includes(key)) || this.rng.chance(0.5))
+      return
+    const words = ['exists', splitDatabaseKey(key).name]
+    const command = { words, modelWords: words, writes: false, keys: [key], timesToLive: [] }
+    this.after(0, () => this.#read(connection, [command]))
+  }
+
+  /**
+   * Reads keys and caches the replies. It sends a single command, or a MULTI transaction as the Go client
+   * rueidis does.
+   */
+  #read(connection: SimRedisClientConnection, commands: readonly GeneratedRedisCommand[]): void {
+    const isTransaction = commands.length > 1
+    const input = { commands, area: databaseKeyPrefix(this.#database), protocol: 3 } as const
+    const askedUs = this.context.nowUs
+    const sent = commands.map(({ words }) => words)
+    const requests = isTransaction ? [['multi'], ...sent, ['exec']] : sent
+    const keep = (reply: RespReply | null) => {
+      const replies = isTransaction && Array.isArray(reply) ? reply : [reply ?? RESP_NULL]
+      if (reply === null || replies.some(isErrorReply)) return
+      this.#cache.push({
+        input,
+        keys: redisOperationKeys(input),
+        replies: formatRepliesForComparison(commands, replies),
+        askedUs,
+        debt: null,
+      })
+    }
+    if (this.#isOptIn) connection.send(['client', 'caching', 'yes'])
+    for (const [i, words] of requests.entries())
+      connection.send(words, i === requests.length - 1 ? keep : undefined)
+  }
+
+  #drawReads(count: number): GeneratedRedisCommand[] {
+    const { rng, context } = this
+    const { database, tags, type } = context.groups.of(this.#database)
+    const target = { database, tags: [rng.pick(tags)] }
+    const reads: GeneratedRedisCommand[] = []
+    while (reads.length < count) {
+      const command = context.groups.draw(
+        rng,
+        rng.pick(
+          rng.pick([
+            FREQUENT_COMMAND_TEMPLATES,
+            COMMAND_TEMPLATES_BY_KEY_TYPE[type],
+            ANY_KEY_TYPE_COMMAND_TEMPLATES,
+          ]),
+        ),
+        target,
+      )
+      if (!command.writes) reads.push(command)
+    }
+    return reads
+  }
+
+  #debtFor({ input, keys, replies, askedUs }: Cached): ExpectedNotification | null {
+    const { committed, model } = this.context
+    if (!keys.some((key) => committed.changedSince(key, askedUs))) return null
+    if (formatRepliesForComparison(input.commands, model.run(input, committed.now).replies) === replies)
+      return null
+    const asked = input.commands.map(({ words }) => words.join(' ')).join('; ')
+    return {
+      pings: 0,
+      what: `that ${asked}, asked at ${(askedUs / 1e6).toFixed(6)}, is no longer ${replies}`,
+    }
+  }
+}

@@ -1,0 +1,113 @@
+import type { TimerHandle } from '../../../protocol/timers.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-platform.ts'
+import type { SimConnectionEndpoint } from '../kernel/connection.ts'
+import { encodeRequest, type RedisCommandWithArguments, type RespReply, readReply } from './resp.ts'
+
+interface ConnectionOptions {
+  /** The server's address, as `server:port`. */
+  readonly address: string
+  /** Returns how long the client waits for a reply before it closes the connection, or null for no limit. */
+  patienceMs(): number | null
+  onSent(words: RedisCommandWithArguments): void
+}
+
+const PUSHES = ['$message', '$pmessage', '$smessage', '$invalidate']
+/** Share of the socket writes whose bytes reach the server in two separate pieces. */
+const SPLIT_SHARE = 0.1
+
+/** A client's end of a Redis connection. */
+export class SimRedisClientConnection {
+  readonly address: string
+  readonly server: string
+  isOpen = true
+  /** Receives the server's push messages. */
+  onPush: (message: readonly RespReply[]) => void = () => {}
+  readonly #processAndNetwork: SimProcessAndNetwork
+  readonly #incarnation: SimIncarnationTimersAndLinks
+  readonly #options: ConnectionOptions
+  readonly #link: SimConnectionEndpoint
+  readonly #waiting: ((reply: RespReply | null) => void)[] = []
+  #input = ''
+  #output = ''
+  #timeout: TimerHandle | null = null
+
+  constructor(processAndNetwork: SimProcessAndNetwork, options: ConnectionOptions) {
+    const [server = '', port = ''] = options.address.split(':')
+    this.address = options.address
+    this.server = server
+    this.#processAndNetwork = processAndNetwork
+    this.#incarnation = new SimIncarnationTimersAndLinks(processAndNetwork)
+    this.#options = options
+    this.#link = processAndNetwork.network.dial(processAndNetwork.process, server, port, {
+      onReceive: (payload) => this.#onText(String(payload)),
+      onDown: () => this.close(),
+    })
+  }
+
+  /**
+   * Sends a request, in one batch with the other requests of this moment. `onReply` is called as soon as the
+   * reply is read, before any push message that follows it is handled. It receives null if the connection
+   * closes first.
+   */
+  send(words: RedisCommandWithArguments, onReply: (reply: RespReply | null) => void = () => {}): void {
+    if (!this.isOpen) return onReply(null)
+    this.#processAndNetwork.process.note('asks', () => `${this.address}: ${words.join(' ')}`)
+    this.#options.onSent(words)
+    if (this.#output === '') this.#incarnation.timers.after(0, () => this.#flush())
+    this.#output += encodeRequest(words)
+    if (this.#waiting.push(onReply) === 1) this.#restartTimeout()
+  }
+
+  ask(words: RedisCommandWithArguments): Promise<RespReply | null> {
+    return new Promise((resolve) => this.send(words, resolve))
+  }
+
+  close(): void {
+    if (!this.isOpen) return
+    this.#processAndNetwork.process.note('has lost', () => this.address)
+    this.isOpen = false
+    this.#link.close()
+    this.#timeout?.cancel()
+    for (const onReply of this.#waiting.splice(0)) onReply(null)
+  }
+
+  #flush(): void {
+    const { rng } = this.#processAndNetwork.process
+    const text = this.#output
+    const cut = rng.chance(SPLIT_SHARE) ? rng.below(text.length) : 0
+    this.#output = ''
+    if (cut > 0) this.#link.send(text.slice(0, cut))
+    this.#link.send(text.slice(cut))
+  }
+
+  #restartTimeout(): void {
+    const ms = this.#waiting.length === 0 ? null : this.#options.patienceMs()
+    this.#timeout?.cancel()
+    if (ms === null) return
+    this.#timeout = this.#incarnation.timers.after(ms, () => {
+      if (this.#options.patienceMs() !== null) this.close()
+    })
+  }
+
+  #onText(text: string): void {
+    this.#input += text
+    for (
+      let next = readReply(this.#input, 0);
+      next !== null && this.isOpen;
+      next = readReply(this.#input, 0)
+    ) {
+      const { reply, end } = next
+      this.#input = this.#input.slice(end)
+      this.#processAndNetwork.process.note('hears', () => `${this.address}: ${JSON.stringify(reply)}`)
+      if (typeof reply !== 'string' && PUSHES.includes(String(reply[0]))) this.onPush(reply)
+      else this.#onReply(reply)
+    }
+  }
+
+  #onReply(reply: RespReply): void {
+    const onReply = this.#waiting.shift()
+    if (onReply === undefined) throw new Error(`${this.address} answers no request: ${JSON.stringify(reply)}`)
+    this.#restartTimeout()
+    onReply(reply)
+  }
+}

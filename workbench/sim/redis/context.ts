@@ -1,0 +1,87 @@
+import type { Entry } from '../../../protocol/entry.ts'
+import type { SimCluster } from '../cluster.ts'
+import type { Rng } from '../kernel/rng.ts'
+import { CommittedKeyHistory, type CommittedKeyWrite } from './committed-keys.ts'
+import { createSimRedisListenerEnvironment } from './environment.ts'
+import { RedisKeyGroupPool } from './key-groups.ts'
+import { RedisReferenceModel } from './model.ts'
+
+/** The commit of an entry. */
+export interface ObservedCommit {
+  readonly atUs: number
+  readonly chain: string
+  readonly seq: number
+}
+
+/** A message that a client has sent. `ackedUs` is infinite unless it was acknowledged. */
+export interface PublishedMessageRecord {
+  readonly text: string
+  readonly beganUs: number
+  ackedUs: number
+  isRefused: boolean
+}
+
+/**
+ * State that the Redis clients of a run share: their keys, and the committed data that replies are checked
+ * against.
+ */
+export class RedisWorkloadContext {
+  readonly cluster: SimCluster
+  readonly model: RedisReferenceModel
+  readonly groups: RedisKeyGroupPool
+  readonly committed = new CommittedKeyHistory()
+  readonly isProxy: (server: string) => boolean
+  /**
+   * The phase of the run. In `healed`, the faults are over and clients no longer time out. In `ending`,
+   * clients do their final checks.
+   */
+  phase: 'faults' | 'healed' | 'ending' = 'faults'
+  /** The messages of all `MessageCheckingClient`s, by their texts. */
+  readonly messages = new Map<string, PublishedMessageRecord>()
+  /** Names of the commands that were sent. */
+  readonly sent = new Set<string>()
+  /**
+   * Written values whose commit a client wants to know about. Each maps to the first commit that wrote it, or
+   * to null while it is not committed.
+   */
+  readonly commits = new Map<string, ObservedCommit | null>()
+  readonly changeListeners: ((change: CommittedKeyWrite) => void)[] = []
+  /** Functions that are called when a chain has a new epoch or moves slots. */
+  readonly reconfigurationListeners: (() => void)[] = []
+  readonly #epochs = new Map<string, number>()
+
+  constructor(cluster: SimCluster, rng: Rng, isProxy: (server: string) => boolean) {
+    this.cluster = cluster
+    this.isProxy = isProxy
+    this.model = new RedisReferenceModel(
+      createSimRedisListenerEnvironment({ network: cluster.network, process: cluster.addProcess('model') }),
+    )
+    this.groups = new RedisKeyGroupPool(rng, this.model.dumpOf('restored'))
+    cluster.observer.chains.onCommitted = (chain, entry) => this.#onCommitted(chain, entry)
+  }
+
+  get nowUs(): number {
+    return this.cluster.scheduler.nowUs
+  }
+
+  get servers(): string[] {
+    return this.cluster.servers.map(({ name }) => name)
+  }
+
+  /** Fails the run, because a guarantee of docs/REDIS.md was violated. */
+  fail(client: string, rule: string, words: string): void {
+    this.cluster.fail('rule', `${client}: ${rule} (REDIS): ${words}`)
+  }
+
+  #onCommitted(chain: string, entry: Entry): void {
+    const atUs = this.nowUs
+    for (const change of this.committed.add(chain, entry, atUs)) {
+      const value = Buffer.from(change.value ?? []).toString('latin1')
+      if (this.commits.get(value) === null) this.commits.set(value, { atUs, chain, seq: entry.seq })
+      for (const listener of this.changeListeners) listener(change)
+    }
+    if (entry.copied === undefined && entry.epoch === this.#epochs.get(chain)) return
+    this.#epochs.set(chain, entry.epoch)
+    for (const listener of this.reconfigurationListeners) listener()
+  }
+}

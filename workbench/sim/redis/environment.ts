@@ -1,0 +1,33 @@
+import type { RedisListenerEnvironment } from '../../../server/redis/listener/environment.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-platform.ts'
+
+const FACTS = {
+  pid: 1,
+  os: 'simulator',
+  executable: '',
+  uptimeSeconds: 0,
+  residentBytes: 0,
+  heapUsedBytes: 0,
+  heapBytes: 0,
+  userCpuSeconds: 0,
+  systemCpuSeconds: 0,
+}
+
+/**
+ * Creates the simulated environment of the Redis listener. It works until the process crashes.
+ */
+export function createSimRedisListenerEnvironment(
+  processAndNetwork: SimProcessAndNetwork,
+): RedisListenerEnvironment {
+  const { process } = processAndNetwork
+  const incarnation = new SimIncarnationTimersAndLinks(processAndNetwork)
+  const rng = process.rng.fork(`redis ${process.incarnation}`)
+  return {
+    timers: incarnation.timers,
+    wallMs: () => process.wallMs(),
+    nextIteration: (run) => void incarnation.timers.after(0, run),
+    rng,
+    randomBytes: (count) => Uint8Array.from({ length: count }, () => rng.below(256)),
+    processFacts: () => FACTS,
+  }
+}

@@ -1,0 +1,203 @@
+/**
+ * The model of one group of keys, for the linearizability checker. The exact moment at which a key expires is
+ * unknown, and no operation marks it. So a state of the model is the set of all contents that the keys may
+ * have.
+ */
+import {
+  collectionPartKeyPrefix,
+  decodeCollectionPartKey,
+  decodeCollectionRoot,
+  isChangefeedHintKey,
+} from '../../../protocol/collections.ts'
+import type { Mutation, VersionedValue } from '../../../protocol/commands.ts'
+import { asMillis, asSeq, type Key } from '../../../protocol/ids.ts'
+import { absoluteExpiryTime } from '../../../server/redis/programs/program-keyspace.ts'
+import { ILLEGAL_MODEL_TRANSITION, type ModelStateMachine, ModelTransitionCache } from '../checker/machine.ts'
+import {
+  formatRepliesForComparison,
+  REDIS_MODEL_FIXED_CLOCK_MS,
+  type RedisModelKeyspace,
+  type RedisReferenceModel,
+} from './model.ts'
+import { type RedisOperation, redisOperationKeys } from './operation.ts'
+
+type Content = ReadonlyMap<Key, VersionedValue>
+
+/**
+ * The interval in which a key expires. It cannot expire before `earliestUs`, and every operation that is
+ * called after `latestUs` must find it expired.
+ */
+interface ExpiryWindow {
+  readonly earliestUs: number
+  readonly latestUs: number
+}
+
+export class KeyGroupStateMachine implements ModelStateMachine {
+  readonly start: number
+  readonly bytes = 0
+  readonly #model: RedisReferenceModel
+  readonly #operations: readonly RedisOperation[]
+  readonly #keys: readonly (readonly Key[])[]
+  readonly #after: readonly number[]
+  /**
+   * For each expiry time that the model stores with a key, the interval of the run in which the key may
+   * expire.
+   */
+  readonly #windows = new Map<number, ExpiryWindow>()
+  readonly #states: (readonly Content[])[] = []
+  readonly #numbers = new Map<string, number>()
+  readonly #steps: ModelTransitionCache
+
+  /**
+   * @param operations - in the order of the search's plan.
+   * @param clockErrorUs - an upper bound on the error of any server's wall clock.
+   */
+  constructor(model: RedisReferenceModel, operations: readonly RedisOperation[], clockErrorUs: number) {
+    this.#model = model
+    this.#operations = operations
+    this.#keys = operations.map(redisOperationKeys)
+    // An operation must take effect after the previous one on its connection. A write with an unknown outcome
+    // is exempt from that.
+    this.#after = operations.map(({ connection, outcome }, i) =>
+      outcome === 'open'
+        ? -1
+        : operations.findLastIndex((other, j) => j < i && other.connection === connection),
+    )
+    for (const { commands, callUs, returnUs } of operations)
+      for (const { ms, codeMs } of commands.flatMap(({ timesToLive }) => timesToLive))
+        this.#windows.set(REDIS_MODEL_FIXED_CLOCK_MS + codeMs, {
+          earliestUs: callUs + ms * 1000 - 2 * clockErrorUs,
+          latestUs: returnUs + ms * 1000 + 2 * clockErrorUs,
+        })
+    this.#steps = new ModelTransitionCache(operations.length, (state, index) => this.#step(state, index))
+    this.start = this.#numberOf([new Map()])
+  }
+
+  step(state: number, index: number): number {
+    return this.#steps.step(state, index)
+  }
+
+  #step(state: number, index: number): number {
+    const operation = this.#operations[index]
+    if (operation === undefined) return ILLEGAL_MODEL_TRANSITION
+    const { commands, outcome } = operation
+    const seen = outcome === 'open' ? null : formatRepliesForComparison(commands, operation.replies)
+    const next: Content[] = []
+    for (const before of this.#states[state] ?? [])
+      for (const content of this.#withExpiries(before, operation, this.#keys[index] ?? []))
+        for (const variant of variantsOf(operation)) {
+          const { replies, writes } = this.#model.run(variant, keysOf(content), index + 1)
+          if (seen === null || seen === formatRepliesForComparison(commands, replies))
+            next.push(changed(content, writes))
+        }
+    return next.length === 0 ? ILLEGAL_MODEL_TRANSITION : this.#numberOf(next)
+  }
+
+  /**
+   * Returns all states of the keys that an operation may find: `content` itself, and its variants in which
+   * some of the keys have expired.
+   */
+  #withExpiries(content: Content, { callUs, returnUs }: RedisOperation, keys: readonly Key[]): Content[] {
+    let contents = [content]
+    for (const key of keys) {
+      const window = this.#windows.get(content.get(key)?.expiresAtWallMs ?? 0)
+      if (window === undefined || returnUs < window.earliestUs) continue
+      const without = contents.map((each) => changed(each, [{ type: 'delete', key }]))
+      contents = callUs > window.latestUs ? without : [...contents, ...without]
+    }
+    return contents
+  }
+
+  #numberOf(contents: readonly Content[]): number {
+    const distinct = new Map(contents.map((content) => [textOf(content), content]))
+    const text = [...distinct.keys()].sort().join(' or ')
+    const number = this.#numbers.get(text) ?? this.#states.push([...distinct.values()]) - 1
+    this.#numbers.set(text, number)
+    return number
+  }
+
+  isRead(index: number): boolean {
+    const operation = this.#operations[index]
+    return operation?.outcome === 'done' && operation.commands.every(({ writes }) => !writes)
+  }
+
+  mayNotice(next: number, open: number): boolean {
+    // Normally an operation with an unknown outcome is tried only just before an operation that can observe
+    // it. But a multi-key operation may observe several of them, so allow several in a row.
+    if (this.#operations[next]?.outcome === 'open') return true
+    return this.#keys[open]?.some((key) => this.#keys[next]?.includes(key)) ?? false
+  }
+
+  after(index: number): number {
+    return this.#after[index] ?? -1
+  }
+
+  describe(state: number): string {
+    return (this.#states[state] ?? []).map(textOf).join(' or ')
+  }
+}
+
+/**
+ * Lists what an operation may have done. As in Redis, an `EVALSHA` in a transaction can fail with `NOSCRIPT`
+ * while the other commands take effect. Without a reply, it is unknown which of them failed.
+ */
+function variantsOf(operation: RedisOperation): RedisOperation[] {
+  let variants = [operation]
+  if (operation.outcome !== 'open' || operation.commands.length === 1) return variants
+  for (const script of operation.commands.filter(({ words }) => words[0] === 'evalsha')) {
+    const without = variants.map((each) => ({
+      ...each,
+      commands: each.commands.filter((one) => one !== script),
+    }))
+    variants = [...variants, ...without.filter(({ commands }) => commands.length > 0)]
+  }
+  return variants
+}
+
+const sorted = (content: Content) => [...content].sort(([a], [b]) => (a < b ? -1 : 1))
+
+const keysOf = (content: Content): RedisModelKeyspace => ({
+  newest: (key) => content.get(key) ?? null,
+  newestFrom: ({ prefix, after, limit }) =>
+    sorted(content)
+      .filter(([key]) => key.startsWith(prefix) && (after === null || key > after))
+      .slice(0, limit)
+      .map(([key, item]) => ({ key, ...item })),
+})
+
+const textOf = (content: Content): string =>
+  JSON.stringify(
+    sorted(content).map(([key, { value, expiresAtWallMs }]) => [
+      key,
+      Buffer.from(value).toString('latin1'),
+      expiresAtWallMs,
+    ]),
+  )
+
+/**
+ * Applies writes to the keys. When a collection (a hash, a set and so on) no longer exists, its elements are
+ * dropped too.
+ */
+function changed(before: Content, writes: readonly Mutation[]): Content {
+  if (writes.length === 0) return before
+  const content = new Map(before)
+  for (const write of writes) {
+    if (isChangefeedHintKey(write.key)) continue
+    if (write.type === 'delete') {
+      content.delete(write.key)
+      continue
+    }
+    const { key, value, expiry } = write
+    const kept = content.get(key)?.expiresAtWallMs ?? asMillis(0)
+    const expiresAtWallMs =
+      expiry.type === 'keep' ? kept : absoluteExpiryTime(expiry, REDIS_MODEL_FIXED_CLOCK_MS)
+    content.set(key, { value: Uint8Array.from(value), version: asSeq(1), expiresAtWallMs })
+  }
+  for (const key of content.keys()) {
+    const part = decodeCollectionPartKey(key)
+    if (part === null) continue
+    const root = decodeCollectionRoot(content.get(part.key)?.value ?? new Uint8Array())
+    if (root === null || collectionPartKeyPrefix(part.key, root.born) !== part.siblings) content.delete(key)
+  }
+  return content
+}

@@ -1,0 +1,280 @@
+/** A client that sends pipelines of commands, transactions and scripts, and records the replies. */
+import { databaseKeyPrefix } from '../../../server/redis/keys/databases.ts'
+import { SIM_REDIS_RETRY_DELAY_MS, SimRedisClient } from './client.ts'
+import type { SimRedisClientConnection } from './connection.ts'
+import type { RedisWorkloadContext } from './context.ts'
+import type { CommandDatabaseAndHashTags, RedisKeyGroup } from './key-groups.ts'
+import { SIM_REDIS_PORT } from './listener.ts'
+import type { GeneratedRedisCommand, RedisOperation } from './operation.ts'
+import {
+  isErrorReply,
+  isOutcomeUnknown,
+  isRetryableError,
+  parseMovedAddress,
+  RESP_NULL,
+  type RespReply,
+} from './resp.ts'
+import {
+  ANY_KEY_TYPE_COMMAND_TEMPLATES,
+  CLUSTER_ONLY_COMMAND_TEMPLATES,
+  COMMAND_TEMPLATES_BY_KEY_TYPE,
+  FREQUENT_COMMAND_TEMPLATES,
+  FULL_READ_COMMAND_BY_KEY_TYPE,
+  KEYLESS_COMMAND_TEMPLATES,
+  PROXY_ONLY_COMMAND_TEMPLATES,
+  UNSUPPORTED_COMMAND_TEMPLATES,
+} from './templates.ts'
+
+export interface RandomKeyCommandClientOptions {
+  /**
+   * A `plain` client talks to a proxy, which serves all keys. A `cluster` client follows Redis Cluster's
+   * `MOVED` redirects, and also reads at replicas.
+   */
+  readonly mode: 'plain' | 'cluster'
+  readonly database: number
+  readonly thinkMs: readonly [number, number]
+}
+
+const PIPELINE_MAX = 8
+const BURST_MAX = 40
+
+export class RandomKeyCommandClient extends SimRedisClient {
+  readonly #options: RandomKeyCommandClientOptions
+  readonly #protocol = this.rng.pick([2, 3] as const)
+  /**
+   * For each hash tag (the `{...}` part of a key), the server address that the last `MOVED` redirect has
+   * named.
+   */
+  readonly #masters = new Map<string, string>()
+  #home: string | null = null
+  #burst = 0
+
+  constructor(context: RedisWorkloadContext, name: string, options: RandomKeyCommandClientOptions) {
+    super(context, name)
+    this.#options = options
+  }
+
+  override burst(requests: number): void {
+    this.#burst = Math.min(requests, BURST_MAX)
+  }
+
+  protected greet(connection: SimRedisClientConnection): void {
+    const { mode, database } = this.#options
+    connection.send(['hello', `${this.#protocol}`])
+    if (database !== 0) connection.send(['select', `${database}`])
+    if (mode === 'cluster' && this.rng.chance(0.8)) connection.send(['readonly'])
+  }
+
+  protected async round(): Promise<void> {
+    const { rng } = this
+    await this.rest(this.#options.thinkMs)
+    const side = rng.below(2)
+    const connection = this.#connectionFor(this.#group.tags[side] ?? '')
+    const length = Math.max(this.#burst, rng.scale(1, PIPELINE_MAX))
+    const gapMs = this.#burst > 0 ? 0 : rng.pick([0, 0, 3, 30, 100])
+    this.#burst = 0
+    const answered: Promise<unknown>[] = []
+    for (let i = 0; i < length && connection.isOpen; i++) {
+      answered.push(this.#sendAny(connection, side))
+      if (gapMs > 0) await this.sleep(gapMs * rng.fraction())
+    }
+    await Promise.all(answered)
+    if (rng.chance(0.1)) await this.#checkAndSet(connection, side)
+    if (rng.chance(0.02)) await this.#leave(connection)
+    if (!connection.isOpen) this.#forget(connection.address)
+  }
+
+  /** Checks that every server accepts a write, and that every key of this client's groups can be read. */
+  protected async lastRound(): Promise<void> {
+    const { servers, isProxy, groups } = this.context
+    for (const server of servers)
+      if (this.#options.mode === 'cluster' || isProxy(server))
+        await this.insist(`${server}:${SIM_REDIS_PORT}`, ['set', `${this.name} at ${server}`, 'well'])
+    for (const group of groups.all.filter(({ operations }) => operations[0]?.client === this.name))
+      for (const tag of group.tags) await this.#readAll(group, tag)
+  }
+
+  async #readAll(group: RedisKeyGroup, tag: string): Promise<void> {
+    const templates = [
+      'get $s',
+      'get $n',
+      ...['$a', '$b'].map((key) => FULL_READ_COMMAND_BY_KEY_TYPE[group.type].replace('$', key)),
+    ]
+    const commands = templates.map((template) => this.#draw(template, { ...group, tags: [tag] }))
+    for (; ; await this.sleep(SIM_REDIS_RETRY_DELAY_MS)) {
+      this.waitsFor = `the keys of ${tag}`
+      const { outcome } = await this.#perform(this.#connectionFor(tag), group, commands)
+      if (outcome === 'done') return
+    }
+  }
+
+  get #group(): RedisKeyGroup {
+    return this.context.groups.of(this.#options.database)
+  }
+
+  #connectionFor(tag: string): SimRedisClientConnection {
+    const isPlain = this.#options.mode === 'plain'
+    if (this.#home === null || this.rng.chance(isPlain ? 0.05 : 0.3))
+      this.#home = this.anyAddress(isPlain ? 'proxy' : 'any port')
+    const master = this.rng.chance(0.8) ? this.#masters.get(tag) : undefined
+    return this.connectionTo(master ?? this.#home)
+  }
+
+  #forget(address: string): void {
+    if (this.#home === address) this.#home = null
+    for (const [tag, master] of this.#masters) if (master === address) this.#masters.delete(tag)
+  }
+
+  async #leave(connection: SimRedisClientConnection): Promise<void> {
+    await connection.ask([this.rng.pick(['quit', 'reset'])])
+    connection.close()
+  }
+
+  /**
+   * Draws the hash tags for the keys of a request. A request to a proxy may mix keys of two slots, which the
+   * proxy accepts if one chain owns both.
+   */
+  #targetIn(
+    { database, tags }: RedisKeyGroup,
+    connection: SimRedisClientConnection,
+    side: number,
+  ): CommandDatabaseAndHashTags {
+    if (!this.context.isProxy(connection.server)) return { database, tags: [tags[side] ?? ''] }
+    return { database, tags: this.rng.chance(0.1) ? tags : [this.rng.pick(tags)] }
+  }
+
+  #draw(template: string, target: CommandDatabaseAndHashTags): GeneratedRedisCommand {
+    return this.context.groups.draw(this.rng, template, target)
+  }
+
+  #drawCommands(
+    group: RedisKeyGroup,
+    target: CommandDatabaseAndHashTags,
+    count: number,
+  ): GeneratedRedisCommand[] {
+    const tables = [
+      FREQUENT_COMMAND_TEMPLATES,
+      FREQUENT_COMMAND_TEMPLATES,
+      COMMAND_TEMPLATES_BY_KEY_TYPE[group.type],
+      COMMAND_TEMPLATES_BY_KEY_TYPE[group.type],
+      ANY_KEY_TYPE_COMMAND_TEMPLATES,
+    ]
+    return Array.from({ length: count }, () => this.#draw(this.rng.pick(this.rng.pick(tables)), target))
+  }
+
+  #sendAny(connection: SimRedisClientConnection, side: number): Promise<unknown> {
+    if (this.rng.chance(0.1)) return this.#sendKeyless(connection)
+    const group = this.#group
+    const count = this.rng.chance(0.12) ? this.rng.between(2, 4) : 1
+    const target = this.#targetIn(group, connection, side)
+    const commands = this.#drawCommands(group, target, count)
+    // A proxy may split such a command by chain, and the model knows only atomic ones. A transaction is not
+    // split.
+    const maySplit = target.tags.length > 1 && /^(mget|exists|unlink)$/.test(commands[0]?.words[0] ?? '')
+    if (maySplit && count === 1) commands.push(...this.#drawCommands(group, target, 1))
+    if (!this.rng.chance(0.01)) return this.#perform(connection, group, commands)
+    // This transaction will be discarded, so it is not recorded in the history. If it had any effect, the
+    // checker would report that as a violation.
+    for (const words of [['multi'], ...commands.map(({ words }) => words)]) connection.send(words)
+    return connection.ask(['discard'])
+  }
+
+  async #sendKeyless(connection: SimRedisClientConnection): Promise<void> {
+    const own = this.context.isProxy(connection.server)
+      ? PROXY_ONLY_COMMAND_TEMPLATES
+      : CLUSTER_ONLY_COMMAND_TEMPLATES
+    const table = this.rng.chance(0.1)
+      ? UNSUPPORTED_COMMAND_TEMPLATES
+      : this.rng.chance(0.2)
+        ? own
+        : KEYLESS_COMMAND_TEMPLATES
+    const { words } = this.#draw(this.rng.pick(table), { database: 0, tags: [] })
+    const reply = await connection.ask(words)
+    if (
+      isOutcomeUnknown(reply) ||
+      isRetryableError(reply) ||
+      isErrorReply(reply) === (table === UNSUPPORTED_COMMAND_TEMPLATES)
+    )
+      return
+    this.fail('a command without keys has its usual reply', `${words.join(' ')}: ${JSON.stringify(reply)}`)
+  }
+
+  /**
+   * Reads a key under WATCH, and later sends a transaction. Redis may run that transaction only if the key
+   * has not changed since the WATCH.
+   */
+  async #checkAndSet(connection: SimRedisClientConnection, side: number): Promise<void> {
+    const group = this.#group
+    const target = this.#targetIn(group, connection, side)
+    const template = this.rng.pick([
+      'get $s',
+      'get $n',
+      FULL_READ_COMMAND_BY_KEY_TYPE[group.type].replace('$', '$a'),
+    ])
+    const read = this.#draw(template, target)
+    const watching = connection.ask(['watch', read.words[1] ?? ''])
+    const reading = this.#perform(connection, group, [read])
+    const isWatched = (await watching) === '+OK'
+    const watchedAtUs = this.context.nowUs
+    const { outcome, replies } = await reading
+    if (isWatched && outcome === 'done') {
+      await this.sleep(this.rng.scale(1, 300))
+      const hasChanged = read.keys.some((key) => this.context.committed.changedSince(key, watchedAtUs))
+      const operation = await this.#perform(connection, group, this.#drawCommands(group, target, 2))
+      if (operation.outcome === 'done') {
+        if (hasChanged) this.fail('a change of a watched key aborts the transaction', read.words.join(' '))
+        operation.commands = [read, ...operation.commands]
+        operation.replies = [...replies, ...operation.replies]
+      }
+    }
+    await connection.ask(['unwatch'])
+  }
+
+  /** Sends one command, or several as a transaction, and records the operation. */
+  #perform(
+    connection: SimRedisClientConnection,
+    group: RedisKeyGroup,
+    commands: readonly GeneratedRedisCommand[],
+  ): Promise<RedisOperation> {
+    const operation: RedisOperation = {
+      client: this.name,
+      commands,
+      area: databaseKeyPrefix(group.database),
+      protocol: this.#protocol,
+      connection,
+      callUs: this.context.nowUs,
+      returnUs: Number.POSITIVE_INFINITY,
+      outcome: connection.isOpen ? 'open' : 'refused',
+      replies: [],
+    }
+    group.operations.push(operation)
+    const sent = commands.map(({ words }) => words)
+    const requests = sent.length === 1 ? sent : [['multi'], ...sent, ['exec']]
+    return new Promise((resolve) => {
+      for (const [i, words] of requests.entries())
+        connection.send(words, (reply) => {
+          const master = parseMovedAddress(reply)
+          const tag = /\{.*\}/.exec(commands[0]?.keys[0] ?? '')?.[0]
+          if (master !== null && tag !== undefined) this.#masters.set(tag, master)
+          if (i < requests.length - 1) return
+          this.#onReply(operation, reply)
+          resolve(operation)
+        })
+    })
+  }
+
+  #onReply(operation: RedisOperation, reply: RespReply | null): void {
+    if (reply === null || isOutcomeUnknown(reply)) return
+    const isTransaction = operation.commands.length > 1
+    operation.returnUs = this.context.nowUs
+    operation.outcome = isRetryableError(reply) || (isTransaction && reply === RESP_NULL) ? 'refused' : 'done'
+    operation.replies = isTransaction && typeof reply !== 'string' ? reply : [reply]
+    // Inside a transaction, a script that the server does not know is refused, while the other commands still
+    // run. Keep only the commands that ran.
+    const ran = operation.replies.map((each) => !isRetryableError(each))
+    if (operation.outcome === 'done' && ran.includes(false)) {
+      operation.commands = operation.commands.filter((_, i) => ran[i])
+      operation.replies = operation.replies.filter((_, i) => ran[i])
+    }
+  }
+}

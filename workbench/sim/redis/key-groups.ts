@@ -1,0 +1,135 @@
+import { PACKED_COLLECTION_MEMBERS_MAX } from '../../../protocol/collections.ts'
+import { asKey, type Key } from '../../../protocol/ids.ts'
+import { databaseKeyPrefix } from '../../../server/redis/keys/databases.ts'
+import { sha1 } from '../../../server/redis/programs/sha1.ts'
+import { REDIS_COMMANDS_BY_NAME } from '../../../server/redis/registry.ts'
+import type { Rng } from '../kernel/rng.ts'
+import type { GeneratedRedisCommand, RedisOperation, TtlWithModelPlaceholder } from './operation.ts'
+import { COMMAND_TEMPLATES_BY_KEY_TYPE, LUA_SCRIPT_TEMPLATES } from './templates.ts'
+
+/** Keys whose history is checked together. They have two hash tags, so they may be in two chains. */
+export interface RedisKeyGroup {
+  readonly database: number
+  readonly type: keyof typeof COMMAND_TEMPLATES_BY_KEY_TYPE
+  readonly tags: readonly [string, string]
+  readonly operations: RedisOperation[]
+}
+
+/**
+ * Selects the keys for a random command: their database and their hash tags. If there are several hash tags,
+ * each key gets a random one.
+ */
+export interface CommandDatabaseAndHashTags {
+  readonly database: number
+  readonly tags: readonly string[]
+}
+
+/**
+ * A group of keys is replaced by a new one after this many operations, because the cost of the
+ * linearizability check grows fast.
+ */
+const OPERATIONS_MAX = 80
+/**
+ * A group of keys is also replaced when this many of its operations are unanswered, because the checker would
+ * have to try too many orders of them.
+ */
+const OPEN_MAX = 7
+const NAMES = ['a', 'b', 's', 'n']
+const TYPES = Object.keys(COMMAND_TEMPLATES_BY_KEY_TYPE) as (keyof typeof COMMAND_TEMPLATES_BY_KEY_TYPE)[]
+/**
+ * The clock of the reference model stands still, so the model replaces each short time to live with a unique
+ * number of seconds, its code (see `TtlWithModelPlaceholder`). This is the first code. It is far above the run's real
+ * times to live, but a key with it still expires before the year 2100.
+ */
+const FIRST_CODE = 1_000_000
+
+/** The keys that the Redis clients of a run use, and the commands on them. */
+export class RedisKeyGroupPool {
+  readonly all: RedisKeyGroup[] = []
+  readonly #current = new Map<number, RedisKeyGroup>()
+  readonly #rng: Rng
+  readonly #dump: string
+  #numbers = 0
+
+  /** @param dump - a serialized value, as DUMP returns it. Clients use it in RESTORE commands. */
+  constructor(rng: Rng, dump: string) {
+    this.#rng = rng
+    this.#dump = dump
+  }
+
+  get inUse(): RedisKeyGroup[] {
+    return [...this.#current.values()]
+  }
+
+  /** Returns the group of keys that the next operation on this Redis database should use. */
+  of(database: number): RedisKeyGroup {
+    const group = this.#current.get(database)
+    if (group !== undefined && hasRoom(group)) return group
+    const tag = (letter: string) => `{${letter}${this.all.length}.${this.#rng.below(100)}}`
+    const next: RedisKeyGroup = {
+      database,
+      type: this.#rng.pick(TYPES),
+      tags: [tag('x'), tag('y')],
+      operations: [],
+    }
+    this.#current.set(database, next)
+    this.all.push(next)
+    return next
+  }
+
+  /** Fills in a template from templates.ts. */
+  draw(rng: Rng, template: string, { database, tags }: CommandDatabaseAndHashTags): GeneratedRedisCommand {
+    const keys: Key[] = []
+    const timesToLive: TtlWithModelPlaceholder[] = []
+    const fill = (token: string): readonly [word: string, modelWord?: string] => {
+      const name = token.slice(1)
+      if (token.startsWith('@')) return [LUA_SCRIPT_TEMPLATES[name] ?? '']
+      if (token.startsWith('#'))
+        return [sha1(LUA_SCRIPT_TEMPLATES[name] ?? ''), LUA_SCRIPT_TEMPLATES[name] ?? '']
+      if (token.startsWith('evalsha')) return [token, token.replace('sha', '')]
+      if (!token.startsWith('$')) return [token]
+      if (name === 'ms' || name === 'seconds') {
+        const code = FIRST_CODE + this.#numbers++
+        const ms = name === 'ms' ? rng.scale(5, 2000) : 1000
+        timesToLive.push({ ms, codeMs: code * 1000 })
+        return name === 'ms' ? [`${ms}`, `${code * 1000}`] : ['1', `${code}`]
+      }
+      if (name !== 'k' && !NAMES.includes(name)) return [this.#plainWord(rng, name)]
+      const key = rng.pick(tags) + (name === 'k' ? rng.pick(NAMES) : name)
+      keys.push(asKey(databaseKeyPrefix(database) + key))
+      return [key]
+    }
+    const tokens = template
+      .split(' ')
+      .flatMap((choice) => rng.pick(choice.split('|')).split(/_(?!ro$)/))
+      .flatMap((token) => (token.startsWith('$many') ? manyWords(rng, token) : token))
+    const filled = tokens.filter((token) => token !== '').map(fill)
+    const modelWords = filled.map(([word, modelWord = word]) => modelWord)
+    const writes = REDIS_COMMANDS_BY_NAME.get(tokens[0] ?? '')?.flags.includes('write') === true
+    return { writes, words: filled.map(([word]) => word), modelWords, keys, timesToLive }
+  }
+
+  #plainWord(rng: Rng, name: string): string {
+    if (name === 'v') return `v${this.#numbers++}`
+    if (name === 'm') return `m${rng.between(1, 4)}`
+    if (name === 'i') return `${rng.between(-2, 3)}`
+    if (name === 'c') return `${rng.between(1, 3)}`
+    if (name === 'dump') return this.#dump
+    throw new RangeError(`a template has the unknown word $${name}`)
+  }
+}
+
+const hasRoom = ({ operations }: RedisKeyGroup): boolean =>
+  operations.length < OPERATIONS_MAX &&
+  operations.filter(({ outcome }) => outcome === 'open').length < OPEN_MAX
+
+/**
+ * Returns almost as many members as a packed collection can have, or a few more. So the collection is
+ * unpacked by this command, or by a later one.
+ */
+function manyWords(rng: Rng, token: string): string[] {
+  const count = PACKED_COLLECTION_MEMBERS_MAX + rng.between(-3, 1)
+  const names = Array.from({ length: count }, (_, i) => `f${i}`)
+  if (token === '$manyScores') return names.flatMap((name) => ['0', name])
+  return token === '$many' ? names : names.flatMap((name) => [name, '1'])
+}

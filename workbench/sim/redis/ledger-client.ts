@@ -1,0 +1,139 @@
+/**
+ * A client whose requests take long, or see many keys at once. It moves amounts between the fields of one
+ * large hash, the *ledger*, and checks each answer against the entries that had committed when it asked.
+ */
+import { asKey } from '../../../protocol/ids.ts'
+import { SimRedisClient } from './client.ts'
+import type { SimRedisClientConnection } from './connection.ts'
+import type { RedisWorkloadContext } from './context.ts'
+import {
+  parseMovedAddress,
+  type RedisCommandWithArguments,
+  type RespReply,
+  stringsInArrayReply,
+} from './resp.ts'
+
+const [LEDGER, MOVES, LOCK] = ['{ledger}', '{ledger}moves', '{ledger}lock']
+/** One key with this prefix exists at any time. Its name ends with the number of moves so far. */
+const MARK = '{ledger}mark:'
+/** More fields than one page of a long read holds. */
+const FIELDS = 300
+
+const MOVE = `
+  local moves = redis.call('incr', KEYS[2])
+  for field = 1, moves == 1 and ${FIELDS} or 0 do redis.call('hset', KEYS[1], field, 0) end
+  for i, field in ipairs(ARGV) do redis.call('hincrby', KEYS[1], field, i % 2 * 2 - 1) end
+  redis.call('hset', KEYS[1], 'moves', moves)
+  redis.call('del', '${MARK}' .. moves - 1) redis.call('set', '${MARK}' .. moves, '')`
+const LIST_MARKS = `return redis.call('keys', '${MARK}*')`
+/**
+ * The longest loop takes 2.4 s at the slowest simulated server, which is longer than most session timeouts.
+ */
+const LOOPS_MAX = 6_000_000
+
+export class LedgerClient extends SimRedisClient {
+  #master: string | null = null
+  #onMoved: () => void = () => {}
+
+  constructor(context: RedisWorkloadContext, name: string) {
+    super(context, name)
+    context.changeListeners.push(({ key }) => key === MOVES && this.after(0, this.#onMoved))
+  }
+
+  protected greet(connection: SimRedisClientConnection): void {
+    if (!this.context.isProxy(connection.server)) connection.send(['readonly'])
+  }
+
+  protected async round(): Promise<void> {
+    await this.rest([200, 3_000])
+    if (this.context.phase !== 'faults') return
+    const step = this.rng.pick([this.#calculate, this.#readLedger, this.#listMarks, this.#watchLock])
+    await step.call(this)
+  }
+
+  protected lastRound(): Promise<void> {
+    return Promise.resolve()
+  }
+
+  get #committedMoves(): number {
+    return Number(Buffer.from(this.context.committed.now.newest(asKey(MOVES))?.value ?? []).toString())
+  }
+
+  /** Sends a request, and follows one redirect. */
+  async #ask(
+    words: RedisCommandWithArguments,
+    address = this.#master ?? this.anyAddress('master'),
+  ): Promise<RespReply | null> {
+    const reply = await this.connectionTo(address).ask(words)
+    const master = parseMovedAddress(reply)
+    if (master !== null || reply === null) this.#master = master
+    return master === null ? reply : this.connectionTo(master).ask(words)
+  }
+
+  #move(): Promise<unknown> {
+    const fields = Array.from({ length: 16 }, () => `${this.rng.between(1, FIELDS)}`)
+    return this.#ask(['eval', MOVE, '2', LEDGER, MOVES, ...fields])
+  }
+
+  /** Waits until a move has committed, or until these moves have ended. */
+  #untilMoved(moving: Promise<unknown>): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onMoved = resolve
+      void moving.then(() => resolve())
+    })
+  }
+
+  async #calculate(): Promise<void> {
+    const loop = `for i = 1, ${Math.round(LOOPS_MAX * this.rng.fraction())} do end`
+    await this.#ask([this.rng.pick(['eval', 'eval_ro']), loop, '1', LOCK], this.anyAddress('any port'))
+  }
+
+  async #readLedger(): Promise<void> {
+    const address = this.anyAddress('any port')
+    await this.connectionTo(address).ask(['ping'])
+    const moving = [0, 1, 2, 3].map((i) => this.sleep(i * this.rng.scale(1, 20)).then(() => this.#move()))
+    await this.#untilMoved(Promise.all(moving))
+    const leastMoves = this.#committedMoves
+    const reply = await this.#ask(['hgetall', LEDGER], address)
+    const words = stringsInArrayReply(reply)
+    const moves = Number(words[words.indexOf('moves') + 1] ?? 0)
+    const sum = words.reduce((total, word, i) => (i % 2 === 1 ? total + Number(word) : total), -moves)
+    if (Array.isArray(reply) && (sum !== 0 || moves < leastMoves))
+      this.fail(
+        'a long read answers as of one moment',
+        `the sum is ${sum}, after ${moves} of ${leastMoves} moves`,
+      )
+    await Promise.all(moving)
+  }
+
+  /** Lists keys just when a move has committed, and the members before the tail do not know that yet. */
+  async #listMarks(): Promise<void> {
+    const address = this.anyAddress('any port')
+    await this.connectionTo(address).ask(['ping'])
+    const moving = this.#move()
+    await this.#untilMoved(moving)
+    const leastMoves = this.#committedMoves
+    const reply = await this.#ask(['eval_ro', LIST_MARKS, '1', LOCK], address)
+    const marks = stringsInArrayReply(reply).map((key) => Number(key.slice(MARK.length)))
+    if (Array.isArray(reply) && (marks.length > 1 || (marks[0] ?? 0) < leastMoves))
+      this.fail(
+        'a script lists the newest keys',
+        `it has found the marks [${marks}] after ${leastMoves} moves`,
+      )
+    await moving
+  }
+
+  async #watchLock(): Promise<void> {
+    const watcher = this.connectionTo(this.#master ?? this.anyAddress('master'))
+    if ((await watcher.ask(['watch', LOCK])) !== '+OK') return
+    const watchedAtUs = this.context.nowUs
+    await this.#ask(['set', LOCK, 'held'])
+    await this.#ask(['del', LOCK])
+    await this.sleep(this.rng.scale(1, 3_000))
+    const hasChanged = this.context.committed.changedSince(asKey(LOCK), watchedAtUs)
+    watcher.send(['multi'])
+    watcher.send(['del', LOCK])
+    if (Array.isArray(await watcher.ask(['exec'])) && hasChanged)
+      this.fail('a change of a watched key aborts the transaction', `${LOCK} was set and deleted`)
+  }
+}

@@ -1,0 +1,128 @@
+/** The real Redis listener of a simulated data server, with or without the proxy. */
+
+import { CLUSTER_MEMBER_PRINCIPAL } from '../../../protocol/access.ts'
+import type { ServerToClientMessage } from '../../../protocol/client-messages.ts'
+import { encodeServerToClientBatch } from '../../../protocol/codec/client-codec.ts'
+import type { Transport, TransportEvents } from '../../../protocol/transport.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../../protocol/versions.ts'
+import type { DataServer } from '../../../server/data/data-server.ts'
+import { RedisListenerCore } from '../../../server/redis/listener/listener.ts'
+import { createProgramRunner } from '../../../server/redis/programs/program.ts'
+import { SharedProgramServices } from '../../../server/redis/programs/program-host.ts'
+import { LocalReplicaRedisStore } from '../../../server/redis/routing/local-store.ts'
+import { ProxyingRedisStore } from '../../../server/redis/routing/proxy-store.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-platform.ts'
+import { SimTransport } from '../kernel/transport.ts'
+import type { SimServerExtension } from '../server/extension.ts'
+import { DATA_SERVER_LISTENER_NAME } from '../server/sim-data-server.ts'
+import { createSimRedisListenerEnvironment } from './environment.ts'
+import { SimRedisServerSocket } from './socket.ts'
+
+export const SIM_REDIS_PORT = 6379
+export const SIM_REDIS_REPLICA_PORT = 16_379
+const PROXY = 'proxy-'
+
+/** Makes the Redis parts of one incarnation of a server. */
+export function createSimRedisServerExtension(
+  processAndNetwork: SimProcessAndNetwork,
+  proxies: boolean,
+): SimServerExtension {
+  processAndNetwork.process.usesPromises = true
+  const programs = new SharedProgramServices(createSimRedisListenerEnvironment(processAndNetwork))
+  const { process } = processAndNetwork
+  // A unit of work takes as long as on a warm server, on a quarter of a core, or on a cold one with less.
+  const usPerUnit = process.rng.fork('work').pick([1, 4, 40, 40])
+  programs.readSliceUnits = 1 // A long read pauses after each page.
+  // Other work takes no time. To make requests queue, the stopwatch also jumps ahead each time that it is
+  // read.
+  const msPerLook = process.rng.fork('stopwatch').pick([0, 0, 0.5, 3])
+  let looks = 0
+  return {
+    stopwatchMs: () => process.nowMs() + process.busyForUs / 1000 + ++looks * msPerLook,
+    programRunner: createProgramRunner(programs),
+    registration: {
+      redisPort: SIM_REDIS_PORT,
+      redisReplicaPort: SIM_REDIS_REPLICA_PORT,
+      isRedisProxy: proxies,
+    },
+    isMember: (client) => client.startsWith(PROXY),
+    open: (server) => {
+      programs.onWork = (units) => {
+        process.occupy(Math.round(units * usPerUnit))
+        server.work.advance(units)
+      }
+      listen(processAndNetwork, server, programs, proxies)
+    },
+  }
+}
+
+function listen(
+  processAndNetwork: SimProcessAndNetwork,
+  server: DataServer,
+  programs: SharedProgramServices,
+  proxies: boolean,
+): void {
+  const { network, process } = processAndNetwork
+  const { environment } = programs
+  const local = new LocalReplicaRedisStore(server)
+  const dial = (self: string, events: TransportEvents) =>
+    proxyTransport(processAndNetwork, PROXY + self, events)
+  const listener = new RedisListenerCore({
+    store: proxies ? new ProxyingRedisStore({ local, environment, address: null, dial }) : local,
+    programs,
+    host: process.name,
+    proxies,
+    version: 'simulated',
+    onProtocolError: (remote, reason) => process.note('redis closes', () => `${remote}: ${reason}`),
+    onBug: new SimIncarnationTimersAndLinks(processAndNetwork).onBug,
+  })
+  listener.port = SIM_REDIS_PORT
+  for (const port of [SIM_REDIS_PORT, SIM_REDIS_REPLICA_PORT])
+    network.listen(process, `${port}`, (link) => {
+      const socket = new SimRedisServerSocket(link, environment.nextIteration)
+      return {
+        onOpen: () => listener.accept(socket, port === SIM_REDIS_REPLICA_PORT),
+        onReceive: (payload) => socket.onReceive(payload),
+        onDown: () => socket.onDown(),
+      }
+    })
+}
+
+/**
+ * Creates the transport over which a Redis proxy forwards requests to other servers. It carries bytes, and
+ * finds servers by their names.
+ */
+function proxyTransport(
+  processAndNetwork: SimProcessAndNetwork,
+  self: string,
+  events: TransportEvents,
+): Transport {
+  const bytesOf = (payload: unknown) =>
+    payload instanceof Uint8Array
+      ? payload
+      : encodeServerToClientBatch((payload as { messages: ServerToClientMessage[] }).messages)
+  const transport = new SimTransport({
+    ...processAndNetwork,
+    self,
+    listener: DATA_SERVER_LISTENER_NAME,
+    listens: false,
+    events: {
+      onPayload: (from, payload) => events.onPayload(from, bytesOf(payload), CLUSTER_MEMBER_PRINCIPAL),
+      onDown: events.onDown,
+    },
+  })
+  return {
+    self,
+    send: (to, payload) => {
+      transport.send(to, payload)
+      return true
+    },
+    waitingBytes: () => 0,
+    versionOf: () => SUPPORTED_PROTOCOL_VERSIONS.newest,
+    flush: () => {},
+    setAddress: (peer, address) => {
+      if (address === null) transport.hangUp(peer)
+    },
+    close: () => Promise.resolve(transport.hangUpAll()),
+  }
+}

@@ -1,0 +1,177 @@
+/** The Redis part of a run: listeners and proxies on the data servers, their clients, and the last checks. */
+
+import { SLOT_COUNT } from '../../../protocol/slots.ts'
+import { CLOCK_DRIFT_FRACTION_MAX } from '../../../protocol/timers.ts'
+import type { SimCluster } from '../cluster.ts'
+import type { SimProcessAndNetwork } from '../control/session-platform.ts'
+import { hasHangingDisks, hasLossyLinks } from '../faults/bad-environments.ts'
+import type { FaultPlan } from '../faults/plan.ts'
+import { advanceTimeUntilOrFail } from '../finish.ts'
+import type { Rng } from '../kernel/rng.ts'
+import type { RedisWorkloadResult } from '../result.ts'
+import { describeChainConfig } from '../rules/configurations.ts'
+import { CacheInvalidationCheckingClient } from './cache-client.ts'
+import { checkKeyGroupHistory } from './check-group.ts'
+import type { SimRedisClient } from './client.ts'
+import { RedisWorkloadContext } from './context.ts'
+import { drainMicrotasks } from './drain-microtasks.ts'
+import { RandomKeyCommandClient } from './key-client.ts'
+import { LedgerClient } from './ledger-client.ts'
+import { createSimRedisServerExtension } from './listener.ts'
+import { MessageCheckingClient } from './message-client.ts'
+import { PipelinedWriteClient } from './pipelined-write-client.ts'
+import { ScanGuaranteeCheckingClient } from './scan-client.ts'
+import { KeyspaceEventCheckingSubscriber } from './subscriber.ts'
+
+/** Number of the clients that a `RedisWorkload` adds. */
+export const REDIS_CLIENT_COUNT = 14
+const DONE_WITHIN_S = 120
+/**
+ * Extra tolerance for expiry times. It is needed because wall clocks show whole milliseconds, and a server
+ * reads its clock only once for several requests.
+ */
+const CLOCK_STEP_US = 2_000
+
+/**
+ * If all disks hang or all links lose packets, the manager needs two replacements to learn that they gain nothing.
+ * A third may begin before the second member has recovered.
+ */
+const FUTILE_DROPS_MAX = 3
+
+/** Draws which servers are proxies: all, none or some of them. */
+export function drawProxyModePredicate(rng: Rng): (server: string) => boolean {
+  const share = rng.pick([0, 0.5, 0.5, 1, 1])
+  return (server) => rng.fork(server).chance(share)
+}
+
+export const createRedisExtensionFactory =
+  (isProxy: (server: string) => boolean) => (processAndNetwork: SimProcessAndNetwork) =>
+    createSimRedisServerExtension(processAndNetwork, isProxy(processAndNetwork.process.name))
+
+export class RedisWorkload {
+  readonly #context: RedisWorkloadContext
+  readonly #rng: Rng
+  readonly #clients: readonly SimRedisClient[]
+  readonly #scanner: ScanGuaranteeCheckingClient
+  #firstConfigs = ''
+
+  /** Adds the Redis clients to a cluster whose servers were created with `createRedisExtensionFactory`. */
+  constructor(cluster: SimCluster, rng: Rng, isProxy: (server: string) => boolean) {
+    const context = new RedisWorkloadContext(cluster, rng.fork('groups'), isProxy)
+    const hasProxy = context.servers.some(isProxy)
+    const thinkMs = rng.pick([
+      [20, 400],
+      [50, 1_500],
+    ] as const)
+    const database = rng.pick([0, 0, 2])
+    const keyClients = [1, 2, 3, 4].map((number) => {
+      const mode = hasProxy && number <= 3 ? 'plain' : 'cluster'
+      return new RandomKeyCommandClient(context, `redis-${number}`, {
+        mode,
+        thinkMs,
+        database: mode === 'plain' ? database : 0,
+      })
+    })
+    this.#context = context
+    this.#rng = rng
+    this.#scanner = new ScanGuaranteeCheckingClient(context, 'scanner-1')
+    this.#clients = [
+      ...keyClients,
+      new PipelinedWriteClient(context, 'stream-1'),
+      this.#scanner,
+      new ScanGuaranteeCheckingClient(context, 'scanner-2'),
+      ...[1, 2].map((number) => new CacheInvalidationCheckingClient(context, `cache-${number}`)),
+      ...[1, 2].map((number) => new KeyspaceEventCheckingSubscriber(context, `subscriber-${number}`)),
+      ...[1, 2].map((number) => new MessageCheckingClient(context, `messages-${number}`)),
+      new LedgerClient(context, 'ledger-1'),
+    ]
+    cluster.furtherClients.push(...this.#clients)
+    cluster.scheduler.settle = drainMicrotasks
+  }
+
+  onBegun(): void {
+    this.#firstConfigs = this.#configs
+  }
+
+  /** Ends the time of the faults. If there were none, long work must not have changed any chain. */
+  onHealed({ actions }: FaultPlan): void {
+    const { cluster } = this.#context
+    this.#context.phase = 'healed'
+    // A chain across sites changes by itself, to put them in order.
+    const isCalm = actions.length === 0 && cluster.shape.sites === undefined
+    const isSound = !hasHangingDisks(cluster.diskModel) && !hasLossyLinks(cluster.network.model)
+    const hasChurned = isSound
+      ? this.#configs !== this.#firstConfigs
+      : cluster.chains.some((chain) => cluster.observer.chains.dropCount(chain) > FUTILE_DROPS_MAX)
+    if (isCalm && hasChurned)
+      this.#context.fail(
+        'ledger-1',
+        'no request gets a member dropped or demoted',
+        `${this.#firstConfigs} became ${this.#configs}`,
+      )
+  }
+
+  get #configs(): string {
+    const { cluster } = this.#context
+    return cluster.chains
+      .flatMap((chain) => cluster.config(chain) ?? [])
+      .map(describeChainConfig)
+      .join(', ')
+  }
+
+  /** Runs the final checks of every client: each request is answered, and each expected message arrives. */
+  async finish(): Promise<void> {
+    this.#context.phase = 'ending'
+    await this.#untilDone()
+  }
+
+  /**
+   * Tests FLUSHALL. If a proxy runs it, slots move between chains at the same time. No client may use the
+   * keys afterwards.
+   */
+  async flushAll(): Promise<void> {
+    const { cluster, servers, isProxy } = this.#context
+    if (cluster.failure !== null) return
+    const first = this.#rng.below(SLOT_COUNT / 2)
+    if (servers.some(isProxy))
+      cluster.operator.moveSlots(this.#rng.pick(cluster.chains), [[first, first + SLOT_COUNT / 2]])
+    cluster.scheduler.promised()
+    void this.#scanner.flushAll(this.#rng.scale(20, 1_000))
+    await this.#untilDone()
+  }
+
+  async #untilDone(): Promise<void> {
+    const waiting = () => this.#clients.find(({ waitsFor }) => waitsFor !== null)
+    const what = () => `${waiting()?.name} waits for ${waiting()?.waitsFor}`
+    await advanceTimeUntilOrFail(this.#context.cluster, what, DONE_WITHIN_S, () => waiting() === undefined)
+  }
+
+  /** Checks the history of each group of keys, unless the run has failed before. */
+  check(plan: FaultPlan): RedisWorkloadResult {
+    const { cluster, groups, model, sent } = this.#context
+    const clockErrorUs = this.#clockErrorUs(plan)
+    let undecided = 0
+    for (const { operations, tags } of groups.all) {
+      if (cluster.failure !== null) break
+      const verdict = checkKeyGroupHistory(model, operations, clockErrorUs)
+      if (verdict.outcome === 'unknown') undecided++
+      if (verdict.outcome !== 'not-linearizable') continue
+      const what = `Redis keys ${tags.join(' and ')}: no order of the commands explains their replies`
+      cluster.failure = { kind: 'history', what, details: verdict.details, atSeconds: null, verdict: null }
+    }
+    const all = groups.all.flatMap(({ operations }) => operations)
+    const count = (wanted: string) => all.filter(({ outcome }) => outcome === wanted).length
+    const operations = { ok: count('done'), failed: count('refused'), unknown: count('open') }
+    return { operations, undecided, commands: [...sent].sort() }
+  }
+
+  /** Returns a bound on the distance of any server's wall clock from the true time. */
+  #clockErrorUs({ kinds, actions }: FaultPlan): number {
+    const jumpsMs = actions.reduce(
+      (sum, { fault }) => sum + (fault.type === 'wall-jump' ? Math.abs(fault.ms) : 0),
+      0,
+    )
+    const driftUs = kinds.includes('clock-rate') ? (this.#context.nowUs * CLOCK_DRIFT_FRACTION_MAX) / 2 : 0
+    return CLOCK_STEP_US + jumpsMs * 1000 + driftUs
+  }
+}

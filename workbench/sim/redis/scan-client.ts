@@ -1,0 +1,244 @@
+/** A client that scans, counts and flushes, and compares the replies with the committed keys. */
+import { asKey, type Key } from '../../../protocol/ids.ts'
+import { rangesContainSlot, slotOfKey } from '../../../protocol/slots.ts'
+import { databaseKeyPrefix, splitDatabaseKey } from '../../../server/redis/keys/databases.ts'
+import { SIM_REDIS_RETRY_DELAY_MS, SimRedisClient } from './client.ts'
+import type { SimRedisClientConnection } from './connection.ts'
+import { SIM_REDIS_PORT } from './listener.ts'
+import {
+  isErrorReply,
+  isOutcomeUnknown,
+  isRetryableError,
+  parseMovedAddress,
+  type RedisCommandWithArguments,
+  type RespReply,
+  stringsInArrayReply,
+} from './resp.ts'
+
+/**
+ * The number of a Redis database whose keys are not in any checked history, so they may be flushed at any
+ * time.
+ */
+const BULK = 1
+const BULK_KEYS = 60
+const THINK_MS = [100, 3_000] as const
+/** The client gives a scan up after the server has refused this many of its requests. */
+const REFUSALS_MAX = 10
+const LOST_SLOTS = /^-ERR (invalid cursor|some slots have left)/
+
+/** The keys that a request covers. */
+interface Scope {
+  readonly sinceUs: number
+  /** Converts a key name from a reply to its name in the store. */
+  keyOf(name: string): Key
+  /** Whether the reply must include this key, if the key existed throughout the request. */
+  has(key: Key): boolean
+}
+
+export class ScanGuaranteeCheckingClient extends SimRedisClient {
+  protected greet(): void {}
+
+  protected async round(): Promise<void> {
+    const { rng, context } = this
+    await this.rest(THINK_MS)
+    const address = this.anyAddress('master')
+    const bulk = context.committed.now.newestFrom({
+      prefix: databaseKeyPrefix(BULK),
+      after: null,
+      limit: BULK_KEYS,
+    })
+    if (bulk.length < BULK_KEYS / 2) return this.#change(address, BULK_KEYS / 2)
+    if (rng.chance(0.2)) return this.#change(address, 4)
+    const work = rng.pick([
+      'scan',
+      'scan',
+      'scan',
+      'scan',
+      'keys',
+      'keys',
+      'dbsize',
+      'dbsize',
+      'flushdb',
+    ] as const)
+    await this.#try(work, address, work === 'flushdb' ? BULK : rng.pick([0, BULK]))
+  }
+
+  /** Checks that every server can scan and count again. */
+  protected async lastRound(): Promise<void> {
+    for (const server of this.context.servers) {
+      const work = this.rng.pick(['scan', 'keys', 'dbsize'] as const)
+      while (!(await this.#try(work, `${server}:${SIM_REDIS_PORT}`, BULK)))
+        await this.sleep(SIM_REDIS_RETRY_DELAY_MS)
+    }
+  }
+
+  /** Deletes all keys, through one proxy if there is one. No other client may write meanwhile. */
+  async flushAll(afterMs: number): Promise<void> {
+    const { servers, isProxy, cluster } = this.context
+    this.waitsFor = 'FLUSHALL'
+    await this.sleep(afterMs)
+    const sinceUs = this.context.nowUs
+    const slotsNow = () => JSON.stringify(cluster.chains.map((chain) => cluster.config(chain)?.slots))
+    const slotsBefore = slotsNow()
+    const masters = new Set(cluster.chains.map((chain) => cluster.members(chain)[0]?.name))
+    const addresses = servers.some(isProxy)
+      ? [this.anyAddress('proxy')]
+      : [...masters].map((name) => `${name}:${SIM_REDIS_PORT}`)
+    // A server that is no longer a head refuses for good. Then begin again, with the present heads.
+    const isReadOnly = (reply: RespReply) => isErrorReply(reply) && reply.startsWith('-READONLY')
+    for (const address of addresses)
+      if (isReadOnly(await this.insist(address, ['flushall'], isReadOnly)))
+        return this.flushAll(SIM_REDIS_RETRY_DELAY_MS)
+    // A move that was ordered during the faults may have carried keys to a master that was visited before
+    // (docs/REDIS.md). Only a proxy promises to miss none.
+    if (addresses.length > 1 && slotsNow() !== slotsBefore) return this.flushAll(SIM_REDIS_RETRY_DELAY_MS)
+    this.#checkFlushed('FLUSHALL', { sinceUs, keyOf: asKey, has: () => true })
+    this.waitsFor = null
+  }
+
+  /** Sets or deletes keys that are spread over many hash slots. */
+  async #change(address: string, count: number): Promise<void> {
+    const change = async (words: RedisCommandWithArguments) => {
+      const master = parseMovedAddress(await this.#inDatabase(address, 0).ask(words))
+      if (master !== null) await this.#inDatabase(master, 0).ask(words)
+    }
+    const key = () => `${databaseKeyPrefix(BULK)}bulk:${this.rng.below(2 * BULK_KEYS)}`
+    const draw = () =>
+      this.rng.pick([
+        ['set', key(), 'x'],
+        ['set', key(), 'y'],
+        ['hset', key(), 'f', 'x'],
+        ['del', key()],
+      ])
+    await Promise.all(Array.from({ length: count }, () => change(draw())))
+  }
+
+  #inDatabase(address: string, database: number): SimRedisClientConnection {
+    const connection = this.connectionTo(address)
+    if (this.context.isProxy(connection.server)) connection.send(['select', `${database}`])
+    return connection
+  }
+
+  /** @returns whether the request has succeeded. */
+  async #try(
+    work: 'scan' | 'keys' | 'dbsize' | 'flushdb',
+    address: string,
+    database: number,
+  ): Promise<boolean> {
+    const connection = this.#inDatabase(address, database)
+    const isProxy = this.context.isProxy(connection.server)
+    const scope = isProxy ? this.#databaseScope(database) : this.#masterScope(connection.server)
+    if (work === 'scan') return this.#scan(connection, scope)
+    // Send FLUSHDB only to proxies. On a server that is not a proxy, it would also delete the keys whose
+    // histories are checked.
+    if (work === 'flushdb' && !isProxy) return false
+    const reply = await this.#ask(connection, work === 'keys' ? ['keys', '*'] : [work])
+    if (reply === null) return false
+    const what = `${work.toUpperCase()} at ${address}`
+    if (work === 'keys') this.#checkShown(what, scope, stringsInArrayReply(reply))
+    else if (work === 'flushdb') this.#checkFlushed(what, scope)
+    else if (isProxy) this.#checkCount(what, scope, Number(reply.slice(1)))
+    return true
+  }
+
+  /** @returns null if the request did not succeed. */
+  async #ask(
+    connection: SimRedisClientConnection,
+    words: RedisCommandWithArguments,
+  ): Promise<RespReply | null> {
+    const reply = await connection.ask(words)
+    if (reply !== null && !isErrorReply(reply)) return reply
+    this.waitsFor = `${words.join(' ')} at ${connection.address}, which answers ${reply}`
+    // One error is expected: a server that is not a proxy aborts a scan when some of its slots move to
+    // another server.
+    const hasLostSlots = !this.context.isProxy(connection.server) && LOST_SLOTS.test(reply ?? '')
+    if (!isOutcomeUnknown(reply) && !isRetryableError(reply) && !hasLostSlots)
+      this.fail('a scan can be repeated after an error', this.waitsFor)
+    return null
+  }
+
+  async #scan(connection: SimRedisClientConnection, scope: Scope): Promise<boolean> {
+    const count = `${this.rng.scale(8, 200)}`
+    const gapMs = this.rng.pick([0, 10, 100])
+    const shown: string[] = []
+    let cursor = '0'
+    for (let refusals = 0; refusals < REFUSALS_MAX && connection.isOpen; ) {
+      const page = await this.#ask(connection, ['scan', cursor, 'COUNT', count])
+      if (page === null) refusals++
+      else {
+        cursor = String(page[0]).slice(1)
+        shown.push(...stringsInArrayReply(page[1]))
+        if (cursor === '0') {
+          this.#checkShown(`SCAN at ${connection.address}`, scope, shown)
+          return true
+        }
+      }
+      await this.sleep(page === null ? SIM_REDIS_RETRY_DELAY_MS : gapMs)
+    }
+    return false
+  }
+
+  #databaseScope(database: number): Scope {
+    return {
+      sinceUs: this.context.nowUs,
+      keyOf: (name) => asKey(databaseKeyPrefix(database) + name),
+      has: (key) => splitDatabaseKey(key).database === `${database}`,
+    }
+  }
+
+  /**
+   * Returns the keys that a scan must find at a server that is not a proxy: those of the chains of which it
+   * is the head. Chains with moving slots are left out. If the server's cluster map changes meanwhile, no key
+   * is required.
+   */
+  #masterScope(name: string): Scope {
+    const mapNow = () => this.context.cluster.server(name).server?.view.map
+    const map = mapNow()
+    const led = map?.chains.filter(({ members, moving }) => members[0]?.server === name && !moving) ?? []
+    return {
+      sinceUs: this.context.nowUs,
+      keyOf: asKey,
+      has: (key) => mapNow() === map && led.some(({ slots }) => rangesContainSlot(slots, slotOfKey(key))),
+    }
+  }
+
+  #checkShown(what: string, { sinceUs, keyOf, has }: Scope, names: readonly string[]): void {
+    const { committed, cluster } = this.context
+    const shown = new Set(names.map(keyOf))
+    const missing = committed.keys.filter(
+      (key) =>
+        !shown.has(key) &&
+        has(key) &&
+        committed.stayedSince(key, sinceUs) &&
+        !cluster.atlas.wasMissingSince(key, sinceUs),
+    )
+    if (missing.length > 0)
+      this.fail(
+        'a scan shows every key that stayed',
+        `${what} has left out ${missing.length} keys, such as ${missing[0]}`,
+      )
+    const absent = [...shown].find((key) => !committed.existedSince(key, sinceUs))
+    if (absent !== undefined) this.fail('a scan shows only keys that exist', `${what} has shown ${absent}`)
+  }
+
+  #checkCount(what: string, { sinceUs, has }: Scope, count: number): void {
+    const { committed, cluster } = this.context
+    const keys = committed.keys.filter(has)
+    // A store that lacks a row lacks it in a count as in a scan (docs/GUARANTEES.md).
+    const least = keys.filter(
+      (key) => committed.stayedSince(key, sinceUs) && !cluster.atlas.wasMissingSince(key, sinceUs),
+    ).length
+    const most = keys.filter((key) => committed.existedSince(key, sinceUs)).length
+    if (count < least || count > most)
+      this.fail('each key counts once', `${what} answers ${count}; there were ${least} to ${most} keys`)
+  }
+
+  #checkFlushed(what: string, { sinceUs, has }: Scope): void {
+    const { committed } = this.context
+    const left = committed.keys.filter(
+      (key) => has(key) && committed.stayedSince(key, sinceUs) && !committed.changedSince(key, sinceUs),
+    )
+    if (left.length > 0)
+      this.fail('a flush leaves no key', `${what} has left ${left.length} keys, such as ${left[0]}`)
+  }
+}

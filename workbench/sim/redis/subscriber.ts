@@ -1,0 +1,114 @@
+/** A client that subscribes to all keyspace events, and to what other clients publish. */
+import type { Member } from '../../../protocol/chain-config.ts'
+import { isCollectionRoot } from '../../../protocol/collections.ts'
+import {
+  intersectRanges,
+  mergeRanges,
+  rangesContainSlot,
+  SLOT_COUNT,
+  type SlotRange,
+  slotOfKey,
+} from '../../../protocol/slots.ts'
+import { splitDatabaseKey } from '../../../server/redis/keys/databases.ts'
+import type { CommittedKeyWrite } from './committed-keys.ts'
+import type { SimRedisClientConnection } from './connection.ts'
+import type { RedisWorkloadContext } from './context.ts'
+import { type ExpectedNotification, NotificationClient } from './notification-client.ts'
+import { isErrorReply, type RespReply, stringsInArrayReply } from './resp.ts'
+
+interface OwedEvent extends ExpectedNotification {
+  readonly event: string
+}
+
+export class KeyspaceEventCheckingSubscriber extends NotificationClient {
+  protected readonly rule = 'a subscriber that stays connected hears every event'
+  /**
+   * An expected event must arrive before the server has answered this many pings. That takes longer than 6 s.
+   * After 6 s without contact with the cluster, a server must disconnect its subscribers.
+   */
+  protected readonly pingsMax = 20
+  /** The connection whose subscription was confirmed. */
+  #subscribed: SimRedisClientConnection | null = null
+  /**
+   * The hash slots whose keyspace events the server was publishing when this client subscribed. The server
+   * must keep publishing these events, or close the connection.
+   */
+  #slots: readonly SlotRange[] = []
+  /** The events that are committed but not received yet, by channel, oldest first. */
+  #owed = new Map<string, OwedEvent[]>()
+  #heard = new Set<string>()
+
+  constructor(context: RedisWorkloadContext, name: string) {
+    super(context, name)
+    context.changeListeners.push((change) => this.#onChange(change))
+  }
+
+  protected greet(connection: SimRedisClientConnection): void {
+    this.#owed = new Map()
+    this.#heard = new Set()
+    this.#subscribed = null
+    connection.onPush = (message) => this.#onMessage(message)
+    connection.send(['hello', this.rng.pick(['2', '3'])])
+    connection.send(['subscribe', 'news'])
+    connection.send(['ssubscribe', 'shard-news'])
+    const before = this.#reportedBy(connection.server)
+    connection.send(['psubscribe', '__keyspace@*'], (reply) => {
+      if (reply === null || isErrorReply(reply)) return connection.close()
+      this.#subscribed = connection
+      this.#slots = intersectRanges(before, this.#reportedBy(connection.server))
+    })
+  }
+
+  protected async work(connection: SimRedisClientConnection): Promise<readonly ExpectedNotification[]> {
+    if (this.rng.chance(0.05)) {
+      const prefix = this.rng.pick(['', 'p', 's'])
+      connection.send([`${prefix}subscribe`, 'other'])
+      await connection.ask([`${prefix}unsubscribe`, 'other'])
+    }
+    return [...this.#owed.values()].flat()
+  }
+
+  /**
+   * Returns the hash slots whose keyspace events a server publishes now. A proxy publishes those of all
+   * slots. Any other server publishes those of the chains of which it is the head. If it is not a head, it
+   * publishes those of the chains in which it serves.
+   */
+  #reportedBy(name: string): readonly SlotRange[] {
+    if (this.context.isProxy(name)) return [[0, SLOT_COUNT - 1]]
+    const chains = this.context.cluster.server(name).server?.view.map.chains ?? []
+    const leadsAny = chains.some(({ members }) => members[0]?.server === name)
+    const reports = ({ server, serving, leaving }: Member) => server === name && serving && !leaving
+    const reported = chains.filter(({ members }) => members.slice(0, leadsAny ? 1 : undefined).some(reports))
+    return mergeRanges(reported.flatMap(({ slots }) => slots))
+  }
+
+  /**
+   * Expects a keyspace event for each change. The tests against redis-server check which event a command
+   * names.
+   */
+  #onChange({ key, value, expiresAtWallMs, chain, atUs, event: named }: CommittedKeyWrite): void {
+    const connection = this.#subscribed
+    if (
+      !connection?.isOpen ||
+      (named === undefined && value !== null && isCollectionRoot(value)) ||
+      !rangesContainSlot(this.#slots, slotOfKey(key))
+    )
+      return
+    const { database, name } = this.context.isProxy(connection.server)
+      ? splitDatabaseKey(key)
+      : { database: '0', name: key }
+    const channel = `__keyspace@${database}__:${name}`
+    const event = named ?? (value !== null ? 'set' : expiresAtWallMs === 0 ? 'del' : 'expired')
+    const what = `the ${event} of ${key}, which ${chain} has committed at ${(atUs / 1e6).toFixed(6)}`
+    this.#owed.set(channel, [...(this.#owed.get(channel) ?? []), { event, what, pings: 0 }])
+  }
+
+  #onMessage(message: readonly RespReply[]): void {
+    const [channel = '', text = ''] = stringsInArrayReply(message).slice(-2)
+    if (message[0] === '$pmessage') {
+      const owed = this.#owed.get(channel)
+      if (owed?.[0]?.event === text) owed.shift()
+    } else if (this.#heard.has(text)) this.fail('a message arrives at most once', `${text} has arrived twice`)
+    else this.#heard.add(text)
+  }
+}

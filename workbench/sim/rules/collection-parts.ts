@@ -1,0 +1,63 @@
+import type { CleanStore } from '../../../chain/store/clean-store.ts'
+import {
+  type CollectionRoot,
+  collectionPartKeyPrefix,
+  decodeCollectionPartKey,
+  decodeCollectionRoot,
+  isChangefeedHintKey,
+  partPrefixOfTombstoneOrTrim,
+  RESERVED_KEYS_START,
+  TOMBSTONE_KEY_PREFIX,
+  trimRecordKey,
+} from '../../../protocol/collections.ts'
+import { asKey, type Key } from '../../../protocol/ids.ts'
+import { iterateListItems } from '../../../protocol/list-layout.ts'
+import { RuleViolation } from './violation.ts'
+
+const RULE = {
+  rule: 'each part of a collection belongs to a living root, or a tombstone or a trim record covers it',
+  page: 'docs/architecture/collections.md',
+}
+
+/**
+ * Checks for leaked storage. Each part of a collection (a hash, a set and so on) is stored under its own key.
+ * A collection that still exists must use it, or it must be scheduled for deletion.
+ */
+export function checkNoLeakedCollectionParts(store: CleanStore, who: string): void {
+  if (!store.hasParts) return
+  const all = { after: null, limit: Number.MAX_SAFE_INTEGER }
+  const dead = new Set(
+    store.scan({ ...all, prefix: TOMBSTONE_KEY_PREFIX }).map(({ key }) => partPrefixOfTombstoneOrTrim(key)),
+  )
+  const checked = new Set<Key>()
+  for (const { key } of store.scan({ ...all, prefix: RESERVED_KEYS_START })) {
+    if (isChangefeedHintKey(key)) throw new RuleViolation(RULE, `${who}: a note was stored`)
+    const part = decodeCollectionPartKey(key)
+    if (part === null || dead.has(part.siblings) || checked.has(part.siblings)) continue
+    checked.add(part.siblings)
+    const root = decodeCollectionRoot(store.get(part.key)?.value ?? new Uint8Array())
+    const isAlive =
+      root !== null && !root.isPacked && collectionPartKeyPrefix(part.key, root.born) === part.siblings
+    if (
+      !isAlive ||
+      (hasUnusedParts(store, root, part.siblings) && !store.get(trimRecordKey(part.key, root.born)))
+    )
+      throw new RuleViolation(RULE, `${who}: a part of ${JSON.stringify(part.key)} is lost`)
+  }
+}
+
+/** @throws if a list lacks one of its parts. */
+function hasUnusedParts(store: CleanStore, root: CollectionRoot, prefix: Key): boolean {
+  const parts = store.scan({ prefix, after: null, limit: Number.MAX_SAFE_INTEGER })
+  if (root.type !== 'list')
+    return (
+      parts.filter(({ key }) => decodeCollectionPartKey(key)?.type != null).length > (root.counts[0] ?? 0)
+    )
+  let used = 0
+  const partAt = (suffix: string) => {
+    used++
+    return store.get(asKey(prefix + suffix))?.value ?? null
+  }
+  for (const _ of iterateListItems(root, partAt));
+  return parts.length > used
+}

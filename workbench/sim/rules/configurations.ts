@@ -1,0 +1,110 @@
+import { FORCED_RECOVERY_EPOCH_JUMP } from '../../../coordinator/manager/restore/recovery.ts'
+import {
+  awaitsSecondMember,
+  type ChainConfig,
+  lastMembersOf,
+  type Member,
+  rotateHeadToTail,
+  servingMembers,
+} from '../../../protocol/chain-config.ts'
+import { mayGoBackToRelease04 } from '../../../protocol/release-0-4.ts'
+import { assertInvariant } from './violation.ts'
+
+/**
+ * Checks that a chain's configuration `after` may follow `before` (docs/architecture/failover.md).
+ * `overridden` means that an operator has ordered a reset of the chain, which may skip epochs and replace all
+ * members.
+ */
+export function checkConfigTransition(
+  before: ChainConfig | null,
+  after: ChainConfig,
+  overridden = false,
+): void {
+  const who = after.chain
+  const words = () => `${describeChainConfig(before)} is followed by ${describeChainConfig(after)}`
+  if (after.removed) {
+    assertInvariant(
+      'OneOwner',
+      before === null || (before.slots.length === 0 && before.moving === undefined),
+      who,
+      words,
+    )
+    return
+  }
+  assertInvariant('ServingNeverEmpty', servingMembers(after).length > 0, who, words)
+  if (before === null) return
+  // Epochs normally grow by one. They may jump when the operator forces the recovery of a chain that owns no
+  // slots, and when a chain gives up waiting for its last members.
+  const mayJump = after.slots.length === 0 || after.wentOnAlone?.epoch === after.epoch
+  const isForced = mayJump && after.epoch >= before.epoch + FORCED_RECOVERY_EPOCH_JUMP
+  const isNext = overridden || isForced ? after.epoch > before.epoch : after.epoch === before.epoch + 1
+  assertInvariant('EpochFence', isNext, who, words)
+  if (overridden) return
+  const servesOn = servingMembers(before).some(
+    (member) => findMemberByIncarnation(after, member)?.serving === true,
+  )
+  assertInvariant('ServingNeverEmpty', servesOn || isReturn(before, after), who, words)
+  const history = after.histories?.at(-1)
+  const isNewHistory = history?.since === after.epoch && history.id !== before.histories?.at(-1)?.id
+  assertInvariant(
+    'NewHistoryAfterOutage',
+    servesOn || isNewHistory || mayGoBackToRelease04(after),
+    who,
+    words,
+  )
+  for (const member of servingMembers(after)) {
+    const was = findMemberByIncarnation(before, member)
+    // A server may serve only if it was already a member in the previous epoch, so that it could receive the
+    // data from its predecessor. The exception is a chain's only member that returns after a restart.
+    assertInvariant(
+      'HandoffBeforeServing',
+      was !== null || (!servesOn && isReturn(before, after)),
+      who,
+      words,
+    )
+  }
+  const isListKept = !awaitsSecondMember(after) || `${after.lastMembers}` === `${lastMembersOf(before)}`
+  const endsWait = awaitsSecondMember(before) && after.lastMembers === undefined
+  assertInvariant(
+    'SecondCopyFirst',
+    isListKept && (!endsWait || servingMembers(after).length > 1),
+    who,
+    words,
+  )
+  const stayed = before.members.filter((member) => findMemberByIncarnation(after, member) !== null)
+  const kept = after.members.filter((member) => findMemberByIncarnation(before, member) !== null)
+  const inOrder = stayed.every((member, i) => kept[i]?.server === member.server)
+  const isRotation =
+    before.yielding === true &&
+    rotateHeadToTail(before.members).every((member, i) => kept[i]?.server === member.server)
+  assertInvariant('UpdatePropagation', inOrder || isRotation, who, words)
+}
+
+/**
+ * Whether one of the last members has restarted and is now the only member. This is the only case in
+ * which a restarted server may serve without first receiving the data from a predecessor.
+ */
+function isReturn(before: ChainConfig, after: ChainConfig): boolean {
+  const [alone, ...others] = servingMembers(after)
+  return alone !== undefined && others.length === 0 && lastMembersOf(before).includes(alone.server)
+}
+
+export const findMemberByIncarnation = (
+  config: ChainConfig,
+  { server, incarnation }: Pick<Member, 'server' | 'incarnation'>,
+): Member | null =>
+  config.members.find((member) => member.server === server && member.incarnation === incarnation) ?? null
+
+/**
+ * Writes a configuration as `c0@7: n1/3 -> n2/1*, joining n3/2`, with the incarnation after each server. `*`:
+ * not serving. `-`: leaving.
+ */
+export function describeChainConfig(config: ChainConfig | null): string {
+  if (config === null) return 'nothing'
+  const members = config.members.map(
+    (m) => `${m.server}/${m.incarnation}${m.serving ? '' : '*'}${m.leaving ? '-' : ''}`,
+  )
+  const joining =
+    config.joining === null ? '' : `, joining ${config.joining.server}/${config.joining.incarnation}`
+  return `${config.chain}@${config.epoch}: ${members.join(' -> ')}${joining}`
+}

@@ -1,0 +1,90 @@
+/** Checks ReserveKept: a chain stops growing when the news of a member's full disk has reached its head. */
+import { isHead, type Replica } from '../../../chain/state.ts'
+import { isCollectionRoot, isReservedKey } from '../../../protocol/collections.ts'
+import { asKey, type ChainId } from '../../../protocol/ids.ts'
+import { isSpaceAtOrBelow } from '../../../protocol/space.ts'
+import { ChainOutboxHost } from '../../../server/data/chain-host/outbox-host.ts'
+import type { SimDataServer } from '../server/sim-data-server.ts'
+import { assertInvariant } from './violation.ts'
+
+/** What is known since one member of one chain has found its disk full, within one epoch. */
+interface Watch {
+  readonly head: Replica
+  readonly epoch: number
+  /** The member's last entry at that time. Every ack of a later entry says that the disk is full. */
+  readonly lastBefore: number
+  /** The head's last entry when such an ack had arrived. No later entry may grow the store. */
+  lastGrowing: number | null
+  size: StoreSize | null
+}
+
+interface StoreSize {
+  /** The size of the plain keys and their values. */
+  readonly bytes: number
+  /** The versions of the collections. A write that shrinks a collection may grow a plain key. */
+  readonly collections: string
+}
+
+export class ReserveChecker {
+  #watches = new Map<string, Watch>()
+
+  /** Call it more often than a disk can be emptied and filled again. */
+  check(servers: readonly SimDataServer[], chains: readonly ChainId[]): void {
+    const before = this.#watches
+    this.#watches = new Map()
+    for (const server of servers)
+      for (const chain of chains) {
+        const member = isFull(server, chain) ? replicaOf(server, chain) : null
+        const epoch = member?.serving && !member.config?.moving ? member.config?.epoch : undefined
+        const head = servers
+          .map((one) => replicaOf(one, chain))
+          .find((one) => one?.serving && one.config?.epoch === epoch && isHead(one))
+        if (member === null || epoch === undefined || !head) continue
+        const name = `${server.name} ${chain}`
+        const old = before.get(name)
+        const watch =
+          old?.head === head && old.epoch === epoch
+            ? old
+            : { head, epoch, lastBefore: member.log.last, lastGrowing: null, size: null }
+        this.#watches.set(name, watch)
+        checkNoGrowth(watch, name)
+      }
+  }
+}
+
+function checkNoGrowth(watch: Watch, who: string): void {
+  const { log, downstream } = watch.head
+  // A head may also learn of a commit from a version reply, which says nothing about disks.
+  const acked = Math.min(log.commit.seq, downstream?.commit ?? log.commit.seq)
+  if (watch.lastGrowing === null && acked > watch.lastBefore) watch.lastGrowing = log.last
+  if (watch.lastGrowing === null || log.commit.seq < watch.lastGrowing) return
+  const [old, size] = [watch.size, sizeOfStore(watch.head)]
+  watch.size = size
+  assertInvariant(
+    'ReserveKept',
+    old === null || old.collections !== size.collections || size.bytes <= old.bytes,
+    who,
+    () => `the store has grown from ${old?.bytes} to ${size.bytes} bytes at seq ${log.commit.seq}`,
+  )
+}
+
+function sizeOfStore({ store }: Replica): StoreSize {
+  let [bytes, collections] = [0, '']
+  const items = store.scan({ prefix: asKey(''), after: null, limit: Number.POSITIVE_INFINITY })
+  for (const { key, value, version } of items)
+    if (isCollectionRoot(value)) collections += ` ${version}`
+    else if (!isReservedKey(key)) bytes += 1 + key.length + value.length
+  return { bytes, collections }
+}
+
+function isFull({ disk: { space }, server }: SimDataServer, chain: ChainId): boolean {
+  if (space === null || space.freeBytes > space.reserveBytes) return false
+  return isSpaceAtOrBelow(server?.space.registered?.chains[chain]?.level ?? 'ample', 'full')
+}
+
+/** Returns a replica of a chain or of primary/backup. A damaged one is left out, because it cannot be read. */
+function replicaOf(server: SimDataServer, chain: ChainId): Replica | null {
+  const host = server.hosted(chain)
+  const isWhole = server.stores.get(chain)?.damage === null
+  return host instanceof ChainOutboxHost && isWhole && host.replica.damage === null ? host.replica : null
+}

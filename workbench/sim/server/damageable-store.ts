@@ -1,0 +1,229 @@
+import {
+  type ClientSessionRecord,
+  DamagedRowError,
+  type ExpiryIndexEntry,
+  type RowChecksum,
+  type ScanOptions,
+  type SessionWriteResults,
+  type StoredItem,
+} from '../../../chain/store/clean-store.ts'
+import { MemoryStore } from '../../../chain/store/memory-store.ts'
+import type { VersionedValue } from '../../../protocol/commands.ts'
+import type { Entry } from '../../../protocol/entry.ts'
+import {
+  asKey,
+  asSessionId,
+  type Key,
+  type Millis,
+  type RowId,
+  type SessionId,
+} from '../../../protocol/ids.ts'
+import { invariant } from '../../../protocol/invariants.ts'
+import type { DurableStoreCallbacks } from '../../../storage/durable-store.ts'
+
+/**
+ * The kinds of damage in a store's file.
+ * - `item`, `session`: a bit in the value of a key or of a client session has flipped. Only these are
+ *   repaired alone, and a store may have several.
+ * - `file`: no item can be read any more, as when the root of the tree is damaged.
+ * - `expiry`: the key of a row in the index of expiries is damaged.
+ * - `skipped`: long ranges of the whole store leave the key out, without an error. Copies read those.
+ * - `position`: the store cannot be opened.
+ */
+export const ROW_DAMAGE_KINDS = ['item', 'file', 'expiry', 'skipped', 'session', 'position'] as const
+export type RowDamageKind = (typeof ROW_DAMAGE_KINDS)[number]
+
+/** Joins, slot moves and recounts read at least this many rows at a time. */
+const COPIED_AT_ONCE = 512
+
+/** The values with a flipped bit, of all stores. */
+const flipped = new WeakSet<Uint8Array>()
+
+/** A store in memory that can have damaged rows, and treats them as the checksums of `LmdbStore` do. */
+export class DamageableStore extends MemoryStore {
+  /** Called whenever the store meets a damaged row. */
+  onDamage: DurableStoreCallbacks['onDamage'] = () => {}
+  /** The rows whose values are damaged. The store keeps their true values, to check the repairs. */
+  readonly damagedValues = new Set<RowId>()
+  #damage: { readonly kind: RowDamageKind; readonly key: RowId } | null = null
+
+  /** The worst kind of damage, whether or not anybody has met it. It is `item` for any value. */
+  get damage(): RowDamageKind | null {
+    return this.#damage?.kind ?? (this.damagedValues.size > 0 ? 'item' : null)
+  }
+
+  get sessionsToDamage(): SessionId[] {
+    return super.sessionsAfter(asSessionId(0), Infinity).map(({ session }) => session)
+  }
+
+  /** Whether a row exists, be it damaged or not. */
+  hasRow(row: RowId): boolean {
+    return (typeof row === 'number' ? super.results(row) : super.get(row)) !== null
+  }
+
+  /** Returns the keys whose rows can have this kind of damage, the newest first. */
+  keysToDamage(kind: RowDamageKind): Key[] {
+    const items = super.scan({ prefix: asKey(''), after: null, limit: Number.POSITIVE_INFINITY })
+    items.sort((a, b) => b.version - a.version)
+    return items.filter((item) => kind !== 'expiry' || item.expiresAtWallMs !== 0).map(({ key }) => key)
+  }
+
+  damageRow(kind: RowDamageKind, key: RowId = asKey('')): void {
+    if (kind === 'item' || kind === 'session') this.damagedValues.add(key)
+    else this.#damage = { kind, key }
+  }
+
+  /** Undoes the damage, as a new file or an operator's write does. */
+  mend(): void {
+    this.#damage = null
+    this.damagedValues.clear()
+  }
+
+  /** Reports the damaged sessions. @throws {DamagedRowError} if the position is damaged. */
+  checkAtOpen(): void {
+    if (this.damage === 'position') throw new DamagedRowError('the row of a position fails its checksum')
+    for (const row of this.damagedValues) if (typeof row === 'number') this.#report(null, row)
+  }
+
+  override get(key: Key): VersionedValue | null {
+    if (this.damage === 'file') this.#refuse(key)
+    const found = super.get(key)
+    if (found === null || !this.damagedValues.has(key)) return found
+    // Mutant: damaged-rows-read
+    this.#refuse(key, key)
+    return withFlippedBit(found)
+  }
+
+  override scan(options: ScanOptions): StoredItem[] {
+    const found = super.scan(options)
+    if (this.damage === null) return found
+    if (this.damage === 'file') this.#refuse(null)
+    const isCopy = options.prefix === '' && options.limit >= COPIED_AT_ONCE && options.keysOnly !== true
+    return found.flatMap((item) => {
+      if (isCopy && this.#has('skipped', item.key)) return []
+      if (!this.damagedValues.has(item.key)) return item
+      if (!isCopy) this.#refuse(item.key, item.key)
+      // Mutant: damaged-rows-copied
+      if (isCopy) this.#refuse(item.key, item.key)
+      return withFlippedBit(item)
+    })
+  }
+
+  override expired(wallMs: Millis, limit: number, from?: ExpiryIndexEntry): ExpiryIndexEntry[] {
+    if (this.damage === 'file') this.#refuse(null)
+    const found = super.expired(wallMs, limit, from)
+    if (this.#damage !== null && found.some(({ key }) => this.#has('expiry', key))) this.#refuse(null)
+    return found
+  }
+
+  override apply(entry: Entry): void {
+    for (const { key, value } of entry.writes) {
+      checkNotFlipped(key, value)
+      if (this.damagedValues.delete(key)) this.#report(key, key)
+      if (this.#damage?.key === key && this.damage !== 'file') this.#damage = null
+    }
+    for (const session of entry.sessions?.expired ?? []) this.damagedValues.delete(session)
+    super.apply(entry)
+  }
+
+  override session(session: SessionId): ClientSessionRecord | null {
+    this.#checkSession(session)
+    return super.session(session)
+  }
+
+  override results(session: SessionId): SessionWriteResults | null {
+    this.#checkSession(session)
+    return super.results(session)
+  }
+
+  override sessionsAfter(after: SessionId, limit: number): ClientSessionRecord[] {
+    const records = super.sessionsAfter(after, limit)
+    for (const { session } of records) this.#checkSession(session)
+    return records
+  }
+
+  #checkSession(session: SessionId): void {
+    if (this.damagedValues.has(session)) this.#refuse(null, session)
+  }
+
+  override repairItem(item: StoredItem): void {
+    const fieldsOf = (one: VersionedValue | null) => one && [one.version, one.expiresAtWallMs, [...one.value]]
+    this.#checkRepair(item.key, fieldsOf(item), fieldsOf(super.get(item.key)))
+    super.repairItem(item)
+  }
+
+  override repairSession(record: ClientSessionRecord): void {
+    const fieldsOf = (one: ClientSessionRecord | null) =>
+      one && [one.owner, one.lastSeq, one.origins.map(({ seq, origin }) => [seq, origin.requestNumber])]
+    this.#checkRepair(record.session, fieldsOf(record), fieldsOf(super.session(record.session)))
+    super.repairSession(record)
+  }
+
+  #checkRepair(row: RowId, repaired: unknown, truth: unknown): void {
+    const [found, wanted] = [JSON.stringify(repaired), JSON.stringify(truth)]
+    invariant('RepairMatchesLog', found === wanted, () => `${JSON.stringify(row)} is ${found}, not ${wanted}`)
+    this.damagedValues.delete(row)
+  }
+
+  override putSnapshotItem(item: StoredItem): void {
+    checkNotFlipped(item.key, item.value)
+    this.damagedValues.delete(item.key)
+    super.putSnapshotItem(item)
+  }
+
+  override deleteSnapshotItem(key: Key): void {
+    this.damagedValues.delete(key)
+    super.deleteSnapshotItem(key)
+  }
+
+  override deleteSessions(): void {
+    for (const row of this.damagedValues) if (typeof row === 'number') this.damagedValues.delete(row)
+    super.deleteSessions()
+  }
+
+  /**
+   * A small row that is damaged gets another checksum. The value of a large one is not read, so its damage
+   * stays hidden. Here the rows with an even version count as large.
+   */
+  override checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[] {
+    const damaged = [...this.damagedValues]
+    this.damagedValues.clear()
+    try {
+      const isChanged = ({ key, version }: RowChecksum) => damaged.includes(key) && version % 2 === 1
+      return super
+        .checksums(options)
+        .map((row) => (isChanged(row) ? { ...row, checksum: ~row.checksum } : row))
+    } finally {
+      for (const row of damaged) this.damagedValues.add(row)
+    }
+  }
+
+  #has(kind: RowDamageKind, key: Key): boolean {
+    return this.#damage !== null && this.#damage.kind === kind && this.#damage.key === key
+  }
+
+  #refuse(key: Key | null, row: RowId | null = null): void {
+    throw this.#report(key, row)
+  }
+
+  #report(key: Key | null, row: RowId | null): DamagedRowError {
+    const error = new DamagedRowError('a row fails its checksum', key, { row })
+    this.onDamage(error.message, error)
+    return error
+  }
+}
+
+function checkNotFlipped(key: Key, value: Uint8Array | null): void {
+  invariant(
+    'DamageStaysLocal',
+    value === null || !flipped.has(value),
+    () => `the damaged value of ${JSON.stringify(key)} is stored again`,
+  )
+}
+
+function withFlippedBit<Item extends VersionedValue>(item: Item): Item {
+  const value = Uint8Array.from(item.value.length === 0 ? [0] : item.value)
+  value[value.length - 1] = (value.at(-1) ?? 0) ^ 1
+  flipped.add(value)
+  return { ...item, value }
+}

@@ -1,0 +1,143 @@
+import type { StoredItem } from '../../../chain/store/clean-store.ts'
+import type { Entry } from '../../../protocol/entry.ts'
+import type { LogPosition } from '../../../protocol/ids.ts'
+import type { TimerHandle } from '../../../protocol/timers.ts'
+import type { DurableStore, DurableStoreCallbacks } from '../../../storage/durable-store.ts'
+import type { SimDisk } from '../kernel/disk.ts'
+import { type AtomicStoreWriteBatch, CrashableStore, type DeferredStoreWrite } from './crashable-store.ts'
+
+/**
+ * The store collects writes for this long before it writes them to the disk as one batch. A flush ends the
+ * batch earlier.
+ */
+const BATCH_DELAY_MS = 5_000
+/** A batch also ends after this many rows of a snapshot, as a real one does when it is large. */
+const BATCH_SNAPSHOT_ROWS = 3
+
+/**
+ * A replica's store of committed values, on a simulated disk. Batches are written in virtual time, one after
+ * the other. The store survives restarts of its process.
+ */
+export class SimStore extends CrashableStore implements DurableStore {
+  readonly #disk: SimDisk
+  readonly #batchDelayMs: number
+  readonly #hasSmallCopies: () => boolean
+  #writing = false
+  #timer: TimerHandle | null = null
+  #failed = false
+  #snapshotRowCount = 0
+  #waiters: { readonly number: number; readonly resolve: () => void }[] = []
+  #events: DurableStoreCallbacks | null = null
+  /** The number of the first batch after `startOver`, or 0. */
+  #firstBatchOfNewFile = 0
+
+  /** @param hasSmallCopies - tells whether `BATCH_SNAPSHOT_ROWS` applies. */
+  constructor(disk: SimDisk, batchDelayMs = BATCH_DELAY_MS, hasSmallCopies = () => true) {
+    super()
+    this.#disk = disk
+    this.#batchDelayMs = batchDelayMs
+    this.#hasSmallCopies = hasSmallCopies
+  }
+
+  /** Opens the store for a new incarnation of its process. */
+  begin(events: DurableStoreCallbacks & { onApply(entry: Entry): void }): this {
+    this.onDamage = events.onDamage
+    this.checkAtOpen()
+    this.#events = events
+    this.onApply = events.onApply
+    this.#writing = false
+    this.#failed = false
+    this.#disk.process.onCrash(() => this.#crash())
+    return this
+  }
+
+  /** Empties the store like `LmdbStore.startOver`: no crash brings the old content back. */
+  startOver(): void {
+    if (this.#events === null) return this.wipe()
+    this.seal()
+    this.#firstBatchOfNewFile = this.sealCount + 1
+    this.clear()
+  }
+
+  #crash(): void {
+    const kept = this.#disk.survivors(this.sealed.length)
+    const firstLost = this.sealed[kept]?.number ?? this.sealCount + 1
+    if (firstLost <= this.#firstBatchOfNewFile) this.wipe()
+    else this.forget(kept)
+    this.#firstBatchOfNewFile = 0
+    this.#waiters = []
+    this.#timer = null
+    this.#events = null
+    this.onDamage = () => {}
+  }
+
+  protected override wrote(write: DeferredStoreWrite): void {
+    super.wrote(write)
+    this.#timer ??= this.#disk.process.timers.after(this.#batchDelayMs, () => this.#endBatch())
+  }
+
+  override putSnapshotItem(item: StoredItem): void {
+    super.putSnapshotItem(item)
+    if (++this.#snapshotRowCount % BATCH_SNAPSHOT_ROWS === 0 && this.#hasSmallCopies()) this.#endBatch()
+  }
+
+  #endBatch(): void {
+    this.#timer?.cancel()
+    this.#timer = null
+    this.seal()
+    this.#writeOldest()
+  }
+
+  #writeOldest(): void {
+    const [batch] = this.sealed
+    if (batch === undefined || this.#writing || this.#failed) return
+    const { process } = this.#disk
+    const { incarnation } = process
+    this.#writing = true
+    this.#disk.afterSync(() => {
+      if (process.incarnation !== incarnation || !process.alive) return
+      this.#writing = false
+      if (this.#disk.full) {
+        this.#failed = true
+        process.run(() => this.#events?.onFailure(new Error('the store: no space left on device')))
+        return
+      }
+      this.flushSealed(1)
+      process.run(() => this.#onFlushed(batch))
+      this.#writeOldest()
+    }, 2)
+  }
+
+  #onFlushed({ number, meta }: AtomicStoreWriteBatch): void {
+    this.#events?.onFlushed(meta.applied, meta.memberEpoch)
+    const told = this.#waiters.filter((waiter) => waiter.number <= number)
+    if (told.length === 0) return
+    this.#waiters = this.#waiters.filter((waiter) => waiter.number > number)
+    this.#disk.process.kernel.scheduler.promised()
+    for (const { resolve } of told) resolve()
+  }
+
+  /**
+   * Writes all pending batches to the disk. If the disk fails, the promise never settles. That is harmless,
+   * because a server with a failed disk leaves its chains.
+   */
+  async flush(): Promise<LogPosition> {
+    this.#disk.process.kernel.scheduler.promised()
+    this.#endBatch()
+    const number = this.sealCount
+    if (this.sealed.length > 0) await new Promise<void>((resolve) => this.#waiters.push({ number, resolve }))
+    return this.flushed.meta.applied
+  }
+
+  async close(): Promise<void> {
+    if (!this.#failed) await this.flush()
+  }
+
+  get waitingBatchCount(): number {
+    return this.sealed.length
+  }
+
+  get overlayBytes(): number {
+    return 0
+  }
+}

@@ -1,0 +1,42 @@
+/**
+ * The users of a simulated data server. Each client is a separate user, and an intruder tries to use their
+ * sessions.
+ */
+import type { Principal } from '../../../protocol/access.ts'
+import type { ClientToServerMessage } from '../../../protocol/client-messages.ts'
+import { asKey } from '../../../protocol/ids.ts'
+import type { Rng } from '../kernel/rng.ts'
+
+const EVERYTHING = [{ role: 'write', prefix: asKey('') }] as const
+
+/**
+ * The user who tries to write with other clients' sessions. It has the same write permissions as they have,
+ * so only the check of the session's owner can refuse it.
+ */
+export const INTRUDER_USER_NAME = 'mallory'
+
+export const createSimUserPrincipal = (name: string): Principal => ({
+  name,
+  member: false,
+  grants: EVERYTHING,
+})
+
+/**
+ * Share of the writes that are attacked: another user first sends a write with the same session and request
+ * number.
+ */
+const GUESSED = 0.02
+
+/**
+ * Sometimes forges a request that uses the session of `message`, for another user to send. Every attempt to
+ * listen is copied, because those are rare. @returns the forged request, or null.
+ */
+export function maybeForgeRequestInOthersSession(
+  rng: Rng,
+  message: ClientToServerMessage,
+): ClientToServerMessage | null {
+  if (message.type === 'listen') return message.isOn ? message : null
+  if (message.type !== 'write' || message.identity === null || !('key' in message.command)) return null
+  if (!rng.chance(GUESSED)) return null
+  return { ...message, command: { type: 'delete', key: message.command.key, condition: null } }
+}

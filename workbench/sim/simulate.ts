@@ -1,0 +1,486 @@
+import {
+  hasFixedMembers,
+  isLeaderless,
+  REPLICATION_PROTOCOLS,
+  type ReplicationProtocolName,
+  rebuildsDamagedMembers,
+  supportsFeature,
+} from '../../protocol/replication.ts'
+import type { LinearizabilityVerdict } from './checker/verdict.ts'
+import { PipelinedWriteWorkload } from './client/pipelines.ts'
+import { checkHeadsHaveRightClocks, setWallClocks } from './clocks.ts'
+import { SimCluster, SMALL_COPIES_S } from './cluster.ts'
+import { createFaultInjectorClusterAccess } from './cluster-faults.ts'
+import { hasCachesOrMirrors, type SimClusterAndWorkloadSpec, SMALL_CLUSTER_SPEC } from './cluster-shape.ts'
+import { checkExpiredKeysDeleted, startExpiryWorkload } from './expiry.ts'
+import { hasSlowLinksInSites } from './faults/bad-environments.ts'
+import { generateElectionStormPlan } from './faults/election-storm.ts'
+import { PromiseSuspended } from './faults/fault-atlas.ts'
+import { generateFaultPlan } from './faults/generate-plan.ts'
+import {
+  DEFAULT_FAULT_KINDS,
+  type FaultKind,
+  MEMBERSHIP_FAULT_KINDS,
+  SLOT_MOVE_FAULT_KINDS,
+} from './faults/kinds.ts'
+import { NemesisFaultInjector } from './faults/nemesis.ts'
+import { type FaultPlan, guaranteesUnderFaultPlan } from './faults/plan.ts'
+import {
+  advanceTimeUntilOrFail,
+  checkKvClientHistory,
+  checkZnodeClientHistory,
+  stopClientsAndRunFinalChecks,
+} from './finish.ts'
+import { Rng } from './kernel/rng.ts'
+import { HashedEventTrace, type TraceLineCallback } from './kernel/trace.ts'
+import { checkLiveness } from './liveness.ts'
+import { type ProfileName, SIMULATION_PROFILES, type SimulationProfile } from './profiles.ts'
+import {
+  createRedisExtensionFactory,
+  drawProxyModePredicate,
+  REDIS_CLIENT_COUNT,
+  RedisWorkload,
+} from './redis/redis-workload.ts'
+import type { SimReplicaHostFactory } from './replica-group-observer.ts'
+import type { RedisWorkloadResult, SimulationFailure, SimulationResult } from './result.ts'
+import { checkScrubRepairsRow } from './scrub.ts'
+import { generateDatacenterLayout } from './sites.ts'
+import { addZnodeClients } from './znode-client/add-clients.ts'
+import type { SharedZnodeWorkloadState } from './znode-client/znode-workload.ts'
+
+export interface SimulationOptions {
+  readonly seed: number
+  /** A small simulation with one subject. It describes the cluster and its faults. Default: none. */
+  readonly profile?: ProfileName
+  /** Default: drawn from the seed, 3 to 5. */
+  readonly servers?: number
+  /** Default: 8. */
+  readonly clients?: number
+  /** Default: 2. */
+  readonly chains?: number
+  /** Virtual seconds in which faults happen. Default: drawn from the seed, 10 to 30. */
+  readonly faultSeconds?: number
+  /** Kinds of faults that may be drawn. Default: all that the store promises to survive. */
+  readonly faults?: readonly FaultKind[]
+  /**
+   * The mean number of faults that begin in a second, shared evenly by all kinds that may be drawn. Default:
+   * the seed turns about half of the kinds off, and draws a rate for each of the others.
+   */
+  readonly faultsPerSecond?: number
+  /** The faults of this run. Default: drawn from the seed. */
+  readonly plan?: FaultPlan
+  readonly shape?: Partial<SimClusterAndWorkloadSpec>
+  /** The protocol that replicates the chains. Default: craq. */
+  readonly replication?: ReplicationProtocolName
+  /** Whether Redis listeners and their clients take part. Default: see `hasRedis`. */
+  readonly redis?: boolean
+  /** Replaces the implementation of the replication protocol, so that tests can run mutants of it. */
+  readonly makeHost?: SimReplicaHostFactory
+  /** Receives every event of the run. */
+  readonly trace?: TraceLineCallback
+}
+
+/**
+ * Time limits in virtual seconds: for a cluster to begin to serve, and to recover after the faults have
+ * ended.
+ */
+const BEGIN_WITHIN_S = 120
+const WHOLE_WITHIN_S = 120
+const MOVE_WITHIN_S = 20
+
+/**
+ * Runs a cluster under faults, heals it, and checks the results (as FoundationDB does: Zhou et al. 2021, §4).
+ * 1. Faults happen while clients work. An observer checks the invariants after each step of each process.
+ * 2. The faults that are active at the end last. Each chain that can go on must acknowledge a write.
+ * 3. All faults end. The cluster must fully recover, every client must get its answers, and every key must be
+ *    readable.
+ * 4. The checker examines the history that the clients recorded.
+ *
+ * A run is deterministic: the same options give the same trace on every machine.
+ *
+ * @example
+ * const { failure } = await simulate({ seed: 42 })
+ */
+export async function simulate(given: SimulationOptions): Promise<SimulationResult> {
+  const rng = new Rng(given.seed)
+  const options = withProfile(rng.fork('profile'), given)
+  const usesRedis = hasRedis(rng, options)
+  const draw = usesRedis ? drawRedisShape : isStorm(rng, options) ? drawStormShape : drawShape
+  const shape = withSites(rng.fork('sites'), draw(rng.fork('shape'), options), options)
+  const plan = options.plan ?? drawPlan(rng, shape, options, usesRedis ? REDIS_CLIENT_COUNT : 0)
+  const isProxy = drawProxyModePredicate(rng.fork('proxies'))
+  const cluster = new SimCluster({
+    shape: {
+      ...shape,
+      ...(plan.kinds.includes('lossy-power-cut') && {
+        durability: options.shape?.durability ?? rng.fork('durability').pick(['interval', 'memory'] as const),
+      }),
+      clients: plan.clients,
+      // Pipelining clients check the order of their writes by comparing versions, which works only if no
+      // write is lost. So a run in which faults may lose writes has no pipelining clients.
+      pipeliningClients: guaranteesUnderFaultPlan(plan).writesStay ? shape.pipeliningClients : 0,
+      znodeClients: guaranteesUnderFaultPlan(plan).treeStays ? shape.znodeClients : 0,
+    },
+    environment: plan.environment,
+    rng: rng.fork('cluster'),
+    trace: new HashedEventTrace(options.trace),
+    leasesHold: guaranteesUnderFaultPlan(plan).leasesHold,
+    slotsStay: !plan.kinds.some((kind) => SLOT_MOVE_FAULT_KINDS.includes(kind)),
+    ...(options.makeHost === undefined ? {} : { makeHost: options.makeHost }),
+    ...(usesRedis && { extend: createRedisExtensionFactory(isProxy) }),
+  })
+  for (const client of cluster.clients.slice(Math.max(0, plan.clients - cluster.shape.pipeliningClients)))
+    cluster.pipelines.set(client, new PipelinedWriteWorkload(client))
+  const znodes = addZnodeClients(cluster)
+  const redis = usesRedis ? new RedisWorkload(cluster, rng.fork('redis clients'), isProxy) : null
+  const faults = { faultsDone: 0, faultsFromSeconds: 0 }
+  await live(cluster, plan, redis, faults).catch((error) => {
+    if (!(error instanceof PromiseSuspended)) throw error
+    cluster.trace.add(cluster.scheduler.nowUs, 'nemesis', `the run ends early: ${error.message}`)
+  })
+  const { leasesHold, writesStay } = guaranteesUnderFaultPlan(plan)
+  // The coordinators' history is always checked, even if the store's guarantees do not apply in this run.
+  const verdicts = [
+    leasesHold && writesStay ? checkKvClientHistory(cluster) : null,
+    checkZnodeClientHistory(cluster, znodes.history),
+  ]
+  return resultOf(cluster, plan, faults, verdicts, znodes, redis?.check(plan) ?? null)
+}
+
+function withProfile(rng: Rng, options: SimulationOptions): SimulationOptions {
+  if (options.profile === undefined) return options
+  const { variants, ...common }: SimulationProfile = SIMULATION_PROFILES[options.profile]
+  const variant = rng.pick(variants)
+  const shape = common.shape && { ...common.shape, ...variant.shape }
+  return { ...common, ...variant, ...(shape && { shape }), ...options }
+}
+
+/** Pauses of clients while the cluster recovers, which may take minutes. */
+const REST_MS = [10, 300] as const
+/**
+ * Range of the pause between two operations of a very busy client, in ms. Such clients fill the servers'
+ * batches and queues. A run with them is expensive, so it is shorter.
+ */
+const HASTE = [1, 20] as const
+const HASTE_IS_SHORT = 4
+
+/** Share of the runs in which scrubs run all the time, and repair a row at the end. */
+const SCRUB_SHARE = 0.25
+
+function drawShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadSpec {
+  const servers = options.servers ?? options.shape?.servers ?? rng.pick([3, 3, 4, 4, 5])
+  const edges = rng.fork('edges')
+  return {
+    ...SMALL_CLUSTER_SPEC,
+    coordinators: rng.chance(0.1) ? 5 : 3,
+    servers,
+    serversMax: servers + 2,
+    chains: options.chains ?? 2,
+    replicationFactor: rng.pick([2, 3, 3, Math.min(4, servers)]),
+    clients: options.clients ?? 8,
+    sessionTimeoutMs: rng.pick([1000, 2000, 2000, 4000]),
+    thinkMs: rng.pick([HASTE, [10, 300], [20, 600], [50, 1500]] as const),
+    plainClients: rng.pick([0, 0.25, 1]),
+    pipeliningClients: rng.fork('pipelines').pick([0, 2]),
+    cachingClients: rng.fork('caches').pick([0, 0, 0, 1]),
+    mirroringClients: rng.fork('mirrors').pick([0, 0, 0, 0, 1, 3]),
+    trustedCaches: rng.fork('trust').chance(0.5),
+    delegationMs: rng.fork('delegations').pick([1_000, 3_000]),
+    lostRecalls: rng.fork('recalls').pick([0, 0.05, 0.3]),
+    echoShare: rng.fork('echoes').pick([0, 0.3, 1]),
+    edgeShare: edges.pick([0.02, 0.1, 0.3]),
+    hashes: rng.fork('hashes').chance(0.3),
+    // Whether messages are encoded to bytes. The second random draw makes such runs more frequent, so that
+    // the encoding is also tested with boundary values.
+    codec: rng.chance(0.05) || edges.chance(0.15),
+    snapshotEntries: rng.pick([50, 300, 10_000]),
+    retainedBytesMax: rng.pick([2_000, 20_000, 64 * 1024 * 1024]),
+    segmentBytes: rng.fork('segments').pick([1_024, 4_096, 4_096]),
+    retainedLogBytesMax: rng.fork('retained log').pick([0, 8_192, 32_768, 262_144]),
+    busyReadsPerSecond: rng.fork('group commit').pick([1, SMALL_CLUSTER_SPEC.busyReadsPerSecond]),
+    ...drawZnodeClients(rng.fork('znode clients')),
+    iterationUs: rng.pick([0, 0, 0, 20, 200]),
+    pace: rng.pick([1, 2, 2]),
+    hasFastPath: rng.fork('fast path').chance(0.85),
+    listens: rng.fork('early answers').pick(['if-sooner', 'if-sooner', 'always'] as const),
+    scrubsOften: rng.fork('scrubs').chance(SCRUB_SHARE),
+    ...drawReplication(rng, servers, options),
+    ...(isLeaderless(options.replication ?? 'craq') && drawLeaderless(rng.fork('leaderless'))),
+    ...options.shape,
+  }
+}
+
+/**
+ * Share of the runs in which the servers are in several sites, unless the caller has specified the cluster.
+ */
+const SITES_SHARE = 0.15
+
+function withSites(
+  rng: Rng,
+  shape: SimClusterAndWorkloadSpec,
+  options: SimulationOptions,
+): SimClusterAndWorkloadSpec {
+  if (isDescribed(options) || shape.servers === 0 || !rng.chance(SITES_SHARE)) return shape
+  return { ...shape, sites: generateDatacenterLayout(rng, shape.replicationFactor) }
+}
+
+/**
+ * Draws the replication settings. A quorum gets an odd number of members, because adding one more member
+ * would not let it tolerate more failures.
+ */
+function drawReplication(
+  rng: Rng,
+  servers: number,
+  { replication }: SimulationOptions,
+): Partial<SimClusterAndWorkloadSpec> {
+  if (replication === undefined) return {}
+  if (!hasFixedMembers(replication)) return { replication }
+  const quorumRng = rng.fork('quorum')
+  return {
+    replication,
+    replicationFactor: Math.min(servers, quorumRng.pick([3, 3, 5])),
+    // With a small limit, replicas drop log entries early, so a lagging member must be sent a snapshot.
+    retainedBytesMax: quorumRng.pick([100, 1_000, 64 * 1024 * 1024]),
+  }
+}
+
+/** Without a leader, clients have no caches, hashes or ordered writes. They race for keys instead. */
+const drawLeaderless = (rng: Rng): Partial<SimClusterAndWorkloadSpec> => ({
+  pipeliningClients: 0,
+  cachingClients: 0,
+  mirroringClients: 0,
+  hashes: false,
+  echoShare: rng.pick([0.5, 1]),
+})
+
+/**
+ * Share of the runs that are election storms: runs with only coordinators and frequent Raft elections. If
+ * elections are the only allowed fault, every run is a storm.
+ */
+const STORM_SHARE = 1 / 8
+
+function isStorm(rng: Rng, options: SimulationOptions): boolean {
+  const { plan, faults } = options
+  if (plan !== undefined) return plan.storm === true
+  // An election storm uses a special cluster without data servers. So no storm is drawn if the caller has
+  // specified the cluster or asked for Redis clients.
+  if (isDescribed(options) || options.redis === true) return false
+  if (faults !== undefined && !faults.includes('elections')) return false
+  return faults?.length === 1 || rng.fork('storm').chance(STORM_SHARE)
+}
+
+const isDescribed = ({ servers, clients, chains, shape, replication }: SimulationOptions): boolean =>
+  [servers, clients, chains, shape, replication].some((said) => said !== undefined)
+
+/**
+ * Share of the runs that have Redis clients. Election storms, and runs whose cluster the caller has
+ * specified, are not counted.
+ */
+const REDIS_SHARE = 0.4
+
+/**
+ * Decides whether this run has Redis clients.
+ *
+ * @throws {RangeError} Redis clients were asked for in a run in which their checks do not apply.
+ */
+function hasRedis(rng: Rng, options: SimulationOptions): boolean {
+  const { redis, replication = 'craq', plan, faults = [] } = options
+  const { leasesHold, writesStay } = guaranteesUnderFaultPlan(plan ?? { kinds: faults })
+  const isPossible = replication === 'craq' && leasesHold && writesStay
+  if (redis === true && !isPossible)
+    throw new RangeError('Redis clients need the replication craq, and no fault beyond the promises')
+  return (
+    redis ??
+    (isPossible && !isDescribed(options) && !isStorm(rng, options) && rng.fork('redis').chance(REDIS_SHARE))
+  )
+}
+
+/**
+ * Draws a cluster for a run with Redis clients, which do most of the work. Chains are short, so that some
+ * servers hold few chains or none, and must forward most Redis requests.
+ */
+function drawRedisShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadSpec {
+  return {
+    ...drawShape(rng, options),
+    replicationFactor: rng.pick([2, 2, 3]),
+    // Scripts may list keys only in a cluster of one chain.
+    chains: options.chains ?? rng.fork('chains').pick([1, 2, 2, 2]),
+    clients: options.clients ?? 2,
+    thinkMs: [50, 1500],
+    ...(rng.fork('large writes').chance(0.3) && { largeWriteBytes: 24 }),
+    hashes: false,
+    znodeClients: 0,
+    ...options.shape,
+  }
+}
+
+function drawStormShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadSpec {
+  return {
+    ...drawShape(rng, options),
+    coordinators: rng.pick([3, 3, 5]),
+    servers: 0,
+    serversMax: 0,
+    chains: 0,
+    clients: 0,
+    sessionTimeoutMs: 4_000,
+    znodeClients: 3,
+    znodeThinkMs: rng.pick([
+      [3, 60],
+      [20, 300],
+    ] as const),
+    // Short election timeouts, relative to the latency, cause many split votes.
+    pace: rng.pick([0.4, 0.6, 1]),
+    ...options.shape,
+  }
+}
+
+const drawZnodeClients = (rng: Rng) => ({
+  znodeClients: rng.pick([2, 3]),
+  znodeThinkMs: rng.pick([
+    [3, 60],
+    [10, 200],
+    [50, 800],
+  ] as const),
+})
+
+function drawPlan(
+  rng: Rng,
+  shape: SimClusterAndWorkloadSpec,
+  options: SimulationOptions,
+  furtherClients: number,
+): FaultPlan {
+  const names = (prefix: string, count: number) =>
+    Array.from({ length: count }, (_, i) => `${prefix}${i + 1}`)
+  const long = rng.fork('duration').between(10, 30)
+  const isHasty = shape.thinkMs === HASTE && shape.clients > 0
+  const seconds = options.faultSeconds ?? (isHasty ? long / HASTE_IS_SHORT : long)
+  const drawn = {
+    seed: options.seed,
+    durationMs: seconds * 1000,
+    coordinators: names('coordinator-', shape.coordinators),
+    servers: names('n', shape.servers),
+    clients: shape.clients + shape.znodeClients + furtherClients,
+    chains: Array.from({ length: shape.chains }, (_, i) => `c${i}`),
+    sessionTimeoutMs: shape.sessionTimeoutMs,
+    clientsCache: hasCachesOrMirrors(shape),
+    faultsPerSecond: options.faultsPerSecond,
+    everyKind: options.faultsPerSecond !== undefined,
+    ...drawKinds(options),
+  }
+  const plan = (shape.servers === 0 ? generateElectionStormPlan : generateFaultPlan)(
+    rng.fork('faults'),
+    drawn,
+  )
+  return { ...plan, clients: shape.clients }
+}
+
+function drawKinds({ faults, replication = 'craq' }: SimulationOptions): { kinds?: readonly FaultKind[] } {
+  const lacking = [
+    ...(supportsFeature(REPLICATION_PROTOCOLS[replication], 'slot-moves') ? [] : SLOT_MOVE_FAULT_KINDS),
+    ...(hasFixedMembers(replication) ? MEMBERSHIP_FAULT_KINDS : []),
+    ...(rebuildsDamagedMembers(replication) ? [] : ['lost-files', 'node-set-back']),
+    // Only the observer of chains can follow a history that has lost its end.
+    ...(replication === 'craq' || replication === 'chain' ? [] : ['lossy-power-cut']),
+  ]
+  if (lacking.length === 0) return faults === undefined ? {} : { kinds: faults }
+  return { kinds: (faults ?? DEFAULT_FAULT_KINDS).filter((kind) => !lacking.includes(kind)) }
+}
+
+type FaultsDone = { -readonly [Field in 'faultsDone' | 'faultsFromSeconds']: SimulationResult[Field] }
+
+/**
+ * Runs the phases of a simulation: the faults, the check of progress, and the recovery. It notes the faults
+ * that happened in `done`.
+ *
+ * @throws {PromiseSuspended} a member that has lost files goes on alone.
+ */
+async function live(
+  cluster: SimCluster,
+  plan: FaultPlan,
+  redis: RedisWorkload | null,
+  done: FaultsDone,
+): Promise<void> {
+  cluster.boot()
+  await advanceTimeUntilOrFail(cluster, 'the chains begin', BEGIN_WITHIN_S, () => cluster.isWhole)
+  const nemesis = new NemesisFaultInjector(createFaultInjectorClusterAccess(cluster), plan)
+  cluster.startClients()
+  // Start the client that tests key expiry, unless the run has Redis clients, which test expiry themselves.
+  // The expiry client needs `runKvOperationProgram`, and servers with a Redis listener do not run that.
+  const expiring = redis === null ? startExpiryWorkload(cluster, plan) : null
+  const beganUs = cluster.scheduler.nowUs
+  nemesis.begin()
+  redis?.onBegun()
+  done.faultsFromSeconds = beganUs / 1e6
+  try {
+    await cluster.seconds(plan.durationMs / 1000)
+  } finally {
+    const lastedMs = Math.ceil((cluster.scheduler.nowUs - beganUs) / 1000) // the run may have ended early
+    done.faultsDone = plan.actions.filter(({ atMs }) => atMs <= lastedMs).length
+  }
+  for (const workload of cluster.workloads) workload.rest(REST_MS)
+  // Only a manager can take a faulty member out, and it needs the tree. The members of a quorum are fixed.
+  const { treeStays, writesStay } = guaranteesUnderFaultPlan(plan)
+  if (treeStays && writesStay && !hasFixedMembers(cluster.shape.replication)) {
+    nemesis.keepFaults()
+    await checkLiveness(cluster)
+  }
+  nemesis.heal()
+  redis?.onHealed(plan)
+  const isWhole = () => nemesis.healed && cluster.isWhole && cluster.slotsRest
+  // The manager carries out slot moves one at a time. So allow extra recovery time for each move that was
+  // ordered.
+  const orders = plan.actions.filter(
+    ({ fault }) => fault.type === 'move-slots' || fault.type === 'scale-chains',
+  )
+  const withinS = WHOLE_WITHIN_S - SMALL_COPIES_S + orders.length * MOVE_WITHIN_S
+  await cluster.waitWithSmallCopies(isWhole)
+  if (plan.kinds.includes('wall-jump')) {
+    await advanceTimeUntilOrFail(cluster, 'the chains are whole again', withinS, isWhole)
+    await checkHeadsHaveRightClocks(cluster)
+    // A wrong clock keeps a chain from putting its sites in order.
+    if (cluster.shape.sites !== undefined) setWallClocks(cluster)
+  }
+  await advanceTimeUntilOrFail(
+    cluster,
+    'the chains are whole again',
+    withinS,
+    () => isWhole() && (cluster.hasSitesInOrder || hasSlowLinksInSites(cluster.network.model)),
+  )
+  expiring?.finish()
+  await redis?.finish()
+  await stopClientsAndRunFinalChecks(cluster)
+  if (expiring !== null) await checkExpiredKeysDeleted(cluster)
+  await redis?.flushAll()
+  if (cluster.shape.scrubsOften && cluster.shape.servers > 0) await checkScrubRepairsRow(cluster)
+}
+
+function resultOf(
+  cluster: SimCluster,
+  plan: FaultPlan,
+  faults: FaultsDone,
+  verdicts: readonly (LinearizabilityVerdict | null)[],
+  znodes: SharedZnodeWorkloadState,
+  redis: RedisWorkloadResult | null,
+): SimulationResult {
+  const { scheduler, trace, history } = cluster
+  const failure: SimulationFailure | null = cluster.failure
+  return {
+    seed: plan.seed,
+    failure,
+    suspension: failure === null ? cluster.atlas.suspension : null,
+    traceHash: trace.hash,
+    virtualSeconds: scheduler.nowUs / 1e6,
+    events: scheduler.count,
+    operations: { ...history.counts },
+    znodeOperations: { ...znodes.history.counts },
+    redis,
+    readings: { ...znodes.readings },
+    plan,
+    ...faults,
+    undecided:
+      verdicts.flatMap((verdict) => verdict?.parts ?? []).filter(({ conclusion }) => conclusion === 'unknown')
+        .length + (redis?.undecided ?? 0),
+    history: history.events,
+    znodeHistory: znodes.history.events,
+  }
+}

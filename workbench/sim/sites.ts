@@ -1,0 +1,43 @@
+/** The sites of a simulated cluster, and the distance between them. */
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { SitePlacement } from '../../protocol/site-placement.ts'
+import type { Rng } from './kernel/rng.ts'
+
+export interface DatacenterLayout {
+  /** The sites of n1, n2 and so on, and likewise of the coordinators. The list repeats. */
+  readonly homes: readonly string[]
+  readonly placement: SitePlacement
+  /** The time that a message to another site takes longer, one way. */
+  readonly distanceUs: number
+}
+
+/** Draws two or three sites. The placement may ask for more servers than a site has. */
+export function generateDatacenterLayout(rng: Rng, replicationFactor: number): DatacenterLayout {
+  const homes = [...rng.pick(['aab', 'ab', 'abc'])]
+  const members = Array.from({ length: replicationFactor }, (_, i) => homes[i % homes.length] ?? '')
+  const placement = [...new Set(members)].map((site) => ({
+    site,
+    members: members.filter((home) => home === site).length,
+  }))
+  return {
+    homes,
+    placement: rng.chance(0.75) ? placement : [],
+    distanceUs: rng.pick([2_000, 10_000, 40_000]),
+  }
+}
+
+/** Returns the site of a process. Clients and the operator are in the first site. */
+export function datacenterOfProcess({ homes }: DatacenterLayout, process: string): string {
+  const number = Number(/^(?:n|coordinator-)(\d+)$/.exec(process)?.[1] ?? 1)
+  return homes[(number - 1) % homes.length] ?? ''
+}
+
+export const createDatacenterDelayFunction = (sites: DatacenterLayout) => (a: string, b: string) =>
+  datacenterOfProcess(sites, a) === datacenterOfProcess(sites, b) ? 0 : sites.distanceUs
+
+/** Whether each site is one piece of the chain, and the head is in the placement's first site that it has. */
+export function isChainOrderedByDatacenter(sites: DatacenterLayout, config: ChainConfig | null): boolean {
+  const homes = config?.members.map(({ server }) => datacenterOfProcess(sites, server)) ?? []
+  const first = sites.placement.find(({ site }) => homes.includes(site))?.site ?? homes[0]
+  return homes[0] === first && homes.every((site, i) => homes.indexOf(site) === i || homes[i - 1] === site)
+}

@@ -1,0 +1,184 @@
+import type { CoordinatorClient, WatchCallback } from '../../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
+import type { ZnodeInput, ZnodeOutput } from '../checker/operations.ts'
+import type { HistoryRecorder } from '../client/history.ts'
+import type { Rng } from '../kernel/rng.ts'
+import type { WorkloadSubtree } from './subtrees.ts'
+import type { AutoRenewingZnodeSession } from './znode-session.ts'
+
+/**
+ * Errors that the checker's tree predicts (workbench/sim/checker/znodes/tree.ts). Other refusals tell nothing about the
+ * tree.
+ */
+const FORETOLD = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION', 'NOT_EMPTY'] as const
+
+/** The client's answer without the zxid. */
+type Told = Omit<ZnodeOutput, 'zxid'>
+
+/** One operation of a history, and the client call that performs it. */
+export interface ZnodeInputWithClientCall {
+  readonly input: ZnodeInput
+  readonly call: (client: CoordinatorClient) => Promise<Told>
+}
+
+const DONE = { error: null }
+const TEXT = new TextDecoder()
+
+const isRead = ({ f }: ZnodeInput) => f === 'read' || f === 'children' || f === 'sync'
+
+/**
+ * Draws an operation. `watch` is the callback for reads that set a watch. `value` must be unique in the run.
+ */
+export function generateZnodeOperation(
+  rng: Rng,
+  subtree: WorkloadSubtree,
+  { value, watch }: { readonly value: string; readonly watch: WatchCallback },
+): ZnodeInputWithClientCall {
+  const path = subtree.pick(rng)
+  const version = rng.chance(0.5) ? -1 : subtree.versionOf(path) + (rng.chance(0.1) ? 1 : 0)
+  const watching = rng.chance(0.5) ? { watch } : {}
+  const draw = rng.fraction()
+  if (draw < 0.18) return create(path, value)
+  if (draw < 0.26) return createSequential(`${path}/s-`, value)
+  if (draw < 0.5) return set(path, value, version)
+  if (draw < 0.56) return checkedSet(path, value, Math.max(0, version))
+  if (draw < 0.66) return remove(path, version)
+  if (draw < 0.8) return read(path, watching)
+  if (draw < 0.87) return exists(path, watching)
+  if (draw < 0.94) return children(path, watching)
+  return znodeSyncOperation()
+}
+
+/** ZooKeeper's `sync`, which makes the client's coordinator catch up with the leader before the next read. */
+export const znodeSyncOperation = (): ZnodeInputWithClientCall => ({
+  input: { f: 'sync' },
+  call: (client) => client.sync('/').then(() => DONE),
+})
+
+export function generateZnodeRead(rng: Rng, subtree: WorkloadSubtree): ZnodeInputWithClientCall {
+  const path = subtree.pick(rng)
+  return rng.pick([read, exists, children])(path, {})
+}
+
+const create = (path: string, data: string): ZnodeInputWithClientCall => ({
+  input: { f: 'create', path, data },
+  call: (client) => client.create(path, data).then((made) => ({ ...DONE, path: made })),
+})
+
+const createSequential = (path: string, data: string): ZnodeInputWithClientCall => ({
+  input: { f: 'create', path, data, sequential: true },
+  call: (client) => client.create(path, data, { sequential: true }).then((made) => ({ ...DONE, path: made })),
+})
+
+const set = (path: string, data: string, version: number): ZnodeInputWithClientCall => ({
+  input: { f: 'set', path, data, version },
+  call: (client) => client.setData(path, data, version).then((stat) => ({ ...DONE, version: stat.version })),
+})
+
+/**
+ * A ZooKeeper transaction (`multi`) that checks a znode's version and then sets its data. The checker sees it
+ * as one conditional set.
+ */
+const checkedSet = (path: string, data: string, version: number): ZnodeInputWithClientCall => ({
+  input: { f: 'set', path, data, version },
+  call: (client) =>
+    client
+      .multi([
+        { type: 'check', path, version },
+        { type: 'setData', path, data },
+      ])
+      .then(([, written]) =>
+        written !== null && written !== undefined && 'stat' in written
+          ? { ...DONE, version: written.stat.version }
+          : DONE,
+      ),
+})
+
+const remove = (path: string, version: number): ZnodeInputWithClientCall => ({
+  input: { f: 'remove', path, version },
+  call: (client) => client.delete(path, version).then(() => DONE),
+})
+
+type Watching = { readonly watch?: WatchCallback }
+
+const read = (path: string, watching: Watching): ZnodeInputWithClientCall => ({
+  input: { f: 'read', path },
+  call: (client) =>
+    client
+      .getData(path, watching)
+      .then(({ data, stat }) => ({ ...DONE, data: TEXT.decode(data), version: stat.version })),
+})
+
+const exists = (path: string, watching: Watching): ZnodeInputWithClientCall => ({
+  input: { f: 'read', path },
+  call: (client) =>
+    client
+      .exists(path, watching)
+      .then((stat) => (stat === null ? { error: 'NO_NODE' } : { ...DONE, version: stat.version })),
+})
+
+const children = (path: string, watching: Watching): ZnodeInputWithClientCall => ({
+  input: { f: 'children', path },
+  call: (client) => client.getChildren(path, watching).then((names) => ({ ...DONE, children: names })),
+})
+
+/** An operation that has begun and not ended. It is given up when its client crashes. */
+export interface PendingZnodeOperation {
+  readonly op: number
+  readonly input: ZnodeInput
+  readonly subtree: WorkloadSubtree
+}
+
+/**
+ * Runs the operation with the client, and records the answer.
+ *
+ * @param stillOpen - removes the operation from the pending ones, and returns whether its client is still
+ * alive.
+ */
+export async function runAndRecordZnodeOperation(
+  { input, call }: ZnodeInputWithClientCall,
+  at: {
+    readonly session: AutoRenewingZnodeSession
+    readonly subtree: WorkloadSubtree
+    readonly history: HistoryRecorder
+    readonly begins: (open: PendingZnodeOperation) => void
+    readonly ends: (open: PendingZnodeOperation) => boolean
+  },
+): Promise<void> {
+  const { session, subtree, history } = at
+  const open = { op: history.invoke(session.process, input), input, subtree }
+  at.begins(open)
+  subtree.count++
+  const { xid, result } = session.ask(call)
+  let told: Told
+  try {
+    told = await result
+  } catch (error) {
+    if (!isCoordinatorError(error)) throw error
+    const zxid = session.observer.takeReply(xid)?.zxid ?? null
+    if (!at.ends(open)) return
+    if (zxid !== null && isCoordinatorError(error, ...FORETOLD)) {
+      history.ok(open.op, { zxid, error: error.code })
+      return
+    }
+    if (isRead(input) || error.outcome === 'definite') history.fail(open.op, error.code)
+    else recordUnknownOutcome(open, history, error.code)
+    return
+  }
+  const zxid = session.observer.takeReply(xid)?.zxid ?? null
+  if (!at.ends(open)) return
+  if (zxid === null) throw new Error(`${session.name}: request ${xid} has a result, and no reply came`)
+  history.ok(open.op, { ...told, zxid })
+  subtree.learn(input, told)
+}
+
+/** Records that the operation's outcome is unknown: it may have happened, or may still happen. */
+export function recordUnknownOutcome(
+  { op, input, subtree }: PendingZnodeOperation,
+  history: HistoryRecorder,
+  why: string,
+): void {
+  if (isRead(input)) return history.fail(op, why)
+  history.info(op, why)
+  subtree.unknown++
+}

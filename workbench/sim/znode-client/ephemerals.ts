@@ -1,0 +1,70 @@
+import type { ZnodeTree } from '../../../coordinator/znodes/tree.ts'
+import { Violation } from '../rules/violation.ts'
+import type { AutoRenewingZnodeSession } from './znode-session.ts'
+
+const ROOT = '/ephemerals'
+
+/**
+ * Checks the invariant EphemeralOwner from the clients' side. An ephemeral znode must exist while its session
+ * lasts. Once its client has learned that the session has ended, no client may find the znode. All clients of
+ * a run share this object.
+ */
+export class EphemeralOwnerChecker {
+  /** Sessions that their clients know to have ended. */
+  readonly #ended = new Set<bigint>()
+  #count = 0
+
+  ended(session: bigint): void {
+    this.#ended.add(session)
+  }
+
+  /** Creates an ephemeral, and checks whether its session sees it. */
+  async create(session: AutoRenewingZnodeSession): Promise<void> {
+    const path = `${ROOT}/${session.name.replaceAll('/', '-')}-${++this.#count}`
+    const { process } = session
+    await session.attempt((client) => client.create(ROOT, null))
+    const made = await session.attempt((client) => client.create(path, null, { ephemeral: true }))
+    if (made.error !== null || session.process !== process) return
+    const { id } = session
+    const found = await session.attempt((client) => client.exists(path))
+    if (found.error !== null || session.process !== process || session.closed) return
+    if (found.value?.ephemeralOwner === id) return
+    const words = found.value === null ? 'is not there' : `belongs to ${hex(found.value.ephemeralOwner)}`
+    throw new Violation(
+      'EphemeralOwner',
+      session.name,
+      `${path} of session ${hex(id)}, which is alive, ${words}`,
+    )
+  }
+
+  /**
+   * Checks that no ephemeral znode belongs to a session that is known to have ended. It syncs first, so that
+   * it does not read a stale tree.
+   */
+  async look(session: AutoRenewingZnodeSession): Promise<void> {
+    const over = new Set(this.#ended)
+    const [synced, listed] = await Promise.all([
+      session.attempt((client) => client.sync('/')),
+      session.attempt((client) => client.getChildren(ROOT)),
+    ])
+    if (synced.error !== null || listed.error !== null) return
+    for (const name of listed.value) {
+      const found = await session.attempt((client) => client.exists(`${ROOT}/${name}`))
+      if (found.error === null && found.value !== null && over.has(found.value.ephemeralOwner))
+        throw new Violation(
+          'EphemeralOwner',
+          session.name,
+          `sees ${ROOT}/${name} of session ${hex(found.value.ephemeralOwner)}, whose client was told before that it is over`,
+        )
+    }
+  }
+}
+
+/** The sessions that still own an ephemeral znode created by these clients. */
+export function sessionsOwningEphemerals(tree: ZnodeTree): readonly bigint[] {
+  return [...tree.nodes]
+    .filter(([path]) => path.startsWith(`${ROOT}/`))
+    .map(([, node]) => node.ephemeralOwner)
+}
+
+const hex = (session: bigint) => session.toString(16)

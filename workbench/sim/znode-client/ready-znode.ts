@@ -1,0 +1,153 @@
+import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
+import type { Rng } from '../kernel/rng.ts'
+import { Violation } from '../rules/violation.ts'
+import type { AutoRenewingZnodeSession } from './znode-session.ts'
+
+/**
+ * The znodes of ZooKeeper's "ready znode" recipe: the parent of all configuration values, and the znode that
+ * exists only while those values are complete.
+ */
+const ROOT = '/config'
+const READY = `${ROOT}/ready`
+const ZNODES = 3
+/** How long a reader of the configuration pauses between reading two of its znodes. */
+const BETWEEN_MS = 30
+const TEXT = new TextDecoder()
+
+/** Counts the outcomes of all reads of the configuration in a run. */
+export interface ConfigReadOutcomeCounts {
+  /**
+   * Reads of the configuration whose values were used, because the watch on `ready` had not fired when the
+   * last value arrived.
+   */
+  used: number
+  /**
+   * Reads of the configuration whose values were discarded, because the watch on `ready` had fired. `torn`
+   * counts those that really mixed old and new values.
+   */
+  warned: number
+  torn: number
+  /** Reads without a result, because `ready` did not exist or the connection broke. */
+  nothing: number
+}
+
+export const emptyConfigReadOutcomeCounts = (): ConfigReadOutcomeCounts => ({
+  used: 0,
+  warned: 0,
+  torn: 0,
+  nothing: 0,
+})
+
+/**
+ * The only writer of a configuration that spans several znodes (ZooKeeper §2.3). It deletes the znode
+ * `ready`, writes all values without waiting, and creates `ready` again. After each restart the writer uses
+ * new znodes for the values, and names them in `ready`. The reason: requests from before the crash may still
+ * be executed, even after newer ones.
+ */
+export class ReadyZnodeConfigWriter {
+  readonly #session: AutoRenewingZnodeSession
+  readonly #directory: string
+  #laidOut = false
+  #generation = 0
+
+  constructor(session: AutoRenewingZnodeSession) {
+    this.#session = session
+    this.#directory = `${ROOT}/${session.name}`
+  }
+
+  /** Writes the next version of the configuration, either as pipelined requests or in one transaction. */
+  async write(rng: Rng): Promise<void> {
+    if (!this.#laidOut) await this.#layOut()
+    if (!this.#laidOut) return
+    const generation = `${++this.#generation}`
+    const paths = znodesOf(this.#directory)
+    const ready = `${this.#directory} ${generation}`
+    if (this.#generation > 1 && rng.chance(0.2)) {
+      await this.#session.attempt((client) =>
+        client.multi([
+          { type: 'delete', path: READY },
+          ...paths.map((path) => ({ type: 'setData' as const, path, data: generation })),
+          { type: 'create', path: READY, data: ready },
+        ]),
+      )
+      return
+    }
+    await Promise.all([
+      this.#session.attempt((client) => client.delete(READY)),
+      ...paths.map((path) => this.#session.attempt((client) => client.setData(path, generation))),
+      this.#session.attempt((client) => client.create(READY, ready)),
+    ])
+  }
+
+  async #layOut(): Promise<void> {
+    const paths = [ROOT, this.#directory, ...znodesOf(this.#directory)]
+    const made = await Promise.all(
+      paths.map((path) => this.#session.attempt((client) => client.create(path, '0'))),
+    )
+    this.#laidOut = made.every(({ error }) => error === null || isCoordinatorError(error, 'NODE_EXISTS'))
+  }
+}
+
+const znodesOf = (directory: string) => Array.from({ length: ZNODES }, (_, i) => `${directory}/c${i}`)
+
+/**
+ * Reads the configuration once: it looks for `ready` with a watch, and then reads every znode. If the watch
+ * has not fired by the last answer, the values are those of one generation. A client that delivered events
+ * and replies in another order would use a torn configuration.
+ *
+ * @throws {Violation} `WatchBeforeRead`
+ */
+export async function readConfigGuardedByReadyZnode(
+  session: AutoRenewingZnodeSession,
+  rng: Rng,
+  counts: ConfigReadOutcomeCounts,
+): Promise<void> {
+  const { process } = session
+  let fired = false
+  const watch = () => {
+    fired = true
+  }
+  const ready = await textOf(session, (client) => client.getData(READY, { watch }))
+  if (ready === null) {
+    // `ready` does not exist. The watch fires when it is created.
+    await session.attempt((client) => client.exists(READY, { watch }))
+    counts.nothing++
+    return
+  }
+  const [directory = '', generation = ''] = ready.split(' ')
+  const paths = znodesOf(directory)
+  const values: (string | null)[] = []
+  const readOne = (path: string) => textOf(session, (client) => client.getData(path))
+  if (rng.chance(0.5)) values.push(...(await Promise.all(paths.map(readOne))))
+  else
+    for (const path of paths) {
+      if (rng.chance(0.5)) await session.pass(rng.scale(1, BETWEEN_MS))
+      values.push(await readOne(path))
+    }
+  if (values.includes(null) || session.process !== process || session.closed) {
+    counts.nothing++
+    return
+  }
+  const isTorn = values.some((value) => value !== generation)
+  if (fired) {
+    counts.warned++
+    if (isTorn) counts.torn++
+    return
+  }
+  counts.used++
+  if (isTorn)
+    throw new Violation(
+      'WatchBeforeRead',
+      session.name,
+      `${READY} names generation ${generation} of ${directory} and is still watched, but there it read ${values.join(', ')}`,
+    )
+}
+
+async function textOf(
+  session: AutoRenewingZnodeSession,
+  call: (client: CoordinatorClient) => Promise<{ readonly data: Uint8Array }>,
+): Promise<string | null> {
+  const told = await session.attempt(call)
+  return told.error === null ? TEXT.decode(told.value.data) : null
+}

@@ -1,0 +1,125 @@
+import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
+import { type CoordinatorError, isCoordinatorError } from '../../../client/coordinator/errors.ts'
+import { openCoordinatorClient } from '../../../client/coordinator/session-client.ts'
+import {
+  createSimSessionEnvironment,
+  SimIncarnationTimersAndLinks,
+  type SimProcessAndNetwork,
+} from '../control/session-platform.ts'
+import type { SessionGuaranteeObserver } from '../observer/session-observer.ts'
+import { SimNetworkCable } from './cable.ts'
+
+interface ZnodeSessionOptions {
+  readonly processAndNetwork: SimProcessAndNetwork
+  /** Names of coordinators' processes. */
+  readonly servers: readonly string[]
+  readonly sessionTimeoutMs: number
+  readonly renewExpired: boolean
+  /** Checks the session guarantees of this client. A client that restarts gets a new observer. */
+  readonly observer: SessionGuaranteeObserver
+  /**
+   * Called when the client learns that this session has ended, which means that its ephemerals are deleted.
+   */
+  readonly onEnded: (session: bigint) => void
+}
+
+/** The result of a request, and its xid (ZooKeeper's request id). */
+export interface ZnodeRequestResult<Result> {
+  readonly xid: number
+  readonly result: Promise<Result>
+}
+
+const RENEW_AFTER_MS = 100
+
+/** The real coordinator client. It goes on with a new session when one expires, until it is closed. */
+export class AutoRenewingZnodeSession {
+  readonly cable = new SimNetworkCable()
+  readonly incarnation: SimIncarnationTimersAndLinks
+  /** The name of the client and of its observer. */
+  readonly name: string
+  readonly observer: SessionGuaranteeObserver
+  readonly #client: CoordinatorClient
+  readonly #options: ZnodeSessionOptions
+  #xid = 0
+  #sessions = 1
+  #id = 0n
+  #closed = false
+
+  constructor(options: ZnodeSessionOptions) {
+    this.#options = options
+    const { processAndNetwork, servers, sessionTimeoutMs, renewExpired, observer } = options
+    this.observer = observer
+    this.name = observer.name
+    this.incarnation = new SimIncarnationTimersAndLinks(processAndNetwork)
+    const platform = observer.watching(
+      this.cable.over(createSimSessionEnvironment(processAndNetwork, this.incarnation)),
+    )
+    this.#client = openCoordinatorClient({ servers, sessionTimeoutMs, renewExpired }, platform)
+    this.#client.onState((state) => {
+      if (state === 'connected') this.#id = this.#client.session.sessionId
+      if (state === 'expired') this.#onExpired()
+    })
+  }
+
+  /** Id of the present session; 0n before the first one. */
+  get id(): bigint {
+    return this.#id
+  }
+
+  get closed(): boolean {
+    return this.#closed
+  }
+
+  /** The client's name in the recorded history. It changes with each new session. */
+  get process(): string {
+    return `${this.name}/${this.#sessions}`
+  }
+
+  /**
+   * Sends a request, and returns its result with its request id (xid). `call` must send exactly one request,
+   * because the id is found by counting the calls.
+   */
+  ask<Result>(call: (client: CoordinatorClient) => Promise<Result>): ZnodeRequestResult<Result> {
+    return { xid: ++this.#xid, result: call(this.#client) }
+  }
+
+  /** Sends a request that is not recorded in the history. Errors of the operation are returned as values. */
+  async attempt<Result>(
+    call: (client: CoordinatorClient) => Promise<Result>,
+  ): Promise<{ readonly value: Result; readonly error: null } | { readonly error: CoordinatorError }> {
+    const { xid, result } = this.ask(call)
+    try {
+      return { value: await result, error: null }
+    } catch (error) {
+      if (isCoordinatorError(error)) return { error }
+      throw error
+    } finally {
+      this.observer.takeReply(xid)
+    }
+  }
+
+  pass(ms: number): Promise<void> {
+    return new Promise((resolve) => this.incarnation.timers.after(ms, () => resolve()))
+  }
+
+  /** Closes the session gracefully if a coordinator is reachable. Pending requests may never be answered. */
+  close(): Promise<void> {
+    this.#closed = true
+    const id = this.#id
+    const { xid, result } = this.ask((client) => client.close())
+    return result.then(() => {
+      // Report the session as ended only if the request to close it succeeded. The coordinator refuses that
+      // request if the session has meanwhile moved to another connection. The session then lasts until its
+      // timeout.
+      if (this.observer.takeReply(xid)?.err === 0) this.#options.onEnded(id)
+    })
+  }
+
+  #onExpired(): void {
+    const id = this.#id
+    this.#sessions++
+    this.#id = 0n
+    this.#options.onEnded(id)
+    if (!this.#options.renewExpired) this.incarnation.timers.after(RENEW_AFTER_MS, () => this.#client.renew())
+  }
+}

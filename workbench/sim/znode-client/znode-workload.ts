@@ -1,0 +1,282 @@
+import { CLUSTER_ZNODE_PATHS, ZXID_FLOOR_MIN } from '../../../runtime/cluster-znodes.ts'
+import type { HistoryRecorder } from '../client/history.ts'
+import type { SimProcessAndNetwork } from '../control/session-platform.ts'
+import type { Rng } from '../kernel/rng.ts'
+import type { SessionGuaranteeObserver } from '../observer/session-observer.ts'
+import {
+  generateZnodeOperation,
+  generateZnodeRead,
+  type PendingZnodeOperation,
+  recordUnknownOutcome,
+  runAndRecordZnodeOperation,
+  type ZnodeInputWithClientCall,
+  znodeSyncOperation,
+} from './checked-operations.ts'
+import { EphemeralOwnerChecker } from './ephemerals.ts'
+import {
+  emptyConfigReadOutcomeCounts,
+  ReadyZnodeConfigWriter,
+  readConfigGuardedByReadyZnode,
+} from './ready-znode.ts'
+import { WorkloadSubtreeSequence } from './subtrees.ts'
+import { AutoRenewingZnodeSession } from './znode-session.ts'
+
+/** The state that all clients of the tree share in a run. */
+export class SharedZnodeWorkloadState {
+  readonly history: HistoryRecorder
+  readonly subtrees: WorkloadSubtreeSequence
+  readonly ephemerals = new EphemeralOwnerChecker()
+  readonly readings = emptyConfigReadOutcomeCounts()
+
+  constructor(history: HistoryRecorder, rng: Rng) {
+    this.history = history
+    this.subtrees = new WorkloadSubtreeSequence(rng)
+  }
+}
+
+interface ZnodeWorkloadOptions extends SimProcessAndNetwork {
+  readonly run: SharedZnodeWorkloadState
+  /** Names of coordinators' processes. */
+  readonly coordinators: readonly string[]
+  readonly sessionTimeoutMs: number
+  /** Range of the pause between two actions of a client. */
+  readonly thinkMs: readonly [number, number]
+  /**
+   * Whether this client is the writer in ZooKeeper's "ready znode" recipe (see ready-znode.ts). The other
+   * clients read what it writes.
+   */
+  readonly writesConfiguration: boolean
+  readonly observe: (name: string) => SessionGuaranteeObserver
+}
+
+const BURST_MAX = 6
+const READER_SHARE = 0.4
+/** The share of clients that raise the zxid now and then, and the share of their actions that do it. */
+const RAISER_SHARE = 0.2
+const RAISE_SHARE = 0.02
+/**
+ * Range of the time for which a client may be cut off from all coordinators, as a multiple of its session
+ * timeout.
+ */
+const SILENCE = [0.5, 2] as const
+
+/**
+ * The workload of one client of the znode tree. It draws random operations, runs them with the real client,
+ * and records the answers.
+ */
+export class ZnodeWorkload {
+  readonly #options: ZnodeWorkloadOptions
+  readonly #rng: Rng
+  /** Decides when this client raises the zxid. Null if it never does. */
+  readonly #raises: Rng | null
+  readonly #open = new Set<PendingZnodeOperation>()
+  #session: AutoRenewingZnodeSession | null = null
+  #writer: ReadyZnodeConfigWriter | null = null
+  /**
+   * If true, the client rarely writes. This lets it test for stale reads at an isolated leader: a write would
+   * block there, and the client's later reads would wait behind it.
+   */
+  #isReader = false
+  #finishing = false
+  #busy = 0
+  #sessions = 0
+  #values = 0
+
+  constructor(options: ZnodeWorkloadOptions) {
+    this.#options = options
+    this.#rng = options.process.rng.fork('znodes')
+    const raises = options.process.rng.fork('zxid floor')
+    this.#raises = raises.chance(RAISER_SHARE) ? raises : null
+  }
+
+  get name(): string {
+    return this.#options.process.name
+  }
+
+  /** Begins an incarnation of the process. */
+  start(): void {
+    const { process } = this.#options
+    process.start(() => {
+      process.onCrash(() => this.#abandon())
+      this.#openSession()
+      this.#think()
+    })
+  }
+
+  /** Starts no new actions, and reconnects the client if it is cut off. */
+  finish(): void {
+    this.#finishing = true
+    this.#session?.cable.speak()
+  }
+
+  /** Number of actions in progress. */
+  get open(): number {
+    return this.#busy
+  }
+
+  /** Sends this many requests together, without waiting for replies. */
+  burst(requests: number): void {
+    const { process } = this.#options
+    if (this.#finishing || !process.alive) return
+    process.promiseTimers.after(0, () => this.#begin((session) => this.#manyAtOnce(session, requests)))
+  }
+
+  /**
+   * Checks at the end of a run that the client still works: it retries an up-to-date read until one succeeds.
+   * A client whose session has expired must open a new session to pass.
+   */
+  readAtLast(done: () => void): void {
+    const { process } = this.#options
+    const again = () =>
+      this.#begin(async (session) => {
+        const { error } = await session.attempt((client) => client.sync('/'))
+        if (error === null) await this.#options.run.ephemerals.look(session)
+        if (error === null) done()
+        else session.incarnation.timers.after(100, again)
+      })
+    process.promiseTimers.after(0, again)
+  }
+
+  /** Id of the present session, while there is one. */
+  get sessionId(): bigint {
+    return this.#session?.id ?? 0n
+  }
+
+  #openSession(): void {
+    const { process, network, coordinators, sessionTimeoutMs, observe, run } = this.#options
+    this.#isReader = this.#rng.chance(READER_SHARE)
+    this.#session = new AutoRenewingZnodeSession({
+      processAndNetwork: { process, network },
+      servers: coordinators,
+      sessionTimeoutMs,
+      renewExpired: this.#rng.chance(0.5),
+      observer: observe(`${process.name}.${++this.#sessions}`),
+      onEnded: (session) => run.ephemerals.ended(session),
+    })
+    this.#writer = this.#options.writesConfiguration ? new ReadyZnodeConfigWriter(this.#session) : null
+  }
+
+  #abandon(): void {
+    for (const open of this.#open) recordUnknownOutcome(open, this.#options.run.history, 'the client crashed')
+    this.#open.clear()
+    this.#session = null
+    this.#busy = 0
+  }
+
+  #think(): void {
+    const [from, to] = this.#options.thinkMs
+    this.#session?.incarnation.timers.after(from + this.#rng.fraction() * (to - from), () => this.#next())
+  }
+
+  #next(): void {
+    if (this.#finishing) return
+    this.#begin((session) => this.#doSomething(session)).then(() => this.#think())
+  }
+
+  /** Runs one action, from its first request to its last answer. An exception is a violation or a bug. */
+  async #begin(thing: (session: AutoRenewingZnodeSession) => Promise<unknown>): Promise<void> {
+    const session = this.#session
+    if (session === null) return
+    this.#busy++
+    try {
+      await thing(session)
+    } catch (error) {
+      session.incarnation.onBug(error)
+    }
+    if (!session.incarnation.isOver) this.#busy--
+  }
+
+  #doSomething(session: AutoRenewingZnodeSession): Promise<unknown> {
+    const { run } = this.#options
+    if (this.#raises?.chance(RAISE_SHARE)) return this.#raiseZxid(session)
+    if (this.#isReader && this.#rng.chance(0.98))
+      return this.#writer === null && this.#rng.chance(0.3)
+        ? this.#configuration(session)
+        : this.#syncAndRead(session)
+    const rng = this.#rng.below(1000)
+    if (rng < 550) return this.#perform(session, this.#draw())
+    if (rng < 680) return this.#manyAtOnce(session, this.#rng.between(2, BURST_MAX))
+    if (rng < 780) return this.#syncAndRead(session)
+    if (rng < 890) return this.#configuration(session)
+    if (rng < 915) return run.ephemerals.create(session)
+    if (rng < 935) return run.ephemerals.look(session)
+    if (rng < 980) return this.#move(session)
+    return rng < 988 ? this.#beSilent(session) : this.#close(session)
+  }
+
+  #draw(): ZnodeInputWithClientCall {
+    const value = `${this.#options.process.name.replace(/\D+/g, '')}.${++this.#values}`
+    return generateZnodeOperation(this.#rng, this.#options.run.subtrees.present, { value, watch: () => {} })
+  }
+
+  #perform(session: AutoRenewingZnodeSession, operation: ZnodeInputWithClientCall): Promise<void> {
+    const { run, process } = this.#options
+    process.note('asks', () => `${session.process} ${JSON.stringify(operation.input)}`)
+    return runAndRecordZnodeOperation(operation, {
+      session,
+      subtree: run.subtrees.present,
+      history: run.history,
+      begins: (open) => this.#open.add(open),
+      ends: (open) => this.#open.delete(open),
+    })
+  }
+
+  /** Sends many requests without waiting. They must take effect in the order in which they were sent. */
+  #manyAtOnce(session: AutoRenewingZnodeSession, count: number): Promise<unknown> {
+    return Promise.all(Array.from({ length: count }, () => this.#perform(session, this.#draw())))
+  }
+
+  async #syncAndRead(session: AutoRenewingZnodeSession): Promise<void> {
+    const read = () =>
+      this.#perform(session, generateZnodeRead(this.#rng, this.#options.run.subtrees.present))
+    const synced = this.#perform(session, znodeSyncOperation())
+    if (this.#rng.chance(0.5)) await synced
+    await Promise.all([synced, read()])
+  }
+
+  #configuration(session: AutoRenewingZnodeSession): Promise<unknown> {
+    if (this.#writer !== null) return this.#writer.write(this.#rng)
+    return readConfigGuardedByReadyZnode(session, this.#rng, this.#options.run.readings)
+  }
+
+  /** Asks the leader to let the zxid jump, as `catenary restore` does. */
+  async #raiseZxid(session: AutoRenewingZnodeSession): Promise<void> {
+    const path = CLUSTER_ZNODE_PATHS.zxidFloor
+    const floor = String(Math.max(ZXID_FLOOR_MIN, session.observer.zxid) + 1e6)
+    const { error } = await session.attempt((client) => client.create(path, floor))
+    if (error !== null) await session.attempt((client) => client.setData(path, floor))
+  }
+
+  /** Reconnects to another coordinator, perhaps with requests in flight. */
+  async #move(session: AutoRenewingZnodeSession): Promise<void> {
+    const underWay = this.#rng.chance(0.5) ? this.#manyAtOnce(session, this.#rng.between(1, 3)) : null
+    await session.pass(underWay === null ? 0 : this.#rng.scale(1, 20))
+    session.cable.move()
+    await Promise.all([underWay, this.#syncOrRead(session)])
+  }
+
+  #syncOrRead(session: AutoRenewingZnodeSession): Promise<void> {
+    const { present } = this.#options.run.subtrees
+    return this.#perform(
+      session,
+      this.#rng.chance(0.2) ? znodeSyncOperation() : generateZnodeRead(this.#rng, present),
+    )
+  }
+
+  /** Cuts the client off from all coordinators until its session has expired, or nearly so. */
+  async #beSilent(session: AutoRenewingZnodeSession): Promise<void> {
+    session.cable.silence()
+    const [least, most] = SILENCE
+    const share = least + this.#rng.fraction() * (most - least)
+    await session.pass(this.#options.sessionTimeoutMs * share)
+    session.cable.speak()
+    await this.#perform(session, this.#draw())
+  }
+
+  /** Closes the session gracefully, perhaps with requests in flight, and opens a new one. */
+  async #close(session: AutoRenewingZnodeSession): Promise<void> {
+    const underWay = this.#rng.chance(0.5) ? this.#manyAtOnce(session, this.#rng.between(1, 3)) : null
+    await Promise.all([session.close(), underWay])
+    if (!session.incarnation.isOver) this.#openSession()
+  }
+}
