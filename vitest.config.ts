@@ -18,7 +18,7 @@ delete process.env['NODE_EXTRA_CA_CERTS']
 
 /**
  * Returns the projects of a tier. A file's name chooses its tier, and its folder says what may run beside it
- * (docs/TESTING.md).
+ * (docs/internals/TESTING.md).
  */
 function projectsOf(tier: 'quick' | 'full' | 'long'): TestProjectInlineConfiguration[] {
   const files = tier === 'quick' ? '**/*.test.ts' : `**/*.${tier}.test.ts`

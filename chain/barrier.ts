@@ -1,5 +1,5 @@
 /**
- * Strong reads without a lease (docs/architecture/leases.md). The paper assumes that a replica always knows
+ * Strong reads without a lease (docs/internals/leases.md). The paper assumes that a replica always knows
  * whether it is still a member. Without a lease it does not know, so it sends a *barrier* instead of a
  * version query. A barrier travels from the head to the tail like a write, and the tail replies with its
  * commit point. The reply proves that every member was still in this epoch after the reads began.

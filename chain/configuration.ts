@@ -109,7 +109,7 @@ function beginServing(replica: Replica, out: ReplicaOutbox): void {
 /**
  * Handles a new member that already serves, although the new configuration does not list it as serving yet.
  * The replica has told the manager that it caught up, but the manager ignores a report from an older epoch
- * (docs/PROTOCOL.md, trap 14). So the replica reports again.
+ * (docs/internals/PROTOCOL.md, trap 14). So the replica reports again.
  *
  * If its predecessor has changed or restarted, that predecessor may have lost entries. Then the replica stops
  * serving until it has caught up with the predecessor again.
@@ -160,7 +160,7 @@ function updateLinks(replica: Replica, out: ReplicaOutbox): void {
 
 /**
  * Marks a neighbour as suspect if nothing has arrived from it for `stallMs`. This finds a link of this chain
- * that is stuck although both servers answer probes (docs/PROTOCOL.md, trap 15). The manager acts on it only
+ * that is stuck although both servers answer probes (docs/internals/PROTOCOL.md, trap 15). The manager acts on it only
  * if no health report explains the stall.
  */
 export function suspectSilentNeighbours(replica: Replica, out: ReplicaOutbox): void {
@@ -177,7 +177,7 @@ export function suspectSilentNeighbours(replica: Replica, out: ReplicaOutbox): v
 
 /**
  * Stops serving at once. The coordinator session has expired, so the chain may already have a new
- * configuration without this replica (docs/architecture/failover.md).
+ * configuration without this replica (docs/internals/failover.md).
  */
 export function onCoordinatorSessionLost(replica: Replica, out: ReplicaOutbox): void {
   if (replica.serving) replica.servedAs = replica.incarnation
@@ -206,7 +206,7 @@ function retire(replica: Replica, reason: string, out: ReplicaOutbox): void {
 /**
  * Begins a new incarnation: a new run of this server, with a new coordinator session. The replica leaves the
  * chain and must join again, even if the change was too fast for the other members to notice
- * (docs/PROTOCOL.md, trap 9).
+ * (docs/internals/PROTOCOL.md, trap 9).
  */
 export function beginOwnIncarnation(replica: Replica, incarnation: Incarnation, out: ReplicaOutbox): void {
   if (replica.storageFailed || incarnation <= replica.incarnation) return

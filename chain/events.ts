@@ -73,7 +73,7 @@ export type ReplicaEvent =
   /** The store has flushed everything that it held when `flushStore` was called. */
   | { readonly type: 'store-flushed' }
   | { readonly type: 'config'; readonly config: ChainConfig }
-  /** The server's lease now ends at this time, or is 0 if there is no lease (docs/architecture/leases.md). */
+  /** The server's lease now ends at this time, or is 0 if there is no lease (docs/internals/leases.md). */
   | { readonly type: 'lease'; readonly untilMs: Millis }
   /** The server's session with the coordinators has expired. The replica must stop serving. */
   | { readonly type: 'session-lost' }
@@ -269,7 +269,7 @@ export interface ReplicaOutbox {
   defer?(event: ResumedRequestEvent): void
   /** Whether the client still waits for the reply to a request. Default: true. */
   isWanted?(request: RequestId): boolean
-  /** Sends a report to the manager (docs/architecture/failover.md). It replaces the previous report. */
+  /** Sends a report to the manager (docs/internals/failover.md). It replaces the previous report. */
   report(report: ReplicaReport): void
   /**
    * Whether the store's disk has not kept up with its changes, so that they collect in memory. After a true

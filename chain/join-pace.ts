@@ -1,5 +1,5 @@
 /**
- * Limits what a lagging joiner costs the writers, while two members serve (docs/architecture/failover.md).
+ * Limits what a lagging joiner costs the writers, while two members serve (docs/internals/failover.md).
  *
  * Writes that wait do not show how fast they could be. So the sender works in rounds. In a free round it
  * holds no commit back, and measures the writers' rate. In the next rounds it commits most of that rate. A

@@ -246,7 +246,7 @@ function describeTransfer({ transfer, keptRows, from }: LinkAccept): string {
  * second outage could leave them on one disk.
  *
  * Returns null if the successor needs a snapshot. It does if it is too far behind, or has committed an entry
- * that this replica lacks (docs/PROTOCOL.md, trap 8).
+ * that this replica lacks (docs/internals/PROTOCOL.md, trap 8).
  */
 function commonPosition({ log }: Replica, { last, commit }: LinkRequest): LogPosition | null {
   if (log.has(last)) return last

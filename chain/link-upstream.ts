@@ -249,7 +249,7 @@ export function onLinkAccept(
 
 /**
  * Drops the dirty entries that the new predecessor does not have, because their seqs may be given to other
- * writes (docs/PROTOCOL.md, traps 6, 7). It asserts that no clean entry is dropped, and that a serving
+ * writes (docs/internals/PROTOCOL.md, traps 6, 7). It asserts that no clean entry is dropped, and that a serving
  * replica drops nothing.
  */
 function dropAbove(replica: Replica, { from }: LinkAccept, out: ReplicaOutbox): void {

@@ -252,7 +252,7 @@ export function beginQueryForWaitingReads(
 
 /**
  * At the tail, replies to a version query with the commit point. The reply is null if the tail has no lease
- * or is leaving (docs/architecture/leases.md, trap 2).
+ * or is leaving (docs/internals/leases.md, trap 2).
  */
 export function onVersionQuery(replica: Replica, from: ServerId, query: number, out: ReplicaOutbox): void {
   if (replica.config === null || !isTail(replica)) return
@@ -368,7 +368,7 @@ export function cancelQueryInFlight(replica: Replica): void {
 
 /**
  * Cancels the version query and the barriers of an older epoch. The chain may have another tail now, so their
- * replies are no longer valid (docs/PROTOCOL.md, trap 4). Acks of the new epoch answer no waiting read.
+ * replies are no longer valid (docs/internals/PROTOCOL.md, trap 4). Acks of the new epoch answer no waiting read.
  */
 export function cancelQueriesOfOldEpoch(replica: Replica): void {
   cancelQueryInFlight(replica)

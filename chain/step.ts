@@ -199,7 +199,7 @@ function onTick(replica: Replica, out: ReplicaOutbox): void {
 
 /**
  * Checks the epoch of a message, and returns whether to handle the message. This keeps a replaced head from
- * committing writes (invariant EpochFence; docs/PROTOCOL.md, trap 3).
+ * committing writes (invariant EpochFence; docs/internals/PROTOCOL.md, trap 3).
  *
  * A message of an older epoch is dropped, and its sender gets the newer configuration. A message of a newer
  * epoch is dropped too, and this replica requests that configuration. The sender repeats the dropped content

@@ -1,4 +1,4 @@
-/** Publishes the client's operations for tracing and metrics (docs/CLIENT-EVENTS.md). */
+/** Publishes the client's operations for tracing and metrics (docs/using/CLIENT-EVENTS.md). */
 import { tracingChannel } from 'node:diagnostics_channel'
 import { StoreError } from '../protocol/errors.ts'
 import { isBytes } from '../protocol/is-bytes.ts'

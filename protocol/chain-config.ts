@@ -25,12 +25,12 @@ export interface Member {
   readonly incarnation: Incarnation
   /**
    * Whether the member answers requests. It is false for a new member, until that member reports that it has
-   * all entries of its predecessor (docs/architecture/failover.md).
+   * all entries of its predecessor (docs/internals/failover.md).
    */
   readonly serving: boolean
   /**
    * Whether the member is about to be dropped from the chain. If it is alive, it stops answering reads and
-   * finishes its writes. The manager drops it when its lease is over (docs/architecture/leases.md).
+   * finishes its writes. The manager drops it when its lease is over (docs/internals/leases.md).
    */
   readonly leaving: boolean
 }

@@ -80,7 +80,7 @@ export type ChainMessage =
     }
   /**
    * Predecessor to successor: the entries after `previous`. `upstreamDurable` is the highest seq that is
-   * durable at every replica from the head to the sender (docs/architecture/chain.md). Without entries, the
+   * durable at every replica from the head to the sender (docs/internals/chain.md). Without entries, the
    * message is a heartbeat, or reports a new `upstreamDurable` or `commit`.
    */
   | {
@@ -173,7 +173,7 @@ export type ChainMessage =
   /**
    * Lets a replica answer strong reads without a lease. The replica sends the barrier to the head, and the
    * barrier travels down the chain like a write. That proves that the configuration is still current. The
-   * tail replies with its commit point (docs/architecture/leases.md).
+   * tail replies with its commit point (docs/internals/leases.md).
    */
   | { readonly type: 'barrier'; readonly epoch: Epoch; readonly query: number; readonly origin: string }
   | { readonly type: 'barrier-reply'; readonly epoch: Epoch; readonly query: number; readonly commit: Seq }

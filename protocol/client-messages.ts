@@ -11,7 +11,7 @@ import type {
 } from './commands.ts'
 import type { ChainId, Key, Seq, SessionId, SessionRequestNumber } from './ids.ts'
 
-/** Identifies a write, so that it happens exactly once (docs/architecture/chain.md). */
+/** Identifies a write, so that it happens exactly once (docs/internals/chain.md). */
 export interface ExactlyOnceWriteId {
   readonly session: SessionId
   readonly requestNumber: SessionRequestNumber

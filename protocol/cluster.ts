@@ -22,7 +22,7 @@ import type { RegisteredSpace } from './space.ts'
 
 /**
  * The settings for when a replica counts a log entry as durable: after it is synced to disk (`sync`), or
- * without waiting for that (`interval`, `memory`). See docs/architecture/chain.md.
+ * without waiting for that (`interval`, `memory`). See docs/internals/chain.md.
  */
 export const DURABILITY_MODES = ['sync', 'interval', 'memory'] as const
 export type Durability = (typeof DURABILITY_MODES)[number]

@@ -45,7 +45,7 @@ export type Mutation =
   | { readonly type: 'delete'; readonly key: Key }
 
 /**
- * Commands that clients send to the head (docs/architecture/chain.md; CRAQ §4.1). They run against the newest
+ * Commands that clients send to the head (docs/internals/chain.md; CRAQ §4.1). They run against the newest
  * version, dirty or not. The type of their `WriteResult` is:
  * - `written` for `put`, `delete`, `append`, `prepend` and `increment`, or `unmatched` if `condition` did not
  *   hold.
@@ -208,7 +208,7 @@ export interface ChangefeedCommand {
   readonly mirror?: MirrorRequest
 }
 
-/** What a mirror adds to its request for changes (docs/architecture/mirrors.md). */
+/** What a mirror adds to its request for changes (docs/internals/mirrors.md). */
 export interface MirrorRequest {
   /** A random number that tells this copy from the client's others. */
   readonly id: number

@@ -58,7 +58,7 @@ export const ERRORS = {
   ABORTED: { outcome: 'definite', retry: 'never' },
 } as const satisfies Record<string, { outcome: 'definite' | 'indefinite'; retry: string }>
 
-/** The code of a `StoreError`, such as `TIMEOUT`. docs/ERRORS.md explains each code. */
+/** The code of a `StoreError`, such as `TIMEOUT`. docs/using/ERRORS.md explains each code. */
 export type ErrorCode = keyof typeof ERRORS
 
 export const isErrorCode = (code: unknown): code is ErrorCode =>

@@ -1,5 +1,5 @@
 /**
- * Tells the histories of a chain apart (docs/architecture/failover.md). If all nodes return from older
+ * Tells the histories of a chain apart (docs/internals/failover.md). If all nodes return from older
  * snapshots of their disks, epochs and seqs repeat, and no node can know that. But the chain was down then. So
  * whenever a chain comes back, the manager begins a new *history*, with an id that is on none of those disks.
  */

@@ -1,5 +1,5 @@
 /**
- * All safety properties that we claim. docs/INVARIANTS.md has one section for each name, and a script
+ * All safety properties that we claim. docs/internals/INVARIANTS.md has one section for each name, and a script
  * compares the two.
  */
 export const INVARIANTS = {

@@ -1,4 +1,4 @@
-/** The lengths of read leases, and the content of the znodes that hold them (docs/architecture/leases.md). */
+/** The lengths of read leases, and the content of the znodes that hold them (docs/internals/leases.md). */
 
 /** The length of a lease if the coordinators are near and no client caches keys. */
 export const BASE_LEASE_MS = 250

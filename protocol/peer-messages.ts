@@ -32,7 +32,7 @@ export interface PubSubMessage {
 }
 
 /**
- * Asks another server for a sign of life, and measures the round trip (docs/architecture/health.md). It
+ * Asks another server for a sign of life, and measures the round trip (docs/internals/health.md). It
  * belongs to no chain.
  */
 export interface HealthProbe {

@@ -1,6 +1,6 @@
 /**
  * The assumed bound on clock drift: the speeds of two machines' clocks differ by less than this fraction.
- * Leases are shortened by it (docs/architecture/leases.md).
+ * Leases are shortened by it (docs/internals/leases.md).
  */
 export const CLOCK_DRIFT_FRACTION_MAX = 0.1
 

@@ -1,6 +1,6 @@
 /**
  * The znodes by which a server finds out that it is a clone: another server runs with a copy of its data
- * directory (docs/architecture/nodes.md). A registration alone does not show that, because it outlives a
+ * directory (docs/internals/nodes.md). A registration alone does not show that, because it outlives a
  * killed server. So the newcomer writes a challenge, which only a running server answers.
  */
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -130,7 +130,7 @@ const anyChain = v.pipe(v.string(), v.transform(asChainId))
 /**
  * Parses `/catenary/chains/<chain>`. Returns null if it is not a configuration of that chain. A configuration
  * without a serving member also gives null, unless the chain is marked as removed. The manager never writes
- * one, and obeying it would stop the chain permanently (docs/architecture/failover.md).
+ * one, and obeying it would stop the chain permanently (docs/internals/failover.md).
  */
 export function chainConfigFromJson(chain: ChainId, json: string): ChainConfig | null {
   const config = parseChainConfigJson(json)

@@ -8,7 +8,7 @@ import { filesBelow, readArguments, readSource, report, SOURCE_FOLDERS } from '.
 import { syntaxOf } from './syntax.mjs'
 
 const TABLE = 'protocol/invariants.ts'
-const PAGE = 'docs/INVARIANTS.md'
+const PAGE = 'docs/internals/INVARIANTS.md'
 
 const { root } = readArguments()
 /** @type {{ path: string, line: number, what: string }[]} */

@@ -1,4 +1,4 @@
-// Checks the structure that docs/ARCHITECTURE.md describes: imports point one way, cores are pure, and each
+// Checks the structure that docs/internals/ARCHITECTURE.md describes: imports point one way, cores are pure, and each
 // file is named for one concept. It also reports long files and functions.
 // Usage: node scripts/check-layers.mjs [--root <folder>]
 

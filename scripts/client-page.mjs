@@ -1,4 +1,4 @@
-// Prints docs/CLIENT-API.md, the reference of everything that the package exports. It reads the declarations
+// Prints docs/using/CLIENT-API.md, the reference of everything that the package exports. It reads the declarations
 // in dist/, which have the docstrings and no internal members. Usage: npm run docs
 
 import { readFileSync } from 'node:fs'
@@ -9,7 +9,7 @@ const ROOT = join(import.meta.dirname, '..')
 const INTRODUCTION = `# Client reference
 
 This page is generated from the docstrings by \`npm run docs\`. For a first look, read
-[the client's README](../client/README.md). See also [events and tracing](CLIENT-EVENTS.md),
+[the client's README](../../client/README.md). See also [events and tracing](CLIENT-EVENTS.md),
 [the error codes](ERRORS.md) and [the recipes](RECIPES.md).
 
 The package \`catenary-client\` has the same entries as \`catenary\`, except \`testing\`.`
@@ -131,7 +131,7 @@ function prose(doc) {
   const text = doc.replace(/^[ \t]*\* ?/gm, '').trim()
   return text.split(/(?<!\S)(?=@\w)/).map((part) => {
     const [, tag, rest] = /^(?:@(\w+))?\s*(.*?)\s*$/s.exec(part)
-    if (tag === undefined) return rest.replace(/docs\/([\w-]+\.md)/g, '[$1]($1)')
+    if (tag === undefined) return rest.replace(/docs\/(\w+)\/([\w-]+\.md)/g, '[$2](../$1/$2)')
     if (tag === 'example') return code(rest)
     if (tag === 'param') return rest.replace(/^(\S+) - /, '`$1`: ')
     if (tag === 'returns') return `**Returns** ${rest}`

@@ -65,7 +65,7 @@ The peers of the comparison:
   zookeeper       Apache ZooKeeper, with a logger (libslf4j-java) and Java (default-jre-headless)
 and, for other tests:
   redis-tools     redis-cli, for the tests of the redis listener
-  curl            runs the examples of docs/HTTP.md
+  curl            runs the examples of docs/using/HTTP.md
   chromium        a browser, for the tests of the pages that we write
   openssl         makes the certificates for the tests of TLS
   python3-kazoo   a ZooKeeper client, for the tests of the zookeeper listener; with python3-pytest, python3-mock and

@@ -45,7 +45,7 @@ SUPER_DIGEST = "super:D/InIHSb7yEEbrWz8b9l71RjZJU="
 
 # The start of a test's name (`file::class::test`), and why it may fail.
 KNOWN = {
-    "test_sasl.py": "sasl is not offered (docs/COORDINATOR.md)",
+    "test_sasl.py": "sasl is not offered (docs/using/COORDINATOR.md)",
     "test_connection.py::TestReadOnlyMode": "read-only mode is not offered: a member without a leader serves nobody",
 }
 

@@ -1,4 +1,4 @@
-// Runs all that CI leaves out, and keeps a record of what has passed on which commit (docs/TESTING.md).
+// Runs all that CI leaves out, and keeps a record of what has passed on which commit (docs/internals/TESTING.md).
 
 import { execFileSync, spawn } from 'node:child_process'
 import { createHash, randomInt } from 'node:crypto'

@@ -1,4 +1,4 @@
-// Prints docs/architecture/manager.md, with the grades, the aims and the steps from the built code.
+// Prints docs/internals/manager.md, with the grades, the aims and the steps from the built code.
 // Usage: npm run docs
 
 const load = (path) => import(`../dist/coordinator/manager/${path}.js`)

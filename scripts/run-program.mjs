@@ -16,7 +16,7 @@ const PROGRAMS = {
     mirrors: ['mirrors.js', 'the reads of a mirror, and what mirrors and idle watches cost a write'],
     paired: ['paired/main.js', 'two builds, in alternating slices'],
     redis: ['redis/main.js', 'Redis commands against redis-server'],
-    screenshots: ['page-screenshots.js', 'makes the pictures in docs/page again'],
+    screenshots: ['page-screenshots.js', 'makes the pictures in docs/learning/screenshots again'],
   },
   fuzz: {
     bombs: ['bombs/main.js', 'slow and greedy connections at every listener'],

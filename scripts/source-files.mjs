@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 
-/** Folders that hold code, in the order of the picture in docs/ARCHITECTURE.md. */
+/** Folders that hold code, in the order of the picture in docs/internals/ARCHITECTURE.md. */
 export const SOURCE_FOLDERS = [
   'protocol',
   'chain',

@@ -1,5 +1,5 @@
 /**
- * Gives the messages that Redis clients publish one order at all servers (docs/PROTOCOL.md, "Published
+ * Gives the messages that Redis clients publish one order at all servers (docs/internals/PROTOCOL.md, "Published
  * messages"). It is chain replication of a short log in memory, along the members of the first chain.
  *
  * 1. A server submits a batch to the head, which gives it the next seq.

@@ -1,6 +1,6 @@
 /**
  * Finds the rows in which two stores differ, so that a snapshot sends only those
- * (docs/architecture/repair.md).
+ * (docs/internals/repair.md).
  *
  * The receiver describes a range of its rows by a *fingerprint* of eight bytes for each. The sender answers
  * with its own rows in that range whose fingerprints are not among them, and marks the ones that are. The

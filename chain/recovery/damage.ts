@@ -1,5 +1,5 @@
 /**
- * What a replica does when its own data is damaged (docs/architecture/damage.md).
+ * What a replica does when its own data is damaged (docs/internals/damage.md).
  *
  * A store throws `DamagedRowError` instead of returning a damaged row, and tells the server. The server sends
  * the event `damaged-row` if only a value is damaged, and `damaged` otherwise. So a reader need not report
@@ -89,7 +89,7 @@ export function failureForDamagedRow(replica: Replica, error: unknown): Failure 
       : newFailure(
           'DAMAGED',
           `the members of ${replica.chain} differ in a key that this request needs, and no serving member is known to be right. ` +
-            `See "Damaged data" in docs/OPERATIONS.md`,
+            `See "Damaged data" in docs/operating/OPERATIONS.md`,
         )
   // The head expires a lost session, so a retry gets an answer then, too.
   if (typeof error.row === 'number' || !isRowLost(replica, error.row)) return distrustedStoreFailure(replica)
@@ -98,7 +98,7 @@ export function failureForDamagedRow(replica: Replica, error: unknown): Failure 
   return newFailure(
     'DAMAGED',
     `a row that this request needs is damaged on ${replica.self}, and ${others} of ${replica.chain}. ` +
-      `See "Damaged data" in docs/OPERATIONS.md`,
+      `See "Damaged data" in docs/operating/OPERATIONS.md`,
   )
 }
 

@@ -1,7 +1,7 @@
 /**
  * Counts the rows of the store by reading them, and compares the result with `rowCount`, which the store
  * keeps apart from them. A checksum cannot show a missing row, and a damaged file may end a range early
- * without an error. Joins and slot moves use this (docs/architecture/damage.md).
+ * without an error. Joins and slot moves use this (docs/internals/damage.md).
  *
  * The count runs in steps while entries commit. It stays exact, because each entry corrects it for the keys
  * that it has already passed.

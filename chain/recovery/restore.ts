@@ -31,7 +31,7 @@ interface Replayed {
 
 /**
  * Restores a new replica from the `records` of its log on disk, oldest first. Entries above the last known
- * commit point are restored as dirty, because the tail may have committed them (docs/PROTOCOL.md, trap 10).
+ * commit point are restored as dirty, because the tail may have committed them (docs/internals/PROTOCOL.md, trap 10).
  * If the replica joins the chain again, it drops those that its predecessor lacks. If it was the last serving
  * member, it keeps them all.
  *

@@ -1,5 +1,5 @@
 /**
- * How a chain that was down as a whole comes back (docs/architecture/failover.md). The manager chooses one of
+ * How a chain that was down as a whole comes back (docs/internals/failover.md). The manager chooses one of
  * its last members. That member *stands by* until a second one has its log and the manager has noted that. It
  * takes no write and commits nothing, because a second outage would leave one disk to be trusted. It answers
  * no read either, because it cannot know which of its dirty entries were acknowledged.

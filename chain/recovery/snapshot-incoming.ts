@@ -1,7 +1,7 @@
 /**
  * Receives a snapshot: the rows in which the sender's clean store differs from this one, in the order of
- * their keys (docs/architecture/repair.md). New entries keep arriving at the same time, so the chain need not
- * stop its writes (docs/PROTOCOL.md, trap 14).
+ * their keys (docs/internals/repair.md). New entries keep arriving at the same time, so the chain need not
+ * stop its writes (docs/internals/PROTOCOL.md, trap 14).
  *
  * A page is stored at exactly the position at which it was read. So the rows up to the last page are always
  * those of the chain at the commit point (invariant CopiedRowsAreRight). Any member that has the later

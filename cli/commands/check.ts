@@ -43,7 +43,7 @@ export const checkHistoryCommand = defineCommand({
     'gunzip -c big.ndjson.gz | $0 check --timeout 60 -': 'for a minute at most',
   },
   epilogue: [
-    'It recognizes our format (docs/CHECKER.md), and Jepsen’s history.edn, history.txt and jepsen.log.',
+    'It recognizes our format (docs/learning/CHECKER.md), and Jepsen’s history.edn, history.txt and jepsen.log.',
     'Exit status 0: linearizable. 1: not. 2: a file cannot be read, or is not a history. 3: unknown, because a limit was reached.',
     'With several files, the worst one decides: 1, then 2, then 3.',
   ].join('\n'),

@@ -31,7 +31,8 @@ export const natsGatewayCommand = defineCommand({
     '$0 nats-gateway --broker nats://127.0.0.1:4222': 'for a cluster that uses tcp',
     '$0 nats-gateway --broker nats://127.0.0.1:4222 --user web --password-file web.password':
       'every client of the broker gets the rights of the user web',
-    [`nats req catenary.catenary.kv.get '{"key":"greeting"}'`]: 'a request to the gateway; see docs/NATS.md',
+    [`nats req catenary.catenary.kv.get '{"key":"greeting"}'`]:
+      'a request to the gateway; see docs/using/NATS.md',
   },
   handler: async (args) => {
     const url = args.broker ?? args.transport

@@ -54,7 +54,7 @@ const COORDINATOR_ERRORS = {
   SERVER_ERROR: { zk: null, outcome: 'indefinite' },
 } as const satisfies Record<string, ErrorRow>
 
-/** The code of a `CoordinatorError`: ZooKeeper's name in capitals, such as `NO_NODE`. See docs/ERRORS.md. */
+/** The code of a `CoordinatorError`: ZooKeeper's name in capitals, such as `NO_NODE`. See docs/using/ERRORS.md. */
 export type CoordinatorErrorCode = keyof typeof COORDINATOR_ERRORS
 
 const codes = Object.keys(COORDINATOR_ERRORS) as CoordinatorErrorCode[]

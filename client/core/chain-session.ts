@@ -12,9 +12,9 @@ import { SendWindow } from './send-window.ts'
 /**
  * This client's state for one chain. It has two parts:
  * - The session, in which writes are numbered. The head recognises a retried write by its number, and applies
- *   it only once (docs/architecture/chain.md, trap 13).
+ *   it only once (docs/internals/chain.md, trap 13).
  * - The newest seq that the client has seen. Reads that are not strong send it, so that they never return an
- *   older state (docs/architecture/chain.md).
+ *   older state (docs/internals/chain.md).
  */
 export class ChainWriteSession<Request> {
   /**

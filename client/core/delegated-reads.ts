@@ -1,5 +1,5 @@
 /**
- * The client's cache for strong reads (docs/architecture/chain.md). When the head answers a read, it can
+ * The client's cache for strong reads (docs/internals/chain.md). When the head answers a read, it can
  * grant a delegation, which is a short lease on the key. No write of the key commits until the delegation
  * expires or the client returns it. So the cached value is the newest committed one, and a cached read is
  * linearizable.

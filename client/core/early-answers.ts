@@ -1,5 +1,5 @@
 /**
- * Decides where the client listens for early answers (docs/architecture/chain.md). A member that commits a
+ * Decides where the client listens for early answers (docs/internals/chain.md). A member that commits a
  * write before the head does can answer it sooner. But the second answer costs CPU time, so the client
  * listens only while it measurably gains.
  *

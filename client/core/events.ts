@@ -1,6 +1,6 @@
 /**
  * The inputs and outputs of the client's core, which is a state machine without I/O. Events go in, and
- * effects such as messages to send come out (docs/ARCHITECTURE.md).
+ * effects such as messages to send come out (docs/internals/ARCHITECTURE.md).
  */
 
 import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'

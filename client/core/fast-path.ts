@@ -1,5 +1,5 @@
 /**
- * The first attempt of a plain `get` or `put` bypasses the state machine (docs/architecture/chain.md). It has
+ * The first attempt of a plain `get` or `put` bypasses the state machine (docs/internals/chain.md). It has
  * no operation, request or deadline. Unless it gets a prompt and plain answer, the state machine takes the
  * attempt over, and goes on as if it had sent it.
  */

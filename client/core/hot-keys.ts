@@ -1,5 +1,5 @@
 /**
- * Sends the reads of hot keys to the tail (docs/architecture/chain.md). Another replica must ask the tail
+ * Sends the reads of hot keys to the tail (docs/internals/chain.md). Another replica must ask the tail
  * about a dirty key, which doubles the time of the read. But reads at the tail do not spread, and they split
  * the client's batches. So a key goes there only while most of its reads meet it dirty, and the tail is
  * sooner.

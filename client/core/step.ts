@@ -4,7 +4,7 @@
  * outbox.
  *
  * A strong read may be tried anywhere, any number of times. A write is tried again only under its identity
- * (session and request number), for which the head repeats the first result (docs/architecture/chain.md,
+ * (session and request number), for which the head repeats the first result (docs/internals/chain.md,
  * trap 13). Without an identity, as in a cluster without a leader, a write that got no answer ends as
  * indefinite.
  */
@@ -318,7 +318,7 @@ function onResult(
 
 /**
  * Remembers the newest seq that the client has seen in this chain. Later eventual or bounded reads send it,
- * so that they never return an older state (docs/architecture/chain.md).
+ * so that they never return an older state (docs/internals/chain.md).
  */
 function noteSeen({ session }: PendingRequest, result: ServerResult): void {
   if (session === null) return

@@ -46,7 +46,7 @@ export class HeldZnode implements AsyncDisposable {
   /**
    * The fencing token: a number that is greater than the token of every earlier holder. A holder that was
    * paused may act after it has lost the lock. So the resource that the lock protects must reject a token
-   * that is smaller than one it has already seen (docs/RECIPES.md).
+   * that is smaller than one it has already seen (docs/using/RECIPES.md).
    */
   readonly token: number
   readonly #client: CoordinatorClient

@@ -1,6 +1,6 @@
 /**
  * `catenary/recipes`: built from znodes, watches and sessions alone, so that they also work with Apache
- * ZooKeeper. See docs/RECIPES.md.
+ * ZooKeeper. See docs/using/RECIPES.md.
  */
 export { update } from './compare-and-set.ts'
 export {

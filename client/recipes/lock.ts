@@ -23,7 +23,7 @@ import { waitUntilDeleted } from './retry-and-wait.ts'
  *
  * @example
  * await using lock = await acquireLock(zk, '/locks/report')
- * await store.put('report', text, { ifVersion })  // and see docs/RECIPES.md for lock.token
+ * await store.put('report', text, { ifVersion })  // and see docs/using/RECIPES.md for lock.token
  */
 export async function acquireLock(
   client: CoordinatorClient,

@@ -6,7 +6,7 @@
  * `delete` is lost, nobody does the work. Here a consumer first claims an item with an ephemeral znode, and
  * deletes both at once when it is done. If it dies, the claim is deleted with its session, and another
  * consumer takes the item. So each item is processed at least once. For *exactly once*, make the effect of
- * the work conditional (docs/RECIPES.md).
+ * the work conditional (docs/using/RECIPES.md).
  */
 
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'

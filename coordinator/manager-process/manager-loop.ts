@@ -1,7 +1,7 @@
 /**
  * The manager's main loop. It takes part in the election, keeps a copy of the tree, runs the planner, and
  * writes the planner's proposals by compare-and-set. The safety of the chains does not depend on this loop: a
- * stale view, two leaders at once or a lost reply can only make a write fail (docs/architecture/failover.md).
+ * stale view, two leaders at once or a lost reply can only make a write fail (docs/internals/failover.md).
  */
 
 import type { CoordinatorClient, CoordinatorState } from '../../client/coordinator/api.ts'

@@ -1,5 +1,5 @@
 /**
- * The one way in which a member is dropped (docs/architecture/leases.md). It needs no help from that member:
+ * The one way in which a member is dropped (docs/internals/leases.md). It needs no help from that member:
  * 1. The manager raises the fence of the member's server. From then on, no renewal of its lease commits.
  * 2. It reads the length that the last renewal has stated, and waits that long.
  * 3. It writes the configuration without the member, in a transaction that checks the fence.

@@ -1,5 +1,5 @@
 /**
- * The decisions of the chain manager: `(view) -> next configurations` (docs/architecture/manager.md). The
+ * The decisions of the chain manager: `(view) -> next configurations` (docs/internals/manager.md). The
  * planner is pure: time arrives in the view. It decides who forms each chain, and does not know how a
  * configuration is written, watched or obeyed. Its proposals are written by compare-and-set, so a manager
  * with an old view, or two managers at once, can do no harm.
@@ -320,7 +320,7 @@ function planChange(context: ChainContext, draft: Draft): void {
   if (ahead.length > 0) {
     // Some servers have seen a newer epoch, so our configuration is outdated. Change nothing: the members
     // that it lists may lack recent writes. They would serve stale data, or overwrite the newer data.
-    const reason = `${config.chain}: ${formatServerIds(ahead)} ${ahead.length > 1 ? 'have' : 'has'} seen a newer epoch than the configuration (${config.epoch}): the coordinators have lost changes. ${RECOVER}. For nodes, see "A node was set back" in docs/OPERATIONS.md`
+    const reason = `${config.chain}: ${formatServerIds(ahead)} ${ahead.length > 1 ? 'have' : 'has'} seen a newer epoch than the configuration (${config.epoch}): the coordinators have lost changes. ${RECOVER}. For nodes, see "A node was set back" in docs/operating/OPERATIONS.md`
     draft.waiting.push({ chain: config.chain, reason })
     return
   }

@@ -7,7 +7,7 @@ const WEIGHED_BYTES_MIN = 16 * 1024 * 1024
 
 /**
  * Counts the load of each server. Heads handle writes, tails handle version queries, and all members handle
- * reads, so each role is balanced separately (docs/architecture/shards.md).
+ * reads, so each role is balanced separately (docs/internals/shards.md).
  */
 export class ServerLoads {
   readonly #configs = new Map<ServerId, Map<ChainId, ChainConfig>>()

@@ -1,5 +1,5 @@
 /**
- * One member of the coordinator ensemble (docs/ARCHITECTURE.md), without the process that it runs in: the
+ * One member of the coordinator ensemble (docs/internals/ARCHITECTURE.md), without the process that it runs in: the
  * Raft core, the znode tree, the clients' sessions and the ZooKeeper listener. Files, sockets and clocks come
  * from its environment, so that the simulator runs the same code.
  *

@@ -1,4 +1,4 @@
-/** The metrics of a coordinator. docs/METRICS.md explains each one. */
+/** The metrics of a coordinator. docs/operating/METRICS.md explains each one. */
 
 import type { LatencyHistogram } from '../../runtime/latency.ts'
 import {

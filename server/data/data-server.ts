@@ -1,5 +1,5 @@
 /**
- * A data server hosts replicas of one or more chains in one process (docs/architecture/server.md). This file
+ * A data server hosts replicas of one or more chains in one process (docs/internals/server.md). This file
  * creates the server's parts, and passes updates from the coordinators to them. Clock, disk and network come
  * from its environment: `openDataServer` provides the real one, and the simulator a virtual one.
  */

@@ -1,5 +1,5 @@
 /**
- * Drives a data server (docs/architecture/server.md). All input of one iteration of the event loop goes to
+ * Drives a data server (docs/internals/server.md). All input of one iteration of the event loop goes to
  * the replicas first. Then `end` performs the effects, in an order on which durability depends. So each peer
  * gets one payload, and the log gets one write (group commit).
  */
@@ -88,7 +88,7 @@ export class ServerIterationDriver {
 
   /**
    * Sends the iteration's messages, and then writes the log. In this order, the successor's fdatasync
-   * overlaps with ours (docs/architecture/chain.md). The order is safe, because a replica answers a write
+   * overlaps with ours (docs/internals/chain.md). The order is safe, because a replica answers a write
    * only after its record is durable, never in the same iteration.
    */
   #carryOut(): void {

@@ -1,6 +1,6 @@
 /**
  * Shares the event loop of a data server between its clients, of every protocol
- * (docs/architecture/server.md).
+ * (docs/internals/server.md).
  *
  * Each connection has a `WorkQueue` of *pieces*, which are units of work that cannot be interrupted. All
  * queues together get a time budget in each iteration of the event loop. Replication, leases and timers

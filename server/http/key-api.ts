@@ -1,5 +1,5 @@
 /**
- * Serves keys over HTTP (docs/HTTP.md). All requests share one native client, which finds the replicas and
+ * Serves keys over HTTP (docs/using/HTTP.md). All requests share one native client, which finds the replicas and
  * repeats a write safely. So the grants and the quotas of each caller are checked here.
  */
 import { once } from 'node:events'

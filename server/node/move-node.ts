@@ -1,5 +1,5 @@
 /**
- * Gives a stopped node new addresses (docs/architecture/nodes.md). That is one atomic write of `node.json`.
+ * Gives a stopped node new addresses (docs/internals/nodes.md). That is one atomic write of `node.json`.
  * The cluster learns of the move when the node starts.
  */
 

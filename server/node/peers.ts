@@ -1,6 +1,6 @@
 /**
  * Lets nodes that all have the secret and the same list of peers find each other without tokens, as the pods
- * of a StatefulSet must (docs/architecture/nodes.md). They send the messages of a join.
+ * of a StatefulSet must (docs/internals/nodes.md). They send the messages of a join.
  */
 import { isIP } from 'node:net'
 import { formatAddress } from '../../protocol/address.ts'

@@ -1,4 +1,4 @@
-/** Starts the parts of a node in order, and stops them in reverse (docs/architecture/nodes.md). */
+/** Starts the parts of a node in order, and stops them in reverse (docs/internals/nodes.md). */
 
 import { existsSync } from 'node:fs'
 import { isIP } from 'node:net'

@@ -1,4 +1,4 @@
-/** The size of a disk's reserve, and of its parts (docs/architecture/space.md). This file reads no disk. */
+/** The size of a disk's reserve, and of its parts (docs/internals/space.md). This file reads no disk. */
 
 const MIB = 1024 * 1024
 export const RESERVE_BYTES_MAX = 1024 * 1024 * 1024

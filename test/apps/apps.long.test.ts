@@ -1,6 +1,6 @@
 /**
  * Runs real applications that use Redis, each with the simplest example from its README, on three nodes. The
- * HAProxy of docs/REDIS.md spreads the connections of an application over the nodes. Each application does
+ * HAProxy of docs/using/REDIS.md spreads the connections of an application over the nodes. Each application does
  * half of its work, a fault hits the node of its first connection, and it does the rest. Its results must be
  * the same as with a real Redis server.
  */

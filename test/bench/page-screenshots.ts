@@ -1,5 +1,5 @@
 /**
- * Regenerates the guide's screenshots in docs/page: `npm run bench screenshots`. The moving picture of
+ * Regenerates the guide's screenshots in docs/learning/screenshots: `npm run bench screenshots`. The moving picture of
  * the first screen needs Debian's package apngasm.
  */
 import { execFileSync } from 'node:child_process'
@@ -40,14 +40,14 @@ async function recordFirstScreen(browser: Browser): Promise<void> {
   }
   await page.close()
   execFileSync('apngasm', [
-    'docs/page/first-screen.png',
+    'docs/learning/screenshots/first-screen.png',
     join(folder, 'frame000.png'),
     `${FRAME_MS}`,
     '1000',
     '-z0',
   ])
   rmSync(folder, { recursive: true })
-  console.log('docs/page/first-screen.png shows the first screen, moving')
+  console.log('docs/learning/screenshots/first-screen.png shows the first screen, moving')
 }
 
 const executablePath = process.env['CHROMIUM'] ?? '/usr/bin/chromium'
@@ -62,8 +62,8 @@ try {
     await page.evaluate(
       'new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)))',
     )
-    await page.screenshot({ path: `docs/page/${name}.png`, animations: 'disabled' })
-    console.log(`docs/page/${name}.png shows #${address}`)
+    await page.screenshot({ path: `docs/learning/screenshots/${name}.png`, animations: 'disabled' })
+    console.log(`docs/learning/screenshots/${name}.png shows #${address}`)
     await page.close()
   }
 } finally {

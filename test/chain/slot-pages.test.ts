@@ -1,6 +1,6 @@
 /**
  * Tests how the head of one chain copies the keys of moving slots from the head of another chain, page by
- * page (docs/architecture/shards.md).
+ * page (docs/internals/shards.md).
  */
 import { expect, test, vi } from 'vitest'
 import { trimLogToBytes } from '../../chain/commit.ts'

@@ -65,9 +65,9 @@ function shell(script: string): Promise<Ended> {
   })
 }
 
-/** Runs the first block of commands under a heading of docs/REDIS.md, against the real Redis. */
+/** Runs the first block of commands under a heading of docs/using/REDIS.md, against the real Redis. */
 function recipe(heading: string): Promise<Ended> {
-  const page = readFileSync(new URL('../../docs/REDIS.md', import.meta.url), 'utf8')
+  const page = readFileSync(new URL('../../docs/using/REDIS.md', import.meta.url), 'utf8')
   const [, block = 'false'] = /```sh\n(.*?)```/s.exec(page.split(`\n## ${heading}\n`)[1] ?? '') ?? []
   return shell(block.replaceAll(/-h (old|new) -p 6379/g, `-p ${real.port}`))
 }

@@ -6,12 +6,19 @@ test('catenary lab grade: a skeleton fails kindly, nonsense is a usage error', a
   const skeleton = await catenary([
     'lab',
     'grade',
-    'docs/labs/skeletons/4-log-backup.ts',
+    'docs/learning/labs/skeletons/4-log-backup.ts',
     '--timeout',
     '120s',
   ])
   expect([skeleton.status, skeleton.stdout]).toEqual([1, expect.stringContaining('your turn')])
-  const other = await catenary(['lab', 'grade', 'docs/labs/skeletons/replica.ts', '--lab', '2', '--json'])
+  const other = await catenary([
+    'lab',
+    'grade',
+    'docs/learning/labs/skeletons/replica.ts',
+    '--lab',
+    '2',
+    '--json',
+  ])
   expect(JSON.parse(other.stdout)).toMatchObject({ points: 0, error: expect.stringContaining('is lab 1') })
   const none = await catenary(['lab', 'grade', 'no-such-file.ts'])
   expect([none.status, none.stderr]).toEqual([2, expect.stringContaining('there is no file')])

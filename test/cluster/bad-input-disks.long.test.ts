@@ -1,4 +1,4 @@
-/** Tests wrong directories, corrupt logs and failing disks (docs/ARCHITECTURE.md). */
+/** Tests wrong directories, corrupt logs and failing disks (docs/internals/ARCHITECTURE.md). */
 import { execFileSync, spawnSync } from 'node:child_process'
 import {
   mkdirSync,

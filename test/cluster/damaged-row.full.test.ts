@@ -1,4 +1,4 @@
-/** One bit flips in the file of one member after another, on real processes (docs/architecture/damage.md). */
+/** One bit flips in the file of one member after another, on real processes (docs/internals/damage.md). */
 import { execFile } from 'node:child_process'
 import fs from 'node:fs'
 import { join } from 'node:path'

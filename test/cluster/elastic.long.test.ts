@@ -1,4 +1,4 @@
-/** Chains grow and shrink under load, as docs/LARGE-CLUSTERS.md tells operators to do it. */
+/** Chains grow and shrink under load, as docs/operating/LARGE-CLUSTERS.md tells operators to do it. */
 import { Cluster } from 'ioredis'
 import { expect, test } from 'vitest'
 import { membersOf, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
@@ -37,7 +37,7 @@ test(
       await until('a client of Redis knows who left', () => redis.nodes('slave').length === 2)
 
       for (const command of commandsBelow('## Settings')) await operator.type(command)
-      // Run the commands that docs/LARGE-CLUSTERS.md lists under "Balance". They have nothing to improve
+      // Run the commands that docs/operating/LARGE-CLUSTERS.md lists under "Balance". They have nothing to improve
       // here, because every server is already a chain member or a spare.
       for (const command of commandsBelow('**Balance.**')) await operator.type(command)
 

@@ -1,5 +1,5 @@
 /**
- * Runs every example of README.md, docs/OPERATIONS.md and docs/LARGE-CLUSTERS.md as it is printed, on hosts
+ * Runs every example of README.md, docs/operating/OPERATIONS.md and docs/operating/LARGE-CLUSTERS.md as it is printed, on hosts
  * in network namespaces. test/support/examples.ts says how a page names the host of a command.
  *
  * Each section of the two runbooks gets new hosts with the three nodes of the first example, unless `STARTS`

@@ -1,4 +1,4 @@
-/** Runs the `curl` lines of docs/HTTP.md on three nodes, and kills the one that a reader uses. */
+/** Runs the `curl` lines of docs/using/HTTP.md on three nodes, and kills the one that a reader uses. */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -11,7 +11,7 @@ import { type LocalNodes, startLocalNodes } from '../../server/node/local/local-
 import { builtEntry } from '../support/cluster.ts'
 import { exampleBelow, examplesOf } from '../support/examples.ts'
 
-const PAGE = 'docs/HTTP.md'
+const PAGE = 'docs/using/HTTP.md'
 const cwd = mkdtempSync(join(tmpdir(), 'catenary-curl-'))
 let cluster: LocalNodes
 

@@ -229,7 +229,7 @@ async function openClient(cluster: LocalNodes, more: Partial<ConnectOptions> = {
   return client
 }
 
-/** Sends a command with ioredis, which asks the nodes as sentinels for the master (docs/REDIS.md). */
+/** Sends a command with ioredis, which asks the nodes as sentinels for the master (docs/using/REDIS.md). */
 function askRedis<Reply>(cluster: LocalNodes, ask: (redis: Redis) => Promise<Reply>): Promise<Reply> {
   const { user: username, password, tls } = cluster.connectOptions
   return cluster.repeat(() => {

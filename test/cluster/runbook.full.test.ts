@@ -1,4 +1,4 @@
-/** Checks what docs/LARGE-CLUSTERS.md says about a drain that has to wait. */
+/** Checks what docs/operating/LARGE-CLUSTERS.md says about a drain that has to wait. */
 import { expect, test } from 'vitest'
 import { membersOf, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 import { commandsBelow, Operator } from '../support/runbook.ts'

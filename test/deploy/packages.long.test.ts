@@ -253,7 +253,7 @@ await store.stop()
 `
 
 test('the example for OpenTelemetry makes a child span of each operation', async () => {
-  const page = readFileSync(join(ROOT, 'docs/CLIENT-EVENTS.md'), 'utf8')
+  const page = readFileSync(join(ROOT, 'docs/using/CLIENT-EVENTS.md'), 'utf8')
   write('tracing.mjs', /```js\n(.*?)```/s.exec(page)?.[1] ?? '')
   write('traced.mjs', TRACED)
   expect((await run([process.execPath, 'traced.mjs'])).trim().split('\n')).toEqual([

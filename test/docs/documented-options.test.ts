@@ -45,24 +45,27 @@ function optionRows(page: string): Record<string, string>[] {
 
 const WORDS: Readonly<Record<string, string>> = { on: 'true', none: 'false', empty: '' }
 
-test.each(['docs/LARGE-CLUSTERS.md', 'docs/COORDINATOR.md'])('%s names real options and defaults', (page) => {
-  const rows = optionRows(page)
-  expect(rows.length).toBeGreaterThan(5)
-  for (const { flags = '', command = 'coordinator', default: cell = '' } of rows) {
-    const names = flags.replace(/`-*/g, '').split(', ')
-    // A table cell lists one default for the whole row, or one for each flag of the row, or one for each
-    // command.
-    const defaults = plain(cell.replace(/`|;.*/g, '')).split(', ')
-    for (const [i, commandName] of command.split(', ').entries()) {
-      const options = optionsOf(commandName)
-      for (const [k, name] of names.entries()) {
-        const where = `${commandName} --${name}`
-        const said = defaults[defaults.length === 1 ? 0 : names.length > 1 ? k : i] ?? ''
-        const value = options.default[name]
-        expect.soft(options.key[name], where).toBe(true)
-        if (value === undefined) expect.soft(said, `${where} has no default`).not.toMatch(/^[\d.:]+$/)
-        else expect.soft(WORDS[said] ?? said, where).toBe(String(value))
+test.each(['docs/operating/LARGE-CLUSTERS.md', 'docs/using/COORDINATOR.md'])(
+  '%s names real options and defaults',
+  (page) => {
+    const rows = optionRows(page)
+    expect(rows.length).toBeGreaterThan(5)
+    for (const { flags = '', command = 'coordinator', default: cell = '' } of rows) {
+      const names = flags.replace(/`-*/g, '').split(', ')
+      // A table cell lists one default for the whole row, or one for each flag of the row, or one for each
+      // command.
+      const defaults = plain(cell.replace(/`|;.*/g, '')).split(', ')
+      for (const [i, commandName] of command.split(', ').entries()) {
+        const options = optionsOf(commandName)
+        for (const [k, name] of names.entries()) {
+          const where = `${commandName} --${name}`
+          const said = defaults[defaults.length === 1 ? 0 : names.length > 1 ? k : i] ?? ''
+          const value = options.default[name]
+          expect.soft(options.key[name], where).toBe(true)
+          if (value === undefined) expect.soft(said, `${where} has no default`).not.toMatch(/^[\d.:]+$/)
+          else expect.soft(WORDS[said] ?? said, where).toBe(String(value))
+        }
       }
     }
-  }
-})
+  },
+)

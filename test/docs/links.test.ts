@@ -6,14 +6,16 @@ import { expect, test } from 'vitest'
 
 const ROOT = join(import.meta.dirname, '..', '..')
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
-const pagesIn = (folder: string): string[] =>
-  readdirSync(join(ROOT, folder)).flatMap((name) => (name.endsWith('.md') ? join(folder, name) : []))
-const FOLDER_READMES = readdirSync(ROOT)
-  .map((folder) => join(folder, 'README.md'))
-  .filter((path) => existsSync(join(ROOT, path)))
-const PAGES = [
-  ...new Set(['README.md', ...FOLDER_READMES, ...pagesIn('docs'), ...pagesIn('docs/architecture')]),
-]
+const PAGES = readdirSync(ROOT, { withFileTypes: true })
+  .filter(({ name }) => !name.startsWith('.') && name !== 'node_modules' && name !== 'dist')
+  .flatMap((entry) => (entry.isDirectory() ? filesIn(entry.name) : entry.name))
+  .filter((path) => path.endsWith('.md'))
+
+function filesIn(folder: string): string[] {
+  return readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' }).map((path) =>
+    join(folder, path),
+  )
+}
 
 test.each(PAGES)('%s: links lead to files', (page) => {
   for (const [, target = ''] of read(page).matchAll(/\]\(([^)#\s:]+)(?:#[^)\s]*)?\)/g))
@@ -34,14 +36,13 @@ test('every page in docs/ can be reached from its index', () => {
       const path = join(dirname(page), target)
       if (path.startsWith('docs/')) reached.add(path)
     }
-  const all = readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
-  expect(all.filter((name) => name.endsWith('.md') && !reached.has(join('docs', name)))).toEqual([])
+  expect(PAGES.filter((page) => page.startsWith('docs/') && !reached.has(page))).toEqual([])
 })
 
 test.each([
-  ['docs/LIMITS.md', 'limits'],
-  ['docs/CLIENT-API.md', 'client'],
-  ['docs/architecture/manager.md', 'manager'],
+  ['docs/using/LIMITS.md', 'limits'],
+  ['docs/using/CLIENT-API.md', 'client'],
+  ['docs/internals/manager.md', 'manager'],
 ])('%s is current; `npm run docs%s` writes it', (path, name) => {
   const script = join(ROOT, `scripts/${name}-page.mjs`)
   expect(read(path)).toBe(execFileSync(process.execPath, [script], { encoding: 'utf8' }))

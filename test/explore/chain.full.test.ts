@@ -14,7 +14,7 @@ test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
   ['two writes and a read (CRAQ §2.3)', { writes: 2, reads: 1 }, 5_000],
   ['a write and a crash', { writes: 1, crashes: 1 }, 5_000],
   [
-    'a read, a write and a server that is cut off (docs/architecture/leases.md)',
+    'a read, a write and a server that is cut off (docs/internals/leases.md)',
     { writes: 1, reads: 1, partitions: 1 },
     15_000,
   ],

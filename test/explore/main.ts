@@ -1,4 +1,4 @@
-/** The program that visits every state of a small chain, slot move or Raft ensemble (docs/TESTING.md). */
+/** The program that visits every state of a small chain, slot move or Raft ensemble (docs/internals/TESTING.md). */
 import { parseArgs } from 'node:util'
 import { requireIntegerInRange } from '../../cli/options/number-ranges.ts'
 import { UsageError } from '../../cli/options/parse-values.ts'

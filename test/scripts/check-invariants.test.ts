@@ -11,7 +11,7 @@ const WELL = {
         'in pairs',
     } as const
   `,
-  'docs/INVARIANTS.md':
+  'docs/internals/INVARIANTS.md':
     '# Invariants\n\n## NoRust\n\n**A link isn’t** rusty.\n\nAsserted in `chain/a.ts`.\n\n## EvenCount\nlinks come\nin pairs\n'.replace(
       '’',
       "'",
@@ -54,32 +54,32 @@ describe('the table', () => {
 })
 
 describe('the page', () => {
-  const page = (text: string) => offencesOf({ 'docs/INVARIANTS.md': text })
+  const page = (text: string) => offencesOf({ 'docs/internals/INVARIANTS.md': text })
 
   test('is missing: names all sections that it needs', () => {
-    expect(offencesOf({}, ['docs/INVARIANTS.md'])).toEqual([
-      expect.stringMatching(/^docs\/INVARIANTS\.md:1: .*NoRust, EvenCount$/),
+    expect(offencesOf({}, ['docs/internals/INVARIANTS.md'])).toEqual([
+      expect.stringMatching(/^docs\/internals\/INVARIANTS\.md:1: .*NoRust, EvenCount$/),
     ])
   })
 
   test('lacks a section', () => {
     expect(page("## NoRust\na link isn't rusty\n")).toEqual([
-      'protocol/invariants.ts:4: EvenCount has no section in docs/INVARIANTS.md; add "## EvenCount" that opens with: links come in pairs',
+      'protocol/invariants.ts:4: EvenCount has no section in docs/internals/INVARIANTS.md; add "## EvenCount" that opens with: links come in pairs',
     ])
   })
 
   test('has another statement, an unknown name, a name twice, a file that is gone', () => {
-    const text = `${WELL['docs/INVARIANTS.md']}\n## NoRust\na link is rusty\n## Shine\n\n\`chain/gone.ts\`\n`
+    const text = `${WELL['docs/internals/INVARIANTS.md']}\n## NoRust\na link is rusty\n## Shine\n\n\`chain/gone.ts\`\n`
     expect(page(text.replace('in pairs', 'in threes'))).toEqual([
-      'docs/INVARIANTS.md:9: EvenCount opens with "links come in threes", but protocol/invariants.ts says "links come in pairs"',
-      'docs/INVARIANTS.md:13: NoRust has a second section',
-      'docs/INVARIANTS.md:15: "Shine" is not a name in protocol/invariants.ts',
-      'docs/INVARIANTS.md:17: Shine mentions chain/gone.ts, which does not exist',
+      'docs/internals/INVARIANTS.md:9: EvenCount opens with "links come in threes", but protocol/invariants.ts says "links come in pairs"',
+      'docs/internals/INVARIANTS.md:13: NoRust has a second section',
+      'docs/internals/INVARIANTS.md:15: "Shine" is not a name in protocol/invariants.ts',
+      'docs/internals/INVARIANTS.md:17: Shine mentions chain/gone.ts, which does not exist',
     ])
   })
 
   test('may show headings in a fenced block', () => {
-    expect(page(`${WELL['docs/INVARIANTS.md']}\n\`\`\`\n## Shine\n\`\`\`\n`)).toEqual([])
+    expect(page(`${WELL['docs/internals/INVARIANTS.md']}\n\`\`\`\n## Shine\n\`\`\`\n`)).toEqual([])
   })
 })
 

@@ -9,7 +9,7 @@ export interface Change {
 }
 
 /**
- * Lists every single change of a chain's configuration that docs/architecture/failover.md allows now, the
+ * Lists every single change of a chain's configuration that docs/internals/failover.md allows now, the
  * most urgent first. Two invariants limit the list:
  * - ServingNeverEmpty: the last serving member is never removed.
  * - HandoffBeforeServing: a member is marked as serving only after it has reported that it serves in this

@@ -14,7 +14,7 @@ export const FIRST_HOST = '10.0.0.1'
 export const HOSTS = [1, 2, 3, 4, 5].map((number) => `10.0.0.${number}`)
 
 /** The pages that tell an operator what to type. */
-export const RUNBOOKS = ['docs/OPERATIONS.md', 'docs/LARGE-CLUSTERS.md']
+export const RUNBOOKS = ['docs/operating/OPERATIONS.md', 'docs/operating/LARGE-CLUSTERS.md']
 
 export interface Command {
   readonly host: string

@@ -65,10 +65,10 @@ export class ThreeNodes extends LocalNodes {
   }
 
   /**
-   * Returns the code below a text of docs/REDIS.md, with the addresses of this cluster. `first` is 10.0.0.1.
+   * Returns the code below a text of docs/using/REDIS.md, with the addresses of this cluster. `first` is 10.0.0.1.
    */
   example(below: string, first: string): string {
-    const page = readFileSync(join(import.meta.dirname, '../../docs/REDIS.md'), 'utf8')
+    const page = readFileSync(join(import.meta.dirname, '../../docs/using/REDIS.md'), 'utf8')
     const [, code = ''] = /```\w+\n(.*?)```/s.exec(page.slice(page.indexOf(below))) ?? []
     const names = [first, ...NODE_NAMES.filter((name) => name !== first)]
     return code

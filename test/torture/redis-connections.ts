@@ -49,7 +49,7 @@ export const connectIoredisCluster = ({
     }),
   )
 
-/** Connects ioredis through the sentinels, as docs/REDIS.md shows it. */
+/** Connects ioredis through the sentinels, as docs/using/REDIS.md shows it. */
 export function connectIoredisSentinel({
   sentinels,
   username,
@@ -86,7 +86,7 @@ function overIoredis(redis: Redis | Cluster): RedisConnection {
   }
 }
 
-/** Connects node-redis through the sentinels, as docs/REDIS.md shows it. */
+/** Connects node-redis through the sentinels, as docs/using/REDIS.md shows it. */
 export async function connectNodeRedisSentinel(login: SentinelLogin): Promise<RedisConnection> {
   const { sentinels, username, password, ca } = login
   const socket = { tls: true, ca, connectTimeout: 1000, socketTimeout: 2000 } as const

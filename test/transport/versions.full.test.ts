@@ -67,10 +67,10 @@ describe.each(['tcp', 'nats'])('over %s', (kind) => {
     await a.ear.until('the link is down', () => a.ear.downs.length > 0)
     await b.ear.until('the report', () => b.ear.errors.length > 0)
     expect(a.ear.refusals.map(({ reason }) => reason)).toEqual([
-      'no common protocol version: "b" speaks version 7, and this process speaks versions 8 to 9. Upgrade "b", as "Upgrading" in docs/OPERATIONS.md says',
+      'no common protocol version: "b" speaks version 7, and this process speaks versions 8 to 9. Upgrade "b", as "Upgrading" in docs/operating/OPERATIONS.md says',
     ])
     expect(b.ear.errors.map(({ reason }) => reason)).toEqual([
-      'no common protocol version: "a" speaks versions 8 to 9, and this process speaks version 7. Upgrade this process, as "Upgrading" in docs/OPERATIONS.md says',
+      'no common protocol version: "a" speaks versions 8 to 9, and this process speaks version 7. Upgrade this process, as "Upgrading" in docs/operating/OPERATIONS.md says',
     ])
     expect(b.ear.payloads).toEqual([])
   })

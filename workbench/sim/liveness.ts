@@ -1,7 +1,7 @@
 /**
  * The liveness check for faults that last. When the time of the faults is over, those that are active stay
  * so. Each chain that *can* go on must then acknowledge a write, and become as good as it can be
- * (docs/SIMULATOR.md, Progress).
+ * (docs/internals/SIMULATOR.md, Progress).
  */
 
 import { CLIENT_TICK_MS } from '../../client/core/limits.ts'

@@ -6,7 +6,7 @@ import type { ConfigReadOutcomeCounts } from './znode-client/ready-znode.ts'
 /**
  * The reason why a run failed. The kinds:
  * - `invariant`: an observer or an assertion in the code found a broken invariant.
- * - `rule`: an observer found that another rule in docs/architecture/ was broken.
+ * - `rule`: an observer found that another rule in docs/internals/ was broken.
  * - `history`: no order of the clients' operations explains their results.
  * - `stuck`: a chain made no progress although it could, or the cluster did not recover after the faults.
  * - `bug`: an unexpected error was thrown.

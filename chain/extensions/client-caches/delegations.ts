@@ -1,6 +1,6 @@
 /**
  * A delegation lets a client answer strong reads of one key from its cache for a while
- * (docs/architecture/chain.md). Gray and Cheriton (1989) call this a lease on a file, and NFSv4 a delegation
+ * (docs/internals/chain.md). Gray and Cheriton (1989) call this a lease on a file, and NFSv4 a delegation
  * (RFC 8881 §10.4).
  *
  * Only the head delegates, so it can recall a key before it appends a write of that key (`held-writes.ts`).

@@ -1,6 +1,6 @@
 /**
  * A *mirror* is a client's copy of all keys with one prefix, from which it answers strong reads
- * (docs/architecture/mirrors.md). It takes CRAQ one step further: the client has clean and dirty keys, too.
+ * (docs/internals/mirrors.md). It takes CRAQ one step further: the client has clean and dirty keys, too.
  *
  * A mirror follows the head's changefeed. A page that reaches the commit point carries a delegation of the
  * whole prefix, except for the keys that are being written. Each of those has an open *notice*.

@@ -1,5 +1,5 @@
 /**
- * Strong reads of keys whose expiry time has passed by this replica's clock (docs/architecture/chain.md). The
+ * Strong reads of keys whose expiry time has passed by this replica's clock (docs/internals/chain.md). The
  * replica must not return such a key, but it must not hide the key by itself either:
  * 1. The clock of n3 is ahead. It hides k, which expires at 10:00.
  * 2. The head's clock shows 9:59. It extends the time to live of k, and n3 returns k again although no client

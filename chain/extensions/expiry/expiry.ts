@@ -1,6 +1,6 @@
 /**
  * Expiry is a delete that the head issues by its own clock, so that replicas never disagree about it
- * (docs/architecture/chain.md). The head finds expired keys in the background (`deleteExpiredKeysStep`), in a write that
+ * (docs/internals/chain.md). The head finds expired keys in the background (`deleteExpiredKeysStep`), in a write that
  * reads one (`withExpiryDeletions`), or when a replica asks about one for a read (`expiry-reads.ts`).
  */
 

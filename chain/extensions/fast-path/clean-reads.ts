@@ -1,5 +1,5 @@
 /**
- * The fast path of a strong read (docs/architecture/chain.md). Nearly every read finds a clean key under a
+ * The fast path of a strong read (docs/internals/chain.md). Nearly every read finds a clean key under a
  * lease, and needs no request id, event or reply effect. The listeners ask here first. In any other case they
  * send the usual `read` event, which waits or explains the refusal.
  */

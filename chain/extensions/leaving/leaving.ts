@@ -1,6 +1,6 @@
 /**
  * How a live member leaves its chain, and how a head *yields*, which means that it steps down to become the
- * tail (docs/architecture/failover.md).
+ * tail (docs/internals/failover.md).
  *
  * A head can become the tail only while it has no dirty entry. So it holds writes back, but not forever,
  * because the chain must keep working without coordinators. It may therefore be *overtaken*:

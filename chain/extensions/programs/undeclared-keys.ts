@@ -1,6 +1,6 @@
 /**
  * Keys that a program uses although its call does not declare them, as scripts do
- * (docs/architecture/chain.md). They are known only after the run, so the replica then applies the same
+ * (docs/internals/chain.md). They are known only after the run, so the replica then applies the same
  * checks as to declared keys. If the request would have been refused or would have waited, the run is
  * discarded. That is safe, because a run has no effect by itself: the head has not appended an entry yet, and
  * the reply has not been sent.

@@ -1,5 +1,5 @@
 /**
- * Repairs a row whose value is damaged, while its member stays in the chain (docs/architecture/damage.md).
+ * Repairs a row whose value is damaged, while its member stays in the chain (docs/internals/damage.md).
  *
  * The member asks the other serving members in turn, for one row at a time. A reply has the row as it was at
  * its sender's commit point, and is true only there:

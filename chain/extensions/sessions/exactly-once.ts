@@ -1,5 +1,5 @@
 /**
- * Client sessions make each write happen exactly once (docs/architecture/chain.md). A write carries its
+ * Client sessions make each write happen exactly once (docs/internals/chain.md). A write carries its
  * session and its request number. Its entry stores both with the result, so every later head can answer a
  * retry.
  */
@@ -18,7 +18,7 @@ import { validateSessionNotFull } from './quotas.ts'
 import { getUncommittedSessionIndex } from './session-state.ts'
 
 /**
- * Answers a write that the client has sent before, so that it is not executed twice (docs/PROTOCOL.md, trap
+ * Answers a write that the client has sent before, so that it is not executed twice (docs/internals/PROTOCOL.md, trap
  * 13). If the first attempt has committed, the retry gets the stored result. If its entry is still dirty, the
  * retry waits for the commit. @returns false for a new request that may be executed.
  */

@@ -1,5 +1,5 @@
 /**
- * Decides which slots this chain owns (docs/architecture/shards.md). A slot is a group of keys with the same
+ * Decides which slots this chain owns (docs/internals/shards.md). A slot is a group of keys with the same
  * hash, and can move from one chain to another.
  *
  * The configuration names the owner of each slot, with one exception. Near the end of a move, the old chain

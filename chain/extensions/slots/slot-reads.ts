@@ -1,5 +1,5 @@
 /**
- * Reads of slots that a chain has given up (docs/architecture/shards.md). The keys no longer change here, but
+ * Reads of slots that a chain has given up (docs/internals/shards.md). The keys no longer change here, but
  * the target chain may already own and write them:
  * 1. The manager gives the slots to c1. The members of c1 adopt that configuration, and commit x = 2.
  * 2. n1 of c0 does not have the new configuration yet, and would answer x = 1.

@@ -1,6 +1,6 @@
 /**
  * Moves slots (groups of keys) to this chain, the *target*, from another chain, the *source*
- * (docs/architecture/shards.md). The head requests pages of keys from the source's head. It appends each page
+ * (docs/internals/shards.md). The head requests pages of keys from the source's head. It appends each page
  * as one entry, together with the progress of the copy, so that a new head can continue after a failure.
  * Clients see none of these keys until the configuration gives the slots to this chain.
  */

@@ -62,7 +62,7 @@ export function onWeakRead(replica: Replica, read: ClientRead, out: ReplicaOutbo
  * client has seen.
  *
  * Dirty entries count only if this replica is certainly still a member. After a failover, the same seq may be
- * given to another write (docs/PROTOCOL.md, trap 6). So a removed replica could have a dirty entry with the
+ * given to another write (docs/internals/PROTOCOL.md, trap 6). So a removed replica could have a dirty entry with the
  * right number but the wrong content.
  */
 export function hasVersionSeenByClient(replica: Replica, atLeast: Seq): boolean {
@@ -220,7 +220,7 @@ function isBehind(replica: Replica, { consistency, atLeast }: ReadOptions): bool
 /**
  * Fails the eventual and bounded reads that have waited too long for a version that their client has already
  * seen. There are two possible causes. This replica may lag, and then another replica may have the version.
- * Or the client saw an uncommitted write that was later lost (docs/PROTOCOL.md, trap 19).
+ * Or the client saw an uncommitted write that was later lost (docs/internals/PROTOCOL.md, trap 19).
  */
 export function timeOutWeakReads(replica: Replica, out: ReplicaOutbox): void {
   const isLate = ({ since, request }: WaitingRead) =>

@@ -11,7 +11,7 @@ import { labEventTimeoutOption, studentFilePositional, withStudentFileErrorRepor
 
 export const gradeCommand = defineCommand({
   command: 'grade <file>',
-  describe: 'Grade a student’s replica (docs/labs) with many runs in a simulated network',
+  describe: 'Grade a student’s replica (docs/learning/labs) with many runs in a simulated network',
   positionals: studentFilePositional,
   options: {
     lab: {

@@ -1,6 +1,6 @@
 /**
  * A mirror: the client's copy of all keys with one prefix, from which it answers strong reads
- * (docs/architecture/mirrors.md). Each chain supplies one part (`chain-copy.ts`). Like a replica, the mirror
+ * (docs/internals/mirrors.md). Each chain supplies one part (`chain-copy.ts`). Like a replica, the mirror
  * answers a read of a clean key by itself while it has a lease, and otherwise asks.
  */
 import { lastSlotMoveNumber } from '../../../protocol/chain-config.ts'

@@ -1,4 +1,4 @@
-/** The first stage: turns the servers' reports into grades (docs/architecture/manager.md). */
+/** The first stage: turns the servers' reports into grades (docs/internals/manager.md). */
 import type { ServerIncarnation } from '../../../protocol/chain-config.ts'
 import { type ChainContext, hasLasted } from '../chain-context.ts'
 import { once } from '../view.ts'

@@ -1,5 +1,5 @@
 /**
- * Decides who is to blame if members cannot reach each other (docs/architecture/health.md). Two things make
+ * Decides who is to blame if members cannot reach each other (docs/internals/health.md). Two things make
  * that hard. Reports arrive one by one, and the last report of a frozen server still says that all is well.
  * So one accusation can mean that the accused is frozen, or that the accuser is cut off:
  * 1. The head n1 loses its links. Its report arrives first, and accuses n2.

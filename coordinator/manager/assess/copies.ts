@@ -1,5 +1,5 @@
 /**
- * Estimates how much a server must copy before it can serve a chain (docs/architecture/manager.md). The
+ * Estimates how much a server must copy before it can serve a chain (docs/internals/manager.md). The
  * estimate decides only who joins first, so a wrong one costs time and never data.
  */
 import type { ServerId } from '../../../protocol/ids.ts'

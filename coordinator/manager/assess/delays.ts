@@ -1,5 +1,5 @@
 /**
- * Finds the servers and links that make a chain slow (docs/architecture/health.md). It uses only what the
+ * Finds the servers and links that make a chain slow (docs/internals/health.md). It uses only what the
  * servers have measured about themselves and their links. It never looks at the duration of writes, which
  * includes load and the wait for clients' caches.
  *

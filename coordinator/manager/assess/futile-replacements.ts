@@ -1,6 +1,6 @@
 /**
  * Makes a chain wait ever longer before it replaces a slow member, if such replacements gain nothing
- * (docs/architecture/health.md). That is so if all disks or links are equally bad:
+ * (docs/internals/health.md). That is so if all disks or links are equally bad:
  * 1. n1 is slow, and the idle n4 seems quick. So n4 replaces n1.
  * 2. Without its load, n1 seems quick at once. Now n2 is slow, and n1 replaces it.
  * 3. n2 seems quick at once, too. So the slowness belongs to the chain's work, and not to one server.

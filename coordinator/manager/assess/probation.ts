@@ -1,5 +1,5 @@
 /**
- * Keeps a demoted server out of its chain until it has proved to be well (docs/architecture/health.md). The
+ * Keeps a demoted server out of its chain until it has proved to be well (docs/internals/health.md). The
  * records are stored at the coordinators. The clocks are not: a new manager starts them again, so a change of
  * the manager can only make a probation longer.
  */

@@ -1,5 +1,5 @@
 /**
- * Decides which servers have room for a chain (docs/architecture/space.md). A server that states nothing
+ * Decides which servers have room for a chain (docs/internals/space.md). A server that states nothing
  * about its disk counts as having ample room.
  */
 

@@ -1,6 +1,6 @@
 /**
  * Restores a chain that has lost all its serving members, for example in a power cut
- * (docs/architecture/failover.md). No member is removed while the chain is down.
+ * (docs/internals/failover.md). No member is removed while the chain is down.
  *
  * Each of the *last members* had every acknowledged write on its disk when it stopped. But the files of one
  * of them may have been cut short, deleted or set back since, and it need not know that. So the manager waits

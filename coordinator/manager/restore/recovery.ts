@@ -1,6 +1,6 @@
 /**
  * Finds the newest configuration of a chain when the coordinators have lost it and only the data servers know
- * it (docs/architecture/failover.md).
+ * it (docs/internals/failover.md).
  *
  * Let C be the newest configuration that any server reports. It is safe to continue from C if every member of
  * C has reported, and each still remembers the configurations that it has obeyed:

@@ -1,5 +1,5 @@
 /**
- * Looks for signs that the list of a chain's last members is old (docs/architecture/failover.md). A node has
+ * Looks for signs that the list of a chain's last members is old (docs/internals/failover.md). A node has
  * one disk, so its coordinator is set back together with its server:
  * 1. n3 stops. The chain drops it, and n1 and n2 acknowledge more writes. Then they stop, too.
  * 2. n2 returns from an older snapshot, together with n3. Their coordinators are a majority, and neither has

@@ -1,5 +1,5 @@
 /**
- * Watches the progress of a slot move, and decides when it has stalled (docs/architecture/shards.md). A move
+ * Watches the progress of a slot move, and decides when it has stalled (docs/internals/shards.md). A move
  * that stays stalled until its deadline is taken back, and begins again after a pause.
  *
  * The deadline and the pause double with each attempt. So a move that is only slow ends at last, and a move

@@ -1,4 +1,4 @@
-/** Removes chains that an operator no longer wants, once they have no slots (docs/architecture/shards.md). */
+/** Removes chains that an operator no longer wants, once they have no slots (docs/internals/shards.md). */
 import { isChainMeantToExist } from '../../../protocol/cluster.ts'
 import { asEpoch, type ChainId } from '../../../protocol/ids.ts'
 import {

@@ -1,5 +1,5 @@
 /**
- * Moves slots between chains, as operators have ordered (docs/architecture/shards.md). The chains copy the
+ * Moves slots between chains, as operators have ordered (docs/internals/shards.md). The chains copy the
  * keys themselves. The planner begins a move, orders the handover, and ends the move or takes it back. To
  * begin and to end, it writes the configurations of both chains in one transaction, so a slot always belongs
  * to exactly one chain.

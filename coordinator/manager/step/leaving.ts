@@ -1,5 +1,5 @@
 /**
- * The steps that take a member out of a chain (docs/architecture/failover.md). First a configuration marks
+ * The steps that take a member out of a chain (docs/internals/failover.md). First a configuration marks
  * the member as leaving. The mark makes the manager raise the fence of the member's server (see fences.ts),
  * and it asks the other members for a sign of life. A later configuration drops the member.
  */

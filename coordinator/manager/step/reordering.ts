@@ -1,5 +1,5 @@
 /**
- * The steps that change the order of a chain's members (docs/architecture/failover.md, "Rotating a chain").
+ * The steps that change the order of a chain's members (docs/internals/failover.md, "Rotating a chain").
  */
 import {
   type ChainConfig,

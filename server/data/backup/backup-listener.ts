@@ -107,7 +107,7 @@ export function backupRoute(options: {
       if (error instanceof DamagedRowError && !response.headersSent)
         return refuse(
           503,
-          `the data of ${name} on ${server.id} is damaged: ${error.message}. See "Damaged data" in docs/OPERATIONS.md`,
+          `the data of ${name} on ${server.id} is damaged: ${error.message}. See "Damaged data" in docs/operating/OPERATIONS.md`,
         )
       logger.warn({ event: 'backup', ...head, err: error }, `the copy of ${name} was aborted`)
       const why = asError(error).message
@@ -157,7 +157,7 @@ function findSource(server: DataServer, chain: ChainId): ReplicaHost | string {
   if (server.damage.reasonFor(chain) !== null && !isOnlyCopy)
     return `the data of ${chain} on ${server.id} is damaged; ask another member`
   if (hosted.status.refusedKeys)
-    return `the members of ${chain} differ in a key, and ${server.id} is not known to be right. See "Damaged data" in docs/OPERATIONS.md`
+    return `the members of ${chain} differ in a key, and ${server.id} is not known to be right. See "Damaged data" in docs/operating/OPERATIONS.md`
   // Slots are moving from this chain to another one. That chain may already own them and have acknowledged
   // writes to them, which this backup would lack.
   return hosted.isHandingOver ? `${chain} is handing slots over; try again` : hosted

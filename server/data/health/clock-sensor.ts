@@ -1,6 +1,6 @@
 /**
  * Compares this server's wall clock with those of the servers that it probes, and chooses the time by which
- * its keys expire (docs/architecture/health.md). A head deletes keys within one tick, which is sooner than
+ * its keys expire (docs/internals/health.md). A head deletes keys within one tick, which is sooner than
  * the manager could replace it. So a server whose clock is outvoted uses the time of the others.
  */
 import { CLOCK_OFFSET_MS_MAX } from '../../../protocol/health.ts'

@@ -1,6 +1,6 @@
 /**
  * Decides whether this server is cut off: clients may still reach it, but it can finish none of their writes or
- * strong reads, and no failover will change that (docs/architecture/health.md#a-server-that-is-cut-off).
+ * strong reads, and no failover will change that (docs/internals/health.md#a-server-that-is-cut-off).
  *
  * A wrong verdict fails requests that could have waited. It never causes a stale read or a lost write.
  */

@@ -1,6 +1,6 @@
 /**
  * Connects a server's sensors to its clock, disk and network, and publishes what they find
- * (docs/architecture/health.md). The server only measures. The manager decides who is to blame.
+ * (docs/internals/health.md). The server only measures. The manager decides who is to blame.
  */
 
 import type { ChainConfig } from '../../../protocol/chain-config.ts'

@@ -1,4 +1,4 @@
-/** The times and thresholds of a server's measurements. docs/architecture/health.md explains them. */
+/** The times and thresholds of a server's measurements. docs/internals/health.md explains them. */
 export const HEALTH_SENSOR_PARAMETERS = {
   /** A server probes the others in its chains this often, and a spare probes the heads. */
   probeEveryMs: 400,

@@ -1,6 +1,6 @@
 /**
  * Tells the other servers and the coordinators that this server lives, while long work holds its event loop
- * (docs/architecture/health.md#long-work). A sign is sent as the count of that work advances, and the sign
+ * (docs/internals/health.md#long-work). A sign is sent as the count of that work advances, and the sign
  * thread repeats it only while the process uses CPU time. So a process that freezes falls silent as usual.
  */
 

@@ -1,6 +1,6 @@
 /**
  * Stores a configuration before the server obeys it. If the coordinators lose their data, recovery asks all
- * members of a chain, and must find every configuration that was ever used (docs/architecture/failover.md).
+ * members of a chain, and must find every configuration that was ever used (docs/internals/failover.md).
  *
  * The event loop does not wait for the disk. To the rest of the server it looks as if the configuration, and
  * the chain's messages behind it, had arrived a little later.

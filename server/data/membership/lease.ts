@@ -1,5 +1,5 @@
 /**
- * A server's side of its read lease (docs/architecture/leases.md). The server renews the lease while it has
+ * A server's side of its read lease (docs/internals/leases.md). The server renews the lease while it has
  * readers, and returns it when they are gone or when the manager has raised its fence. It has one write in
  * flight at a time, so it never takes the reply to a renewal after it has returned the lease.
  */

@@ -38,7 +38,7 @@ export interface DataServerForMembership {
   renewLease(untilMs: number, sentAtMs: number): void
   /**
    * Ends the lease, and recalls all delegations. The server stays a member of its chains. That is safe,
-   * because other members reject its messages if its epoch is outdated (docs/architecture/leases.md).
+   * because other members reject its messages if its epoch is outdated (docs/internals/leases.md).
    */
   dropLease(): void
   setStanding(registrationState: RegistrationState): void

@@ -1,7 +1,7 @@
 /**
  * A data server's connection to the control plane. It keeps the session, lease, registration and reports, and
- * watches the configurations and the other servers (docs/architecture/failover.md,
- * docs/architecture/leases.md). No read or write waits for it.
+ * watches the configurations and the other servers (docs/internals/failover.md,
+ * docs/internals/leases.md). No read or write waits for it.
  */
 
 import type { Znode } from '../../../client/coordinator/api.ts'

@@ -1,6 +1,6 @@
 /**
  * Writes the status reports of this server's replicas for the manager. Each report goes into an ephemeral
- * znode under its chain (docs/architecture/failover.md). The server's health report is written in the same
+ * znode under its chain (docs/internals/failover.md). The server's health report is written in the same
  * way.
  */
 

@@ -1,4 +1,4 @@
-/** Computes how much room a disk has for each store (docs/architecture/space.md). It reads no file. */
+/** Computes how much room a disk has for each store (docs/internals/space.md). It reads no file. */
 import type { SpaceLevel } from '../../../protocol/space.ts'
 import type { DiskSpace } from '../../../storage/files/disk-space.ts'
 

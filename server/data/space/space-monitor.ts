@@ -1,5 +1,5 @@
 /**
- * Watches the room on a server's disk, and tells the replicas and the manager (docs/architecture/space.md).
+ * Watches the room on a server's disk, and tells the replicas and the manager (docs/internals/space.md).
  * It looks at each tick, and also whenever the replicas have written a small part of the room.
  */
 

@@ -1,4 +1,4 @@
-/** The metrics of a data server. docs/METRICS.md explains each one. */
+/** The metrics of a data server. docs/operating/METRICS.md explains each one. */
 
 import { desiredChainLength } from '../../../protocol/cluster.ts'
 import type { LinkHealth } from '../../../protocol/health.ts'

@@ -236,7 +236,7 @@ async function forgetRegistration(session: CoordinatorClient, id: ServerId): Pro
 /**
  * Goes on after a first start that was killed when the chain existed, but was on no server's disk yet. The
  * manager would wait for an operator, because it cannot tell that from a lost disk
- * (docs/architecture/failover.md). We know that the store has never been ready, so we give the operator's
+ * (docs/internals/failover.md). We know that the store has never been ready, so we give the operator's
  * order ourselves.
  */
 async function resumeFirstStart(

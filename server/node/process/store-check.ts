@@ -1,7 +1,7 @@
 /**
  * Some damage makes LMDB end the process, or hang, so that a server would die again after every restart. A
  * process cannot tell whether its predecessor has crashed or was killed. So it finds out by trying
- * (docs/architecture/damage.md):
+ * (docs/internals/damage.md):
  * 1. After two deaths in a row, the stores note the keys that they are about to read or write.
  * 2. At the next start, a child process opens each store, and reads the rows around its last keys.
  * 3. Only if that ends the child, the store is to blame.

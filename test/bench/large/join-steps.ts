@@ -9,7 +9,7 @@ import { formatByteRate, formatPercent } from './report.ts'
 import { type Step, unlessSmall } from './step.ts'
 import { loadRows } from './upkeep-steps.ts'
 
-/** docs/architecture/server.md gives this bound for the changes that wait for a slow disk. */
+/** docs/internals/server.md gives this bound for the changes that wait for a slow disk. */
 const BACKLOG_BYTES_MAX = 192 * 1024 * 1024
 /** The joiner's thread that writes the store gets this percentage of a core, which stands for a slow disk. */
 const SLOW_WRITER_PERCENT = 1

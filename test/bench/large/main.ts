@@ -1,6 +1,6 @@
 /**
  * Measures a large store on three real nodes with little memory, and prints the tables of
- * docs/PERFORMANCE.md. It needs Linux, and the right to make control groups. The exit status is 1 if a
+ * docs/comparing/PERFORMANCE.md. It needs Linux, and the right to make control groups. The exit status is 1 if a
  * requirement fails.
  *
  *     npm run bench large -- --help

@@ -1,5 +1,5 @@
 /**
- * Compares builds on a machine whose speed changes from one second to the next (docs/TESTING.md, "The paired
+ * Compares builds on a machine whose speed changes from one second to the next (docs/internals/TESTING.md, "The paired
  * benchmark").
  *
  * The clusters of all sides stay up and warm, and the load goes from one to the next in short slices. So the

@@ -73,7 +73,7 @@ test(
     ),
 )
 
-/** The function from docs/RECIPES.md. */
+/** The function from docs/using/RECIPES.md. */
 async function putFenced(store: Client, key: string, value: string, token: number): Promise<void> {
   for (;;) {
     const found = await store.get(key)

@@ -28,7 +28,7 @@ const barriers = async (test: TestCluster) =>
   (await statuses(test)).reduce((sum, { replicas }) => sum + (replicas[0]?.counters.barrierReads ?? 0), 0)
 
 test(
-  'all coordinators are away for longer than any lease: reads and writes go on (docs/architecture/leases.md)',
+  'all coordinators are away for longer than any lease: reads and writes go on (docs/internals/leases.md)',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ sessionTimeoutMs: SESSION_TIMEOUT_MS }, async (test) => {

@@ -1,6 +1,6 @@
 /**
  * Tests a newly added chain whose first members die before they have stored the chain on their disks
- * (docs/architecture/failover.md).
+ * (docs/internals/failover.md).
  */
 import { expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'

@@ -1,5 +1,5 @@
 /**
- * The model of a small chain (docs/architecture/chain.md, failover.md and leases.md). It allows every order
+ * The model of a small chain (docs/internals/chain.md, failover.md and leases.md). It allows every order
  * of deliveries, syncs, configuration changes, client requests and faults, one at a time. The replicas and
  * the planner are the real code.
  *
@@ -10,7 +10,7 @@
  * - Time stands still while any step is possible without it. Then all servers retry together. `hasty` lets
  *   the clock of one server run ahead.
  * - A lease is a flag, and a session may expire only after its lease has. That order stands for the
- *   manager's fence and its wait (docs/architecture/leases.md), which the simulator checks.
+ *   manager's fence and its wait (docs/internals/leases.md), which the simulator checks.
  * - Clients do not retry, and write without a session. A write is sent once, to a server that believes that
  *   it is the head.
  */

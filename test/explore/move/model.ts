@@ -1,5 +1,5 @@
 /**
- * The model of a slot that moves between two small chains (docs/architecture/shards.md). It allows every
+ * The model of a slot that moves between two small chains (docs/internals/shards.md). It allows every
  * order of deliveries, configuration changes, requests, retries and faults. The replicas, the planner and the
  * writing client are the real code. After each step, both keys are read at every server.
  *

@@ -120,7 +120,7 @@ function namesIn(text: string): Set<string> {
 }
 
 describe('/metrics', () => {
-  test('has what the dashboard asks for, and docs/METRICS.md explains each number', async () => {
+  test('has what the dashboard asks for, and docs/operating/METRICS.md explains each number', async () => {
     const names = namesIn(await allPages())
     const dashboard = readFileSync(join(DOCS, 'operations', 'grafana.json'), 'utf8')
     const asked = new Set(dashboard.match(/\b(?:catenary|nodejs|process)_[a-z0-9_]+/g))
@@ -136,7 +136,7 @@ describe('/metrics', () => {
 
     // A coordinator also reports a full disk before its writes fail.
     expect(await allPages()).toContain('catenary_disk_full 1')
-    const explained = readFileSync(join(DOCS, 'METRICS.md'), 'utf8')
+    const explained = readFileSync(join(DOCS, 'operating/METRICS.md'), 'utf8')
     const own = [...names].filter((name) => /^catenary_/.test(name) && !/_(bucket|sum|count)$/.test(name))
     expect(own.filter((name) => !explained.includes(`\`${name}\``))).toEqual([])
     const told = explained.match(/`catenary_[a-z0-9_]+`/g) ?? []

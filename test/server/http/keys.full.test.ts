@@ -300,7 +300,7 @@ test.each([
 
 test('the OpenAPI file has the methods and the parameters that the server names in its refusals', async () => {
   const { paths, components } = JSON.parse(
-    readFileSync(new URL('../../../docs/openapi.json', import.meta.url), 'utf8'),
+    readFileSync(new URL('../../../docs/using/openapi.json', import.meta.url), 'utf8'),
   )
   for (const [template, { parameters: _, ...methods }] of Object.entries<Record<string, never>>(paths)) {
     const path = template.replace('{key}', 'k')

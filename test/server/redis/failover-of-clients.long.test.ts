@@ -1,5 +1,5 @@
 /**
- * Runs the examples at the beginning of docs/REDIS.md. Each writes all the time, while faults hit its own
+ * Runs the examples at the beginning of docs/using/REDIS.md. Each writes all the time, while faults hit its own
  * node, which is also the first of its list, and while the other nodes restart. The times are printed.
  */
 import { spawn } from 'node:child_process'

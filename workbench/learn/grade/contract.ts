@@ -1,5 +1,5 @@
 /**
- * The types that a student's file must export, and those that it receives. docs/labs describes them in words.
+ * The types that a student's file must export, and those that it receives. docs/learning/labs describes them in words.
  * The skeleton files repeat these types, so that they need no import.
  */
 

@@ -19,7 +19,7 @@ export function detectLabNumber(student: StudentModuleExports): LabNumber {
   for (const name of lab === 4 ? ['onAppendEntries', 'nextIndexAfter'] : ['createReplica'])
     if (typeof student[name] !== 'function')
       throw new NotGradableError(
-        `the file must export a function ${name}; docs/labs/skeletons has one to begin with`,
+        `the file must export a function ${name}; docs/learning/labs/skeletons has one to begin with`,
       )
   return lab
 }

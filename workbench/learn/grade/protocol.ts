@@ -1,4 +1,4 @@
-/** The line protocol between the grader and a student's replica. docs/labs/protocol.md describes it. */
+/** The line protocol between the grader and a student's replica. docs/learning/labs/protocol.md describes it. */
 import type {
   AppendEntries,
   AppendReply,

@@ -43,7 +43,7 @@ export const guideHtmlPlugin = (): Plugin => ({
 
 const siteName = (file: string): string => file.replace(/\.md$/, '').replace('README', 'index')
 
-const GUIDE = join(import.meta.dirname, '../../../docs/guide')
+const GUIDE = join(import.meta.dirname, '../../../docs/learning/guide')
 const STILLS = join(import.meta.dirname, 'race/stills')
 
 /** Returns an image of the repository as a URL that holds its bytes, so that the site needs no other file. */
@@ -67,7 +67,7 @@ const site = new Marked({
   },
 })
 
-/** Turns a text of docs/guide into HTML for the exported site. */
+/** Turns a text of docs/learning/guide into HTML for the exported site. */
 export const renderGuideMarkdownForSite = (text: string): string => site.parse(text, { async: false })
 
 /** Returns the styles of the exported guide. It has no script, so the system chooses its colours. */

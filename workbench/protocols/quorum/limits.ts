@@ -3,7 +3,7 @@ import { BATCH_PART_BYTES } from '../../../protocol/message-bytes.ts'
 
 /**
  * Clock rates of two machines are assumed to differ by less than this, as for the chain's leases
- * (docs/architecture/leases.md).
+ * (docs/internals/leases.md).
  */
 export const CLOCK_DRIFT_BOUND = 0.1
 

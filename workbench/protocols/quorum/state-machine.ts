@@ -1,6 +1,6 @@
 /**
  * Applies committed commands to the store. Every replica gets the same result, because it only depends on the
- * command and on earlier ones. The rules are those of a chain's head (docs/architecture/chain.md), applied to
+ * command and on earlier ones. The rules are those of a chain's head (docs/internals/chain.md), applied to
  * the committed state.
  */
 
@@ -195,7 +195,7 @@ function refuseSession(store: CleanStore, owner: string, limits: ChainLimits): F
 
 /**
  * Returns the reply to a request that must not be executed. For example, a retry gets the stored result of
- * its first attempt (docs/PROTOCOL.md, trap 13). Returns null if the request may be executed.
+ * its first attempt (docs/internals/PROTOCOL.md, trap 13). Returns null if the request may be executed.
  */
 function answerWithout(
   store: CleanStore,

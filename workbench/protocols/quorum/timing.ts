@@ -1,5 +1,5 @@
 /**
- * Gives a Raft group the times by which a chain notices a failure (docs/architecture/health.md). All of them
+ * Gives a Raft group the times by which a chain notices a failure (docs/internals/health.md). All of them
  * follow the cluster's time of silence, which an operator may change at any moment. Safety depends on none.
  */
 import type { RaftNodeState } from '../../../coordinator/raft/state.ts'

@@ -1,4 +1,4 @@
-/** The rules about damaged rows (docs/architecture/damage.md), and how to disable each. */
+/** The rules about damaged rows (docs/internals/damage.md), and how to disable each. */
 import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_DAMAGE_RULES = {

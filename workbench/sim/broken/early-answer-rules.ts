@@ -1,4 +1,4 @@
-/** The rules of early answers (docs/architecture/chain.md), and how to disable each. */
+/** The rules of early answers (docs/internals/chain.md), and how to disable each. */
 import type { Replica } from '../../../chain/state.ts'
 import type { BreakableRule } from './rule.ts'
 

@@ -1,4 +1,4 @@
-/** The rules of the fast paths of a read, and how to disable each (docs/architecture/chain.md). */
+/** The rules of the fast paths of a read, and how to disable each (docs/internals/chain.md). */
 import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_FAST_PATH_RULES = {

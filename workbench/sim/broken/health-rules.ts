@@ -1,4 +1,4 @@
-/** The rules that keep a chain going (docs/architecture/health.md), and how to disable each. */
+/** The rules that keep a chain going (docs/internals/health.md), and how to disable each. */
 import type { ListedServer } from '../../../coordinator/manager/assess/grades.ts'
 import type { BreakableRule } from './rule.ts'
 

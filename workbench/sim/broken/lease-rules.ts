@@ -1,4 +1,4 @@
-/** The rules of leases and fences (docs/architecture/leases.md), and how to disable each. */
+/** The rules of leases and fences (docs/internals/leases.md), and how to disable each. */
 import type { ManagerClusterView } from '../../../coordinator/manager/view.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
 import type { BreakableRule } from './rule.ts'

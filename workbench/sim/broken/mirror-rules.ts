@@ -1,4 +1,4 @@
-/** The rules of mirrors, and how to disable each (docs/architecture/mirrors.md). */
+/** The rules of mirrors, and how to disable each (docs/internals/mirrors.md). */
 import type { Replica } from '../../../chain/state.ts'
 import type { ClientState } from '../../../client/core/state.ts'
 import type { BreakableRule } from './rule.ts'

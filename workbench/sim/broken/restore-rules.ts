@@ -1,4 +1,4 @@
-/** The rules that restore a chain that was down (docs/architecture/failover.md), and how to disable each. */
+/** The rules that restore a chain that was down (docs/internals/failover.md), and how to disable each. */
 import type { Replica } from '../../../chain/state.ts'
 import type { ChainContext } from '../../../coordinator/manager/chain-context.ts'
 import type { Restorer } from '../../../coordinator/manager/restore/last-member.ts'

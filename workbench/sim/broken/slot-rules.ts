@@ -1,4 +1,4 @@
-/** The rules for moving slots between chains (docs/architecture/shards.md), and how to disable each. */
+/** The rules for moving slots between chains (docs/internals/shards.md), and how to disable each. */
 
 import type { ClientRequest, ClientWrite, ReplicaOutbox } from '../../../chain/events.ts'
 import { isAboutToOwnMovedKeys } from '../../../chain/extensions/slots/slot-owner.ts'

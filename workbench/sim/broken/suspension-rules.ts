@@ -1,4 +1,4 @@
-/** The rules for a machine that was suspended (docs/architecture/leases.md), and how to disable each. */
+/** The rules for a machine that was suspended (docs/internals/leases.md), and how to disable each. */
 import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_MACHINE_SUSPEND_RULES = {

@@ -11,7 +11,7 @@ type CommittedEntries = (chain: ChainId, seq: number) => Entry | null
 
 /**
  * Checks the weak (not linearizable) reads of one client between two restarts (CRAQ §2.4,
- * docs/architecture/chain.md). Within each chain, reads must be monotonic. A value that a reply marks as
+ * docs/internals/chain.md). Within each chain, reads must be monotonic. A value that a reply marks as
  * committed must really be committed. An uncommitted value may later vanish (trap 19 in PROTOCOL.md), so no
  * check relies on one.
  */

@@ -4,7 +4,7 @@
  * relies on it any more. Only values may be damaged at several servers at once, if their chains repair single
  * rows.
  *
- * A member that goes on alone suspends the promise (docs/GUARANTEES.md). The atlas damages no such member. But a
+ * A member that goes on alone suspends the promise (docs/using/GUARANTEES.md). The atlas damages no such member. But a
  * member may go on alone after it was damaged, and then nothing more can be checked.
  */
 import {
@@ -45,7 +45,7 @@ export class FaultAtlas {
     this.#missingUntilUs.set(key, untilUs)
   }
 
-  /** Whether a scan that began then may lack this key. No checksum shows a missing row (docs/GUARANTEES.md). */
+  /** Whether a scan that began then may lack this key. No checksum shows a missing row (docs/using/GUARANTEES.md). */
   wasMissingSince(key: Key, sinceUs: number): boolean {
     return (this.#missingUntilUs.get(key) ?? -1) >= sinceUs
   }

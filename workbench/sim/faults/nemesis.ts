@@ -443,7 +443,7 @@ export class NemesisFaultInjector {
       if (copied === 'disks' && !mayRestoreStaleBackup(this.#cluster)) return this.#after(OPERATOR_MS, lose)
       this.#hasOldCopy = copied === 'disks'
       // An old copy has forgotten the leases, so the operator lets them run out first
-      // (docs/architecture/leases.md).
+      // (docs/internals/leases.md).
       const leaseMs = this.#hasOldCopy ? LEASE_MS_MAX : 0
       this.#leasesEndUs = this.#cluster.scheduler.nowUs + leaseMs * 1000
       this.#coordinatorOutage(Math.max(downMs, leaseMs))

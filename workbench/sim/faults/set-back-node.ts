@@ -8,7 +8,7 @@
  *
  * The other coordinators get old disks, too. That stands for the operator, who replaces them because they
  * have entries that the majority has lost. Nothing is set back if that could not be noticed
- * (docs/GUARANTEES.md).
+ * (docs/using/GUARANTEES.md).
  */
 import { servingMembers } from '../../../protocol/chain-config.ts'
 import { LEASE_MS_MAX } from '../../../protocol/leases.ts'
@@ -69,7 +69,7 @@ export function setBackNode(
       // Without a second copy of the newer writes, nothing is promised.
       if (!haveChains(2)) return
       const first = [old.name, absent.name, absentCoordinator, ...rest.slice(0, rest.length >> 1)]
-      // An old copy has forgotten the leases, so they run out first (docs/architecture/leases.md).
+      // An old copy has forgotten the leases, so they run out first (docs/internals/leases.md).
       injector.delayHealing(LEASE_MS_MAX + lateMs)
       for (const { name } of [...coordinators, ...servers])
         injector.crash(name, LEASE_MS_MAX + (first.includes(name) ? 0 : lateMs))

@@ -17,7 +17,7 @@ interface Known {
 
 /**
  * Checks the invariant ReadUnderLease: no member is dropped while it may answer a read. It also checks each
- * step of the argument for that (docs/architecture/leases.md), because a stale read needs several faults at
+ * step of the argument for that (docs/internals/leases.md), because a stale read needs several faults at
  * the right moments, and so is rare.
  */
 export class LeaseInvariantObserver {

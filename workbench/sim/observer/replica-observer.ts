@@ -176,7 +176,7 @@ export class ReplicaRuleObserver {
 
   /**
    * ReadUnderLease: the tail answers a version query only under its own lease, and not after it was asked to
-   * leave (docs/architecture/leases.md).
+   * leave (docs/internals/leases.md).
    */
   versionAnswered(replica: Replica, epoch: number): void {
     // Skip the check if the replica has adopted another epoch since it answered. Its current state then says
@@ -251,7 +251,7 @@ function checkServes({ chain, self, incarnation, alive, config }: Replica): void
 
 const SHARE_THE_NEXT = {
   rule: 'reads that arrive while a version query is in flight share the next one',
-  page: 'docs/architecture/chain.md',
+  page: 'docs/internals/chain.md',
 }
 
 /**

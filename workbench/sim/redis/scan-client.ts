@@ -90,7 +90,7 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
       if (isReadOnly(await this.insist(address, ['flushall'], isReadOnly)))
         return this.flushAll(SIM_REDIS_RETRY_DELAY_MS)
     // A move that was ordered during the faults may have carried keys to a master that was visited before
-    // (docs/REDIS.md). Only a proxy promises to miss none.
+    // (docs/using/REDIS.md). Only a proxy promises to miss none.
     if (addresses.length > 1 && slotsNow() !== slotsBefore) return this.flushAll(SIM_REDIS_RETRY_DELAY_MS)
     this.#checkFlushed('FLUSHALL', { sinceUs, keyOf: asKey, has: () => true })
     this.waitsFor = null
@@ -224,7 +224,7 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
   #checkCount(what: string, { sinceUs, has }: Scope, count: number): void {
     const { committed, cluster } = this.context
     const keys = committed.keys.filter(has)
-    // A store that lacks a row lacks it in a count as in a scan (docs/GUARANTEES.md).
+    // A store that lacks a row lacks it in a count as in a scan (docs/using/GUARANTEES.md).
     const least = keys.filter(
       (key) => committed.stayedSince(key, sinceUs) && !cluster.atlas.wasMissingSince(key, sinceUs),
     ).length

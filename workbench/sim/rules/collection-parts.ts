@@ -16,7 +16,7 @@ import { RuleViolation } from './violation.ts'
 
 const RULE = {
   rule: 'each part of a collection belongs to a living root, or a tombstone or a trim record covers it',
-  page: 'docs/architecture/collections.md',
+  page: 'docs/internals/collections.md',
 }
 
 /**

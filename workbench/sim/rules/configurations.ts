@@ -11,7 +11,7 @@ import { mayGoBackToRelease04 } from '../../../protocol/release-0-4.ts'
 import { assertInvariant } from './violation.ts'
 
 /**
- * Checks that a chain's configuration `after` may follow `before` (docs/architecture/failover.md).
+ * Checks that a chain's configuration `after` may follow `before` (docs/internals/failover.md).
  * `overridden` means that an operator has ordered a reset of the chain, which may skip epochs and replace all
  * members.
  */

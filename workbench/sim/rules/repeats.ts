@@ -4,7 +4,7 @@ import { RuleViolation } from './violation.ts'
 
 const RULE = {
   rule: 'a write is not repeated over a connection that still carries it',
-  page: 'docs/architecture/server.md',
+  page: 'docs/internals/server.md',
 }
 
 /** Checks the writes of one client whose connections lose nothing unless they break. */

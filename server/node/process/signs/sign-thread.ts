@@ -1,6 +1,6 @@
 /**
  * A thread that sends a server's signs of life while long work holds the main thread
- * (docs/architecture/health.md#long-work). It has connections of its own to the other servers, and repeats
+ * (docs/internals/health.md#long-work). It has connections of its own to the other servers, and repeats
  * the last sign while the process uses the CPU, because a garbage collection advances no count.
  *
  * A plain TCP socket takes any number of writes from a busy main thread. But Node.js sends only one write of

@@ -7,7 +7,7 @@ export function testSkeleton(name: 'lab-2.py' | 'lab-3.go', seeds?: number): voi
   const grade = (file: string) => gradeFile(file, seeds)
   describe(name, () => {
     test('the skeleton says what is missing', async () => {
-      const found = await grade(`docs/labs/skeletons/replica${name.slice(-3)}`)
+      const found = await grade(`docs/learning/labs/skeletons/replica${name.slice(-3)}`)
       expect(found.points).toBe(0)
       expect(violatedProperties(found)).toMatchObject([
         { id: 'runs', detail: expect.stringContaining('your turn') },

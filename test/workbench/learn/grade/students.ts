@@ -49,7 +49,7 @@ export function handIn(name: string, text: string): string {
  * Returns a student's program: the starter file of that language, with its first half replaced by a solution.
  */
 export function solved(solution: 'lab-2.py' | 'lab-3.go'): string {
-  const skeleton = readFileSync(`docs/labs/skeletons/replica${extname(solution)}`, 'utf8')
+  const skeleton = readFileSync(`docs/learning/labs/skeletons/replica${extname(solution)}`, 'utf8')
   return (
     readFileSync(`test/workbench/learn/grade/solutions/${solution}`, 'utf8') +
     skeleton.slice(skeleton.search(/^.* The rest of this file/m))

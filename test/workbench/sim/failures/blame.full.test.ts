@@ -1,4 +1,4 @@
-/** The manager's decisions in cases beyond the table of failures (docs/architecture/health.md). */
+/** The manager's decisions in cases beyond the table of failures (docs/internals/health.md). */
 import { expect, test } from 'vitest'
 import { Bench, FOR_EVER } from './bench.ts'
 

@@ -1,4 +1,4 @@
-/** A member meets a damaged row while clients work, in virtual time (docs/architecture/damage.md). */
+/** A member meets a damaged row while clients work, in virtual time (docs/internals/damage.md). */
 
 import { describe, expect, test } from 'vitest'
 import { asChainId, asKey, asMillis, asSeq } from '../../../../protocol/ids.ts'

@@ -1,5 +1,5 @@
 /**
- * A member restarts while another server gets a long copy (docs/architecture/manager.md). joiners.full.test.ts
+ * A member restarts while another server gets a long copy (docs/internals/manager.md). joiners.full.test.ts
  * runs these stories, and some mutants of workbench/sim/broken/health-rules.ts must fail them.
  */
 import assert from 'node:assert/strict'

@@ -1,6 +1,6 @@
 /**
  * Short, deterministic runs in which a chain was down as a whole, and one member has lost files. Each shows
- * one rule of docs/architecture/failover.md. restore.full.test.ts runs them, and the mutants of
+ * one rule of docs/internals/failover.md. restore.full.test.ts runs them, and the mutants of
  * workbench/sim/broken/restore-rules.ts must fail them. The observer fails a run in which a member serves without an
  * acknowledged write.
  */

@@ -1,5 +1,5 @@
 /**
- * The table of failures (docs/architecture/health.md) in virtual time. Each fault lasts for ever, and the
+ * The table of failures (docs/internals/health.md) in virtual time. Each fault lasts for ever, and the
  * chain must get over it by itself, and in time. Only the faulty member may leave.
  */
 import { describe, expect, test } from 'vitest'

@@ -1,4 +1,4 @@
-/** The calls of docs/HTTP.md, which the page's web server answers with its own login. */
+/** The calls of docs/using/HTTP.md, which the page's web server answers with its own login. */
 import { percentEncode } from '../../../../protocol/percent-encoding.ts'
 import { fromJsonField, toBytes } from './bytes.ts'
 

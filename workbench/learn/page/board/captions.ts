@@ -31,14 +31,14 @@ export const MESSAGE_HANDLER_CAPTIONS: Readonly<
     'snapshot-ack': of('onSnapshotReply', 'chain/recovery/snapshot-outgoing.ts', 'CRAQ §5.2'),
     'version-query': of('onVersionQuery', READS, 'CRAQ §2.3'),
     'version-reply': of('onVersionReply', READS, 'CRAQ §2.3'),
-    barrier: of('onReadBarrier', BARRIER, 'docs/architecture/leases.md'),
-    'barrier-reply': of('onReadBarrierReply', BARRIER, 'docs/architecture/leases.md'),
+    barrier: of('onReadBarrier', BARRIER, 'docs/internals/leases.md'),
+    'barrier-reply': of('onReadBarrierReply', BARRIER, 'docs/internals/leases.md'),
     config: of('onConfig', 'chain/configuration.ts', 'Chain Replication §3'),
     'abd-query': of('onQuery', 'workbench/protocols/abd/core/replica.ts'),
     'abd-store': of('onStoreRequest', 'workbench/protocols/abd/core/replica.ts'),
     'abd-answer': of('onQueryAnswer', 'workbench/protocols/abd/core/operations.ts'),
     'abd-ack': of('onStoreAck', 'workbench/protocols/abd/core/operations.ts'),
-    'config-request': of('passesEpochFence', 'chain/step.ts', 'docs/architecture/failover.md'),
+    'config-request': of('passesEpochFence', 'chain/step.ts', 'docs/internals/failover.md'),
   },
   client: {
     write: of('onWrite', 'chain/write-path.ts', 'CRAQ §2.3'),
@@ -79,8 +79,8 @@ const REPLIES = ['connected', 'reply', 'pong', 'watch-event']
  * The functions that the caption names when an event comes from a timer or a disk, and not from a message.
  */
 export const TIMER_AND_DISK_HANDLER_CAPTIONS = {
-  disk: of('recordDurablePosition', 'chain/commit.ts', 'CRAQ §2.3, docs/architecture/chain.md'),
-  server: of('onTick', 'chain/step.ts', 'docs/architecture/chain.md'),
+  disk: of('recordDurablePosition', 'chain/commit.ts', 'CRAQ §2.3, docs/internals/chain.md'),
+  server: of('onTick', 'chain/step.ts', 'docs/internals/chain.md'),
   coordinator: of('onElectionTick', ELECTION, 'Raft §5.2'),
 } as const
 

@@ -22,13 +22,13 @@ const DEMONSTRATIONS = {
   'no-lease-check': {
     bug: 'a server answers reads after its lease has ended',
     tryThis: 'Write x, isolate n2, wait until it is removed, write x again, then read x at n2.',
-    paper: 'docs/architecture/leases.md',
+    paper: 'docs/internals/leases.md',
   },
   'tail-without-lease': {
     bug: 'the tail answers version queries after its lease has ended',
     tryThis:
       'Cut the tail off from the coordinators, and wait until its lease has ended. Write x, hold the acknowledgement to the head, and read x at the head.',
-    paper: 'docs/architecture/leases.md',
+    paper: 'docs/internals/leases.md',
   },
   'dirty-reads': {
     bug: 'a server answers with its dirty value',
@@ -45,13 +45,13 @@ const DEMONSTRATIONS = {
     bug: 'a server obeys messages of an older epoch',
     tryThis:
       'Write, hold the ack on its way to the head, crash the tail, and deliver the ack after the reconfiguration.',
-    paper: 'docs/architecture/failover.md',
+    paper: 'docs/internals/failover.md',
   },
   'ack-before-durable': {
     bug: 'a write is acknowledged before it is on the disks',
     tryThis:
       'With a slow disk: write, and cut the power of everything as soon as the client has its answer. Restart all, and read.',
-    paper: 'docs/architecture/chain.md',
+    paper: 'docs/internals/chain.md',
   },
   'no-handoff': {
     bug: 'a new member serves before it has all the data',
@@ -63,7 +63,7 @@ const DEMONSTRATIONS = {
     bug: 'a chain takes writes in slots that it has given up',
     tryThis:
       'With two chains: write x, slow the link to its head, and move its slot. Write x as soon as the head has given the slot up, and read it after the move.',
-    paper: 'docs/architecture/shards.md',
+    paper: 'docs/internals/shards.md',
   },
   'votes-twice': {
     bug: 'a coordinator votes twice in one term',

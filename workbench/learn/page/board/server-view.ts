@@ -27,7 +27,7 @@ import {
 } from './view.ts'
 
 /**
- * The part of a lease that a server uses. The rest is a margin for clock drift (docs/architecture/leases.md).
+ * The part of a lease that a server uses. The rest is a margin for clock drift (docs/internals/leases.md).
  */
 const USED_LEASE_MS = SLOW_MOTION_LEASE_MS * (1 - CLOCK_DRIFT_FRACTION_MAX)
 

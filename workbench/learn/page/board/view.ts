@@ -192,7 +192,7 @@ export interface ClientOperationView {
   readonly state: 'open' | 'ok' | 'failed' | 'unknown'
   /** The answer, or the reason of a failure; null while the operation is open. */
   readonly answer: string | null
-  /** False for weak reads, which are not checked for linearizability. See docs/GUARANTEES. */
+  /** False for weak reads, which are not checked for linearizability. See docs/using/GUARANTEES. */
   readonly checked: boolean
 }
 
@@ -344,7 +344,7 @@ export interface SimulationCheckerVerdict {
 
 export interface InvariantViolationView {
   readonly atMs: number
-  /** The invariant's name in docs/INVARIANTS.md, or null for any other bug. */
+  /** The invariant's name in docs/internals/INVARIANTS.md, or null for any other bug. */
   readonly invariant: string | null
   readonly text: string
 }

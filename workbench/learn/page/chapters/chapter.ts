@@ -1,5 +1,5 @@
 /**
- * One chapter of the guide, as displayed on the left side of the page. Its text is in docs/guide/<id>.md.
+ * One chapter of the guide, as displayed on the left side of the page. Its text is in docs/learning/guide/<id>.md.
  * This type holds the rest: a quiz question, and scenarios that run with one click. The scenario that shows a
  * failure comes before the one that shows the fix.
  *
@@ -64,7 +64,7 @@ export interface SimulatedClusterScenario extends Named, TutorialRunScript {
   readonly expect: {
     readonly verdict: 'linearizable' | 'not-linearizable'
     /**
-     * The invariants (docs/INVARIANTS.md) that the run is expected to violate, in any order. Default: none.
+     * The invariants (docs/internals/INVARIANTS.md) that the run is expected to violate, in any order. Default: none.
      */
     readonly violations?: readonly string[]
   }

@@ -16,7 +16,7 @@ import { CHAIN_OR_QUORUM_CHAPTER } from './15-chain-or-quorum.ts'
 import { GROWING_THE_CLUSTER_CHAPTER } from './16-growing.ts'
 import type { Chapter } from './chapter.ts'
 
-/** The guide, in order. Each chapter's text is docs/guide/<id>.md. */
+/** The guide, in order. Each chapter's text is docs/learning/guide/<id>.md. */
 export const CHAPTERS: readonly Chapter[] = [
   ONE_SERVER_CHAPTER,
   SPLIT_BRAIN_CHAPTER,

@@ -10,7 +10,7 @@ import { renderRacePictures, renderSlideshowPictures, renderTutorialRunPictures 
 import { renderOperationHistoryPictures } from './pictures/history.ts'
 import { type CaptionedPicture, htmlSpan } from './pictures/parts.ts'
 
-/** The files of docs/guide as HTML, by their names on the site. workbench/learn/page/guide-text.ts builds them. */
+/** The files of docs/learning/guide as HTML, by their names on the site. workbench/learn/page/guide-text.ts builds them. */
 type Texts = Readonly<Record<string, { readonly title: string; readonly html: string }>>
 /** The files of workbench/learn/page/race/stills, by the ids of their races. */
 type Stills = Readonly<Record<string, string>>

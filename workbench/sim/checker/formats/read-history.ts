@@ -3,7 +3,7 @@ import { isEdn, isJepsenLog, type JepsenNilReadMeaning, parseEdnHistory, parseJe
 import { isNdjson, parseNdjsonHistory } from './ndjson.ts'
 
 /**
- * Reads a history in any of the formats that docs/CHECKER.md shows, and recognises the format.
+ * Reads a history in any of the formats that docs/learning/CHECKER.md shows, and recognises the format.
  *
  * @param nil - the meaning of a read with the answer `nil` in Jepsen's formats.
  * @throws {HistoryError} the text has none of the formats, or is broken: an answer without its call, an id

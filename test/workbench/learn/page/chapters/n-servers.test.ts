@@ -1,4 +1,4 @@
-/** The experiment "N servers, N times the performance?" of docs/guide/zookeeper-in-depth.md. */
+/** The experiment "N servers, N times the performance?" of docs/learning/guide/zookeeper-in-depth.md. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -7,7 +7,7 @@ import { Ensemble } from '../../../sim/ensemble.ts'
 
 const REQUESTS = 60
 const SIZES = [1, 3, 5]
-const TEXT = join(import.meta.dirname, '../../../../../docs/guide/zookeeper-in-depth.md')
+const TEXT = join(import.meta.dirname, '../../../../../docs/learning/guide/zookeeper-in-depth.md')
 
 /** Sends the requests one at a time, round-robin to all coordinators, and counts the work that they cause. */
 async function count(size: number, call: (client: CoordinatorClient) => Promise<unknown>) {

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { CHAPTERS } from '../../../../../workbench/learn/page/chapters/chapters.ts'
 
-const GUIDE = join(import.meta.dirname, '../../../../../docs/guide')
+const GUIDE = join(import.meta.dirname, '../../../../../docs/learning/guide')
 const textOf = (file: string) => readFileSync(join(GUIDE, file), 'utf8')
 
 test('sixteen chapters, numbered, each with its text', () => {

@@ -2,10 +2,10 @@ import type { Chapter } from '../../chapters/chapter.ts'
 import { memo } from '../parts/memo.tsx'
 import { usePageStore } from '../run/page.ts'
 
-const FOLDER = '../../../../../docs/guide/'
+const FOLDER = '../../../../../docs/learning/guide/'
 /** The texts of the guide, which workbench/learn/page/guide-text.ts converts to HTML. */
 const TEXTS: Readonly<Record<string, string>> = import.meta.glob(
-  '../../../../../docs/guide/{[0-9]*,zookeeper-in-depth}.md',
+  '../../../../../docs/learning/guide/{[0-9]*,zookeeper-in-depth}.md',
   { import: 'default', eager: true },
 )
 
