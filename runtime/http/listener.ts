@@ -3,14 +3,40 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { isAdmin, type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { StoreError } from '../../protocol/errors.ts'
-import { HEADERS_OF_ERRORS, type KeyApi } from '../../server/http/key-api.ts'
 import type { CertificateAuthenticator } from '../../transport/certificates.ts'
 import { httpStatusOfError } from '../json-records.ts'
 import { packageVersion } from '../package-version.ts'
 import type { LoginChecker } from '../security/logins.ts'
-import { type GuardedHttpOptions, type HttpListener, openGuardedHttpServer, PLAIN_TEXT } from './guard.ts'
+import {
+  type GuardedHttpOptions,
+  type HttpListener,
+  openGuardedHttpServer,
+  PLAIN_TEXT,
+  type RequestTarget,
+} from './guard.ts'
 
 export type { HttpListener }
+
+/** The paths at which a data server serves keys. server/http/ implements them. */
+export interface KeyRoutes {
+  serves(path: string): boolean
+  /**
+   * Answers a request for a path that it `serves`. It never rejects.
+   *
+   * @param logIn - resolves with the caller, or rejects with a `StoreError`.
+   */
+  answer(
+    request: IncomingMessage,
+    response: ServerResponse,
+    target: RequestTarget,
+    logIn: () => Promise<Principal>,
+  ): Promise<void>
+}
+
+export const HEADERS_OF_ERRORS: Partial<Record<StoreError['code'], Record<string, string>>> = {
+  UNAUTHENTICATED: { 'www-authenticate': 'Basic realm="catenary", charset="UTF-8"' },
+  OVERLOADED: { 'retry-after': '1' },
+}
 
 interface HttpListenerOptions extends GuardedHttpOptions {
   /** The content of `/status`. The version of the program is added to it. */
@@ -40,7 +66,7 @@ interface HttpListenerOptions extends GuardedHttpOptions {
   /** Handlers of paths for POST. They need no login, and must authenticate their callers themselves. */
   readonly posts?: Readonly<Record<string, RouteHandler>> | undefined
   /** Serves `/kv` and `/changes`. Default: there are no such paths. */
-  readonly keys?: KeyApi | undefined
+  readonly keys?: KeyRoutes | undefined
   /** Checks logins (HTTP Basic) for all paths except the three checks. Default: no login is needed. */
   readonly logins?: Pick<LoginChecker, 'check'> | null
   /** Authenticates clients by their certificates. Default: certificates are ignored. */

@@ -10,6 +10,7 @@ import type { Client } from '../../client/index.ts'
 import { type Principal, sessionOwnerName, whyRoleMissing } from '../../protocol/access.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import type { RequestTarget } from '../../runtime/http/guard.ts'
+import { HEADERS_OF_ERRORS, type KeyRoutes } from '../../runtime/http/listener.ts'
 import { errorToJson, httpStatusOfError } from '../../runtime/json-records.ts'
 import { unidentifiedConnectionsMax } from '../../transport/descriptor-limits.ts'
 import { UserQuotas } from '../../transport/user-quotas.ts'
@@ -42,7 +43,7 @@ const UNCOUNTED_BYTES = 16 * 1024
 /** A server that stops waits this long for the requests that are under way. */
 const STOP_MS = 2_000
 
-export class KeyApi {
+export class KeyApi implements KeyRoutes {
   readonly #options: KeyApiOptions
   readonly #requests = new UserQuotas(unidentifiedConnectionsMax(KEY_API_LIMITS.requests))
   readonly #streams = new UserQuotas(unidentifiedConnectionsMax(KEY_API_LIMITS.streams))
@@ -61,11 +62,6 @@ export class KeyApi {
     return /^\/(kv(\/|$)|changes$)/.test(path) || Object.hasOwn(this.#options.routes ?? {}, path)
   }
 
-  /**
-   * Answers a request for a path that it `serves`. It never rejects.
-   *
-   * @param logIn - resolves with the caller, or rejects with a `StoreError`.
-   */
   async answer(
     request: IncomingMessage,
     response: ServerResponse,
@@ -175,11 +171,6 @@ export class KeyApi {
     await Promise.race([Promise.all(this.#running.keys()), sleep(STOP_MS, null, { ref: false })])
     for (const client of this.#clients.values()) await (await client.catch(() => null))?.close()
   }
-}
-
-export const HEADERS_OF_ERRORS: Partial<Record<StoreError['code'], Record<string, string>>> = {
-  UNAUTHENTICATED: { 'www-authenticate': 'Basic realm="catenary", charset="UTF-8"' },
-  OVERLOADED: { 'retry-after': '1' },
 }
 
 function handlersOf(path: string): Handlers {
