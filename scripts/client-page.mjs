@@ -1,47 +1,78 @@
-// Prints docs/using/CLIENT-API.md, the reference of everything that the package exports. It reads the declarations
-// in dist/, which have the docstrings and no internal members. Usage: npm run docs
+// Writes CLIENT-API.md and the pages in api/, the reference of everything that the package exports. It reads the
+// declarations in dist/, which have the docstrings and no internal members.
+// Usage: npm run docs, or node scripts/client-page.mjs FOLDER
 
-import { readFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { parseSync } from 'rolldown/utils'
 
 const ROOT = join(import.meta.dirname, '..')
 const INTRODUCTION = `# Client reference
 
-This page is generated from the docstrings by \`npm run docs\`. For a first look, read
+This reference is generated from the docstrings by \`npm run docs\`. For a first look, read
 [the client's README](../../client/README.md). See also [events and tracing](CLIENT-EVENTS.md),
 [the error codes](ERRORS.md) and [the recipes](RECIPES.md).
 
 The package \`catenary-client\` has the same entries as \`catenary\`, except \`testing\`.`
 
-/** Within an entry, functions come first, then constants and whatever has methods, and then plain types. */
+/** A page has the exports of its entry that match `names`. The page without `names` has the entry's other exports. */
+const PAGES = [
+  {
+    file: 'connecting.md',
+    title: 'Connecting',
+    entry: '.',
+    names: /^(connect$|Connect|Tls|ReadPolicy)|Limits$/,
+  },
+  { file: 'client.md', title: 'The client', entry: '.', names: /^Client$/ },
+  { file: 'options.md', title: 'Options and results', entry: '.' },
+  { file: 'views.md', title: 'Views and hashes', entry: '.', names: /^(View|Codec|Entry|Hash|Field)/ },
+  { file: 'mirrors.md', title: 'Watches and mirrors', entry: '.', names: /^(Watch|Change|Mirror)/ },
+  { file: 'errors.md', title: 'Errors and events', entry: '.', names: /error|events?$|^OperationMessage$/i },
+  { file: 'coordinator.md', title: 'The coordinator client', entry: './coordinator' },
+  { file: 'recipes.md', title: 'Recipes', entry: './recipes' },
+  { file: 'testing.md', title: 'A store for tests', entry: './testing' },
+]
+
+/** Within a page, functions come first, then constants and whatever has methods, and then plain types. */
 const RANKS = { TSDeclareFunction: 0, ClassDeclaration: 1, VariableDeclaration: 1 }
 const rankOf = (item) => RANKS[item.node.type] ?? (methodsOf(item).length > 0 ? 1 : 2)
 const inOrder = (a, b) => rankOf(a) - rankOf(b) || methodsOf(b).length - methodsOf(a).length
 
+const folder = process.argv[2] ?? join(ROOT, 'docs/using')
 const { exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
-/** Every export, with its entry and its heading. Two entries may export different things under one name. */
-const items = []
 const entries = Object.keys(exports).filter((path) => exports[path].import !== undefined)
-for (const entry of entries) {
-  for (const item of exportsOf(join(ROOT, exports[entry].import.default)).sort(inOrder)) {
-    const isTaken = items.some((other) => other.name === item.name && other.entry !== entry)
-    items.push({ entry, heading: isTaken ? `${item.name} (${entry.slice(2)})` : item.name, ...item })
-  }
+/** Every export, with its entry and its page. Two entries may export different things under one name. */
+const items = entries.flatMap((entry) =>
+  exportsOf(join(ROOT, exports[entry].import.default))
+    .sort(inOrder)
+    .map((item) => ({ entry, page: choosePage(entry, item.name), ...item })),
+)
+
+mkdirSync(join(folder, 'api'), { recursive: true })
+const contents = ['| Page | Import from | Main exports |', '| --- | --- | --- |']
+for (const page of PAGES) {
+  const module = `\`catenary${page.entry.slice(1)}\``
+  const own = items.filter((item) => item.page === page)
+  const main = new Set(own.filter((item) => rankOf(item) < 2).map(({ name }) => `\`${name}\``))
+  contents.push(`| [${page.title}](api/${page.file}) | ${module} | ${[...main].join(', ')} |`)
+  writePage(`api/${page.file}`, [
+    `# ${page.title}`,
+    `Import these names from ${module}. This page is part of [the client reference](../CLIENT-API.md), which \`npm run docs\` generates.`,
+    ...own.flatMap((item, i) => [own[i - 1]?.name === item.name ? '' : `## ${item.name}`, ...describe(item)]),
+  ])
+}
+writePage('CLIENT-API.md', [INTRODUCTION, contents.join('\n')])
+
+function choosePage(entry, name) {
+  const pages = PAGES.filter((page) => page.entry === entry)
+  const page = pages.find(({ names }) => names?.test(name)) ?? pages.find(({ names }) => names === undefined)
+  if (page === undefined) throw new Error(`the entry ${entry} has no page: add one to PAGES`)
+  return page
 }
 
-const contents = []
-const sections = []
-for (const entry of entries) {
-  const title = `catenary${entry.slice(1)}`
-  const own = items.filter((item) => item.entry === entry)
-  const main = new Set(own.filter((item) => rankOf(item) < 2).map(({ name }) => linkTo(name, entry)))
-  contents.push(`- [\`${title}\`](#${anchorOf(title)}): ${[...main].join(', ')}`)
-  sections.push(`## ${title}`)
-  for (const [i, item] of own.entries())
-    sections.push(own[i - 1]?.name === item.name ? '' : `### ${item.heading}`, ...describe(item))
+function writePage(path, blocks) {
+  writeFileSync(join(folder, path), `${blocks.filter((block) => block !== '').join('\n\n')}\n`)
 }
-console.log([INTRODUCTION, contents.join('\n'), ...sections].filter((block) => block !== '').join('\n\n'))
 
 /** Returns the declarations that a module exports, also those of other modules. Each overload is one. */
 function exportsOf(module) {
@@ -96,7 +127,7 @@ function describe(item) {
     fields.map((field) => fieldLine(file.textOf(field), file.docOf(field), item)).join('\n'),
     methods.size > 3 ? `Methods: ${[...methods].join(', ')}.` : '',
     ...methodsOf(item).flatMap((method, i, all) => [
-      i > 0 && titleOf(all[i - 1]) === titleOf(method) ? '' : `#### ${titleOf(method)}`,
+      i > 0 && titleOf(all[i - 1]) === titleOf(method) ? '' : `### ${titleOf(method)}`,
       ...signed(file.textOf(method), file.docOf(method), item),
     ]),
   ]
@@ -131,7 +162,7 @@ function prose(doc) {
   const text = doc.replace(/^[ \t]*\* ?/gm, '').trim()
   return text.split(/(?<!\S)(?=@\w)/).map((part) => {
     const [, tag, rest] = /^(?:@(\w+))?\s*(.*?)\s*$/s.exec(part)
-    if (tag === undefined) return rest.replace(/docs\/(\w+)\/([\w-]+\.md)/g, '[$2](../$1/$2)')
+    if (tag === undefined) return rest.replace(/docs\/(\w+)\/([\w-]+\.md)/g, '[$2](../../$1/$2)')
     if (tag === 'example') return code(rest)
     if (tag === 'param') return rest.replace(/^(\S+) - /, '`$1`: ')
     if (tag === 'returns') return `**Returns** ${rest}`
@@ -148,7 +179,7 @@ function code(text) {
 function linkTo(name, entry) {
   const named = items.filter((item) => item.name === name)
   const target = named.find((item) => item.entry === entry) ?? named[0]
-  return target === undefined ? `\`${name}\`` : `[\`${name}\`](#${anchorOf(target.heading)})`
+  return target === undefined ? `\`${name}\`` : `[\`${name}\`](${target.page.file}#${anchorOf(name)})`
 }
 
 function anchorOf(heading) {

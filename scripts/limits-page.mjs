@@ -183,7 +183,7 @@ const sections = Object.entries(SECTIONS).map(([title, rows]) => {
 console.log(`# Limits
 
 \`npm run docs\` writes this page from the code. Where an option changes a limit, this is its default.
-[ERRORS](ERRORS.md), [REDIS](REDIS.md), [COORDINATOR](COORDINATOR.md) and [SECURITY](../operating/SECURITY.md) say what happens at a limit.
+[ERRORS](ERRORS.md), [REDIS-COMMANDS](REDIS-COMMANDS.md#limits), [COORDINATOR](COORDINATOR.md) and [SECURITY](../operating/SECURITY.md) say what happens at a limit.
 
 - A key has at least one byte. Keys and values may hold any bytes.
 - The keys of a transaction or script must be in one chain: give them a common \`{tag}\`.

@@ -1,4 +1,4 @@
-# "Kubernetes" in docs/operating/LARGE-CLUSTERS.md has the commands. Write your image and your number of nodes here.
+# docs/operating/KUBERNETES.md has the commands. Write your image and your number of nodes here.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [services.yaml, statefulset.yaml]

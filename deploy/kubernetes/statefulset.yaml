@@ -75,7 +75,7 @@ spec:
             - { name: coord-http, containerPort: 9001 }
           # A pod that is not ready needs no restart: it is catching up, or waits for others.
           livenessProbe: { httpGet: { path: /healthz, port: http }, initialDelaySeconds: 20, timeoutSeconds: 5, failureThreshold: 6 }
-          # Rolling updates and the budget wait for this probe, which includes the node's coordinator.
+          # Rolling updates and the disruption budget wait for this probe, which includes the node's coordinator.
           # With `or-serving`, a pod that serves stays in the Service when the coordinators lose their majority.
           readinessProbe: { httpGet: { path: '/syncedz?or-serving', port: http }, periodSeconds: 2, timeoutSeconds: 2 }
           resources:

@@ -1,8 +1,8 @@
 /**
- * Runs every example of README.md, docs/operating/OPERATIONS.md and docs/operating/LARGE-CLUSTERS.md as it is printed, on hosts
+ * Runs every example of README.md and of the runbooks in docs/operating/ as it is printed, on hosts
  * in network namespaces. test/support/examples.ts says how a page names the host of a command.
  *
- * Each section of the two runbooks gets new hosts with the three nodes of the first example, unless `STARTS`
+ * Each section of the runbooks gets new hosts with the three nodes of the first example, unless `STARTS`
  * says otherwise. After each example the cluster must be healthy, and must still have its data.
  */
 import { writeFileSync } from 'node:fs'

@@ -1,5 +1,5 @@
 /**
- * A whole node returns from an older snapshot, beside a node that was absent (OPERATIONS, "A node was set
+ * A whole node returns from an older snapshot, beside a node that was absent (OUTAGES, "A node was set
  * back").
  */
 

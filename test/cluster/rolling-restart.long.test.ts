@@ -1,4 +1,4 @@
-/** Restarts one process after another under load, as docs/operating/OPERATIONS.md describes. No write may be lost. */
+/** Restarts one process after another under load, as docs/operating/UPGRADING.md describes. No write may be lost. */
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { LocalCluster } from '../../server/node/local/local-cluster.ts'

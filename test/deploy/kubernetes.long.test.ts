@@ -1,6 +1,6 @@
 /**
  * Gives deploy/kubernetes to a real kube-apiserver and controller manager, runs their pods in an emulation,
- * and follows "Kubernetes" in docs/operating/LARGE-CLUSTERS.md. This needs root, and micromamba for the programs.
+ * and follows docs/operating/KUBERNETES.md. This needs root, and micromamba for the programs.
  */
 import { execFile, spawnSync } from 'node:child_process'
 import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -12,7 +12,7 @@ import { EmulatedKubelet } from './emulated-kubelet.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const PATIENCE = { timeout: 180_000, interval: 500 }
-const PAGE = readFileSync(join(ROOT, 'docs/operating/LARGE-CLUSTERS.md'), 'utf8')
+const PAGE = readFileSync(join(ROOT, 'docs/operating/KUBERNETES.md'), 'utf8')
 const canRun = process.getuid?.() === 0 && spawnSync('micromamba', ['--version']).error === undefined
 
 /** Returns the commands in the first block below a text of the page. */

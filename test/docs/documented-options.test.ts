@@ -45,7 +45,7 @@ function optionRows(page: string): Record<string, string>[] {
 
 const WORDS: Readonly<Record<string, string>> = { on: 'true', none: 'false', empty: '' }
 
-test.each(['docs/operating/LARGE-CLUSTERS.md', 'docs/using/COORDINATOR.md'])(
+test.each(['docs/operating/SEPARATE-PROCESSES.md', 'docs/using/COORDINATOR.md'])(
   '%s names real options and defaults',
   (page) => {
     const rows = optionRows(page)

@@ -1,6 +1,7 @@
 /** Checks that the links in the documents are not broken, and that the generated pages are up to date. */
 import { execFileSync } from 'node:child_process'
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 
@@ -41,11 +42,21 @@ test('every page in docs/ can be reached from its index', () => {
 
 test.each([
   ['docs/using/LIMITS.md', 'limits'],
-  ['docs/using/CLIENT-API.md', 'client'],
   ['docs/internals/manager.md', 'manager'],
-])('%s is current; `npm run docs%s` writes it', (path, name) => {
+])('%s is current; `npm run docs` writes it', (path, name) => {
   const script = join(ROOT, `scripts/${name}-page.mjs`)
   expect(read(path)).toBe(execFileSync(process.execPath, [script], { encoding: 'utf8' }))
+})
+
+test('the client reference is current; `npm run docs` writes it', ({ onTestFinished }) => {
+  const folder = mkdtempSync(join(tmpdir(), 'catenary-reference-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  execFileSync(process.execPath, [join(ROOT, 'scripts/client-page.mjs'), folder])
+
+  const names = readdirSync(join(folder, 'api'))
+  expect(readdirSync(join(ROOT, 'docs/using/api'))).toEqual(names)
+  for (const page of ['CLIENT-API.md', ...names.map((name) => `api/${name}`)])
+    expect(read(`docs/using/${page}`), page).toBe(readFileSync(join(folder, page), 'utf8'))
 })
 
 /** The anchors that GitHub gives to headings. */

@@ -14,7 +14,20 @@ export const FIRST_HOST = '10.0.0.1'
 export const HOSTS = [1, 2, 3, 4, 5].map((number) => `10.0.0.${number}`)
 
 /** The pages that tell an operator what to type. */
-export const RUNBOOKS = ['docs/operating/OPERATIONS.md', 'docs/operating/LARGE-CLUSTERS.md']
+export const RUNBOOKS = [
+  'docs/operating/OPERATIONS.md',
+  'docs/operating/BACKUP.md',
+  'docs/operating/UPGRADING.md',
+  'docs/operating/SETTINGS.md',
+  'docs/operating/CAPACITY.md',
+  'docs/operating/SECRET.md',
+  'docs/operating/DAMAGED-FILES.md',
+  'docs/operating/OUTAGES.md',
+  'docs/operating/LARGE-CLUSTERS.md',
+  'docs/operating/KUBERNETES.md',
+  'docs/operating/SITES.md',
+  'docs/operating/SEPARATE-PROCESSES.md',
+]
 
 export interface Command {
   readonly host: string

@@ -41,7 +41,7 @@ export class Machine extends LocalNode {
 
 /**
  * Waits until every node has caught up, and `catenary health` finds nothing wrong. Only a probation may go
- * on, which docs/operating/OPERATIONS.md allows for up to 30 minutes if a spare has taken the member's place. If none
+ * on, which docs/operating/OUTAGES.md allows for up to 30 minutes if a spare has taken the member's place. If none
  * has, `health` also says that the chain lacks a member. During the upgrade, the versions may differ.
  */
 export async function untilFullStrength(cluster: Machines): Promise<void> {

@@ -122,7 +122,7 @@ function namesIn(text: string): Set<string> {
 describe('/metrics', () => {
   test('has what the dashboard asks for, and docs/operating/METRICS.md explains each number', async () => {
     const names = namesIn(await allPages())
-    const dashboard = readFileSync(join(DOCS, 'operations', 'grafana.json'), 'utf8')
+    const dashboard = readFileSync(join(DOCS, 'operating', 'grafana.json'), 'utf8')
     const asked = new Set(dashboard.match(/\b(?:catenary|nodejs|process)_[a-z0-9_]+/g))
     expect(asked.size).toBeGreaterThan(30)
     expect([...asked].filter((name) => !names.has(name))).toEqual([])

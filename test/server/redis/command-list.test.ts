@@ -1,12 +1,12 @@
-/** Checks the table of commands in docs/using/REDIS.md against their definitions. `REWRITE=1` writes it anew. */
+/** Checks the table of commands in docs/using/REDIS-COMMANDS.md against their definitions. `REWRITE=1` writes it anew. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { REDIS_COMMANDS_BY_NAME } from '../../../server/redis/registry.ts'
 
-const PAGE = new URL('../../../docs/using/REDIS.md', import.meta.url)
+const PAGE = new URL('../../../docs/using/REDIS-COMMANDS.md', import.meta.url)
 const TABLE = /^\| group \| commands \|\n(?:\|.*\n)+/m
 
-test('docs/using/REDIS.md lists every command that is not always refused', () => {
+test('docs/using/REDIS-COMMANDS.md lists every command that is not always refused', () => {
   const commands = [...REDIS_COMMANDS_BY_NAME.values()].filter(
     ({ summary }) => !summary.startsWith('Is refused'),
   )

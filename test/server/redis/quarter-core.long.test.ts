@@ -1,6 +1,6 @@
 /**
  * Three nodes with a quarter of a core each, which have served no request yet. Requests of the sizes that
- * docs/using/REDIS.md promises must work there, and no request may change the chain.
+ * docs/using/REDIS-COMMANDS.md promises must work there, and no request may change the chain.
  */
 import { expect, onTestFinished, test } from 'vitest'
 import { openCpuQuotaGroups } from '../../../workbench/compare/cpu-quota.ts'

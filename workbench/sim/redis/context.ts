@@ -68,7 +68,7 @@ export class RedisWorkloadContext {
     return this.cluster.servers.map(({ name }) => name)
   }
 
-  /** Fails the run, because a guarantee of docs/using/REDIS.md was violated. */
+  /** Fails the run, because a guarantee of docs/using/REDIS-GUARANTEES.md was violated. */
   fail(client: string, rule: string, words: string): void {
     this.cluster.fail('rule', `${client}: ${rule} (REDIS): ${words}`)
   }

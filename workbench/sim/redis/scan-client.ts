@@ -90,7 +90,7 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
       if (isReadOnly(await this.insist(address, ['flushall'], isReadOnly)))
         return this.flushAll(SIM_REDIS_RETRY_DELAY_MS)
     // A move that was ordered during the faults may have carried keys to a master that was visited before
-    // (docs/using/REDIS.md). Only a proxy promises to miss none.
+    // (docs/using/REDIS-MODES.md). Only a proxy promises to miss none.
     if (addresses.length > 1 && slotsNow() !== slotsBefore) return this.flushAll(SIM_REDIS_RETRY_DELAY_MS)
     this.#checkFlushed('FLUSHALL', { sinceUs, keyOf: asKey, has: () => true })
     this.waitsFor = null

@@ -13,9 +13,9 @@ export interface Group {
   readonly bound: Bound
   /** Set if the head deletes many members afterwards, which Redis also does. That work is not counted. */
   readonly leavesGarbage?: true
-  /** Set if the cases exceed their bound. The title is then that of a row in docs/using/REDIS.md. */
+  /** Set if the cases exceed their bound. The title is then that of a row in docs/using/REDIS-COMMANDS.md. */
   readonly isException?: true
-  /** Set if the cases are more than one request may do at the greatest size. docs/using/REDIS.md names them. */
+  /** Set if the cases are more than one request may do at the greatest size. docs/using/REDIS-COMMANDS.md names them. */
   readonly isRefused?: true
   /** Set if the cost of a case depends on random numbers. */
   readonly isRandom?: true

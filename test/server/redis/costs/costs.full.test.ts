@@ -148,8 +148,8 @@ test.each(EXCEPTIONS)('each case of the exception $title does exceed its bound',
 const namesIn = (group: Group): string[] =>
   [...new Set(casesOf(group, LARGE).map((text) => requestsIn(text).at(-1)?.[0] ?? ''))].sort()
 
-test('docs/using/REDIS.md lists exactly the exceptions, and the commands that are refused', () => {
-  const page = readFileSync(new URL('../../../../docs/using/REDIS.md', import.meta.url), 'utf8')
+test('docs/using/REDIS-COMMANDS.md lists exactly the exceptions, and the commands that are refused', () => {
+  const page = readFileSync(new URL('../../../../docs/using/REDIS-COMMANDS.md', import.meta.url), 'utf8')
   const section = /\n## Costs\n(.*?)\n## /s.exec(page)?.[1] ?? ''
   const rows = [...section.matchAll(/^\| ([^|]+) \| (`[^|]*) \| [^|]+ \|$/gm)].map(
     ([, title, commands = '']) => [title, [...new Set(commands.match(/(?<=`)[A-Z_]+/g))].sort()],
