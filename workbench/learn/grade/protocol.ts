@@ -107,21 +107,31 @@ const FIELDS: Readonly<Record<StudentReplicaEffect['type'], Readonly<Record<stri
   error: { text: [isText, 'a string'] },
 }
 
-/** Parses one output line of a replica. @returns the effect, or an error message. */
-export function parseEffectLine(line: string): StudentReplicaEffect | string {
+type ParsedEffectLine =
+  | { readonly type: 'valid'; readonly effect: StudentReplicaEffect }
+  | { readonly type: 'invalid'; readonly error: string }
+
+const invalid = (error: string): ParsedEffectLine => ({ type: 'invalid', error })
+
+/** Parses one output line of a replica. The `error` of an invalid line is written for the student. */
+export function parseEffectLine(line: string): ParsedEffectLine {
   let effect: unknown
   try {
     effect = JSON.parse(line)
   } catch {
-    return `wrote a line that is not JSON: ${sanitizeForTerminal(line)}\nStandard output is for effects, one on each line. Print everything else to standard error.`
+    return invalid(
+      `wrote a line that is not JSON: ${sanitizeForTerminal(line)}\nStandard output is for effects, one on each line. Print everything else to standard error.`,
+    )
   }
   const [, fields] = Object.entries(FIELDS).find(([type]) => type === fieldOf(effect, 'type')) ?? []
   if (fields === undefined)
-    return `wrote ${sanitizeForTerminal(line)}, but "type" must be one of ${Object.keys(FIELDS).join(', ')}`
+    return invalid(
+      `wrote ${sanitizeForTerminal(line)}, but "type" must be one of ${Object.keys(FIELDS).join(', ')}`,
+    )
   for (const [name, [test, wanted]] of Object.entries(fields))
     if (!test(fieldOf(effect, name)))
-      return `wrote ${sanitizeForTerminal(line)}, but "${name}" must be ${wanted}`
-  return effect as StudentReplicaEffect
+      return invalid(`wrote ${sanitizeForTerminal(line)}, but "${name}" must be ${wanted}`)
+  return { type: 'valid', effect: effect as StudentReplicaEffect }
 }
 
 const CHARACTERS_MAX = 400

@@ -91,8 +91,9 @@ export class StudentProcess {
   }
 
   #onLine(line: string): void {
-    const effect = parseEffectLine(line)
-    if (typeof effect === 'string') return this.end(effect)
+    const parsed = parseEffectLine(line)
+    if (parsed.type === 'invalid') return this.end(parsed.error)
+    const { effect } = parsed
     if (this.#wake === null)
       return this.end(
         `wrote ${sanitizeForTerminal(line)} after its turn had ended. A replica acts only while it handles an event.`,

@@ -21,8 +21,8 @@ export const PATIENCE_MS = 120_000
 export function inProcess(exports: StudentModuleExports): LoadedSubmission {
   const effects: StudentReplicaEffect[] = []
   const write = (line: string) => {
-    const effect = parseEffectLine(line)
-    effects.push(typeof effect === 'string' ? { type: 'error', text: effect } : effect)
+    const parsed = parseEffectLine(line)
+    effects.push(parsed.type === 'valid' ? parsed.effect : { type: 'error', text: parsed.error })
   }
   const replicas = new Map(
     ['n1', 'n2', 'n3', 'n4'].map((name) => [name, adaptModuleToLineProtocol(exports, write)]),

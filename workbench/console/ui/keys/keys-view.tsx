@@ -6,16 +6,20 @@ import { KeyDetail, NewKey } from './key-detail.tsx'
 import { useChanges, useFresh } from './use-fresh.ts'
 import { sizeInWords } from './words.ts'
 
+/** The content of the side panel: an existing key, or the form for a new one. */
+type Choice = { readonly type: 'key'; readonly name: string } | { readonly type: 'new-key' }
+
 const CHANGES_SHOWN = 8
 
 export function KeysView() {
   const [prefix, setPrefix] = useState('')
   /** The key after which each page begins, from the second page up to the one that is shown. */
   const [starts, setStarts] = useState<readonly string[]>([])
-  const [chosen, setChosen] = useState<string | { readonly isNew: true } | null>(null)
+  const [chosen, setChosen] = useState<Choice | null>(null)
+  const chooseKey = (name: string) => setChosen({ type: 'key', name })
   const recent = useRef<readonly KeyChange[]>([])
   const after = starts.at(-1) ?? null
-  const name = typeof chosen === 'string' ? chosen : null
+  const name = chosen?.type === 'key' ? chosen.name : null
   const [page, relist] = useFresh(JSON.stringify([prefix, after]), () => listKeys(prefix, after))
   const [content, reread] = useFresh(name ?? '', async () => (name === null ? null : readKey(name)))
   const [{ value: changes = [] }, showChanges] = useFresh(prefix, async () => recent.current)
@@ -42,7 +46,7 @@ export function KeysView() {
   }
   const onCreated = (key: string) => {
     if (!key.startsWith(prefix)) browse('')
-    setChosen(key)
+    chooseKey(key)
     onWritten()
   }
   return (
@@ -60,7 +64,7 @@ export function KeysView() {
           value={toText(prefix) ?? toLine(prefix)}
           onInput={({ currentTarget }) => browse(fromText(currentTarget.value))}
         />
-        <button type="button" onClick={() => setChosen({ isNew: true })}>
+        <button type="button" onClick={() => setChosen({ type: 'new-key' })}>
           New key
         </button>
       </div>
@@ -79,7 +83,7 @@ export function KeysView() {
               <EntryButton
                 entry={entry}
                 isChosen={entry.name === name}
-                onPress={() => (isGroup(entry) ? browse : setChosen)(entry.name)}
+                onPress={() => (isGroup(entry) ? browse(entry.name) : chooseKey(entry.name))}
               />
             </li>
           ))}
@@ -109,9 +113,9 @@ export function KeysView() {
             onWritten={onWritten}
           />
         ) : (
-          chosen !== null && <NewKey prefix={toText(prefix) ?? ''} onCreated={onCreated} />
+          chosen?.type === 'new-key' && <NewKey prefix={toText(prefix) ?? ''} onCreated={onCreated} />
         )}
-        <Changes changes={changes} isLive={isLive} onChoose={setChosen} />
+        <Changes changes={changes} isLive={isLive} onChoose={chooseKey} />
       </div>
     </div>
   )

@@ -53,20 +53,24 @@ export function formatGuideUrlFragment({ chapter, slide, stop, changes }: GuideP
   return changes ? `${path}?${changes}` : path
 }
 
-/** @returns the position in the guide, or an error message if the address is invalid. */
-export function parseGuideUrlFragment(address: string): GuidePosition | string {
+type ParsedGuideUrlFragment =
+  | { readonly type: 'valid'; readonly position: GuidePosition }
+  | { readonly type: 'invalid'; readonly error: string }
+
+/** Finds the position that an address names. The `error` of an invalid address is written for the reader. */
+export function parseGuideUrlFragment(address: string): ParsedGuideUrlFragment {
   const [path = '', changes] = address.split('?')
   const [first, name, number] = path.toLowerCase().split('/')
   const chapter = CHAPTERS.find(({ id, number }) => number === Number(first) || id === first)
-  if (chapter === undefined) return `There is no such chapter. The chapters are #1 to #${CHAPTERS.length}.`
+  if (chapter === undefined)
+    return { type: 'invalid', error: `There is no such chapter. The chapters are #1 to #${CHAPTERS.length}.` }
   const slides = chapterSlides(chapter)
   const slide = slides.find((each) => idOf(each) === (name || 'question'))
   if (slide === undefined)
-    return `Chapter ${chapter.number} has no such part. Its parts are: ${slides.map(idOf).join(', ')}.`
-  return {
-    chapter,
-    slide,
-    stop: Math.max(0, (Number.parseInt(number ?? '', 10) || 1) - 1),
-    ...(changes && { changes }),
-  }
+    return {
+      type: 'invalid',
+      error: `Chapter ${chapter.number} has no such part. Its parts are: ${slides.map(idOf).join(', ')}.`,
+    }
+  const stop = Math.max(0, (Number.parseInt(number ?? '', 10) || 1) - 1)
+  return { type: 'valid', position: { chapter, slide, stop, ...(changes && { changes }) } }
 }

@@ -14,7 +14,7 @@ interface RaceMoment extends Pick<ProtocolPanelView, 'members' | 'flying' | 'bus
   readonly conditions: ProtocolRaceSettings
   readonly nowMs: number
   /** The newest answers of the two clients, or the title of one box that stands for both. */
-  readonly clients: ProtocolPanelView['clients'] | string
+  readonly clients: ProtocolPanelView['clients'] | { readonly sharedTitle: string }
 }
 
 /** A replica that is busy for more than this share of the time cannot keep up. */
@@ -24,13 +24,13 @@ export function racePicture(moment: RaceMoment): Picture {
   const { protocol, conditions, nowMs, members, flying, busy, clients } = moment
   const { replicas } = conditions
   const { first } = RACE_PROTOCOLS[protocol]
-  const nameOf = (index: number) => String(typeof clients === 'string' ? Math.min(index, replicas) : index)
+  const nameOf = (index: number) => String('sharedTitle' in clients ? Math.min(index, replicas) : index)
   const wires = members.flatMap((to, i) => {
     const earlier = members.slice(0, i)
     const senders = first === null ? earlier : first === 'head' ? earlier.slice(-1) : earlier.slice(0, 1)
     return senders.map((from): Link => ({ from: nameOf(from), to: nameOf(to), shape: 'wire' }))
   })
-  const lone = (title: string): Machine => ({
+  const sharedClientBox = (title: string): Machine => ({
     name: nameOf(replicas),
     kind: 'client',
     label: title,
@@ -40,8 +40,8 @@ export function racePicture(moment: RaceMoment): Picture {
     layout: 'race',
     machines: [
       ...busy.map((shares, replica) => replicaOf(moment, replica, shares)),
-      ...(typeof clients === 'string'
-        ? [lone(clients)]
+      ...('sharedTitle' in clients
+        ? [sharedClientBox(clients.sharedTitle)]
         : clients.map((last, i) => clientOf(nameOf(replicas + i), 'AB'.charAt(i), last))),
     ],
     links: wires,
@@ -75,7 +75,7 @@ function replicaOf(moment: RaceMoment, replica: number, shares: RaceMoment['busy
   const total = shares.read + shares.write + shares.other
   const isSlow = conditions.slowness > 1 && replicaIndexAtPosition(conditions.slow, conditions) === replica
   const isFar = conditions.distanceMs > 0 && replica >= replicaCountInMajoritySite(conditions)
-  const load = typeof clients === 'string' ? `${percent(total)} busy` : percent(total)
+  const load = 'sharedTitle' in clients ? `${percent(total)} busy` : percent(total)
   const hint = `This replica spends ${percent(shares.read)} of its time on reads, ${percent(shares.write)} on writes and ${percent(shares.other)} on other messages.`
   const parts = MESSAGE_PURPOSES.map((tone) => ({ tone, share: shares[tone] }))
   return {

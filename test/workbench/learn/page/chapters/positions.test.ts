@@ -8,7 +8,11 @@ import {
   parseGuideUrlFragment,
 } from '../../../../../workbench/learn/page/chapters/position.ts'
 
-const at = (address: string) => parseGuideUrlFragment(address) as GuidePosition
+function at(address: string): GuidePosition {
+  const parsed = parseGuideUrlFragment(address)
+  if (parsed.type === 'invalid') throw new Error(parsed.error)
+  return parsed.position
+}
 
 test('every slide has an address that leads back to it, and every chapter has its answer', () => {
   for (const chapter of CHAPTERS) {
@@ -29,8 +33,8 @@ test.each([
 })
 
 test('a wrong address is told what there is', () => {
-  expect(parseGuideUrlFragment('7/nothing')).toContain('question, old-clean, answer, ask')
-  expect(parseGuideUrlFragment('%')).toContain('no such chapter')
+  expect(() => at('7/nothing')).toThrow('question, old-clean, answer, ask')
+  expect(() => at('%')).toThrow('no such chapter')
 })
 
 test('the slides continue across chapters', () => {

@@ -61,7 +61,7 @@ test('the exported site has a picture without scripts for each stop, and all its
       /(?:href|src)="(?!https?:|data:)([^"#]*)#?([^"]*)"/g,
     )) {
       expect(existsSync(join(site, 'guide', file)), `${name}: ${file}`).toBe(true)
-      if (address) expect(parseGuideUrlFragment(address)).toBeTypeOf('object')
+      if (address) expect(parseGuideUrlFragment(address).type).toBe('valid')
     }
   }
   const oldClean = read('07-old-clean-value.html')

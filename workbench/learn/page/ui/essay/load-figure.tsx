@@ -114,7 +114,7 @@ function Lane({ protocol, conditions, lane, shows, nowMs }: LaneProps) {
       ? { read: 0, write: 0, other: 0 }
       : replicaBusyFractionsAtTime(lane.record, { replica, nowMs: steadyMs }, BUSY_WINDOW_MS),
   )
-  const clients = shows === 'read' ? 'readers' : 'writers'
+  const clients = { sharedTitle: shows === 'read' ? 'readers' : 'writers' }
   return (
     <>
       <p class="lane-title">

@@ -73,7 +73,7 @@ async function openAddress(page: PageStore, hash: string): Promise<void> {
     route: { type: isEssay ? 'essay' : hash === 'zookeeper-in-depth' ? hash : 'board' },
   })
   if (page.state.route.type !== 'board') return page.runner.pause()
-  if (hash.startsWith('trace=')) return openTrace(page, hash.slice(6))
+  if (hash.startsWith('trace=')) return openTrace(page, hash.slice('trace='.length))
   const wanted = new URLSearchParams(hash)
   const run = wanted.get('run')
   if (run !== null) {
@@ -83,11 +83,11 @@ async function openAddress(page: PageStore, hash: string): Promise<void> {
   }
   if (hash === '' || hash === 'board') return openChapter(page, null)
   // Links of earlier versions say `chapter=07-old-clean-value&scenario=ask`.
-  const position = parseGuideUrlFragment(
+  const parsed = parseGuideUrlFragment(
     wanted.has('chapter') ? `${wanted.get('chapter')}/${wanted.get('scenario') ?? ''}` : hash,
   )
-  if (typeof position !== 'string') return openGuidePosition(page, position)
-  await refuse(page, position)
+  if (parsed.type === 'invalid') return refuse(page, parsed.error)
+  await openGuidePosition(page, parsed.position)
 }
 
 /** Displays why an address cannot be opened, above a run that the visitor can use. */
@@ -115,7 +115,14 @@ async function openTrace(page: PageStore, text: string): Promise<void> {
   const frames = runTraceToSlideshowFrames(trace)
   page.runner.pause()
   const { title, failure } = trace
-  const said = { id: text, title, watch: [], outcome: failure, expect: null }
-  const scenario = { kind: 'stage', ...said, frames: () => frames } as const
+  const scenario: ChapterScenario = {
+    kind: 'stage',
+    id: text,
+    title,
+    watch: [],
+    outcome: failure,
+    expect: null,
+    frames: () => frames,
+  }
   page.set({ pinned: null, chain: null, quiz: null, picture: 0, scenario, chapter: null, details: true })
 }
