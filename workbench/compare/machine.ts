@@ -52,7 +52,8 @@ export async function measureBusyCores(): Promise<number> {
   const before = readMachineCpuTimes()
   await sleep(BUSY_SAMPLE_MS)
   const busyShare = busyShareBetween(before, readMachineCpuTimes()) ?? 0
-  const [usage, beganMs] = [process.cpuUsage(), performance.now()]
+  const usage = process.cpuUsage()
+  const beganMs = performance.now()
   while (performance.now() - beganMs < BUSY_SAMPLE_MS);
   const { user, system } = process.cpuUsage(usage)
   const lostShare = 1 - (user + system) / 1000 / (performance.now() - beganMs)

@@ -90,7 +90,8 @@ function leadership(
   before: readonly LiveCoordinatorStatus[],
   after: readonly LiveCoordinatorStatus[],
 ): Line[] {
-  const [old, now] = [leaderOf(before), leaderOf(after)]
+  const old = leaderOf(before)
+  const now = leaderOf(after)
   if (old?.name === now?.name && old?.term === now?.term) return []
   if (now === null) return [bad('no coordinator leads: membership cannot change until one is elected')]
   return [good(`${now.name} leads the coordinators now, term ${now.term}`)]

@@ -9,18 +9,17 @@ const BYTES_MAX = 500
 
 export async function sendFirstMembers({ query, response, signal, client }: KeyCall): Promise<void> {
   const parameters = new Parameters(query, ['key', 'type'])
-  const [key, type] = [parameters.bytes('key') ?? '', String(parameters.bytes('type')) as CollectionType]
+  const key = parameters.bytes('key') ?? ''
+  const type = String(parameters.bytes('type')) as CollectionType
   const members: object[] = []
-  for await (const { fieldBytes, value } of (await client()).members(key, type, {
-    pageSize: MEMBERS_MAX,
-    signal,
-  })) {
-    const count = members.push({
+  const store = await client()
+  for await (const { fieldBytes, value } of store.members(key, type, { pageSize: MEMBERS_MAX, signal })) {
+    members.push({
       ...bytesToJsonField('field', fieldBytes.subarray(0, BYTES_MAX)),
       ...bytesToJsonField('value', value.subarray(0, BYTES_MAX)),
       isCut: Math.max(fieldBytes.length, value.length) > BYTES_MAX,
     })
-    if (count === MEMBERS_MAX) break
+    if (members.length === MEMBERS_MAX) break
   }
   sendJson(response, 200, members)
 }

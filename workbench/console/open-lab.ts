@@ -283,6 +283,7 @@ async function sendJson(response: ServerResponse, answer: Promise<unknown>): Pro
 }
 
 function isSame(a: string, b: string): boolean {
-  const [left, right] = [Buffer.from(a), Buffer.from(b)]
+  const left = Buffer.from(a)
+  const right = Buffer.from(b)
   return left.length === right.length && timingSafeEqual(left, right)
 }

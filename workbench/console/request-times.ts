@@ -74,7 +74,8 @@ const sumOf = (all: readonly Buckets[]): Buckets => ({
 function percentileMs({ count, atMost }: Buckets, share: number): number | null {
   if (count <= 0) return null
   const rank = count * share
-  let [below, fromMs] = [0, 0]
+  let below = 0
+  let fromMs = 0
   for (const [i, boundMs] of LATENCY_BUCKET_BOUNDS_MS.entries()) {
     const within = atMost[i] ?? 0
     if (within >= rank) return fromMs + (boundMs - fromMs) * ((rank - below) / Math.max(1, within - below))

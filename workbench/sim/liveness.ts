@@ -116,11 +116,10 @@ function whyChainCouldBeBetter(cluster: SimCluster, chain: ChainId): string | nu
     const isInDoubt = fault === 'unclear' || !hasPlainLinks || cluster.atlas.isDamaged(server, chain)
     if (isInDoubt && fault !== 'down' && members.includes(name)) return null
     if (isInDoubt || fault === 'down') continue
-    const [isSlow, isFull] = [fault === 'slow', fault === 'full']
-    const [isDrained, site] = [
-      isServerDraining(view, asServerId(name)),
-      view.servers.get(asServerId(name))?.site,
-    ]
+    const isSlow = fault === 'slow'
+    const isFull = fault === 'full'
+    const isDrained = isServerDraining(view, asServerId(name))
+    const site = view.servers.get(asServerId(name))?.site
     const cannotJoin =
       isFull ||
       isSlow ||

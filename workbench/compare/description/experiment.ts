@@ -280,7 +280,8 @@ function pointOf(settings: ExperimentCaseSettings, x: number | null): Measuremen
   const syncDelaysMs = parseSlowDisks(settings.disk ?? [], replicas)
   if (hasSlowDisk({ syncDelaysMs }) && (settings.durability ?? 'durable') !== 'durable')
     throw new ExperimentError('disk: only durable writes wait for the disk; leave durability out')
-  const [perSecond, outstanding] = [number('rate'), number('outstanding') ?? 64]
+  const perSecond = number('rate')
+  const outstanding = number('outstanding') ?? 64
   if (perSecond === null && outstanding < clients)
     throw new ExperimentError(`outstanding: each of the ${clients} clients needs at least one request`)
   const hasFarHosts = (settings.link ?? []).length > 0 && network.links.some(({ delayMs }) => delayMs > 0)

@@ -108,7 +108,8 @@ class Sheet implements Block {
 }
 
 function legend(lines: ChartPanel['lines'], widthMax: number): Block {
-  let [x, y] = [0, 14]
+  let x = 0
+  let y = 14
   const parts = lines.flatMap(({ contender, look }) => {
     const label = comparedSystemLabel(contender)
     const width = 56 + label.length * SVG_CHARACTER_WIDTH_PX

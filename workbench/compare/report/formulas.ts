@@ -139,10 +139,13 @@ function writeTimesMs(protocol: Known, point: MeasurementConditions): number[] {
  */
 function chainTravelMs(point: MeasurementConditions, client: string): number {
   const delayMs = (from: string, to: string) => findLinkConditions(point.network, { from, to }).delayMs
-  const [head, tail] = [replicaNameAtIndex(0), replicaNameAtIndex(point.replicas - 1)]
-  let [downMs, upMs] = [0, 0]
+  const head = replicaNameAtIndex(0)
+  const tail = replicaNameAtIndex(point.replicas - 1)
+  let downMs = 0
+  let upMs = 0
   for (const index of positions(point).slice(1)) {
-    const [above, below] = [replicaNameAtIndex(index - 1), replicaNameAtIndex(index)]
+    const above = replicaNameAtIndex(index - 1)
+    const below = replicaNameAtIndex(index)
     downMs += delayMs(above, below)
     upMs += delayMs(below, above)
   }

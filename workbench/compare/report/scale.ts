@@ -19,7 +19,8 @@ const between = ([from, to]: Span, share: number) => from + share * (to - from)
  */
 export function valueAxisScale(values: readonly number[], span: Span, logFrom = 25): AxisScale {
   const positive = values.filter((value) => value > 0 && Number.isFinite(value))
-  const [low, high] = [Math.min(...positive), Math.max(...positive, 0)]
+  const low = Math.min(...positive)
+  const high = Math.max(...positive, 0)
   return high > logFrom * low ? logarithmic([low / 1.2, high * 1.2], span) : linear(high || 1, span)
 }
 

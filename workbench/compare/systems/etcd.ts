@@ -3,7 +3,6 @@
  * state.
  */
 
-import { fetchJson } from './foreign-server-process.ts'
 import {
   createThirdPartySystemUnderTest,
   type ThirdPartyServerSpec,
@@ -16,6 +15,7 @@ import {
   readInstalledExecutableVersion,
 } from './installed.ts'
 import { releaseVersionAndYear } from './releases.ts'
+import { fetchJson } from './status-requests.ts'
 import type { SystemUnderTest, SystemUnderTestOptions } from './system.ts'
 
 const READS = {

@@ -6,7 +6,6 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, openSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
-import { connect } from 'node:net'
 import { delimiter, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { readFileOrEmpty } from '../process-cpu.ts'
@@ -16,6 +15,7 @@ export const searchPathWithSbin = (): string =>
   [process.env['PATH'], '/usr/sbin', '/usr/local/sbin'].join(delimiter)
 export const THIRD_PARTY_SERVER_INSTALL_HINT = 'scripts/install-test-servers.sh --peers installs it'
 
+/** The time between SIGTERM and SIGKILL. */
 const TERM_MS = 400
 const POLL_MS = 25
 const LAST_WORDS_BYTES = 1500
@@ -26,7 +26,7 @@ export interface ThirdPartyServerCommand {
   /** A name in PATH, or a path. */
   readonly program: string
   readonly args: readonly string[]
-  /** The member's folder, for its data and its log (`<name>.log`). It is created if it is missing. */
+  /** The server's folder, for its data and its log (`<name>.log`). It is created if it is missing. */
   readonly directory: string
   readonly env?: Readonly<Record<string, string>>
   /** The ports that the server needs. If one is in use, the error message lists them. */
@@ -130,7 +130,7 @@ export class ThirdPartyServerProcess {
     throw new Error(`${this.name}${PORT_TAKEN.test(said) ? taken : ` ended with ${how}`}${said}`)
   }
 
-  /** Returns the last lines of the server's log, or an empty string if it logged nothing. */
+  /** Returns the last lines of the server's log, to be appended to an error message. */
   lastWords(): string {
     const said = readFileOrEmpty(this.#logFile).slice(-LAST_WORDS_BYTES).trim()
     return said === '' ? '' : `\n${said}`
@@ -150,34 +150,4 @@ export class ThirdPartyServerProcess {
     }
     await this.kill()
   }
-}
-
-/** Sends a text on a new connection. Collects the reply until the server closes or `enough` returns true. */
-export function sendTcpRequest(
-  port: number,
-  request: string,
-  enough: (answer: string) => boolean,
-  timeoutMs = 2000,
-): Promise<string> {
-  return new Promise((resolve, reject) => {
-    let answer = ''
-    const socket = connect({ host: '127.0.0.1', port })
-    socket.setTimeout(timeoutMs, () => socket.destroy(new Error(`no answer from port ${port}`)))
-    socket.once('connect', () => socket.write(request))
-    socket.on('data', (chunk: Buffer) => {
-      answer += chunk.toString('latin1')
-      if (enough(answer)) socket.end()
-    })
-    socket.once('error', reject)
-    socket.once('close', () => resolve(answer))
-  })
-}
-
-/** Fetches a URL and parses the response as JSON. @throws if there is no response in time. */
-export async function fetchJson(url: string, body?: unknown): Promise<unknown> {
-  const response = await fetch(url, {
-    signal: AbortSignal.timeout(2000),
-    ...(body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) }),
-  })
-  return response.json()
 }

@@ -5,7 +5,6 @@
 import { writeFile } from 'node:fs/promises'
 import { connect, DiscardPolicy, RetentionPolicy, StorageType } from 'nats'
 import { retryUntilResult } from '../retry.ts'
-import { fetchJson } from './foreign-server-process.ts'
 import { createThirdPartySystemUnderTest, type ThirdPartyServerSpec } from './foreign-store.ts'
 import {
   type ExecutableVersion,
@@ -15,6 +14,7 @@ import {
   readInstalledExecutableVersion,
 } from './installed.ts'
 import { releaseVersionAndYear } from './releases.ts'
+import { fetchJson } from './status-requests.ts'
 import type { SystemUnderTestOptions } from './system.ts'
 
 const BUCKET = 'bench'

@@ -1,7 +1,7 @@
-import { sendTcpRequest } from './foreign-server-process.ts'
 import { startThirdPartyServers, type ThirdPartyServerSpec } from './foreign-store.ts'
 import { missingOrOutdatedExecutableMessage, readInstalledExecutableVersion } from './installed.ts'
 import type { ThirdPartyServerGroup } from './process-group.ts'
+import { sendTcpRequest } from './status-requests.ts'
 
 export interface NatsBroker {
   readonly url: string

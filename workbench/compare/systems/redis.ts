@@ -1,6 +1,5 @@
 /** Redis or Valkey in two setups: a single server, and a master whose writes are synced on every replica. */
 
-import { sendTcpRequest } from './foreign-server-process.ts'
 import { createThirdPartySystemUnderTest, type ThirdPartyStoreDefinition } from './foreign-store.ts'
 import {
   cachedExecutableOutput,
@@ -10,6 +9,7 @@ import {
   parseExecutableVersion,
 } from './installed.ts'
 import { releaseVersionAndYear } from './releases.ts'
+import { sendTcpRequest } from './status-requests.ts'
 import type { SystemUnderTestOptions } from './system.ts'
 
 const OLDEST: ExecutableVersion = [5, 0, 0]

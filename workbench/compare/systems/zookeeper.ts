@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { delimiter } from 'node:path'
-import { sendTcpRequest, THIRD_PARTY_SERVER_INSTALL_HINT } from './foreign-server-process.ts'
+import { THIRD_PARTY_SERVER_INSTALL_HINT } from './foreign-server-process.ts'
 import { createThirdPartySystemUnderTest, type ThirdPartyStoreDefinition } from './foreign-store.ts'
 import {
   cachedExecutableOutput,
@@ -10,6 +10,7 @@ import {
   parseExecutableVersion,
 } from './installed.ts'
 import { releaseVersionAndYear } from './releases.ts'
+import { sendTcpRequest } from './status-requests.ts'
 import type { SystemUnderTest, SystemUnderTestOptions } from './system.ts'
 
 const READS = {

@@ -21,7 +21,8 @@ const TWO_32 = 0x1_0000_0000
 export function fnvHash64(value: number, into: Hash64): void {
   let high = OFFSET_HIGH
   let low = OFFSET_LOW
-  let [rest, above] = [value % TWO_32, Math.floor(value / TWO_32)]
+  let rest = value % TWO_32
+  let above = Math.floor(value / TWO_32)
   for (let i = 0; i < 8; i++) {
     if (i === 4) [rest, above] = [above, 0]
     low = (low ^ (rest & 0xff)) >>> 0

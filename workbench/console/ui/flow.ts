@@ -63,8 +63,10 @@ export function replicaCounterRatePerSecond(
   numberOf: (replica: LiveReplicaStatus) => number,
 ): number | null {
   if (before === null || now.atMs <= before.atMs) return null
-  const [old, young] = [serverOf(before, server), serverOf(now, server)]
-  const [was, is] = [findLiveReplica(before, server, chain), findLiveReplica(now, server, chain)]
+  const old = serverOf(before, server)
+  const young = serverOf(now, server)
+  const was = findLiveReplica(before, server, chain)
+  const is = findLiveReplica(now, server, chain)
   if (was === null || is === null || old?.incarnation !== young?.incarnation) return null
   const grown = numberOf(is) - numberOf(was)
   return grown < 0 ? null : (grown * 1000) / (now.atMs - before.atMs)

@@ -46,7 +46,8 @@ export async function gradeSubmission(
   const planned =
     lab === 4 ? createLogBacktrackingTestRunners(submission) : createChainTestRunners(submission, seeds)
   const shortest = new Map<GradedPropertyId, PropertyViolation>()
-  let [runs, complete] = [0, 0]
+  let runs = 0
+  let complete = 0
   for (const run of planned) {
     const record = await run()
     runs++

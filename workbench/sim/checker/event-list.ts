@@ -110,7 +110,8 @@ export class UnlinearizedEventList {
     this.open = plan.events.length
     this.#next = new Int32Array(size)
     this.#previous = new Int32Array(size)
-    let [completed, open] = [this.completed, this.open]
+    let completed = this.completed
+    let open = this.open
     for (let event = 1; event < plan.events.length; event++) {
       const operation = plan.events[event] ?? 0
       if (operation >= plan.completedCount) open = this.#link(open, event)

@@ -73,7 +73,8 @@ export class ExpiryWorkload {
 
   #put(): void {
     const rng = this.#rng
-    const [key, inHash] = [asKey(`expiring ${++this.#keys}.`), rng.chance(0.3)]
+    const key = asKey(`expiring ${++this.#keys}.`)
+    const inHash = rng.chance(0.3)
     const expiry = { type: 'span', ms: asMillis(Math.round(rng.scale(...LIVES_MS))) } as const
     const plain: WriteCommand = { type: 'put', key, value: Uint8Array.of(49), expiry, condition: null }
     const drawn: GeneratedKvOperation = {

@@ -238,7 +238,8 @@ export class SimClient implements FastPathOutbox<OperationCallbacks, OperationCa
 
   /** Tries what a real `get` or `put` tries first. @returns false if the state machine must take it. */
   #beginsOnFastPath(operation: SubmittedOperation, callbacks: OperationCallbacks): boolean {
-    const [state, fastPath] = [this.#state, this.#fastPath]
+    const state = this.#state
+    const fastPath = this.#fastPath
     if (state === null || fastPath === null || this.#options.hasFastPath === false) return false
     if (operation.type === 'status' || operation.destination.type !== 'slot') return false
     const nowMs = this.#now()

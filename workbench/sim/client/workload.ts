@@ -239,7 +239,8 @@ export class KvClientWorkload {
   }
 
   #draw(group: WorkloadKeyGroup, value: string): GeneratedKvOperation {
-    const [edges, share] = [this.#edgeRng, this.#options.edgeShare]
+    const edges = this.#edgeRng
+    const share = this.#options.edgeShare
     const drawn = generateKvOperation(
       this.#rng,
       group,

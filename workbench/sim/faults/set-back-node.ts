@@ -59,7 +59,8 @@ export function setBackNode(
     const [old, absent] = [0, 1].map((i) => members[(firstMember + i) % members.length])
     const [absentCoordinator, ...rest] = coordinators.map(({ name }) => name)
     if (chain === undefined || !old || !absent || absentCoordinator === undefined) return
-    const [files, putCoordinatorsBack] = [old.copyFiles(), copyCoordinators(absentCoordinator)]
+    const files = old.copyFiles()
+    const putCoordinatorsBack = copyCoordinators(absentCoordinator)
     const copied = epochsAndTerms()
     const whenCommitted = (server: typeof old, run: () => void) => {
       const last = server.hosted(chain)?.held?.last ?? 0

@@ -56,7 +56,8 @@ export function findChainHeadsOfSlotMove(
 ): [string, string] | null {
   const moves = cluster.chains.flatMap((chain) => cluster.config(chain)?.moving ?? [])
   if (moves.some(({ handover }) => handover) !== (stage === 'handover')) return null
-  const [from, to] = [moverOf(cluster, 'from'), moverOf(cluster, 'to')]
+  const from = moverOf(cluster, 'from')
+  const to = moverOf(cluster, 'to')
   return from === null || to === null ? null : [from, to]
 }
 

@@ -462,7 +462,8 @@ export class SimConnection {
       this.#network.forget(this)
       return
     }
-    const [from, to] = [end.process.name, other.process.name]
+    const from = end.process.name
+    const to = other.process.name
     const finish = () => {
       if (!this.#network.isCut(from, to)) this.break(reason)
     }

@@ -67,7 +67,8 @@ export class Rng {
     const list = [...items]
     for (let i = list.length - 1; i > 0; i--) {
       const j = this.below(i + 1)
-      const [a, b] = [list[i] as T, list[j] as T]
+      const a = list[i] as T
+      const b = list[j] as T
       list[i] = b
       list[j] = a
     }

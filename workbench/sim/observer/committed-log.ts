@@ -136,7 +136,8 @@ export class CommittedLog {
     const words = (key: Key) => () =>
       `${this.chain}: its clean ${JSON.stringify(key)} differs at seq ${this.last}`
     const all = { prefix: '' as Key, after: null, limit: Number.MAX_SAFE_INTEGER }
-    const [mine, clean] = [this.#store.scan(all), store.scan(all)]
+    const mine = this.#store.scan(all)
+    const clean = store.scan(all)
     assertInvariant(
       'CleanMeansCommitted',
       clean.length === mine.length && store.sessionCount === this.#store.sessionCount,

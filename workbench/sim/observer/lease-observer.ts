@@ -100,7 +100,8 @@ export class LeaseInvariantObserver {
         `by its own clock, its lease ends at ${replica.leaseUntil} ms, but must end by ${endMs.toFixed(3)} ms: ` +
         `it may use ${1 - DRIFT_BOUND} of the length that it has stated`,
     )
-    const [newest, member] = [this.#known.config(replica.chain), ownMemberRecord(replica)]
+    const newest = this.#known.config(replica.chain)
+    const member = ownMemberRecord(replica)
     if (
       newest === null ||
       member === null ||

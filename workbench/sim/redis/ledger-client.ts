@@ -13,7 +13,9 @@ import {
   stringsInArrayReply,
 } from './resp.ts'
 
-const [LEDGER, MOVES, LOCK] = ['{ledger}', '{ledger}moves', '{ledger}lock']
+const LEDGER = '{ledger}'
+const MOVES = '{ledger}moves'
+const LOCK = '{ledger}lock'
 /** One key with this prefix exists at any time. Its name ends with the number of moves so far. */
 const MARK = '{ledger}mark:'
 /** More fields than one page of a long read holds. */

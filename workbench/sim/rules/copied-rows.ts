@@ -24,10 +24,8 @@ export function checkCopiedRows(
       .map(
         ({ key, version, expiresAtWallMs, value }) => `${key}@${version}/${expiresAtWallMs}=${value.join()}`,
       )
-  const [held, right] = [
-    describe(items),
-    describe(chain.scan({ prefix: asKey(''), after: null, limit: Infinity })),
-  ]
+  const held = describe(items)
+  const right = describe(chain.scan({ prefix: asKey(''), after: null, limit: Infinity }))
   const at = [...held, ''].findIndex((row, index) => row !== (right[index] ?? ''))
   assertInvariant(
     'CopiedRowsAreRight',

@@ -83,7 +83,8 @@ export function checkDurableOnMajority<Voter>(
 
 export function isSameRaftEntry(one: LogEntry, other: LogEntry | undefined): boolean {
   if (one.term !== other?.term || one.index !== other.index) return false
-  const [a, b] = [one.command, other.command]
+  const a = one.command
+  const b = other.command
   if (a === b) return true
   if (a === null || b === null || a.length !== b.length) return false
   for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false

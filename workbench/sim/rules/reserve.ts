@@ -58,7 +58,8 @@ function checkNoGrowth(watch: Watch, who: string): void {
   const acked = Math.min(log.commit.seq, downstream?.commit ?? log.commit.seq)
   if (watch.lastGrowing === null && acked > watch.lastBefore) watch.lastGrowing = log.last
   if (watch.lastGrowing === null || log.commit.seq < watch.lastGrowing) return
-  const [old, size] = [watch.size, sizeOfStore(watch.head)]
+  const old = watch.size
+  const size = sizeOfStore(watch.head)
   watch.size = size
   assertInvariant(
     'ReserveKept',
@@ -69,7 +70,8 @@ function checkNoGrowth(watch: Watch, who: string): void {
 }
 
 function sizeOfStore({ store }: Replica): StoreSize {
-  let [bytes, collections] = [0, '']
+  let bytes = 0
+  let collections = ''
   const items = store.scan({ prefix: asKey(''), after: null, limit: Number.POSITIVE_INFINITY })
   for (const { key, value, version } of items)
     if (isCollectionRoot(value)) collections += ` ${version}`

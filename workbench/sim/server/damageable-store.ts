@@ -160,7 +160,8 @@ export class DamageableStore extends MemoryStore {
   }
 
   #checkRepair(row: RowId, repaired: unknown, truth: unknown): void {
-    const [found, wanted] = [JSON.stringify(repaired), JSON.stringify(truth)]
+    const found = JSON.stringify(repaired)
+    const wanted = JSON.stringify(truth)
     invariant('RepairMatchesLog', found === wanted, () => `${JSON.stringify(row)} is ${found}, not ${wanted}`)
     this.damagedValues.delete(row)
   }

@@ -39,9 +39,11 @@ export function renderHistoryChart<Node>(h: MakeElement<Node>, chart: Chart): No
   const clients = [...new Set(operations.map(({ client }) => client))]
   clients.sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
   const left = Math.max(70, ...clients.map((client) => client.length * CHARACTER_WIDTH_PX + 14))
-  const [right, height] = [left + width + 24, clients.length * ROW + 8]
+  const right = left + width + 24
+  const height = clients.length * ROW + 8
   const times = operations.flatMap(({ from, to }) => (to === null ? [from] : [from, to]))
-  const [first, last] = [Math.min(...times), Math.max(until, ...times)]
+  const first = Math.min(...times)
+  const last = Math.max(until, ...times)
   const x = (at: number) => left + ((at - first) / Math.max(1, last - first)) * width
 
   const rows = clients.flatMap((client, row) => [

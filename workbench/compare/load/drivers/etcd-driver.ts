@@ -207,7 +207,8 @@ export class EtcdDriver implements StoreProtocolDriver {
 
   #onSettings(settings: Buffer): void {
     for (let at = 0; at + 6 <= settings.length; at += 6) {
-      const [name, value] = [settings.readUInt16BE(at), settings.readUInt32BE(at + 2)]
+      const name = settings.readUInt16BE(at)
+      const value = settings.readUInt32BE(at + 2)
       if (name === HTTP2_SETTING_IDS.maxFrame) this.#frameBytes = value
       if (name !== HTTP2_SETTING_IDS.initialWindow) continue
       // A new initial window size also applies to streams that are already open (RFC 9113 §6.9.2).

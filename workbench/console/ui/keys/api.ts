@@ -109,7 +109,8 @@ export async function* followChanges(prefix: string, signal: AbortSignal): Async
     yield lines.flatMap((line) => {
       if (!line.startsWith('data: {"chain"')) return []
       const json: Json = JSON.parse(line.slice('data: '.length))
-      const [key, field] = [fromJsonField(json, 'key') ?? '', fromJsonField(json, 'field')]
+      const key = fromJsonField(json, 'key') ?? ''
+      const field = fromJsonField(json, 'field')
       return [{ key, field, seq: Number(json['seq']), deleted: json['deleted'] === true }]
     })
   }

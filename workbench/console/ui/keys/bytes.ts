@@ -13,7 +13,8 @@ export const SHOWN_BYTES_MAX = 120_000
  * Reads a field that the server has sent as text, or as base64. It may stop after `SHOWN_BYTES_MAX` bytes.
  */
 export function fromJsonField(json: Readonly<Record<string, unknown>>, name: string): string | null {
-  const [text, base64] = [json[name], json[`${name}Base64`]]
+  const text = json[name]
+  const base64 = json[`${name}Base64`]
   if (typeof text === 'string') return fromText(text.slice(0, SHOWN_BYTES_MAX))
   return typeof base64 === 'string' ? atob(base64.slice(0, (SHOWN_BYTES_MAX / 3) * 4)) : null
 }

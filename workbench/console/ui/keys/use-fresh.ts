@@ -3,7 +3,8 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import { followChanges, type KeyChange } from './api.ts'
 
 /** The least time between two reads of the same thing, and between two attempts to follow the changes. */
-const [REREAD_MS, RECONNECT_MS] = [300, 1000]
+const REREAD_MS = 300
+const RECONNECT_MS = 1000
 
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
@@ -22,7 +23,9 @@ export function useFresh<Value>(id: string, read: () => Promise<Value>): [Fresh<
   const [state, setState] = useState<Fresh<Value> & { readonly id: string }>({ id })
   const reread = useRef(() => {})
   useEffect(() => {
-    let [isWanted, isReading, isOver] = [false, false, false]
+    let isWanted = false
+    let isReading = false
+    let isOver = false
     reread.current = async () => {
       isWanted = true
       if (isReading) return

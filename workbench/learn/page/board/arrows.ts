@@ -73,7 +73,8 @@ export class SpaceTimeArrowLog {
   }
 
   #firstFrom(ms: number): number {
-    let [low, high] = [0, this.#arrows.length]
+    let low = 0
+    let high = this.#arrows.length
     while (low < high) {
       const middle = (low + high) >> 1
       if ((this.#arrows[middle]?.sentMs ?? 0) < ms) low = middle + 1

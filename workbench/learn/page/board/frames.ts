@@ -61,7 +61,8 @@ export class TimeSliderFrameStore {
 
   /** The newest frame that is not after this moment, or the first one. */
   at(atMs: number): TimeSliderFrame | null {
-    let [low, high] = [0, this.#frames.length - 1]
+    let low = 0
+    let high = this.#frames.length - 1
     while (low < high) {
       const middle = (low + high + 1) >> 1
       if ((this.#frames[middle]?.view.atMs ?? 0) <= atMs) low = middle

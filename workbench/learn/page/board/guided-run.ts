@@ -97,7 +97,8 @@ export function advancePlaybackTime(
   const toMs = run.stops.find(({ atMs }) => atMs > nowMs)?.atMs ?? nowMs
   const events = run.eventsMs.filter((atMs) => atMs > fromMs && atMs <= toMs)
   const eachMs = Math.min(EVENT_MS_MAX, STOP_MS_MAX / events.length)
-  let [shownMs, leftMs] = [nowMs, realMs]
+  let shownMs = nowMs
+  let leftMs = realMs
   for (const [i, eventMs] of events.entries()) {
     if (eventMs <= shownMs) continue
     const rate = Math.max(speed, (eventMs - (events[i - 1] ?? fromMs)) / eachMs)

@@ -115,7 +115,8 @@ export class MessageDescriber {
     if (type === 'append') {
       const news = this.#isNews(`${subject} append`, `${message.upstreamDurable} ${message.commit}`)
       const entries = [...message.entries]
-      const [first, last] = [entries[0]?.seq, entries.at(-1)?.seq]
+      const first = entries[0]?.seq
+      const last = entries.at(-1)?.seq
       const write = entries.flatMap(({ writes }) => writes).at(-1)
       const sign =
         write === undefined || isReservedKey(write.key) ? '≡' : (bytesToDisplayText(write.value) ?? '∅')
@@ -156,7 +157,8 @@ export class MessageDescriber {
     const { type, term } = message
     switch (type) {
       case 'append-entries': {
-        const [first, last] = [message.entries[0]?.index, message.entries.at(-1)?.index]
+        const first = message.entries[0]?.index
+        const last = message.entries.at(-1)?.index
         const news = this.#isNews(`${subject} append`, `${term} ${message.commit}`)
         if (first !== undefined)
           return words(type, `append ${first === last ? first : `${first}..${last}`} term ${term}`)

@@ -110,7 +110,10 @@ export class ForwardOnlySimulationRun {
           network: this.cluster.network,
           history: this.cluster.history,
           nowMs: () => this.atMs,
-          weakNumber: () => -++this.#weakReads,
+          weakNumber: () => {
+            this.#weakReads++
+            return -this.#weakReads
+          },
           onAnswer: (told) => this.#onAnswer(told),
         }),
       )

@@ -32,7 +32,8 @@ export function encodeRunRecordingForUrl({ options, actions, untilMs }: RunRecor
       ([name, value]) => DEFAULT_BOARD_OPTIONS[name as keyof InteractiveSimulationOptions] !== value,
     ),
   )
-  let [lastUs, lastAfter] = [0, 0]
+  let lastUs = 0
+  let lastAfter = 0
   const rows = actions.map(({ atMs, after, action }) => {
     const atUs = Math.round(atMs * 1000)
     const row = [atUs - lastUs, after === undefined ? null : after - lastAfter, action]
@@ -77,7 +78,8 @@ export function parseRunRecording(
  */
 function timed(rows: unknown): unknown {
   if (!Array.isArray(rows)) return rows
-  let [atUs, after] = [0, 0]
+  let atUs = 0
+  let after = 0
   return rows.map((row: unknown) => {
     if (!Array.isArray(row) || typeof row[0] !== 'number') return row
     atUs += row[0]

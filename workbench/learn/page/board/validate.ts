@@ -54,7 +54,8 @@ export function parseTimedVisitorActions(said: unknown): readonly TimedVisitorAc
   if (!Array.isArray(said)) return { error: 'the actions must be a list' }
   if (said.length > VISITOR_ACTIONS_PER_RUN_MAX)
     return { error: `${said.length} actions are too many: at most ${VISITOR_ACTIONS_PER_RUN_MAX}` }
-  let [lastMs, lastAfter] = [0, 0]
+  let lastMs = 0
+  let lastAfter = 0
   for (const [i, timed] of said.entries()) {
     const wrong = wrongTimed(timed, lastMs, lastAfter)
     if (wrong !== null) return { error: `action ${i + 1}: ${wrong}` }

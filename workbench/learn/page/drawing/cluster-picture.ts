@@ -83,7 +83,8 @@ interface Context extends ClusterPictureOptions {
 }
 
 /** The entries of a log that fit into one line, with short numbers and with three digits. */
-const [ENTRIES_MAX, LONG_ENTRIES_MAX] = [6, 4]
+const ENTRIES_MAX = 6
+const LONG_ENTRIES_MAX = 4
 const OPERATIONS_MAX = 3
 /** The most messages that get labels. With more, the labels would only flicker. */
 const LABELS_MAX = 24

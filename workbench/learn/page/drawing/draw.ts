@@ -46,7 +46,8 @@ const tooltip = <Node>(h: MakeElement<Node>, hint: string | undefined): Node[] =
 function attributesOf(control: Control | undefined): Record<string, unknown> {
   if (control === undefined) return {}
   const press = () => control.isDisabled || control.press()
-  const [enter, leave] = [() => control.point?.(true), () => control.point?.(false)]
+  const enter = () => control.point?.(true)
+  const leave = () => control.point?.(false)
   return {
     role: 'button',
     tabindex: 0,
@@ -141,7 +142,8 @@ function drawItem<Node>(h: MakeElement<Node>, placed: PlacedItem): Node {
 }
 
 function drawLink<Node>(h: MakeElement<Node>, link: Link, layout: Layout): Node[] {
-  const [a, b] = [layout.boxes.get(link.from), layout.boxes.get(link.to)]
+  const a = layout.boxes.get(link.from)
+  const b = layout.boxes.get(link.to)
   if (a === undefined || b === undefined) return []
   const way = wayBetween(layout, a, b)
   const [from, bend, to] = [way.from, way.bend, way.to].map(({ x, y }) => `${round(x)} ${round(y)}`)

@@ -27,7 +27,8 @@ export function placeMessages(
 ): readonly PlacedMessage[] {
   const placed: PlacedMessage[] = []
   for (const message of messages) {
-    const [from, to] = [layout.boxes.get(message.from), layout.boxes.get(message.to)]
+    const from = layout.boxes.get(message.from)
+    const to = layout.boxes.get(message.to)
     if (from === undefined || to === undefined) continue
     const way = wayBetween(layout, from, to)
     // A message keeps clear of the boxes at both ends.
@@ -59,7 +60,8 @@ export function placeLinkTexts(
   { from, to, texts = [] }: Link,
   layout: Layout,
 ): (Rect & { readonly text: string })[] {
-  const [a, b] = [layout.boxes.get(from), layout.boxes.get(to)]
+  const a = layout.boxes.get(from)
+  const b = layout.boxes.get(to)
   if (a === undefined || b === undefined) return []
   const { x, y } = pointOnWay(wayBetween(layout, a, b), 0.5)
   return texts.map((text, i) => ({
@@ -74,14 +76,17 @@ export function placeLinkTexts(
 /** Returns the first free place for a message's label, and adds it to `taken`. */
 function findRoomForLabel(at: PlacedMessage, layout: Layout, taken: Rect[]): PlacedMessage['label'] {
   const { message, covers } = at
-  const [from, to] = [layout.boxes.get(message.from), layout.boxes.get(message.to)]
+  const from = layout.boxes.get(message.from)
+  const to = layout.boxes.get(message.to)
   if (message.label === undefined || from === undefined || to === undefined) return null
   const isBetween = areNeighbours(from, to)
   const widthMax = isBetween ? Math.abs(from.x - to.x) - from.width - 2 : LABEL_WIDTH_MAX
   const text = covers === 0 ? message.label : `${message.label} +${covers}`
   const lines = wrapText(text, widthMax).slice(0, LABEL_LINES_MAX)
-  const [width, height] = [Math.max(...lines.map((line) => textWidth(line))), LINE_HEIGHT * lines.length]
-  const [right, down] = [MESSAGE_RADIUS + 3 + width / 2, MESSAGE_RADIUS + 1 + height / 2]
+  const width = Math.max(...lines.map((line) => textWidth(line)))
+  const height = LINE_HEIGHT * lines.length
+  const right = MESSAGE_RADIUS + 3 + width / 2
+  const down = MESSAGE_RADIUS + 1 + height / 2
   const middle = (from.x + to.x) / 2 - at.x
   const places = isBetween
     ? [

@@ -109,7 +109,9 @@ function layOutRows(picture: Picture, { isNarrow, heights: least }: LayoutOption
   const isRace = picture.layout === 'race'
   const shapes = shapesOf(picture, isNarrow)
   const of = (kind: MachineKind) => picture.machines.filter((machine) => machine.kind === kind)
-  const [servers, coordinators, clients] = [of('server'), of('coordinator'), of('client')]
+  const servers = of('server')
+  const coordinators = of('coordinator')
+  const clients = of('client')
   const needed = ({ width, gap, perRow }: Shape, { length }: readonly Machine[]) =>
     Math.min(length, perRow) * (width + gap) - gap + 2 * MARGIN
   const widthMin = picture.machines.length > 2 ? WIDE_WIDTH_MIN : LANE_WIDTH
@@ -143,7 +145,8 @@ function layOutRows(picture: Picture, { isNarrow, heights: least }: LayoutOption
     heights[kind] = height
     const pitch = perRow === 1 ? 0 : (room - boxWidth) / (perRow - 1)
     for (const [i, machine] of machines.entries()) {
-      const [row, column] = [Math.floor(i / perRow), i % perRow]
+      const row = Math.floor(i / perRow)
+      const column = i % perRow
       const count = Math.min(perRow, machines.length - row * perRow)
       const { items = [], height: used = 0 } = contents[i] ?? {}
       const shift = kind === 'server' ? PADDING + 1 - height / 2 : -used / 2

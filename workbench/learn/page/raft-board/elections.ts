@@ -73,7 +73,8 @@ function checkMatching(logs: Readonly<Record<string, readonly number[]>>): void 
     throw new RangeError(`${ids.length} servers; the board shows ${SERVERS[0]} to ${SERVERS[1]}`)
   for (const a of ids)
     for (const b of ids) {
-      const [ours, theirs] = [logs[a] ?? [], logs[b] ?? []]
+      const ours = logs[a] ?? []
+      const theirs = logs[b] ?? []
       const differs = ours.findIndex((term, i) => i < theirs.length && term !== theirs[i])
       const meets = ours.findIndex((term, i) => differs !== -1 && i > differs && term === theirs[i])
       if (meets !== -1)

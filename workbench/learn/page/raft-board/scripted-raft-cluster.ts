@@ -216,7 +216,8 @@ export class ScriptedRaftCluster {
   deliver(waves: number): readonly RaftMessageInFlight[] {
     const sent: RaftMessageInFlight[] = []
     for (let wave = 0; wave < waves && this.#inFlight.length > 0; wave++) {
-      const [nodes, messages] = [this.#nodes(), this.#inFlight.splice(0)]
+      const nodes = this.#nodes()
+      const messages = this.#inFlight.splice(0)
       sent.push(...messages)
       this.#waves.push({ nodes, arrows: messages.map((each) => this.#deliver(each)), ticks: {} })
     }

@@ -31,7 +31,8 @@ export function znodeCounterScene(): readonly SlideshowFrame[] {
   applyAll()
   stage.forgetArrows()
   stage.draw('Ann and Bob each want to add 1 to the counter /n, which is 10.')
-  const [ann, bob] = [read('Ann'), read('Bob')]
+  const ann = read('Ann')
+  const bob = read('Bob')
   stage.draw('Both read 10, together with the version, which counts the changes of the znode.')
   addOne('Ann', ann)
   stage.draw('Ann writes 11 on the condition that the version is still 0, and she succeeds.', {

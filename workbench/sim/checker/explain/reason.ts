@@ -147,7 +147,8 @@ function wentBack(reader: Known, shown: ObservedKeyValue, few: readonly Known[])
 function isOrdered(few: readonly Known[], older: ObservedKeyValue, newer: ObservedKeyValue): boolean {
   const wrote = (told: ObservedKeyValue) =>
     few.filter(({ facts }) => facts.writes.some(({ key, value }) => key === told.key && value === told.value))
-  const [before, after] = [wrote(older), wrote(newer)]
+  const before = wrote(older)
+  const after = wrote(newer)
   return after.length > 0 && before.every((a) => after.every((b) => ended(a.operation, b.operation)))
 }
 
@@ -159,7 +160,8 @@ function oppositeOrders(few: readonly Known[]): string | null {
   const steps = few.flatMap((first) =>
     few.flatMap((second) => {
       if (!ended(first.operation, second.operation)) return []
-      const [from, to] = [first.facts.shows[0], second.facts.shows[0]]
+      const from = first.facts.shows[0]
+      const to = second.facts.shows[0]
       const isStep = from !== undefined && to !== undefined && from.key === to.key && from.value !== to.value
       return isStep && [from, to].every((each) => writersOf(each, few, first)?.length === 1)
         ? [{ first, second, from, to }]
@@ -221,7 +223,8 @@ function sameNumber(few: readonly Known[]): string | null {
   )
   for (const [i, one] of increments.entries())
     for (const two of increments.slice(i + 1)) {
-      const [a, b] = [one.facts.writes[0], two.facts.writes[0]]
+      const a = one.facts.writes[0]
+      const b = two.facts.writes[0]
       const isUp = [one, two].every(({ operation }) => (operation.input as { by: number }).by > 0)
       if (isUp && a?.key === b?.key && a?.value === b?.value)
         return `${words(one)} and ${words(two)} both made ${told({ key: '', value: a?.value ?? null })}: one of the two is lost`

@@ -38,7 +38,8 @@ function shortestPrefix(operations: readonly HistoryOperation[], fails: Fails): 
     ...new Set(operations.filter(isOperationCompleted).map((operation) => operation.return)),
   ].sort((a, b) => a - b)
   let best = operations
-  let [low, high] = [0, ends.length - 1]
+  let low = 0
+  let high = ends.length - 1
   while (low < high) {
     const middle = (low + high) >>> 1
     const candidate = until(operations, ends[middle] ?? 0)

@@ -164,7 +164,8 @@ function inputOf({ line, f, key, value }: Event): KvInput | RegisterInput {
       const [old, next] = Array.isArray(value) ? (value as readonly EdnValue[]) : []
       if (old === undefined || next === undefined)
         throw new HistoryError({ line, field: 'value' }, `a cas has [old new], not ${shown(value)}`)
-      const [expect, wanted] = [textOf(line, old), textOf(line, next)]
+      const expect = textOf(line, old)
+      const wanted = textOf(line, next)
       return key === null
         ? { f: 'cas', expect, value: wanted }
         : { f: 'cas', key, expect: { value: expect }, value: wanted }

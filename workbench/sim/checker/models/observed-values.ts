@@ -43,7 +43,8 @@ export class ValuesObservedInHistory {
   told(key: string, value: string): string {
     const seen = this.#seen.get(key)
     if (seen === undefined) return value
-    let [low, high] = [0, seen.length]
+    let low = 0
+    let high = seen.length
     while (low < high) {
       const middle = (low + high) >>> 1
       if ((seen[middle] ?? '') < value) low = middle + 1

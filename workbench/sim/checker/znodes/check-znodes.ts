@@ -115,7 +115,8 @@ function inZxidOrder(
 
 /** Number of operations with this zxid or a smaller one. */
 function countUpTo(answered: readonly ZnodeOperation[], zxid: number): number {
-  let [low, high] = [0, answered.length]
+  let low = 0
+  let high = answered.length
   while (low < high) {
     const middle = (low + high) >>> 1
     const operation = answered[middle]
@@ -166,7 +167,8 @@ function isNear(operation: ZnodeOperation, to: ZnodeOperation): boolean {
     (operation.output.error !== null || operationZxid(operation) > operationZxid(to))
   )
     return false
-  const [path, other] = [operation.output?.path ?? operation.input.path, to.input.path]
+  const path = operation.output?.path ?? operation.input.path
+  const other = to.input.path
   return path === other || parentZnodePath(path) === other || path === parentZnodePath(other)
 }
 

@@ -26,8 +26,13 @@ export const ESSAY_URL_FRAGMENT = 'five-minutes'
 const word = (tone: string) => (props: { readonly children: ComponentChildren }) => (
   <span class={`word is-${tone}`}>{props.children}</span>
 )
-const [Write, Read, Ack, Query] = [word('write'), word('read'), word('ack'), word('query')]
-const [Clean, Dirty, Lease] = [word('clean'), word('dirty'), word('lease')]
+const Write = word('write')
+const Read = word('read')
+const Ack = word('ack')
+const Query = word('query')
+const Clean = word('clean')
+const Dirty = word('dirty')
+const Lease = word('lease')
 
 export const CraqIntroEssay = memo(() => {
   useLayoutEffect(() => {

@@ -74,7 +74,8 @@ export function RunFigure(props: RunFigureProps) {
 
   const over = (layout: Layout) => {
     const message = find(pinned) ?? find(hovered)
-    const [from, to] = [layout.boxes.get(message?.from ?? ''), layout.boxes.get(message?.to ?? '')]
+    const from = layout.boxes.get(message?.from ?? '')
+    const to = layout.boxes.get(message?.to ?? '')
     const middle = from && to && pointOnWay(wayBetween(layout, from, to), 0.5)
     const node = [...view.servers, ...view.coordinators].find(({ name }) => name === menu)
     const box = layout.boxes.get(menu ?? '')

@@ -61,7 +61,8 @@ export function NarrationBar(props: StopBarProps) {
     children,
   } = props
   const page = usePageStore()
-  const [before, after] = [slidePositionAdjacentToCurrent(page, -1), slidePositionAdjacentToCurrent(page, 1)]
+  const before = slidePositionAdjacentToCurrent(page, -1)
+  const after = slidePositionAdjacentToCurrent(page, 1)
   const isLast = at >= count - 1
   const move = (by: -1 | 1) => {
     const to = by > 0 ? Math.floor(at) + 1 : Math.ceil(at) - 1

@@ -13,7 +13,9 @@ import { NarrationBar } from './narration-bar.tsx'
 import { SlideshowSpaceTimeDiagram } from './stage-space-time.tsx'
 
 /** The real times for which messages travel, timers run down, and Play rests at a frame. */
-const [FLIGHT_MS, TICKS_MS, REST_MS] = [900, 1800, 2600]
+const FLIGHT_MS = 900
+const TICKS_MS = 1800
+const REST_MS = 2600
 
 /** Displays a precomputed scenario frame by frame, like slides. */
 export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenario }) {

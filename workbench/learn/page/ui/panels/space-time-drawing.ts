@@ -152,14 +152,16 @@ function drawArrows(context: CanvasRenderingContext2D, { x, y, picture, paint }:
   const shown = arrows.filter((arrow) => (routine || !arrow.routine) && arrow.sentMs <= nowMs)
   const taken: Taken[] = []
   for (const arrow of shown) {
-    const [startY, endY] = [y(arrow.from), y(arrow.to)]
+    const startY = y(arrow.from)
+    const endY = y(arrow.to)
     if (startY === null || endY === null) continue
     const arrived = arrow.receivedMs !== null && arrow.receivedMs <= nowMs
     const until = arrived ? (arrow.receivedMs ?? nowMs) : nowMs
     const whole = arrow.receivedMs ?? until
     const isThere = arrived || whole <= arrow.sentMs
     const share = isThere ? 1 : Math.min(0.9, (nowMs - arrow.sentMs) / (whole - arrow.sentMs))
-    const [startX, endX] = [x(arrow.sentMs), x(until)]
+    const startX = x(arrow.sentMs)
+    const endX = x(until)
     const tipY = startY + (endY - startY) * (arrow.lost ? 0.5 : share)
     context.globalAlpha = arrow.routine ? 0.3 : 0.85
     context.strokeStyle = arrow.lost ? paint.bad : (paint[arrow.tone] ?? paint.soft)

@@ -35,7 +35,8 @@ const TWO_SITES: Columns = [
   ['p99', 'p99'],
 ]
 /** Two latencies count as a tie if they differ by less than `TIE_FACTOR`, or by less than `TIE_MS`. */
-const [TIE_FACTOR, TIE_MS] = [1.15, 7]
+const TIE_FACTOR = 1.15
+const TIE_MS = 7
 
 /** Displays one protocol: its replicas and clients, a chart of all answers so far, and the statistics. */
 export function ProtocolPanel(props: LaneCardProps) {

@@ -14,7 +14,8 @@ export interface CanvasSurface {
 }
 
 /** The range of the chart, whose scale is logarithmic. */
-const [FASTEST_MS, SLOWEST_MS] = [12, 4000]
+const FASTEST_MS = 12
+const SLOWEST_MS = 4000
 const GRID = [
   [20, '20 ms'],
   [200, '200 ms'],

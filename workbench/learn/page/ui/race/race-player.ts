@@ -253,7 +253,8 @@ export class ProtocolRacePlayer implements AnimationClock {
 
   #tell(): void {
     const { state } = this.#page
-    const [changes, picture] = [this.#changes ?? '', this.stop]
+    const changes = this.#changes ?? ''
+    const picture = this.stop
     if (state.scenario !== this.#scenario) return
     if (!this.isBehind) this.lanes = this.#next
     else if (this.#still.length > 0) this.lanes = this.#still
