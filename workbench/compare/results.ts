@@ -112,12 +112,12 @@ export interface SystemDescription {
   readonly id: string
   readonly title: string
   readonly kind: 'catenary' | 'peer'
-  /** For a peer, it begins with the product's name, such as `Valkey 9.1.0`. */
+  /** The version of a third-party store begins with the product's name, such as `Valkey 9.1.0`. */
   readonly version: string
-  /** The year in which a peer's version was released. Absent if it is not known. */
+  /** The year in which a third-party store's version was released. Absent if it is not known. */
   readonly year?: number
   readonly replicas: number
-  /** Says whether a peer's reads are linearizable, and why. */
+  /** Says whether a third-party store's reads are linearizable, and why. */
   readonly reads?: string
   /** Says what has been synced, and where, when a write is acknowledged. */
   readonly durability: string

@@ -12,7 +12,7 @@ import { Violation } from './rules/violation.ts'
 export type FaultInjectorClusterAccess = ReturnType<typeof createFaultInjectorClusterAccess>
 
 /**
- * The interface through which the fault injector (nemesis) inspects and acts on the cluster. Faults of single
+ * The interface through which the nemesis inspects and acts on the cluster. Faults of single
  * processes, disks and links are injected directly, not through it.
  */
 export function createFaultInjectorClusterAccess(cluster: SimCluster) {
@@ -82,8 +82,8 @@ export function createFaultInjectorClusterAccess(cluster: SimCluster) {
     setBackNode: (injector: SetBackNodeInjector, fault: NodeSetBack) =>
       setBackNode(cluster, injector, fault, (except) => copyCoordinators(cluster, 'disks', except)),
     /**
-     * With `true`, data servers that dial our coordinators' addresses reach the coordinator of a different
-     * cluster. With `false`, they reach our coordinators again.
+     * If the argument is true, data servers that dial our coordinators' addresses reach the coordinator of a
+     * different cluster. If it is false, they reach our coordinators again.
      */
     giveAddressesAway: (away: boolean): void => {
       if (!away) return other?.giveAddressesBack()

@@ -228,7 +228,7 @@ function reachesCoordinators(cluster: SimCluster, server: string): boolean {
   const reachedBy = (name: string, names: readonly string[]) =>
     names.filter((other) => network.isHealthy(name, other) && network.standIn(name, other) === other)
   const voters = cluster.observer.raft.members.filter(({ voter }) => voter)
-  // A coordinator that was emptied, or is not admitted yet, is no part of a majority.
+  // A coordinator that was emptied, or is not admitted yet, does not count towards a majority.
   const votes = ({ name, dataId }: (typeof coordinators)[number]) =>
     voters.length === 0 || voters.some(({ id, directory }) => id === name && directory === dataId)
   const healthy = coordinators.filter((one) => isHealthy(one) && votes(one)).map(({ name }) => name)

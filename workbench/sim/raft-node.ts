@@ -136,7 +136,7 @@ export class RaftNode {
   up = true
   /** The disk as a power cut would leave it. */
   disk: RaftDiskContent
-  /** What the disk will hold once all writes have reached it. */
+  /** The content of the disk once all writes have reached it. */
   written: RaftDiskContent
   /** Writes that have not reached the disk yet, oldest first. */
   pending: readonly RaftWrite[] = []

@@ -1,7 +1,7 @@
 /**
  * An experiment with all its defaults filled in. It is a list of points, and every contender is measured at
- * every point. Real processes (`workbench/compare/measure`) and the simulator (`workbench/compare/simulate`) run the same
- * experiment.
+ * every point. Real processes (`workbench/compare/measure`) and the simulator (`workbench/compare/simulate`)
+ * run the same experiment.
  */
 import { REPLICATION_PROTOCOLS, supportsFeature } from '../../../protocol/replication.ts'
 import type { OpenOrClosedLoop, WorkloadSpec } from '../load/load-spec.ts'

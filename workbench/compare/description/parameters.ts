@@ -91,7 +91,7 @@ const STEPS_MAX = 7
 /**
  * Returns the values of a parameter in ascending order, each once.
  *
- * @throws {ExperimentError} a value is no number, has a wrong unit, or is out of bounds.
+ * @throws {ExperimentError} a value is not a number, has a wrong unit, or is out of bounds.
  */
 export function parseSweepParameterValues(name: SweepParameterName, given: SweepParameterInput): number[] {
   const items = [given].flat().flatMap((item) => String(item).split(','))
@@ -106,7 +106,7 @@ export function parseSweepParameterValues(name: SweepParameterName, given: Sweep
   return [...new Set(values)].sort((a, b) => a - b)
 }
 
-/** @throws {ExperimentError} the text is no number, has a wrong unit, or is out of bounds. */
+/** @throws {ExperimentError} the text is not a number, has a wrong unit, or is out of bounds. */
 export function parseSweepParameterValue(name: SweepParameterName, text: string): number {
   const { min, max, isWhole, units }: Parameter = SWEEP_PARAMETERS[name]
   const [, digits, unit = ''] = /^(\d+(?:\.\d+)?) ?([a-z%]*)$/i.exec(text.trim()) ?? []

@@ -1,8 +1,8 @@
 /**
- * The predictions of the textbook formulas for a point. docs/comparing/COMPARISON.md derives them. They count only the
- * delays on the path of a request, and the values that the replicas must send. No constant in them comes from
- * a measurement. So they are limits that a system can approach, and the distance from a measurement is the
- * cost of everything else.
+ * The predictions of the textbook formulas for a point. docs/comparing/COMPARISON.md derives them. They count
+ * only the delays on the path of a request, and the values that the replicas must send. No constant in them
+ * comes from a measurement. So they are limits that a system can approach, and the distance from a
+ * measurement is the cost of everything else.
  */
 import type { ComparedCatenaryProtocol, ComparedProtocolOrStore } from '../description/contenders.ts'
 import type { MeasurementConditions } from '../description/experiment.ts'

@@ -49,7 +49,7 @@ const DURABILITIES = {
 
 /** The time of a sync and the latency of the network vary evenly by this share, up and down. */
 const JITTER = 0.2
-/** With batching, an idle process handles the events of this many microseconds together. */
+/** If batching is on, an idle process handles the events of this many microseconds together. */
 const ITERATION_US = 10
 /** The default of `catenary coordinator`. */
 const SESSION_TIMEOUT_MS = 2000

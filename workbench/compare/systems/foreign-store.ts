@@ -18,7 +18,10 @@ export interface ThirdPartyServerSpec {
   readonly ports: readonly number[]
 }
 
-/** `refusal` gives only the store's own reasons. No peer has several chains, or delayed or narrowed links. */
+/**
+ * `refusal` gives only the store's own reasons. No third-party store has several chains, or delayed or
+ * narrowed links.
+ */
 export interface ThirdPartyStoreDefinition extends Omit<SystemUnderTest, 'start'> {
   /** The beginning of the members' names. */
   readonly id: string

@@ -4,7 +4,7 @@ import { redisWaitAofSystemUnderTest, singleRedisSystemUnderTest } from './redis
 import type { SystemUnderTest } from './system.ts'
 import { createZooKeeperSystemUnderTest } from './zookeeper.ts'
 
-/** Other projects' stores, by the names of their contenders. */
+/** The third-party stores, by the names of their contenders. */
 export const THIRD_PARTY_SYSTEMS_UNDER_TEST: Readonly<Record<string, SystemUnderTest>> = {
   etcd: createEtcdSystemUnderTest('linearizable'),
   'etcd-serializable': createEtcdSystemUnderTest('serializable'),

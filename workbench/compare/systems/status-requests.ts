@@ -3,7 +3,9 @@ import { connect } from 'node:net'
 
 const TIMEOUT_MS = 2000
 
-/** Sends a text on a new connection. Collects the answer until the server closes or `isComplete` returns true. */
+/**
+ * Sends a text on a new connection. Collects the answer until the server closes or `isComplete` returns true.
+ */
 export function sendTcpRequest(
   port: number,
   request: string,

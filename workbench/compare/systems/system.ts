@@ -1,4 +1,4 @@
-/** What a store must offer to take part in an experiment on real processes. */
+/** The interface that a store must implement to take part in an experiment on real processes. */
 import type { ReplicaStatus } from '../../../protocol/status.ts'
 import type { ComparedCatenaryProtocol } from '../description/contenders.ts'
 import type { MeasurementConditions } from '../description/experiment.ts'

@@ -1,5 +1,5 @@
 /**
- * Converts the status of a real cluster to the format (`SimulatedClusterView`) in which the page draws a
+ * Converts the status of a real cluster to a `SimulatedClusterView`, from which the page draws a
  * simulated cluster. The functions are pure.
  */
 

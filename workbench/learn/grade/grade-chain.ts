@@ -92,7 +92,7 @@ function delays(rng: Rng): (move: GraderInjectedEvent, epoch: number) => boolean
   }
 }
 
-/** Shrinks a failed run: removes every event (move) that is not needed to violate the property. */
+/** Shrinks a failed run: removes every move that is not needed to violate the property. */
 export async function shrinkFailedRun(
   submission: RunnableSubmission,
   property: GradedPropertyId,

@@ -1,4 +1,6 @@
-/** The line protocol between the grader and a student's replica. docs/learning/labs/protocol.md describes it. */
+/**
+ * The line protocol between the grader and a student's replica. docs/learning/labs/protocol.md describes it.
+ */
 import type {
   AppendEntries,
   AppendReply,
@@ -37,11 +39,10 @@ export type StudentReplicaEffect =
   | { readonly type: 'next-index'; readonly nextIndex: number }
   | { readonly type: 'error'; readonly text: string }
 
-/** Everything that a student's replica did in response to one event. This is called a turn. */
+/** A turn is everything that a student's replica did in response to one event. */
 export interface StudentResponseToEvent {
   /**
-   * The replica's outputs, such as messages and replies. The last one marks the end of its response to the
-   * event.
+   * The replica's outputs, such as messages and replies. The last one marks the end of the turn.
    */
   readonly effects: readonly StudentReplicaEffect[]
   /** The lines that the replica printed to its console. */

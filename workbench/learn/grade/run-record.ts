@@ -15,7 +15,7 @@ export type GraderInjectedEvent = { readonly at: string } & (
 )
 
 /**
- * An event that a student can choose on the page. Besides the usual events there is `logs`, which starts a
+ * A move that a student can choose on the page. Besides the grader's moves there is `logs`, which starts a
  * run of lab 4. Its `pair` is the index of the test case that provides the leader's and the follower's logs.
  */
 export type StudentChosenEvent =
@@ -24,7 +24,7 @@ export type StudentChosenEvent =
 
 export interface RecordedTestStep {
   readonly text: string
-  /** The event that this step executed, or null for the first step, which starts the run. */
+  /** The move that this step executed, or null for the first step, which starts the run. */
   readonly move: StudentChosenEvent | null
   /** Descriptions of what the replica did in this step, such as sending a message or answering a client. */
   readonly effects: string[]

@@ -1,5 +1,5 @@
 /**
- * The backend of the page of `catenary lab board`. The page keeps the list of events (moves) that the student
+ * The backend of the page of `catenary lab board`. The page keeps the list of moves that the student
  * has chosen, and each request replays them from the start. So the page can step back, and can repeat the
  * same events after the student has edited the code. This works for any programming language.
  */
@@ -18,7 +18,7 @@ import { GRADED_PROPERTIES } from './properties.ts'
 import type { RecordedTestStep, StudentChosenEvent, TestRunRecord } from './run-record.ts'
 import { StudentCluster, type StudentNodeState } from './student-cluster.ts'
 
-/** The state of the student's replicas after the events (moves) that the page has sent. */
+/** The state of the student's replicas after the moves that the page has sent. */
 export type LabPageState = ChainLabState | LogBacktrackingLabState
 
 export interface ChainLabState extends RunState {

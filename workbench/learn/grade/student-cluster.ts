@@ -1,6 +1,6 @@
 /**
  * A small simulated network of a student's replicas, with FIFO links, one crash, and reconfigurations. It
- * advances by one event (a move) at a time. All graded properties are checked after each event, so a run that
+ * advances by one move at a time. All graded properties are checked after each event, so a run that
  * a student steps through by hand gets the same checks as a run of the grader.
  */
 import { unreachable } from '../../../protocol/invariants.ts'

@@ -1,5 +1,5 @@
 /**
- * One process of a student's program. The handling of an event (a turn) always ends, even if the program
+ * One process of a student's program. A turn always ends, even if the program
  * hangs or crashes. The result then contains the error.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'

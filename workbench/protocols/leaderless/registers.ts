@@ -36,7 +36,7 @@ export interface RegisterLogRecord {
   readonly payload: Uint8Array
 }
 
-/** What a replica stores beside its registers. */
+/** The metadata that a replica stores beside its registers. */
 interface Summary {
   readonly tombstones: number
   readonly memberEpoch: Epoch

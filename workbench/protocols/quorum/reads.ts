@@ -34,7 +34,7 @@ import { unreachable } from '../../../protocol/invariants.ts'
 import type { DeferredApplyStore } from '../../../storage/deferred-store.ts'
 import { ReadIndexBatches, type WaitingRead } from './read-rounds.ts'
 
-/** The fields and methods of a Raft member (`QuorumHost`) that the read path uses. */
+/** The fields and methods of `QuorumHost` that the read path uses. */
 interface ReadingHost {
   readonly raft: RaftNodeState | null
   readonly store: DeferredApplyStore

@@ -40,8 +40,8 @@ import { unreachable } from '../../../protocol/invariants.ts'
 import type { QuorumCommand } from './commands.ts'
 
 /**
- * What a command's effect depends on besides the store and the command itself. It must be the same at every
- * replica.
+ * Everything that a command's effect depends on besides the store and the command itself. It must be the same
+ * at every replica.
  */
 interface Rules {
   readonly limits: ChainLimits

@@ -5,7 +5,7 @@
 import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
 import { NO_VOTE_PROMISE_MS_MAX, RAFT_TICK_MS, RAFT_TIMING_PARAMETERS } from './limits.ts'
 
-/** What a member knows that changes its timeout. */
+/** The facts on which a member's election timeout depends. */
 export interface ElectionTimeoutInputs {
   /** The member has neither heard a leader nor seen an election since its start. */
   readonly isNew: boolean

@@ -11,17 +11,18 @@ export interface IndexedHistory {
   /** The event numbers of each operation's call and return. 0 means that there is no such event. */
   readonly calls: Int32Array
   readonly returns: Int32Array
-  /** For each event, the index of its operation. A return event is stored as `-1 - index`. */
+  /** Maps each event to the index of its operation. A return event is stored as `-1 - index`. */
   readonly events: Int32Array
   /**
-   * For each operation, the same client's previous operation if it returned at exactly the time of this call,
-   * or else -1. Equal times normally mean "concurrent", but one client's operations must keep their order.
+   * Maps each operation to the same client's previous operation if it returned at exactly the time of this
+   * call, or else -1. Equal times normally mean "concurrent", but one client's operations must keep their
+   * order.
    */
   readonly predecessors: Int32Array
   /**
-   * For each operation with an unknown outcome, its twin, or -1. A twin is an earlier operation with the same
-   * input, whose outcome is unknown too. Twins are interchangeable, so the search may assume that the earlier
-   * one takes effect first.
+   * Maps each operation with an unknown outcome to its twin, or -1. A twin is an earlier operation with the
+   * same input, whose outcome is unknown too. Twins are interchangeable, so the search may assume that the
+   * earlier one takes effect first.
    */
   readonly twins: Int32Array
 }

@@ -1,7 +1,7 @@
 import type { IndexedHistory } from './event-list.ts'
 
 /**
- * The operations that the search has already put in order ("taken"), as a bit set. The set becomes part of a
+ * The operations that the search has already linearized, as a bit set. The set becomes part of a
  * cache key. Among the bits of completed operations, the key omits the leading run of ones and the trailing
  * run of zeros. So keys do not grow with the length of the history.
  */

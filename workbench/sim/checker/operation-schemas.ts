@@ -121,7 +121,7 @@ export interface ZnodeOutput {
   readonly zxid: number
   /** `NO_NODE`, `NODE_EXISTS`, `BAD_VERSION` or `NOT_EMPTY`; null where the operation succeeded. */
   readonly error: string | null
-  /** For a create, the path that was created. */
+  /** The path that a `create` has created. */
   readonly path?: string
   /** The znode's version: the new one after a set, or the current one after a read. */
   readonly version?: number

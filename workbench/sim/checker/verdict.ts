@@ -41,7 +41,10 @@ export interface HistoryPartitionVerdict {
   /** The key whose operations form this part of the history, or `all` for the whole history. */
   readonly name: string
   readonly conclusion: LinearizabilityConclusion
-  /** For `unknown`, the limit that was reached. For `not-linearizable`, an explanation. Otherwise null. */
+  /**
+   * The limit that was reached if the conclusion is `unknown`, an explanation if it is `not-linearizable`,
+   * and otherwise null.
+   */
   readonly reason: string | null
   readonly operations: readonly HistoryOperation[]
   /**

@@ -48,7 +48,7 @@ const KINDS = (Object.keys(WEIGHTS) as KvOperationKind[]).flatMap((kind) =>
   new Array<KvOperationKind>(WEIGHTS[kind]).fill(kind),
 )
 
-/** What a protocol must support for those kinds that do not have the name of their operation. */
+/** The operation that a protocol must support for a kind, where the two names differ. */
 const NEEDS = { cas: 'conditions', txn: 'transaction' } as const
 
 /** Returns the kinds of operations that a protocol supports, each as often as its weight says. */

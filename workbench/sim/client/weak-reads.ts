@@ -18,7 +18,7 @@ type CommittedEntries = (chain: ChainId, seq: number) => Entry | null
 export class WeakReadChecker {
   readonly #client: string
   readonly #committed: CommittedWritesByKey
-  /** For each chain, the highest position that a reply to this client has reported as committed. */
+  /** Maps each chain to the highest position that a reply to this client has reported as committed. */
   readonly #floors = new Map<ChainId, number>()
   reads = 0
 

@@ -53,8 +53,8 @@ interface WorkloadOptions {
   /** The committed history that weak reads are checked against, or null if it is not available. */
   readonly committed: CommittedWritesByKey | null
   /**
-   * Whether the servers can run the simulator's programs (`runKvOperationProgram`), so that operations may be sent as
-   * programs.
+   * Whether the servers can run the simulator's programs (`runKvOperationProgram`), so that operations may be
+   * sent as programs.
    */
   readonly programs: boolean
   /** Whether the client has a cache or a mirror. If so, the workload reads some keys repeatedly. */

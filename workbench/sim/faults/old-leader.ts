@@ -6,7 +6,7 @@ import { findRaftLeader } from './targets.ts'
 export type OldTermLeaderFault = Extract<Fault, { readonly type: 'old-leader' }>
 
 /**
- * Functions with which this scenario injects faults. The fault injector (`NemesisFaultInjector`) provides them, and ends
+ * Functions with which this scenario injects faults. The nemesis provides them, and ends
  * these faults when it heals the cluster.
  */
 interface OldLeaderTools {

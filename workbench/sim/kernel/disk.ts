@@ -41,7 +41,7 @@ export class SimDisk {
   slowness = 1
   /** Every sync takes this much longer. */
   extraUs = 0
-  /** What waits for the disk while it hangs, or null if it does not hang. */
+  /** The work that waits for the disk while it hangs, or null if it does not hang. */
   #waiting: (() => void)[] | null = null
 
   constructor(process: SimProcess, model: DiskLatencyModel = SSD_LATENCY_MODEL) {

@@ -23,7 +23,7 @@ export class SimFileReader implements Pick<FileSystem, 'read' | 'size' | 'list'>
     this.#state = state
   }
 
-  /** The result is no copy, so it is valid only until the file changes. */
+  /** The result is not a copy, so it is valid only until the file changes. */
   read(path: string): Uint8Array {
     return this.file(path)[this.#state].bytes
   }

@@ -14,7 +14,7 @@ const ITERATION_US = 20
  */
 const ITERATIONS_MAX = 20_000
 
-/** What can stop a process: a signal, or a suspension of its machine. */
+/** The reason why a process is stopped: a signal, or a suspension of its machine. */
 type StopReason = 'pause' | 'suspend'
 
 /** The parts that all processes of one simulation share. */
@@ -66,12 +66,14 @@ export class SimProcess {
   #clockUs = 0
   #clockSinceUs = 0
   #wallSkewMs = 0
-  /** The furthest that the wall time in use has ever been behind, as a negative number, or 0 if it never was. */
+  /**
+   * The furthest that the wall time in use has ever been behind, as a negative number, or 0 if it never was.
+   */
   leastWallSkewMs = 0
   readonly #iterationUs: number
   #iterationEnds: (() => void)[] = []
   /**
-   * True while the process runs a callback (an action). If `iterationUs` is 0, the event-loop iteration ends
+   * True while the process runs an action. If `iterationUs` is 0, the event-loop iteration ends
    * as soon as that callback returns.
    */
   #acting = false

@@ -30,7 +30,7 @@ export class Rng {
     return ((t ^ (t >>> 14)) >>> 0) / 4294967296
   }
 
-  /** The same as `fraction`, under the name that the protocol code (Raft, the client) expects. */
+  /** An alias of `fraction`, under the name that the protocol code (Raft, the client) expects. */
   next(): number {
     return this.fraction()
   }

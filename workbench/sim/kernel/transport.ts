@@ -157,7 +157,7 @@ export class SimTransport {
       link = this.#newLinkTo(to)
       this.#dialled.set(to, link)
     }
-    // Signs of life are not simulated. So only a connection that can bring none is watched.
+    // Keep-alives are not simulated. So a connection is watched only if none could arrive on it.
     if (link.isForgotten) this.#silenceOf(link).onSent()
     return link
   }

@@ -14,7 +14,7 @@ export class CommittedLog {
   readonly chain: string
   /** `#entries[i]` has seq i + 1. */
   #entries: Entry[] = []
-  /** The log position (seq) of each committed write, by client session and request number. */
+  /** The seq of each committed write, by client session and request number. */
   #requests = new Map<number, Map<number, Seq>>()
   #store = new MemoryStore()
   /** The history as it was before each loss. */

@@ -9,7 +9,7 @@ const DRIFT_BOUND = 0.1
 /** Allows for the rounding of times. */
 const EPSILON_MS = 1e-6
 
-/** What this observer needs to know from the committed tree. */
+/** The queries that this observer makes about the committed tree. */
 interface Known {
   isFenced(server: string): boolean
   config(chain: string): ChainConfig | null
@@ -24,7 +24,7 @@ export class LeaseInvariantObserver {
   readonly #view: ObservedCluster
   readonly #known: Known
   readonly #leasesHold: boolean
-  /** For each server, the time on its own clock by which its last committed statement lets its lease end. */
+  /** Maps each server to the time on its own clock by which its last committed statement lets its lease end. */
   readonly #statedUntilMs = new Map<string, number>()
   readonly #leaseUntil = new WeakMap<Replica, number>()
 

@@ -41,7 +41,7 @@ export class RaftInvariantObserver {
   readonly #view: ObservedCluster
   readonly #seen = new Map<string, Seen>()
   readonly #leaders = new Map<number, string>()
-  /** For each index and term, the first entry with them that the observer saw in any member's log. */
+  /** Maps each index and term to the first entry with them that the observer saw in any member's log. */
   readonly #known = new Map<number, Map<number, EntryWithPreviousTerm>>()
   /** `#committed[i]` has index i + 1. */
   readonly #committed: RaftEntryWithCommitTerm[]

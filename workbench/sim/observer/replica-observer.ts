@@ -29,7 +29,7 @@ interface Seen {
   heldAtLink: number
 }
 
-/** What this observer needs to know from the chain's observer. */
+/** The queries that this observer makes to the chain's observer. */
 interface Known {
   /** The newest seq that any replica has ever committed. */
   committed(chain: string): number

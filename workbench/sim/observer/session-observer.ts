@@ -17,7 +17,7 @@ import type { ReplyHeader, WatcherEvent } from '../../../protocol/zookeeper/reco
 import { assertInvariant } from '../rules/violation.ts'
 import type { WatchKind } from './tree-observer.ts'
 
-/** What a session's observer needs to know about the committed tree. */
+/** The queries that a session's observer makes about the committed tree. */
 export interface CommittedZnodeTreeHistory {
   /** The zxid of the newest committed change. */
   readonly zxid: number
@@ -51,7 +51,7 @@ export class SessionGuaranteeObserver {
   /** Zxid of the newest successful setData. The writes of a session take effect in their order. */
   #written = 0
   /**
-   * For each kind of watch and each path, the zxid at which the client set its oldest watch that has not
+   * Maps each kind of watch and each path to the zxid at which the client set its oldest watch that has not
    * fired yet.
    */
   readonly #watches: Record<WatchKind, Map<string, number>> = { data: new Map(), child: new Map() }
@@ -59,7 +59,7 @@ export class SessionGuaranteeObserver {
   #forgotten: Record<WatchKind, Map<string, number>> = { data: new Map(), child: new Map() }
   /** Reply headers that `takeReply` has not returned yet, by xid. */
   readonly #replies = new Map<number, ReplyHeader>()
-  /** For each path, the `mzxid` (zxid of the znode's last change) that this client has read last. */
+  /** Maps each path to the `mzxid` (zxid of the znode's last change) that this client has read last. */
   readonly #read = new Map<string, number>()
 
   constructor(name: string, tree: CommittedZnodeTreeHistory) {
@@ -261,7 +261,7 @@ class ObservedConnection {
   readonly #observer: SessionGuaranteeObserver
   readonly #sent: Sent[] = []
   /**
-   * For each unanswered `setWatches` request, the paths of absent znodes whose creation the client is
+   * Maps each unanswered `setWatches` request to the paths of absent znodes whose creation the client is
    * watching for.
    */
   readonly #absent: string[][] = []
@@ -308,7 +308,7 @@ class ObservedConnection {
       this.#observer.setAgain(decoded.request)
       this.#absent.push((decoded.request.exist ?? []).filter((path) => path !== null))
     }
-    // Do not track pings and `setWatches`, which have negative request ids (xids). Their replies show no
+    // Do not track pings and `setWatches`, which have negative xids. Their replies show no
     // state of the tree.
     const { committed } = this.#observer
     if (decoded.xid >= 0) this.#sent.push({ xid: decoded.xid, request: decoded.request, committed })

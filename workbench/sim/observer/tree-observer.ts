@@ -46,7 +46,7 @@ export class CommittedZnodeTreeObserver {
   readonly #changes: Record<WatchKind, Map<string, number[]>> = { data: new Map(), child: new Map() }
 
   /**
-   * For each session, three things. `owner`: the client connection that uses the session now. `order`: the
+   * The state of each session. `owner`: the client connection that uses the session now. `order`: the
    * sequence number of that connection's last write. `newest`: for each coordinator, the newest connection
    * there that has used the session.
    */

@@ -40,7 +40,7 @@ export class KeyGroupStateMachine implements ModelStateMachine {
   readonly #keys: readonly (readonly Key[])[]
   readonly #after: readonly number[]
   /**
-   * For each expiry time that the model stores with a key, the interval of the run in which the key may
+   * Maps each expiry time that the model stores with a key to the interval of the run in which the key may
    * expire.
    */
   readonly #windows = new Map<number, ExpiryWindow>()

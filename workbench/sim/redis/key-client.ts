@@ -42,7 +42,7 @@ export class RandomKeyCommandClient extends SimRedisClient {
   readonly #options: RandomKeyCommandClientOptions
   readonly #protocol = this.rng.pick([2, 3] as const)
   /**
-   * For each hash tag (the `{...}` part of a key), the server address that the last `MOVED` redirect has
+   * Maps each hash tag (the `{...}` part of a key) to the server address that the last `MOVED` redirect has
    * named.
    */
   readonly #masters = new Map<string, string>()

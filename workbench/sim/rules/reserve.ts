@@ -7,7 +7,7 @@ import { ChainOutboxHost } from '../../../server/data/chain-host/outbox-host.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 import { assertInvariant } from './violation.ts'
 
-/** What is known since one member of one chain has found its disk full, within one epoch. */
+/** The observations since one member of one chain has found its disk full, within one epoch. */
 interface Watch {
   readonly head: Replica
   readonly epoch: number

@@ -66,7 +66,7 @@ export class CrashableStore extends DamageableStore {
     return this.#flushed
   }
 
-  /** Sealed (complete) batches that are not on the disk yet, oldest first. */
+  /** Sealed batches that are not on the disk yet, oldest first. */
   get sealed(): readonly AtomicStoreWriteBatch[] {
     return this.#sealed
   }

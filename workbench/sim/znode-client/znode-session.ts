@@ -76,7 +76,7 @@ export class AutoRenewingZnodeSession {
   }
 
   /**
-   * Sends a request, and returns its result with its request id (xid). `call` must send exactly one request,
+   * Sends a request, and returns its result with its xid. `call` must send exactly one request,
    * because the id is found by counting the calls.
    */
   ask<Result>(call: (client: CoordinatorClient) => Promise<Result>): ZnodeRequestResult<Result> {

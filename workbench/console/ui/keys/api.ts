@@ -39,7 +39,7 @@ export const rememberSecret = (secret: string): void => sessionStorage.setItem('
 
 const inUrl = (bytes: string): string => percentEncode(toBytes(bytes))
 
-/** @throws {Error} with a sentence for the user. A condition that does not hold is no error. */
+/** @throws {Error} with a sentence for the user. A condition that does not hold is not an error. */
 async function ask(url: string, init: RequestInit & { headers?: Record<string, string> } = {}) {
   const headers = { ...init.headers, authorization: `Bearer ${sessionStorage.getItem('secret')}` }
   const doubt = ' The write may have happened.'

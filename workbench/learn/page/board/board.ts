@@ -36,8 +36,8 @@ export type JumpTargetEventKind =
 const STEP_AT_MOST_MS = 60_000
 
 /**
- * A simulated cluster that runs the real protocol code, and that the page's visitor controls. The options and
- * actions fully determine the run, in Node and in every browser.
+ * A board is a simulated cluster that runs the real protocol code, and that the page's visitor controls. The
+ * options and actions fully determine the run, in Node and in every browser.
  *
  * @example
  * const board = await InteractiveSimulation.open({ seed: 7 })
@@ -76,10 +76,10 @@ export class InteractiveSimulation {
    *
    * @param yieldToBrowser - called regularly during long runs, so that the page can draw. It may return a
    * promise of the next animation frame.
-   * @param told - true for a scenario of the tutorial. The run then starts with `quiet` set, and the
+   * @param told - true for a guided run. The run then starts with `quiet` set, and the
    * linearizability result is stored for each recorded moment.
-   * @throws {RangeError} the options or actions are invalid. `parseInteractiveSimulationOptions` and `fromLink` report this
-   * without throwing.
+   * @throws {RangeError} the options or actions are invalid. `parseInteractiveSimulationOptions` and
+   * `fromLink` report this without throwing.
    */
   static async open(
     said: Partial<InteractiveSimulationOptions>,
@@ -136,8 +136,8 @@ export class InteractiveSimulation {
   }
 
   /**
-   * The linearizability checker's result for the whole run so far. In a guided run (a scenario of the
-   * tutorial), it is the result at the displayed moment.
+   * The linearizability checker's result for the whole run so far. In a guided run, it is the result at the
+   * displayed moment.
    */
   get verdict(): SimulationCheckerVerdict {
     return this.#shown?.verdict ?? this.#run.verdict
@@ -304,7 +304,7 @@ export class InteractiveSimulation {
     return serializeScenario(this.recording, { verdict: this.#run.verdict, hash: this.hash })
   }
 
-  // Private parts.
+  // Helpers.
 
   async #replay(actions: readonly TimedVisitorAction[], untilMs: number): Promise<void> {
     await this.#run.boot()

@@ -7,8 +7,7 @@ export interface TimeSliderFrame {
   readonly view: SimulatedClusterView
   readonly actions: number
   /**
-   * The linearizability checker's result at that moment. It is recorded only for the scenarios of the
-   * tutorial.
+   * The linearizability checker's result at that moment. It is recorded only for guided runs.
    */
   readonly verdict?: SimulationCheckerVerdict | null
 }

@@ -1,7 +1,6 @@
 /**
- * A guided run (`RecordedTutorialRun`) is a simulated scenario. It pauses at chosen moments (stops),
- * and shows a sentence at each. The whole run is recorded before it is displayed, so playing, stepping and
- * seeking cannot change it.
+ * A guided run is a recorded simulation. It shows one sentence at each stop. The whole run is recorded before
+ * it is displayed, so playing, stepping and seeking cannot change it.
  */
 
 import type { TimedVisitorAction } from './action.ts'
@@ -19,11 +18,11 @@ export interface TutorialRunScript {
   /** The simulated time from which the run is displayed. */
   readonly fromMs: number
   /**
-   * The simulated time by which the run must have reached all its pauses (stops). The simulation may continue
+   * The simulated time by which the run must have reached all its stops. The simulation may continue
    * after it.
    */
   readonly untilMs: number
-  /** The five to eight moments at which playback pauses and shows a sentence, in order. */
+  /** The five to eight stops, in order. */
   readonly stops: readonly TutorialPausePoint[]
 }
 
@@ -34,7 +33,7 @@ interface RecordedStop extends TutorialPausePoint {
 }
 
 export interface RecordedTutorialRun {
-  /** The simulated cluster. It has already run up to the last moment at which playback pauses. */
+  /** The board has already run up to the last stop. */
   readonly board: InteractiveSimulation
   readonly stops: readonly RecordedStop[]
   /** The times at which something happens that the reader can see. They include the times of all `stops`. */
@@ -42,11 +41,11 @@ export interface RecordedTutorialRun {
 }
 
 /**
- * How often to check the condition for the next pause while no event happens. A condition can become true
+ * How often to check the condition of the next stop while no event happens. A condition can become true
  * without an event, for example when a lease expires.
  */
 const LOOK_EVERY_MS = 100
-/** The maximum real time that playback spends between two events, and between two pauses (stops). */
+/** The maximum real time that playback spends between two events, and between two stops. */
 const EVENT_MS_MAX = 900
 const STOP_MS_MAX = 6000
 
@@ -77,7 +76,7 @@ export async function recordTutorialRun(
   return { board, stops: found, eventsMs: [...eventsMs] }
 }
 
-/** Returns the index of the last pause (stop) at or before `nowMs`, or 0 if there is none. */
+/** Returns the index of the last stop at or before `nowMs`, or 0 if there is none. */
 export const lastPauseIndexAtTime = (stops: readonly { readonly atMs: number }[], nowMs: number): number =>
   Math.max(
     0,
@@ -85,7 +84,7 @@ export const lastPauseIndexAtTime = (stops: readonly { readonly atMs: number }[]
   )
 
 /**
- * Returns the simulated time to display after `realMs` of playback. It never passes the next pause (stop).
+ * Returns the simulated time to display after `realMs` of playback. It never passes the next stop.
  * Long waits play faster than `speed`, so that one speed suits both a message of 20 ms and a timeout of four
  * seconds.
  */

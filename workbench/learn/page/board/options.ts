@@ -21,7 +21,7 @@ export const SIMULATION_OPTIONS_SCHEMA = v.strictObject({
   latencyMs: numberInRangeSchema(0.1, 200),
   /** Time that a disk takes to make a record durable. */
   fsyncMs: numberInRangeSchema(0.05, 500),
-  /** With `memory`, writes do not wait for the disk, so a power cut can lose them. */
+  /** If this is `memory`, writes do not wait for the disk, so a power cut can lose them. */
   durability: v.picklist(['sync', 'interval', 'memory']),
   /** If true, clients generate requests automatically. */
   workload: v.boolean(),

@@ -7,7 +7,7 @@ export type ViewAndVerdictPredicate = (
 ) => boolean
 
 /**
- * A stop is a point at which a scenario of the tutorial pauses and shows a sentence. It is defined by a
+ * A stop is a point at which a guided run pauses and shows a sentence. It is defined by a
  * condition on the cluster's state and not by a time. So it stays valid when a code change shifts the events
  * a little.
  */
@@ -15,8 +15,8 @@ export interface TutorialPausePoint {
   /** The sentence for the reader, in plain words. */
   readonly say: string
   /**
-   * What to highlight at this pause of the scenario: processes (`n1`), the messages in one direction
-   * (`n2>n1`), or `coordinators`. The coordinators' messages are drawn only if the upcoming pause highlights
+   * The parts of the picture to highlight at this stop: processes (`n1`), the messages in one direction
+   * (`n2>n1`), or `coordinators`. The coordinators' messages are drawn only if the next stop highlights
    * them.
    */
   readonly look: readonly string[]
@@ -24,7 +24,7 @@ export interface TutorialPausePoint {
   readonly when: ViewAndVerdictPredicate
   /**
    * Further conditions that must hold for the sentence `say` to be true.
-   * test/workbench/learn/page/chapters/stops.full.test.ts checks them when the scenario pauses here.
+   * test/workbench/learn/page/chapters/stops.full.test.ts checks them at this stop.
    */
   readonly claims: readonly ViewAndVerdictPredicate[]
 }

@@ -1,4 +1,4 @@
-/** Builds the data that the page displays (the view) from the present state of the simulated cluster. */
+/** Builds the view that the page displays from the present state of the simulated cluster. */
 import { asKey } from '../../../../protocol/ids.ts'
 import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.ts'
 import {

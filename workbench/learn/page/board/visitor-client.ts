@@ -185,7 +185,7 @@ export class VisitorControlledClient {
         timer.cancel()
         this.#waiting.delete(call)
         if (message?.type === 'read-reply') this.#answered(id, asked.input, message.result)
-        // Remove the chain's name from the error message. The early chapters of the tutorial have only one
+        // Remove the chain's name from the error message. The early chapters of the guide have only one
         // chain, and never mention its name.
         else if (message?.type === 'failed')
           this.#close(id, 'failed', message.failure.message.replace(`tail of ${chain}`, 'tail'), 'fail')

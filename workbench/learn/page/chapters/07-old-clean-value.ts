@@ -21,7 +21,7 @@ const story = [
   timedGetAction(1500, 'client-2', 'x', 'n1'),
 ]
 
-/** The first pauses (stops) and their sentences, which two scenarios of this chapter share. */
+/** The first stops and their sentences, which two scenarios of this chapter share. */
 const BEGINNING = [
   pauseTutorialWhen(
     'Client 1 writes x = B. The head now has two versions: B is dirty, and A is clean.',

@@ -45,7 +45,7 @@ const story = [
 /** This seed lets the manager make n3 a member just after the links of n1 and n2 have become slow. */
 const SEED = 5
 
-/** The first pauses (stops) and their sentences, which two scenarios of this chapter share. */
+/** The first stops and their sentences, which two scenarios of this chapter share. */
 const BEGINNING = [
   pauseTutorialWhen(
     'n3 has died and was removed. Since then, n1 and n2 have committed x = B without it.',

@@ -43,7 +43,7 @@ const story = [
 const slotIs = (names: string, wanted: KeyView['slot'] | 'owned'): ViewAndVerdictPredicate =>
   replicasSatisfy(names, ({ keys }) => keys.some(({ slot = 'owned' }) => slot === wanted))
 
-/** The first pauses (stops) and their sentences, which two scenarios of this chapter share. */
+/** The first stops and their sentences, which two scenarios of this chapter share. */
 const BEGINNING = [
   pauseTutorialWhen(
     'Keys are grouped into slots. The slot of x belongs to chain c1, and the operator wants to move it to chain c0.',

@@ -1,10 +1,10 @@
 /**
- * One chapter of the guide, as displayed on the left side of the page. Its text is in docs/learning/guide/<id>.md.
- * This type holds the rest: a quiz question, and scenarios that run with one click. The scenario that shows a
- * failure comes before the one that shows the fix.
+ * One chapter of the guide, as displayed on the left side of the page. Its text is in
+ * docs/learning/guide/<id>.md. This type holds the rest: a quiz question, and scenarios that run with one
+ * click. The scenario that shows a failure comes before the one that shows the fix.
  *
- * There are four kinds of scenario: a simulated cluster (board), precomputed pictures (stage), a history of
- * operations that the reader can edit, and a side-by-side run of several protocols (race).
+ * There are four kinds of scenario: a guided run on the board, a slideshow, a history of
+ * operations that the reader can edit, and a race of several protocols.
  */
 import type { TutorialRunScript } from '../board/guided-run.ts'
 import type { ProtocolRaceSettings, RaceProtocolName } from '../race/conditions.ts'
@@ -51,12 +51,15 @@ interface Named {
   readonly title: string
   /** The things to look at while it runs, one sentence each. */
   readonly watch: readonly string[]
-  /** The outcome that the reader has seen at the end, in one sentence. test/workbench/learn/page/chapters checks it. */
+  /**
+   * The outcome that the reader has seen at the end, in one sentence. test/workbench/learn/page/chapters
+   * checks it.
+   */
   readonly outcome: string
 }
 
 /**
- * A scenario that runs the real protocol code in a simulated cluster (a `InteractiveSimulation`). To show the
+ * A scenario that runs the real protocol code on the board. To show the
  * failure that a protocol rule prevents, `options.mutant` switches that rule off.
  */
 export interface SimulatedClusterScenario extends Named, TutorialRunScript {
@@ -64,7 +67,8 @@ export interface SimulatedClusterScenario extends Named, TutorialRunScript {
   readonly expect: {
     readonly verdict: 'linearizable' | 'not-linearizable'
     /**
-     * The invariants (docs/internals/INVARIANTS.md) that the run is expected to violate, in any order. Default: none.
+     * The invariants (docs/internals/INVARIANTS.md) that the run is expected to violate, in any order.
+     * Default: none.
      */
     readonly violations?: readonly string[]
   }
@@ -96,8 +100,8 @@ export interface EditableRaftLogs {
 }
 
 /**
- * A history of client operations. The reader drags them along a time axis, and workbench/sim/checker checks whether the
- * history is linearizable.
+ * A history of client operations. The reader drags them along a time axis, and workbench/sim/checker checks
+ * whether the history is linearizable.
  */
 export interface DraggableHistoryScenario extends Named {
   readonly kind: 'history'

@@ -10,12 +10,12 @@ export interface GuidePosition {
   readonly chapter: Chapter
   readonly slide: ChapterSlide
   /**
-   * The step within the slide: the index of a pause in a simulated run, or of a precomputed picture. An index
+   * The step within the slide: the index of a stop in a guided run, or of a frame in a slideshow. An index
    * that is too large selects the last one.
    */
   readonly stop: number
   /**
-   * The settings that the visitor has changed in a race (a side-by-side run of several protocols), such as
+   * The settings that the visitor has changed in a race, such as
    * `replicas=5`. They follow a `?` in the URL.
    */
   readonly changes?: string

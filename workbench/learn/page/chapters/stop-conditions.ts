@@ -1,5 +1,5 @@
 /**
- * Helpers for writing the conditions at which a scenario pauses (its stops). A `names` argument is a list of
+ * Helpers for writing the conditions of a guided run's stops. A `names` argument is a list of
  * names separated by spaces.
  */
 import type { TutorialPausePoint, ViewAndVerdictPredicate } from '../board/stop.ts'

@@ -44,7 +44,7 @@ export interface Machine {
   /** The name and the most important state, for screen readers. */
   readonly label: string
   readonly rows: readonly Row[]
-  /** Whether the machine is dead, or is no member. Its outline is then dashed. */
+  /** Whether the machine is dead, or is not a member. Its outline is then dashed. */
   readonly isOut?: boolean
   readonly isLookedAt?: boolean
   /** The colour of its box. */

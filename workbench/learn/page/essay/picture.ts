@@ -1,4 +1,4 @@
-/** Makes the pictures of the essay's told runs. */
+/** Makes the pictures of the essay's guided runs. */
 import type { SimulatedClusterView } from '../board/view.ts'
 import { type ClusterPictureOptions, clusterPicture, type DrawnCluster } from '../drawing/cluster-picture.ts'
 import type { Picture } from '../drawing/picture.ts'

@@ -1,5 +1,5 @@
 /**
- * The told runs of the essay "CRAQ in five minutes". Each begins with the value A at all three servers.
+ * The guided runs of the essay "CRAQ in five minutes". Each begins with the value A at all three servers.
  * test/workbench/learn/page/chapters/essay.full.test.ts checks each sentence against the run.
  */
 import type { TimedVisitorAction } from '../board/action.ts'

@@ -41,7 +41,7 @@ const TIMEOUT_MS = 60_000
 const WINDOW = 24
 
 /**
- * A lane is one protocol's part of a side-by-side comparison (a race). It holds a simulated cluster of real
+ * A lane is one protocol's part of a race. It holds a simulated cluster of real
  * servers and clients, and the record of its run.
  */
 export class ProtocolRunSimulator implements ProtocolPanelDataSource {

@@ -1,7 +1,7 @@
 /**
- * The side-by-side runs of several protocols (races) that chapter 15 shows. Their conditions are in
- * workbench/compare/experiments/race. test/workbench/learn/page/chapters/races.full.test.ts checks each sentence for the reader
- * against the simulated run.
+ * The races of chapter 15. A race runs several protocols side by side. Their conditions are in
+ * workbench/compare/experiments/race. test/workbench/learn/page/chapters/races.full.test.ts checks each
+ * sentence for the reader against the simulated run.
  */
 import { parseExperimentDescription } from '../../../compare/description/description.ts'
 import headDies from '../../../compare/experiments/race/head-dies.json' with { type: 'json' }
@@ -32,7 +32,7 @@ const stop = (atMs: number, text: string, ...look: RaceProtocolName[]): Protocol
 })
 
 /**
- * The pauses (stops) and their sentences for a run whose conditions the visitor has changed. The sentences
+ * The stops and their sentences for a run whose conditions the visitor has changed. The sentences
  * are general, because the outcome is not known in advance.
  */
 export const pausePointsForCustomRace = (

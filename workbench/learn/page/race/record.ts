@@ -82,7 +82,7 @@ export interface ProtocolPanelView extends ProtocolMembersAndMessages {
 }
 
 /**
- * One protocol's panel (lane) in a side-by-side comparison. Its data comes either from a running simulation
+ * One protocol's lane in a race. Its data comes either from a running simulation
  * or from a precomputed still picture.
  */
 export interface ProtocolPanelDataSource {

@@ -1,10 +1,11 @@
 /**
  * Precomputed still pictures for the races, which run several protocols side by side. A race takes seconds to
- * simulate, but a key press must jump immediately to the next moment that the tutorial explains. So the page
+ * simulate, but a key press must jump immediately to the next moment that the guide explains. So the page
  * displays a still picture of that moment until the simulation gets there.
  *
  * The folder stills/ has a file for each race, with a line for each protocol.
- * test/workbench/learn/page/chapters/races.full.test.ts writes the files, and fails if they differ from the simulation.
+ * test/workbench/learn/page/chapters/races.full.test.ts writes the files, and fails if they differ from the
+ * simulation.
  */
 import type { ProtocolRaceScenario } from '../chapters/chapter.ts'
 import { generateRaceRequests, type RaceProtocolName } from './conditions.ts'
@@ -19,8 +20,8 @@ export interface PrecomputedProtocolPanelViews {
 }
 
 /**
- * Parses a file of still pictures. Returns one picture for each protocol and each pause (stop) of the
- * playback. A picture's `recordedMs` is the time of its pause.
+ * Parses a file of still pictures. Returns one picture for each protocol and each stop of the
+ * playback. A picture's `recordedMs` is the time of its stop.
  */
 export function decodePrecomputedProtocolPanels(
   { conditions, stops }: ProtocolRaceScenario,

@@ -1,7 +1,7 @@
 /**
- * A few servers that run the real Raft code step by step, for the tutorial's pictures. Nothing happens
- * automatically, and disk writes take no time. All messages in flight are delivered together (a wave). A
- * picture (a frame) shows the servers, and the waves that `deliver` has passed on since the previous one.
+ * A few servers that run the real Raft code step by step, for the guide's pictures. Nothing happens
+ * automatically, and disk writes take no time. All messages in flight are delivered together, as one wave. A
+ * frame shows the servers, and the waves that `deliver` has passed on since the previous one.
  *
  * Elections are those of the paper, unless a story asks for our pre-votes. The core always holds a pre-vote,
  * so this class grants it at once, and lets every request for a vote through.
@@ -66,7 +66,7 @@ export class ScriptedRaftCluster {
   #before = new Map<string, readonly SlideshowLogEntry[]>()
   #proposals = 0
   readonly #hasPreVotes: boolean
-  /** The steps that lead to the next picture. */
+  /** The steps that lead to the next frame. */
   readonly #waves: SlideshowWave[] = []
 
   constructor(setup: RaftBoardSetup) {
@@ -209,7 +209,7 @@ export class ScriptedRaftCluster {
   }
 
   /**
-   * Delivers some waves of messages, which the next picture shows.
+   * Delivers some waves of messages, which the next frame shows.
    *
    * @returns the messages, including the lost ones.
    */

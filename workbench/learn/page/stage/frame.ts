@@ -2,7 +2,7 @@ import type { KvInput, KvOutput } from '../../../sim/checker/operations.ts'
 import type { MessageLook } from '../drawing/picture.ts'
 
 /**
- * One picture of a precomputed scenario: machines, their state, the messages between them, and a
+ * One frame of a slideshow: machines, their state, the messages between them, and a
  * caption. It is plain data, which the page draws.
  */
 export interface SlideshowFrame {
@@ -14,7 +14,7 @@ export interface SlideshowFrame {
   readonly arrows: readonly SlideshowMessageArrow[]
   /** The connections that are drawn, such as that of a client's session. */
   readonly links: readonly SlideshowLink[]
-  /** The steps that lead to this frame, if the story knows the state before each of them. */
+  /** The steps that lead to this frame, if the scene knows the state before each of them. */
   readonly waves?: readonly SlideshowWave[]
   /** Whether the frame shows a failure (`bad`), its fix (`good`), or neither. */
   readonly tone: GoodBadOrPlainTone

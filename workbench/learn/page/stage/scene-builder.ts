@@ -56,7 +56,7 @@ const readText = (output: KvOutput): string =>
   'found' in output ? ` → ${output.found === null ? 'nothing' : output.found.value}` : ''
 
 /**
- * Builds the pictures (frames) of a scenario one after another. Each picture shows the state changes, client
+ * Builds the frames of a scenario one after another. Each picture shows the state changes, client
  * calls and answers since the previous one.
  */
 export class SlideshowBuilder {

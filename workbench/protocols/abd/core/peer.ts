@@ -6,7 +6,7 @@ const PROBE_MS = 100
 const SMOOTHING = 1 / 4
 
 /**
- * What a member knows of the link to another member: how fast it answers, and which requests are in flight.
+ * The state of a member's link to another member: how fast it answers, and which requests are in flight.
  * This decides only who is asked when. Safety does not depend on it.
  */
 export class PeerLinkState {

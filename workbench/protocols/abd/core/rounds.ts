@@ -24,7 +24,10 @@ const FAST_MARGIN_MS = 1
 /** A query goes to all members once it has waited this many times the expected delay, plus the margin. */
 const WIDEN_FACTOR = 2
 const WIDEN_MARGIN_MS = 2
-/** What a request counts towards a peer's window beside its keys and values. It bounds their number. */
+/**
+ * The bytes that a request counts towards a peer's window beside its keys and values. This bounds the number
+ * of requests.
+ */
 const REQUEST_BYTES = 1024
 
 export function openRound(

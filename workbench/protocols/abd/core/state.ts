@@ -65,7 +65,7 @@ export interface AbdOperation {
   register: TaggedRegister
   /** The members that are known to have synced `register`, or one with a higher tag. */
   holders: MemberBitmask
-  /** What the operation counts towards `waitingBytesMax`. */
+  /** The bytes that the operation counts towards `waitingBytesMax`. */
   bytes: number
 }
 
@@ -75,7 +75,7 @@ export interface AbdQuorumRound {
   readonly phase: 'query' | 'store'
   operations: AbdOperation[]
   replied: MemberBitmask
-  /** For each member, the serial of the last request that it was sent, or 0 if it was sent none. */
+  /** Maps each member to the serial of the last request that it was sent, or 0 if it was sent none. */
   readonly serials: number[]
   /** From this time on, the round asks all members. */
   widensAtMs: number
@@ -103,7 +103,7 @@ export interface AbdState {
   /** Why this member answers nobody, or null if it takes part. */
   refusal: string | null
 
-  // As the member that carries out operations.
+  // The state of the operations that this member carries out.
   readonly arrivals: Arrivals
   readonly rounds: ShortLivedEntryMap<number, AbdQuorumRound>
   lastRound: number
@@ -115,8 +115,8 @@ export interface AbdState {
   /** The store rounds that wait for this member's own disk, oldest first, each with its sync point. */
   readonly ownAcks: ShortLivedEntryMap<AbdQuorumRound, number>
 
-  // As a replica.
-  /** For each asker, the acks that wait for the disk, oldest first. */
+  // The state of this member's replica.
+  /** Maps each asker to the acks that wait for the disk, oldest first. */
   readonly heldAcks: readonly { readonly header: EchoedRequestHeader; readonly syncPoint: number }[][]
 
   readonly counters: { writes: number; oneRoundReads: number; writeBackReads: number }

@@ -1,4 +1,4 @@
-/** What a member does with the INVs and VALs of other coordinators (Hermes §3.2, §3.6). */
+/** Handles the INVs and VALs of other coordinators (Hermes §3.2, §3.6). */
 import type { Key } from '../../../../protocol/ids.ts'
 import type { TaggedRegister } from '../../leaderless/register.ts'
 import { compareTags, sameTag } from '../../leaderless/tag.ts'

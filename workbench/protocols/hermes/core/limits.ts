@@ -7,14 +7,14 @@ export const MEMBERS_MAX = 32
 export const RMWS_PER_ROUND_MAX = 32
 
 /**
- * What a plain write adds to the counter of its key. A round of read-modify-writes always adds less, so that
- * a write which races with it wins (Hermes §3.6). Departs: the paper adds 2 and 1, because it has one
- * operation in a round.
+ * The amount that a plain write adds to the counter of its key. A round of read-modify-writes always adds
+ * less, so that a write which races with it wins (Hermes §3.6). Departs: the paper adds 2 and 1, because it
+ * has one operation in a round.
  */
 export const TAG_COUNTER_STEP_PER_WRITE = 2 * RMWS_PER_ROUND_MAX
 
 /** A key whose counter has come this far takes no more writes, because a version must stay below 2^53. */
 export const TAG_COUNTER_MAX = 2 ** 37 - 2 ** 24
 
-/** What a request or a round costs in memory and in a message, beside its key and value. */
+/** The bytes that a request or a round costs in memory and in a message, beside its key and value. */
 export const REQUEST_OVERHEAD_BYTES = 200

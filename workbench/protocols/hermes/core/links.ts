@@ -1,5 +1,5 @@
 /**
- * What a member sends to its peers: one batch to each in an iteration of the event loop.
+ * Sends a member's messages to its peers: one batch to each in an iteration of the event loop.
  *
  * Departs: the paper repeats an INV after a timeout. Our links keep the order, and lose messages only when
  * they break. So a member that waits too long sends a small *probe*, and repeats what the peer has not

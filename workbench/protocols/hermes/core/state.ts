@@ -104,7 +104,7 @@ export interface HermesPeer {
   /** The newest of its own probes, and whether an echo waits for a sync. */
   probed: number
   isEchoWaiting: boolean
-  /** What it gets in the next batch, or null if there is nothing to say. */
+  /** The next batch for this peer, or null if there is nothing to send. */
   next: OutgoingPeerBatch | null
 }
 

@@ -16,8 +16,8 @@ export interface ObservedKeyValue {
 }
 
 /**
- * What an operation and its answer reveal about its keys, in a form common to all models. A history of a
- * single register is treated as one of the key ''.
+ * The facts that an operation and its answer reveal about its keys, in a form common to all models. A history
+ * of a single register is treated as one of the key ''.
  */
 export interface OperationKeyObservations {
   /** The operation changed nothing, so removing it cannot make a correct history incorrect. */

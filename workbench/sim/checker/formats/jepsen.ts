@@ -9,7 +9,7 @@ import { HistoryError, type HistoryLine, type ParsedHistory, truncateForErrorMes
 import { CallResponseMatcher, type OperationCompletion } from './pairing.ts'
 
 /**
- * What a read with the answer `nil` means. `absent`: the register was empty. `unknown`: the result of the
+ * The meaning of a read with the answer `nil`. `absent`: the register was empty. `unknown`: the result of the
  * read is unknown, as Jepsen's checker Knossos assumes.
  */
 export type JepsenNilReadMeaning = 'absent' | 'unknown'

@@ -167,7 +167,7 @@ class KeyValueMachine implements ModelStateMachine {
 }
 
 /**
- * For each operation, finds the one that precedes it when the operations on its key are sorted by version.
+ * Finds, for each operation, the one that precedes it when the operations on its key are sorted by version.
  * Versions only grow, so the search must keep this order. Operations with an unknown outcome have no version
  * and are not ordered.
  */

@@ -29,7 +29,7 @@ export function findZxidOrderViolation(
 }
 
 /**
- * For each operation X, the operation with the greatest zxid among those that were answered before X was
+ * Maps each operation X to the operation with the greatest zxid among those that were answered before X was
  * called.
  */
 export type ZxidLowerBounds = ReadonlyMap<number, ZnodeOperation>

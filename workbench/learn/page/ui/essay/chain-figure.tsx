@@ -1,4 +1,4 @@
-/** The figures of the essay that play told runs. */
+/** The figures of the essay that play guided runs. */
 import { useEffect, useMemo, useState } from 'preact/hooks'
 import {
   advancePlaybackTime,

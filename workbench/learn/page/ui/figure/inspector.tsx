@@ -6,7 +6,7 @@ const FIELDS_MAX = 14
 const OTHERS_MAX = 8
 
 /**
- * Shows all fields of a message. If the visitor has selected (pinned) the message, it also offers actions,
+ * Shows all fields of a message. If the visitor has pinned the message, it also offers actions,
  * such as dropping it.
  */
 export function MessageInspector(props: {

@@ -9,7 +9,7 @@ import { currentGuidePosition, openGuidePosition, slidePositionAdjacentToCurrent
 
 interface StopBarProps {
   /**
-   * The index of the displayed step (stop) of the scenario, from 0. While playback is between two steps, it
+   * The index of the displayed stop of the scenario, from 0. While playback is between two steps, it
    * is a fraction.
    */
   readonly at?: number

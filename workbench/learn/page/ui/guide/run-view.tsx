@@ -1,4 +1,4 @@
-/** The simulated cluster on the page: a told run of a chapter, or the board. */
+/** The simulated cluster on the page: a guided run of a chapter, or the board. */
 import { useMemo } from 'preact/hooks'
 import type { InteractiveSimulation } from '../../board/board.ts'
 import { getMutantDemoScenario } from '../../board/mutants.ts'

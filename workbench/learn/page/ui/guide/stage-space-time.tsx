@@ -13,7 +13,7 @@ import {
 import { useElementWidth } from '../parts/use-width.ts'
 import { usePageStore } from '../run/page.ts'
 
-/** How many steps (frames) of a scenario fit side by side in the space-time diagram, with their labels. */
+/** How many frames of a scenario fit side by side in the space-time diagram, with their labels. */
 const ACROSS = 10
 /**
  * In the space-time diagram, the message arrows of one step together take this fraction of the step's width.

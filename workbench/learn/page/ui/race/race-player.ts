@@ -124,7 +124,7 @@ export class ProtocolRacePlayer implements AnimationClock {
     return this.isChanged ? pausePointsForCustomRace(this.conditions) : this.#scenario.stops
   }
 
-  /** The index of the last pause point (stop) that playback has reached. */
+  /** The index of the last stop that playback has reached. */
   get stop(): number {
     return lastPauseIndexAtTime(this.stops, this.#wantedMs)
   }
@@ -147,7 +147,7 @@ export class ProtocolRacePlayer implements AnimationClock {
   }
 
   /**
-   * Pauses, or plays up to the next pause point (stop). After the last one, playback starts from the
+   * Pauses, or plays up to the next stop. After the last one, playback starts from the
    * beginning.
    */
   toggle(): void {

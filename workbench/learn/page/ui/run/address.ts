@@ -42,7 +42,7 @@ export function syncPageWithUrl(page: PageStore): Promise<void> {
 
 /**
  * Returns the part of a link after the `#` that reproduces what the page displays. For a step of the
- * tutorial, it is a short position such as `7/old-clean/4`. Otherwise it is the whole encoded run, with its
+ * guide, it is a short position such as `7/old-clean/4`. Otherwise it is the whole encoded run, with its
  * chapter and scenario.
  */
 export function shareableUrlFragment(page: PageStore): string {

@@ -79,7 +79,7 @@ export class PageStore {
   readonly runner = new SimulationPlayer()
   state: PageState = FIRST
   /**
-   * What the keyboard shortcuts for playback do. The bar with the playback buttons (`NarrationBar`) sets this
+   * The handlers of the keyboard shortcuts for playback. `NarrationBar` sets this
    * field.
    */
   player: { move(by: -1 | 1): void; readonly toggle: (() => void) | null } | null = null

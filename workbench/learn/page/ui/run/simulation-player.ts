@@ -25,7 +25,7 @@ const CHUNK_MS = 25
  */
 const FRAME_MAX_MS = 100
 /**
- * The playback speed of the tutorial's scenarios, relative to real time. It is slow enough to follow each
+ * The playback speed of the guide's scenarios, relative to real time. It is slow enough to follow each
  * message.
  */
 const TOLD_SPEED = 0.05
@@ -60,13 +60,13 @@ function isNews({ marks }: SimulationTimeline): boolean {
 export type AnimationPainter = (nowMs: number) => void
 
 /**
- * Advances a simulated cluster (an `InteractiveSimulation`) through time, either automatically in each
+ * Advances a board through time, either automatically in each
  * animation frame or on the visitor's commands. Commands are executed one at a time.
  */
 export class SimulationPlayer {
   board: InteractiveSimulation | null = null
   /**
-   * The tutorial scenario that is being played, with its pauses. Null if there is none, or if the visitor has
+   * The guide scenario that is being played, with its pauses. Null if there is none, or if the visitor has
    * changed the run.
    */
   told: RecordedTutorialRun | null = null
@@ -108,7 +108,7 @@ export class SimulationPlayer {
     return this.#loads > 0
   }
 
-  /** The index of the last pause point (stop) of the tutorial scenario that playback has reached. */
+  /** The index of the last stop of the guided run that playback has reached. */
   get stop(): number {
     return this.told === null ? 0 : lastPauseIndexAtTime(this.told.stops, this.nowMs)
   }
@@ -176,7 +176,7 @@ export class SimulationPlayer {
     this.#breathedMs = performance.now()
   }
 
-  /** Simulates and records a scenario of the tutorial, and displays its pause point with the index `stop`. */
+  /** Simulates and records a scenario of the guide, and displays its pause point with the index `stop`. */
   loadTold(plot: TutorialRunScript, stop: number): Promise<void> {
     return this.#load(async () => {
       if (!this.#recorded.has(plot)) await yieldToBrowser()
@@ -304,7 +304,7 @@ export class SimulationPlayer {
 
   /**
    * Performs a visitor's action at the displayed moment, and discards the part of the run after that moment.
-   * In a tutorial scenario, the later scheduled actions still happen, but playback no longer pauses to
+   * In a guide scenario, the later scheduled actions still happen, but playback no longer pauses to
    * explain them.
    */
   act(action: VisitorAction): Promise<void> {

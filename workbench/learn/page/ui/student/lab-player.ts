@@ -1,5 +1,5 @@
 /**
- * Plays one run of a student's replicas in the browser. The events (moves) are executed by the `catenary lab
+ * Plays one run of a student's replicas in the browser. The moves are executed by the `catenary lab
  * board` process.
  */
 import type { Grade } from '../../../grade/grade.ts'
@@ -11,7 +11,7 @@ const PLAY_MS = 900
 export class StudentLabController {
   grade: Grade | null = null
   state: LabPageState | null = null
-  /** All events (moves) of the run, including those after the step that is shown. */
+  /** All moves of the run, including those after the step that is shown. */
   moves: readonly StudentChosenEvent[] = []
   notice: string | null = null
   isLoading = false
@@ -30,7 +30,7 @@ export class StudentLabController {
   }
 
   /**
-   * The next event (move) of the run. If all recorded events have been played, this is the delivery of a
+   * The next move of the run. If all recorded events have been played, this is the delivery of a
    * message or configuration that is still in flight.
    */
   get upcoming(): StudentChosenEvent | undefined {
