@@ -4,7 +4,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { join, resolve } from 'node:path'
-import { COMPARED_PROTOCOLS_AND_STORES } from '../../workbench/compare/description/contenders.ts'
+import { CONTENDERS } from '../../workbench/compare/description/contenders.ts'
 import {
   type ExperimentDescription,
   overrideExperimentWithFlags,
@@ -231,7 +231,7 @@ export async function regenerateReports(paths: readonly string[], out: string): 
 }
 
 export function printExperimentsAndProtocols(): void {
-  const contenders = COMPARED_PROTOCOLS_AND_STORES.map(({ name, title, kind, isLinearizable }) => [
+  const contenders = CONTENDERS.map(({ name, title, kind, isLinearizable }) => [
     name,
     kind === 'peer' ? `${title} (must be installed)` : title,
     isLinearizable ? 'yes' : 'no',

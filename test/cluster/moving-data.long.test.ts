@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Client } from '../../client/index.ts'
-import { LocalClusterAdmin } from '../../workbench/sim/local-cluster/local-operator.ts'
+import { LocalOperator } from '../../workbench/sim/local-cluster/local-operator.ts'
 import { stateAt } from '../cli/redis-state.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { memberAt, type TestCluster, until, withCluster } from '../support/cluster.ts'
@@ -63,7 +63,7 @@ test('every key arrives once, although slots move and a head dies', () =>
   withCluster({ coordinators: 1 }, async (testing) => {
     const { cluster } = testing
     const [client, head] = [await testing.connect(), await memberAt(cluster, 'head')]
-    const operator = new LocalClusterAdmin(cluster)
+    const operator = new LocalOperator(cluster)
     try {
       let isOver = false
       const importing = run(testing, ['import', '-', '--outstanding', '16'], file).finally(() => {

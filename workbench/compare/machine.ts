@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { MachineDescription } from './results.ts'
 import { medianOrZero } from './statistics.ts'
 
-const SYNCS = 101
+const SYNC_SAMPLE_COUNT = 101
 const BLOCK_BYTES = 4096
 const BUSY_SAMPLE_MS = 500
 
@@ -65,7 +65,7 @@ function medianSyncUs(directory: string): number {
   const file = openSync(path, 'w')
   try {
     const block = Buffer.alloc(BLOCK_BYTES, 7)
-    const took = Array.from({ length: SYNCS }, () => {
+    const took = Array.from({ length: SYNC_SAMPLE_COUNT }, () => {
       const began = performance.now()
       writeSync(file, block)
       fdatasyncSync(file)

@@ -5,8 +5,8 @@ const TICKS_PER_SECOND = 100
 /**
  * Field indexes in /proc/<pid>/stat. Index 0 is the process state, the first field after the program's name.
  */
-const USER = 11
-const SYSTEM = 12
+const USER_TIME_FIELD = 11
+const SYSTEM_TIME_FIELD = 12
 
 /**
  * CPU time that a process has used so far, in seconds: all its threads, in user and in kernel mode; not its
@@ -18,7 +18,7 @@ export function readCpuSeconds(pid: number): number | null {
   const stat = readFileOrEmpty(`/proc/${pid}/stat`)
   // The name is in parentheses and may contain any character, including parentheses and spaces.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-  const ticks = Number(fields[USER]) + Number(fields[SYSTEM])
+  const ticks = Number(fields[USER_TIME_FIELD]) + Number(fields[SYSTEM_TIME_FIELD])
   return Number.isFinite(ticks) ? ticks / TICKS_PER_SECOND : null
 }
 

@@ -15,11 +15,11 @@ export function describeClusterChanges(
   before: LiveClusterSnapshot | null,
   after: LiveClusterSnapshot,
 ): ClusterChangeLogLine[] {
-  const lines = before === null ? firstLook(after) : changes(before, after)
+  const lines = before === null ? describeFirstSnapshot(after) : changes(before, after)
   return lines.map((line) => ({ atMs: after.atMs, ...line }))
 }
 
-function firstLook({ chains, coordinators, servers, unidentified }: LiveClusterSnapshot): Line[] {
+function describeFirstSnapshot({ chains, coordinators, servers, unidentified }: LiveClusterSnapshot): Line[] {
   const leader = leaderOf(coordinators)
   return [
     ...chains.map((chain) =>
@@ -49,16 +49,16 @@ function changes(before: LiveClusterSnapshot, after: LiveClusterSnapshot): Line[
   ]
 }
 
-interface Named {
+interface NamedProcess {
   readonly name: string
   readonly answers: boolean
 }
 
-function pairs<Process extends Named>(before: readonly Process[], after: readonly Process[]) {
+function pairs<Process extends NamedProcess>(before: readonly Process[], after: readonly Process[]) {
   return after.map((now) => [before.find(({ name }) => name === now.name), now] as const)
 }
 
-function presence(old: Named | undefined, now: Named): Line[] {
+function presence(old: NamedProcess | undefined, now: NamedProcess): Line[] {
   if (old === undefined) return now.answers ? [good(`${now.name} answers`)] : []
   if (old.answers === now.answers) return []
   return [now.answers ? good(`${now.name} answers again`) : bad(`${now.name} no longer answers`)]
@@ -104,8 +104,8 @@ function demotions(
 ): Line[] {
   const reasonsOf = (coordinators: readonly LiveCoordinatorStatus[]) =>
     new Set(coordinators.flatMap(({ manager }) => manager?.demoted ?? []).map(({ reason }) => reason))
-  const told = reasonsOf(before)
-  return [...reasonsOf(after)].filter((reason) => !told.has(reason)).map((reason) => bad(reason))
+  const earlierReasons = reasonsOf(before)
+  return [...reasonsOf(after)].filter((reason) => !earlierReasons.has(reason)).map((reason) => bad(reason))
 }
 
 function slotChanges(old: LiveChainConfig | undefined, { chain, slots, moving }: LiveChainConfig): Line[] {

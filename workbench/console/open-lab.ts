@@ -57,8 +57,8 @@ export interface RunningLabServer {
 const HOST = '127.0.0.1'
 const EVERY_MS = 500
 /** While no browser has the page open, the interval for polling the cluster is multiplied by this factor. */
-const RESTING = 2
-const WISH_CHARACTERS_MAX = 1024
+const IDLE_POLL_FACTOR = 2
+const CONTROL_REQUEST_CHARACTERS_MAX = 1024
 const MOVES_CHARACTERS_MAX = 1024 * 1024
 const VIEWERS_MAX = 32
 /** A viewer is disconnected when this many bytes are waiting to be sent to it. */
@@ -76,12 +76,12 @@ class LabServer implements RunningLabServer {
   readonly #token = randomBytes(16).toString('hex')
   /** It is only in `url`, after the `#`, so only those who have seen that address have it. */
   readonly #secret: string | null
-  readonly #watch: ClusterStatusPoller | null
+  readonly #poller: ClusterStatusPoller | null
   readonly #keys: KeyApi | null
   #server: HttpListener | null = null
   readonly #viewers = new Set<ServerResponse>()
   readonly #closing = new AbortController()
-  #looking: Promise<void> = Promise.resolve()
+  #polling: Promise<void> = Promise.resolve()
   /** The health check in progress. All viewers share it. */
   #health: Promise<LiveHealthReport> | null = null
 
@@ -89,7 +89,7 @@ class LabServer implements RunningLabServer {
     this.#options = options
     const { keys } = options
     const watch = options.watch === undefined ? null : new ClusterStatusPoller(options.watch)
-    this.#watch = watch
+    this.#poller = watch
     this.#secret = keys === undefined || keys.areOpen ? null : randomBytes(16).toString('hex')
     this.#keys =
       keys === undefined || watch === null
@@ -109,9 +109,9 @@ class LabServer implements RunningLabServer {
           ? this.#keys.answer(request, response, target, () => this.#logIn(request))
           : this.#answer(request, response, target.path)),
     )
-    if (this.#watch === null) return
-    await this.#watch.attach()
-    this.#looking = this.#lookOn(this.#watch)
+    if (this.#poller === null) return
+    await this.#poller.attach()
+    this.#polling = this.#pollUntilClosed(this.#poller)
   }
 
   get port(): number {
@@ -130,8 +130,8 @@ class LabServer implements RunningLabServer {
     for (const viewer of this.#viewers) viewer.end()
     await this.#keys?.close()
     await this.#server?.close()
-    await this.#looking
-    await this.#watch?.close()
+    await this.#polling
+    await this.#poller?.close()
   }
 
   /** The servers check the grants, because the client has logged in as the user of the command. */
@@ -141,23 +141,23 @@ class LabServer implements RunningLabServer {
     throw new StoreError('FORBIDDEN', 'to see keys, open the whole address that the command has printed')
   }
 
-  async #lookOn(watch: ClusterStatusPoller): Promise<void> {
+  async #pollUntilClosed(watch: ClusterStatusPoller): Promise<void> {
     const { signal } = this.#closing
     const everyMs = this.#options.everyMs ?? EVERY_MS
     while (!signal.aborted) {
-      const { story } = await watch.look()
-      for (const viewer of this.#viewers) this.#tell(viewer, story)
-      const pause = this.#viewers.size === 0 ? everyMs * RESTING : everyMs
+      const { story } = await watch.poll()
+      for (const viewer of this.#viewers) this.#sendEvent(viewer, story)
+      const pause = this.#viewers.size === 0 ? everyMs * IDLE_POLL_FACTOR : everyMs
       await sleep(pause, undefined, { signal }).catch(() => {})
     }
   }
 
-  #tell(viewer: ServerResponse, story: readonly ClusterChangeLogLine[]): void {
+  #sendEvent(viewer: ServerResponse, story: readonly ClusterChangeLogLine[]): void {
     if (viewer.writableLength > BEHIND_BYTES_MAX) {
       viewer.destroy()
       return
     }
-    const snapshot = this.#watch?.last ?? null
+    const snapshot = this.#poller?.last ?? null
     if (snapshot === null) return
     const { controls } = this.#options
     const event: LiveStreamEvent = {
@@ -177,9 +177,9 @@ class LabServer implements RunningLabServer {
     if (path === '/student') return this.#askStudent(request, response)
     if (request.method !== 'GET' && request.method !== 'HEAD')
       return void response.writeHead(405, PLAIN_TEXT).end('only GET\n')
-    if (path === '/live/events' && this.#watch !== null) return this.#addViewer(request, response)
-    if (path === '/live/health') return this.#tellHealth(response)
-    const isLivePage = path === '/' && this.#watch !== null
+    if (path === '/live/events' && this.#poller !== null) return this.#addViewer(request, response)
+    if (path === '/live/health') return this.#sendHealth(response)
+    const isLivePage = path === '/' && this.#poller !== null
     const directory = isLivePage ? builtPageDirectory('live-page') : this.#options.pageDirectory
     const { status, headers, body } = await readPageFileResponse(
       directory ?? builtPageDirectory(),
@@ -195,11 +195,11 @@ class LabServer implements RunningLabServer {
     response.end(request.method === 'HEAD' ? undefined : body)
   }
 
-  async #tellHealth(response: ServerResponse): Promise<void> {
+  async #sendHealth(response: ServerResponse): Promise<void> {
     const { health } = this.#options
-    if (health === undefined || this.#watch === null)
+    if (health === undefined || this.#poller === null)
       return void response.writeHead(404, PLAIN_TEXT).end('no cluster is connected\n')
-    this.#health ??= health(this.#watch.clientAddresses)
+    this.#health ??= health(this.#poller.clientAddresses)
     await sendJson(response, this.#health)
     this.#health = null
   }
@@ -225,7 +225,7 @@ class LabServer implements RunningLabServer {
     this.#viewers.add(response)
     response.on('close', () => this.#viewers.delete(response))
     response.write('retry: 1000\n\n')
-    this.#tell(response, this.#watch?.story ?? [])
+    this.#sendEvent(response, this.#poller?.story ?? [])
   }
 
   async #act(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -235,28 +235,36 @@ class LabServer implements RunningLabServer {
     if (request.method !== 'POST') return refuse(405, 'only POST')
     if (controls === undefined)
       return refuse(403, 'this cluster was not started here: use your own tools on it')
-    const wish = await readWish(request)
-    if (wish === null) return refuse(400, 'wants JSON: {"token", "process", "do": "kill" or "restart"}')
-    if (!isSame(wish.token, this.#token)) return refuse(403, 'wrong token: reload the page')
-    if (!controls.processes().some(({ name }) => name === wish.process))
+    const controlRequest = await readControlRequest(request)
+    if (controlRequest === null)
+      return refuse(400, 'wants JSON: {"token", "process", "do": "kill" or "restart"}')
+    if (!isSame(controlRequest.token, this.#token)) return refuse(403, 'wrong token: reload the page')
+    if (!controls.processes().some(({ name }) => name === controlRequest.process))
       return refuse(404, 'no such process was started here')
     const busy = controls.busy()
     if (busy !== null) return refuse(409, busy)
-    await (wish.do === 'kill' ? controls.kill(wish.process) : controls.restart(wish.process))
+    await (controlRequest.do === 'kill'
+      ? controls.kill(controlRequest.process)
+      : controls.restart(controlRequest.process))
     response.writeHead(204).end()
   }
 }
 
-interface Wish {
+interface ControlRequest {
   readonly token: string
   readonly process: string
   readonly do: 'kill' | 'restart'
 }
 
-async function readWish(request: IncomingMessage): Promise<Wish | null> {
-  const wish = (await readJson(request, WISH_CHARACTERS_MAX)) as Partial<Wish> | null
-  if (typeof wish?.token !== 'string' || typeof wish.process !== 'string') return null
-  return wish.do === 'kill' || wish.do === 'restart' ? (wish as Wish) : null
+async function readControlRequest(request: IncomingMessage): Promise<ControlRequest | null> {
+  const controlRequest = (await readJson(
+    request,
+    CONTROL_REQUEST_CHARACTERS_MAX,
+  )) as Partial<ControlRequest> | null
+  if (typeof controlRequest?.token !== 'string' || typeof controlRequest.process !== 'string') return null
+  return controlRequest.do === 'kill' || controlRequest.do === 'restart'
+    ? (controlRequest as ControlRequest)
+    : null
 }
 
 /** @returns null if the body is too long, or is not JSON. */

@@ -63,15 +63,15 @@ const STORY_MAX = 500
 /** A process counts as silent after this many consecutive timeouts. */
 const MISSES_MAX = 3
 
-type Known = ParsedServerStatus | ParsedCoordinatorStatus
+type ParsedStatus = ParsedServerStatus | ParsedCoordinatorStatus
 
 export class ClusterStatusPoller {
   readonly #options: ClusterStatusPollerOptions
-  readonly #known = new Map<string, Known>()
+  readonly #known = new Map<string, ParsedStatus>()
   /** The number of consecutive timeouts of each address. */
-  readonly #misses = new Map<string, number>()
+  readonly #timeoutCounts = new Map<string, number>()
   /** The latency histograms of the servers that answered the previous poll, and the time of that poll. */
-  #reading = { atMs: 0, times: new Map<string, RequestLatencyHistograms>() }
+  #previousHistograms = { atMs: 0, times: new Map<string, RequestLatencyHistograms>() }
   /** A store client that polls the servers whose http addresses were not given. */
   #client: Client | null = null
   /** A client with a newer list of servers. The next poll switches to it. */
@@ -150,7 +150,7 @@ export class ClusterStatusPoller {
   }
 
   /** Polls all processes once. It never throws: a process that does not answer is reported as such. */
-  async look(): Promise<ClusterPollResult> {
+  async poll(): Promise<ClusterPollResult> {
     const [named, found] = await Promise.all([
       Promise.all(this.#httpAddresses.map((address) => this.#askHttp(address))),
       this.#askClient(),
@@ -210,13 +210,13 @@ export class ClusterStatusPoller {
   }
 
   /** Stores the status of a process, or counts a missed answer. */
-  #rowOf(address: string, read: Known | null, answer: Omit<StatusFetchResult, 'text'>): Row {
+  #rowOf(address: string, read: ParsedStatus | null, answer: Omit<StatusFetchResult, 'text'>): Row {
     if (read !== null) this.#known.set(address, read)
     const known = this.#known.get(address) ?? null
     const error = answer.error ?? (read === null ? 'what answers there is no process of a cluster' : null)
     const misses =
-      answer.isLate === true ? (this.#misses.get(address) ?? 0) + 1 : read === null ? MISSES_MAX : 0
-    this.#misses.set(address, misses)
+      answer.isLate === true ? (this.#timeoutCounts.get(address) ?? 0) + 1 : read === null ? MISSES_MAX : 0
+    this.#timeoutCounts.set(address, misses)
     // Up to `MISSES_MAX - 1` timeouts in a row do not count as a failure, because the process may only be
     // busy.
     const isLate = misses > 0 && misses < MISSES_MAX && known !== null
@@ -262,10 +262,10 @@ export class ClusterStatusPoller {
     by: ReadonlyMap<string, LiveRatesAndLatencies>
     all: LiveRatesAndLatencies | null
   } {
-    const before = this.#reading
+    const before = this.#previousHistograms
     const times = new Map(rows.flatMap(({ address, times }) => (times === null ? [] : [[address, times]])))
-    this.#reading = { atMs: performance.now(), times }
-    const seconds = (this.#reading.atMs - before.atMs) / 1000
+    this.#previousHistograms = { atMs: performance.now(), times }
+    const seconds = (this.#previousHistograms.atMs - before.atMs) / 1000
     const grown = new Map<string, RequestLatencyHistograms>()
     for (const [address, now] of times) {
       const old = before.times.get(address)
@@ -283,7 +283,7 @@ export class ClusterStatusPoller {
 
 interface Row {
   readonly address: string
-  readonly known: Known | null
+  readonly known: ParsedStatus | null
   readonly answers: boolean
   readonly isLate: boolean
   readonly error: string | null

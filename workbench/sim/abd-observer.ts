@@ -3,11 +3,11 @@ import type { AbdOperation } from '../protocols/abd/core/state.ts'
 import { AbdHost } from '../protocols/abd/host.ts'
 import type { TaggedRegister } from '../protocols/leaderless/register.ts'
 import { isHigherTag, sameTag } from '../protocols/leaderless/tag.ts'
-import { AnyProtocolReplicaObserver } from './generic-group-observer.ts'
+import { GenericGroupObserver } from './generic-group-observer.ts'
 import { assertInvariant } from './rules/violation.ts'
 
 /** Observes ABD groups. Whenever an operation succeeds, it looks at the key's register at every member. */
-export class AbdInvariantObserver extends AnyProtocolReplicaObserver {
+export class AbdInvariantObserver extends GenericGroupObserver {
   /** Begins to watch the replicas that a server has opened. */
   override look(name: string): void {
     const server = this.servers.find((one) => one.name === name)

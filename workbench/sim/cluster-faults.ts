@@ -4,7 +4,7 @@ import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
 import type { SimCluster } from './cluster.ts'
 import { replaceCoordinator } from './control/replace-coordinator.ts'
 import { type NodeSetBack, type SetBackNodeInjector, setBackNode } from './faults/set-back-node.ts'
-import { UnrelatedSimCluster } from './foreign-cluster.ts'
+import { ForeignSimCluster } from './foreign-cluster.ts'
 import type { MessageFaultRates } from './kernel/transport.ts'
 import { ReserveChecker } from './rules/reserve.ts'
 import { Violation } from './rules/violation.ts'
@@ -19,7 +19,7 @@ export function createFaultInjectorClusterAccess(cluster: SimCluster) {
   const server = (name: string) => cluster.servers.find((one) => one.name === name)
   const coordinator = (name: string) => cluster.coordinators.find((one) => one.name === name)
   const reserves = new ReserveChecker()
-  let other: UnrelatedSimCluster | null = null
+  let other: ForeignSimCluster | null = null
   return {
     scheduler: cluster.scheduler,
     network: cluster.network,
@@ -68,7 +68,7 @@ export function createFaultInjectorClusterAccess(cluster: SimCluster) {
      * Makes the network between coordinators lose, duplicate and delay messages. Null restores the normal
      * network.
      */
-    harshRaft: (model: MessageFaultRates | null) => cluster.harsh.set(model),
+    harshRaft: (model: MessageFaultRates | null) => cluster.messageFaults.set(model),
     /** Starts an additional, empty server. @returns its name, or null if the maximum is reached. */
     addServer: (): string | null => {
       if (cluster.servers.length >= cluster.shape.serversMax) return null
@@ -87,7 +87,7 @@ export function createFaultInjectorClusterAccess(cluster: SimCluster) {
      */
     giveAddressesAway: (away: boolean): void => {
       if (!away) return other?.giveAddressesBack()
-      other ??= new UnrelatedSimCluster(cluster)
+      other ??= new ForeignSimCluster(cluster)
       other.takeAddresses()
     },
     checkReserves: () => {
@@ -155,7 +155,7 @@ function copyCoordinators(cluster: SimCluster, what: 'disks' | 'nothing', except
   const copies = what === 'nothing' ? [] : coordinators.map((one) => one.copy())
   const kept = what === 'nothing' ? 0 : cluster.observer.raft.committed.length
   return () => {
-    cluster.harsh.dropLate()
+    cluster.messageFaults.dropLate()
     for (const one of coordinators) one.wipe()
     for (const putBack of copies) putBack()
     if (what === 'nothing') cluster.clusterId = 'founded-anew'

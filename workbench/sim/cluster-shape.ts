@@ -6,10 +6,10 @@ import type { ReplicationProtocolName } from '../../protocol/replication.ts'
 import type { SimNetworkDiskClockSettings } from './faults/plan.ts'
 import { SSD_LATENCY_MODEL } from './kernel/disk.ts'
 import { LAN_TIMING_MODEL } from './kernel/network-model.ts'
-import type { DatacenterLayout } from './sites.ts'
+import type { SiteLayout } from './sites.ts'
 
 /** The parts of a simulated cluster, and the behaviour of its clients. */
-export interface SimClusterAndWorkloadSpec {
+export interface SimClusterShape {
   readonly coordinators: number
   readonly servers: number
   /** An operator may add servers up to this number. */
@@ -17,7 +17,7 @@ export interface SimClusterAndWorkloadSpec {
   readonly chains: number
   readonly replicationFactor: number
   /** Absent: no server has a site, and all processes are near each other. */
-  readonly sites?: DatacenterLayout
+  readonly sites?: SiteLayout
   readonly clients: number
   readonly durability: Durability
   readonly replication: ReplicationProtocolName
@@ -111,11 +111,11 @@ export interface SimClusterAndWorkloadSpec {
 }
 
 /** Whether some clients answer reads by themselves, from a cache or a mirror. */
-export const hasCachesOrMirrors = (shape: SimClusterAndWorkloadSpec): boolean =>
+export const hasCachesOrMirrors = (shape: SimClusterShape): boolean =>
   shape.cachingClients > 0 || shape.mirroringClients > 0
 
 /** One chain of three servers with a few busy clients. Servers and clients have the settings that we ship. */
-export const SMALL_CLUSTER_SPEC: SimClusterAndWorkloadSpec = {
+export const SMALL_CLUSTER_SHAPE: SimClusterShape = {
   coordinators: 1,
   servers: 3,
   serversMax: 5,

@@ -28,15 +28,15 @@ import { KvClientWorkload } from './client/workload.ts'
 import {
   FAULT_FREE_ENVIRONMENT,
   hasCachesOrMirrors,
-  type SimClusterAndWorkloadSpec,
-  SMALL_CLUSTER_SPEC,
+  type SimClusterShape,
+  SMALL_CLUSTER_SHAPE,
 } from './cluster-shape.ts'
 import type { SimProcessAndNetwork } from './control/session-platform.ts'
 import { SimChainManager } from './control/sim-manager.ts'
 import { SimCoordinator } from './coordinator/sim-coordinator.ts'
 import { FaultAtlas, PromiseSuspended } from './faults/fault-atlas.ts'
 import type { SimNetworkDiskClockSettings } from './faults/plan.ts'
-import { AnyProtocolReplicaObserver } from './generic-group-observer.ts'
+import { GenericGroupObserver } from './generic-group-observer.ts'
 import { HermesInvariantObserver } from './hermes-observer.ts'
 import type { DiskLatencyModel } from './kernel/disk.ts'
 import type { SimProcess } from './kernel/process.ts'
@@ -48,7 +48,7 @@ import { ClusterInvariantObserver } from './observer/observer.ts'
 import type { ObservedCluster } from './observer/view.ts'
 import { SimHumanOperator } from './operator.ts'
 import { PrimaryBackupInvariantObserver } from './primary-backup-observer.ts'
-import { RaftGroupInvariantObserver } from './quorum-observer.ts'
+import { QuorumInvariantObserver } from './quorum-observer.ts'
 import {
   isReplicaGroupFullyFormed,
   type ReplicaGroupObserver,
@@ -59,7 +59,7 @@ import { checkScrubInvariants } from './rules/scrub.ts'
 import { RuleViolation } from './rules/violation.ts'
 import type { SimServerExtension } from './server/extension.ts'
 import { DEFAULT_SIM_CLUSTER_ID, SimDataServer } from './server/sim-data-server.ts'
-import { createDatacenterDelayFunction, datacenterOfProcess, isChainOrderedByDatacenter } from './sites.ts'
+import { createSiteDelayFunction, isChainOrderedBySite, siteOfProcess } from './sites.ts'
 import type { ZnodeWorkload } from './znode-client/znode-workload.ts'
 
 const TICK_MS = 50
@@ -103,8 +103,8 @@ const FREQUENT_SCRUB_LIMITS = {
 
 export interface SimClusterOptions {
   readonly rng: Rng
-  /** Missing fields default to those of `SMALL_CLUSTER_SPEC`. */
-  readonly shape?: Partial<SimClusterAndWorkloadSpec>
+  /** Missing fields default to those of `SMALL_CLUSTER_SHAPE`. */
+  readonly shape?: Partial<SimClusterShape>
   /** Default: `CALM`. */
   readonly environment?: SimNetworkDiskClockSettings
   readonly trace?: HashedEventTrace
@@ -143,8 +143,8 @@ export interface SimClusterOptions {
 }
 
 /**
- * The invariant checker of each replication protocol. Null means that `ChainInvariantObserver` does the checks. A
- * protocol that is not listed gets `AnyProtocolReplicaObserver`.
+ * The invariant checker of each replication protocol. Null means that `ChainInvariantObserver` does the
+ * checks. A protocol that is not listed gets `GenericGroupObserver`.
  */
 const GROUPS: {
   readonly [Name in ReplicationProtocolName]?:
@@ -155,8 +155,8 @@ const GROUPS: {
 } = {
   craq: null,
   chain: null,
-  raft: RaftGroupInvariantObserver,
-  'raft-lease': RaftGroupInvariantObserver,
+  raft: QuorumInvariantObserver,
+  'raft-lease': QuorumInvariantObserver,
   abd: AbdInvariantObserver,
   'abd-no-write-back': AbdInvariantObserver,
   'primary-backup': PrimaryBackupInvariantObserver,
@@ -180,7 +180,7 @@ export const SMALL_COPIES_S = 30
  * await cluster.seconds(5)
  */
 export class SimCluster extends SimWorld {
-  readonly shape: SimClusterAndWorkloadSpec
+  readonly shape: SimClusterShape
   readonly observer: ClusterInvariantObserver
   /**
    * Checks the invariants if the cluster runs the quorum or the primary/backup protocol. Null for chain
@@ -200,7 +200,7 @@ export class SimCluster extends SimWorld {
   readonly history: HistoryRecorder
   readonly groups: WorkloadKeyGroupPool
   readonly atlas: FaultAtlas = new FaultAtlas(this)
-  readonly harsh = new AdjustableMessageFaultRates()
+  readonly messageFaults = new AdjustableMessageFaultRates()
   readonly view: ObservedCluster
   readonly diskModel: DiskLatencyModel
   /** The first failure that was detected. */
@@ -221,7 +221,7 @@ export class SimCluster extends SimWorld {
   readonly #dirtyMs: readonly [number, number]
 
   constructor(options: SimClusterOptions) {
-    const shape = { ...SMALL_CLUSTER_SPEC, ...options.shape }
+    const shape = { ...SMALL_CLUSTER_SHAPE, ...options.shape }
     const { latencyUs, slowMessageShare, breakAfterUs, fsyncUs, slowSyncShare } =
       options.environment ?? FAULT_FREE_ENVIRONMENT
     super({
@@ -232,7 +232,7 @@ export class SimCluster extends SimWorld {
         slowShare: slowMessageShare,
         breakAfterUs,
         dialTimeoutUs: 1_000_000,
-        ...(shape.sites && { distanceUs: createDatacenterDelayFunction(shape.sites) }),
+        ...(shape.sites && { distanceUs: createSiteDelayFunction(shape.sites) }),
       },
     })
     this.shape = shape
@@ -298,7 +298,7 @@ export class SimCluster extends SimWorld {
   }
 
   #makeCopies(): ReplicaGroupObserver | null {
-    const { [this.shape.replication]: Groups = AnyProtocolReplicaObserver } = GROUPS
+    const { [this.shape.replication]: Groups = GenericGroupObserver } = GROUPS
     return Groups === null ? null : new Groups(this.servers, this.chains)
   }
 
@@ -317,7 +317,7 @@ export class SimCluster extends SimWorld {
       members: joins ? [name] : this.coordinatorNames,
       diskModel: this.diskModel,
       segmentBytes: this.shape.segmentBytes,
-      harsh: this.harsh,
+      messageFaults: this.messageFaults,
       onLeading: (term) => this.managers.get(name)?.onHostLeads(term),
       settings: { tickMs: TICK_MS * pace, zookeeperTickMs: ZOOKEEPER_TICK_MS * pace, snapshotEntries, joins },
     })
@@ -352,7 +352,7 @@ export class SimCluster extends SimWorld {
       noticesCutOff: this.shape.noticesCutOff,
       durability,
       codec,
-      ...(this.shape.sites && { site: datacenterOfProcess(this.shape.sites, process.name) }),
+      ...(this.shape.sites && { site: siteOfProcess(this.shape.sites, process.name) }),
       extend: this.#options.extend,
       trustsClients: hasCachesOrMirrors(this.shape) && this.shape.trustedCaches,
       hasSmallCopies: () => this.#hasSmallCopies,
@@ -368,15 +368,15 @@ export class SimCluster extends SimWorld {
       },
       hooks: {
         onAppended: ({ name, process }, chain, record) =>
-          this.#see(process, () => this.observer.chains.wrote(name, chain, record)),
+          this.#runCheck(process, () => this.observer.chains.wrote(name, chain, record)),
         onVersionAnswered: (_, replica, epoch) => this.observer.versionAnswered(replica, epoch),
         ...(onFailure === undefined
           ? {}
           : { onWrongVersion: ({ process }, wrong) => this.onBug(process, wrong) }),
         onEarlyAnswer: (server, sent) =>
-          this.#see(server.process, () => this.observer.answeredEarly(server, sent)),
+          this.#runCheck(server.process, () => this.observer.answeredEarly(server, sent)),
         fence: (replica, message) => this.#fence(replica, message),
-        onMessage: (server) => this.#see(server.process, () => this.observer.lookAtServer(server)),
+        onMessage: (server) => this.#runCheck(server.process, () => this.observer.lookAtServer(server)),
         // Without a leader, the replicas have no common log whose entries could be compared.
         ...(this.copies === null || isLeaderless(replication)
           ? {}
@@ -543,8 +543,7 @@ export class SimCluster extends SimWorld {
   get hasSitesInOrder(): boolean {
     const { sites } = this.shape
     return (
-      sites === undefined ||
-      this.chains.every((chain) => isChainOrderedByDatacenter(sites, this.config(chain)))
+      sites === undefined || this.chains.every((chain) => isChainOrderedBySite(sites, this.config(chain)))
     )
   }
 
@@ -567,7 +566,7 @@ export class SimCluster extends SimWorld {
    * Runs an invariant check while this process handles an event. A violation is thrown inside the process and
    * ends it, unless `onFailure` is set.
    */
-  #see(process: SimProcess, look: () => void): void {
+  #runCheck(process: SimProcess, look: () => void): void {
     if (this.#options.onFailure === undefined) look()
     else this.#guarded(process, look)
   }
@@ -586,7 +585,7 @@ export class SimCluster extends SimWorld {
     const process = this.process(replica.self)
     if (this.failure !== null || process === null) return null
     const handled = this.observer.replicas.fence(replica, message)
-    return handled === null ? null : () => this.#see(process, handled)
+    return handled === null ? null : () => this.#runCheck(process, handled)
   }
 
   protected override onRan(process: SimProcess): void {
@@ -644,7 +643,7 @@ function callsOf({ stack = '' }: Error): string {
   return start === -1 ? '' : stack.slice(start)
 }
 
-function chainLimitsFor(shape: SimClusterAndWorkloadSpec): ChainLimits {
+function chainLimitsFor(shape: SimClusterShape): ChainLimits {
   const { retainedBytesMax, pace } = shape
   return {
     ...CHAIN_LIMITS,

@@ -16,7 +16,7 @@ const CLUSTER_ID = 'another'
  * such fault the cluster is new, so it resembles our own after a loss of the coordinators' disks, with one
  * new server registered. At later faults it has a history of its own.
  */
-export class UnrelatedSimCluster {
+export class ForeignSimCluster {
   readonly #ours: SimCluster
   readonly #process: SimProcess
   readonly #coordinator: SimCoordinator
@@ -37,14 +37,14 @@ export class UnrelatedSimCluster {
       clusterId: CLUSTER_ID,
       sessionTimeoutMs: ours.shape.sessionTimeoutMs,
     })
-    ours.observer.watch(COORDINATOR, () => this.#look())
+    ours.observer.watch(COORDINATOR, () => this.#checkOneCluster())
   }
 
   /**
    * Checks the invariant OneCluster: none of our servers has written anything to the other cluster's
    * coordinator.
    */
-  #look(): void {
+  #checkOneCluster(): void {
     const servers = this.#coordinator.member?.tree.nodes.get(CLUSTER_ZNODE_PATHS.servers)?.children ?? []
     for (const name of servers)
       assertInvariant(

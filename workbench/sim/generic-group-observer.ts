@@ -7,7 +7,7 @@ import type { SimDataServer } from './server/sim-data-server.ts'
  * Observes the groups of any protocol, through the status of their replicas. It knows no invariant of the
  * protocol, so a run relies on the checker of the clients' history. A subclass may add invariants.
  */
-export class AnyProtocolReplicaObserver extends ReplicaGroupObserver {
+export class GenericGroupObserver extends ReplicaGroupObserver {
   protected readonly sameness = 'CleanMeansCommitted'
 
   check(): void {}

@@ -4,11 +4,11 @@ import type { HermesState } from '../protocols/hermes/core/state.ts'
 import { HermesHost } from '../protocols/hermes/host.ts'
 import { registerToVersionedValue, type TaggedRegister } from '../protocols/leaderless/register.ts'
 import { isHigherTag, sameTag } from '../protocols/leaderless/tag.ts'
-import { AnyProtocolReplicaObserver } from './generic-group-observer.ts'
+import { GenericGroupObserver } from './generic-group-observer.ts'
 import { assertInvariant } from './rules/violation.ts'
 
 /** Observes Hermes groups. It checks a key whenever a member has made it invalid, or valid again. */
-export class HermesInvariantObserver extends AnyProtocolReplicaObserver {
+export class HermesInvariantObserver extends GenericGroupObserver {
   /** The keys that were invalid at a member after its last event, with their registers. */
   readonly #invalid = new WeakMap<HermesState, ReadonlyMap<Key, TaggedRegister>>()
 

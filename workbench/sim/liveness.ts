@@ -221,8 +221,9 @@ const isHealthy = ({ disk }: SimCluster['coordinators' | 'servers'][number]): bo
   disk.isHealthy && disk.process.isHealthy
 
 function reachesCoordinators(cluster: SimCluster, server: string): boolean {
-  const { network, coordinators, harsh, shape } = cluster
-  if (harsh.lose + harsh.late > 0 || losesSessions(network.model, shape.sessionTimeoutMs)) return false
+  const { network, coordinators, messageFaults, shape } = cluster
+  if (messageFaults.lose + messageFaults.late > 0 || losesSessions(network.model, shape.sessionTimeoutMs))
+    return false
   const hasClique = (names: readonly string[], size: number): boolean =>
     size === 0 || names.some((name, i) => hasClique(reachedBy(name, names.slice(i + 1)), size - 1))
   const reachedBy = (name: string, names: readonly string[]) =>

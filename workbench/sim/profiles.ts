@@ -7,12 +7,12 @@ import {
   REPLICATION_PROTOCOL_NAMES,
   type ReplicationProtocolName,
 } from '../../protocol/replication.ts'
-import type { SimClusterAndWorkloadSpec } from './cluster-shape.ts'
+import type { SimClusterShape } from './cluster-shape.ts'
 import { CLIENT_CACHE_FAULT_KINDS, type FaultKind } from './faults/kinds.ts'
 
 export interface SimulationProfile {
   /** The settings that all seeds share. The others are drawn as for a large seed. */
-  readonly shape?: Partial<SimClusterAndWorkloadSpec>
+  readonly shape?: Partial<SimClusterShape>
   /** Whether Redis listeners and their clients take part. Default: false. */
   readonly redis?: boolean
   /** Virtual seconds in which faults happen. */
@@ -27,7 +27,7 @@ interface ProfileVariant {
   /** The kinds of faults. Unlike a large seed, a seed of a profile turns none of them off. */
   readonly faults: readonly FaultKind[]
   /** The settings that differ from the profile's. */
-  readonly shape?: Partial<SimClusterAndWorkloadSpec>
+  readonly shape?: Partial<SimClusterShape>
   /** Default: craq. */
   readonly replication?: ReplicationProtocolName
 }
@@ -124,7 +124,9 @@ export const SIMULATION_PROFILES = {
       { faults: ['slot-moves', 'outage-in-move', 'cut-in-move'] },
     ],
   },
-  /** Redis clients use listeners and proxies. Only a run without faults shows that long work drops no member. */
+  /**
+   * Redis clients use listeners and proxies. Only a run without faults shows that long work drops no member.
+   */
   redis: {
     shape: { ...ONE_CHAIN, ...ONE_QUIET_CLIENT, chains: 2 },
     redis: true,

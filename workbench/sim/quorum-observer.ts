@@ -8,7 +8,7 @@ import { ReplicaGroupObserver } from './replica-group-observer.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
 /** Observes groups that replicate with Raft, and checks Raft's five properties in each group. */
-export class RaftGroupInvariantObserver extends ReplicaGroupObserver {
+export class QuorumInvariantObserver extends ReplicaGroupObserver {
   protected readonly sameness = 'StateMachineSafety'
   readonly #rafts = new Map(
     Array.from(this.logs.keys(), (chain) => [

@@ -11,7 +11,7 @@ import { PipelinedWriteWorkload } from './client/pipelines.ts'
 import { checkHeadsHaveRightClocks, setWallClocks } from './clocks.ts'
 import { SimCluster, SMALL_COPIES_S } from './cluster.ts'
 import { createFaultInjectorClusterAccess } from './cluster-faults.ts'
-import { hasCachesOrMirrors, type SimClusterAndWorkloadSpec, SMALL_CLUSTER_SPEC } from './cluster-shape.ts'
+import { hasCachesOrMirrors, type SimClusterShape, SMALL_CLUSTER_SHAPE } from './cluster-shape.ts'
 import { checkExpiredKeysDeleted, startExpiryWorkload } from './expiry.ts'
 import { hasSlowLinksInSites } from './faults/bad-environments.ts'
 import { generateElectionStormPlan } from './faults/election-storm.ts'
@@ -23,7 +23,7 @@ import {
   MEMBERSHIP_FAULT_KINDS,
   SLOT_MOVE_FAULT_KINDS,
 } from './faults/kinds.ts'
-import { NemesisFaultInjector } from './faults/nemesis.ts'
+import { Nemesis } from './faults/nemesis.ts'
 import { type FaultPlan, guaranteesUnderFaultPlan } from './faults/plan.ts'
 import {
   advanceTimeUntilOrFail,
@@ -44,7 +44,7 @@ import {
 import type { SimReplicaHostFactory } from './replica-group-observer.ts'
 import type { RedisWorkloadResult, SimulationFailure, SimulationResult } from './result.ts'
 import { checkScrubRepairsRow } from './scrub.ts'
-import { generateDatacenterLayout } from './sites.ts'
+import { generateSiteLayout } from './sites.ts'
 import { addZnodeClients } from './znode-client/add-clients.ts'
 import type { SharedZnodeWorkloadState } from './znode-client/znode-workload.ts'
 
@@ -69,7 +69,7 @@ export interface SimulationOptions {
   readonly faultsPerSecond?: number
   /** The faults of this run. Default: drawn from the seed. */
   readonly plan?: FaultPlan
-  readonly shape?: Partial<SimClusterAndWorkloadSpec>
+  readonly shape?: Partial<SimClusterShape>
   /** The protocol that replicates the chains. Default: craq. */
   readonly replication?: ReplicationProtocolName
   /** Whether Redis listeners and their clients take part. Default: see `hasRedis`. */
@@ -167,11 +167,11 @@ const HASTE_IS_SHORT = 4
 /** Share of the runs in which scrubs run all the time, and repair a row at the end. */
 const SCRUB_SHARE = 0.25
 
-function drawShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadSpec {
+function drawShape(rng: Rng, options: SimulationOptions): SimClusterShape {
   const servers = options.servers ?? options.shape?.servers ?? rng.pick([3, 3, 4, 4, 5])
   const edges = rng.fork('edges')
   return {
-    ...SMALL_CLUSTER_SPEC,
+    ...SMALL_CLUSTER_SHAPE,
     coordinators: rng.chance(0.1) ? 5 : 3,
     servers,
     serversMax: servers + 2,
@@ -197,7 +197,7 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadS
     retainedBytesMax: rng.pick([2_000, 20_000, 64 * 1024 * 1024]),
     segmentBytes: rng.fork('segments').pick([1_024, 4_096, 4_096]),
     retainedLogBytesMax: rng.fork('retained log').pick([0, 8_192, 32_768, 262_144]),
-    busyReadsPerSecond: rng.fork('group commit').pick([1, SMALL_CLUSTER_SPEC.busyReadsPerSecond]),
+    busyReadsPerSecond: rng.fork('group commit').pick([1, SMALL_CLUSTER_SHAPE.busyReadsPerSecond]),
     ...drawZnodeClients(rng.fork('znode clients')),
     iterationUs: rng.pick([0, 0, 0, 20, 200]),
     pace: rng.pick([1, 2, 2]),
@@ -215,13 +215,9 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadS
  */
 const SITES_SHARE = 0.15
 
-function withSites(
-  rng: Rng,
-  shape: SimClusterAndWorkloadSpec,
-  options: SimulationOptions,
-): SimClusterAndWorkloadSpec {
+function withSites(rng: Rng, shape: SimClusterShape, options: SimulationOptions): SimClusterShape {
   if (isDescribed(options) || shape.servers === 0 || !rng.chance(SITES_SHARE)) return shape
-  return { ...shape, sites: generateDatacenterLayout(rng, shape.replicationFactor) }
+  return { ...shape, sites: generateSiteLayout(rng, shape.replicationFactor) }
 }
 
 /**
@@ -232,7 +228,7 @@ function drawReplication(
   rng: Rng,
   servers: number,
   { replication }: SimulationOptions,
-): Partial<SimClusterAndWorkloadSpec> {
+): Partial<SimClusterShape> {
   if (replication === undefined) return {}
   if (!hasFixedMembers(replication)) return { replication }
   const quorumRng = rng.fork('quorum')
@@ -245,7 +241,7 @@ function drawReplication(
 }
 
 /** Without a leader, clients have no caches, hashes or ordered writes. They race for keys instead. */
-const drawLeaderless = (rng: Rng): Partial<SimClusterAndWorkloadSpec> => ({
+const drawLeaderless = (rng: Rng): Partial<SimClusterShape> => ({
   pipeliningClients: 0,
   cachingClients: 0,
   mirroringClients: 0,
@@ -299,7 +295,7 @@ function hasRedis(rng: Rng, options: SimulationOptions): boolean {
  * Draws a cluster for a run with Redis clients, which do most of the work. Chains are short, so that some
  * servers hold few chains or none, and must forward most Redis requests.
  */
-function drawRedisShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadSpec {
+function drawRedisShape(rng: Rng, options: SimulationOptions): SimClusterShape {
   return {
     ...drawShape(rng, options),
     replicationFactor: rng.pick([2, 2, 3]),
@@ -314,7 +310,7 @@ function drawRedisShape(rng: Rng, options: SimulationOptions): SimClusterAndWork
   }
 }
 
-function drawStormShape(rng: Rng, options: SimulationOptions): SimClusterAndWorkloadSpec {
+function drawStormShape(rng: Rng, options: SimulationOptions): SimClusterShape {
   return {
     ...drawShape(rng, options),
     coordinators: rng.pick([3, 3, 5]),
@@ -345,7 +341,7 @@ const drawZnodeClients = (rng: Rng) => ({
 
 function drawPlan(
   rng: Rng,
-  shape: SimClusterAndWorkloadSpec,
+  shape: SimClusterShape,
   options: SimulationOptions,
   furtherClients: number,
 ): FaultPlan {
@@ -402,7 +398,7 @@ async function live(
 ): Promise<void> {
   cluster.boot()
   await advanceTimeUntilOrFail(cluster, 'the chains begin', BEGIN_WITHIN_S, () => cluster.isWhole)
-  const nemesis = new NemesisFaultInjector(createFaultInjectorClusterAccess(cluster), plan)
+  const nemesis = new Nemesis(createFaultInjectorClusterAccess(cluster), plan)
   cluster.startClients()
   // Start the client that tests key expiry, unless the run has Redis clients, which test expiry themselves.
   // The expiry client needs `runKvOperationProgram`, and servers with a Redis listener do not run that.

@@ -3,7 +3,7 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { SitePlacement } from '../../protocol/site-placement.ts'
 import type { Rng } from './kernel/rng.ts'
 
-export interface DatacenterLayout {
+export interface SiteLayout {
   /** The sites of n1, n2 and so on, and likewise of the coordinators. The list repeats. */
   readonly homes: readonly string[]
   readonly placement: SitePlacement
@@ -12,7 +12,7 @@ export interface DatacenterLayout {
 }
 
 /** Draws two or three sites. The placement may ask for more servers than a site has. */
-export function generateDatacenterLayout(rng: Rng, replicationFactor: number): DatacenterLayout {
+export function generateSiteLayout(rng: Rng, replicationFactor: number): SiteLayout {
   const homes = [...rng.pick(['aab', 'ab', 'abc'])]
   const members = Array.from({ length: replicationFactor }, (_, i) => homes[i % homes.length] ?? '')
   const placement = [...new Set(members)].map((site) => ({
@@ -27,17 +27,17 @@ export function generateDatacenterLayout(rng: Rng, replicationFactor: number): D
 }
 
 /** Returns the site of a process. Clients and the operator are in the first site. */
-export function datacenterOfProcess({ homes }: DatacenterLayout, process: string): string {
+export function siteOfProcess({ homes }: SiteLayout, process: string): string {
   const number = Number(/^(?:n|coordinator-)(\d+)$/.exec(process)?.[1] ?? 1)
   return homes[(number - 1) % homes.length] ?? ''
 }
 
-export const createDatacenterDelayFunction = (sites: DatacenterLayout) => (a: string, b: string) =>
-  datacenterOfProcess(sites, a) === datacenterOfProcess(sites, b) ? 0 : sites.distanceUs
+export const createSiteDelayFunction = (sites: SiteLayout) => (a: string, b: string) =>
+  siteOfProcess(sites, a) === siteOfProcess(sites, b) ? 0 : sites.distanceUs
 
 /** Whether each site is one piece of the chain, and the head is in the placement's first site that it has. */
-export function isChainOrderedByDatacenter(sites: DatacenterLayout, config: ChainConfig | null): boolean {
-  const homes = config?.members.map(({ server }) => datacenterOfProcess(sites, server)) ?? []
+export function isChainOrderedBySite(sites: SiteLayout, config: ChainConfig | null): boolean {
+  const homes = config?.members.map(({ server }) => siteOfProcess(sites, server)) ?? []
   const first = sites.placement.find(({ site }) => homes.includes(site))?.site ?? homes[0]
   return homes[0] === first && homes.every((site, i) => homes.indexOf(site) === i || homes[i - 1] === site)
 }

@@ -1,11 +1,11 @@
 /** Holds the formulas of docs/comparing/COMPARISON.md against the real protocols on simulated links. */
 import { describe, expect, test } from 'vitest'
-import { COMPARED_PROTOCOLS_AND_STORES } from '../../../workbench/compare/description/contenders.ts'
+import { CONTENDERS } from '../../../workbench/compare/description/contenders.ts'
 import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
 import { predictMetricByFormula } from '../../../workbench/compare/report/formulas.ts'
 import { simulatedSlices } from '../../support/simulated-slices.ts'
 
-const protocols = COMPARED_PROTOCOLS_AND_STORES.flatMap((one) =>
+const protocols = CONTENDERS.flatMap((one) =>
   one.kind === 'catenary' && one.deployed === undefined && one.isLinearizable ? [one.name] : [],
 )
 const allBut = (name: string) => protocols.filter((other) => other !== name)

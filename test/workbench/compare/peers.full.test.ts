@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { COMPARED_PROTOCOLS_AND_STORES } from '../../../workbench/compare/description/contenders.ts'
+import { CONTENDERS } from '../../../workbench/compare/description/contenders.ts'
 import { parseNetworkConditions } from '../../../workbench/compare/description/network.ts'
 import { openLoadTarget } from '../../../workbench/compare/load/open-target.ts'
 import type {
@@ -34,7 +34,7 @@ async function expectValue(kind: string, reader: Reader, key: string, value: Uin
 
 test('every peer is a contender, and says why it cannot be measured at a point', () => {
   expect(Object.keys(THIRD_PARTY_SYSTEMS_UNDER_TEST)).toEqual(
-    COMPARED_PROTOCOLS_AND_STORES.filter(({ kind }) => kind === 'peer').map(({ name }) => name),
+    CONTENDERS.filter(({ kind }) => kind === 'peer').map(({ name }) => name),
   )
   const network = parseNetworkConditions({
     replicas: 3,

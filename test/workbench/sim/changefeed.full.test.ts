@@ -8,7 +8,7 @@ import type { ChangefeedPage, ReadResult } from '../../../protocol/commands.ts'
 import { type Entry, entryVersion } from '../../../protocol/entry.ts'
 import { asChainId, asKey, type ChainId } from '../../../protocol/ids.ts'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
-import type { SimClusterAndWorkloadSpec } from '../../../workbench/sim/cluster-shape.ts'
+import type { SimClusterShape } from '../../../workbench/sim/cluster-shape.ts'
 import { stopClientsAndRunFinalChecks } from '../../../workbench/sim/finish.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
@@ -16,7 +16,7 @@ const C0 = asChainId('c0')
 
 async function begun(
   seed: number,
-  shape: Partial<SimClusterAndWorkloadSpec> = {},
+  shape: Partial<SimClusterShape> = {},
   slotsStay = true,
 ): Promise<SimCluster> {
   const cluster = new SimCluster({ rng: new Rng(seed), shape, slotsStay })

@@ -31,7 +31,7 @@ export async function chaos(options: {
   /** Number of additional coordinators. Members are added, removed and replaced all the time. */
   readonly spares?: number
   /** The model of a bad network, which applies until the faults end. */
-  readonly harsh?: MessageFaultRates
+  readonly messageFaults?: MessageFaultRates
   readonly verbose?: boolean
 }): Promise<{
   readonly hash: string
@@ -41,9 +41,9 @@ export async function chaos(options: {
   readonly ensemble: Ensemble
 }> {
   const { seed, seconds } = options
-  const harsh = { ...PEACE, ...options.harsh }
+  const messageFaults = { ...PEACE, ...options.messageFaults }
   const ensemble = new Ensemble(seed, {
-    harsh: options.harsh === undefined ? null : harsh,
+    messageFaults: options.messageFaults === undefined ? null : messageFaults,
     settings: {
       snapshotEntries: 60,
       reconfigPatienceMs: 2_000,
@@ -68,7 +68,7 @@ export async function chaos(options: {
   }
   change.ends = true
   heal(ensemble)
-  Object.assign(harsh, PEACE)
+  Object.assign(messageFaults, PEACE)
   await observer.run(ensemble.scheduler.nowUs + 10_000_000)
   const before = outcomes.acknowledged.size
   await observer.run(ensemble.scheduler.nowUs + 2_000_000)

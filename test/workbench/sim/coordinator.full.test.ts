@@ -219,8 +219,8 @@ describe('chaos', () => {
   })
 
   test('links that lose, double and delay', async () => {
-    const harsh = { lose: 0.05, duplicate: 0.1, late: 0.1, lateUs: 300_000 }
-    const { acknowledged } = await chaos({ seed: 11, seconds: 20, harsh })
+    const messageFaults = { lose: 0.05, duplicate: 0.1, late: 0.1, lateUs: 300_000 }
+    const { acknowledged } = await chaos({ seed: 11, seconds: 20, messageFaults })
     expect(acknowledged).toBeGreaterThan(100)
   })
 

@@ -3,7 +3,7 @@ import { SimCluster } from '../../../workbench/sim/cluster.ts'
 import { createFaultInjectorClusterAccess } from '../../../workbench/sim/cluster-faults.ts'
 import { generateFaultPlan } from '../../../workbench/sim/faults/generate-plan.ts'
 import { DEFAULT_FAULT_KINDS, type FaultKind } from '../../../workbench/sim/faults/kinds.ts'
-import { NemesisFaultInjector } from '../../../workbench/sim/faults/nemesis.ts'
+import { Nemesis } from '../../../workbench/sim/faults/nemesis.ts'
 import { type Fault, type FaultPlan, guaranteesUnderFaultPlan } from '../../../workbench/sim/faults/plan.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { HashedEventTrace } from '../../../workbench/sim/kernel/trace.ts'
@@ -26,7 +26,7 @@ async function struck(plan: FaultPlan) {
     shape: { coordinators: 3, servers: 4, clients: plan.clients, sessionTimeoutMs: SESSION_TIMEOUT_MS },
   })
   expect(await cluster.begin()).toBe(true)
-  const nemesis = new NemesisFaultInjector(createFaultInjectorClusterAccess(cluster), plan)
+  const nemesis = new Nemesis(createFaultInjectorClusterAccess(cluster), plan)
   nemesis.begin()
   return { cluster, nemesis, faults }
 }

@@ -2,11 +2,11 @@ import { describe, expect, test, vi } from 'vitest'
 import { asServerId } from '../../../protocol/ids.ts'
 import { serverRegistrationFromJson, serverRegistrationPath } from '../../../runtime/cluster-znodes.ts'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
-import type { SimClusterAndWorkloadSpec } from '../../../workbench/sim/cluster-shape.ts'
+import type { SimClusterShape } from '../../../workbench/sim/cluster-shape.ts'
 import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../../workbench/sim/finish.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
-async function begun(seed: number, shape: Partial<SimClusterAndWorkloadSpec> = {}): Promise<SimCluster> {
+async function begun(seed: number, shape: Partial<SimClusterShape> = {}): Promise<SimCluster> {
   const cluster = new SimCluster({ rng: new Rng(seed), shape })
   expect(await cluster.begin()).toBe(true)
   return cluster
@@ -24,7 +24,7 @@ async function expectWell(cluster: SimCluster): Promise<void> {
 }
 
 /** A run in which the head, the middle and the tail crash one after the other. */
-async function crashes(seed: number, shape: Partial<SimClusterAndWorkloadSpec> = {}): Promise<SimCluster> {
+async function crashes(seed: number, shape: Partial<SimClusterShape> = {}): Promise<SimCluster> {
   const cluster = await begun(seed, shape)
   for (const role of [0, 1, 2]) {
     await cluster.seconds(1)

@@ -10,9 +10,9 @@ import {
   type ReplicationProtocolName,
 } from '../../../protocol/replication.ts'
 
-export type ComparedProtocolOrStore = ComparedCatenaryProtocol | ComparedThirdPartyStore
+export type Contender = CatenaryContender | ThirdPartyContender
 
-interface Named {
+interface ContenderBase {
   readonly name: string
   /** The name in charts and tables. */
   readonly title: string
@@ -20,7 +20,7 @@ interface Named {
 }
 
 /** A protocol on Catenary's servers. */
-export interface ComparedCatenaryProtocol extends Named {
+export interface CatenaryContender extends ContenderBase {
   readonly kind: 'catenary'
   readonly replication: ReplicationProtocolName
   /** Where clients send reads. With `any`, the experiment's `route` chooses. */
@@ -38,7 +38,7 @@ export interface ComparedCatenaryProtocol extends Named {
 }
 
 /** Another project's store. */
-export interface ComparedThirdPartyStore extends Named {
+export interface ThirdPartyContender extends ContenderBase {
   readonly kind: 'peer'
 }
 
@@ -56,8 +56,8 @@ const TITLES: Readonly<Record<string, string>> = {
 
 function protocol(
   replication: ReplicationProtocolName,
-  changes: Partial<ComparedCatenaryProtocol> = {},
-): ComparedCatenaryProtocol {
+  changes: Partial<CatenaryContender> = {},
+): CatenaryContender {
   return {
     kind: 'catenary',
     name: replication,
@@ -71,14 +71,14 @@ function protocol(
   }
 }
 
-const peer = (name: string, title: string, reads: 'linearizable' | 'stale'): ComparedThirdPartyStore => ({
+const peer = (name: string, title: string, reads: 'linearizable' | 'stale'): ThirdPartyContender => ({
   kind: 'peer',
   name,
   title,
   isLinearizable: reads === 'linearizable',
 })
 
-export const COMPARED_PROTOCOLS_AND_STORES: readonly ComparedProtocolOrStore[] = [
+export const CONTENDERS: readonly Contender[] = [
   ...REPLICATION_PROTOCOL_NAMES.map((replication) => protocol(replication)),
   protocol('raft-lease', { name: 'raft-followers', title: 'Raft, follower reads', readsAt: 'any' }),
   protocol('raft-lease', {

@@ -12,7 +12,7 @@ import {
   ycsbWorkload,
 } from '../workload/workloads.ts'
 import { ZIPFIAN_CONSTANT } from '../workload/zipfian.ts'
-import { COMPARED_PROTOCOLS_AND_STORES, type ComparedProtocolOrStore } from './contenders.ts'
+import { CONTENDERS, type Contender } from './contenders.ts'
 import { type SimulatedHardwareCosts, withDefaultHardwareCosts } from './costs.ts'
 import {
   type ExperimentCaseSettings,
@@ -21,12 +21,7 @@ import {
   overrideExperimentSettings,
 } from './description.ts'
 import { ExperimentError } from './experiment-error.ts'
-import {
-  hasSlowDisk,
-  parseReplicaKillsAndSlowdowns,
-  parseSlowDisks,
-  type ReplicaKillOrSlowdown,
-} from './faults.ts'
+import { hasSlowDisk, parseReplicaFaults, parseSlowDisks, type ReplicaFault } from './faults.ts'
 import type { MetricName } from './metrics.ts'
 import {
   hasNoDelaysOrLimits,
@@ -44,14 +39,14 @@ import {
 export interface Experiment {
   readonly description: ExperimentDescription
   /** The first contender runs twice, and its second copy is the control. */
-  readonly contenders: readonly ComparedProtocolOrStore[]
+  readonly contenders: readonly Contender[]
   readonly cases: readonly ExperimentCase[]
   /** The points of all cases. A result names its point by the index in this list. */
-  readonly points: readonly MeasurementConditions[]
+  readonly points: readonly MeasurementPoint[]
   /** How often every system is started anew. In the simulator, each start has another seed. */
   readonly starts: number
   /** Returns the number of slices of each contender at a point in one start. */
-  roundsAt(point: MeasurementConditions): number
+  roundsAt(point: MeasurementPoint): number
   /** How long each system works after its start before it is measured. The simulator needs no warm-up. */
   readonly warmUpMs: number
   readonly seed: number
@@ -66,11 +61,11 @@ export interface ExperimentCase {
   readonly settings: ExperimentCaseSettings
   readonly varies: SweepParameterName | null
   readonly show: readonly MetricName[]
-  readonly points: readonly MeasurementConditions[]
+  readonly points: readonly MeasurementPoint[]
 }
 
 /** The conditions of one measurement. */
-export interface MeasurementConditions {
+export interface MeasurementPoint {
   /** The value of the parameter that varies, or null if none does. */
   readonly x: number | null
   readonly replicas: number
@@ -93,7 +88,7 @@ export interface MeasurementConditions {
   /** How much longer each sync of a replica's log takes, `n1` first. */
   readonly syncDelaysMs: readonly number[]
   /** If there are any, the measurement keeps a timeline. */
-  readonly faults: readonly ReplicaKillOrSlowdown[]
+  readonly faults: readonly ReplicaFault[]
   /** The length of a slice with faults. Any other slice goes on until it has enough requests. */
   readonly sliceMs: number
 }
@@ -149,7 +144,7 @@ export function buildExperiment(description: ExperimentDescription): Experiment 
 }
 
 /** A small experiment gets more rounds, and a large one still ends within minutes. */
-function usualRounds(point: MeasurementConditions, points: readonly MeasurementConditions[], sides: number) {
+function usualRounds(point: MeasurementPoint, points: readonly MeasurementPoint[], sides: number) {
   const [fitting, max] = isCpuBound(point)
     ? [
         CPU_BOUND_SAMPLE.slicesInStart / points.filter(isCpuBound).length,
@@ -159,23 +154,19 @@ function usualRounds(point: MeasurementConditions, points: readonly MeasurementC
   return Math.max(1, Math.min(Math.ceil(max), Math.floor(fitting / sides)))
 }
 
-function contendersOf(names: readonly string[]): ComparedProtocolOrStore[] {
+function contendersOf(names: readonly string[]): Contender[] {
   if (names.length === 0) throw new ExperimentError('protocols: the list is empty')
   return names.map((name, i) => {
     if (names.indexOf(name) < i)
       throw new ExperimentError(`protocols: ${name} is named twice; the first one always runs twice`)
-    const contender = COMPARED_PROTOCOLS_AND_STORES.find((known) => known.name === name)
+    const contender = CONTENDERS.find((known) => known.name === name)
     if (contender !== undefined) return contender
-    const known = COMPARED_PROTOCOLS_AND_STORES.map((one) => one.name).join(', ')
+    const known = CONTENDERS.map((one) => one.name).join(', ')
     throw new ExperimentError(`protocols: "${name}" is not one of ${known}`)
   })
 }
 
-function refuseUnable(
-  contender: ComparedProtocolOrStore,
-  points: readonly MeasurementConditions[],
-  isSimulated: boolean,
-): void {
+function refuseUnable(contender: Contender, points: readonly MeasurementPoint[], isSimulated: boolean): void {
   const { name } = contender
   if (isSimulated && (contender.kind === 'peer' || contender.deployed !== undefined))
     throw new ExperimentError(`protocols: ${name} runs only on real processes, so it cannot be simulated`)
@@ -247,7 +238,7 @@ function caseOf(
 }
 
 /** Reads and writes are shown apart, because a median of both would hide the rarer kind. */
-function usualMetricsAt(points: readonly MeasurementConditions[]): MetricName[] {
+function usualMetricsAt(points: readonly MeasurementPoint[]): MetricName[] {
   const hasFaults = points.some(({ faults }) => faults.length > 0)
   if (!hasFaults && points.every(({ loop }) => loop.type === 'closed')) return ['throughput']
   const shares = points.map(({ workload }) => workloadReadFraction(workload))
@@ -257,7 +248,7 @@ function usualMetricsAt(points: readonly MeasurementConditions[]): MetricName[] 
   return hasFaults ? metrics.filter((metric) => metric.endsWith('p99')) : metrics
 }
 
-function pointOf(settings: ExperimentCaseSettings, x: number | null): MeasurementConditions {
+function pointOf(settings: ExperimentCaseSettings, x: number | null): MeasurementPoint {
   const number = (name: SweepParameterName) => {
     const given = settings[name]
     return given === undefined ? null : (parseSweepParameterValues(name, given)[0] ?? null)
@@ -272,7 +263,7 @@ function pointOf(settings: ExperimentCaseSettings, x: number | null): Measuremen
     sites: settings.site ?? [],
     links: settings.link ?? [],
   })
-  const faults = parseReplicaKillsAndSlowdowns({
+  const faults = parseReplicaFaults({
     replicas,
     kills: settings.kill ?? [],
     slows: settings.slow ?? [],
@@ -326,7 +317,7 @@ function workloadOf(
 function sliceMsOf(
   { seconds }: ExperimentCaseSettings,
   { links }: NetworkConditions,
-  faults: readonly ReplicaKillOrSlowdown[],
+  faults: readonly ReplicaFault[],
 ): number {
   const lastMs = faults.at(-1)?.atMs ?? null
   if (seconds === undefined && lastMs !== null) return lastMs + AFTER_FAULT_MS
@@ -337,5 +328,5 @@ function sliceMsOf(
 }
 
 /** Whether the speed of the programs decides the rate at a point, and not a fixed rate, a link or a fault. */
-export const isCpuBound = ({ loop, faults, network, cpuPercent }: MeasurementConditions): boolean =>
+export const isCpuBound = ({ loop, faults, network, cpuPercent }: MeasurementPoint): boolean =>
   loop.type === 'closed' && faults.length === 0 && (cpuPercent !== null || hasNoDelaysOrLimits(network))

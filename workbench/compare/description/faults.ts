@@ -2,7 +2,7 @@
 import { ExperimentError } from './experiment-error.ts'
 
 /** `replica` is a position that counts from 0, where 0 is the head, the leader or the primary. */
-export type ReplicaKillOrSlowdown =
+export type ReplicaFault =
   /** The replica's process is killed, and does not return. */
   | { readonly type: 'kill'; readonly replica: number; readonly atMs: number }
   /** The replica works `times` as slowly from then on. */
@@ -17,19 +17,19 @@ const SYNC_DELAY_MS_MAX = 500
  * @returns the faults in the order of their times.
  * @throws {ExperimentError} a text is malformed, or names a replica that does not exist.
  */
-export function parseReplicaKillsAndSlowdowns(settings: {
+export function parseReplicaFaults(settings: {
   readonly replicas: number
   readonly kills: readonly string[]
   readonly slows: readonly string[]
-}): ReplicaKillOrSlowdown[] {
+}): ReplicaFault[] {
   const { replicas } = settings
-  const kills = settings.kills.map((text): ReplicaKillOrSlowdown => {
+  const kills = settings.kills.map((text): ReplicaFault => {
     const [, name, time] = /^(\w+)@(\d+(?:\.\d+)?m?s)$/.exec(text) ?? []
     if (name === undefined || time === undefined)
       throw new ExperimentError(`kill: write "${text}" like n3@2s or last@500ms`)
     return { type: 'kill', replica: positionOf(name, replicas), atMs: msOf(time) }
   })
-  const slows = settings.slows.map((text): ReplicaKillOrSlowdown => {
+  const slows = settings.slows.map((text): ReplicaFault => {
     const [, name, factor, time = '0s'] = /^(\w+)=(\d+(?:\.\d+)?)x(?:@(\d+(?:\.\d+)?m?s))?$/.exec(text) ?? []
     const times = Number(factor)
     if (name === undefined || times <= 1 || times > SLOWNESS_MAX)
@@ -67,7 +67,7 @@ export function parseSlowDisks(texts: readonly string[], replicas: number): numb
 export const hasSlowDisk = ({ syncDelaysMs }: { readonly syncDelaysMs: readonly number[] }): boolean =>
   syncDelaysMs.some((ms) => ms > 0)
 
-export const describeReplicaKillOrSlowdown = (fault: ReplicaKillOrSlowdown): string =>
+export const describeReplicaFault = (fault: ReplicaFault): string =>
   `n${fault.replica + 1} ${fault.type === 'kill' ? 'is killed' : `turns ${fault.times} times slower`}`
 
 function positionOf(name: string, replicas: number): number {

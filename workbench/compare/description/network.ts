@@ -109,10 +109,10 @@ export function parseNetworkConditions(settings: NetworkSettings): NetworkCondit
   return { links, bandwidths, sites }
 }
 
-type Groups = Map<string, readonly string[]>
+type HostGroups = Map<string, readonly string[]>
 
 /** Adds each site to the groups of hosts that a link may name. @returns the site of each host. */
-function addSites(groups: Groups, texts: readonly string[]): Record<string, string> {
+function addSites(groups: HostGroups, texts: readonly string[]): Record<string, string> {
   const sites: Record<string, string> = {}
   for (const text of texts) {
     const [, site, list] = /^([a-z]\w*)=(.+)$/i.exec(text) ?? []
@@ -130,7 +130,7 @@ function addSites(groups: Groups, texts: readonly string[]): Record<string, stri
 }
 
 /** One text of `link`. */
-interface Rule {
+interface LinkRule {
   readonly delayMs: number
   readonly megabits: number | null
   /** The host, if the text names only one. Its bandwidth is then shared by all its links. */
@@ -138,7 +138,7 @@ interface Rule {
   joins(from: string, to: string): boolean
 }
 
-function ruleOf(text: string, groups: Groups): Rule {
+function ruleOf(text: string, groups: HostGroups): LinkRule {
   const [, first, second, list] = /^(\w+)(?:-(\w+))?=(.+)$/.exec(text) ?? []
   const amounts = list?.split(',') ?? []
   const [delay, ...moreDelays] = amounts.filter((amount) => /[mu]s$/i.test(amount))
@@ -160,7 +160,10 @@ function ruleOf(text: string, groups: Groups): Rule {
   }
 }
 
-function groupOf(groups: Groups, { name, setting }: { name: string; setting: string }): readonly string[] {
+function groupOf(
+  groups: HostGroups,
+  { name, setting }: { name: string; setting: string },
+): readonly string[] {
   const group = groups.get(name)
   if (group !== undefined) return group
   throw new ExperimentError(`${setting}: "${name}" is not one of ${[...groups.keys()].join(', ')}`)

@@ -1,6 +1,6 @@
 import { workloadReadFraction } from '../workload/workloads.ts'
-import type { ComparedProtocolOrStore } from './contenders.ts'
-import type { MeasurementConditions } from './experiment.ts'
+import type { Contender } from './contenders.ts'
+import type { MeasurementPoint } from './experiment.ts'
 import {
   clientNameAtIndex,
   findLinkConditions,
@@ -12,11 +12,7 @@ import {
  * Returns the positions of the replicas that a client asks, if any replica can take the request. A client
  * whose site has replicas asks only those.
  */
-export function replicaIndexesServingClient(
-  contender: ComparedProtocolOrStore,
-  point: MeasurementConditions,
-  client: number,
-) {
+export function replicaIndexesServingClient(contender: Contender, point: MeasurementPoint, client: number) {
   const { route, replicas, network } = point
   const all = Array.from({ length: replicas }, (_, position) => position).slice(
     sparesLeader(contender, point) ? 1 : 0,
@@ -43,7 +39,7 @@ export function replicaIndexesServingClient(
  * alone make the leader's link the busiest, and so do we. No such rule is known for the CPU, so some
  * contenders always do it.
  */
-function sparesLeader(contender: ComparedProtocolOrStore, point: MeasurementConditions): boolean {
+function sparesLeader(contender: Contender, point: MeasurementPoint): boolean {
   if (contender.kind !== 'catenary' || !contender.leaderSendsAllCopies || contender.readsAt !== 'any')
     return false
   const { replicas, chains, network, workload } = point

@@ -7,13 +7,13 @@ import type { LoadResult } from './run-load.ts'
 import type { LoadRunnerOptions } from './slice-load.ts'
 import type { LoadTargetSpec } from './target.ts'
 
-type Moments = Pick<LoadRunnerOptions, 'onBegin' | 'onEnd'>
+type SliceCallbacks = Pick<LoadRunnerOptions, 'onBegin' | 'onEnd'>
 
 /** Sends load to a store. Its calls throw if the store cannot be reached, or if the generator has ended. */
 export interface LoadGenerator {
   /** Writes the records of a workload through the first client. */
   fill(clients: readonly LoadTargetSpec[], workload: WorkloadSpec): Promise<void>
-  run(clients: readonly LoadTargetSpec[], load: LoadSpec, moments?: Moments): Promise<LoadResult>
+  run(clients: readonly LoadTargetSpec[], load: LoadSpec, moments?: SliceCallbacks): Promise<LoadResult>
   /** Never throws. */
   end(): Promise<void>
 }
@@ -31,7 +31,7 @@ export function startLoadGenerator(): LoadGenerator {
     child.once('exit', (code, signal) => resolve(signal ?? `status ${code}`))
     child.on('error', ({ message }) => resolve(message))
   })
-  const ask = (request: LoadProcessRequest, { onBegin, onEnd }: Moments = {}) =>
+  const ask = (request: LoadProcessRequest, { onBegin, onEnd }: SliceCallbacks = {}) =>
     new Promise<LoadResult | null>((resolve, reject) => {
       onMessage = (message) => {
         if (message.type === 'done') resolve(message.result)

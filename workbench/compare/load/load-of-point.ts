@@ -1,4 +1,4 @@
-import type { MeasurementConditions } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
 import type { LoadSpec } from './load-spec.ts'
 
@@ -22,7 +22,7 @@ const SLICE_MS_MAX = 10_000
 const START_MS_MAX = 2000
 
 /** Returns the load of one slice at a point. */
-export function loadSpecForConditions(point: MeasurementConditions, seed: number): LoadSpec {
+export function loadSpecForPoint(point: MeasurementPoint, seed: number): LoadSpec {
   const { workload, loop, network, replicas } = point
   // No request crosses more links than a write in a chain: to the head, to the tail, and all the way back.
   const delays = network.links.map(({ delayMs }) => delayMs).sort((a, b) => b - a)
@@ -45,7 +45,7 @@ export function loadSpecForConditions(point: MeasurementConditions, seed: number
   return { ...load, loop: { ...loop, outstandingMax }, leadInMs: leadInMs + travelMs }
 }
 
-function enoughAt({ workload, loop, sliceMs }: MeasurementConditions): NonNullable<LoadSpec['enough']> {
+function enoughAt({ workload, loop, sliceMs }: MeasurementPoint): NonNullable<LoadSpec['enough']> {
   const count = Math.max(
     SLICE_REQUESTS_MIN,
     loop.type === 'closed' ? REQUESTS_OF_SLOT_MIN * loop.outstanding : 0,
@@ -64,7 +64,7 @@ function enoughAt({ workload, loop, sliceMs }: MeasurementConditions): NonNullab
  * works at a time. Independent clients are not synchronized. So the first requests start one after the other,
  * each when the value of the one before has passed the narrowest link.
  */
-function startGapMsOf({ network, workload }: MeasurementConditions, outstanding: number): number {
+function startGapMsOf({ network, workload }: MeasurementPoint, outstanding: number): number {
   const limits = [
     ...Object.values(network.bandwidths),
     ...network.links.flatMap((link) => link.megabits ?? []),

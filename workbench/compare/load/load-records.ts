@@ -4,7 +4,7 @@ import { WorkloadOperationGenerator } from '../workload/operation-stream.ts'
 import type { WorkloadSpec } from './load-spec.ts'
 import type { LoadTarget, SingleRequestLoadOperation } from './target.ts'
 
-const OUTSTANDING = 256
+const OUTSTANDING_MAX = 256
 /** Limits the bytes in flight while a store is filled, so that large records do not overflow its queues. */
 const BYTES_IN_FLIGHT_MAX = 4 * 1024 * 1024
 /** Retries cover temporary errors, such as overload or a redirect just after the start. */
@@ -23,7 +23,7 @@ export function insertInitialRecords(
 ): Promise<void> {
   const generator = new WorkloadOperationGenerator(workload, new Rng(1))
   const fitting = Math.floor(BYTES_IN_FLIGHT_MAX / workload.valueBytes)
-  const outstanding = Math.max(1, Math.min(OUTSTANDING, fitting))
+  const outstanding = Math.max(1, Math.min(OUTSTANDING_MAX, fitting))
   let next = 0
   const inserter = async () => {
     while (next < workload.recordCount) await insert(target, generator.insertOf(next++))

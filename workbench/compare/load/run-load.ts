@@ -4,7 +4,7 @@ import type { LoadSpec } from './load-spec.ts'
 import { type LoadRunnerOptions, TimeSliceLoadRunner } from './slice-load.ts'
 import type { TimeSliceLoadStatistics } from './tally.ts'
 import type { LoadTarget } from './target.ts'
-import { OpenLoopLoadTimer } from './ticker.ts'
+import { OpenLoopTicker } from './ticker.ts'
 
 export interface LoadResult {
   readonly figures: TimeSliceLoadStatistics
@@ -17,7 +17,7 @@ export interface LoadResult {
   readonly cpuShare: number
 }
 
-let ticker: OpenLoopLoadTimer | null = null
+let ticker: OpenLoopTicker | null = null
 
 /** @param targets - one for each client. They stay open. */
 export async function runLoad(
@@ -25,7 +25,7 @@ export async function runLoad(
   targets: readonly LoadTarget[],
   options: Omit<LoadRunnerOptions, 'onDrained'> = {},
 ): Promise<LoadResult> {
-  if (load.loop.type === 'open') ticker ??= await OpenLoopLoadTimer.open()
+  if (load.loop.type === 'open') ticker ??= await OpenLoopTicker.open()
   const timers = new Set<NodeJS.Timeout>()
   const after = (ms: number, act: () => void) => {
     const timer = setTimeout(() => {

@@ -7,7 +7,7 @@ import { WorkloadOperationGenerator } from '../workload/operation-stream.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
 import { OpenLoopArrivalSchedule } from './arrivals.ts'
 import type { LoadSpec, OpenOrClosedLoop } from './load-spec.ts'
-import { RequestStatisticsCollector, type TimeSliceLoadStatistics } from './tally.ts'
+import { RequestTally, type TimeSliceLoadStatistics } from './tally.ts'
 import type {
   LoadOperation,
   LoadOperationCallback,
@@ -77,7 +77,7 @@ export class TimeSliceLoadRunner {
   readonly #clock: LoadClock
   readonly #options: LoadRunnerOptions
   readonly #generator: WorkloadOperationGenerator
-  readonly #tally: RequestStatisticsCollector
+  readonly #tally: RequestTally
   readonly #slots: Slot[] = []
   readonly #lanes: Lane[] = []
   /**
@@ -104,7 +104,7 @@ export class TimeSliceLoadRunner {
     this.#clock = clock
     this.#options = options
     this.#generator = options.generator ?? new WorkloadOperationGenerator(load.workload, new Rng(load.seed))
-    this.#tally = new RequestStatisticsCollector(load)
+    this.#tally = new RequestTally(load)
   }
 
   start(): void {

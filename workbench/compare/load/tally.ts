@@ -38,7 +38,7 @@ class Outcomes {
 /**
  * Counts the requests of one slice. A latency or an error belongs to the time at which its request started.
  */
-export class RequestStatisticsCollector {
+export class RequestTally {
   #measureMs: number
   readonly #enough: LoadSpec['enough']
   readonly #isOpen: boolean

@@ -22,15 +22,15 @@ const SLEEP_MS_MAX = 5
  * A timer for an open loop. The timers of the event loop have a resolution of 1 ms, which would be added to
  * the latencies. A sleeping thread wakes the main thread within about 0.1 ms.
  */
-export class OpenLoopLoadTimer {
+export class OpenLoopTicker {
   readonly #flags = new Int32Array(new SharedArrayBuffer(8))
   readonly #worker = new Worker(SOURCE, { eval: true, workerData: this.#flags })
   #onTick: (() => number) | null = null
   #isSleeping = false
 
   /** Starts the thread. It does not keep the process alive. */
-  static async open(): Promise<OpenLoopLoadTimer> {
-    const ticker = new OpenLoopLoadTimer()
+  static async open(): Promise<OpenLoopTicker> {
+    const ticker = new OpenLoopTicker()
     await once(ticker.#worker, 'message')
     ticker.#worker.on('message', () => {
       ticker.#isSleeping = false

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { throttleProcess } from '../../sim/local-cluster/throttle-process.ts'
 import { type CpuQuotaGroups, openCpuQuotaGroups } from '../cpu-quota.ts'
-import type { ComparedProtocolOrStore } from '../description/contenders.ts'
-import type { MeasurementConditions } from '../description/experiment.ts'
-import type { ReplicaKillOrSlowdown } from '../description/faults.ts'
+import type { Contender } from '../description/contenders.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
+import type { ReplicaFault } from '../description/faults.ts'
 import { clientNameAtIndex, type NetworkConditions, replicaNameAtIndex } from '../description/network.ts'
 import { replicaIndexesServingClient } from '../description/route.ts'
 import type { WorkloadSpec } from '../load/load-spec.ts'
@@ -14,8 +14,8 @@ import type { RunningSystemUnderTest } from '../systems/system.ts'
 
 const PLAIN: NetworkConditions = { links: [], bandwidths: {}, sites: {} }
 /** A system that has lost a member without a fault gets this long to become whole again. */
-const WHOLE_MS = 15_000
-const LOOK_EVERY_MS = 100
+const RECOVERY_TIMEOUT_MS = 15_000
+const POLL_MS = 100
 /**
  * A system has settled when its servers together use less than this share of a core, beside their heartbeats.
  */
@@ -55,7 +55,7 @@ export class BenchmarkDeployment {
    */
   async findPositions(): Promise<void> {
     const { replicas } = this.system.record
-    for (const endMs = performance.now() + WHOLE_MS; ; await sleep(LOOK_EVERY_MS)) {
+    for (const endMs = performance.now() + RECOVERY_TIMEOUT_MS; ; await sleep(POLL_MS)) {
       this.#signal.throwIfAborted()
       let problem: string | null = null
       this.#members = await this.system.members().catch(({ message }: Error) => {
@@ -75,7 +75,7 @@ export class BenchmarkDeployment {
   }
 
   /** Applies the links, the slow disks and the CPU quota of a point. With null, it removes them. */
-  async setConditions(point: MeasurementConditions | null): Promise<void> {
+  async setConditions(point: MeasurementPoint | null): Promise<void> {
     const cpuPercent = point?.cpuPercent ?? null
     if (cpuPercent === null) this.#liftQuota()
     else if (cpuPercent !== this.#cpuPercent) {
@@ -95,7 +95,7 @@ export class BenchmarkDeployment {
   }
 
   /** Describes how each client of a point reaches the system. */
-  clients(contender: ComparedProtocolOrStore, point: MeasurementConditions): LoadTargetSpec[] {
+  clients(contender: Contender, point: MeasurementPoint): LoadTargetSpec[] {
     const members = this.#members
     return Array.from({ length: point.clients }, (_, client) => {
       const { positions, seeksFastest } = replicaIndexesServingClient(contender, point, client)
@@ -134,7 +134,7 @@ export class BenchmarkDeployment {
   }
 
   /** @throws if the replica's process has exited. */
-  inflict(fault: ReplicaKillOrSlowdown): void {
+  inflict(fault: ReplicaFault): void {
     const server = this.system.servers.find(({ name }) => name === this.#members[fault.replica])
     const { name = '', pid = 0 } = server ?? {}
     if (pid <= 0) throw new Error(`${replicaNameAtIndex(fault.replica)} has no process`)

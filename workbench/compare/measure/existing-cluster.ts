@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '../../../client/client.ts'
 import { connect } from '../../../client/connect.ts'
 import { isChainMeantToExist } from '../../../protocol/cluster.ts'
-import { COMPARED_PROTOCOLS_AND_STORES } from '../description/contenders.ts'
+import { CONTENDERS } from '../description/contenders.ts'
 import {
   DURABILITY_LEVELS,
   type ExperimentCaseSettings,
@@ -49,7 +49,7 @@ export async function adaptExperimentToExistingCluster(
   refuseOwnProcesses(description)
   const client = await reach(cluster)
   try {
-    return fitted(description, await factsOf(client))
+    return fitted(description, await fetchClusterFacts(client))
   } finally {
     await client.close()
   }
@@ -68,7 +68,7 @@ export async function withExistingCluster(
   refuseOwnProcesses(experiment.description)
   const client = await reach(cluster)
   try {
-    const facts = await factsOf(client)
+    const facts = await fetchClusterFacts(client)
     const protocols = experiment.contenders.map(({ name }) => name)
     fitted({ ...experiment.description, protocols }, facts)
     const prefix = `catenary-compare/${randomBytes(4).toString('hex')}/`
@@ -109,9 +109,9 @@ function refuseOwnProcesses(description: ExperimentDescription): void {
   }
 }
 
-type Facts = Awaited<ReturnType<typeof factsOf>>
+type ClusterFacts = Awaited<ReturnType<typeof fetchClusterFacts>>
 
-async function factsOf(client: Client) {
+async function fetchClusterFacts(client: Client) {
   const answers = await client.status({ timeoutMs: STATUS_MS })
   const status = answers.find((answer) => answer.status?.cluster != null)?.status
   if (status?.cluster == null) {
@@ -133,9 +133,9 @@ async function factsOf(client: Client) {
   }
 }
 
-function fitted(description: ExperimentDescription, facts: Facts): ExperimentDescription {
+function fitted(description: ExperimentDescription, facts: ClusterFacts): ExperimentDescription {
   const { replication, replicas, chains, durability } = facts
-  const fitting = COMPARED_PROTOCOLS_AND_STORES.filter(
+  const fitting = CONTENDERS.filter(
     (one) => one.kind === 'catenary' && one.replication === replication && one.deployed === undefined,
   ).map(({ name }) => name)
   const { protocols = [replication] } = description
@@ -155,7 +155,7 @@ function fitted(description: ExperimentDescription, facts: Facts): ExperimentDes
 
 function running(
   client: Client,
-  facts: Facts,
+  facts: ClusterFacts,
   way: Parameters<typeof catenaryLoadTargetSpec>[0],
 ): RunningSystemUnderTest {
   const { version, replicas, replication, durability } = facts

@@ -1,5 +1,5 @@
-import type { ComparedProtocolOrStore } from '../description/contenders.ts'
-import type { MeasurementConditions } from '../description/experiment.ts'
+import type { Contender } from '../description/contenders.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
 import { dirtyShareBetween } from '../load/dirty-share.ts'
 import type { LoadGenerator } from '../load/load-generator.ts'
 import type { LoadSpec } from '../load/load-spec.ts'
@@ -9,12 +9,12 @@ import type { TimeSliceResult } from '../results.ts'
 import type { BenchmarkDeployment } from './deployment.ts'
 
 export interface SystemWithLoadGenerator {
-  readonly contender: ComparedProtocolOrStore
+  readonly contender: Contender
   readonly deployment: BenchmarkDeployment
   readonly generator: LoadGenerator
 }
 
-type Measured = Omit<TimeSliceResult, 'contender' | 'isControl' | 'point' | 'start' | 'round'> & {
+type SliceMeasurement = Omit<TimeSliceResult, 'contender' | 'isControl' | 'point' | 'start' | 'round'> & {
   readonly firstError: string | null
 }
 
@@ -26,9 +26,9 @@ type Measured = Omit<TimeSliceResult, 'contender' | 'isControl' | 'point' | 'sta
  */
 export async function measureTimeSlice(
   side: SystemWithLoadGenerator,
-  point: MeasurementConditions,
+  point: MeasurementPoint,
   load: LoadSpec,
-): Promise<Measured> {
+): Promise<SliceMeasurement> {
   const { deployment } = side
   const hasFaults = point.faults.length > 0
   if (point.faults.some(({ type }) => type === 'slow')) await deployment.system.demoteSlowMembers?.()
@@ -48,9 +48,9 @@ export async function measureTimeSlice(
 
 async function runOnce(
   { contender, deployment, generator }: SystemWithLoadGenerator,
-  point: MeasurementConditions,
+  point: MeasurementPoint,
   load: LoadSpec,
-): Promise<Omit<Measured, 'events'>> {
+): Promise<Omit<SliceMeasurement, 'events'>> {
   const relay = deployment.system.links?.pid
   const timers: NodeJS.Timeout[] = []
   const samples: Sample[] = []

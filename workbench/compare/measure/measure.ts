@@ -3,8 +3,8 @@
  * them in short slices, so that the slices of one round meet nearly the same noise.
  */
 import { openCpuQuotaGroups } from '../cpu-quota.ts'
-import type { ComparedProtocolOrStore } from '../description/contenders.ts'
-import type { Experiment, MeasurementConditions } from '../description/experiment.ts'
+import type { Contender } from '../description/contenders.ts'
+import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
 import { ExperimentError } from '../description/experiment-error.ts'
 import type { RemoteHosts } from '../hosts/hosts.ts'
 import { startLoadGenerator } from '../load/load-generator.ts'
@@ -56,7 +56,7 @@ export async function measureExperiment(
 /** Runs an experiment with the given systems and load generators. */
 export async function measureExperimentOnSystems(run: MeasurementContext): Promise<void> {
   const { experiment, recorder, signal } = run
-  const able = new Map<ComparedProtocolOrStore, readonly MeasurementConditions[]>()
+  const able = new Map<Contender, readonly MeasurementPoint[]>()
   for (const contender of experiment.contenders) {
     const system = run.systemOf(contender)
     const missing = await system.missing()
@@ -81,14 +81,14 @@ export async function measureExperimentOnSystems(run: MeasurementContext): Promi
   recorder.progress(1, 'done')
 }
 
-function refusalOf(system: SystemUnderTest, point: MeasurementConditions): string | null {
+function refusalOf(system: SystemUnderTest, point: MeasurementPoint): string | null {
   const lacking = system.lacks?.find((type) => point.workload.shares[type] !== undefined)
   return lacking === undefined
     ? system.refusal(point)
     : `it has no ${lacking}, which ${point.workload.name} needs`
 }
 
-function systemOf(contender: ComparedProtocolOrStore, hosts: RemoteHosts | null): SystemUnderTest {
+function systemOf(contender: Contender, hosts: RemoteHosts | null): SystemUnderTest {
   const system =
     contender.kind === 'catenary'
       ? createCatenarySystemUnderTest(contender, hosts)

@@ -1,22 +1,22 @@
 /** Decides which systems run side by side, and at which points they are measured before they are stopped. */
-import type { ComparedProtocolOrStore } from '../description/contenders.ts'
-import type { Experiment, MeasurementConditions } from '../description/experiment.ts'
+import type { Contender } from '../description/contenders.ts'
+import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
 import { hasNoDelaysOrLimits } from '../description/network.ts'
 
 /** One line of the results. Each side has a load generator of its own. */
-export interface PlannedSystemMeasurements {
-  readonly contender: ComparedProtocolOrStore
+export interface PlannedSide {
+  readonly contender: Contender
   readonly isControl: boolean
-  readonly points: readonly MeasurementConditions[]
+  readonly points: readonly MeasurementPoint[]
 }
 
 /** Systems that are started together, and stopped together. */
 export interface MeasurementStage {
   readonly start: number
   /** The points in the order of their measurement. Only the last one can have faults. */
-  readonly points: readonly MeasurementConditions[]
+  readonly points: readonly MeasurementPoint[]
   /** The sides that use each running system. */
-  readonly clusters: readonly (readonly PlannedSystemMeasurements[])[]
+  readonly clusters: readonly (readonly PlannedSide[])[]
 }
 
 /**
@@ -27,7 +27,7 @@ export interface MeasurementStage {
  */
 export function planMeasurementStages(
   experiment: Experiment,
-  canDo: (contender: ComparedProtocolOrStore, point: MeasurementConditions) => boolean,
+  canDo: (contender: Contender, point: MeasurementPoint) => boolean,
 ): MeasurementStage[] {
   const groups = groupsOf(experiment)
   const stages = Array.from({ length: experiment.starts }, (_, start) =>
@@ -49,7 +49,7 @@ export function planMeasurementStages(
  * nothing about links does not share a cluster that has one. A delay of 0 passes the relay as its larger
  * neighbours do.
  */
-function groupsOf({ cases }: Experiment): MeasurementConditions[][] {
+function groupsOf({ cases }: Experiment): MeasurementPoint[][] {
   return groupedBy(
     cases.flatMap(({ points, settings }) => {
       const isRelayed =
@@ -62,10 +62,10 @@ function groupsOf({ cases }: Experiment): MeasurementConditions[][] {
 
 /** Contenders that differ only in how they read share a cluster, unless a fault damages it. */
 function clustersOf(
-  contenders: readonly ComparedProtocolOrStore[],
-  points: readonly MeasurementConditions[],
-  canDo: (contender: ComparedProtocolOrStore, point: MeasurementConditions) => boolean,
-): PlannedSystemMeasurements[][] {
+  contenders: readonly Contender[],
+  points: readonly MeasurementPoint[],
+  canDo: (contender: Contender, point: MeasurementPoint) => boolean,
+): PlannedSide[][] {
   const sides = contenders.map((contender) => ({
     contender,
     isControl: false,

@@ -2,8 +2,8 @@
  * Estimates how much of a run's time has passed. Each step has a guessed duration, and the guesses for the
  * steps to come are corrected by how long the steps of their kind have really taken.
  */
-import type { Experiment, MeasurementConditions } from '../description/experiment.ts'
-import { loadSpecForConditions } from '../load/load-of-point.ts'
+import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
+import { loadSpecForPoint } from '../load/load-of-point.ts'
 import type { ResultsRecorder } from '../results.ts'
 import type { MeasurementStage } from './plan.ts'
 import { levellingTurnsAt } from './warm-up.ts'
@@ -32,8 +32,8 @@ export const estimateWarmUpDuration = (ms: number): StepDurationEstimate => ({
   guessedMs: 1.1 * ms,
 })
 
-export function estimateTimeSliceDuration(point: MeasurementConditions): StepDurationEstimate {
-  const { leadInMs, measureMs } = loadSpecForConditions(point, 0)
+export function estimateTimeSliceDuration(point: MeasurementPoint): StepDurationEstimate {
+  const { leadInMs, measureMs } = loadSpecForPoint(point, 0)
   // A slice may go on until it has enough requests. The steps that have been taken correct this guess.
   return { kind: 'slice', guessedMs: 2 * leadInMs + measureMs + 60 }
 }

@@ -1,19 +1,19 @@
 /** Starts the systems of one stage, warms them up, lets them alternate in slices, and stops them. */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import type { ComparedProtocolOrStore } from '../description/contenders.ts'
-import type { Experiment, MeasurementConditions } from '../description/experiment.ts'
+import type { Contender } from '../description/contenders.ts'
+import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
 import { hasSlowDisk } from '../description/faults.ts'
 import { clientNameAtIndex, hasNoDelaysOrLimits } from '../description/network.ts'
 import { SWEEP_PARAMETERS } from '../description/parameters.ts'
 import type { LoadGenerator } from '../load/load-generator.ts'
-import { loadSpecForConditions } from '../load/load-of-point.ts'
+import { loadSpecForPoint } from '../load/load-of-point.ts'
 import type { WorkloadSpec } from '../load/load-spec.ts'
 import type { ResultsRecorder } from '../results.ts'
 import type { SystemUnderTest } from '../systems/system.ts'
 import { BenchmarkDeployment } from './deployment.ts'
 import { measureTimeSlice, type SystemWithLoadGenerator } from './measure-time-slice.ts'
-import { type MeasurementStage, type PlannedSystemMeasurements, systemOrderForRound } from './plan.ts'
+import { type MeasurementStage, type PlannedSide, systemOrderForRound } from './plan.ts'
 import {
   estimateStageStartupDuration,
   estimateTimeSliceDuration,
@@ -28,11 +28,11 @@ export interface MeasurementContext {
   readonly directory: string
   readonly recorder: ResultsRecorder
   readonly signal: AbortSignal
-  systemOf(contender: ComparedProtocolOrStore): SystemUnderTest
+  systemOf(contender: Contender): SystemUnderTest
   startGenerator(): LoadGenerator
 }
 
-type LiveSide = PlannedSystemMeasurements & SystemWithLoadGenerator
+type LiveSide = PlannedSide & SystemWithLoadGenerator
 
 /**
  * A start mostly computes and sometimes waits. More starts at once would make servers miss their timeouts.
@@ -58,7 +58,7 @@ class StageRun {
   readonly #directory: string
   readonly #clusters: LiveSide[][] = []
   /** The contenders whose failed requests have been reported. */
-  readonly #erring = new Set<ComparedProtocolOrStore>()
+  readonly #reportedContenders = new Set<Contender>()
 
   constructor(run: MeasurementContext, stage: MeasurementStage, progress: ProgressEstimator) {
     this.#run = run
@@ -124,7 +124,7 @@ class StageRun {
       })
   }
 
-  async #start(index: number, sides: readonly PlannedSystemMeasurements[]): Promise<void> {
+  async #start(index: number, sides: readonly PlannedSide[]): Promise<void> {
     const { recorder, signal, systemOf, startGenerator } = this.#run
     const [{ contender, points = [] } = {}] = sides
     const [point] = points
@@ -159,7 +159,7 @@ class StageRun {
   }
 
   /** Writes the records of a workload, unless the system has them. Catenary needs none for mere writes. */
-  async #fill(side: LiveSide, point: MeasurementConditions, workload: WorkloadSpec): Promise<void> {
+  async #fill(side: LiveSide, point: MeasurementPoint, workload: WorkloadSpec): Promise<void> {
     const { deployment, contender } = side
     const { records } = deployment
     const isSameSize = records?.valueBytes === workload.valueBytes
@@ -193,10 +193,10 @@ class StageRun {
   }
 
   /** Warms the sides up under the load of a point. Returns those whose rate has not become level. */
-  async #levelAt(point: MeasurementConditions, sides: readonly LiveSide[]): Promise<LiveSide[]> {
+  async #levelAt(point: MeasurementPoint, sides: readonly LiveSide[]): Promise<LiveSide[]> {
     const turns = levellingTurnsAt(point, this.#run.experiment.warmUpMs)
     if (turns === null) return []
-    const load = loadSpecForConditions(point, 0)
+    const load = loadSpecForPoint(point, 0)
     return warmUpUntilLevel(sides, turns, async (side) => {
       let perSecond = 0
       await this.#attempt(side, async () => {
@@ -208,7 +208,7 @@ class StageRun {
     })
   }
 
-  async #measureAt(point: MeasurementConditions): Promise<void> {
+  async #measureAt(point: MeasurementPoint): Promise<void> {
     const { experiment, recorder } = this.#run
     const { start } = this.#stage
     const index = experiment.points.indexOf(point)
@@ -218,7 +218,7 @@ class StageRun {
     const cold = await this.#levelAt(point, sides)
     const rounds = experiment.roundsAt(point)
     for (let round = 0; round < rounds; round++) {
-      const usual = loadSpecForConditions(point, experiment.seed + start * rounds + round)
+      const usual = loadSpecForPoint(point, experiment.seed + start * rounds + round)
       const load = round > 0 ? usual : { ...usual, leadInMs: usual.leadInMs + FIRST_LEAD_IN_MS }
       for (const side of systemOrderForRound(sides, (start + index) * rounds + round)) {
         const { contender, isControl } = side
@@ -232,8 +232,9 @@ class StageRun {
           this.#run.signal.throwIfAborted()
           const slice = { contender: contender.name, isControl, point: index, start, round, ...measured }
           recorder.slice(cold.includes(side) ? { ...slice, isCold: true } : slice)
-          if (measured.errors === 0 || point.faults.length > 0 || this.#erring.has(contender)) return
-          this.#erring.add(contender)
+          if (measured.errors === 0 || point.faults.length > 0 || this.#reportedContenders.has(contender))
+            return
+          this.#reportedContenders.add(contender)
           this.#report([side], 'had requests that failed', firstError)
         })
         // The repair of a damaged system would take CPU time from the other sides.
@@ -257,7 +258,7 @@ class StageRun {
     }
   }
 
-  #report(sides: readonly PlannedSystemMeasurements[], how: string, error: unknown): void {
+  #report(sides: readonly PlannedSide[], how: string, error: unknown): void {
     if (this.#run.signal.aborted) return
     const { start, points } = this.#stage
     const when = `in start ${start + 1} with ${SWEEP_PARAMETERS.replicas.phrase(points[0]?.replicas ?? 0)}`

@@ -2,7 +2,7 @@
  * Warms systems up, by the same rule for all. A JVM or a Node.js process compiles its code while it runs, and
  * again when the load changes. Until it has finished, a request needs several times as much CPU time.
  */
-import { isCpuBound, type MeasurementConditions } from '../description/experiment.ts'
+import { isCpuBound, type MeasurementPoint } from '../description/experiment.ts'
 import type { LoadSpec, OpenOrClosedLoop, WorkloadSpec } from '../load/load-spec.ts'
 import type { LoadOperationType } from '../load/target.ts'
 import { isClimbing } from '../statistics.ts'
@@ -17,7 +17,7 @@ const LEVELLING_TURNS_MIN = 4
 const LEVELLING_WARM_UPS_MAX = 6
 
 /** Returns the turns of one side. They hold all kinds of requests of the points in equal shares. */
-export function buildWarmUpLoads(points: readonly MeasurementConditions[], warmUpMs: number): LoadSpec[] {
+export function buildWarmUpLoads(points: readonly MeasurementPoint[], warmUpMs: number): LoadSpec[] {
   const [first] = points
   if (first === undefined) return []
   const types = [
@@ -74,7 +74,7 @@ export async function warmUpUntilLevel<Side>(
  * not depend on the compiler.
  */
 export function levellingTurnsAt(
-  point: MeasurementConditions,
+  point: MeasurementPoint,
   warmUpMs: number,
 ): { turnsMin: number; turnsMax: number } | null {
   const turnsMax = Math.floor((LEVELLING_WARM_UPS_MAX * warmUpMs) / point.sliceMs)

@@ -4,13 +4,13 @@
  * Slices of one round meet the same noise, so two contenders are compared by their ratios in each round. The
  * control is the first contender once more: its ratios show how large a difference chance alone makes.
  */
-import type { ComparedProtocolOrStore } from '../description/contenders.ts'
+import type { Contender } from '../description/contenders.ts'
 import {
   buildExperiment,
   type Experiment,
   type ExperimentCase,
   isCpuBound,
-  type MeasurementConditions,
+  type MeasurementPoint,
 } from '../description/experiment.ts'
 import type { MetricName } from '../description/metrics.ts'
 import type { ExperimentResults, TimeSliceResult } from '../results.ts'
@@ -39,7 +39,7 @@ export interface SampleSize {
 /** The figure in which a winner is furthest behind some rival. */
 export interface PriceOfWinner {
   readonly metric: MetricName
-  readonly rival: ComparedProtocolOrStore
+  readonly rival: Contender
   /** How many times better the rival is. */
   readonly factor: number
 }
@@ -47,7 +47,7 @@ export interface PriceOfWinner {
 /** Says who is best at one point. */
 export interface BestSystemsAtDataPoint {
   /** The best contender, and all that it does not beat by more than the noise. */
-  readonly leaders: readonly ComparedProtocolOrStore[]
+  readonly leaders: readonly Contender[]
   /**
    * How many times better the best contender is than the best of those that it beats. It is null if it beats
    * none, and infinite if it beats only overloaded ones.
@@ -59,7 +59,7 @@ export class ResultsAnalysis {
   readonly results: ExperimentResults
   readonly experiment: Experiment
   /** The contenders of which something was measured. */
-  readonly contenders: readonly ComparedProtocolOrStore[]
+  readonly contenders: readonly Contender[]
 
   /** @throws {ExperimentError} the description in the results is invalid. */
   constructor(results: ExperimentResults) {
@@ -69,7 +69,7 @@ export class ResultsAnalysis {
     this.contenders = this.experiment.contenders.filter(({ name }) => measured.has(name))
   }
 
-  slicesOf(point: MeasurementConditions, contender: ComparedProtocolOrStore | 'control'): TimeSliceResult[] {
+  slicesOf(point: MeasurementPoint, contender: Contender | 'control'): TimeSliceResult[] {
     const index = this.experiment.points.indexOf(point)
     return this.results.slices.filter(
       (slice) =>
@@ -79,16 +79,12 @@ export class ResultsAnalysis {
   }
 
   /** Returns the median over the starts, and their range. It is null if nothing was measured. */
-  figure(
-    point: MeasurementConditions,
-    contender: ComparedProtocolOrStore,
-    metric: MetricName,
-  ): MedianAndRange | null {
+  figure(point: MeasurementPoint, contender: Contender, metric: MetricName): MedianAndRange | null {
     const { of } = METRIC_DEFINITIONS[metric]
     return medianAndRange(samplesOf(this.slicesOf(point, contender), (slice) => of(slice, point)))
   }
 
-  sampleSize(point: MeasurementConditions, contender: ComparedProtocolOrStore | 'control'): SampleSize {
+  sampleSize(point: MeasurementPoint, contender: Contender | 'control'): SampleSize {
     const slices = this.slicesOf(point, contender)
     const total = (kind: 'reads' | 'writes') =>
       slices.reduce((sum, slice) => sum + (slice[kind]?.count ?? 0), 0)
@@ -101,12 +97,12 @@ export class ResultsAnalysis {
   }
 
   /** Returns the figure of the control, divided by that of the first contender. */
-  control(point: MeasurementConditions, metric: MetricName): MedianAndRange | null {
+  control(point: MeasurementPoint, metric: MetricName): MedianAndRange | null {
     return medianAndRange(this.#controlRatios(point, metric))
   }
 
   /** Whether the control agrees with the first contender. Null if this figure has no control. */
-  controlHolds(point: MeasurementConditions, metric: MetricName): boolean | null {
+  controlHolds(point: MeasurementPoint, metric: MetricName): boolean | null {
     const ratio = this.control(point, metric)
     return ratio === null ? null : Math.abs(ratio.median - 1) <= CONTROL_TOLERANCE
   }
@@ -115,7 +111,7 @@ export class ResultsAnalysis {
    * Whether some contender was still getting faster at a point: at the end of its warm-up, or from slice to
    * slice in each of three or more starts. Its figures then measure its compiler.
    */
-  isClimbing(point: MeasurementConditions): boolean {
+  isClimbing(point: MeasurementPoint): boolean {
     if (this.experiment.costs !== null || !isCpuBound(point)) return false
     return this.contenders.some((contender) => {
       const slices = this.slicesOf(point, contender)
@@ -132,8 +128,8 @@ export class ResultsAnalysis {
    * samples to tell. It is the control's largest deviation at this point. A point can be quiet by luck, so
    * the factor is at least that of the typical point of its case.
    */
-  noise(one: ExperimentCase, point: MeasurementConditions, metric: MetricName): number | null {
-    const deviationAt = (at: MeasurementConditions) => {
+  noise(one: ExperimentCase, point: MeasurementPoint, metric: MetricName): number | null {
+    const deviationAt = (at: MeasurementPoint) => {
       const ratios = this.#controlRatios(at, metric)
       return ratios.length < 2 ? [] : [Math.max(...ratios.map((ratio) => Math.max(ratio, 1 / ratio)))]
     }
@@ -146,16 +142,11 @@ export class ResultsAnalysis {
    *
    * @returns null if there is nobody to compare, the noise is unknown, the control fails, or a rate climbs.
    */
-  verdict(
-    one: ExperimentCase,
-    point: MeasurementConditions,
-    metric: MetricName,
-  ): BestSystemsAtDataPoint | null {
+  verdict(one: ExperimentCase, point: MeasurementPoint, metric: MetricName): BestSystemsAtDataPoint | null {
     if (this.noise(one, point, metric) === null || !this.controlHolds(point, metric)) return null
     if (this.isClimbing(point)) return null
     const sign = signOf(metric)
-    const isBehind = (contender: ComparedProtocolOrStore) =>
-      isLatency(metric) && this.isOverloaded(point, contender)
+    const isBehind = (contender: Contender) => isLatency(metric) && this.isOverloaded(point, contender)
     const [best, ...others] = this.contenders
       .flatMap((contender) => {
         const figure = this.figure(point, contender, metric)
@@ -182,11 +173,7 @@ export class ResultsAnalysis {
    * beats it in any. The control need not hold there, because a price that is left out would flatter the
    * winner. The factor must still exceed the control's deviation.
    */
-  price(
-    one: ExperimentCase,
-    point: MeasurementConditions,
-    winner: ComparedProtocolOrStore,
-  ): PriceOfWinner | null {
+  price(one: ExperimentCase, point: MeasurementPoint, winner: Contender): PriceOfWinner | null {
     const rivals = this.contenders.filter((rival) => rival !== winner && !this.isOverloaded(point, rival))
     const prices = PRICES.flatMap((metric) =>
       rivals.flatMap((rival) => {
@@ -204,8 +191,8 @@ export class ResultsAnalysis {
    */
   #lead(
     one: ExperimentCase,
-    point: MeasurementConditions,
-    pair: { metric: MetricName; better: ComparedProtocolOrStore; worse: ComparedProtocolOrStore },
+    point: MeasurementPoint,
+    pair: { metric: MetricName; better: Contender; worse: Contender },
   ): number | null {
     const { metric, better, worse } = pair
     const ratios = this.#ratios(point, metric, [worse, better])
@@ -215,13 +202,13 @@ export class ResultsAnalysis {
   }
 
   /** Whether a contender falls behind a fixed rate. Its latencies then grow with the length of a slice. */
-  isOverloaded(point: MeasurementConditions, contender: ComparedProtocolOrStore): boolean {
+  isOverloaded(point: MeasurementPoint, contender: Contender): boolean {
     const { loop, faults } = point
     const answered = this.figure(point, contender, 'throughput')?.median ?? Number.POSITIVE_INFINITY
     return loop.type === 'open' && faults.length === 0 && answered < KEEPS_UP * loop.perSecond
   }
 
-  #controlRatios(point: MeasurementConditions, metric: MetricName): number[] {
+  #controlRatios(point: MeasurementPoint, metric: MetricName): number[] {
     const [first] = this.experiment.contenders
     if (first === undefined || METRIC_DEFINITIONS[metric].better === 'neither') return []
     return this.#ratios(point, metric, ['control', first])
@@ -229,9 +216,9 @@ export class ResultsAnalysis {
 
   /** Divides each slice of one side by the other side's slice of the same round. */
   #ratios(
-    point: MeasurementConditions,
+    point: MeasurementPoint,
     metric: MetricName,
-    [dividend, divisor]: readonly [ComparedProtocolOrStore | 'control', ComparedProtocolOrStore],
+    [dividend, divisor]: readonly [Contender | 'control', Contender],
   ): number[] {
     const of = (slice?: TimeSliceResult) =>
       (slice && METRIC_DEFINITIONS[metric].of(slice, point)) ?? Number.NaN

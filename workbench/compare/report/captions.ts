@@ -1,9 +1,9 @@
 /** The sentences that say what was measured, how, and how far the numbers can be trusted. */
 import { formatLatencyUs } from '../../../runtime/number-text.ts'
-import type { ComparedProtocolOrStore } from '../description/contenders.ts'
+import type { Contender } from '../description/contenders.ts'
 import { describeSimulatedHardwareCosts } from '../description/costs.ts'
-import type { ExperimentCase, MeasurementConditions } from '../description/experiment.ts'
-import { describeReplicaKillOrSlowdown } from '../description/faults.ts'
+import type { ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
+import { describeReplicaFault } from '../description/faults.ts'
 import { hasNoDelaysOrLimits, replicaNameAtIndex } from '../description/network.ts'
 import {
   parseSweepParameterValues,
@@ -16,10 +16,10 @@ import { workloadReadFraction } from '../workload/workloads.ts'
 import { CONTROL_TOLERANCE, type ResultsAnalysis } from './analysis.ts'
 
 /** Returns the name of a contender. It warns of reads that are not linearizable, which are cheaper. */
-export const comparedSystemLabel = ({ title, isLinearizable }: ComparedProtocolOrStore): string =>
+export const comparedSystemLabel = ({ title, isLinearizable }: Contender): string =>
   isLinearizable ? title : `${title} (may be stale)`
 
-function routeText({ route, clients, replicas }: MeasurementConditions): string {
+function routeText({ route, clients, replicas }: MeasurementPoint): string {
   if (route !== 'own') return route === 'nearest' ? 'clients ask the nearest replicas' : ''
   if (clients === 1 && replicas > 1) return 'the client asks n1'
   return clients === replicas ? 'one client for each replica' : 'each client asks one replica'
@@ -76,7 +76,7 @@ export function describeSharedConditions({ settings, varies, points }: Experimen
     ),
     given('cpu'),
     { durable: 'synced writes', relaxed: 'periodic syncs', memory: 'no syncs' }[point.durability],
-    ...point.faults.map((fault) => `${describeReplicaKillOrSlowdown(fault)} at ${fault.atMs / 1000} s`),
+    ...point.faults.map((fault) => `${describeReplicaFault(fault)} at ${fault.atMs / 1000} s`),
   ].filter((text) => text !== '')
 }
 

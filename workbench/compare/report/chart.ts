@@ -1,5 +1,5 @@
 /** Draws one picture for each figure of each case. The conditions are in the report's text. */
-import type { ComparedProtocolOrStore } from '../description/contenders.ts'
+import type { Contender } from '../description/contenders.ts'
 import type { ResultsAnalysis } from './analysis.ts'
 import { comparedSystemLabel } from './captions.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
@@ -68,13 +68,13 @@ function chartOf(panel: ChartPanel): string {
 }
 
 /** Gives the usual protocols the same look in every chart, and the others those that are left. */
-function linesOf(contenders: readonly ComparedProtocolOrStore[]): ChartPanel['lines'] {
-  const usualOf = ({ name }: ComparedProtocolOrStore) => SERIES_STYLES[USUAL.indexOf(name)]
-  const free = SERIES_STYLES.filter((look) => !contenders.some((contender) => usualOf(contender) === look))
+function linesOf(contenders: readonly Contender[]): ChartPanel['lines'] {
+  const usualOf = ({ name }: Contender) => SERIES_STYLES[USUAL.indexOf(name)]
+  const free = SERIES_STYLES.filter((style) => !contenders.some((contender) => usualOf(contender) === style))
   // Only bars can have more contenders than there are looks, and they use none.
   return contenders.flatMap((contender, i) => {
-    const look = usualOf(contender) ?? free.shift() ?? SERIES_STYLES[i % SERIES_STYLES.length]
-    return look === undefined ? [] : [{ contender, look }]
+    const style = usualOf(contender) ?? free.shift() ?? SERIES_STYLES[i % SERIES_STYLES.length]
+    return style === undefined ? [] : [{ contender, style }]
   })
 }
 
@@ -110,7 +110,7 @@ class Sheet implements Block {
 function legend(lines: ChartPanel['lines'], widthMax: number): Block {
   let x = 0
   let y = 14
-  const parts = lines.flatMap(({ contender, look }) => {
+  const parts = lines.flatMap(({ contender, style }) => {
     const label = comparedSystemLabel(contender)
     const width = 56 + label.length * SVG_CHARACTER_WIDTH_PX
     if (x + width > widthMax) [x, y] = [0, y + LINE + 2]
@@ -122,10 +122,10 @@ function legend(lines: ChartPanel['lines'], widthMax: number): Block {
           [left, y],
           [left + 26, y],
         ],
-        look.colour,
+        style.colour,
         { 'stroke-width': 2 },
       ),
-      svgMarker([left + 13, y], look),
+      svgMarker([left + 13, y], style),
       svgText([left + 32, y + 4], label, { fill: TEXT_COLOUR }),
     ]
   })

@@ -4,9 +4,9 @@
  * comes from a measurement. So they are limits that a system can approach, and the distance from a
  * measurement is the cost of everything else.
  */
-import type { ComparedCatenaryProtocol, ComparedProtocolOrStore } from '../description/contenders.ts'
-import type { MeasurementConditions } from '../description/experiment.ts'
-import { hasSlowDisk, type ReplicaKillOrSlowdown } from '../description/faults.ts'
+import type { CatenaryContender, Contender } from '../description/contenders.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
+import { hasSlowDisk, type ReplicaFault } from '../description/faults.ts'
 import type { MetricName } from '../description/metrics.ts'
 import {
   clientNameAtIndex,
@@ -19,10 +19,10 @@ import { medianOrZero } from '../statistics.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
 
 /** The path of a write. */
-type Shape = 'chain' | 'leader and majority' | 'leader and all' | 'anyone and all' | 'anyone and majority'
+type WritePath = 'chain' | 'leader and majority' | 'leader and all' | 'anyone and all' | 'anyone and majority'
 
 /** A protocol that is not listed has no formulas. */
-const SHAPES: Readonly<Record<string, Shape>> = {
+const WRITE_PATHS: Readonly<Record<string, WritePath>> = {
   craq: 'chain',
   chain: 'chain',
   raft: 'leader and majority',
@@ -34,17 +34,17 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   'abd-no-write-back': 'anyone and majority',
 }
 
-type Known = ComparedCatenaryProtocol & { readonly shape: Shape }
+type ModelledContender = CatenaryContender & { readonly writePath: WritePath }
 
-function known(contender: ComparedProtocolOrStore): Known | null {
-  const shape = contender.kind === 'catenary' ? SHAPES[contender.replication] : undefined
-  return contender.kind === 'catenary' && shape !== undefined ? { ...contender, shape } : null
+function known(contender: Contender): ModelledContender | null {
+  const writePath = contender.kind === 'catenary' ? WRITE_PATHS[contender.replication] : undefined
+  return contender.kind === 'catenary' && writePath !== undefined ? { ...contender, writePath } : null
 }
 
 /** Returns the predicted figure in the unit of its metric, or null if no formula applies. */
 export function predictMetricByFormula(
-  contender: ComparedProtocolOrStore,
-  point: MeasurementConditions,
+  contender: Contender,
+  point: MeasurementPoint,
   metric: MetricName,
 ): number | null {
   const protocol = known(contender)
@@ -63,21 +63,18 @@ export function predictMetricByFormula(
 }
 
 /** Whether writes must wait for a replica that fails. Null if the protocol has no formulas. */
-export function writesWaitForFaultyReplica(
-  contender: ComparedProtocolOrStore,
-  { replica }: ReplicaKillOrSlowdown,
-): boolean | null {
-  const shape = known(contender)?.shape
-  if (shape === undefined) return null
-  return shape === 'leader and majority' ? replica === 0 : shape !== 'anyone and majority'
+export function writesWaitForFaultyReplica(contender: Contender, { replica }: ReplicaFault): boolean | null {
+  const writePath = known(contender)?.writePath
+  if (writePath === undefined) return null
+  return writePath === 'leader and majority' ? replica === 0 : writePath !== 'anyone and majority'
 }
 
 // Delays
 
 const majorityOf = (replicas: number) => Math.floor(replicas / 2) + 1
-const positions = ({ replicas }: MeasurementConditions) => Array.from({ length: replicas }, (_, i) => i)
+const positions = ({ replicas }: MeasurementPoint) => Array.from({ length: replicas }, (_, i) => i)
 
-function roundTripMs({ network }: MeasurementConditions, from: string, to: string): number {
+function roundTripMs({ network }: MeasurementPoint, from: string, to: string): number {
   return (
     findLinkConditions(network, { from, to }).delayMs +
     findLinkConditions(network, { from: to, to: from }).delayMs
@@ -85,7 +82,7 @@ function roundTripMs({ network }: MeasurementConditions, from: string, to: strin
 }
 
 /** Returns the time until this many replicas have answered a replica, which counts itself. */
-function roundMs(point: MeasurementConditions, { from, answers }: { from: number; answers: number }): number {
+function roundMs(point: MeasurementPoint, { from, answers }: { from: number; answers: number }): number {
   const times = positions(point).map((to) =>
     roundTripMs(point, replicaNameAtIndex(from), replicaNameAtIndex(to)),
   )
@@ -94,9 +91,9 @@ function roundMs(point: MeasurementConditions, { from, answers }: { from: number
 
 /** Returns the time of a request for each client, and each replica that it asks. */
 function requestTimesMs(
-  protocol: Known,
-  point: MeasurementConditions,
-  at: ComparedCatenaryProtocol['readsAt'],
+  protocol: ModelledContender,
+  point: MeasurementPoint,
+  at: CatenaryContender['readsAt'],
   insideMs: (replica: number, client: number) => number,
 ): number[] {
   // One value passes between the client and the replica.
@@ -114,20 +111,20 @@ function requestTimesMs(
 }
 
 /** Returns the time for which one value occupies a replica's link. */
-const transmissionMs = (point: MeasurementConditions) => 1000 / (valuesPerSecondOfReplica(point) ?? Infinity)
+const transmissionMs = (point: MeasurementPoint) => 1000 / (valuesPerSecondOfReplica(point) ?? Infinity)
 
-function writeTimesMs(protocol: Known, point: MeasurementConditions): number[] {
-  const { shape } = protocol
+function writeTimesMs(protocol: ModelledContender, point: MeasurementPoint): number[] {
+  const { writePath } = protocol
   const { replicas, syncDelaysMs } = point
-  const answers = shape.endsWith('majority') ? majorityOf(replicas) : replicas
+  const answers = writePath.endsWith('majority') ? majorityOf(replicas) : replicas
   const sendingMs = (answers - 1) * transmissionMs(point)
   // The disks work while the messages travel.
   const syncMs = [...syncDelaysMs].sort((a, b) => a - b)[answers - 1] ?? 0
   const travelMs = (from: number, client: number) =>
-    shape === 'chain'
+    writePath === 'chain'
       ? chainTravelMs(point, clientNameAtIndex(client))
-      : (shape === 'anyone and majority' ? 2 : 1) * roundMs(point, { from, answers })
-  const at = shape.startsWith('anyone') ? 'any' : 'head'
+      : (writePath === 'anyone and majority' ? 2 : 1) * roundMs(point, { from, answers })
+  const at = writePath.startsWith('anyone') ? 'any' : 'head'
   return requestTimesMs(protocol, point, at, (from, client) =>
     Math.max(travelMs(from, client) + sendingMs, syncMs),
   )
@@ -137,7 +134,7 @@ function writeTimesMs(protocol: Known, point: MeasurementConditions): number[] {
  * Returns the time that a chain adds to a client's round trip to the head. The write goes down to the tail.
  * Then the tail answers, or the ack goes back to the head, whichever is sooner.
  */
-function chainTravelMs(point: MeasurementConditions, client: string): number {
+function chainTravelMs(point: MeasurementPoint, client: string): number {
   const delayMs = (from: string, to: string) => findLinkConditions(point.network, { from, to }).delayMs
   const head = replicaNameAtIndex(0)
   const tail = replicaNameAtIndex(point.replicas - 1)
@@ -153,12 +150,12 @@ function chainTravelMs(point: MeasurementConditions, client: string): number {
 }
 
 /** Returns the times of a read of a key that is not being written. */
-function readTimesMs(protocol: Known, point: MeasurementConditions): number[] {
-  const { shape, replication, readsAt } = protocol
+function readTimesMs(protocol: ModelledContender, point: MeasurementPoint): number[] {
+  const { writePath, replication, readsAt } = protocol
   const majority = (from: number) => roundMs(point, { from, answers: majorityOf(point.replicas) })
   return requestTimesMs(protocol, point, readsAt, (from) => {
-    if (shape === 'anyone and majority') return majority(from)
-    if (shape !== 'leader and majority') return 0
+    if (writePath === 'anyone and majority') return majority(from)
+    if (writePath !== 'leader and majority') return 0
     return (
       roundTripMs(point, replicaNameAtIndex(from), replicaNameAtIndex(0)) +
       (replication === 'raft' ? majority(0) : 0)
@@ -169,7 +166,7 @@ function readTimesMs(protocol: Known, point: MeasurementConditions): number[] {
 // Throughput
 
 /** Returns the lower of the limits that the load and the bandwidth set. */
-function throughputOf(protocol: Known, point: MeasurementConditions): number | null {
+function throughputOf(protocol: ModelledContender, point: MeasurementPoint): number | null {
   const { loop, workload } = point
   const reads = workloadReadFraction(workload)
   const meanMs =
@@ -186,18 +183,18 @@ function throughputOf(protocol: Known, point: MeasurementConditions): number | n
  * Returns the number of values that the busiest link carries for one request, at best. The heads, leaders or
  * primaries of the chains are on the replicas in turn, and each chain gets an equal share of the requests.
  */
-function valuesAtBusiestLink(protocol: Known, point: MeasurementConditions): number {
-  const { shape, readsAt } = protocol
+function valuesAtBusiestLink(protocol: ModelledContender, point: MeasurementPoint): number {
+  const { writePath, readsAt } = protocol
   const { replicas, chains, clients } = point
   const reads = workloadReadFraction(point.workload)
   const writes = 1 - reads
   const headShare = (replica: number) => Math.ceil((chains - replica) / replicas) / chains
   const tailShare = (replica: number) => headShare((replica + 1) % replicas)
-  const isLeaderless = shape.startsWith('anyone')
+  const isLeaderless = writePath.startsWith('anyone')
 
   // A replica must send the copies of writes, and the reads that only its position may answer.
   const bound = positions(point).map((replica) => {
-    const copies = shape === 'chain' ? 1 - tailShare(replica) : (replicas - 1) * headShare(replica)
+    const copies = writePath === 'chain' ? 1 - tailShare(replica) : (replicas - 1) * headShare(replica)
     const answered = { any: 0, head: headShare(replica), tail: tailShare(replica) }[readsAt]
     return (isLeaderless ? 0 : writes * copies) + reads * answered
   })

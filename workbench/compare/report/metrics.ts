@@ -5,7 +5,7 @@ import {
   formatMicroseconds,
   formatRatePerSecond,
 } from '../../../runtime/number-text.ts'
-import type { MeasurementConditions } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
 import type { MetricName } from '../description/metrics.ts'
 import { valuesPerSecondOfReplica } from '../description/network.ts'
 import type { LatencySummary, TimelineIntervalStatistics, TimeSliceResult } from '../results.ts'
@@ -16,7 +16,7 @@ interface Metric {
   /** Which figures are better. With `neither`, the figure only explains others, and has no winner. */
   readonly better: 'higher' | 'lower' | 'neither'
   /** Returns the figure, or null if the slice had no such request. */
-  of(slice: TimeSliceResult, point: MeasurementConditions): number | null
+  of(slice: TimeSliceResult, point: MeasurementPoint): number | null
   /** Returns the figure for one interval of a timeline. Absent if timelines do not have it. */
   during?(interval: TimelineIntervalStatistics): number | null
   text(value: number): string

@@ -2,9 +2,9 @@
  * Draws one figure of one case: as lines over the parameter that varies, as lines over time if there are
  * faults, and otherwise as bars.
  */
-import type { ComparedProtocolOrStore } from '../description/contenders.ts'
-import type { ExperimentCase, MeasurementConditions } from '../description/experiment.ts'
-import { describeReplicaKillOrSlowdown } from '../description/faults.ts'
+import type { Contender } from '../description/contenders.ts'
+import type { ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
+import { describeReplicaFault } from '../description/faults.ts'
 import type { MetricName } from '../description/metrics.ts'
 import { medianAndRange } from '../statistics.ts'
 import type { ResultsAnalysis } from './analysis.ts'
@@ -31,7 +31,7 @@ export interface ChartPanel {
   readonly analysis: ResultsAnalysis
   readonly one: ExperimentCase
   readonly metric: MetricName
-  readonly lines: readonly { readonly contender: ComparedProtocolOrStore; readonly look: SeriesStyle }[]
+  readonly lines: readonly { readonly contender: Contender; readonly style: SeriesStyle }[]
 }
 
 export interface RenderedChartPanel {
@@ -67,17 +67,14 @@ export function renderChartPanel(panel: ChartPanel, width: number): RenderedChar
 
 // Lines over a parameter
 
-const samplesOf = ({ analysis, one, metric }: ChartPanel, contender: ComparedProtocolOrStore) =>
+const samplesOf = ({ analysis, one, metric }: ChartPanel, contender: Contender) =>
   one.points.flatMap((point) => {
     const figure = analysis.figure(point, contender, metric)
     return figure === null ? [] : [{ point, x: point.x ?? 0, figure }]
   })
 
 /** Returns the numbers of the paper if the experiment has any, and otherwise those of the formulas. */
-function expectationsOf(
-  { analysis, one, metric }: ChartPanel,
-  contender: ComparedProtocolOrStore,
-): SvgPoint[] {
+function expectationsOf({ analysis, one, metric }: ChartPanel, contender: Contender): SvgPoint[] {
   const { description, cases } = analysis.experiment
   if (description.published !== undefined) {
     const isFirst = one === cases[0] && metric === one.show[0]
@@ -108,12 +105,12 @@ function sweep(panel: ChartPanel, width: number): RenderedChartPanel {
   )
   const keys = new Set<string>(y.isLogarithmic ? [KEYS.logarithmic] : [])
   const at = (value: number, height: number): SvgPoint => [x.at(value), y.at(height)]
-  const drawn = lines.flatMap(({ contender, look }, i) => {
+  const drawn = lines.flatMap(({ contender, style }, i) => {
     // Later marks are smaller, so that equal figures do not hide each other.
     const scale = 1 + 0.16 * (lines.length / 2 - i)
     const samples = samplesOf(panel, contender)
     const expected = expectationsOf(panel, contender).map((position) =>
-      svgCross(at(...position), look.colour),
+      svgCross(at(...position), style.colour),
     )
     if (expected.length > 0)
       keys.add(analysis.experiment.description.published ? KEYS.published : KEYS.formula)
@@ -121,12 +118,12 @@ function sweep(panel: ChartPanel, width: number): RenderedChartPanel {
       const isOverloaded = analysis.isOverloaded(point, contender)
       if (isOverloaded) keys.add(KEYS.overloaded)
       return [
-        svgLine([at(value, figure.min), at(value, figure.max)], look.colour),
-        svgMarker(at(value, figure.median), look, { isHollow: isOverloaded, scale }),
+        svgLine([at(value, figure.min), at(value, figure.max)], style.colour),
+        svgMarker(at(value, figure.median), style, { isHollow: isOverloaded, scale }),
       ]
     })
     const path = samples.map(({ x: value, figure }) => at(value, figure.median))
-    return [path.length > 1 ? svgLine(path, look.colour, { 'stroke-width': 2 }) : '', ...marks, ...expected]
+    return [path.length > 1 ? svgLine(path, style.colour, { 'stroke-width': 2 }) : '', ...marks, ...expected]
   })
   const warnings = one.points
     .filter((point) => analysis.controlHolds(point, metric) === false)
@@ -147,7 +144,7 @@ interface Sample {
   readonly hasErrors: boolean
 }
 
-function timelineOf({ analysis, one, metric }: ChartPanel, contender: ComparedProtocolOrStore): Sample[] {
+function timelineOf({ analysis, one, metric }: ChartPanel, contender: Contender): Sample[] {
   const intervals = one.points
     .flatMap((point) => analysis.slicesOf(point, contender))
     .flatMap((slice) => slice.timeline ?? [])
@@ -162,20 +159,22 @@ function timelineOf({ analysis, one, metric }: ChartPanel, contender: ComparedPr
   })
 }
 
-function timeline(panel: ChartPanel, point: MeasurementConditions, width: number): RenderedChartPanel {
+function timeline(panel: ChartPanel, point: MeasurementPoint, width: number): RenderedChartPanel {
   const { metric, lines } = panel
   const values = lines.flatMap(({ contender }) => timelineOf(panel, contender)).map(({ median }) => median)
   const y = valueAxisScale(values, [PLOT.bottom, PLOT.top + 14])
   const x = valueAxisScale([point.sliceMs / 1000], [PLOT.left, width - PLOT.marginRight])
-  const drawn = lines.flatMap(({ contender, look }, i) => {
+  const drawn = lines.flatMap(({ contender, style }, i) => {
     const samples = timelineOf(panel, contender)
     if (samples.length === 0) return []
     const path = samples.map((one): SvgPoint => [x.at(one.x), y.at(one.median)])
     return [
-      svgLine(path, look.colour, { 'stroke-width': 1.6, 'stroke-linejoin': 'round' }),
+      svgLine(path, style.colour, { 'stroke-width': 1.6, 'stroke-linejoin': 'round' }),
       ...path.flatMap((position, k) => {
         const hasErrors = samples[k]?.hasErrors === true
-        return hasErrors || k % lines.length === i ? [svgMarker(position, look, { isHollow: hasErrors })] : []
+        return hasErrors || k % lines.length === i
+          ? [svgMarker(position, style, { isHollow: hasErrors })]
+          : []
       }),
     ]
   })
@@ -190,7 +189,7 @@ function timeline(panel: ChartPanel, point: MeasurementConditions, width: number
         WARNING_COLOUR,
         { 'stroke-dasharray': '4 3' },
       ),
-      svgText([at + 4, PLOT.top + 8 + 13 * i], describeReplicaKillOrSlowdown(fault), {
+      svgText([at + 4, PLOT.top + 8 + 13 * i], describeReplicaFault(fault), {
         fill: WARNING_COLOUR,
       }),
     ]
@@ -246,7 +245,7 @@ const tickText = (metric: MetricName, tick: number) =>
 // Bars
 
 /** Draws a bar for each contender below its name. Only the winners have a colour. */
-function bars(panel: ChartPanel, point: MeasurementConditions, width: number): RenderedChartPanel {
+function bars(panel: ChartPanel, point: MeasurementPoint, width: number): RenderedChartPanel {
   const { analysis, one, metric, lines } = panel
   const rows = lines.flatMap(({ contender }) => {
     const figure = analysis.figure(point, contender, metric)

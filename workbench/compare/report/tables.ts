@@ -1,7 +1,7 @@
 /** The tables of a report, as rows of text. The terminal and the Markdown file show the same ones. */
 import { formatFactor, formatLatencyUs, formatRatePerSecond } from '../../../runtime/number-text.ts'
-import type { ComparedProtocolOrStore } from '../description/contenders.ts'
-import type { ExperimentCase, MeasurementConditions } from '../description/experiment.ts'
+import type { Contender } from '../description/contenders.ts'
+import type { ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
 import type { MetricName } from '../description/metrics.ts'
 import type { TimeSliceResult } from '../results.ts'
 import { formatMedianAndRange, medianOrZero } from '../statistics.ts'
@@ -33,7 +33,7 @@ export function buildResultTables(analysis: ResultsAnalysis): ReportTable[] {
   return single.length > 1 ? [...tables, winnersTable(analysis, single)] : tables
 }
 
-const isMeasured = (analysis: ResultsAnalysis) => (point: MeasurementConditions) =>
+const isMeasured = (analysis: ResultsAnalysis) => (point: MeasurementPoint) =>
   analysis.contenders.some((contender) => analysis.slicesOf(point, contender).length > 0)
 
 function caseTable(analysis: ResultsAnalysis, one: ExperimentCase): ReportTable {
@@ -59,7 +59,7 @@ function caseTable(analysis: ResultsAnalysis, one: ExperimentCase): ReportTable 
 }
 
 /** Returns a row for each contender, one for the control, one for the winner, and one for each price. */
-function pointRows(analysis: ResultsAnalysis, one: ExperimentCase, point: MeasurementConditions): string[][] {
+function pointRows(analysis: ResultsAnalysis, one: ExperimentCase, point: MeasurementPoint): string[][] {
   const figures = analysis.contenders.map((contender) => [
     comparedSystemLabel(contender),
     ...one.show.flatMap((metric) => {
@@ -100,7 +100,7 @@ const countsOf = ({ reads, writes }: SampleSize) =>
   [reads, writes].map((count) => (count === 0 ? '' : formatCount(count)))
 
 /** Says what each contender pays that wins in some shown figure. */
-function pricesOf(analysis: ResultsAnalysis, one: ExperimentCase, point: MeasurementConditions): string[] {
+function pricesOf(analysis: ResultsAnalysis, one: ExperimentCase, point: MeasurementPoint): string[] {
   const winners = one.show.flatMap((metric) => {
     const verdict = analysis.verdict(one, point, metric)
     return verdict === null || verdict.lead === null ? [] : verdict.leaders
@@ -117,7 +117,7 @@ function pricesOf(analysis: ResultsAnalysis, one: ExperimentCase, point: Measure
 export function verdictText(
   analysis: ResultsAnalysis,
   one: ExperimentCase,
-  point: MeasurementConditions,
+  point: MeasurementPoint,
   metric: MetricName,
 ): string {
   if (analysis.controlHolds(point, metric) === false) return 'none: the control fails'
@@ -132,11 +132,7 @@ export function verdictText(
 }
 
 /** Lists what a reader must know before trusting a figure. */
-function remarksOn(
-  analysis: ResultsAnalysis,
-  point: MeasurementConditions,
-  contender: ComparedProtocolOrStore,
-): string[] {
+function remarksOn(analysis: ResultsAnalysis, point: MeasurementPoint, contender: Contender): string[] {
   const slices = analysis.slicesOf(point, contender)
   if (slices.length === 0) return []
   const typical = (of: (slice: TimeSliceResult) => number | null) =>

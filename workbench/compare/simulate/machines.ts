@@ -8,7 +8,7 @@ import type { SimProcess } from '../../sim/kernel/process.ts'
 import type { VirtualTimeScheduler } from '../../sim/kernel/scheduler.ts'
 import { DATA_SERVER_LISTENER_NAME } from '../../sim/server/sim-data-server.ts'
 import type { SimulatedHardwareCosts } from '../description/costs.ts'
-import type { MeasurementConditions } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
 import { findLinkConditions } from '../description/network.ts'
 import { type BandwidthLimitedLink, BandwidthLimitedLinks } from './bandwidth-limited-links.ts'
 
@@ -47,7 +47,7 @@ interface Path {
   readAtUs: number
 }
 
-export class SimulatedHardwareCostModel implements TransmissionCostModel {
+export class SimulatedMachines implements TransmissionCostModel {
   watcher: SimulatedMachineListener | null = null
   readonly #scheduler: VirtualTimeScheduler
   readonly #costs: SimulatedHardwareCosts
@@ -58,7 +58,7 @@ export class SimulatedHardwareCostModel implements TransmissionCostModel {
   constructor(
     scheduler: VirtualTimeScheduler,
     hosts: readonly SimulatedHost[],
-    { point, costs }: { point: MeasurementConditions; costs: SimulatedHardwareCosts },
+    { point, costs }: { point: MeasurementPoint; costs: SimulatedHardwareCosts },
   ) {
     this.#scheduler = scheduler
     this.#costs = costs

@@ -1,9 +1,9 @@
 /** Runs an experiment in the simulator. The same description gives the same results. */
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { Rng } from '../../sim/kernel/rng.ts'
-import type { ComparedCatenaryProtocol } from '../description/contenders.ts'
+import type { CatenaryContender } from '../description/contenders.ts'
 import { DEFAULT_SIMULATED_HARDWARE_COSTS, describeSimulatedHardwareCosts } from '../description/costs.ts'
-import type { Experiment, MeasurementConditions } from '../description/experiment.ts'
+import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
 import { replicaIndexesServingClient } from '../description/route.ts'
 import type { ResultsRecorder, SystemDescription } from '../results.ts'
 import { SimulatedBenchmarkRun } from './simulated-run.ts'
@@ -14,8 +14,8 @@ interface Options {
 }
 
 /** One start of one contender, or of the control. */
-interface Entrant {
-  readonly contender: ComparedCatenaryProtocol
+interface ContenderStart {
+  readonly contender: CatenaryContender
   readonly isControl: boolean
   readonly start: number
 }
@@ -38,7 +38,7 @@ export function simulateExperiment(experiment: Experiment, options: Options): Pr
 class Simulation {
   readonly #experiment: Experiment
   readonly #options: Options
-  readonly #points: readonly MeasurementConditions[]
+  readonly #points: readonly MeasurementPoint[]
   readonly #problems = new Set<string>()
   #slices = 0
   #slicesDone = 0
@@ -64,8 +64,8 @@ class Simulation {
   }
 
   /** Measures the points of a group on one cluster, unless a slice leaves that cluster changed. */
-  async #measure(entrant: Entrant, group: readonly MeasurementConditions[]): Promise<void> {
-    const { contender, isControl, start } = entrant
+  async #measure(contenderStart: ContenderStart, group: readonly MeasurementPoint[]): Promise<void> {
+    const { contender, isControl, start } = contenderStart
     const { recorder, signal } = this.#options
     const hasRecords = group.some(({ workload }) => workload.shares.update !== 1)
     let run: SimulatedBenchmarkRun | null = null
@@ -75,7 +75,7 @@ class Simulation {
       for (let round = 0; round < this.#experiment.roundsAt(point); round++) {
         try {
           if (run === null || !run.isReusable) {
-            run = this.#newRun(entrant, point, `${index} ${round}`)
+            run = this.#newRun(contenderStart, point, `${index} ${round}`)
             await run.begin({ hasRecords })
           }
           const measurement = await run.measure(point, { isWhole: this.#hasGivenLength(index) })
@@ -94,8 +94,8 @@ class Simulation {
   }
 
   #newRun(
-    { contender, isControl, start }: Entrant,
-    point: MeasurementConditions,
+    { contender, isControl, start }: ContenderStart,
+    point: MeasurementPoint,
     slice: string,
   ): SimulatedBenchmarkRun {
     const { seed, costs } = this.#experiment
@@ -120,12 +120,12 @@ class Simulation {
     return found?.settings.seconds !== undefined
   }
 
-  #problem({ name: contender }: ComparedCatenaryProtocol, what: string): void {
+  #problem({ name: contender }: CatenaryContender, what: string): void {
     if (!this.#problems.has(`${contender} ${what}`)) this.#options.recorder.problem({ contender, what })
     this.#problems.add(`${contender} ${what}`)
   }
 
-  #recordOf({ name, title, replication, readsAt, consistency }: ComparedCatenaryProtocol): SystemDescription {
+  #recordOf({ name, title, replication, readsAt, consistency }: CatenaryContender): SystemDescription {
     const { points, costs } = this.#experiment
     const durabilities = new Set(points.map(({ durability }) => durability))
     return {
@@ -145,7 +145,7 @@ class Simulation {
   }
 }
 
-function withFewerRecords(point: MeasurementConditions): MeasurementConditions {
+function withFewerRecords(point: MeasurementPoint): MeasurementPoint {
   const { workload } = point
   const recordCount = Math.min(RECORDS_MAX.count, Math.floor(RECORDS_MAX.bytes / workload.valueBytes))
   return workload.recordCount <= recordCount ? point : { ...point, workload: { ...workload, recordCount } }
@@ -153,10 +153,10 @@ function withFewerRecords(point: MeasurementConditions): MeasurementConditions {
 
 /** Groups the points that differ only in their load, so that they can use the same cluster. */
 function groupsOf(
-  points: readonly MeasurementConditions[],
-  contenders: readonly ComparedCatenaryProtocol[],
-): MeasurementConditions[][] {
-  const groups = new Map<string, MeasurementConditions[]>()
+  points: readonly MeasurementPoint[],
+  contenders: readonly CatenaryContender[],
+): MeasurementPoint[][] {
+  const groups = new Map<string, MeasurementPoint[]>()
   for (const point of points) {
     const { recordCount, valueBytes } = point.workload
     // The clients are started with the cluster, and their routes may depend on the load.

@@ -2,10 +2,10 @@
 import { asRequestId } from '../../../protocol/ids.ts'
 import type { ReplicaStatus } from '../../../protocol/status.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
-import type { MeasurementConditions } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
 import { type CatenaryLoadClient, createCatenaryOperationSender } from '../load/catenary-operations.ts'
 import { dirtyShareBetween } from '../load/dirty-share.ts'
-import { loadSpecForConditions } from '../load/load-of-point.ts'
+import { loadSpecForPoint } from '../load/load-of-point.ts'
 import type { LoadSpec } from '../load/load-spec.ts'
 import { describeReplicaOrderChange } from '../load/member-change.ts'
 import { type LoadClock, TimeSliceLoadRunner } from '../load/slice-load.ts'
@@ -68,12 +68,12 @@ export class SimulatedBenchmarkRun {
    * @throws {Error} the cluster has failed, or does not answer even a few requests.
    */
   async measure(
-    point: MeasurementConditions,
+    point: MeasurementPoint,
     { isWhole }: { readonly isWhole: boolean },
   ): Promise<SimulatedTimeSliceResult> {
     const latencyMs = await this.#prime(point)
     const load = {
-      ...loadSpecForConditions(point, this.#rng.below(2 ** 31)),
+      ...loadSpecForPoint(point, this.#rng.below(2 ** 31)),
       leadInMs: LEAD_IN_MS + latencyMs,
     }
     return this.#take(
@@ -100,7 +100,7 @@ export class SimulatedBenchmarkRun {
    *
    * @returns how long a request takes at most, while there is no load.
    */
-  async #prime({ workload, replicas }: MeasurementConditions): Promise<number> {
+  async #prime({ workload, replicas }: MeasurementPoint): Promise<number> {
     const generator = new WorkloadOperationGenerator(workload, this.#rng.fork('priming'))
     const share = workloadReadFraction(workload)
     const records = Array.from({ length: replicas }, (_, i) => generator.insertOf(i % workload.recordCount))

@@ -13,18 +13,18 @@ import { FAULT_FREE_ENVIRONMENT } from '../../sim/cluster-shape.ts'
 import type { SimProcess } from '../../sim/kernel/process.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import type { SimDataServer } from '../../sim/server/sim-data-server.ts'
-import type { ComparedCatenaryProtocol } from '../description/contenders.ts'
+import type { CatenaryContender } from '../description/contenders.ts'
 import type { SimulatedHardwareCosts } from '../description/costs.ts'
-import type { MeasurementConditions } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
 import { clientNameAtIndex, replicaNameAtIndex } from '../description/network.ts'
 import { replicaIndexesServingClient } from '../description/route.ts'
 import { LOAD_CLIENT_IN_FLIGHT_LIMITS } from '../load/catenary-operations.ts'
 import { describeUnevenLeaders } from '../load/member-change.ts'
-import { SimulatedHardwareCostModel, type SimulatedHost, type SimulatedMachineListener } from './machines.ts'
+import { type SimulatedHost, type SimulatedMachineListener, SimulatedMachines } from './machines.ts'
 
 export interface TestbedOptions extends Pick<EarlyAnswerOptions, 'listens'> {
-  readonly contender: ComparedCatenaryProtocol
-  readonly point: MeasurementConditions
+  readonly contender: CatenaryContender
+  readonly point: MeasurementPoint
   readonly costs: SimulatedHardwareCosts
   readonly rng: Rng
 }
@@ -45,7 +45,7 @@ const DURABILITIES = {
   durable: 'sync',
   relaxed: 'interval',
   memory: 'memory',
-} as const satisfies Record<MeasurementConditions['durability'], Durability>
+} as const satisfies Record<MeasurementPoint['durability'], Durability>
 
 /** The time of a sync and the latency of the network vary evenly by this share, up and down. */
 const JITTER = 0.2
@@ -69,7 +69,7 @@ export class SimulatedTestbed {
   replicas: readonly TestbedReplica[] = []
   clients: readonly TestbedClient[] = []
   readonly #options: TestbedOptions
-  #machines: SimulatedHardwareCostModel | null = null
+  #machines: SimulatedMachines | null = null
 
   constructor(options: TestbedOptions) {
     const { contender, point, costs, rng } = options
@@ -143,7 +143,7 @@ export class SimulatedTestbed {
       processes.map((process): SimulatedHost => ({ name, process, isReplica: false, cpuUs: 0, slowness: 1 })),
     )
     const hosts = [...this.replicas, ...clients]
-    const machines = new SimulatedHardwareCostModel(scheduler, hosts, this.#options)
+    const machines = new SimulatedMachines(scheduler, hosts, this.#options)
     machines.watcher = watcher
     this.#machines = machines
     network.transit = machines

@@ -5,8 +5,8 @@ import type { DataServerStatus } from '../../../protocol/status.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
 import { type LocalCluster, prepareLocalCluster } from '../../../server/node/local/local-cluster.ts'
 import { startLocalNodes } from '../../../server/node/local/local-nodes.ts'
-import { LocalClusterAdmin } from '../../sim/local-cluster/local-operator.ts'
-import type { ComparedCatenaryProtocol } from '../description/contenders.ts'
+import { LocalOperator } from '../../sim/local-cluster/local-operator.ts'
+import type { CatenaryContender } from '../description/contenders.ts'
 import { hasSlowDisk } from '../description/faults.ts'
 import { hasNoDelaysOrLimits } from '../description/network.ts'
 import { type RemoteHosts, siteOnHosts } from '../hosts/hosts.ts'
@@ -40,14 +40,14 @@ export const CATENARY_DURABILITY_BY_LEVEL: Readonly<
 export const CATENARY_CLIENT_DESCRIPTION =
   'the core of Catenary’s own client, with one connection to each server'
 
-type Flavour = Pick<ComparedCatenaryProtocol, 'replication' | 'deployed'>
+type ProtocolVariant = Pick<CatenaryContender, 'replication' | 'deployed'>
 
 /** @param hosts - the machines of the replicas. Default: this machine. */
 export function createCatenarySystemUnderTest(
-  flavour: Flavour,
+  variant: ProtocolVariant,
   hosts: RemoteHosts | null = null,
 ): SystemUnderTest {
-  const { deployed } = flavour
+  const { deployed } = variant
   return {
     lacks: deployed === 'redis' ? ['scan'] : [],
     refusal({ network, chains, syncDelaysMs, faults }) {
@@ -64,7 +64,7 @@ export function createCatenarySystemUnderTest(
     start(options) {
       // Nodes have no options for other machines, relayed links or slow disks.
       const isPlain = hosts === null && options.relayedClients === undefined && !options.hasSlowDisk
-      return deployed === 'tcp' && isPlain ? startNodes(options) : start(flavour, options, hosts)
+      return deployed === 'tcp' && isPlain ? startNodes(options) : start(variant, options, hosts)
     },
   }
 }
@@ -112,7 +112,7 @@ async function startNodes(options: SystemUnderTestOptions): Promise<RunningSyste
 }
 
 async function start(
-  { replication, deployed }: Flavour,
+  { replication, deployed }: ProtocolVariant,
   options: SystemUnderTestOptions,
   hosts: RemoteHosts | null,
 ): Promise<RunningSystemUnderTest> {
@@ -205,7 +205,7 @@ async function start(
 }
 
 async function setDemoteSlow(cluster: LocalCluster, isOn: boolean): Promise<void> {
-  const operator = new LocalClusterAdmin(cluster)
+  const operator = new LocalOperator(cluster)
   await operator.setDemoteSlow(isOn).finally(() => operator.close())
 }
 

@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { closeSync, openSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { delimiter, join } from 'node:path'
-import { setTimeout as pause } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { readFileOrEmpty } from '../process-cpu.ts'
 
 /** Debian installs servers in sbin folders, which are not in every user's PATH. */
@@ -16,9 +16,9 @@ export const searchPathWithSbin = (): string =>
 export const THIRD_PARTY_SERVER_INSTALL_HINT = 'scripts/install-test-servers.sh --peers installs it'
 
 /** The time between SIGTERM and SIGKILL. */
-const TERM_MS = 400
+const SIGTERM_GRACE_MS = 400
 const POLL_MS = 25
-const LAST_WORDS_BYTES = 1500
+const LOG_TAIL_BYTES = 1500
 const PORT_TAKEN = /address already in use|BindException|Could not create server TCP listening socket/i
 
 export interface ThirdPartyServerCommand {
@@ -36,9 +36,9 @@ export interface ThirdPartyServerCommand {
 }
 
 /** The child processes to kill when this process exits. */
-const living = new Set<ChildProcess>()
+const runningChildren = new Set<ChildProcess>()
 process.once('exit', () => {
-  for (const child of living) child.kill('SIGKILL')
+  for (const child of runningChildren) child.kill('SIGKILL')
 })
 
 export class ThirdPartyServerProcess {
@@ -83,12 +83,12 @@ export class ThirdPartyServerProcess {
     closeSync(descriptor)
     this.#child = child
     this.#spawnError = null
-    living.add(child)
+    runningChildren.add(child)
     this.#exit = new Promise((resolve) => {
       child.once('exit', () => resolve())
       child.once('error', () => resolve())
     })
-    this.#exit.then(() => living.delete(child))
+    this.#exit.then(() => runningChildren.delete(child))
     // A missing program is reported only now, as an asynchronous error.
     await once(child, 'spawn').catch((error: NodeJS.ErrnoException) => {
       this.#spawnError = error
@@ -112,8 +112,8 @@ export class ThirdPartyServerProcess {
         reason = error instanceof Error ? `: ${error.message}` : ''
       }
       if (performance.now() > endMs)
-        throw new Error(`${this.name} is not ready after ${timeoutMs} ms${reason}${this.lastWords()}`)
-      await pause(POLL_MS)
+        throw new Error(`${this.name} is not ready after ${timeoutMs} ms${reason}${this.logTail()}`)
+      await sleep(POLL_MS)
     }
   }
 
@@ -124,16 +124,16 @@ export class ThirdPartyServerProcess {
       throw new Error(`${this.name}: ${program} is not installed: ${THIRD_PARTY_SERVER_INSTALL_HINT}`)
     if (this.#spawnError !== null) throw new Error(`${this.name}: ${this.#spawnError.message}`)
     if (this.running) return
-    const said = this.lastWords()
-    const how = this.#child?.signalCode ?? `code ${this.#child?.exitCode}`
+    const tail = this.logTail()
+    const exitStatus = this.#child?.signalCode ?? `code ${this.#child?.exitCode}`
     const taken = `: one of its ports is in use by another process (${ports.join(', ')})`
-    throw new Error(`${this.name}${PORT_TAKEN.test(said) ? taken : ` ended with ${how}`}${said}`)
+    throw new Error(`${this.name}${PORT_TAKEN.test(tail) ? taken : ` ended with ${exitStatus}`}${tail}`)
   }
 
   /** Returns the last lines of the server's log, to be appended to an error message. */
-  lastWords(): string {
-    const said = readFileOrEmpty(this.#logFile).slice(-LAST_WORDS_BYTES).trim()
-    return said === '' ? '' : `\n${said}`
+  logTail(): string {
+    const tail = readFileOrEmpty(this.#logFile).slice(-LOG_TAIL_BYTES).trim()
+    return tail === '' ? '' : `\n${tail}`
   }
 
   /** Sends SIGKILL, and waits until the process has exited. */
@@ -146,7 +146,7 @@ export class ThirdPartyServerProcess {
   async end(): Promise<void> {
     if (this.running) {
       this.#child?.kill('SIGTERM')
-      await Promise.race([this.#exit, pause(TERM_MS, null, { ref: false })])
+      await Promise.race([this.#exit, sleep(SIGTERM_GRACE_MS, null, { ref: false })])
     }
     await this.kill()
   }

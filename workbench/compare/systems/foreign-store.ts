@@ -50,29 +50,32 @@ export interface ThirdPartyStoreDefinition extends Omit<SystemUnderTest, 'start'
   ): ThirdPartyLoadTargetSpec
 }
 
-export function createThirdPartySystemUnderTest(peer: ThirdPartyStoreDefinition): SystemUnderTest {
-  const { lacks = [], missing } = peer
+export function createThirdPartySystemUnderTest(definition: ThirdPartyStoreDefinition): SystemUnderTest {
+  const { lacks = [], missing } = definition
   const refusal: SystemUnderTest['refusal'] = (point) => {
     if (!hasNoDelaysOrLimits(point.network))
       return 'only the links of Catenary’s own servers can be delayed or narrowed'
     if (hasSlowDisk(point)) return 'only the disks of Catenary’s own servers can be made slow'
-    return point.chains > 1 ? 'it has no chains' : peer.refusal(point)
+    return point.chains > 1 ? 'it has no chains' : definition.refusal(point)
   }
   const start = async (options: SystemUnderTestOptions): Promise<RunningSystemUnderTest> => {
-    const { group, members } = await startThirdPartyServers(peer, options)
+    const { group, members } = await startThirdPartyServers(definition, options)
     const addressOf = (server = '') => `127.0.0.1:${members.find(({ name }) => name === server)?.ports[0]}`
     return {
-      record: { kind: 'peer', replicas: members.length, ...peer.describe(options) },
+      record: { kind: 'peer', replicas: members.length, ...definition.describe(options) },
       servers: group.running.map(({ name, pid }) => ({ name, pid })),
       async members() {
-        const leads = await Promise.all(members.map((member) => peer.leads(member).catch(() => null)))
+        const leads = await Promise.all(members.map((member) => definition.leads(member).catch(() => null)))
         const named = (isLeader: boolean) =>
           members.filter((_, i) => leads[i] === isLeader).map(({ name }) => name)
-        if (named(true).length !== 1) throw new Error(`${peer.id} has ${named(true).length} leaders`)
+        if (named(true).length !== 1) throw new Error(`${definition.id} has ${named(true).length} leaders`)
         return [...named(true), ...named(false)]
       },
       target: ({ members: [leader], near }) =>
-        peer.target({ leader: addressOf(leader), near: near.map((server) => addressOf(server)) }, options),
+        definition.target(
+          { leader: addressOf(leader), near: near.map((server) => addressOf(server)) },
+          options,
+        ),
       stop: () => group.end(),
     }
   }
@@ -85,28 +88,28 @@ export function createThirdPartySystemUnderTest(peer: ThirdPartyStoreDefinition)
  * @throws if a server is not ready in time. The error has the end of its log. Nothing is left running.
  */
 export async function startThirdPartyServers(
-  peer: Pick<
+  definition: Pick<
     ThirdPartyStoreDefinition,
     'id' | 'portsEach' | 'readyMs' | 'size' | 'command' | 'isReady' | 'prepare'
   >,
   options: SystemUnderTestOptions,
 ): Promise<{ group: ThirdPartyServerGroup; members: readonly ThirdPartyServerSpec[] }> {
-  const size = peer.size?.(options) ?? options.replicas
-  const ports = await findFreePorts(peer.portsEach * size)
+  const size = definition.size?.(options) ?? options.replicas
+  const ports = await findFreePorts(definition.portsEach * size)
   const members = Array.from({ length: size }, (_, index): ThirdPartyServerSpec => {
-    const name = `${peer.id}-${index + 1}`
-    const own = ports.slice(index * peer.portsEach, (index + 1) * peer.portsEach)
+    const name = `${definition.id}-${index + 1}`
+    const own = ports.slice(index * definition.portsEach, (index + 1) * definition.portsEach)
     return { name, directory: join(options.directory, name), ports: own }
   })
   const commands = members.map(async (member) => {
     await mkdir(member.directory, { recursive: true })
-    const [program = '', ...args] = await peer.command(member, members, options)
-    return { ...member, program, args, isReady: () => peer.isReady(member, members) }
+    const [program = '', ...args] = await definition.command(member, members, options)
+    return { ...member, program, args, isReady: () => definition.isReady(member, members) }
   })
-  const group = new ThirdPartyServerGroup(await Promise.all(commands), peer.readyMs)
+  const group = new ThirdPartyServerGroup(await Promise.all(commands), definition.readyMs)
   await group.start(options.signal)
   try {
-    await peer.prepare?.(members, options)
+    await definition.prepare?.(members, options)
   } catch (error) {
     await group.end()
     throw error

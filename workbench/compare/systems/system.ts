@@ -1,7 +1,7 @@
 /** The interface that a store must implement to take part in an experiment on real processes. */
 import type { ReplicaStatus } from '../../../protocol/status.ts'
-import type { ComparedCatenaryProtocol } from '../description/contenders.ts'
-import type { MeasurementConditions } from '../description/experiment.ts'
+import type { CatenaryContender } from '../description/contenders.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
 import type { NetworkConditions } from '../description/network.ts'
 import type { LoadOperationType, LoadTargetSpec } from '../load/target.ts'
 import type { SystemDescription } from '../results.ts'
@@ -12,7 +12,7 @@ export interface SystemUnderTest {
   /** Says why the system cannot be measured at a point. Returns null if it can. */
   refusal(
     point: Pick<
-      MeasurementConditions,
+      MeasurementPoint,
       'replicas' | 'chains' | 'durability' | 'network' | 'syncDelaysMs' | 'faults'
     >,
   ): string | null
@@ -27,7 +27,7 @@ export interface SystemUnderTest {
 export interface SystemUnderTestOptions {
   /** An empty directory for this system. The caller removes it. */
   readonly directory: string
-  readonly durability: MeasurementConditions['durability']
+  readonly durability: MeasurementPoint['durability']
   readonly replicas: number
   /** Default: 1. */
   readonly chains?: number
@@ -81,5 +81,5 @@ export interface LoadClientRouting {
   /** Whether a client that measures latencies finds the fastest member by itself, in place of `near`. */
   readonly seeksFastest?: boolean
   /** How it reads, if the system has several ways. Default: strong reads at any replica. */
-  readonly reading?: Pick<ComparedCatenaryProtocol, 'readsAt' | 'consistency'>
+  readonly reading?: Pick<CatenaryContender, 'readsAt' | 'consistency'>
 }

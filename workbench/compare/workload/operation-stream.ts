@@ -8,19 +8,19 @@ import type { UniformRng } from './zipfian.ts'
  * The number of different values that writes use in turn. With a single value, a store that detects unchanged
  * values would have an advantage.
  */
-const VALUES = 8
+const DISTINCT_VALUE_COUNT = 8
 /**
  * Operation objects are cached for reuse for at most this many records. A cache for ten million records would
  * take gigabytes.
  */
 const KEPT_MAX = 1_000_000
 const TYPES = ['read', 'update', 'insert', 'scan', 'read-modify-write'] as const satisfies LoadOperationType[]
-const ROUNDING = 1e-9
+const ROUNDING_TOLERANCE = 1e-9
 /**
  * Each block of this many operations has the shares of the workload, in a random order. With independent
  * draws, a slice with 100 writes would be off by a tenth, and so would a throughput that the writes limit.
  */
-const BLOCK = 100
+const OPERATIONS_PER_BLOCK = 100
 
 type KeptType = 'read' | 'update' | 'read-modify-write'
 
@@ -61,7 +61,7 @@ export class WorkloadOperationGenerator {
       sum += shares[type] ?? 0
       return sum
     })
-    if (Math.abs(sum - 1) > ROUNDING)
+    if (Math.abs(sum - 1) > ROUNDING_TOLERANCE)
       throw new RangeError(`${workload.name}: the shares add up to ${sum}, not to 1`)
     this.#recordCount = recordCount
     this.#nextInsert = recordCount
@@ -69,7 +69,7 @@ export class WorkloadOperationGenerator {
     // use `recordCount` as the number of operations, because the two are equal in YCSB's workload files.
     const insertsExpected = Math.ceil(2 * (shares.insert ?? 0) * recordCount)
     this.#draw = createRecordIndexPicker(workload.keys, { recordCount, insertsExpected })
-    this.#values = Array.from({ length: VALUES }, () => randomValue(workload.valueBytes, rng))
+    this.#values = Array.from({ length: DISTINCT_VALUE_COUNT }, () => randomValue(workload.valueBytes, rng))
     const room = () => new Array<LoadOperation | null>(Math.min(recordCount, KEPT_MAX)).fill(null)
     const kept = (type: KeptType) => ((shares[type] ?? 0) > 0 ? room() : [])
     this.#kept = {
@@ -123,14 +123,14 @@ export class WorkloadOperationGenerator {
 
   /** Draws a fraction by stratified sampling. */
   #drawInBlock(): number {
-    if (this.#strata.length === 0) this.#strata = Array.from({ length: BLOCK }, (_, i) => i)
+    if (this.#strata.length === 0) this.#strata = Array.from({ length: OPERATIONS_PER_BLOCK }, (_, i) => i)
     const strata = this.#strata
     const at = this.#rng.fraction() * strata.length
     const index = Math.floor(at)
     const stratum = strata[index] ?? 0
     strata[index] = strata.at(-1) ?? 0
     strata.pop()
-    return (stratum + at - index) / BLOCK
+    return (stratum + at - index) / OPERATIONS_PER_BLOCK
   }
 
   #typeAt(fraction: number): LoadOperationType | undefined {
@@ -150,7 +150,7 @@ export class WorkloadOperationGenerator {
   }
 
   #value(record: number): Uint8Array {
-    return this.#values[record % VALUES] as Uint8Array
+    return this.#values[record % DISTINCT_VALUE_COUNT] as Uint8Array
   }
 }
 

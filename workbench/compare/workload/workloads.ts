@@ -5,14 +5,14 @@ import { ZIPFIAN_CONSTANT } from './zipfian.ts'
 export const RECORD_COUNT_DEFAULT = 10_000
 const UNIFORM: KeyDistributionSpec = { type: 'uniform' }
 
-interface Shape {
+interface WorkloadOptions {
   readonly valueBytes: number
   readonly recordCount?: number
   readonly keys?: KeyDistributionSpec
 }
 
 /** Returns a workload of reads and overwrites in the given proportion. */
-export function readWriteWorkload(readPercent: number, shape: Shape): WorkloadSpec {
+export function readWriteWorkload(readPercent: number, shape: WorkloadOptions): WorkloadSpec {
   const read = readPercent / 100
   return {
     name: readPercent === 100 ? 'reads' : readPercent === 0 ? 'writes' : `${readPercent} % reads`,

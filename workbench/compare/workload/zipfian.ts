@@ -39,7 +39,7 @@ export class ZipfianGenerator {
    * The sum of the weights of items 0 and 1. `next` scales a random number to the total weight, and returns
    * item 1 if the result is between 1 and this sum.
    */
-  readonly #second: number
+  readonly #weightOfFirstTwo: number
   #count: number
   #zeta: number
   #eta = 0
@@ -57,7 +57,7 @@ export class ZipfianGenerator {
     this.#constant = constant
     this.#alpha = 1 / (1 - constant)
     this.#zetaTwo = zipfianZetaSum(2, constant)
-    this.#second = 1 + 0.5 ** constant
+    this.#weightOfFirstTwo = 1 + 0.5 ** constant
     this.#count = count
     this.#zeta = options.zeta ?? zipfianZetaSum(count, constant)
     this.#prepare()
@@ -79,7 +79,7 @@ export class ZipfianGenerator {
     const fraction = rng.fraction()
     const share = fraction * this.#zeta
     if (share < 1) return 0
-    if (share < this.#second) return Math.min(1, this.#count - 1)
+    if (share < this.#weightOfFirstTwo) return Math.min(1, this.#count - 1)
     const item = Math.floor(this.#count * (this.#eta * fraction - this.#eta + 1) ** this.#alpha)
     return Math.min(item, this.#count - 1)
   }

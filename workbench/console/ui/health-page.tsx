@@ -4,7 +4,7 @@ import type { LiveHealthReport } from '../snapshot.ts'
 
 const EVERY_MS = 3_000
 
-type Checked = LiveHealthReport | { readonly error: string }
+type HealthResult = LiveHealthReport | { readonly error: string }
 
 export function HealthPage() {
   const health = useHealth()
@@ -56,8 +56,8 @@ export function HealthPage() {
   )
 }
 
-function useHealth(): Checked | null {
-  const [health, setHealth] = useState<Checked | null>(null)
+function useHealth(): HealthResult | null {
+  const [health, setHealth] = useState<HealthResult | null>(null)
   useEffect(() => {
     const timer = setTimeout(() => void check().then(setHealth), health === null ? 0 : EVERY_MS)
     return () => clearTimeout(timer)
@@ -65,7 +65,7 @@ function useHealth(): Checked | null {
   return health
 }
 
-async function check(): Promise<Checked> {
+async function check(): Promise<HealthResult> {
   try {
     const response = await fetch('/live/health')
     return response.ok ? ((await response.json()) as LiveHealthReport) : { error: await response.text() }

@@ -63,12 +63,12 @@ export class GraderClients {
       .filter(({ state }) => state !== 'refused')
       .map(({ id, client, key, put, call, state, value, returned }) => {
         const input: KvInput = put === null ? { f: 'get', key } : { f: 'put', key, value: put }
-        const told: KvOutput = put === null ? { found: value === null ? null : { value } } : {}
+        const observed: KvOutput = put === null ? { found: value === null ? null : { value } } : {}
         return {
           id,
           process: client,
           input,
-          output: state === 'answered' ? told : null,
+          output: state === 'answered' ? observed : null,
           call,
           return: returned,
         }

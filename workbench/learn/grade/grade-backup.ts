@@ -5,11 +5,11 @@
 import { Rng } from '../../sim/kernel/rng.ts'
 import type { AppendEntries, LogEntry } from './contract.ts'
 import type { RunnableSubmission } from './protocol.ts'
-import { type GraderInjectedEvent, TestRunRecord } from './run-record.ts'
+import { type GraderMove, TestRunRecord } from './run-record.ts'
 
 const SEEDS = 400
 
-interface Pair {
+interface LogPair {
   readonly leader: readonly LogEntry[]
   readonly follower: readonly LogEntry[]
 }
@@ -18,11 +18,11 @@ interface Pair {
  * The logs of the leader and the follower between two steps, with the leader's `nextIndex` and the message in
  * flight.
  */
-export interface LogBacktrackingStepState extends Pair {
+export interface LogBacktrackingStepState extends LogPair {
   readonly nextIndex: number
   /** The message that is in flight. There is at most one. */
   readonly waiting: {
-    readonly move: GraderInjectedEvent & { readonly type: 'deliver' }
+    readonly move: GraderMove & { readonly type: 'deliver' }
     readonly text: string
   } | null
 }
@@ -44,12 +44,12 @@ class BackupRecord extends TestRunRecord {
   readonly moments: LogBacktrackingStepState[] = []
   now: LogBacktrackingStepState
 
-  constructor(pair: Pair) {
+  constructor(pair: LogPair) {
     super()
     this.now = { ...pair, nextIndex: pair.leader.length + 1, waiting: null }
   }
 
-  deliver(at: keyof Pair, text: string): void {
+  deliver(at: keyof LogPair, text: string): void {
     const move = { type: 'deliver', at, from: at === 'leader' ? 'follower' : 'leader' } as const
     this.moments.push({ ...this.now, waiting: { move, text } })
     this.begin(`${move.from} -> ${at}: ${text}`, move)
@@ -157,7 +157,7 @@ function messageAt(leader: readonly LogEntry[], nextIndex: number): AppendEntrie
  * - one refusal if one log has more entries of a term that both have,
  * - and the final success.
  */
-function roundsAllowed({ leader, follower }: Pair): number {
+function roundsAllowed({ leader, follower }: LogPair): number {
   const shared = sharedLength(leader, follower)
   return new Set(follower.slice(shared).map(({ term }) => term)).size + 3
 }
@@ -167,7 +167,7 @@ function sharedLength(a: readonly LogEntry[], b: readonly LogEntry[]): number {
   return at < 0 ? a.length : at
 }
 
-const pairOf = (leader: readonly number[], follower: readonly number[]): Pair => ({
+const pairOf = (leader: readonly number[], follower: readonly number[]): LogPair => ({
   leader: entriesOf(leader, 'L', leader),
   follower: entriesOf(follower, 'F', leader),
 })
@@ -183,7 +183,7 @@ const entriesOf = (terms: readonly number[], who: string, leader: readonly numbe
  * Creates a random leader's log and follower's log with a common prefix. Each later term appears in only one
  * of the two logs. Otherwise the logs would be impossible in Raft, where each term has a single leader.
  */
-function randomPair(rng: Rng, length: number): Pair {
+function randomPair(rng: Rng, length: number): LogPair {
   const shared: number[] = []
   let term = 1
   for (let i = rng.below(length); i > 0; i--) {

@@ -5,7 +5,7 @@
 import { Rng } from '../../sim/kernel/rng.ts'
 import type { GradedPropertyId } from './properties.ts'
 import type { RunnableSubmission } from './protocol.ts'
-import type { GraderInjectedEvent, PropertyViolation, TestRunRecord } from './run-record.ts'
+import type { GraderMove, PropertyViolation, TestRunRecord } from './run-record.ts'
 import { StudentCluster } from './student-cluster.ts'
 
 const OPERATIONS = [1, 2, 3, 4, 6, 8, 12]
@@ -33,21 +33,21 @@ export async function runRandomChainTest(
   { seed, operations }: { readonly seed: number; readonly operations: number },
 ): Promise<TestRunRecord> {
   const rng = new Rng(seed)
-  const world = new StudentCluster(submission)
-  const { record, clients } = world
+  const cluster = new StudentCluster(submission)
+  const { record, clients } = cluster
   const oneOf = <Item>(items: readonly Item[]) => (items.length === 0 ? undefined : rng.pick(items))
   const isOnTime = delays(rng)
   const hasOneKey = rng.below(4) > 0
   const request = () => {
     const type = oneOf(['put', 'get'])
     const isAnywhere = rng.below(4) === 0
-    const fitting = world.requests.filter(
-      (move) => move.type === type && (isAnywhere || world.mustServe(move)),
+    const fitting = cluster.requests.filter(
+      (move) => move.type === type && (isAnywhere || cluster.mustServe(move)),
     )
     return oneOf(fitting.filter((move) => !hasOneKey || ('key' in move && move.key === 'x')))
   }
-  const next = (): GraderInjectedEvent | undefined => {
-    const { arrivals, changes, config } = world
+  const next = (): GraderMove | undefined => {
+    const { arrivals, changes, config } = cluster
     // In lab 3, each new epoch of the chain allows some more client requests. Otherwise all requests could
     // finish before the chain is reconfigured.
     const allowed = submission.lab === 3 ? (operations * (config.epoch - 0.5)) / 2 : operations
@@ -58,22 +58,22 @@ export async function runRandomChainTest(
     ]
     return oneOf(choices) ?? oneOf(arrivals)
   }
-  const runFrom = async (first: GraderInjectedEvent | undefined) => {
-    for (let move = first; move !== undefined && !record.isBroken; move = next()) await world.make(move)
+  const runFrom = async (first: GraderMove | undefined) => {
+    for (let move = first; move !== undefined && !record.isBroken; move = next()) await cluster.make(move)
   }
-  await world.start()
+  await cluster.start()
   await runFrom(next())
   // At the end, check that the chain still works: read every key, then write one key and read it again. These
   // requests are sent one at a time.
-  const served = (type: GraderInjectedEvent['type']) =>
-    world.requests.filter((move) => move.type === type && world.mustServe(move))
+  const served = (type: GraderMove['type']) =>
+    cluster.requests.filter((move) => move.type === type && cluster.mustServe(move))
   for (const move of [...served('get'), served('put').at(-1), served('get').at(-1)]) await runFrom(move)
   const [put, get] = clients.requests.slice(-2)
   record.isComplete =
     !record.isBroken &&
     put?.state === 'answered' &&
     get?.state === 'answered' &&
-    world.node(get.at).log.includes(put.id)
+    cluster.node(get.at).log.includes(put.id)
   return record
 }
 
@@ -83,7 +83,7 @@ export async function runRandomChainTest(
  *
  * @returns a function that tells whether a message or configuration may arrive now.
  */
-function delays(rng: Rng): (move: GraderInjectedEvent, epoch: number) => boolean {
+function delays(rng: Rng): (move: GraderMove, epoch: number) => boolean {
   const isSlow = new Map<string, boolean>()
   return (move, epoch) => {
     const link = `${epoch} ${move.at} ${move.type === 'deliver' ? move.from : 'manager'}`
@@ -101,11 +101,11 @@ export async function shrinkFailedRun(
   if (found.steps.length > SHORTENED_STEPS_MAX) return found
   let shortest = found
   for (let without = found.steps.length - 2; without > 0; without--) {
-    const world = new StudentCluster(submission)
-    await world.start()
-    for (const { move } of shortest.steps.toSpliced(without, 1)) await world.repeat(move)
-    if (world.record.endsGrading) break
-    shortest = world.record.violations.get(property) ?? shortest
+    const cluster = new StudentCluster(submission)
+    await cluster.start()
+    for (const { move } of shortest.steps.toSpliced(without, 1)) await cluster.repeat(move)
+    if (cluster.record.endsGrading) break
+    shortest = cluster.record.violations.get(property) ?? shortest
   }
   return shortest
 }

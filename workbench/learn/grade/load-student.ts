@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { NotGradableError } from './contract.ts'
-import type { RunnableSubmission, StudentResponseToEvent } from './protocol.ts'
+import type { RunnableSubmission, StudentTurn } from './protocol.ts'
 import { compileSubmissionToCommandLine } from './student-command.ts'
 import { StudentProcess } from './student-process.ts'
 
@@ -48,10 +48,7 @@ export async function loadSubmission(file: string, timeoutMs: number): Promise<L
   }
 }
 
-function labIn(
-  file: string,
-  { effects: [first], printed }: StudentResponseToEvent,
-): RunnableSubmission['lab'] {
+function labIn(file: string, { effects: [first], printed }: StudentTurn): RunnableSubmission['lab'] {
   if (first?.type === 'hello') return first.lab
   const why = first?.type === 'error' ? first.text : 'must first write a line like {"type":"hello","lab":1}'
   throw new NotGradableError([`${file} ${why}`, ...printed].join('\n'))

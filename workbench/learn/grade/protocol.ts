@@ -40,7 +40,7 @@ export type StudentReplicaEffect =
   | { readonly type: 'error'; readonly text: string }
 
 /** A turn is everything that a student's replica did in response to one event. */
-export interface StudentResponseToEvent {
+export interface StudentTurn {
   /**
    * The replica's outputs, such as messages and replies. The last one marks the end of the turn.
    */
@@ -58,54 +58,54 @@ export interface StudentResponseToEvent {
 export interface RunnableSubmission {
   readonly lab: LabNumber
   /** Sends an event to the named replica. Only one event may be in progress at a time. */
-  turn(name: string, event: StudentReplicaInputEvent): Promise<StudentResponseToEvent>
+  turn(name: string, event: StudentReplicaInputEvent): Promise<StudentTurn>
 }
 
-export const isLastEffectOfResponse = ({ type }: StudentReplicaEffect): boolean =>
+export const isLastEffectOfTurn = ({ type }: StudentReplicaEffect): boolean =>
   !['send', 'reply', 'refuse', 'caught-up'].includes(type)
 
-type Test = (value: unknown) => boolean
-type Rule = readonly [test: Test, wanted: string]
+type FieldTest = (value: unknown) => boolean
+type FieldRule = readonly [test: FieldTest, wanted: string]
 
 const fieldOf = (value: unknown, name: string): unknown => (Object(value) as Record<string, unknown>)[name]
-const isText: Test = (value) => typeof value === 'string'
-const isFlag: Test = (value) => typeof value === 'boolean'
+const isString: FieldTest = (value) => typeof value === 'string'
+const isBoolean: FieldTest = (value) => typeof value === 'boolean'
 const optional =
-  (test: Test): Test =>
+  (test: FieldTest): FieldTest =>
   (value) =>
     value === undefined || value === null || test(value)
 const listOf =
-  (test: Test): Test =>
+  (test: FieldTest): FieldTest =>
   (value) =>
     Array.isArray(value) && value.every(test)
 const having =
-  (tests: Readonly<Record<string, Test>>): Test =>
+  (tests: Readonly<Record<string, FieldTest>>): FieldTest =>
   (value) =>
     Object.entries(tests).every(([name, test]) => test(fieldOf(value, name)))
 
-const NUMBER: Rule = [Number.isInteger, 'a whole number']
-const FIELDS: Readonly<Record<StudentReplicaEffect['type'], Readonly<Record<string, Rule>>>> = {
+const NUMBER: FieldRule = [Number.isInteger, 'a whole number']
+const FIELDS: Readonly<Record<StudentReplicaEffect['type'], Readonly<Record<string, FieldRule>>>> = {
   hello: { lab: [(lab) => [1, 2, 3, 4].includes(lab as number), '1, 2, 3 or 4'] },
   send: {
-    to: [isText, 'the name of a replica'],
+    to: [isString, 'the name of a replica'],
     message: [(message) => message !== undefined, 'a JSON value'],
   },
-  reply: { request: NUMBER, value: [optional(isText), 'a string or null'] },
+  reply: { request: NUMBER, value: [optional(isString), 'a string or null'] },
   refuse: { request: NUMBER },
   'caught-up': { epoch: NUMBER },
   done: {
     log: [listOf(Number.isInteger), 'a list of request numbers'],
     versions: [
-      optional(listOf(having({ key: isText, value: isText, clean: isFlag }))),
+      optional(listOf(having({ key: isString, value: isString, clean: isBoolean }))),
       'a list like [{"key":"x","value":"v1","clean":true}]',
     ],
   },
   'append-reply': {
-    log: [listOf(having({ term: Number.isInteger, command: isText })), 'a list of entries'],
-    reply: [having({ success: isFlag }), 'an object whose "success" is true or false'],
+    log: [listOf(having({ term: Number.isInteger, command: isString })), 'a list of entries'],
+    reply: [having({ success: isBoolean }), 'an object whose "success" is true or false'],
   },
   'next-index': { nextIndex: NUMBER },
-  error: { text: [isText, 'a string'] },
+  error: { text: [isString, 'a string'] },
 }
 
 type ParsedEffectLine =

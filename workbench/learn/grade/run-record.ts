@@ -1,13 +1,13 @@
 /** The record of one run: its steps, and the properties that were violated in it. */
 import type { LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
 import type { GradedPropertyId } from './properties.ts'
-import { isLastEffectOfResponse, type StudentReplicaEffect, type StudentResponseToEvent } from './protocol.ts'
+import { isLastEffectOfTurn, type StudentReplicaEffect, type StudentTurn } from './protocol.ts'
 
 /**
  * A move is one event at one replica. The grader chooses it at random, or a student chooses it on the page of
  * `catenary lab board`.
  */
-export type GraderInjectedEvent = { readonly at: string } & (
+export type GraderMove = { readonly at: string } & (
   | { readonly type: 'put' | 'get'; readonly key: string }
   | { readonly type: 'deliver'; readonly from: string }
   | { readonly type: 'crash'; readonly losesSent: boolean }
@@ -18,14 +18,12 @@ export type GraderInjectedEvent = { readonly at: string } & (
  * A move that a student can choose on the page. Besides the grader's moves there is `logs`, which starts a
  * run of lab 4. Its `pair` is the index of the test case that provides the leader's and the follower's logs.
  */
-export type StudentChosenEvent =
-  | GraderInjectedEvent
-  | { readonly type: 'logs'; readonly at: 'leader'; readonly pair: number }
+export type StudentMove = GraderMove | { readonly type: 'logs'; readonly at: 'leader'; readonly pair: number }
 
 export interface RecordedTestStep {
   readonly text: string
   /** The move that this step executed, or null for the first step, which starts the run. */
-  readonly move: StudentChosenEvent | null
+  readonly move: StudentMove | null
   /** Descriptions of what the replica did in this step, such as sending a message or answering a client. */
   readonly effects: string[]
   readonly printed: string[]
@@ -54,7 +52,7 @@ export class TestRunRecord {
     return this.endsGrading || this.violations.has('runs')
   }
 
-  begin(text: string, move: StudentChosenEvent | null = null): void {
+  begin(text: string, move: StudentMove | null = null): void {
     this.steps.push({ text, move, effects: [], printed: [] })
   }
 
@@ -75,12 +73,12 @@ export class TestRunRecord {
    */
   endOf<Type extends StudentReplicaEffect['type']>(
     who: string,
-    turn: StudentResponseToEvent,
+    turn: StudentTurn,
     type: Type,
   ): (StudentReplicaEffect & { type: Type }) | null {
     this.steps.at(-1)?.printed.push(...turn.printed.map((line) => `${who} prints: ${line}`))
     this.endsGrading ||= turn.isDead
-    const last = turn.isDead ? turn.effects.at(-1) : turn.effects.find(isLastEffectOfResponse)
+    const last = turn.isDead ? turn.effects.at(-1) : turn.effects.find(isLastEffectOfTurn)
     if (last?.type === type) return last as StudentReplicaEffect & { type: Type }
     const why =
       last?.type === 'error' ? last.text : `ended its turn with "${last?.type}" instead of "${type}"`

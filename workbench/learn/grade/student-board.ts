@@ -15,7 +15,7 @@ import {
 import { runRandomChainTest } from './grade-chain.ts'
 import type { LoadedSubmission } from './load-student.ts'
 import { GRADED_PROPERTIES } from './properties.ts'
-import type { RecordedTestStep, StudentChosenEvent, TestRunRecord } from './run-record.ts'
+import type { RecordedTestStep, StudentMove, TestRunRecord } from './run-record.ts'
 import { StudentCluster, type StudentNodeState } from './student-cluster.ts'
 
 /** The state of the student's replicas after the moves that the page has sent. */
@@ -38,7 +38,7 @@ interface RunState {
    * that is no longer possible.
    */
   readonly steps: readonly RecordedTestStep[]
-  readonly possible: readonly StudentChosenEvent[]
+  readonly possible: readonly StudentMove[]
   readonly violations: readonly { readonly text: string; readonly detail: string; readonly step: number }[]
 }
 
@@ -110,16 +110,16 @@ export class LabPageBackend {
   }
 }
 
-async function replay(world: StudentCluster, moves: readonly unknown[]): Promise<LabPageState> {
-  const { record, nodes, clients } = world
-  await world.start()
-  for (const move of moves) if (!(await world.repeat(move))) break
+async function replay(cluster: StudentCluster, moves: readonly unknown[]): Promise<LabPageState> {
+  const { record, nodes, clients } = cluster
+  await cluster.start()
+  for (const move of moves) if (!(await cluster.repeat(move))) break
   return {
-    config: world.config,
+    config: cluster.config,
     nodes,
     requests: clients.requests,
     steps: record.steps,
-    possible: world.possible,
+    possible: cluster.possible,
     violations: violationsOf(record),
   }
 }

@@ -13,7 +13,7 @@ import {
   type StudentReplicaInputEvent,
   sanitizeForTerminal,
 } from './protocol.ts'
-import { type GraderInjectedEvent, TestRunRecord } from './run-record.ts'
+import { type GraderMove, TestRunRecord } from './run-record.ts'
 
 export interface StudentNodeState {
   readonly name: string
@@ -54,8 +54,8 @@ export class StudentCluster {
   }
 
   /** The configurations and messages that can arrive next. */
-  get arrivals(): GraderInjectedEvent[] {
-    const moves: GraderInjectedEvent[] = []
+  get arrivals(): GraderMove[] {
+    const moves: GraderMove[] = []
     for (const { name: at, configs, inbox } of this.nodes) {
       if (configs.length > 0) moves.push({ type: 'config', at })
       for (const from of new Set(inbox.map(({ from }) => from))) moves.push({ type: 'deliver', at, from })
@@ -64,8 +64,8 @@ export class StudentCluster {
   }
 
   /** The requests that clients may make in this lab. */
-  get requests(): GraderInjectedEvent[] {
-    const moves: GraderInjectedEvent[] = []
+  get requests(): GraderMove[] {
+    const moves: GraderMove[] = []
     for (const at of this.config.members)
       for (const type of ['put', 'get'] as const) for (const key of KEYS) moves.push({ type, at, key })
     return moves.filter((move) => this.#submission.lab === 3 || this.mustServe(move))
@@ -75,7 +75,7 @@ export class StudentCluster {
    * The membership changes that are possible now. Only lab 3 has any: one crash of a replica, and one join of
    * a new replica.
    */
-  get changes(): GraderInjectedEvent[] {
+  get changes(): GraderMove[] {
     const { members, joining } = this.config
     if (this.#submission.lab !== 3 || joining !== null) return []
     const victims = this.nodes.every(({ alive }) => alive) ? members : []
@@ -87,7 +87,7 @@ export class StudentCluster {
     ]
   }
 
-  get possible(): GraderInjectedEvent[] {
+  get possible(): GraderMove[] {
     return this.record.isBroken ? [] : [...this.arrivals, ...this.requests, ...this.changes]
   }
 
@@ -105,13 +105,13 @@ export class StudentCluster {
    * True if the request's target has the right role to answer it: the head for a put, and the tail for a get.
    * In lab 2, every replica must answer a get.
    */
-  mustServe({ type, at }: GraderInjectedEvent): boolean {
+  mustServe({ type, at }: GraderMove): boolean {
     const { members } = this.config
     return type === 'put' ? at === members[0] : this.#submission.lab === 2 || at === members.at(-1)
   }
 
   /** Executes one of the moves that are possible now. */
-  async make(move: GraderInjectedEvent): Promise<void> {
+  async make(move: GraderMove): Promise<void> {
     await this.#perform(move)
     if (this.record.isBroken) return
     this.#checkPropagation()
@@ -126,7 +126,7 @@ export class StudentCluster {
     return node
   }
 
-  async #perform(move: GraderInjectedEvent): Promise<void> {
+  async #perform(move: GraderMove): Promise<void> {
     switch (move.type) {
       case 'put':
       case 'get':
@@ -156,7 +156,7 @@ export class StudentCluster {
     }
   }
 
-  async #ask(move: GraderInjectedEvent, key: string): Promise<void> {
+  async #ask(move: GraderMove, key: string): Promise<void> {
     const wasQuiet = this.arrivals.length === 0
     const asked = this.clients.ask(move.at, key, move.type === 'put')
     const { id: request, put: value, at } = asked
@@ -179,7 +179,7 @@ export class StudentCluster {
       )
   }
 
-  #crash(move: GraderInjectedEvent & { readonly type: 'crash' }): void {
+  #crash(move: GraderMove & { readonly type: 'crash' }): void {
     const { at, losesSent } = move
     this.record.begin(`${at} crashes; what it had sent ${losesSent ? 'is lost' : 'still arrives'}`, move)
     Object.assign(this.node(at), { alive: false, inbox: [], configs: [] })

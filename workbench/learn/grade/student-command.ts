@@ -6,7 +6,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { NotGradableError } from './contract.ts'
 
-type Strip = (text: string) => string
+type StripTypes = (text: string) => string
 
 const NODE = [
   process.execPath,
@@ -45,7 +45,7 @@ function builtByGo(path: string, directory: string): string {
 
 /** Node before 22.18 cannot read TypeScript, so a compiler on this machine removes the types. */
 function withoutTypes(path: string, directory: string): string {
-  const { stripTypeScriptTypes } = nodeModule as { readonly stripTypeScriptTypes?: Strip }
+  const { stripTypeScriptTypes } = nodeModule as { readonly stripTypeScriptTypes?: StripTypes }
   const script = join(directory, `${basename(path).replace(/\.[mc]?ts$/, '')}.mjs`)
   if (stripTypeScriptTypes !== undefined) {
     writeFileSync(script, stripTypeScriptTypes(readFileSync(path, 'utf8')))

@@ -5,11 +5,11 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { setImmediate as nextLoop } from 'node:timers/promises'
 import {
-  isLastEffectOfResponse,
+  isLastEffectOfTurn,
   parseEffectLine,
   type StudentReplicaEffect,
   type StudentReplicaInputEvent,
-  type StudentResponseToEvent,
+  type StudentTurn,
   sanitizeForTerminal,
 } from './protocol.ts'
 
@@ -23,7 +23,7 @@ export class StudentProcess {
   #printed = ''
   #characters = 0
   /** Why the process has ended; null while it runs. */
-  #death: string | null = null
+  #exitReason: string | null = null
   /**
    * Wakes the caller that waits for the program's response to an event. Null if no event is being handled.
    */
@@ -51,9 +51,9 @@ export class StudentProcess {
   }
 
   /** @param event - null to wait for the program's first line, which names its lab. */
-  async turn(event: StudentReplicaInputEvent | null, timeoutMs: number): Promise<StudentResponseToEvent> {
+  async turn(event: StudentReplicaInputEvent | null, timeoutMs: number): Promise<StudentTurn> {
     const timer = setTimeout(() => this.end(lateText(event, timeoutMs)), timeoutMs)
-    if (this.#death === null)
+    if (this.#exitReason === null)
       await new Promise<void>((resolve) => {
         this.#wake = resolve
         if (event !== null) this.#child.stdin.write(`${JSON.stringify(event)}\n`)
@@ -64,8 +64,12 @@ export class StudentProcess {
     // step and not the next.
     await nextLoop()
     await nextLoop()
-    if (this.#death !== null) this.#effects.push({ type: 'error', text: this.#death })
-    const turn = { effects: this.#effects, printed: linesOf(this.#printed), isDead: this.#death !== null }
+    if (this.#exitReason !== null) this.#effects.push({ type: 'error', text: this.#exitReason })
+    const turn = {
+      effects: this.#effects,
+      printed: linesOf(this.#printed),
+      isDead: this.#exitReason !== null,
+    }
     this.#effects = []
     this.#printed = ''
     this.#characters = 0
@@ -73,8 +77,8 @@ export class StudentProcess {
   }
 
   end(why: string): void {
-    if (this.#death !== null) return
-    this.#death = why
+    if (this.#exitReason !== null) return
+    this.#exitReason = why
     try {
       if (this.#child.pid !== undefined) process.kill(-this.#child.pid, 'SIGKILL')
     } catch {
@@ -86,7 +90,7 @@ export class StudentProcess {
   #onOutput(text: string): void {
     const lines = (this.#unfinishedLine + text).split(/\r?\n/)
     this.#unfinishedLine = lines.pop() ?? ''
-    for (const line of lines) if (line.trim() !== '' && this.#death === null) this.#onLine(line)
+    for (const line of lines) if (line.trim() !== '' && this.#exitReason === null) this.#onLine(line)
     this.#count(text)
   }
 
@@ -99,7 +103,7 @@ export class StudentProcess {
         `wrote ${sanitizeForTerminal(line)} after its turn had ended. A replica acts only while it handles an event.`,
       )
     this.#effects.push(effect)
-    if (!isLastEffectOfResponse(effect)) return
+    if (!isLastEffectOfTurn(effect)) return
     this.#wake()
     this.#wake = null
   }

@@ -47,13 +47,13 @@ interface Batch {
   readonly number: number
   /** Whether all earlier writes are forgotten. */
   readonly clears: boolean
-  readonly writes: Unsynced[]
+  readonly writes: UnsyncedWrite[]
   bytes: number
   /** The summary after these writes. */
   summary: Summary
 }
 
-interface Unsynced {
+interface UnsyncedWrite {
   readonly key: Key
   register: TaggedRegister
   /** The number of the record that holds the write. */
@@ -74,7 +74,7 @@ const ENTRY_EPOCH = asEpoch(1)
 export class RegisterStore {
   readonly #store: CleanStore
   /** The newest write of each key that is not synced yet. */
-  #unsynced = new ShortLivedEntryMap<Key, Unsynced>()
+  #unsynced = new ShortLivedEntryMap<Key, UnsyncedWrite>()
   /** The batches that are not synced yet, oldest first. */
   readonly #batches: Batch[] = []
   /** The number of the newest record that `takeRecords` has returned. */
@@ -293,7 +293,7 @@ function decodeBatch({ number, payload }: RegisterLogRecord): Batch {
   const reader = new FieldReader(payload)
   const clears = reader.flag()
   const summary = readSummary(reader)
-  const writes: Unsynced[] = []
+  const writes: UnsyncedWrite[] = []
   while (!reader.done) writes.push({ key: reader.key(), register: decodeRegisterFields(reader), number })
   return { number, clears, writes, bytes: 0, summary }
 }

@@ -22,7 +22,7 @@ import type { Seq, ServerId } from '../../../protocol/ids.ts'
 import { isPrimary, type PrimaryBackupState, type PrimaryConfirmationRound } from './state.ts'
 
 type Read = Extract<ReplicaEvent, { type: 'read' }>
-type Waiting = Pick<PrimaryConfirmationRound, 'reads' | 'queries'>
+type WaitingRequests = Pick<PrimaryConfirmationRound, 'reads' | 'queries'>
 
 export function onRead(state: PrimaryBackupState, read: Read, out: ReplicaOutbox): void {
   const { replica } = state
@@ -94,7 +94,7 @@ export function onVersionQuery(state: PrimaryBackupState, from: ServerId, query:
 
 function answer(
   { replica, config }: PrimaryBackupState,
-  { reads, queries }: Waiting,
+  { reads, queries }: WaitingRequests,
   out: ReplicaOutbox,
 ): void {
   if (config === null) return
@@ -106,7 +106,7 @@ function answer(
   }
 }
 
-function takeWaiting(state: PrimaryBackupState): Waiting {
+function takeWaiting(state: PrimaryBackupState): WaitingRequests {
   const waiting = { reads: state.replica.waitingReads.splice(0), queries: state.waitingQueries }
   state.waitingQueries = new Map()
   return waiting

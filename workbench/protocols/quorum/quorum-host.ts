@@ -89,9 +89,9 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   readonly #log: QuorumLog
   readonly #lease = new LeaderLease()
   readonly #reads: QuorumReadHandler
-  readonly #housekeeping = new LeaderGarbageCollector()
+  readonly #garbageCollector = new LeaderGarbageCollector()
   readonly #snapshots: QuorumSnapshotStore
-  readonly #loyalty = new NoVotePromise()
+  readonly #noVotePromise = new NoVotePromise()
   readonly #handOver = new HandOverBackoff()
   /** When each other member last sent a message. */
   readonly #heardAt = new Map<RaftMemberId, Millis>()
@@ -244,7 +244,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     const { storage, stored } = this.#recovered
     const { retainedBytesMax } = this.limits
     this.#group = config
-    if (this.#withLease && config.members.length > 1) this.#loyalty.onStart(this.#nowMs)
+    if (this.#withLease && config.members.length > 1) this.#noVotePromise.onStart(this.#nowMs)
     this.#raftHost = new RaftHost({
       self: this.#self,
       voters: config.members.map(({ server }) => asRaftMemberId(server)),
@@ -328,7 +328,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     if (raft.votedFor !== null && (raft.votedFor !== votedFor || raft.term !== term))
       invariant(
         'PromiseKept',
-        !this.#loyalty.holds(this.#nowMs),
+        !this.#noVotePromise.holds(this.#nowMs),
         () => `${this.#self} votes in term ${raft.term}`,
       )
     this.#lease.observe(raft, this.#nowMs)
@@ -342,7 +342,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     const sending = [...raft.role.progress.values()].some(({ mode }) => mode.type === 'snapshot')
     if (!sending) this.#snapshots.drop()
     if (raft.commit < raft.role.noopIndex) return
-    for (const command of this.#housekeeping.due(this.store, this.limits, this.#nowMs, this.wallMs))
+    for (const command of this.#garbageCollector.due(this.store, this.limits, this.#nowMs, this.wallMs))
       this.#propose(command, null)
     if (this.server.replicas.size > 1) this.#handOverToFirstMember(raft.role, raft.log.last)
   }
@@ -368,7 +368,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     const nowMs = this.#nowMs
     this.#stepped((host) => {
       const { raft } = host
-      if (!raft.voters.includes(from) || this.#loyalty.forbids(message, nowMs)) return
+      if (!raft.voters.includes(from) || this.#noVotePromise.forbids(message, nowMs)) return
       this.#heardAt.set(from, nowMs)
       // The election timeout begins again at this message, so earlier ticks must not come after it.
       if (raft.role.type !== 'leader') this.#ticker?.catchUp(nowMs)
@@ -379,7 +379,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       }
       host.step({ type: 'message', from, message })
       if (!isOfLeader(message) || raft.leader !== from || raft.term !== message.term) return
-      this.#loyalty.promise(nowMs, promiseMs)
+      this.#noVotePromise.promise(nowMs, promiseMs)
       this.#ticker?.onLeaderHeard(nowMs, isIdle)
     })
   }
@@ -441,7 +441,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     if (this.committed.count >= this.limits.dirtyEntriesMax) return this.reply(request, this.#overloaded())
     const results = identity === null ? null : this.store.results(identity.session)
     if (identity !== null && results?.owner === owner) {
-      this.#housekeeping.heard(identity.session, this.#nowMs)
+      this.#garbageCollector.heard(identity.session, this.#nowMs)
       const result = results.result(identity.requestNumber)
       if (result !== null) return this.reply(request, result)
     }
@@ -483,7 +483,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
 
   #reject(id: ProposalId, answer: Failure): void {
     const proposal = this.#proposals[id]
-    if (proposal === undefined || proposal.asker === null) this.#housekeeping.done()
+    if (proposal === undefined || proposal.asker === null) this.#garbageCollector.done()
     else this.#answer(proposal, answer)
   }
 
@@ -557,8 +557,8 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   #applyNext(at: LogPosition, command: QuorumCommand | null): void {
     const { entry, answer } = raftCommandToStoreEntry(this.store, at, command, this)
     this.store.apply(entry)
-    if (command !== null && command.type !== 'write') this.#housekeeping.done()
-    if (entry.sessions?.opens) this.#housekeeping.heard(at.seq as number as SessionId, this.#nowMs)
+    if (command !== null && command.type !== 'write') this.#garbageCollector.done()
+    if (entry.sessions?.opens) this.#garbageCollector.heard(at.seq as number as SessionId, this.#nowMs)
     const waiter = this.#waiterAt(at)
     if (waiter === null) return
     this.#waiters.delete(at.seq)
@@ -599,7 +599,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     if (role !== 'leader') {
       this.#lease.resign()
       this.#abandonWrites('is no longer the leader')
-      this.#housekeeping.forget()
+      this.#garbageCollector.forget()
       this.#snapshots.drop()
     } else if (this.raft !== null) this.#inheritWrites(this.raft)
     if (leader !== null && this.#group !== null)

@@ -13,9 +13,9 @@ import { decodeRaftEntryBatch, encodeRaftEntryBatch } from './entry-block.ts'
  * The type of a log record that cancels all earlier records, except Raft's term and vote. It is written when
  * the member empties its store. The leader will then send a snapshot.
  */
-const FORGET = 255
+const FORGET_RECORD_TYPE = 255
 /** The type of a log record with several entries. It is closed once their commands have this many bytes. */
-const ENTRIES = 254
+const ENTRIES_RECORD_TYPE = 254
 const RECORD_BYTES = 256 * 1024
 const NO_BYTES = new Uint8Array(0)
 
@@ -75,7 +75,7 @@ export class QuorumLog implements RaftRecordLog {
     entries.forEach((entry, i) => {
       bytes += raftEntryBytes(entry)
       if (bytes < RECORD_BYTES && i < entries.length - 1) return
-      this.append(ENTRIES, encodeRaftEntryBatch(entries.slice(from, i + 1)))
+      this.append(ENTRIES_RECORD_TYPE, encodeRaftEntryBatch(entries.slice(from, i + 1)))
       from = i + 1
       bytes = 0
     })
@@ -119,7 +119,7 @@ export class QuorumLog implements RaftRecordLog {
    * 3. It forgets the entries that it has acknowledged.
    */
   forget(): void {
-    this.#forgetAt = this.append(FORGET, NO_BYTES)
+    this.#forgetAt = this.append(FORGET_RECORD_TYPE, NO_BYTES)
     this.awaitState()
   }
 
@@ -141,8 +141,10 @@ export class QuorumLog implements RaftRecordLog {
       const type = record.payload[0] ?? 0
       const position = record.to.seq
       this.#last = position
-      if (type === FORGET) found = found.filter((one) => one.type === RAFT_RECORD_TYPES['hard-state'])
-      else if (type !== ENTRIES) found.push({ type, payload: record.payload.subarray(1), position })
+      if (type === FORGET_RECORD_TYPE)
+        found = found.filter((one) => one.type === RAFT_RECORD_TYPES['hard-state'])
+      else if (type !== ENTRIES_RECORD_TYPE)
+        found.push({ type, payload: record.payload.subarray(1), position })
       else
         for (const entry of decodeRaftEntryBatch(record.payload.subarray(1)))
           found.push({

@@ -14,7 +14,7 @@ export interface WaitingRead {
  * event loop iteration share one request to the Raft core. The core in turn lets several requests share one
  * round of heartbeats.
  */
-export class ReadIndexBatches {
+export class ReadIndexRounds {
   /** Reads that the next request will cover: new reads, and retried ones. */
   #gathered: WaitingRead[] = []
   #refused: WaitingRead[] = []

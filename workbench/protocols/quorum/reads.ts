@@ -32,7 +32,7 @@ import type {
 import type { Millis, RequestId } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
 import type { DeferredApplyStore } from '../../../storage/deferred-store.ts'
-import { ReadIndexBatches, type WaitingRead } from './read-rounds.ts'
+import { ReadIndexRounds, type WaitingRead } from './read-rounds.ts'
 
 /** The fields and methods of `QuorumHost` that the read path uses. */
 interface ReadingHost {
@@ -63,7 +63,7 @@ export class QuorumReadHandler {
   readonly counters = { localReads: 0, versionQueries: 0, versionQueryReads: 0 }
   readonly #quorumHost: ReadingHost
   readonly #limits: ChainLimits
-  readonly #rounds = new ReadIndexBatches()
+  readonly #rounds = new ReadIndexRounds()
 
   constructor(options: { readonly quorumHost: ReadingHost; readonly limits: ChainLimits }) {
     this.#quorumHost = options.quorumHost

@@ -49,7 +49,7 @@ interface Rules {
 }
 
 /** The entry that a command produces, and the reply to its client, if there is a client. */
-interface Applied {
+interface CommandResult {
   readonly entry: Entry
   readonly answer: WriteResult | Failure | null
 }
@@ -67,7 +67,7 @@ export function raftCommandToStoreEntry(
   at: LogPosition,
   command: QuorumCommand | null,
   rules: Rules,
-): Applied {
+): CommandResult {
   if (command === null) return { entry: emptyEntry(at), answer: null }
   switch (command.type) {
     case 'write':
@@ -128,7 +128,7 @@ function appliedWrite(
   at: LogPosition,
   { owner, identity, command, wallMs }: Extract<QuorumCommand, { type: 'write' }>,
   rules: Rules,
-): Applied {
+): CommandResult {
   const { limits } = rules
   const opens = command.type === 'open-session'
   const refusal = opens ? refuseSession(store, owner, limits) : null

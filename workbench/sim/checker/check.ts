@@ -65,7 +65,7 @@ function checkParts(
   how: { readonly partition: boolean; readonly initial: string | null; readonly budget: SearchBudget },
 ): readonly HistoryPartitionVerdict[] {
   const parts = how.partition ? model.partition(operations) : [{ name: 'all', operations }]
-  const trials = parts.map((part) => new Trial(model, part, how.initial, how.budget))
+  const trials = parts.map((part) => new PartitionSearch(model, part, how.initial, how.budget))
   const smallestFirst = [...trials].sort((a, b) => a.part.operations.length - b.part.operations.length)
   checkInSlices(smallestFirst)
   return trials.map((trial) => trial.verdict())
@@ -75,7 +75,7 @@ function checkParts(
  * Searches the independent parts of a history round-robin, for a limited number of steps each. Stops as soon
  * as one part is found not to be linearizable.
  */
-function checkInSlices(trials: readonly Trial[]): void {
+function checkInSlices(trials: readonly PartitionSearch[]): void {
   for (let budget = FIRST_BUDGET; trials.some(({ found }) => found === null); budget *= 2)
     for (const trial of trials) if (trial.advance(budget)?.outcome === 'not-linearizable') return
 }
@@ -90,7 +90,7 @@ const FIRST_BUDGET = 4096
  * The search for a valid order of one independent part of the history, such as one key. It takes turns with
  * the searches for the other parts.
  */
-class Trial {
+class PartitionSearch {
   readonly part: HistoryPartition
   /** The result, or null while the search is unfinished. */
   found: LinearizationSearchResult | null = null

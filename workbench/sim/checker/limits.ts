@@ -31,7 +31,7 @@ const CACHE_BYTES_MAX = 1024 ** 3
 /**
  * The time limit is checked only once in this many search steps, because the check costs more than a step.
  */
-const CONFIGURATIONS_PER_LOOK = 4096
+const CONFIGURATIONS_PER_CHECK = 4096
 
 /**
  * Tracks how much of the work and memory limits is left. The searches for all parts of a history share it.
@@ -59,7 +59,7 @@ export class SearchBudget {
       return `the limit of ${configurationsMax} configurations was reached`
     if (this.heldBytes > this.#cacheBytesMax)
       return `the limit of ${Math.round(this.#cacheBytesMax / 1024 ** 2)} MiB for what is remembered was reached`
-    if (this.configurations % CONFIGURATIONS_PER_LOOK !== 0) return null
+    if (this.configurations % CONFIGURATIONS_PER_CHECK !== 0) return null
     this.#limits.progress?.(progress())
     return expired?.() === true ? 'the time was over' : null
   }

@@ -68,7 +68,7 @@ export class LinearizationSearch {
   #completedTaken = 0
   #configurations = 0
   /** The memory of this search that is charged to the budget, in bytes. */
-  #held = 0
+  #chargedBytes = 0
 
   /**
    * The longest order of operations found so far, and the length of the prefix that it shares with the
@@ -131,13 +131,13 @@ export class LinearizationSearch {
 
   #spend(): string | null {
     const bytes = this.#cache.bytes + this.#machine.bytes
-    if (bytes !== this.#held) this.#hold(bytes)
+    if (bytes !== this.#chargedBytes) this.#hold(bytes)
     return this.#budget.spend(this.#progress)
   }
 
   #hold(bytes: number): void {
-    this.#budget.heldBytes += bytes - this.#held
-    this.#held = bytes
+    this.#budget.heldBytes += bytes - this.#chargedBytes
+    this.#chargedBytes = bytes
   }
 
   /**

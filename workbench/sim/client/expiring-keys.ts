@@ -26,7 +26,7 @@ interface ExpiringKeysOptions {
 }
 
 /** A key that the client tracks, from its only write to its last read. */
-interface Followed {
+interface TrackedKey {
   readonly key: Key
   readonly inHash: boolean
   readonly readsLeft: number
@@ -35,7 +35,7 @@ interface Followed {
   readonly wasAbsent: boolean
 }
 
-const LIVES_MS = [5, 800] as const
+const TTL_RANGE_MS = [5, 800] as const
 const READS_MAX = 5
 /**
  * The longest pause before the client reads its key again or writes the next key. A read that waits for the
@@ -75,7 +75,7 @@ export class ExpiryWorkload {
     const rng = this.#rng
     const key = asKey(`expiring ${++this.#keys}.`)
     const inHash = rng.chance(0.3)
-    const expiry = { type: 'span', ms: asMillis(Math.round(rng.scale(...LIVES_MS))) } as const
+    const expiry = { type: 'span', ms: asMillis(Math.round(rng.scale(...TTL_RANGE_MS))) } as const
     const plain: WriteCommand = { type: 'put', key, value: Uint8Array.of(49), expiry, condition: null }
     const drawn: GeneratedKvOperation = {
       type: 'write',
@@ -100,7 +100,7 @@ export class ExpiryWorkload {
    * Schedules the next read of the key. Half of the reads are timed for the moment when the slowest server
    * clock reaches the key's expiry time.
    */
-  #goOn(followed: Followed): void {
+  #goOn(followed: TrackedKey): void {
     const restMs = this.#rng.fraction() * REST_MS
     if (followed.readsLeft === 0) return this.#after(restMs, () => this.#put())
     const leftMs = (followed.expiresAtWallMs ?? 0) - this.#slowestClock()()
@@ -108,7 +108,7 @@ export class ExpiryWorkload {
     this.#after(waits ? leftMs * 1.1 + 2 : restMs / 10, () => this.#read(followed))
   }
 
-  #read(followed: Followed): void {
+  #read(followed: TrackedKey): void {
     const { key, inHash } = followed
     const way = this.#rng.pick(['get', 'get', 'several', 'scan', 'program'] as const)
     const plain = buildGetOperation(way === 'several' ? [key, asKey(`{${key}}`)] : [key])
@@ -142,7 +142,7 @@ export class ExpiryWorkload {
     return () => Math.min(...clocks.map(({ process, ms }) => ms + process.leastWallSkewMs))
   }
 
-  #check({ key, wasAbsent }: Followed, found: VersionedValue | null, beganWallMs: number): void {
+  #check({ key, wasAbsent }: TrackedKey, found: VersionedValue | null, beganWallMs: number): void {
     if (found === null) return
     const { name } = this.#options.client.process
     assertInvariant('ExpiryByHead', !wasAbsent, name, () => `"${key}" was absent, and is shown again`)

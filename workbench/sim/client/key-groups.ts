@@ -37,12 +37,12 @@ const OPERATIONS_MAX = 120
 const OPEN_MAX = 10
 /** A group of keys is also replaced after this many operations with an unknown outcome. */
 const UNKNOWN_MAX = 6
-const REGISTERS = 3
+const REGISTERS_PER_GROUP = 3
 /**
  * Two kinds of special key groups each occur once in this many groups: those with a key of the maximum
  * length, and those that store their values in Redis hashes.
  */
-const LONG_KEY_EVERY = 4
+const SPECIAL_GROUP_EVERY = 4
 
 /** The keys that a run uses. Each chain has one active group at a time. */
 export class WorkloadKeyGroupPool {
@@ -92,16 +92,16 @@ export class WorkloadKeyGroupPool {
       if (chainOf(this.chains, asKey(`${tag}a`)) === chain) break
     }
     const longest =
-      this.#all.length % LONG_KEY_EVERY === LONG_KEY_EVERY - 1
+      this.#all.length % SPECIAL_GROUP_EVERY === SPECIAL_GROUP_EVERY - 1
         ? BOUNDARY_VALUES_BY_FIELD.keyBytes.greatest
         : 0
     return {
       chain,
-      registers: Array.from({ length: REGISTERS }, (_, i) =>
+      registers: Array.from({ length: REGISTERS_PER_GROUP }, (_, i) =>
         asKey((tag + String.fromCharCode(97 + i)).padEnd(i === 0 ? longest : 0, '.')),
       ),
       counter: asKey(`${tag}n`),
-      inHashes: this.#hashes && this.#all.length % LONG_KEY_EVERY === 1,
+      inHashes: this.#hashes && this.#all.length % SPECIAL_GROUP_EVERY === 1,
       shown: new Map(),
       operations: 0,
       open: 0,

@@ -24,7 +24,7 @@ const PAUSE_MS = [1, 400] as const
 const TIMEOUT_MS = [300, 20_000] as const
 
 /** A write that has taken effect. */
-interface Written {
+interface AppliedWrite {
   /** The position of this write in the order in which the client issued its writes. */
   readonly call: number
   readonly version: number
@@ -35,7 +35,7 @@ export class PipelinedWriteWorkload {
   readonly #rng: Rng
   readonly #keys: readonly Key[]
   /** The answered writes of each key in this incarnation of the client. */
-  #written = new Map<Key, Written[]>()
+  #written = new Map<Key, AppliedWrite[]>()
   #calls = 0
   #finishing = false
   /** The number of writes that wait for their answer. */

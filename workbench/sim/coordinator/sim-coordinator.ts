@@ -20,12 +20,12 @@ import { type MessageFaultRates, SimTransport } from '../kernel/transport.ts'
 import type { ObservedCoordinator } from '../observer/view.ts'
 import { acceptCoordinatorClient } from './client-socket.ts'
 import { type RaftPeerMessageCodec, SimRaftPeerTransport, unpackRaftPeerMessages } from './peers.ts'
-import { createFakeCrypto } from './sim-secrets.ts'
+import { createSimSecrets } from './sim-secrets.ts'
 import { CorruptSimSnapshotError, SimSnapshotStorage } from './snapshot-disk.ts'
 
 /** Name of the listener at which a coordinator accepts connections from the other coordinators. */
 export const RAFT_PEER_LISTENER_NAME = 'peer'
-const STOP_LOOK_MS = 1
+const STOP_POLL_MS = 1
 
 export interface SimCoordinatorOptions extends SimProcessAndNetwork {
   /**
@@ -38,7 +38,7 @@ export interface SimCoordinatorOptions extends SimProcessAndNetwork {
   /** The size of a segment of the log. Default: as in production. */
   readonly segmentBytes?: number | undefined
   /** Makes messages between members get lost, duplicated or delayed. Default: links as reliable as TCP. */
-  readonly harsh?: MessageFaultRates | null
+  readonly messageFaults?: MessageFaultRates | null
   /** If set, members exchange encoded bytes. Default: null, which passes messages by reference. */
   readonly codec?: RaftPeerMessageCodec | null
   /**
@@ -52,7 +52,8 @@ export interface SimCoordinatorOptions extends SimProcessAndNetwork {
 
 /**
  * One coordinator of the simulated cluster. It runs the real `CoordinatorMember` in a simulated process,
- * whose disk survives restarts. Clients connect to `COORDINATOR_CLIENT_LISTENER_NAME` and use ZooKeeper's protocol.
+ * whose disk survives restarts. Clients connect to `COORDINATOR_CLIENT_LISTENER_NAME` and use ZooKeeper's
+ * protocol.
  *
  * @example
  * const coordinator = new SimCoordinator({ process, network, members: ['coordinator-1'] })
@@ -162,22 +163,22 @@ export class SimCoordinator implements ObservedCoordinator {
   }
 
   #recover(): CoordinatorMember {
-    const { process, network, harsh = null, codec = null } = this.#options
+    const { process, network, messageFaults = null, codec = null } = this.#options
     // A member that has failed, or does not exist yet, neither receives nor sends messages.
-    const present = () => (this.#failure === null ? this.#member : null)
+    const activeMember = () => (this.#failure === null ? this.#member : null)
     const transport = new SimTransport({
       network,
       process,
       listener: RAFT_PEER_LISTENER_NAME,
       listens: true,
-      harsh,
+      messageFaults,
       events: {
         onPayload: (from, payload) => this.#onPayload(from, payload),
-        onDown: (peer, _reason, isRefused) => present()?.onLinkLost(asRaftMemberId(peer), isRefused),
+        onDown: (peer, _reason, isRefused) => activeMember()?.onLinkLost(asRaftMemberId(peer), isRefused),
       },
     })
     network.listen(process, COORDINATOR_CLIENT_LISTENER_NAME, (link, from) => {
-      const member = present()
+      const member = activeMember()
       return member === null ? null : acceptCoordinatorClient(process, member.listener, link, from)
     })
     const snapshot = this.#snapshots.load()
@@ -209,7 +210,7 @@ export class SimCoordinator implements ObservedCoordinator {
       wallMs: () => process.wallMs(),
       atIterationEnd: (run) => process.atIterationEnd(run),
       rng,
-      secrets: createFakeCrypto(rng),
+      secrets: createSimSecrets(rng),
       identity,
       peers: {
         send: (to, message) => peers.send(to, message),
@@ -229,7 +230,7 @@ export class SimCoordinator implements ObservedCoordinator {
   #onPayload(from: string, payload: unknown): void {
     const { process, network, codec = null } = this.#options
     if (this.#failure !== null) return
-    process.note('hears', () => `${from}: ${wordsOf(payload)}`)
+    process.note('hears', () => `${from}: ${describePayload(payload)}`)
     try {
       this.#member?.onPayload(asRaftMemberId(from), unpackRaftPeerMessages(payload, codec))
     } catch (error) {
@@ -250,9 +251,9 @@ export class SimCoordinator implements ObservedCoordinator {
     process.run(() =>
       member?.handOver(() => {
         member.stop()
-        const looks = process.timers.every(STOP_LOOK_MS, () => {
+        const pollTimer = process.timers.every(STOP_POLL_MS, () => {
           if (this.#wal?.syncedPosition !== this.#wal?.lastPosition && this.#failure === null) return
-          looks.cancel()
+          pollTimer.cancel()
           process.crash('stop')
         })
       }),
@@ -293,7 +294,7 @@ export class SimCoordinator implements ObservedCoordinator {
  * Describes a batch of messages for the trace: the type of each message, and its term if it is a Raft
  * message.
  */
-const wordsOf = (payload: unknown): string =>
+const describePayload = (payload: unknown): string =>
   payload instanceof Uint8Array
     ? `${payload.length} bytes`
     : (payload as CoordinatorMessageBatch).messages.map(describeMessage).join(', ')

@@ -7,7 +7,7 @@ const PASSWORD_BYTES = 16
  * Insecure replacements for the cryptography: seeded random numbers and a trivial hash. They are good enough
  * for a simulation.
  */
-export function createFakeCrypto(rng: Rng): EnsembleCrypto {
+export function createSimSecrets(rng: Rng): EnsembleCrypto {
   return {
     newEnsemble: () => ({
       id: `ensemble-${rng.below(2 ** 32).toString(16)}`,

@@ -15,7 +15,7 @@ import type { SimDisk } from '../kernel/disk.ts'
  * Number of snapshots that are kept: the newest, and the previous one, which may be in transfer to a
  * follower.
  */
-const KEPT = 2
+const SNAPSHOTS_KEPT = 2
 const SUM_BYTES = 4
 /** Bytes that a disk writes in a microsecond. */
 const BYTES_PER_US = 200
@@ -75,7 +75,7 @@ export class SimSnapshotStorage implements SnapshotStore {
     const others = this.#stored.filter(({ meta }) => !isSame(meta, snapshot.meta))
     this.#stored = [snapshot, ...others]
       .sort((a, b) => b.meta.lastIndex - a.meta.lastIndex || b.meta.lastTerm - a.meta.lastTerm)
-      .slice(0, KEPT)
+      .slice(0, SNAPSHOTS_KEPT)
   }
 
   read({

@@ -8,7 +8,7 @@ import type { Rng } from '../kernel/rng.ts'
 import type { RowDamageKind } from '../server/damageable-store.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
-const LOOK_EVERY_US = 100_000
+const POLL_US = 100_000
 /** Half of the damage hits one of the newest rows or a record of a slot move, because those are in use. */
 const NEWEST_ROWS = 8
 
@@ -89,7 +89,7 @@ export class DamagedRows {
     // A crash may bring the damage back, as long as its repair is not on the disk.
     if (store.damage === null && !isMarked && !store.hasUnflushedRepairs) return
     if (store.damage === 'skipped' && typeof row === 'string')
-      atlas.onRowMissing(row, scheduler.nowUs + LOOK_EVERY_US)
+      atlas.onRowMissing(row, scheduler.nowUs + POLL_US)
     const isFound = this.isHealing || scheduler.nowUs >= foundAtUs
     const replica = server.replicas?.get(chain)
     const isValue = store.damagedValues.has(row)
@@ -103,6 +103,6 @@ export class DamagedRows {
       else if (isFound && store.damage !== 'position') store.mend()
     } else if (isFound && typeof row === 'string' && replica?.serving && findMember(config, server.id))
       if (isRowLost(replica, row)) store.damagedValues.delete(row)
-    scheduler.after(LOOK_EVERY_US, () => this.#follow(damage, row))
+    scheduler.after(POLL_US, () => this.#follow(damage, row))
   }
 }

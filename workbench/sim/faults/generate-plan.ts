@@ -192,15 +192,15 @@ function aftershocks(
 ): ScheduledFault[] {
   const { rng, durationMs } = context
   const share = rng.pick([0, 0.1, 0.3])
-  const shocks: ScheduledFault[] = []
+  const scheduled: ScheduledFault[] = []
   const may = (['crash', 'pause'] as const).filter((kind) => kinds.includes(kind))
   for (const { atMs } of actions) {
     if (!rng.chance(share)) continue
     const kind = rng.pick(may)
     const at = Math.round(atMs + rng.scale(1, 3_000))
-    if (at < durationMs * 0.95) shocks.push({ kind, atMs: at, fault: FAULTS[kind](context) })
+    if (at < durationMs * 0.95) scheduled.push({ kind, atMs: at, fault: FAULTS[kind](context) })
   }
-  return shocks
+  return scheduled
 }
 
 /**
@@ -505,7 +505,7 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   }),
   'harsh-raft': (context) => ({
     type: 'harsh-raft',
-    model: drawHarsh(context.rng),
+    model: drawMessageFaultRates(context.rng),
     forMs: forMs(context, 500, 20_000),
   }),
   elections: ({ rng }) => generateOldTermLeaderFault(rng),
@@ -620,7 +620,7 @@ function drawShape(context: DrawContext): NetworkPartitionShape {
   return { type, target: anyNode(context), clientsToo: rng.chance(0.5) }
 }
 
-function drawHarsh(rng: Rng): MessageFaultRates {
+function drawMessageFaultRates(rng: Rng): MessageFaultRates {
   const sometimes = (most: number) => (rng.chance(0.7) ? roughly(most * rng.fraction()) : 0)
   return {
     duplicate: sometimes(0.3),

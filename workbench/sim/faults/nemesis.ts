@@ -49,12 +49,12 @@ const RESERVE_CHECK_MS = 100
  * others.
  *
  * @example
- * const nemesis = new NemesisFaultInjector(cluster, plan)
+ * const nemesis = new Nemesis(cluster, plan)
  * nemesis.begin()
  * await scheduler.runUntil(plan.durationMs * 1000)
  * nemesis.heal()
  */
-export class NemesisFaultInjector {
+export class Nemesis {
   readonly #cluster: FaultInjectorClusterAccess
   readonly #plan: FaultPlan
   readonly #links: LinkFaultTracker
@@ -87,7 +87,7 @@ export class NemesisFaultInjector {
   #hasOldCopy = false
   /** The time until which coordinators stay down after they have got an old copy of their disks. */
   #leasesEndUs = 0
-  #harsh = 0
+  #messageFaults = 0
   #healing = false
 
   constructor(cluster: FaultInjectorClusterAccess, plan: FaultPlan) {
@@ -162,7 +162,7 @@ export class NemesisFaultInjector {
     for (const { name } of this.#cluster.view.servers) this.#cluster.undrain(name)
     this.#cluster.scale(null)
     const beyond = this.#plan.kinds.includes('drift-beyond')
-    for (const name of this.#everybody()) {
+    for (const name of this.#allProcessNames()) {
       const process = this.#cluster.process(name)
       const disk = this.#cluster.disk(name)
       if (disk !== null) {
@@ -181,12 +181,12 @@ export class NemesisFaultInjector {
       if (process?.alive === false && !this.#rotten.has(name)) this.#cluster.start(name)
     }
     this.#downUntilUs.clear()
-    for (const name of [...this.#rotten]) this.#empty(name)
+    for (const name of [...this.#rotten]) this.#wipeDisk(name)
     this.#replaceEmptied()
   }
 
   /** The names of all processes, in a fixed order that does not depend on the events of the run. */
-  #everybody(): string[] {
+  #allProcessNames(): string[] {
     const { view, clients } = this.#cluster
     return [...view.coordinators.map(({ name }) => name), ...view.servers.map(({ name }) => name), ...clients]
   }
@@ -515,7 +515,9 @@ export class NemesisFaultInjector {
 
   // Links.
 
-  /** Spares the connections of Redis clients, whose listeners are named by ports. Those clients are not ours. */
+  /**
+   * Spares the connections of Redis clients, whose listeners are named by ports. Those clients are not ours.
+   */
   #forgetConnections(target: FaultTargetSelector | undefined): void {
     const name = target === undefined ? undefined : this.#who(target)
     if (name === null) return
@@ -525,7 +527,7 @@ export class NemesisFaultInjector {
   }
 
   #partition(shape: NetworkPartitionShape, forMs: number): void {
-    const names = this.#everybody()
+    const names = this.#allProcessNames()
     const pairs = this.#pairsOf(shape, names)
     this.#links.cut(pairs)
     this.#after(forMs, () => this.#links.restore(pairs))
@@ -557,7 +559,7 @@ export class NemesisFaultInjector {
     const name = this.#who(target)
     if (name === null) return
     const rng = this.#rng(`one-way ${name}`)
-    const others = this.#everybody().filter((other) => other !== name && rng.chance(share))
+    const others = this.#allProcessNames().filter((other) => other !== name && rng.chance(share))
     const pairs = others.map((other): [string, string] => (mute === 'out' ? [name, other] : [other, name]))
     this.#links.cut(pairs)
     this.#after(forMs, () => this.#links.restore(pairs))
@@ -614,10 +616,10 @@ export class NemesisFaultInjector {
   }
 
   #harshRaft({ model, forMs }: Extract<Fault, { type: 'harsh-raft' }>): void {
-    const mine = ++this.#harsh
+    const mine = ++this.#messageFaults
     this.#cluster.harshRaft(model)
     this.#after(forMs, () => {
-      if (this.#harsh === mine) this.#cluster.harshRaft(null)
+      if (this.#messageFaults === mine) this.#cluster.harshRaft(null)
     })
   }
 
@@ -740,7 +742,7 @@ export class NemesisFaultInjector {
       this.#emptied = { name, isReplaced: null }
       this.#rotten.add(name)
       this.#cluster.rot(name)
-      this.#after(emptyAfterMs, () => this.#empty(name))
+      this.#after(emptyAfterMs, () => this.#wipeDisk(name))
       return this.#after(emptyAfterMs + downMs, () => this.#replaceEmptied())
     }
     this.#crash(name, downMs + 1)
@@ -748,7 +750,7 @@ export class NemesisFaultInjector {
       if (!isDiskLossTolerable(this.#cluster, name, this.#rotten)) return this.#spare(name)
       this.#rotten.add(name)
       this.#cluster.rot(name)
-      this.#after(downMs, () => this.#empty(name))
+      this.#after(downMs, () => this.#wipeDisk(name))
     })
   }
 
@@ -757,7 +759,7 @@ export class NemesisFaultInjector {
   }
 
   /** Wipes a disk, after its process has detected the corruption and refused to start. */
-  #empty(name: string): void {
+  #wipeDisk(name: string): void {
     if (!this.#rotten.delete(name)) return
     this.#cluster.process(name)?.crash()
     this.#cluster.note(`the operator empties ${name}`)

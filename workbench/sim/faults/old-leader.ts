@@ -21,11 +21,11 @@ interface OldLeaderTools {
  * Poll interval of the scenario. It is shorter than the network latency, so that the scenario can cut a new
  * leader off before its first message arrives.
  */
-const LOOK_MS = 0.2
+const POLL_MS = 0.2
 const TAIL_WITHIN_MS = 600
 const ELECTED_WITHIN_MS = 6_000
 const HELD_WITHIN_MS = 1_000
-const STALLED = 10_000
+const STALL_FACTOR = 10_000
 
 /**
  * A scripted scenario that tests Raft's rules about entries of old terms. Random faults hardly ever produce
@@ -77,17 +77,17 @@ export class OldTermLeaderScenario {
       if (raft?.role.type !== 'leader') return false
       return this.#fault.meanwhile === 'nothing' || raft.commit >= raft.role.noopIndex
     }
-    this.#when(isReady, ELECTED_WITHIN_MS, () => this.#return(a, this.#leaderAbove(term)))
+    this.#when(isReady, ELECTED_WITHIN_MS, () => this.#reconnectOldLeader(a, this.#leaderAbove(term)))
   }
 
   /** Reconnects the old leader `a` to just enough coordinators to form a majority. */
-  #return(a: string, c: string | null): void {
+  #reconnectOldLeader(a: string, c: string | null): void {
     if (c === null) return this.#end()
     this.#tools.cluster.note(`old leader ${a} returns, ${c} is cut off`)
     const term = this.#raft(c)?.term ?? 0
     const helpers = this.#names.filter((name) => name !== a && name !== c)
     const majority = [a, ...helpers.slice(0, Math.floor(this.#names.length / 2))]
-    this.#only(majority)
+    this.#partition(majority)
     if (this.#fault.meanwhile === 'commits')
       return this.#when(
         () => this.#leaderAbove(term) !== null,
@@ -105,11 +105,11 @@ export class OldTermLeaderScenario {
   }
 
   #stall(a: string, term: number, majority: readonly string[]): void {
-    this.#slow(a, STALLED)
+    this.#slow(a, STALL_FACTOR)
     this.#when(
       () => this.#leaderAbove(term) === a,
       HELD_WITHIN_MS,
-      () => this.#spread(a, majority),
+      () => this.#crashOnceReplicated(a, majority),
       () => this.#strike(a, majority),
     )
   }
@@ -118,7 +118,7 @@ export class OldTermLeaderScenario {
    * Crashes the re-elected leader `a` once its followers hold the entry that it appended in its new term. Its
    * own disk is stalled, and does not hold that entry yet.
    */
-  #spread(a: string, majority: readonly string[]): void {
+  #crashOnceReplicated(a: string, majority: readonly string[]): void {
     const isSpread = () => {
       const raft = this.#raft(a)
       if (raft?.role.type !== 'leader') return true
@@ -135,7 +135,7 @@ export class OldTermLeaderScenario {
     const term = this.#raft(a)?.term ?? 0
     this.#slow(a, 1)
     this.#tools.crash(a, this.#fault.downMs)
-    this.#only([a, ...this.#names.filter((name) => !majority.includes(name))])
+    this.#partition([a, ...this.#names.filter((name) => !majority.includes(name))])
     this.#when(
       () => this.#leaderAbove(term) !== null,
       ELECTED_WITHIN_MS,
@@ -149,7 +149,7 @@ export class OldTermLeaderScenario {
   }
 
   /** Partitions the coordinators into `side` and the rest. */
-  #only(side: readonly string[]): void {
+  #partition(side: readonly string[]): void {
     const others = this.#names.filter((name) => !side.includes(name))
     this.#cutPairs(
       side.flatMap((a) =>
@@ -189,6 +189,6 @@ export class OldTermLeaderScenario {
   #when(holds: () => boolean, leftMs: number, then: () => void, inVain = () => this.#end()): void {
     if (holds()) then()
     else if (leftMs <= 0) inVain()
-    else this.#tools.after(LOOK_MS, () => this.#when(holds, leftMs - LOOK_MS, then, inVain))
+    else this.#tools.after(POLL_MS, () => this.#when(holds, leftMs - POLL_MS, then, inVain))
   }
 }

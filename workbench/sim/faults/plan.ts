@@ -64,7 +64,7 @@ export type NetworkPartitionShape = SchemaOutput<typeof shape>
 /**
  * The shares of messages between coordinators that are duplicated, delayed or lost. See `MessageFaultRates`.
  */
-const harsh = v.object({
+const messageFaults = v.object({
   duplicate: fractionSchema,
   late: fractionSchema,
   lateUs: nonNegativeSchema,
@@ -196,7 +196,7 @@ const fault = v.variant('type', [
     absentMs: nonNegativeSchema,
     lateMs: nonNegativeSchema,
   }),
-  v.object({ type: v.literal('harsh-raft'), model: harsh, forMs: nonNegativeSchema }),
+  v.object({ type: v.literal('harsh-raft'), model: messageFaults, forMs: nonNegativeSchema }),
   // A scripted scenario in which a Raft leader is cut off and later returns (see `OldTermLeaderScenario`).
   // `tail`: the number of requests that fill its log meanwhile. `meanwhile`: what the next leader does before
   // it is cut off too.

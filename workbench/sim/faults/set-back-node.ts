@@ -15,7 +15,7 @@ import { LEASE_MS_MAX } from '../../../protocol/leases.ts'
 import type { SimCluster } from '../cluster.ts'
 import type { Fault } from './plan.ts'
 
-const LOOK_MS = 50
+const POLL_MS = 50
 
 export interface SetBackNodeInjector {
   after(ms: number, run: () => void): void
@@ -39,7 +39,7 @@ export function setBackNode(
   const { coordinators, servers } = cluster
   const processes = [...coordinators, ...servers].map(({ name }) => name)
   const when = (holds: () => boolean, run: () => void): void =>
-    holds() ? run() : injector.after(LOOK_MS, () => when(holds, run))
+    holds() ? run() : injector.after(POLL_MS, () => when(holds, run))
   const isUp = (name: string) => cluster.process(name)?.alive === true
   const haveChains = (count: number) =>
     cluster.chains.every((chain) => {

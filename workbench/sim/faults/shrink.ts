@@ -8,7 +8,7 @@ interface ShrinkOptions {
 /** Minimum duration of a run. */
 const DURATION_MS_MIN = 500
 
-interface Shrunk {
+interface ShrinkResult {
   readonly plan: FaultPlan
   readonly runs: number
   /** False if the search stopped at `runsMax`, so that a smaller plan may exist. */
@@ -30,7 +30,7 @@ export async function shrinkFaultPlan(
   plan: FaultPlan,
   stillFails: (plan: FaultPlan) => Promise<boolean>,
   options: ShrinkOptions = {},
-): Promise<Shrunk> {
+): Promise<ShrinkResult> {
   const trial = new Trial(plan, stillFails, options.runsMax ?? 400)
   for (;;) {
     const before = trial.best

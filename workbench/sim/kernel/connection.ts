@@ -47,7 +47,7 @@ interface Medium {
   latencyUs(a: string, b: string): number
   patienceUs(): number
   chance(probability: number): boolean
-  nextParcelId(): number
+  nextMessageId(): number
   forget(connection: SimConnection): void
 }
 
@@ -175,7 +175,7 @@ export class SimConnection {
 
   #announceOpening(end: End): void {
     end.isOpening = true
-    this.#tell(end, () => {})
+    this.#notify(end, () => {})
   }
 
   /**
@@ -238,7 +238,7 @@ export class SimConnection {
     const to = this.#otherOf(from)
     const waits = to === null || (from === this.#near && !this.#opened)
     const inFlight: InFlightMessage = {
-      id: this.#network.nextParcelId(),
+      id: this.#network.nextMessageId(),
       number: ++from.sent,
       payload,
       sentUs: this.#scheduler.nowUs,
@@ -346,7 +346,7 @@ export class SimConnection {
     return { id, from: a, to: b, byDialler, listener: this.#listener, payload, sentUs, dueUs: due, held }
   }
 
-  parcels(): InFlightMessageView[] {
+  messagesInFlight(): InFlightMessageView[] {
     if (this.#broken) return []
     const views: InFlightMessageView[] = []
     for (const end of [this.#near, this.#far]) {
@@ -429,7 +429,7 @@ export class SimConnection {
     return end === this.#near ? this.#far : this.#near
   }
 
-  #tell(end: End, tell: (events: ConnectionEndpointHandlers) => void): void {
+  #notify(end: End, tell: (events: ConnectionEndpointHandlers) => void): void {
     const { process, incarnation } = end
     if (!process.alive || process.incarnation !== incarnation) return
     process.run(() => {
@@ -477,12 +477,13 @@ export class SimConnection {
   /** Ends the link, and tells each end that has not closed it. */
   break(reason: string): void {
     if (this.#broken) return
-    if (this.#network.watcher !== null) for (const { id } of this.parcels()) this.#network.watcher.lost(id)
+    if (this.#network.watcher !== null)
+      for (const { id } of this.messagesInFlight()) this.#network.watcher.lost(id)
     this.#broken = true
     this.#network.forget(this)
     for (const end of [this.#near, this.#far]) {
       if (end === null || end.closed) continue
-      this.#tell(end, (events) => {
+      this.#notify(end, (events) => {
         end.closed = true
         events.onDown(reason)
       })

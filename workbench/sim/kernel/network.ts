@@ -38,7 +38,7 @@ export class Network {
   watcher: NetworkEventListener | null = null
   /** If null, messages cost nothing but their latency. */
   transit: TransmissionCostModel | null = null
-  #parcels = 0
+  #messagesInFlight = 0
 
   constructor(scheduler: VirtualTimeScheduler, rng: Rng, model: NetworkTimingModel = LAN_TIMING_MODEL) {
     this.#scheduler = scheduler
@@ -147,8 +147,8 @@ export class Network {
   // Inspection and manual control, for the teaching page.
 
   /** All messages in flight, in no particular order. */
-  parcels(): InFlightMessageView[] {
-    return [...this.#connections].flatMap((connection) => connection.parcels())
+  messagesInFlight(): InFlightMessageView[] {
+    return [...this.#connections].flatMap((connection) => connection.messagesInFlight())
   }
 
   /** Ordered pairs of processes that are cut or slower than usual. */
@@ -199,8 +199,8 @@ export class Network {
     return this.#rng.chance(probability)
   }
 
-  nextParcelId(): number {
-    return ++this.#parcels
+  nextMessageId(): number {
+    return ++this.#messagesInFlight
   }
 
   forget(connection: SimConnection): void {

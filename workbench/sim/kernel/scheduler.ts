@@ -1,7 +1,7 @@
 import type { TimerHandle } from '../../../protocol/timers.ts'
 
 /** Something that happens at one moment of virtual time. */
-class Occurrence implements TimerHandle {
+class ScheduledEvent implements TimerHandle {
   readonly atUs: number
   readonly order: number
   run: (() => void) | null
@@ -22,7 +22,7 @@ class Occurrence implements TimerHandle {
  * limit is needed, because portable JavaScript cannot tell when no callback is left. A longer chain continues
  * after a later event. That is always the same event for the same seed, so runs stay deterministic.
  */
-const HOPS = 64
+const PROMISE_CHAIN_MAX = 64
 
 /**
  * Virtual time in whole microseconds, and the queue of events that happen in it. Events of one moment run in
@@ -35,12 +35,12 @@ export class VirtualTimeScheduler {
   #order = 0
   #promised = false
   #afterPromises: (() => void)[] = []
-  readonly #heap: Occurrence[] = []
+  readonly #heap: ScheduledEvent[] = []
   /** Number of events so far. */
   count = 0
   /**
    * An optional function that waits until no promise callback is left to run. If null, the scheduler waits
-   * for a fixed number of callbacks (`HOPS`).
+   * for a fixed number of callbacks (`PROMISE_CHAIN_MAX`).
    */
   settle: (() => Promise<void>) | null = null
 
@@ -53,7 +53,7 @@ export class VirtualTimeScheduler {
   }
 
   at(atUs: number, run: () => void): TimerHandle {
-    const occurrence = new Occurrence(Math.max(this.#nowUs, Math.round(atUs)), this.#order++, run)
+    const occurrence = new ScheduledEvent(Math.max(this.#nowUs, Math.round(atUs)), this.#order++, run)
     this.#push(occurrence)
     return occurrence
   }
@@ -111,7 +111,7 @@ export class VirtualTimeScheduler {
   async runPromises(): Promise<void> {
     this.#promised = false
     if (this.settle !== null) await this.settle()
-    else for (let hop = 0; hop < HOPS; hop++) await null
+    else for (let hop = 0; hop < PROMISE_CHAIN_MAX; hop++) await null
     if (this.#afterPromises.length > 0) for (const then of this.#afterPromises.splice(0)) then()
   }
 
@@ -132,13 +132,13 @@ export class VirtualTimeScheduler {
     this.#nowUs = Math.max(this.#nowUs, Math.min(untilUs, nextUs))
   }
 
-  #push(occurrence: Occurrence): void {
+  #push(occurrence: ScheduledEvent): void {
     const heap = this.#heap
     let i = heap.length
     heap.push(occurrence)
     while (i > 0) {
       const parent = (i - 1) >> 1
-      const above = heap[parent] as Occurrence
+      const above = heap[parent] as ScheduledEvent
       if (!isBefore(occurrence, above)) break
       heap[i] = above
       i = parent
@@ -148,15 +148,16 @@ export class VirtualTimeScheduler {
 
   #pop(): void {
     const heap = this.#heap
-    const last = heap.pop() as Occurrence
+    const last = heap.pop() as ScheduledEvent
     const size = heap.length
     if (size === 0) return
     let i = 0
     for (;;) {
       let child = 2 * i + 1
       if (child >= size) break
-      if (child + 1 < size && isBefore(heap[child + 1] as Occurrence, heap[child] as Occurrence)) child++
-      const below = heap[child] as Occurrence
+      if (child + 1 < size && isBefore(heap[child + 1] as ScheduledEvent, heap[child] as ScheduledEvent))
+        child++
+      const below = heap[child] as ScheduledEvent
       if (!isBefore(below, last)) break
       heap[i] = below
       i = child
@@ -165,4 +166,5 @@ export class VirtualTimeScheduler {
   }
 }
 
-const isBefore = (a: Occurrence, b: Occurrence) => a.atUs < b.atUs || (a.atUs === b.atUs && a.order < b.order)
+const isBefore = (a: ScheduledEvent, b: ScheduledEvent) =>
+  a.atUs < b.atUs || (a.atUs === b.atUs && a.order < b.order)

@@ -77,7 +77,7 @@ export class SimTransport {
   readonly #dialled = new Map<string, SimConnectionEndpoint>()
   readonly #accepted = new Map<string, SimConnectionEndpoint>()
   readonly #silences = new WeakMap<SimConnectionEndpoint, SilenceDetector>()
-  readonly #harsh: MessageFaultRates | null
+  readonly #messageFaults: MessageFaultRates | null
 
   constructor(options: {
     network: Network
@@ -87,7 +87,7 @@ export class SimTransport {
     /** True for servers, false for clients. */
     listens: boolean
     events: MessageEvents
-    harsh?: MessageFaultRates | null
+    messageFaults?: MessageFaultRates | null
     /** The name that peers see. Default: the process's name, plus the incarnation number for a client. */
     self?: string
   }) {
@@ -95,7 +95,7 @@ export class SimTransport {
     this.#process = options.process
     this.#listener = options.listener
     this.#events = options.events
-    this.#harsh = options.harsh ?? null
+    this.#messageFaults = options.messageFaults ?? null
     const { name, incarnation } = options.process
     this.#self = options.self ?? (options.listens ? name : `${name}.${incarnation}`)
     if (options.listens) this.#listen()
@@ -120,8 +120,8 @@ export class SimTransport {
    */
   send(to: string, payload: unknown, toClient = false): void {
     if (toClient) this.#accepted.get(to)?.send(payload)
-    else if (this.#harsh === null) this.#linkTo(to).send(payload)
-    else this.#sendHarshly(this.#harsh, to, payload)
+    else if (this.#messageFaults === null) this.#linkTo(to).send(payload)
+    else this.#sendWithFaults(this.#messageFaults, to, payload)
   }
 
   /**
@@ -136,18 +136,19 @@ export class SimTransport {
     for (const peer of this.#dialled.keys()) this.hangUp(peer)
   }
 
-  #sendHarshly(harsh: MessageFaultRates, to: string, payload: unknown): void {
+  #sendWithFaults(messageFaults: MessageFaultRates, to: string, payload: unknown): void {
     const { rng } = this.#process
-    if (rng.chance(harsh.lose)) return
-    const late = rng.chance(harsh.late)
+    if (rng.chance(messageFaults.lose)) return
+    const late = rng.chance(messageFaults.late)
     if (!late) this.#linkTo(to).send(payload)
-    if (!late && !rng.chance(harsh.duplicate)) return
+    if (!late && !rng.chance(messageFaults.duplicate)) return
     // Send the late or duplicate message over a new connection, so that it can arrive out of order. This
     // imitates a message that was still in flight on an earlier connection.
     const { scheduler } = this.#process.kernel
-    const { era } = harsh
-    scheduler.after(rng.fraction() * harsh.lateUs, () => {
-      if (harsh.era === era && !this.#network.isCut(this.#process.name, to)) this.#newLinkTo(to).send(payload)
+    const { era } = messageFaults
+    scheduler.after(rng.fraction() * messageFaults.lateUs, () => {
+      if (messageFaults.era === era && !this.#network.isCut(this.#process.name, to))
+        this.#newLinkTo(to).send(payload)
     })
   }
 

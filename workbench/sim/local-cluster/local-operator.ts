@@ -19,10 +19,10 @@ const AGAIN_MS = 500
 /**
  * The poll interval. Polling more often would take noticeable CPU time from the cluster on a small machine.
  */
-const LOOK_EVERY_MS = 200
+const POLL_MS = 200
 const PATIENCE_MS = 120_000
 
-export class LocalClusterAdmin {
+export class LocalOperator {
   readonly #client: CoordinatorClient
 
   constructor({ coordinatorAddresses: servers, secret }: LocalCluster) {
@@ -31,16 +31,16 @@ export class LocalClusterAdmin {
 
   /** Decides whether the manager replaces members that make their chain slow. */
   async setDemoteSlow(demoteSlow: boolean): Promise<void> {
-    await this.#insist(() => changeClusterOptions(this.#client, () => ({ demoteSlow })))
+    await this.#retryOrder(() => changeClusterOptions(this.#client, () => ({ demoteSlow })))
   }
 
   /** Orders a new number of chains, and returns the chains that the cluster will have. */
   scaleChains(count: number): Promise<ChainId[]> {
-    return this.#insist(() => submitChainCountOrder(this.#client, count))
+    return this.#retryOrder(() => submitChainCountOrder(this.#client, count))
   }
 
   async moveSlots(order: Omit<SlotMoveOrder, 'name'>): Promise<void> {
-    await this.#insist(() => this.#client.multi([slotMoveOrderCreateOp(order)]))
+    await this.#retryOrder(() => this.#client.multi([slotMoveOrderCreateOp(order)]))
   }
 
   /** Waits until the manager has completed all requested slot moves. */
@@ -52,8 +52,8 @@ export class LocalClusterAdmin {
   }
 
   async #until(problem: string, holds: () => Promise<boolean>): Promise<void> {
-    for (const endMs = performance.now() + PATIENCE_MS; performance.now() < endMs; await sleep(LOOK_EVERY_MS))
-      if (await this.#insist(holds)) return
+    for (const endMs = performance.now() + PATIENCE_MS; performance.now() < endMs; await sleep(POLL_MS))
+      if (await this.#retryOrder(holds)) return
     throw new Error(`${problem} after ${PATIENCE_MS} ms`)
   }
 
@@ -62,7 +62,7 @@ export class LocalClusterAdmin {
   }
 
   /** Retries an order while the coordinators are unavailable. */
-  async #insist<Result>(order: () => Promise<Result>): Promise<Result> {
+  async #retryOrder<Result>(order: () => Promise<Result>): Promise<Result> {
     for (const endMs = performance.now() + PATIENCE_MS; ; await sleep(AGAIN_MS)) {
       try {
         return await order()

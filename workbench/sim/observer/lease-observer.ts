@@ -10,7 +10,7 @@ const DRIFT_BOUND = 0.1
 const EPSILON_MS = 1e-6
 
 /** The queries that this observer makes about the committed tree. */
-interface Known {
+interface CommittedTreeQueries {
   isFenced(server: string): boolean
   config(chain: string): ChainConfig | null
 }
@@ -22,13 +22,13 @@ interface Known {
  */
 export class LeaseInvariantObserver {
   readonly #view: ObservedCluster
-  readonly #known: Known
+  readonly #known: CommittedTreeQueries
   readonly #leasesHold: boolean
   /** Maps each server to the time on its own clock by which its last committed statement lets its lease end. */
   readonly #statedUntilMs = new Map<string, number>()
   readonly #leaseUntil = new WeakMap<Replica, number>()
 
-  constructor(view: ObservedCluster, known: Known, options: InvariantObserverOptions = {}) {
+  constructor(view: ObservedCluster, known: CommittedTreeQueries, options: InvariantObserverOptions = {}) {
     this.#view = view
     this.#known = known
     this.#leasesHold = options.leasesHold ?? true

@@ -16,7 +16,7 @@ import { assertInvariant } from '../rules/violation.ts'
 import type { ObservedCluster, ObservedCoordinator } from './view.ts'
 
 /** The state of one member when the observer looked at it last. */
-interface Seen {
+interface LastSeenMember {
   raft: RaftNodeState
   term: Term
   votedFor: string | null
@@ -39,10 +39,10 @@ interface Seen {
  */
 export class RaftInvariantObserver {
   readonly #view: ObservedCluster
-  readonly #seen = new Map<string, Seen>()
+  readonly #seen = new Map<string, LastSeenMember>()
   readonly #leaders = new Map<number, string>()
   /** Maps each index and term to the first entry with them that the observer saw in any member's log. */
-  readonly #known = new Map<number, Map<number, EntryWithPreviousTerm>>()
+  readonly #firstSeenEntries = new Map<number, Map<number, EntryWithPreviousTerm>>()
   /** `#committed[i]` has index i + 1. */
   readonly #committed: RaftEntryWithCommitTerm[]
   /** Members whose disk was emptied, each with its last state before that. */
@@ -98,7 +98,7 @@ export class RaftInvariantObserver {
     seen.lastTerm = raft.log.lastTerm
   }
 
-  #seenOf(name: string, raft: RaftNodeState): Seen {
+  #seenOf(name: string, raft: RaftNodeState): LastSeenMember {
     let seen = this.#seen.get(name)
     if (seen === undefined) {
       seen = {
@@ -124,7 +124,7 @@ export class RaftInvariantObserver {
    * Checks that a member's term never decreases and that its vote in a term never changes. This holds only
    * between two restarts, because a crash may lose a vote that was never sent.
    */
-  #checkPromises(name: string, seen: Seen, raft: RaftNodeState): void {
+  #checkPromises(name: string, seen: LastSeenMember, raft: RaftNodeState): void {
     assertInvariant(
       'ElectionSafety',
       raft.term >= seen.term,
@@ -151,7 +151,7 @@ export class RaftInvariantObserver {
     )
   }
 
-  #checkRole(name: string, seen: Seen, raft: RaftNodeState): void {
+  #checkRole(name: string, seen: LastSeenMember, raft: RaftNodeState): void {
     if (raft.role.type !== 'leader') {
       seen.led = null
       return
@@ -179,7 +179,7 @@ export class RaftInvariantObserver {
   }
 
   /** Checks each entry that is new in this log. */
-  #checkLog(name: string, seen: Seen, raft: RaftNodeState): void {
+  #checkLog(name: string, seen: LastSeenMember, raft: RaftNodeState): void {
     const { log } = raft
     const { terms } = seen
     for (let index: number = log.last; index > log.base.lastIndex; index--) {
@@ -198,10 +198,10 @@ export class RaftInvariantObserver {
     const entry = raft.log.slice(asLogIndex(index), asLogIndex(index))[0]
     if (entry === undefined) return
     const held = { entry, previousTerm: raft.log.termAt(asLogIndex(index - 1)) }
-    let ofIndex = this.#known.get(index)
+    let ofIndex = this.#firstSeenEntries.get(index)
     if (ofIndex === undefined) {
       ofIndex = new Map()
-      this.#known.set(index, ofIndex)
+      this.#firstSeenEntries.set(index, ofIndex)
     }
     const known = ofIndex.get(term)
     if (known !== undefined) return checkLogMatching(name, held, known)
@@ -210,7 +210,7 @@ export class RaftInvariantObserver {
       if (directory !== undefined) this.#admitted.add(directory)
   }
 
-  #checkCommit(name: string, seen: Seen, raft: RaftNodeState): void {
+  #checkCommit(name: string, seen: LastSeenMember, raft: RaftNodeState): void {
     for (let index = seen.commit + 1; index <= raft.commit; index++) {
       const term = raft.log.termAt(asLogIndex(index))
       const known = this.#committed[index - 1]?.entry
@@ -277,7 +277,7 @@ export class RaftInvariantObserver {
  * True if nothing that the observer checks has changed, which is the case after most events. The last entry's
  * term is compared too, because one step may truncate a log and refill it to the same length.
  */
-const isUnchanged = (seen: Seen, raft: RaftNodeState): boolean =>
+const isUnchanged = (seen: LastSeenMember, raft: RaftNodeState): boolean =>
   seen.raft === raft &&
   seen.commit === raft.commit &&
   seen.last === raft.log.last &&

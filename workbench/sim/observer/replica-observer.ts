@@ -12,7 +12,7 @@ import { assertInvariant, RuleViolation } from '../rules/violation.ts'
 import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from './view.ts'
 
 /** The state of one incarnation of a replica when the observer looked at it last. */
-interface Seen {
+interface LastSeenReplica {
   last: number
   walDurable: number
   incoming: Replica['incoming']
@@ -30,7 +30,7 @@ interface Seen {
 }
 
 /** The queries that this observer makes to the chain's observer. */
-interface Known {
+interface ChainQueries {
   /** The newest seq that any replica has ever committed. */
   committed(chain: string): number
   /** Newest configuration that the coordinators have committed. */
@@ -44,14 +44,14 @@ interface Known {
  */
 export class ReplicaRuleObserver {
   readonly #view: ObservedCluster
-  readonly #known: Known
+  readonly #known: ChainQueries
   readonly #sync: boolean
   readonly #leasesHold: boolean
-  readonly #seen = new WeakMap<Replica, Seen>()
+  readonly #seen = new WeakMap<Replica, LastSeenReplica>()
   /** Chains that an operator has ordered to be reset. Their committed entries no longer count. */
   readonly #overridden = new Set<string>()
 
-  constructor(view: ObservedCluster, known: Known, options: InvariantObserverOptions = {}) {
+  constructor(view: ObservedCluster, known: ChainQueries, options: InvariantObserverOptions = {}) {
     this.#view = view
     this.#known = known
     this.#sync = (options.durability ?? 'sync') === 'sync'
@@ -113,7 +113,7 @@ export class ReplicaRuleObserver {
   }
 
   /** AckAfterDurable: everything that a replica reports as durable would survive a power cut. */
-  #checkDurable(server: ObservedServer, seen: Seen, replica: Replica): void {
+  #checkDurable(server: ObservedServer, seen: LastSeenReplica, replica: Replica): void {
     const grows = replica.walDurable > seen.walDurable || seen.incoming !== null
     seen.walDurable = replica.walDurable
     seen.incoming = replica.incoming
@@ -133,7 +133,7 @@ export class ReplicaRuleObserver {
    * Checks the invariant HandoffBeforeServing. When a new member begins to serve, it must durably hold
    * everything that its predecessor held when it handed its data over.
    */
-  #checkHandoff(seen: Seen, replica: Replica): void {
+  #checkHandoff(seen: LastSeenReplica, replica: Replica): void {
     seen.serving = replica.serving
     const { upstream, self } = replica
     if (!replica.serving || upstream === null || !upstream.linked || upstream.target === null) return
@@ -219,7 +219,7 @@ export class ReplicaRuleObserver {
   }
 }
 
-const newSeen = (replica: Replica): Seen => ({
+const newSeen = (replica: Replica): LastSeenReplica => ({
   last: replica.log.last,
   walDurable: replica.walDurable,
   incoming: null,

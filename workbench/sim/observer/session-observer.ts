@@ -28,7 +28,7 @@ export interface CommittedZnodeTreeHistory {
   firstChange(kind: WatchKind, path: string, after: number): number | null
 }
 
-interface Sent {
+interface SentRequest {
   readonly xid: number
   readonly request: ZkRequest
   /** The newest zxid (ZooKeeper's transaction id) that was committed when the request was sent. */
@@ -56,7 +56,7 @@ export class SessionGuaranteeObserver {
    */
   readonly #watches: Record<WatchKind, Map<string, number>> = { data: new Map(), child: new Map() }
   /** The watches of the previous connection. */
-  #forgotten: Record<WatchKind, Map<string, number>> = { data: new Map(), child: new Map() }
+  #previousWatches: Record<WatchKind, Map<string, number>> = { data: new Map(), child: new Map() }
   /** Reply headers that `takeReply` has not returned yet, by xid. */
   readonly #replies = new Map<number, ReplyHeader>()
   /** Maps each path to the `mzxid` (zxid of the znode's last change) that this client has read last. */
@@ -110,14 +110,14 @@ export class SessionGuaranteeObserver {
    * new one, or refused it (with the timeout 0).
    */
   opened(session: bigint): void {
-    this.#forgotten = { data: new Map(this.#watches.data), child: new Map(this.#watches.child) }
+    this.#previousWatches = { data: new Map(this.#watches.data), child: new Map(this.#watches.child) }
     this.#watches.data.clear()
     this.#watches.child.clear()
     if (session === this.#session) return
     this.#session = session
     this.#zxid = 0
     this.#written = 0
-    this.#forgotten = { data: new Map(), child: new Map() }
+    this.#previousWatches = { data: new Map(), child: new Map() }
     this.#read.clear()
   }
 
@@ -130,7 +130,7 @@ export class SessionGuaranteeObserver {
     for (const kind of ['data', 'child'] as const) {
       for (const path of kinds[kind]) {
         if (path !== null)
-          this.#watches[kind].set(path, this.#forgotten[kind].get(path) ?? request.relativeZxid)
+          this.#watches[kind].set(path, this.#previousWatches[kind].get(path) ?? request.relativeZxid)
       }
     }
   }
@@ -166,7 +166,7 @@ export class SessionGuaranteeObserver {
   }
 
   reply(
-    sent: Sent,
+    sent: SentRequest,
     answer: { readonly zxid: number; readonly err: number; readonly stat: StatSeen | null },
   ): void {
     const { zxid, err } = answer
@@ -195,7 +195,7 @@ export class SessionGuaranteeObserver {
    * Checks the invariant WatchBeforeRead: if a watched znode has changed at or before this reply's zxid, the
    * watch must have fired before the reply.
    */
-  #checkWatches({ request }: Sent, zxid: number): void {
+  #checkWatches({ request }: SentRequest, zxid: number): void {
     for (const kind of ['data', 'child'] as const) {
       for (const [path, setAt] of this.#watches[kind]) {
         const change = this.#tree.firstChange(kind, path, setAt)
@@ -210,7 +210,7 @@ export class SessionGuaranteeObserver {
     }
   }
 
-  #remember({ request }: Sent, err: number, zxid: number): void {
+  #remember({ request }: SentRequest, err: number, zxid: number): void {
     const reads =
       request.type === 'getData' || request.type === 'getChildren' || request.type === 'getChildren2'
     if (!reads && request.type !== 'exists') return
@@ -221,7 +221,7 @@ export class SessionGuaranteeObserver {
     if (!this.#watches[kind].has(path)) this.#watches[kind].set(path, zxid)
   }
 
-  #checkStat({ request }: Sent, { path, mzxid }: StatSeen, zxid: number): void {
+  #checkStat({ request }: SentRequest, { path, mzxid }: StatSeen, zxid: number): void {
     assertInvariant(
       'ZxidMonotone',
       mzxid <= zxid && mzxid >= (this.#read.get(path) ?? 0),
@@ -241,7 +241,7 @@ export class SessionGuaranteeObserver {
   }
 
   /** SessionFifo: replies come in the order of the requests. */
-  inOrder(next: Sent | undefined, xid: number): asserts next is Sent {
+  inOrder(next: SentRequest | undefined, xid: number): asserts next is SentRequest {
     assertInvariant(
       'SessionFifo',
       next?.xid === xid,
@@ -259,7 +259,7 @@ interface StatSeen {
 /** Reads both directions of one connection, packet by packet. */
 class ObservedConnection {
   readonly #observer: SessionGuaranteeObserver
-  readonly #sent: Sent[] = []
+  readonly #sent: SentRequest[] = []
   /**
    * Maps each unanswered `setWatches` request to the paths of absent znodes whose creation the client is
    * watching for.

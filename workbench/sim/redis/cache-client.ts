@@ -14,7 +14,7 @@ import {
   FREQUENT_COMMAND_TEMPLATES,
 } from './templates.ts'
 
-interface Cached {
+interface CachedRead {
   readonly input: RedisModelInput
   readonly keys: readonly Key[]
   readonly replies: string
@@ -23,7 +23,7 @@ interface Cached {
    * The invalidation message that the server still has to send because these cached replies have become
    * stale, or null if none is due.
    */
-  debt: ExpectedNotification | null
+  expectedNotification: ExpectedNotification | null
 }
 
 const MODES = [[], ['OPTIN'], ['OPTOUT'], ['BCAST'], ['BCAST', 'PREFIX', '{']]
@@ -36,7 +36,7 @@ export class CacheInvalidationCheckingClient extends NotificationClient {
    * After 3 s without contact with the cluster, a server must tell its clients to flush their caches.
    */
   protected readonly pingsMax = 11
-  #cache: Cached[] = []
+  #cache: CachedRead[] = []
   #database = 0
   #isOptIn = false
   /** The connection on which the server has confirmed CLIENT TRACKING, or null if there is none yet. */
@@ -76,8 +76,8 @@ export class CacheInvalidationCheckingClient extends NotificationClient {
     if (this.#tracked === connection && this.context.phase !== 'ending')
       for (let i = 0; i < READS_PER_ROUND; i++)
         this.#read(connection, this.#drawReads(this.rng.chance(0.3) ? 2 : 1))
-    for (const cached of this.#cache) cached.debt ??= this.#debtFor(cached)
-    return this.#cache.flatMap(({ debt }) => debt ?? [])
+    for (const cached of this.#cache) cached.expectedNotification ??= this.#expectedNotificationFor(cached)
+    return this.#cache.flatMap(({ expectedNotification }) => expectedNotification ?? [])
   }
 
   /** Reads a cached key again at the moment of its change, so that the reply races with the invalidation. */
@@ -108,7 +108,7 @@ export class CacheInvalidationCheckingClient extends NotificationClient {
         keys: redisOperationKeys(input),
         replies: formatRepliesForComparison(commands, replies),
         askedUs,
-        debt: null,
+        expectedNotification: null,
       })
     }
     if (this.#isOptIn) connection.send(['client', 'caching', 'yes'])
@@ -138,7 +138,7 @@ export class CacheInvalidationCheckingClient extends NotificationClient {
     return reads
   }
 
-  #debtFor({ input, keys, replies, askedUs }: Cached): ExpectedNotification | null {
+  #expectedNotificationFor({ input, keys, replies, askedUs }: CachedRead): ExpectedNotification | null {
     const { committed, model } = this.context
     if (!keys.some((key) => committed.changedSince(key, askedUs))) return null
     if (formatRepliesForComparison(input.commands, model.run(input, committed.now).replies) === replies)

@@ -19,7 +19,7 @@ import {
  * The number of a Redis database whose keys are not in any checked history, so they may be flushed at any
  * time.
  */
-const BULK = 1
+const BULK_DATABASE = 1
 const BULK_KEYS = 60
 const THINK_MS = [100, 3_000] as const
 /** The client gives a scan up after the server has refused this many of its requests. */
@@ -43,7 +43,7 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
     await this.rest(THINK_MS)
     const address = this.anyAddress('master')
     const bulk = context.committed.now.newestFrom({
-      prefix: databaseKeyPrefix(BULK),
+      prefix: databaseKeyPrefix(BULK_DATABASE),
       after: null,
       limit: BULK_KEYS,
     })
@@ -60,14 +60,14 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
       'dbsize',
       'flushdb',
     ] as const)
-    await this.#try(work, address, work === 'flushdb' ? BULK : rng.pick([0, BULK]))
+    await this.#try(work, address, work === 'flushdb' ? BULK_DATABASE : rng.pick([0, BULK_DATABASE]))
   }
 
   /** Checks that every server can scan and count again. */
   protected async lastRound(): Promise<void> {
     for (const server of this.context.servers) {
       const work = this.rng.pick(['scan', 'keys', 'dbsize'] as const)
-      while (!(await this.#try(work, `${server}:${SIM_REDIS_PORT}`, BULK)))
+      while (!(await this.#try(work, `${server}:${SIM_REDIS_PORT}`, BULK_DATABASE)))
         await this.sleep(SIM_REDIS_RETRY_DELAY_MS)
     }
   }
@@ -102,7 +102,7 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
       const master = parseMovedAddress(await this.#inDatabase(address, 0).ask(words))
       if (master !== null) await this.#inDatabase(master, 0).ask(words)
     }
-    const key = () => `${databaseKeyPrefix(BULK)}bulk:${this.rng.below(2 * BULK_KEYS)}`
+    const key = () => `${databaseKeyPrefix(BULK_DATABASE)}bulk:${this.rng.below(2 * BULK_KEYS)}`
     const draw = () =>
       this.rng.pick([
         ['set', key(), 'x'],

@@ -3,10 +3,10 @@ import type { ServerIncarnation } from '../../../protocol/chain-config.ts'
 import { predecessorOf, successorOf } from '../../../protocol/chain-config.ts'
 import { assertInvariant } from './violation.ts'
 
-type Find = (server: string) => Replica | null
+type FindReplica = (server: string) => Replica | null
 
 /** Checks the invariants between neighbouring replicas, after either has changed (Chain Replication §3). */
-export function checkAdjacentReplicaInvariants(replica: Replica, find: Find): void {
+export function checkAdjacentReplicaInvariants(replica: Replica, find: FindReplica): void {
   const { config, self } = replica
   if (config === null || !replica.alive) return
   const above = incarnationOf(predecessorOf(config, self), find)
@@ -15,7 +15,7 @@ export function checkAdjacentReplicaInvariants(replica: Replica, find: Find): vo
   if (below !== null) checkPair(replica, below)
 }
 
-function incarnationOf(member: ServerIncarnation | null, find: Find): Replica | null {
+function incarnationOf(member: ServerIncarnation | null, find: FindReplica): Replica | null {
   const replica = member === null ? null : find(member.server)
   return replica?.alive === true && replica.incarnation === member?.incarnation ? replica : null
 }

@@ -8,7 +8,7 @@ import type { SimDataServer } from '../server/sim-data-server.ts'
 import { assertInvariant } from './violation.ts'
 
 /** The observations since one member of one chain has found its disk full, within one epoch. */
-interface Watch {
+interface FullDiskEpisode {
   readonly head: Replica
   readonly epoch: number
   /** The member's last entry at that time. Every ack of a later entry says that the disk is full. */
@@ -26,7 +26,7 @@ interface StoreSize {
 }
 
 export class ReserveChecker {
-  #watches = new Map<string, Watch>()
+  #watches = new Map<string, FullDiskEpisode>()
 
   /** Call it more often than a disk can be emptied and filled again. */
   check(servers: readonly SimDataServer[], chains: readonly ChainId[]): void {
@@ -52,7 +52,7 @@ export class ReserveChecker {
   }
 }
 
-function checkNoGrowth(watch: Watch, who: string): void {
+function checkNoGrowth(watch: FullDiskEpisode, who: string): void {
   const { log, downstream } = watch.head
   // A head may also learn of a commit from a version reply, which says nothing about disks.
   const acked = Math.min(log.commit.seq, downstream?.commit ?? log.commit.seq)

@@ -110,11 +110,11 @@ export class SimStore extends CrashableStore implements DurableStore {
 
   #onFlushed({ number, meta }: AtomicStoreWriteBatch): void {
     this.#events?.onFlushed(meta.applied, meta.memberEpoch)
-    const told = this.#waiters.filter((waiter) => waiter.number <= number)
-    if (told.length === 0) return
+    const satisfied = this.#waiters.filter((waiter) => waiter.number <= number)
+    if (satisfied.length === 0) return
     this.#waiters = this.#waiters.filter((waiter) => waiter.number > number)
     this.#disk.process.kernel.scheduler.promised()
-    for (const { resolve } of told) resolve()
+    for (const { resolve } of satisfied) resolve()
   }
 
   /**

@@ -25,7 +25,7 @@ export const createSimUserPrincipal = (name: string): Principal => ({
  * Share of the writes that are attacked: another user first sends a write with the same session and request
  * number.
  */
-const GUESSED = 0.02
+const FORGED_SHARE = 0.02
 
 /**
  * Sometimes forges a request that uses the session of `message`, for another user to send. Every attempt to
@@ -37,6 +37,6 @@ export function maybeForgeRequestInOthersSession(
 ): ClientToServerMessage | null {
   if (message.type === 'listen') return message.isOn ? message : null
   if (message.type !== 'write' || message.identity === null || !('key' in message.command)) return null
-  if (!rng.chance(GUESSED)) return null
+  if (!rng.chance(FORGED_SHARE)) return null
   return { ...message, command: { type: 'delete', key: message.command.key, condition: null } }
 }

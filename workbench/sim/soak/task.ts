@@ -26,12 +26,15 @@ export interface SoakRunReport {
   readonly wallMs: number
 }
 
-function withoutVerdict({ verdict: _, ...told }: SimulationFailure): NonNullable<SoakRunReport['failure']> {
-  return told
+function withoutVerdict({
+  verdict: _,
+  ...reportedFailure
+}: SimulationFailure): NonNullable<SoakRunReport['failure']> {
+  return reportedFailure
 }
 
 export function toSoakRunReport(result: SimulationResult, wallMs: number): SoakRunReport {
   const { failure, plan, history: _, ...numbers } = result
-  const told = failure === null ? null : withoutVerdict(failure)
-  return { ...numbers, failure: told, plan: failure === null ? null : plan, wallMs }
+  const reportedFailure = failure === null ? null : withoutVerdict(failure)
+  return { ...numbers, failure: reportedFailure, plan: failure === null ? null : plan, wallMs }
 }

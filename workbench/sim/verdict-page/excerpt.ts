@@ -7,7 +7,7 @@ import type { ExplainedOperation } from './steps.ts'
 const STEPS_MAX = 40
 const LABEL_MAX = 48
 /** Minimum distance between two events, in pixels. */
-const GAP = 12
+const EVENT_GAP_PX_MIN = 12
 
 /**
  * Selects the operations to display: those that cause the failure, and the operations nearest in time to the
@@ -49,11 +49,11 @@ export function layOutOperations(steps: readonly ExplainedOperation[]): {
     .sort((a, b) => a.time - b.time || Number(b.isCall) - Number(a.isCall))
   const bars = new Map<ExplainedOperation, ChartOperation>()
   const labelEnds = new Map<string, number>()
-  let x = -GAP
+  let x = -EVENT_GAP_PX_MIN
   for (const { step } of inOrder) {
     const { operation, position } = step
     const begun = bars.get(step)
-    x += GAP
+    x += EVENT_GAP_PX_MIN
     if (begun !== undefined) {
       bars.set(step, { ...begun, to: x })
       continue
@@ -61,7 +61,7 @@ export function layOutOperations(steps: readonly ExplainedOperation[]): {
     const client = truncateText(escapeUnprintable(operation.process), LABEL_MAX)
     const text = `${position === null ? '' : `${position}. `}${truncateText(operationLabel(operation), LABEL_MAX)}`
     x = Math.max(x, labelEnds.get(client) ?? 0)
-    labelEnds.set(client, x + text.length * CHARACTER_WIDTH_PX + GAP)
+    labelEnds.set(client, x + text.length * CHARACTER_WIDTH_PX + EVENT_GAP_PX_MIN)
     bars.set(step, { id: operation.id, client, text, from: x, to: null })
   }
   return { operations: [...bars.values()], width: Math.max(x, ...labelEnds.values()) }

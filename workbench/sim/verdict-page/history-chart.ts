@@ -31,7 +31,7 @@ type MakeElement<Node> = (
 
 /** The approximate width of a character, in pixels. */
 export const CHARACTER_WIDTH_PX = 7
-const ROW = 46
+const ROW_HEIGHT_PX = 46
 
 /** Draws operations as bars from call to answer, with a row for each client. */
 export function renderHistoryChart<Node>(h: MakeElement<Node>, chart: Chart): Node {
@@ -40,18 +40,18 @@ export function renderHistoryChart<Node>(h: MakeElement<Node>, chart: Chart): No
   clients.sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
   const left = Math.max(70, ...clients.map((client) => client.length * CHARACTER_WIDTH_PX + 14))
   const right = left + width + 24
-  const height = clients.length * ROW + 8
+  const height = clients.length * ROW_HEIGHT_PX + 8
   const times = operations.flatMap(({ from, to }) => (to === null ? [from] : [from, to]))
   const first = Math.min(...times)
   const last = Math.max(until, ...times)
   const x = (at: number) => left + ((at - first) / Math.max(1, last - first)) * width
 
   const rows = clients.flatMap((client, row) => [
-    h('text', { x: 4, y: row * ROW + 33 }, client),
-    h('line', { x1: left, x2: right, y1: row * ROW + 29, y2: row * ROW + 29 }),
+    h('text', { x: 4, y: row * ROW_HEIGHT_PX + 33 }, client),
+    h('line', { x1: left, x2: right, y1: row * ROW_HEIGHT_PX + 29, y2: row * ROW_HEIGHT_PX + 29 }),
   ])
   const bars = operations.map(({ id, client, text, from, to }) => {
-    const y = clients.indexOf(client) * ROW + 24
+    const y = clients.indexOf(client) * ROW_HEIGHT_PX + 24
     const length = Math.max(4, (to === null ? right : x(to)) - x(from))
     return h(
       'g',

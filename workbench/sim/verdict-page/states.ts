@@ -1,5 +1,5 @@
 /** Replays an order of operations, to describe the state after each of them. */
-import { extractKeyObservations, toKeyValueOperation } from '../checker/explain/facts.ts'
+import { extractOperationFacts, toKeyValueOperation } from '../checker/explain/facts.ts'
 import { formatLabelValue, truncateText } from '../checker/explain/text.ts'
 import type { ModelKeyState } from '../checker/models/key-state.ts'
 import { applyToKeyValueModel, kvOperationKeys } from '../checker/models/key-value-step.ts'
@@ -21,7 +21,7 @@ export const canReplayModel = (model: CheckerModelName): boolean => model !== 'z
  */
 export function replayOperation(state: ReplayedKeyValueState, operation: HistoryOperation): string | null {
   const { input, output } = toKeyValueOperation(operation)
-  const { shows } = extractKeyObservations(operation)
+  const { shows } = extractOperationFacts(operation)
   // In some history formats a key starts with the value '', and in others it starts absent. Accept both here,
   // because the checker has already verified the initial value.
   const isEmpty = (key: string) => shows.some((shown) => shown.key === key && shown.value === '')

@@ -7,18 +7,18 @@ import type { WorkloadSubtree } from './subtrees.ts'
 import type { AutoRenewingZnodeSession } from './znode-session.ts'
 
 /**
- * Errors that the checker's tree predicts (workbench/sim/checker/znodes/tree.ts). Other refusals tell nothing about the
- * tree.
+ * Errors that the checker's tree predicts (workbench/sim/checker/znodes/tree.ts). Other refusals tell nothing
+ * about the tree.
  */
 const FORETOLD = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION', 'NOT_EMPTY'] as const
 
 /** The client's answer without the zxid. */
-type Told = Omit<ZnodeOutput, 'zxid'>
+type OutputWithoutZxid = Omit<ZnodeOutput, 'zxid'>
 
 /** One operation of a history, and the client call that performs it. */
 export interface ZnodeInputWithClientCall {
   readonly input: ZnodeInput
-  readonly call: (client: CoordinatorClient) => Promise<Told>
+  readonly call: (client: CoordinatorClient) => Promise<OutputWithoutZxid>
 }
 
 const DONE = { error: null }
@@ -99,9 +99,9 @@ const remove = (path: string, version: number): ZnodeInputWithClientCall => ({
   call: (client) => client.delete(path, version).then(() => DONE),
 })
 
-type Watching = { readonly watch?: WatchCallback }
+type WatchOption = { readonly watch?: WatchCallback }
 
-const read = (path: string, watching: Watching): ZnodeInputWithClientCall => ({
+const read = (path: string, watching: WatchOption): ZnodeInputWithClientCall => ({
   input: { f: 'read', path },
   call: (client) =>
     client
@@ -109,7 +109,7 @@ const read = (path: string, watching: Watching): ZnodeInputWithClientCall => ({
       .then(({ data, stat }) => ({ ...DONE, data: TEXT.decode(data), version: stat.version })),
 })
 
-const exists = (path: string, watching: Watching): ZnodeInputWithClientCall => ({
+const exists = (path: string, watching: WatchOption): ZnodeInputWithClientCall => ({
   input: { f: 'read', path },
   call: (client) =>
     client
@@ -117,7 +117,7 @@ const exists = (path: string, watching: Watching): ZnodeInputWithClientCall => (
       .then((stat) => (stat === null ? { error: 'NO_NODE' } : { ...DONE, version: stat.version })),
 })
 
-const children = (path: string, watching: Watching): ZnodeInputWithClientCall => ({
+const children = (path: string, watching: WatchOption): ZnodeInputWithClientCall => ({
   input: { f: 'children', path },
   call: (client) => client.getChildren(path, watching).then((names) => ({ ...DONE, children: names })),
 })
@@ -150,9 +150,9 @@ export async function runAndRecordZnodeOperation(
   at.begins(open)
   subtree.count++
   const { xid, result } = session.ask(call)
-  let told: Told
+  let received: OutputWithoutZxid
   try {
-    told = await result
+    received = await result
   } catch (error) {
     if (!isCoordinatorError(error)) throw error
     const zxid = session.observer.takeReply(xid)?.zxid ?? null
@@ -168,8 +168,8 @@ export async function runAndRecordZnodeOperation(
   const zxid = session.observer.takeReply(xid)?.zxid ?? null
   if (!at.ends(open)) return
   if (zxid === null) throw new Error(`${session.name}: request ${xid} has a result, and no reply came`)
-  history.ok(open.op, { ...told, zxid })
-  subtree.learn(input, told)
+  history.ok(open.op, { ...received, zxid })
+  subtree.learn(input, received)
 }
 
 /** Records that the operation's outcome is unknown: it may have happened, or may still happen. */

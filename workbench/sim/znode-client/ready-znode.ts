@@ -148,6 +148,6 @@ async function textOf(
   session: AutoRenewingZnodeSession,
   call: (client: CoordinatorClient) => Promise<{ readonly data: Uint8Array }>,
 ): Promise<string | null> {
-  const told = await session.attempt(call)
-  return told.error === null ? TEXT.decode(told.value.data) : null
+  const attempted = await session.attempt(call)
+  return attempted.error === null ? TEXT.decode(attempted.value.data) : null
 }

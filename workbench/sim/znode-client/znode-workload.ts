@@ -200,7 +200,7 @@ export class ZnodeWorkload {
     if (rng < 890) return this.#configuration(session)
     if (rng < 915) return run.ephemerals.create(session)
     if (rng < 935) return run.ephemerals.look(session)
-    if (rng < 980) return this.#move(session)
+    if (rng < 980) return this.#switchCoordinator(session)
     return rng < 988 ? this.#beSilent(session) : this.#close(session)
   }
 
@@ -248,7 +248,7 @@ export class ZnodeWorkload {
   }
 
   /** Reconnects to another coordinator, perhaps with requests in flight. */
-  async #move(session: AutoRenewingZnodeSession): Promise<void> {
+  async #switchCoordinator(session: AutoRenewingZnodeSession): Promise<void> {
     const underWay = this.#rng.chance(0.5) ? this.#manyAtOnce(session, this.#rng.between(1, 3)) : null
     await session.pass(underWay === null ? 0 : this.#rng.scale(1, 20))
     session.cable.move()

@@ -9,7 +9,7 @@ test('the first screen plays by itself, and leads to the board', async () => {
   await page.waitForSelector('.opening .letter.is-write')
   await page.waitForSelector('.opening .letter.is-query')
   await page.getByRole('link', { name: 'The board' }).first().click()
-  await page.waitForFunction('window.catenary.runner.board !== null')
+  await page.waitForFunction('window.catenary.player.board !== null')
   await page.goBack()
   await page.waitForSelector('.opening .drawing')
 })

@@ -45,7 +45,7 @@ const WALK = `async (address, screen) => {
   const flaws = []
   for (let stop = 1; ; stop++) {
     do await frame()
-    while (window.catenary.runner.loading || document.querySelector('[aria-busy=true]') !== null)
+    while (window.catenary.player.loading || document.querySelector('[aria-busy=true]') !== null)
     flaws.push(...(${FLAWS})(screen).map((flaw) => address + '/' + stop + ': ' + flaw))
     const next = document.querySelector('.next')
     if (next === null || next.disabled || next.textContent.includes(':')) return flaws

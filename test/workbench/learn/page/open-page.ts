@@ -6,7 +6,7 @@ import { startBrowser } from '../../../support/browser.ts'
 
 const PAGE_FILE = join(import.meta.dirname, '../../../../dist/page/index.html')
 const ADDRESS = pathToFileURL(PAGE_FILE).href
-const READY = "performance.getEntriesByName('interactive').length > 0 && !window.catenary.runner.loading"
+const READY = "performance.getEntriesByName('interactive').length > 0 && !window.catenary.player.loading"
 
 export interface Shape {
   readonly hash?: string
@@ -103,12 +103,12 @@ export function pagesFromDisk() {
 
 /** Steps through `count` significant events. */
 export const step = (page: Page, count: number) =>
-  page.evaluate(`(async () => { for (let i = 0; i < ${count}; i++) await window.catenary.runner.step() })()`)
+  page.evaluate(`(async () => { for (let i = 0; i < ${count}; i++) await window.catenary.player.step() })()`)
 
 export const act = (page: Page, action: object) =>
-  page.evaluate(`window.catenary.runner.act(${JSON.stringify(action)})`)
+  page.evaluate(`window.catenary.player.act(${JSON.stringify(action)})`)
 
-export const hashOf = (page: Page) => page.evaluate<string>('window.catenary.runner.board.hash')
+export const hashOf = (page: Page) => page.evaluate<string>('window.catenary.player.board.hash')
 
 export const ready = (page: Page) => page.waitForFunction(READY)
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { InteractiveSimulation } from '../../../../workbench/learn/page/board/board.ts'
+import { Board } from '../../../../workbench/learn/page/board/board.ts'
 import { CHAPTERS } from '../../../../workbench/learn/page/chapters/chapters.ts'
 import { encodeRunTraceForUrl } from '../../../../workbench/learn/page/stage/trace.ts'
 import { act, hashOf, pagesFromDisk, press, ready, step } from './open-page.ts'
@@ -18,7 +18,7 @@ const NAMELESS = `[...document.querySelectorAll('button, input, select, textarea
  */
 const CLICK_ALL = `(async () => {
   const frame = () => new Promise((resolve) => setTimeout(resolve))
-  const settled = async () => { await frame(); await window.catenary.runner.seek(Infinity); await frame() }
+  const settled = async () => { await frame(); await window.catenary.player.seek(Infinity); await frame() }
   let clicked = 0
   const click = async (element) => { element.click(); clicked++; await settled() }
   for (const dialog of ['setup', 'share', 'keys', 'source']) {
@@ -179,15 +179,15 @@ describe('a share link', () => {
     await act(page, { type: 'client', client: 'client-2', op: { type: 'get', key: 'x', at: 'n1' } })
     await page.getByRole('button', { name: 'reconfiguration' }).click()
     await page.waitForFunction(
-      "window.catenary.runner.history.marks.some(({ kind }) => kind === 'reconfiguration')",
+      "window.catenary.player.history.marks.some(({ kind }) => kind === 'reconfiguration')",
     )
     await page.getByRole('button', { name: 'Share' }).click()
     const link = await page.getByLabel('link to this run').inputValue()
     const hash = await hashOf(page)
-    const recording = InteractiveSimulation.fromLink(link.replace('#run=', ''))
+    const recording = Board.fromLink(link.replace('#run=', ''))
     if ('error' in recording) throw new Error(recording.error)
     const { options, actions, untilMs } = recording
-    const board = await InteractiveSimulation.open(options, actions, { untilMs })
+    const board = await Board.open(options, actions, { untilMs })
     expect(board.hash).toBe(hash)
     await press(page, 'close')
     const again = await open({ hash: link })
@@ -242,9 +242,9 @@ const OPEN_ALL = `(async (chapters) => {
       if (kinds.indexOf(kind) !== i) continue
       choose('slide', String(i + 1))
       await until(id + ' ' + i, () => find('.quiz') === null)
-      const { runner } = window.catenary
+      const { player } = window.catenary
       await until(id + ' ' + i, () =>
-        kind === 'board' ? !runner.loading && find('.figure') !== null : find('.stage, .bars, .lane') !== null)
+        kind === 'board' ? !player.loading && find('.figure') !== null : find('.stage, .bars, .lane') !== null)
       notices.push(...[...document.querySelectorAll('.notice')].map((notice) => id + ': ' + notice.textContent))
     }
   }

@@ -19,10 +19,10 @@ test('a student follows chapter 7: the question, the stops, the violation, and o
   expect(await page.locator('.drawing').textContent()).not.toMatch(/coordinator|epoch|durable/)
   await page.keyboard.press('ArrowRight')
   await says(page, 'Client 1 writes x = B')
-  await page.evaluate('window.catenary.runner.setSpeed(100)')
+  await page.evaluate('window.catenary.player.setSpeed(100)')
   await page.keyboard.press(' ')
   await says(page, 'n3 has committed B')
-  expect(await page.evaluate('window.catenary.runner.playing')).toBe(false)
+  expect(await page.evaluate('window.catenary.player.playing')).toBe(false)
   expect(await page.locator('.machine.looked-at').getAttribute('data-node')).toBe('n3')
   expect(await page.locator('.letter.looked-at').count()).toBeGreaterThan(0)
   await page.keyboard.press('PageDown')
@@ -64,7 +64,7 @@ test('Space pauses a scenario that was clicked, and does not click it again', as
   await ready(page)
   await page.keyboard.press('ArrowRight')
   for (const _ of ['play', 'pause']) await page.keyboard.press(' ')
-  expect(await page.evaluate('window.catenary.runner.stop')).toBeGreaterThan(0)
+  expect(await page.evaluate('window.catenary.player.stop')).toBeGreaterThan(0)
 })
 
 test('the banner of a deliberate bug does not stay in the next chapter', async () => {
@@ -83,12 +83,12 @@ test('Share names no file, opens beside the chapter, and does what is still to c
   expect.soft(link).toMatch(/^#run=/)
   const again = await open({ hash: link.slice(link.indexOf('#')) })
   expect.soft(await again.getByLabel('chapter').inputValue()).toBe('7')
-  expect(await again.evaluate('window.catenary.runner.scriptLeft')).toBe(2)
+  expect(await again.evaluate('window.catenary.player.scriptLeft')).toBe(2)
   await again.getByRole('group', { name: 'Answer the old clean value' }).waitFor()
-  await again.evaluate('window.catenary.runner.setSpeed(100); window.catenary.runner.play()')
+  await again.evaluate('window.catenary.player.setSpeed(100); window.catenary.player.play()')
   await again.getByText('✕ Not linearizable').waitFor()
   // Playback must pause at a violation, even in a run that has no predefined pauses (stops).
-  expect(await again.evaluate('window.catenary.runner.playing')).toBe(false)
+  expect(await again.evaluate('window.catenary.player.playing')).toBe(false)
 })
 
 test('Share keeps the rest of the script after the visitor has left the story', async () => {
@@ -99,7 +99,7 @@ test('Share keeps the rest of the script after the visitor has left the story', 
   await press(page, 'close')
   await goTo('7/old-clean/6')
   await goTo(link.slice(link.indexOf('#') + 1))
-  expect(await page.evaluate('window.catenary.runner.scriptLeft')).toBe(2)
+  expect(await page.evaluate('window.catenary.player.scriptLeft')).toBe(2)
 })
 
 test('an embedded scene opens at its stop, has no bars, and does not lead away', async () => {

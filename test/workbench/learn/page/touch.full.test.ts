@@ -5,7 +5,7 @@ import { pagesFromDisk, press, ready } from './open-page.ts'
 
 const { open } = pagesFromDisk()
 
-const still = (page: Page) => page.waitForFunction('!window.catenary.runner.playing')
+const still = (page: Page) => page.waitForFunction('!window.catenary.player.playing')
 const shows = (page: Page, text: string) => page.locator('.touch').getByText(text).first().waitFor()
 
 /** Presses buttons, and after each one waits until time stands still again. */

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../../workbench/sim/checker/check.ts'
 import { WriteDependentsFinder } from '../../../../workbench/sim/checker/explain/dependence.ts'
-import { extractKeyObservations } from '../../../../workbench/sim/checker/explain/facts.ts'
+import { extractOperationFacts } from '../../../../workbench/sim/checker/explain/facts.ts'
 import type { HistoryOperation, KvInput, KvOutput } from '../../../../workbench/sim/checker/operations.ts'
 import { isLinearizable } from './brute-force.ts'
 import { type Call, callsOf, record } from './workload.ts'
@@ -98,7 +98,7 @@ describe('explanations', () => {
         fc.array(fc.nat(8), { minLength: 1, maxLength: 3 }),
         (calls, isVersioned, seeds) => {
           const operations = record(isVersioned ? calls : withoutVersions(calls), { isVersioned })
-          const dependence = new WriteDependentsFinder(operations.map(extractKeyObservations))
+          const dependence = new WriteDependentsFinder(operations.map(extractOperationFacts))
           const dropped = dependence.closure(seeds, () => true)
           const rest = operations.filter((_, i) => !dropped.has(i))
           expect(examine(rest, true)).toBe('linearizable')

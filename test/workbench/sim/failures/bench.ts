@@ -16,11 +16,8 @@ import type { KvInput } from '../../../../workbench/sim/checker/operations.ts'
 import { eventsToOperations } from '../../../../workbench/sim/client/history.ts'
 import { SimCluster } from '../../../../workbench/sim/cluster.ts'
 import { createFaultInjectorClusterAccess } from '../../../../workbench/sim/cluster-faults.ts'
-import {
-  FAULT_FREE_ENVIRONMENT,
-  type SimClusterAndWorkloadSpec,
-} from '../../../../workbench/sim/cluster-shape.ts'
-import { NemesisFaultInjector } from '../../../../workbench/sim/faults/nemesis.ts'
+import { FAULT_FREE_ENVIRONMENT, type SimClusterShape } from '../../../../workbench/sim/cluster-shape.ts'
+import { Nemesis } from '../../../../workbench/sim/faults/nemesis.ts'
 import type { Fault } from '../../../../workbench/sim/faults/plan.ts'
 import { resolveFaultTarget } from '../../../../workbench/sim/faults/targets.ts'
 import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../../../workbench/sim/finish.ts'
@@ -32,7 +29,7 @@ export const POSITIONS = ['head', 'middle', 'tail'] as const
 export type Position = (typeof POSITIONS)[number]
 
 /** A chain of three and an idle spare. */
-const SHAPE: Partial<SimClusterAndWorkloadSpec> = {
+const SHAPE: Partial<SimClusterShape> = {
   coordinators: 3,
   servers: 4,
   thinkMs: [20, 100],
@@ -43,7 +40,7 @@ const READS = ['get', 'multi-get']
 
 interface BenchOptions {
   readonly seed?: number
-  readonly shape?: Partial<SimClusterAndWorkloadSpec>
+  readonly shape?: Partial<SimClusterShape>
   readonly trace?: TraceLineCallback
 }
 
@@ -58,7 +55,7 @@ export class Bench {
   readonly cluster: SimCluster
   /** The servers that have left the chain since the warm-up, in that order and each once. */
   readonly dropped: string[] = []
-  readonly #nemesis: NemesisFaultInjector
+  readonly #nemesis: Nemesis
   #faultUs = 0
 
   /** Starts the cluster, and lets its clients work for a while. */
@@ -84,7 +81,7 @@ export class Bench {
       environment: FAULT_FREE_ENVIRONMENT,
       actions: [],
     }
-    this.#nemesis = new NemesisFaultInjector(createFaultInjectorClusterAccess(cluster), plan)
+    this.#nemesis = new Nemesis(createFaultInjectorClusterAccess(cluster), plan)
     const { chains } = cluster.observer
     const onConfig = chains.onConfig.bind(chains)
     chains.onConfig = (before, config) => {

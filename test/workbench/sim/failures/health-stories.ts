@@ -12,11 +12,8 @@ import { leasePath } from '../../../../runtime/cluster-znodes.ts'
 import { SimClient } from '../../../../workbench/sim/client/sim-client.ts'
 import { SimCluster, type SimClusterOptions } from '../../../../workbench/sim/cluster.ts'
 import { createFaultInjectorClusterAccess } from '../../../../workbench/sim/cluster-faults.ts'
-import {
-  FAULT_FREE_ENVIRONMENT,
-  type SimClusterAndWorkloadSpec,
-} from '../../../../workbench/sim/cluster-shape.ts'
-import { NemesisFaultInjector } from '../../../../workbench/sim/faults/nemesis.ts'
+import { FAULT_FREE_ENVIRONMENT, type SimClusterShape } from '../../../../workbench/sim/cluster-shape.ts'
+import { Nemesis } from '../../../../workbench/sim/faults/nemesis.ts'
 import type { Fault } from '../../../../workbench/sim/faults/plan.ts'
 import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../../../workbench/sim/finish.ts'
 import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
@@ -28,10 +25,7 @@ const YEAR_MS = 365 * DAY_MS
 const KEY = asKey('session')
 
 /** Starts the chain n1 -> n2 -> n3, with a key that has 30 days to live. */
-async function begin(
-  shape: Partial<SimClusterAndWorkloadSpec> = {},
-  options: Pick<SimClusterOptions, 'extend'> = {},
-) {
+async function begin(shape: Partial<SimClusterShape> = {}, options: Pick<SimClusterOptions, 'extend'> = {}) {
   const cluster = new SimCluster({
     rng: new Rng(1),
     shape: { clients: 2, thinkMs: [50, 200], ...shape },
@@ -55,7 +49,7 @@ async function begin(
     environment: FAULT_FREE_ENVIRONMENT,
     actions: [],
   }
-  const nemesis = new NemesisFaultInjector(createFaultInjectorClusterAccess(cluster), plan)
+  const nemesis = new Nemesis(createFaultInjectorClusterAccess(cluster), plan)
   const serving = () =>
     (cluster.config('c0')?.members ?? []).flatMap((one) => (one.serving ? one.server : [])).join(' ')
   return {

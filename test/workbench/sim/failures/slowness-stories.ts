@@ -5,11 +5,11 @@ import { asKey, asMillis } from '../../../../protocol/ids.ts'
 import { slotOfKey } from '../../../../protocol/slots.ts'
 import { SimClient } from '../../../../workbench/sim/client/sim-client.ts'
 import { SimCluster } from '../../../../workbench/sim/cluster.ts'
-import type { SimClusterAndWorkloadSpec } from '../../../../workbench/sim/cluster-shape.ts'
+import type { SimClusterShape } from '../../../../workbench/sim/cluster-shape.ts'
 import { NarrowLinks } from '../../../../workbench/sim/faults/narrow-links.ts'
 import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
 
-type Shape = Partial<SimClusterAndWorkloadSpec>
+type Shape = Partial<SimClusterShape>
 
 const VALUE_BYTES = 50_000
 const WRITERS = 4

@@ -63,7 +63,7 @@ export class StoreProtocolError extends Error {
   override readonly name = 'StoreProtocolError'
 }
 
-interface Waiting {
+interface PendingRequest {
   readonly operation: SingleRequestLoadOperation
   readonly done: LoadOperationCallback
   readonly beganTick: number
@@ -78,7 +78,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   readonly #via: string | undefined
   readonly #patienceTicks: number
   readonly #ticker = setInterval(() => this.#onTick(), TICK_MS).unref()
-  readonly #waiting = new Map<number, Waiting>()
+  readonly #waiting = new Map<number, PendingRequest>()
   #socket: Socket | null = null
   #driver: StoreProtocolDriver | null = null
   /** The beginning of a message whose end has not arrived yet. */

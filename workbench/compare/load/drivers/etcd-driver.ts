@@ -29,7 +29,7 @@ const CANCEL = 8
 const FIELD = { key: 0x0a, valueOrRangeEnd: 0x12, limit: 0x18, serializable: 0x38 } as const
 
 /** A request, or the rest of one, that flow control holds back. */
-interface Unsent {
+interface UnsentRequest {
   readonly streamId: number
   bytes: Uint8Array
   window: number
@@ -47,7 +47,7 @@ export class EtcdDriver implements StoreProtocolDriver {
   readonly #message = new ByteQueue()
   /** The ids of the HTTP/2 streams on which a response has begun to arrive. */
   readonly #answered = new Set<number>()
-  #unsent: Unsent[] = []
+  #unsent: UnsentRequest[] = []
   #window = HTTP2_WINDOW_BYTES_DEFAULT
   #streamWindow = HTTP2_WINDOW_BYTES_DEFAULT
   #frameBytes = HTTP2_MAX_FRAME_BYTES_DEFAULT

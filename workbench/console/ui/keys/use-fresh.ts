@@ -67,9 +67,9 @@ export function useChanges(
   const listener = useRef(onChanges)
   listener.current = onChanges
   useEffect(() => {
-    const look = () => setIsHidden(document.hidden)
-    document.addEventListener('visibilitychange', look)
-    return () => document.removeEventListener('visibilitychange', look)
+    const onVisibilityChange = () => setIsHidden(document.hidden)
+    document.addEventListener('visibilitychange', onVisibilityChange)
+    return () => document.removeEventListener('visibilitychange', onVisibilityChange)
   }, [])
   useEffect(() => {
     const ending = new AbortController()

@@ -19,10 +19,10 @@ export class SpaceTimeArrowLog {
    */
   readonly #indexById = new Map<number, number>()
 
-  sent({ id, from, to }: InFlightMessageView, words: MessageDescription, sentMs: number): void {
-    if (words.routine) return
+  sent({ id, from, to }: InFlightMessageView, description: MessageDescription, sentMs: number): void {
+    if (description.routine) return
     if (this.#arrows.length >= ARROWS_MAX) this.#forget()
-    const { plane, tone, kind, label, routine } = words
+    const { plane, tone, kind, label, routine } = description
     this.#indexById.set(id, this.#forgotten + this.#arrows.length)
     this.#arrows.push({
       id,

@@ -1,12 +1,12 @@
 import { type TimedVisitorAction, type VisitorAction, validateVisitorAction } from './action.ts'
 import { type TimeSliderFrame, TimeSliderFrameStore } from './frames.ts'
-import type { InteractiveSimulationOptions } from './options.ts'
+import type { BoardOptions } from './options.ts'
 import { ForwardOnlySimulationRun, type YieldToBrowser } from './run.ts'
 import { serializeScenario } from './scenario-text.ts'
 import { decodeRunRecordingFromUrl, encodeRunRecordingForUrl, type RunRecording } from './share-link.ts'
 import {
   isValidationFailure,
-  parseInteractiveSimulationOptions,
+  parseBoardOptions,
   parseTimedVisitorActions,
   RUN_DURATION_MS_MAX,
   type ValidationFailure,
@@ -40,13 +40,13 @@ const STEP_AT_MOST_MS = 60_000
  * options and actions fully determine the run, in Node and in every browser.
  *
  * @example
- * const board = await InteractiveSimulation.open({ seed: 7 })
+ * const board = await Board.open({ seed: 7 })
  * board.act({ type: 'client', client: 'client-1', op: { type: 'put', key: 'x', value: '5' } })
  * await board.runFor(500)
  * board.view.clients[0]?.operations // put x=5: ok
  */
-export class InteractiveSimulation {
-  readonly options: InteractiveSimulationOptions
+export class Board {
+  readonly options: BoardOptions
   #run: ForwardOnlySimulationRun
   #viewBuilder: SimulatedClusterViewBuilder
   #frames = new TimeSliderFrameStore()
@@ -61,9 +61,9 @@ export class InteractiveSimulation {
    * is taken only when time advances, because several actions may happen at the same moment.
    */
   #recordDue = false
-  #told = false
+  #isGuided = false
 
-  private constructor(options: InteractiveSimulationOptions, yieldToBrowser: YieldToBrowser | null) {
+  private constructor(options: BoardOptions, yieldToBrowser: YieldToBrowser | null) {
     this.options = options
     this.#yieldToBrowser = yieldToBrowser
     this.#run = new ForwardOnlySimulationRun(options, yieldToBrowser)
@@ -76,31 +76,31 @@ export class InteractiveSimulation {
    *
    * @param yieldToBrowser - called regularly during long runs, so that the page can draw. It may return a
    * promise of the next animation frame.
-   * @param told - true for a guided run. The run then starts with `quiet` set, and the
+   * @param isGuided - true for a guided run. The run then starts with `quiet` set, and the
    * linearizability result is stored for each recorded moment.
-   * @throws {RangeError} the options or actions are invalid. `parseInteractiveSimulationOptions` and
+   * @throws {RangeError} the options or actions are invalid. `parseBoardOptions` and
    * `fromLink` report this without throwing.
    */
   static async open(
-    said: Partial<InteractiveSimulationOptions>,
+    said: Partial<BoardOptions>,
     actions: readonly TimedVisitorAction[] = [],
     {
       untilMs = 0,
       yieldToBrowser = null,
-      told = false,
+      isGuided = false,
     }: {
       readonly untilMs?: number
-      readonly told?: boolean
+      readonly isGuided?: boolean
       readonly yieldToBrowser?: YieldToBrowser | null
     } = {},
-  ): Promise<InteractiveSimulation> {
-    const options = parseInteractiveSimulationOptions(said)
+  ): Promise<Board> {
+    const options = parseBoardOptions(said)
     if (isValidationFailure(options)) throw new RangeError(options.error)
     const checked = parseTimedVisitorActions(actions)
     if (isValidationFailure(checked)) throw new RangeError(checked.error)
-    const board = new InteractiveSimulation(options, yieldToBrowser)
-    board.#told = told
-    board.quiet = told
+    const board = new Board(options, yieldToBrowser)
+    board.#isGuided = isGuided
+    board.quiet = isGuided
     await board.#replay(checked, untilMs)
     return board
   }
@@ -120,7 +120,7 @@ export class InteractiveSimulation {
    * happened.
    */
   get view(): SimulatedClusterView {
-    return this.#shown?.view ?? this.#viewBuilder.look()
+    return this.#shown?.view ?? this.#viewBuilder.build()
   }
 
   /**
@@ -272,7 +272,7 @@ export class InteractiveSimulation {
         // them.
         this.#frames = new TimeSliderFrameStore({ records: false })
         this.#run = new ForwardOnlySimulationRun(this.options, this.#yieldToBrowser)
-        this.quiet = this.#told
+        this.quiet = this.#isGuided
         this.#viewBuilder = new SimulatedClusterViewBuilder(this.#run)
         this.#actions = []
         await this.#replay(actions, 0)
@@ -346,8 +346,8 @@ export class InteractiveSimulation {
   #record(): void {
     this.#recordDue = false
     if (!this.#frames.records) return
-    const verdict = this.#told ? this.#run.verdict : null
-    this.#frames.add({ view: this.#viewBuilder.look(), actions: this.#actions.length, verdict })
+    const verdict = this.#isGuided ? this.#run.verdict : null
+    this.#frames.add({ view: this.#viewBuilder.build(), actions: this.#actions.length, verdict })
   }
 
   #alone(work: () => Promise<unknown>, { evenPast = false } = {}): Promise<void> {

@@ -7,27 +7,27 @@ import type { ReplicaHostOptions } from '../../../../server/data/hosting/host-op
 import { stepWithBrokenRule } from '../../../sim/broken/broken-replica.ts'
 import type { BreakableRule, BrokenReplicaBehaviour } from '../../../sim/broken/rule.ts'
 import { SimCluster } from '../../../sim/cluster.ts'
-import type { SimClusterAndWorkloadSpec } from '../../../sim/cluster-shape.ts'
+import type { SimClusterShape } from '../../../sim/cluster-shape.ts'
 import type { SimNetworkDiskClockSettings } from '../../../sim/faults/plan.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import type { SimReplicaHostFactory } from '../../../sim/replica-group-observer.ts'
 import type { SimulationFailure } from '../../../sim/result.ts'
 import { PAGE_RULES } from './mutants.ts'
-import { type InteractiveSimulationOptions, SLOW_MOTION_LEASE_MS } from './options.ts'
+import { type BoardOptions, SLOW_MOTION_LEASE_MS } from './options.ts'
 
 /**
  * The link latency, in ms, for which the heartbeat and election timeouts are tuned. With slower links, the
  * timeouts are made longer.
  */
 const USUAL_LATENCY_MS = 20
-const PACE = 2
+const TIMING_FACTOR_MIN = 2
 const SPARES_MAX = 3
 
 /** A cut link stays open for one or two seconds, as with TCP. Then both ends close it. */
 const BREAK_AFTER_US = [1_000_000, 2_000_000] as const
 
 export function createVisitorSimCluster(
-  options: InteractiveSimulationOptions,
+  options: BoardOptions,
   onFailure: (failure: SimulationFailure) => void,
 ): SimCluster {
   const broken: BreakableRule | null = options.mutant === null ? null : PAGE_RULES[options.mutant]
@@ -64,10 +64,10 @@ class BrokenHost extends ChainHost {
   }
 }
 
-const paceOf = ({ latencyMs }: InteractiveSimulationOptions): number =>
-  Math.max(PACE, latencyMs / (USUAL_LATENCY_MS / PACE))
+const paceOf = ({ latencyMs }: BoardOptions): number =>
+  Math.max(TIMING_FACTOR_MIN, latencyMs / (USUAL_LATENCY_MS / TIMING_FACTOR_MIN))
 
-function shapeOf(options: InteractiveSimulationOptions): Partial<SimClusterAndWorkloadSpec> {
+function shapeOf(options: BoardOptions): Partial<SimClusterShape> {
   const { coordinators, servers, chains, replicationFactor, clients, durability, replication } = options
   const { sessionTimeoutMs, snapshotEntries } = options
   return {
@@ -101,7 +101,7 @@ function shapeOf(options: InteractiveSimulationOptions): Partial<SimClusterAndWo
   }
 }
 
-function environmentOf({ latencyMs, fsyncMs }: InteractiveSimulationOptions): SimNetworkDiskClockSettings {
+function environmentOf({ latencyMs, fsyncMs }: BoardOptions): SimNetworkDiskClockSettings {
   return {
     latencyUs: [latencyMs * 500, latencyMs * 1500],
     slowMessageShare: 0,

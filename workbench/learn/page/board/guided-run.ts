@@ -4,15 +4,15 @@
  */
 
 import type { TimedVisitorAction } from './action.ts'
-import { InteractiveSimulation } from './board.ts'
-import type { InteractiveSimulationOptions } from './options.ts'
+import { Board } from './board.ts'
+import type { BoardOptions } from './options.ts'
 import type { YieldToBrowser } from './run.ts'
-import { highlightsCoordinators, type TutorialPausePoint } from './stop.ts'
+import { highlightsCoordinators, type Stop } from './stop.ts'
 import type { SimulatedClusterView, SimulationCheckerVerdict } from './view.ts'
 
-export interface TutorialRunScript {
-  /** Overrides of `DEFAULT_BOARD_OPTIONS`, as passed to `InteractiveSimulation.open`. */
-  readonly options: Partial<InteractiveSimulationOptions>
+export interface GuidedRunScript {
+  /** Overrides of `DEFAULT_BOARD_OPTIONS`, as passed to `Board.open`. */
+  readonly options: Partial<BoardOptions>
   /** The actions in the order of their times. */
   readonly actions: readonly TimedVisitorAction[]
   /** The simulated time from which the run is displayed. */
@@ -23,18 +23,18 @@ export interface TutorialRunScript {
    */
   readonly untilMs: number
   /** The five to eight stops, in order. */
-  readonly stops: readonly TutorialPausePoint[]
+  readonly stops: readonly Stop[]
 }
 
-interface RecordedStop extends TutorialPausePoint {
+interface RecordedStop extends Stop {
   readonly atMs: number
   readonly view: SimulatedClusterView
   readonly verdict: SimulationCheckerVerdict
 }
 
-export interface RecordedTutorialRun {
+export interface GuidedRun {
   /** The board has already run up to the last stop. */
-  readonly board: InteractiveSimulation
+  readonly board: Board
   readonly stops: readonly RecordedStop[]
   /** The times at which something happens that the reader can see. They include the times of all `stops`. */
   readonly eventsMs: readonly number[]
@@ -44,40 +44,40 @@ export interface RecordedTutorialRun {
  * How often to check the condition of the next stop while no event happens. A condition can become true
  * without an event, for example when a lease expires.
  */
-const LOOK_EVERY_MS = 100
+const POLL_MS = 100
 /** The maximum real time that playback spends between two events, and between two stops. */
 const EVENT_MS_MAX = 900
 const STOP_MS_MAX = 6000
 
 /** @throws {Error} the run never reaches the state that a stop describes. */
-export async function recordTutorialRun(
-  { options, actions, fromMs, untilMs, stops }: TutorialRunScript,
+export async function recordGuidedRun(
+  { options, actions, fromMs, untilMs, stops }: GuidedRunScript,
   yieldToBrowser: YieldToBrowser | null = null,
-): Promise<RecordedTutorialRun> {
-  const before = actions.filter(({ atMs }) => atMs <= fromMs)
-  const script = actions.slice(before.length)
-  const board = await InteractiveSimulation.open(options, before, {
+): Promise<GuidedRun> {
+  const earlierActions = actions.filter(({ atMs }) => atMs <= fromMs)
+  const laterActions = actions.slice(earlierActions.length)
+  const board = await Board.open(options, earlierActions, {
     untilMs: fromMs,
-    told: true,
+    isGuided: true,
     yieldToBrowser,
   })
-  const found: RecordedStop[] = []
+  const recordedStops: RecordedStop[] = []
   const eventsMs = new Set<number>()
   for (const stop of stops) {
     board.quiet = !highlightsCoordinators(stop)
-    while (board.view.atMs === found.at(-1)?.atMs || !stop.when(board.view, board.verdict)) {
+    while (board.view.atMs === recordedStops.at(-1)?.atMs || !stop.when(board.view, board.verdict)) {
       if (board.view.atMs >= untilMs) throw new Error(`The run never reaches this stop: ${stop.say}`)
-      if (await board.recordNext(script, LOOK_EVERY_MS)) eventsMs.add(board.view.atMs)
+      if (await board.recordNext(laterActions, POLL_MS)) eventsMs.add(board.view.atMs)
       await yieldToBrowser?.()
     }
-    found.push({ ...stop, atMs: board.view.atMs, view: board.view, verdict: board.verdict })
+    recordedStops.push({ ...stop, atMs: board.view.atMs, view: board.view, verdict: board.verdict })
     eventsMs.add(board.view.atMs)
   }
-  return { board, stops: found, eventsMs: [...eventsMs] }
+  return { board, stops: recordedStops, eventsMs: [...eventsMs] }
 }
 
 /** Returns the index of the last stop at or before `nowMs`, or 0 if there is none. */
-export const lastPauseIndexAtTime = (stops: readonly { readonly atMs: number }[], nowMs: number): number =>
+export const stopIndexAt = (stops: readonly { readonly atMs: number }[], nowMs: number): number =>
   Math.max(
     0,
     stops.findLastIndex(({ atMs }) => atMs <= nowMs),
@@ -89,7 +89,7 @@ export const lastPauseIndexAtTime = (stops: readonly { readonly atMs: number }[]
  * seconds.
  */
 export function advancePlaybackTime(
-  run: RecordedTutorialRun,
+  run: GuidedRun,
   { nowMs, realMs, speed }: { readonly nowMs: number; readonly realMs: number; readonly speed: number },
 ): number {
   const fromMs = run.stops.findLast(({ atMs }) => atMs <= nowMs)?.atMs ?? 0

@@ -19,7 +19,7 @@ export interface ChangedProcessAndCause {
  */
 export class TimelineMarkDetector {
   readonly #cluster: SimCluster
-  readonly #tell: TimelineMarkListener
+  readonly #onMark: TimelineMarkListener
   readonly #wasAlive = new Map<string, boolean>()
   readonly #terms = new Map<string, number>()
   readonly #epochs = new Map<string, number>()
@@ -27,16 +27,16 @@ export class TimelineMarkDetector {
    * A checksum of each process's state, made from numbers such as its term or epoch and its log positions. A
    * different checksum shows that the process has changed, for example because of a timer or a disk sync.
    */
-  readonly #sums = new Map<string, number>()
+  readonly #checksums = new Map<string, number>()
   readonly #asked = new Map<string, number>()
 
-  constructor(cluster: SimCluster, tell: TimelineMarkListener) {
+  constructor(cluster: SimCluster, onMark: TimelineMarkListener) {
     this.#cluster = cluster
-    this.#tell = tell
+    this.#onMark = onMark
   }
 
   /** @returns the process that has changed since the last call, or null if none has. */
-  look(): ChangedProcessAndCause | null {
+  detectChanges(): ChangedProcessAndCause | null {
     let changed: ChangedProcessAndCause | null = null
     for (const coordinator of this.#cluster.coordinators) {
       const { name, raft } = coordinator
@@ -45,7 +45,7 @@ export class TimelineMarkDetector {
       const leads = raft.role.type === 'leader'
       if (leads && this.#terms.get(name) !== raft.term) {
         this.#terms.set(name, raft.term)
-        this.#tell('election', `${name} leads term ${raft.term}`)
+        this.#onMark('election', `${name} leads term ${raft.term}`)
       }
       const role = raft.role.type.length
       if (this.#moved(name, raft.term * 1e9 + raft.commit * 1e3 + raft.log.last * 7 + role))
@@ -58,7 +58,7 @@ export class TimelineMarkDetector {
         const subject = `${server.name} ${chain}`
         const queries = counters.versionQueries + counters.barriers
         const before = this.#asked.get(subject) ?? 0
-        if (queries > before) this.#tell('dirty-read', `${server.name} asks what is committed`)
+        if (queries > before) this.#onMark('dirty-read', `${server.name} asks what is committed`)
         if (queries !== before) this.#asked.set(subject, queries)
         const sum = (config?.epoch ?? 0) * 1e9 + log.last * 1e5 + log.commit.seq * 11 + (serving ? 1 : 0)
         if (this.#moved(subject, sum)) changed = { who: server.name, by: 'server' }
@@ -75,12 +75,12 @@ export class TimelineMarkDetector {
     if (before === alive) return
     this.#wasAlive.set(name, alive)
     if (before !== undefined)
-      this.#tell(alive ? 'restart' : 'crash', alive ? `${name} starts` : `${name} is down`)
+      this.#onMark(alive ? 'restart' : 'crash', alive ? `${name} starts` : `${name} is down`)
   }
 
   #moved(subject: string, sum: number): boolean {
-    if (this.#sums.get(subject) === sum) return false
-    this.#sums.set(subject, sum)
+    if (this.#checksums.get(subject) === sum) return false
+    this.#checksums.set(subject, sum)
     return true
   }
 
@@ -93,7 +93,7 @@ export class TimelineMarkDetector {
         serving ? server : `${server} (not yet serving)`,
       )
       const joining = config.joining === null ? '' : `, ${config.joining.server} joins`
-      this.#tell('reconfiguration', `${chain} epoch ${config.epoch}: ${members.join(' > ')}${joining}`)
+      this.#onMark('reconfiguration', `${chain} epoch ${config.epoch}: ${members.join(' > ')}${joining}`)
     }
   }
 }

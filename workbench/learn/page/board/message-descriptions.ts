@@ -54,7 +54,7 @@ export class MessageDescriber {
   readonly #noticed = new Set<string>()
 
   /** Must be called once for each message, in the order of sending. */
-  tell(inFlight: InFlightMessageView): MessageDescription {
+  describe(inFlight: InFlightMessageView): MessageDescription {
     const { from, to, listener, payload } = inFlight
     if (listener === 'client')
       return { plane: 'zookeeper', ...describeZooKeeperMessage(inFlight), ...OF_COORDINATORS }
@@ -66,7 +66,7 @@ export class MessageDescriber {
     }
     const batch = payload as MessageBatch
     if (batch.type === 'chain') {
-      const words = batch.items.flatMap(({ chain, message }): Words[] => {
+      const words = batch.items.flatMap(({ chain, message }): PartialDescription[] => {
         if (isHealthProbeOrReply(message)) return [{ kind: message.type, label: message.type, routine: true }]
         if (message.type === 'encoded') return [describeAbdMessage(decodeAbdMessage(message.payload))]
         return isChainMessage(message) ? [this.#chainWords(`${from}>${to}/${chain}`, message)] : []
@@ -90,7 +90,7 @@ export class MessageDescriber {
     from: string,
     to: string,
     message: ClientToServerMessage | ServerToClientMessage,
-  ): Words | null {
+  ): PartialDescription | null {
     const { type } = message
     if (type === 'changes') {
       const confirms = this.#noticed.delete(from)
@@ -110,7 +110,7 @@ export class MessageDescriber {
     return { ...words(type, `notice of ${dirty}`), tone: 'query', sign: '!' }
   }
 
-  #chainWords(subject: string, message: ChainMessage): Words {
+  #chainWords(subject: string, message: ChainMessage): PartialDescription {
     const { type } = message
     if (type === 'append') {
       const news = this.#isNews(`${subject} append`, `${message.upstreamDurable} ${message.commit}`)
@@ -145,7 +145,7 @@ export class MessageDescriber {
     return words(type, type)
   }
 
-  #peerWords(subject: string, message: CoordinatorMessage): Words {
+  #peerWords(subject: string, message: CoordinatorMessage): PartialDescription {
     if (message.type === 'heard' || message.type === 'address')
       return { kind: message.type, label: message.type, routine: true }
     if (message.type === 'forward') return words('forward', `forward ${describeRaftCommand(message.command)}`)
@@ -153,7 +153,7 @@ export class MessageDescriber {
     return this.#raftWords(subject, message.message)
   }
 
-  #raftWords(subject: string, message: RaftMessage): Words {
+  #raftWords(subject: string, message: RaftMessage): PartialDescription {
     const { type, term } = message
     switch (type) {
       case 'append-entries': {
@@ -181,12 +181,12 @@ export class MessageDescriber {
   }
 }
 
-type Words = Omit<MessageDescription, 'plane' | keyof MessageLook> & Partial<MessageLook>
+type PartialDescription = Omit<MessageDescription, 'plane' | keyof MessageLook> & Partial<MessageLook>
 
-const words = (kind: string, label: string): Words => ({ kind, label, routine: false })
-const routine = (kind: string): Words => ({ kind, label: kind, routine: true })
+const words = (kind: string, label: string): PartialDescription => ({ kind, label, routine: false })
+const routine = (kind: string): PartialDescription => ({ kind, label: kind, routine: true })
 
-function clientWords(message: ClientToServerMessage | ServerToClientMessage): Words {
+function clientWords(message: ClientToServerMessage | ServerToClientMessage): PartialDescription {
   const { type } = message
   if (type === 'write' || type === 'read') {
     const { command } = message
@@ -208,7 +208,7 @@ function clientWords(message: ClientToServerMessage | ServerToClientMessage): Wo
   return ['map-request', 'map-reply', 'listen'].includes(type) ? routine(type) : words(type, type)
 }
 
-function joined(plane: DisplayedMessagePlane, all: readonly Words[]): MessageDescription {
+function joined(plane: DisplayedMessagePlane, all: readonly PartialDescription[]): MessageDescription {
   const telling = all.filter(({ routine }) => !routine)
   const shown = telling.length > 0 ? telling : all.slice(0, 1)
   const more = shown.length - NAMES_MAX

@@ -4,7 +4,7 @@ import type { SchemaOutput } from '../../../../protocol/json.ts'
 import { integerInRangeSchema, numberInRangeSchema } from './field-schemas.ts'
 import { type DemonstratedMutantName, isDemonstratedMutantName } from './mutants.ts'
 
-export const SIMULATION_OPTIONS_SCHEMA = v.strictObject({
+export const BOARD_OPTIONS_SCHEMA = v.strictObject({
   /** The seed of all random numbers. */
   seed: integerInRangeSchema(0, 2 ** 32 - 1),
   servers: integerInRangeSchema(1, 7),
@@ -40,9 +40,9 @@ export const SIMULATION_OPTIONS_SCHEMA = v.strictObject({
   ),
 })
 
-export type InteractiveSimulationOptions = SchemaOutput<typeof SIMULATION_OPTIONS_SCHEMA>
+export type BoardOptions = SchemaOutput<typeof BOARD_OPTIONS_SCHEMA>
 
-export const DEFAULT_BOARD_OPTIONS: InteractiveSimulationOptions = {
+export const DEFAULT_BOARD_OPTIONS: BoardOptions = {
   seed: 1,
   servers: 3,
   coordinators: 3,

@@ -11,7 +11,7 @@ import type { VisitorControlledClient } from './visitor-client.ts'
 import type { VisitorCoordinatorSession } from './visitor-session.ts'
 
 /** The parts of a run that actions can affect. */
-interface Reach {
+interface ActionTarget {
   readonly cluster: SimCluster
   readonly visitors: ReadonlyMap<string, VisitorControlledClient>
   readonly session: VisitorCoordinatorSession
@@ -22,7 +22,7 @@ interface Reach {
 const DELAY_MS = 100
 
 /** @returns null on success, or else an error message. After an error nothing has changed. */
-export function performVisitorAction(reach: Reach, action: VisitorAction): string | null {
+export function performVisitorAction(reach: ActionTarget, action: VisitorAction): string | null {
   const { cluster } = reach
   switch (action.type) {
     case 'client': {
@@ -116,7 +116,11 @@ function withProcess(
 
 type IncarnationChange = 'crash' | 'power-cut' | 'pause' | 'resume' | 'restart'
 
-function changeIncarnation(reach: Reach, found: SimProcess | null, change: IncarnationChange): string | null {
+function changeIncarnation(
+  reach: ActionTarget,
+  found: SimProcess | null,
+  change: IncarnationChange,
+): string | null {
   if (found === null) return null
   const { name } = found
   if (change === 'restart') {
@@ -184,4 +188,4 @@ function changeMessage(
 }
 
 const isOfStream = ({ network }: SimCluster, id: number): boolean =>
-  network.parcels().some((inFlight) => inFlight.id === id && inFlight.listener === 'client')
+  network.messagesInFlight().some((inFlight) => inFlight.id === id && inFlight.listener === 'client')

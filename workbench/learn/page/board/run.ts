@@ -18,7 +18,7 @@ import { createVisitorSimCluster } from './create-cluster.ts'
 import { type ChangedProcessAndCause, TimelineMarkDetector } from './marks.ts'
 import { MessageDescriber, type MessageDescription } from './message-descriptions.ts'
 import { PAGE_RULES } from './mutants.ts'
-import type { InteractiveSimulationOptions } from './options.ts'
+import type { BoardOptions } from './options.ts'
 import { performVisitorAction } from './perform.ts'
 import {
   type HandlerCaptionView,
@@ -37,30 +37,30 @@ import { VisitorCoordinatorSession } from './visitor-session.ts'
  */
 export type YieldToBrowser = () => Promise<void>
 
-interface Handled {
+interface HandledMessage {
   readonly inFlight: InFlightMessageView
-  readonly words: MessageDescription
+  readonly description: MessageDescription
 }
 
-const WHOLE_WITHIN_US = 120_000_000
+const BOOT_TIMEOUT_US = 120_000_000
 /** The time that clients get to fetch the cluster map. */
 const WARM_UP_US = 1_000_000
-const BREATHE_EVENTS = 512
+const EVENTS_PER_YIELD = 512
 const MARKS_MAX = 5_000
 /** Only the first violations are kept. Later ones mostly follow from them. */
 const VIOLATIONS_MAX = 50
-const WORDS_MAX = 20_000
+const DESCRIPTIONS_MAX = 20_000
 /**
  * Linearizability is checked after each of the first 50 answers to clients, and then only after every 50th.
  */
-const ANSWERS = 50
+const ANSWERS_PER_CHECK = 50
 
 /**
  * One simulated run, which only moves forward in time. It is deterministic: the same options, and the same
  * actions between the same events, give the same run on every machine.
  */
 export class ForwardOnlySimulationRun {
-  readonly options: InteractiveSimulationOptions
+  readonly options: BoardOptions
   readonly cluster: SimCluster
   readonly arrows = new SpaceTimeArrowLog()
   /** Each change creates a new array, so that `===` detects the change. */
@@ -70,7 +70,7 @@ export class ForwardOnlySimulationRun {
   readonly session: VisitorCoordinatorSession
   readonly checker: IncrementalHistoryChecker
   /** Descriptions of the messages in flight, by message id. */
-  readonly words = new Map<number, MessageDescription>()
+  readonly descriptions = new Map<number, MessageDescription>()
   /** The virtual time at which the cluster was formed. The page displays it as 0. */
   startUs = 0
   startCount = 0
@@ -80,26 +80,26 @@ export class ForwardOnlySimulationRun {
   /** If true, stepping does not stop at events of the coordinators, and no caption describes them. */
   quiet = false
   readonly #yieldToBrowser: YieldToBrowser | null
-  readonly #teller = new MessageDescriber()
-  readonly #watch: TimelineMarkDetector
+  readonly #describer = new MessageDescriber()
+  readonly #markDetector: TimelineMarkDetector
   #weakReads = 0
   #begun = false
-  #mattered = false
-  #handled: Handled | null = null
-  #wrong = false
+  #sawSignificantEvent = false
+  #handled: HandledMessage | null = null
+  #isHistoryViolated = false
 
-  constructor(options: InteractiveSimulationOptions, yieldToBrowser: YieldToBrowser | null) {
+  constructor(options: BoardOptions, yieldToBrowser: YieldToBrowser | null) {
     this.options = options
     this.#yieldToBrowser = yieldToBrowser
     this.cluster = createVisitorSimCluster(options, (failure) => this.#onFailure(failure))
     this.checker = new IncrementalHistoryChecker(this.cluster.history.events)
-    this.#watch = new TimelineMarkDetector(this.cluster, (kind, text) => this.mark(kind, text))
+    this.#markDetector = new TimelineMarkDetector(this.cluster, (kind, text) => this.mark(kind, text))
     this.cluster.network.watcher = {
       sent: (inFlight) => this.#sent(inFlight),
       handles: (inFlight) => this.#handles(inFlight),
       lost: (id) => {
         this.arrows.lost(id, this.atMs)
-        this.words.delete(id)
+        this.descriptions.delete(id)
       },
     }
     for (const client of this.cluster.clients)
@@ -114,7 +114,7 @@ export class ForwardOnlySimulationRun {
             this.#weakReads++
             return -this.#weakReads
           },
-          onAnswer: (told) => this.#onAnswer(told),
+          onAnswer: (isOutcomeKnown) => this.#onAnswer(isOutcomeKnown),
         }),
       )
     this.session = this.#makeSession()
@@ -157,7 +157,7 @@ export class ForwardOnlySimulationRun {
     const { cluster } = this
     const { scheduler } = cluster
     cluster.boot()
-    await this.advance(WHOLE_WITHIN_US, () => cluster.isWhole)
+    await this.advance(BOOT_TIMEOUT_US, () => cluster.isWhole)
     for (const name of this.visitors.keys()) this.startClient(name)
     if (this.options.exactlyOnce) for (const visitor of this.visitors.values()) visitor.openSession()
     await this.advance(scheduler.nowUs + WARM_UP_US)
@@ -184,9 +184,9 @@ export class ForwardOnlySimulationRun {
     if (scheduler.hasPromises) await scheduler.runPromises()
     while (scheduler.step(untilUs)) {
       if (scheduler.hasPromises) await scheduler.runPromises()
-      this.#look()
+      this.#afterEvent()
       if (stop()) return true
-      if (this.#yieldToBrowser !== null && scheduler.count % BREATHE_EVENTS === 0)
+      if (this.#yieldToBrowser !== null && scheduler.count % EVENTS_PER_YIELD === 0)
         await this.#yieldToBrowser()
     }
     await scheduler.runUntil(untilUs)
@@ -196,11 +196,11 @@ export class ForwardOnlySimulationRun {
   /** Runs to the next significant event. @returns whether one came within `atMostUs`. */
   async step(everything: boolean, atMostUs: number): Promise<boolean> {
     const { scheduler } = this.cluster
-    this.#mattered = false
+    this.#sawSignificantEvent = false
     const from = this.events
     return this.advance(
       scheduler.nowUs + atMostUs,
-      () => this.#mattered || (everything && this.events > from),
+      () => this.#sawSignificantEvent || (everything && this.events > from),
     )
   }
 
@@ -223,7 +223,7 @@ export class ForwardOnlySimulationRun {
     const text = describeVisitorAction(action)
     cluster.trace.add(cluster.scheduler.nowUs, 'visitor', text)
     this.mark('action', text)
-    this.#look()
+    this.#afterEvent()
     return null
   }
 
@@ -231,53 +231,55 @@ export class ForwardOnlySimulationRun {
 
   mark(kind: TimelineMarkKind, text: string): void {
     if (!this.#begun) return
-    this.#mattered = true
+    this.#sawSignificantEvent = true
     const kept = this.marks.length >= MARKS_MAX ? this.marks.slice(MARKS_MAX / 4) : this.marks
     this.marks = [...kept, { atMs: this.atMs, kind, text }]
   }
 
-  #look(): void {
+  #afterEvent(): void {
     // A store applies its delayed entries when it is read. A view must not change the run by doing that.
     for (const server of this.cluster.servers)
       for (const chain of this.cluster.chains) server.hosted(chain)?.store.catchUp()
-    const changed = this.#watch.look()
+    const changed = this.#markDetector.detectChanges()
     const handled = this.#handled
     this.#handled = null
     const isOfCoordinators =
       changed === null
-        ? handled !== null && isCoordinatorMessage(handled.words)
+        ? handled !== null && isCoordinatorMessage(handled.description)
         : changed.by === 'coordinator'
-    if (!this.quiet || !isOfCoordinators) this.#notice(changed, handled)
+    if (!this.quiet || !isOfCoordinators) this.#updateCaption(changed, handled)
     const { counts } = this.cluster.history
     if (this.options.workload) {
       const ended = counts.ok + counts.failed + counts.unknown
-      if (ended >= this.answers + ANSWERS) {
+      if (ended >= this.answers + ANSWERS_PER_CHECK) {
         this.answers = ended
-        this.#lookAtHistory()
+        this.#checkHistory()
       }
     }
   }
 
-  #notice(changed: ChangedProcessAndCause | null, handled: Handled | null): void {
-    if (handled !== null && (changed !== null || !handled.words.routine)) this.caption = captionOf(handled)
+  #updateCaption(changed: ChangedProcessAndCause | null, handled: HandledMessage | null): void {
+    if (handled !== null && (changed !== null || !handled.description.routine))
+      this.caption = captionOf(handled)
     else if (changed !== null) this.caption = captionOfChange(changed)
     else return
-    this.#mattered = true
+    this.#sawSignificantEvent = true
   }
 
   #sent(inFlight: InFlightMessageView): void {
-    const words = this.#teller.tell(inFlight)
-    if (this.words.size >= WORDS_MAX) this.#forgetWords()
-    this.words.set(inFlight.id, words)
-    if (this.quiet && !words.routine && !isCoordinatorMessage(words)) this.#mattered = true
-    if (this.#begun) this.arrows.sent(inFlight, words, this.atMs)
+    const description = this.#describer.describe(inFlight)
+    if (this.descriptions.size >= DESCRIPTIONS_MAX) this.#forgetLostMessages()
+    this.descriptions.set(inFlight.id, description)
+    if (this.quiet && !description.routine && !isCoordinatorMessage(description))
+      this.#sawSignificantEvent = true
+    if (this.#begun) this.arrows.sent(inFlight, description, this.atMs)
   }
 
   #handles(inFlight: InFlightMessageView): unknown {
-    const words = this.words.get(inFlight.id) ?? this.#teller.tell(inFlight)
-    this.words.delete(inFlight.id)
+    const description = this.descriptions.get(inFlight.id) ?? this.#describer.describe(inFlight)
+    this.descriptions.delete(inFlight.id)
     this.arrows.received(inFlight.id, this.atMs)
-    this.#handled = { inFlight, words }
+    this.#handled = { inFlight, description }
     return inFlight.listener === RAFT_PEER_LISTENER_NAME ? this.#heardByMember(inFlight) : inFlight.payload
   }
 
@@ -300,24 +302,26 @@ export class ForwardOnlySimulationRun {
   /**
    * Deletes the descriptions of messages that were lost in a crash. The network does not report these losses.
    */
-  #forgetWords(): void {
-    const living = new Set(this.cluster.network.parcels().map(({ id }) => id))
-    for (const id of this.words.keys()) if (!living.has(id)) this.words.delete(id)
+  #forgetLostMessages(): void {
+    const inFlightIds = new Set(this.cluster.network.messagesInFlight().map(({ id }) => id))
+    for (const id of this.descriptions.keys()) if (!inFlightIds.has(id)) this.descriptions.delete(id)
   }
 
   /**
-   * Called when a client's operation ends. `told` is true if the client knows the outcome. The history is
-   * checked only in that case, because an operation with an unknown outcome cannot violate linearizability.
+   * Called when a client's operation ends. `isOutcomeKnown` is true if the client knows the outcome. The
+   * history is checked only in that case, because an operation with an unknown outcome cannot violate
+   * linearizability.
    */
-  #onAnswer(told: boolean): void {
+  #onAnswer(isOutcomeKnown: boolean): void {
     this.answers++
-    this.#mattered = true
-    if (told && (this.answers < ANSWERS || this.answers % ANSWERS === 0)) this.#lookAtHistory()
+    this.#sawSignificantEvent = true
+    if (isOutcomeKnown && (this.answers < ANSWERS_PER_CHECK || this.answers % ANSWERS_PER_CHECK === 0))
+      this.#checkHistory()
   }
 
-  #lookAtHistory(): void {
-    if (this.#wrong || this.verdict.conclusion !== 'not-linearizable') return
-    this.#wrong = true
+  #checkHistory(): void {
+    if (this.#isHistoryViolated || this.verdict.conclusion !== 'not-linearizable') return
+    this.#isHistoryViolated = true
     this.mark(
       'not-linearizable',
       this.verdict.reason ?? 'no order of the operations explains what the clients saw',
@@ -325,8 +329,8 @@ export class ForwardOnlySimulationRun {
   }
 
   #onFailure({ what, kind }: SimulationFailure): void {
-    const [who = '', invariant = '', ...said] = what.split(': ')
-    const text = kind === 'invariant' && said.length > 0 ? [who, ...said].join(': ') : what
+    const [who = '', invariant = '', ...details] = what.split(': ')
+    const text = kind === 'invariant' && details.length > 0 ? [who, ...details].join(': ') : what
     const name = kind === 'invariant' ? invariant : null
     this.violations = [...this.violations, { atMs: this.atMs, invariant: name, text }].slice(
       0,
@@ -336,7 +340,10 @@ export class ForwardOnlySimulationRun {
   }
 }
 
-function captionOf({ inFlight: { from, to }, words: { plane, kind, label } }: Handled): HandlerCaptionView {
+function captionOf({
+  inFlight: { from, to },
+  description: { plane, kind, label },
+}: HandledMessage): HandlerCaptionView {
   return {
     text: `${to} handles ${label} from ${from}`,
     ...(findHandlerCaption(plane, kind) ?? TIMER_AND_DISK_HANDLER_CAPTIONS.server),

@@ -3,7 +3,7 @@
  * results.
  */
 
-import { DEFAULT_BOARD_OPTIONS, type InteractiveSimulationOptions } from './options.ts'
+import { type BoardOptions, DEFAULT_BOARD_OPTIONS } from './options.ts'
 import type { RunRecording } from './share-link.ts'
 import type { SimulationCheckerVerdict } from './view.ts'
 
@@ -17,14 +17,13 @@ export function serializeScenario(
   { options, actions, untilMs }: RunRecording,
   seen: { readonly verdict: SimulationCheckerVerdict; readonly hash: string },
 ): string {
-  const said = Object.entries(options).filter(
-    ([name, value]) =>
-      name === 'seed' || DEFAULT_BOARD_OPTIONS[name as keyof InteractiveSimulationOptions] !== value,
+  const changedOptions = Object.entries(options).filter(
+    ([name, value]) => name === 'seed' || DEFAULT_BOARD_OPTIONS[name as keyof BoardOptions] !== value,
   )
   const violations = violatedInvariantNames(seen.verdict)
   return [
     SCENARIO_TEXT_HEADER,
-    ...said.map(([name, value]) => `option ${name} ${JSON.stringify(value)}`),
+    ...changedOptions.map(([name, value]) => `option ${name} ${JSON.stringify(value)}`),
     ...actions.map(({ atMs, after, action }) => {
       const count = after === undefined ? '' : ` after ${after}`
       return `at ${atMs}${count} ${JSON.stringify(action)}`

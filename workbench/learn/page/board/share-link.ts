@@ -1,10 +1,10 @@
 /** Encodes a run for a URL: its options, its actions, and the time that it had reached. */
 import type { TimedVisitorAction } from './action.ts'
 import { decodeBase64UrlJson, encodeBase64UrlJson } from './base64url.ts'
-import { DEFAULT_BOARD_OPTIONS, type InteractiveSimulationOptions } from './options.ts'
+import { type BoardOptions, DEFAULT_BOARD_OPTIONS } from './options.ts'
 import {
   isValidationFailure,
-  parseInteractiveSimulationOptions,
+  parseBoardOptions,
   parseTimedVisitorActions,
   type ValidationFailure,
   validateRunEndTime,
@@ -12,7 +12,7 @@ import {
 
 /** Everything that is needed to replay a run. A shared link or a scenario text contains it. */
 export interface RunRecording {
-  readonly options: InteractiveSimulationOptions
+  readonly options: BoardOptions
   readonly actions: readonly TimedVisitorAction[]
   /** Virtual time that the run had reached. */
   readonly untilMs: number
@@ -27,9 +27,9 @@ const LENGTH_MAX = 200_000
  * number of simulator events since then, and the action itself.
  */
 export function encodeRunRecordingForUrl({ options, actions, untilMs }: RunRecording): string {
-  const said = Object.fromEntries(
+  const changedOptions = Object.fromEntries(
     Object.entries(options).filter(
-      ([name, value]) => DEFAULT_BOARD_OPTIONS[name as keyof InteractiveSimulationOptions] !== value,
+      ([name, value]) => DEFAULT_BOARD_OPTIONS[name as keyof BoardOptions] !== value,
     ),
   )
   let lastUs = 0
@@ -41,7 +41,7 @@ export function encodeRunRecordingForUrl({ options, actions, untilMs }: RunRecor
     lastAfter = after ?? lastAfter
     return row
   })
-  return `${VERSION}.${encodeBase64UrlJson([said, rows, Math.round(untilMs * 1000)])}`
+  return `${VERSION}.${encodeBase64UrlJson([changedOptions, rows, Math.round(untilMs * 1000)])}`
 }
 
 /** Decodes a link. It accepts any text and never throws. */
@@ -59,11 +59,11 @@ export function decodeRunRecordingFromUrl(text: string): RunRecording | Validati
 
 /** Checks the content of a link or a scenario after it was parsed. */
 export function parseRunRecording(
-  said: unknown,
+  changedOptions: unknown,
   rows: unknown,
   untilMs: unknown,
 ): RunRecording | ValidationFailure {
-  const options = parseInteractiveSimulationOptions(said)
+  const options = parseBoardOptions(changedOptions)
   if (isValidationFailure(options)) return { error: `This run cannot be shown: ${options.error}.` }
   const actions = parseTimedVisitorActions(rows)
   if (isValidationFailure(actions)) return { error: `This run cannot be shown: ${actions.error}.` }

@@ -1,17 +1,14 @@
 import type { SimulatedClusterView, SimulationCheckerVerdict } from './view.ts'
 
 /** A predicate on one moment of a run. */
-export type ViewAndVerdictPredicate = (
-  view: SimulatedClusterView,
-  verdict: SimulationCheckerVerdict,
-) => boolean
+export type StopCondition = (view: SimulatedClusterView, verdict: SimulationCheckerVerdict) => boolean
 
 /**
  * A stop is a point at which a guided run pauses and shows a sentence. It is defined by a
  * condition on the cluster's state and not by a time. So it stays valid when a code change shifts the events
  * a little.
  */
-export interface TutorialPausePoint {
+export interface Stop {
   /** The sentence for the reader, in plain words. */
   readonly say: string
   /**
@@ -21,13 +18,13 @@ export interface TutorialPausePoint {
    */
   readonly look: readonly string[]
   /** The run pauses at the first moment after the previous stop at which this predicate is true. */
-  readonly when: ViewAndVerdictPredicate
+  readonly when: StopCondition
   /**
    * Further conditions that must hold for the sentence `say` to be true.
    * test/workbench/learn/page/chapters/stops.full.test.ts checks them at this stop.
    */
-  readonly claims: readonly ViewAndVerdictPredicate[]
+  readonly claims: readonly StopCondition[]
 }
 
-export const highlightsCoordinators = (stop: TutorialPausePoint | undefined): boolean =>
+export const highlightsCoordinators = (stop: Stop | undefined): boolean =>
   stop?.look.includes('coordinators') === true

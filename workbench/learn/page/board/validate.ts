@@ -5,11 +5,7 @@ import { nonArrayObjectSchema } from '../../../../protocol/json.ts'
 import { isLeaderless } from '../../../../protocol/replication.ts'
 import { EVENT_OR_MESSAGE_NUMBER_MAX, type TimedVisitorAction, validateVisitorAction } from './action.ts'
 import { describeFirstSchemaError, integerInRangeSchema, numberInRangeSchema } from './field-schemas.ts'
-import {
-  DEFAULT_BOARD_OPTIONS,
-  type InteractiveSimulationOptions,
-  SIMULATION_OPTIONS_SCHEMA,
-} from './options.ts'
+import { BOARD_OPTIONS_SCHEMA, type BoardOptions, DEFAULT_BOARD_OPTIONS } from './options.ts'
 
 export interface ValidationFailure {
   readonly error: string
@@ -23,15 +19,13 @@ export const VISITOR_ACTIONS_PER_RUN_MAX = 2_000
 export const RUN_DURATION_MS_MAX = 3_600_000
 
 /** Completes options with the defaults, and checks them. */
-export function parseInteractiveSimulationOptions(
-  said: unknown,
-): InteractiveSimulationOptions | ValidationFailure {
+export function parseBoardOptions(said: unknown): BoardOptions | ValidationFailure {
   if (!v.is(nonArrayObjectSchema, said)) return { error: 'the options must be a record' }
   for (const name of Object.keys(said))
-    if (!Object.hasOwn(SIMULATION_OPTIONS_SCHEMA.entries, name))
+    if (!Object.hasOwn(BOARD_OPTIONS_SCHEMA.entries, name))
       return { error: `there is no option ${name.slice(0, 40)}` }
-  const options: InteractiveSimulationOptions = { ...DEFAULT_BOARD_OPTIONS, ...said }
-  const wrong = describeFirstSchemaError(SIMULATION_OPTIONS_SCHEMA, options)
+  const options: BoardOptions = { ...DEFAULT_BOARD_OPTIONS, ...said }
+  const wrong = describeFirstSchemaError(BOARD_OPTIONS_SCHEMA, options)
   if (wrong !== null) return { error: wrong }
   const { replicationFactor, servers, sessionTimeoutMs, latencyMs } = options
   if (replicationFactor > servers)

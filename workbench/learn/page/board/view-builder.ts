@@ -38,7 +38,7 @@ export class SimulatedClusterViewBuilder {
     this.#run = run
   }
 
-  look(): SimulatedClusterView {
+  build(): SimulatedClusterView {
     const run = this.#run
     const before = this.#view
     const { atMs, events, actions } = run
@@ -46,7 +46,7 @@ export class SimulatedClusterViewBuilder {
       return before
     this.#actions = actions
     const { cluster } = run
-    const messages = this.#lookAtMessages()
+    const messages = this.#buildMessageViews()
     const next: SimulatedClusterView = {
       atMs,
       events,
@@ -57,7 +57,7 @@ export class SimulatedClusterViewBuilder {
       messages: messages.shown,
       messagesHidden: messages.hidden,
       links: cluster.network.faults(),
-      ...this.#lookAtTree(before),
+      ...this.#buildTreeViews(before),
       watches: buildWatchCountViews(cluster),
       answers: run.session.answers.slice(-ANSWERS_SHOWN_MAX),
       caption: run.caption,
@@ -99,7 +99,7 @@ export class SimulatedClusterViewBuilder {
    * Builds the view of the coordinators' znode tree. The tree is large and seldom changes, so the previous
    * view of it is reused if possible.
    */
-  #lookAtTree(before: SimulatedClusterView | null): Pick<SimulatedClusterView, 'znodes' | 'sessions'> {
+  #buildTreeViews(before: SimulatedClusterView | null): Pick<SimulatedClusterView, 'znodes' | 'sessions'> {
     const tree = newestZnodeTree(this.#run.cluster)
     if (tree === null) return { znodes: before?.znodes ?? [], sessions: before?.sessions ?? [] }
     if (before !== null && tree.zxid === this.#zxid)
@@ -108,43 +108,44 @@ export class SimulatedClusterViewBuilder {
     return { znodes: buildZnodeViews(tree), sessions: buildSessionViews(tree) }
   }
 
-  #lookAtMessages(): { shown: MessageView[]; hidden: number } {
+  #buildMessageViews(): { shown: MessageView[]; hidden: number } {
     const run = this.#run
-    const parcels = run.cluster.network.parcels()
-    parcels.sort((a, b) => a.id - b.id)
-    const shown = parcels.length <= MESSAGES_SHOWN_MAX ? parcels : this.#mostTelling(parcels)
+    const messagesInFlight = run.cluster.network.messagesInFlight()
+    messagesInFlight.sort((a, b) => a.id - b.id)
+    const shown =
+      messagesInFlight.length <= MESSAGES_SHOWN_MAX ? messagesInFlight : this.#mostTelling(messagesInFlight)
     const views = shown.map((inFlight) => this.#messageView(inFlight))
     this.#messages = new Map(views.map((view) => [view.id, view]))
-    return { shown: views, hidden: parcels.length - shown.length }
+    return { shown: views, hidden: messagesInFlight.length - shown.length }
   }
 
-  #mostTelling(parcels: readonly InFlightMessageView[]): InFlightMessageView[] {
-    const telling = parcels.filter(({ id }) => this.#run.words.get(id)?.routine !== true)
+  #mostTelling(messagesInFlight: readonly InFlightMessageView[]): InFlightMessageView[] {
+    const telling = messagesInFlight.filter(({ id }) => this.#run.descriptions.get(id)?.routine !== true)
     return telling.slice(0, MESSAGES_SHOWN_MAX)
   }
 
   #messageView(inFlight: InFlightMessageView): MessageView {
-    const { startUs, words } = this.#run
+    const { startUs, descriptions } = this.#run
     const held = inFlight.held === 'hand' ? 'visitor' : inFlight.held
     const dueMs = inFlight.dueUs === null ? null : (inFlight.dueUs - startUs) / 1000
     const known = this.#messages.get(inFlight.id)
     if (known !== undefined)
       return known.dueMs === dueMs && known.held === held ? known : { ...known, dueMs, held }
-    const told = words.get(inFlight.id)
+    const description = descriptions.get(inFlight.id)
     return {
       id: inFlight.id,
       from: inFlight.from,
       to: inFlight.to,
-      plane: told?.plane ?? 'chain',
-      label: told?.label ?? 'message',
-      kind: told?.kind ?? 'message',
-      tone: told?.tone ?? 'other',
-      sign: told?.sign ?? '',
+      plane: description?.plane ?? 'chain',
+      label: description?.label ?? 'message',
+      kind: description?.kind ?? 'message',
+      tone: description?.tone ?? 'other',
+      sign: description?.sign ?? '',
       fields: buildMessageFieldViews(inFlight),
       sentMs: (inFlight.sentUs - startUs) / 1000,
       dueMs,
       held,
-      routine: told?.routine ?? false,
+      routine: description?.routine ?? false,
     }
   }
 }

@@ -21,7 +21,7 @@ const TIMEOUT_MS = 10_000
 const encoder = new TextEncoder()
 const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
 
-interface Asked {
+interface CommandAndInput {
   readonly input: KvInput
   readonly command: ReadCommand | WriteCommand
 }
@@ -35,7 +35,7 @@ export class VisitorControlledClient {
   readonly operations: ClientOperationView[] = []
   readonly #network: Network
   readonly #history: HistoryRecorder
-  readonly #onAnswer: (told: boolean) => void
+  readonly #onAnswer: (isOutcomeKnown: boolean) => void
   readonly #nowMs: () => number
   readonly #weakNumber: () => number
   #indexById = new Map<number, number>()
@@ -55,8 +55,8 @@ export class VisitorControlledClient {
      * negative.
      */
     readonly weakNumber: () => number
-    /** Called when an operation ends. `told` is true if its outcome is known. */
-    readonly onAnswer: (told: boolean) => void
+    /** Called when an operation ends. `isOutcomeKnown` is true if its outcome is known. */
+    readonly onAnswer: (isOutcomeKnown: boolean) => void
   }) {
     this.client = options.client
     this.#network = options.network
@@ -111,7 +111,7 @@ export class VisitorControlledClient {
     return null
   }
 
-  #submit(id: number, operation: ClientOperation, { input, command }: Asked): void {
+  #submit(id: number, operation: ClientOperation, { input, command }: CommandAndInput): void {
     const common = {
       destination: { type: 'slot', slot: slotOfKey(operation.key as Key) } as const,
       timeoutMs: TIMEOUT_MS,
@@ -173,7 +173,7 @@ export class VisitorControlledClient {
     readonly id: number
     readonly at: string
     readonly chain: ChainId
-    readonly asked: Asked
+    readonly asked: CommandAndInput
     readonly consistency: Consistency
   }): void {
     const { id, at, chain, asked, consistency } = read
@@ -223,7 +223,7 @@ export class VisitorControlledClient {
   }
 }
 
-export function toCommandAndCheckerInput(operation: ClientOperation): Asked {
+export function toCommandAndCheckerInput(operation: ClientOperation): CommandAndInput {
   const key = operation.key as Key
   switch (operation.type) {
     case 'get':

@@ -8,7 +8,7 @@ import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.
 import { formatOnOneLine } from './value-text.ts'
 import type { MessageFieldView } from './view.ts'
 
-interface Words {
+interface PartialDescription {
   readonly kind: string
   readonly label: string
   readonly routine: boolean
@@ -37,8 +37,8 @@ function packetsOf(payload: unknown): Uint8Array[] {
   return packets
 }
 
-export function describeZooKeeperMessage(inFlight: InFlightMessageView): Words {
-  const all = packetsOf(inFlight.payload).map((packet) => packetWords(inFlight, packet))
+export function describeZooKeeperMessage(inFlight: InFlightMessageView): PartialDescription {
+  const all = packetsOf(inFlight.payload).map((packet) => describePacket(inFlight, packet))
   const shown = all.filter(({ routine }) => !routine)
   const first = shown[0] ?? all[0]
   if (first === undefined) return { kind: 'bytes', label: 'bytes', routine: false }
@@ -49,7 +49,7 @@ export function describeZooKeeperMessage(inFlight: InFlightMessageView): Words {
   }
 }
 
-function packetWords(inFlight: InFlightMessageView, packet: Uint8Array): Words {
+function describePacket(inFlight: InFlightMessageView, packet: Uint8Array): PartialDescription {
   try {
     return inFlight.byDialler ? requestWords(packet) : replyWords(packet)
   } catch {
@@ -57,7 +57,7 @@ function packetWords(inFlight: InFlightMessageView, packet: Uint8Array): Words {
   }
 }
 
-function requestWords(packet: Uint8Array): Words {
+function requestWords(packet: Uint8Array): PartialDescription {
   const view = new DataView(packet.buffer, packet.byteOffset, packet.byteLength)
   if (packet.length >= 8 && view.getInt32(0) === 0 && view.getInt32(4) === 0)
     return { kind: 'connect', label: 'connect', routine: false }
@@ -68,7 +68,7 @@ function requestWords(packet: Uint8Array): Words {
   return { kind: request.type, label: `${request.type}${path}`, routine: request.type === 'ping' }
 }
 
-function replyWords(packet: Uint8Array): Words {
+function replyWords(packet: Uint8Array): PartialDescription {
   const view = new DataView(packet.buffer, packet.byteOffset, packet.byteLength)
   if (view.getInt32(0) === 0) return { kind: 'connected', label: 'connected', routine: false }
   const { header, body: payload } = splitReplyHeaderAndBody(packet)
@@ -95,9 +95,9 @@ export function zookeeperMessageFields(inFlight: InFlightMessageView): readonly 
 }
 
 function packetFields(inFlight: InFlightMessageView, packet: Uint8Array): MessageFieldView[] {
-  const said = packetWords(inFlight, packet)
-  if (said.kind === 'connect' || said.kind === 'connected' || said.kind === 'bytes')
-    return [{ name: said.kind, value: `${packet.length} bytes` }]
+  const description = describePacket(inFlight, packet)
+  if (description.kind === 'connect' || description.kind === 'connected' || description.kind === 'bytes')
+    return [{ name: description.kind, value: `${packet.length} bytes` }]
   if (inFlight.byDialler) {
     const decoded = decodeRequest(packet)
     return Object.entries(

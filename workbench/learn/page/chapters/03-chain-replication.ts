@@ -1,15 +1,15 @@
 import { divergentWriteOrderScene } from '../stage/two-orders.ts'
 import { SCENARIO_START_MS, timedGetAction, timedPutAction } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { createSimulatedClusterScenario } from './scene.ts'
+import { createBoardScenario } from './scene.ts'
 import {
   allConditionsHold,
   chainHasMembers,
   isLinearizable,
   operationHasState,
-  pauseTutorialWhen,
   replicasHaveFields,
   replicasHaveKeyVersions,
+  stopWhen,
 } from './stop-conditions.ts'
 
 export const CHAIN_REPLICATION_CHAPTER: Chapter = {
@@ -40,7 +40,7 @@ export const CHAIN_REPLICATION_CHAPTER: Chapter = {
       frames: divergentWriteOrderScene,
       expect: 'not-linearizable',
     },
-    createSimulatedClusterScenario({
+    createBoardScenario({
       id: 'chain',
       title: 'A chain of three',
       watch: [
@@ -59,37 +59,37 @@ export const CHAIN_REPLICATION_CHAPTER: Chapter = {
       fromMs: SCENARIO_START_MS - 200,
       untilMs: SCENARIO_START_MS + 2000,
       stops: [
-        pauseTutorialWhen(
+        stopWhen(
           'Three servers form a chain. n1 is the head, n3 is the tail, and none of them has any data yet.',
           'n1 n3',
           chainHasMembers('n1 n2 n3'),
           replicasHaveKeyVersions('n1 n2 n3', ''),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Two clients write x at the same time, and both send their write to the head.',
           'client-1 client-2',
           operationHasState('put x=A', 'open'),
           operationHasState('put x=B', 'open'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The head has numbered the writes 5 and 6, in the order of their arrival. Lower numbers were used when the clients connected.',
           'n1 n1>n2',
           replicasHaveFields('n1', { last: 6 }),
           replicasHaveFields('n1', { commit: 4 }),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Both writes have reached the tail, so every server has them. The tail has committed them, and answers the clients.',
           'n3 n3>client-1 n3>client-2',
           replicasHaveFields('n3', { commit: 6 }),
           replicasHaveFields('n1 n2 n3', { last: 6 }),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Both clients have their answers. An acknowledgement has also travelled back, so all servers know of the commit.',
           'n1 client-1 client-2',
           replicasHaveFields('n1 n2 n3', { commit: 6 }),
           allConditionsHold(operationHasState('put x=A', 'ok'), operationHasState('put x=B', 'ok')),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Both clients have read x at the tail. Both got version 6, the write that the head numbered last.',
           'n3 client-1 client-2',
           ({ clients }) => clients.every(({ operations }) => operations[1]?.answer?.includes('version 6')),

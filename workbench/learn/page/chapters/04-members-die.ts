@@ -1,5 +1,5 @@
 import type { TimedVisitorAction } from '../board/action.ts'
-import type { TutorialPausePoint } from '../board/stop.ts'
+import type { Stop } from '../board/stop.ts'
 import {
   COORDINATOR_NAMES,
   SCENARIO_START_MS,
@@ -8,8 +8,8 @@ import {
   timedLinkSlowdownAction,
   timedPutAction,
 } from './actions.ts'
-import type { Chapter, SimulatedClusterScenario } from './chapter.ts'
-import { createSimulatedClusterScenario } from './scene.ts'
+import type { BoardScenario, Chapter } from './chapter.ts'
+import { createBoardScenario } from './scene.ts'
 import {
   chainHasMembers,
   isLinearizable,
@@ -17,19 +17,19 @@ import {
   operationHasState,
   operationLatencyInRange,
   operationReturnedValue,
-  pauseTutorialWhen,
   processesAreDown,
   replicasHaveFields,
   replicasHaveKeyVersions,
+  stopWhen,
 } from './stop-conditions.ts'
 
-const START = pauseTutorialWhen(
+const START = stopWhen(
   'x is A at all three servers. Client 1 is about to write x = B.',
   'n1 n2 n3',
   replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
 )
 
-const ANSWERED_LATE = pauseTutorialWhen(
+const ANSWERED_LATE = stopWhen(
   'The shorter chain has committed the write, and client 1 has its answer.',
   'client-1',
   operationHasState('put x=B', 'ok'),
@@ -41,9 +41,9 @@ const dies = (
   title: string,
   fault: readonly TimedVisitorAction[],
   outcome: string,
-  stops: readonly TutorialPausePoint[],
-): SimulatedClusterScenario =>
-  createSimulatedClusterScenario({
+  stops: readonly Stop[],
+): BoardScenario =>
+  createBoardScenario({
     id,
     title,
     watch: [
@@ -63,7 +63,7 @@ const dies = (
     stops: [
       START,
       ...stops,
-      pauseTutorialWhen(
+      stopWhen(
         'Client 2 reads x and gets B. The failure has stopped the chain for a few seconds, but has cost no data.',
         'client-2',
         operationReturnedValue('get x', 'B'),
@@ -108,7 +108,7 @@ export const REPLICA_FAILURES_CHAPTER: Chapter = {
       'A write needs every member, and nobody is left who could remove the middle server from the chain. No answer is wrong, but no write is answered.',
   },
   scenarios: [
-    createSimulatedClusterScenario({
+    createBoardScenario({
       id: 'nobody-decides',
       title: 'Nobody decides',
       watch: ['n2 stays a member.', 'The write gets no answer.'],
@@ -122,25 +122,25 @@ export const REPLICA_FAILURES_CHAPTER: Chapter = {
       untilMs: SCENARIO_START_MS + 9000,
       stops: [
         START,
-        pauseTutorialWhen(
+        stopWhen(
           'The middle server dies. The manager, which would remove it from the chain, is dead too.',
           'n2',
           processesAreDown('n2'),
           processesAreDown(COORDINATOR_NAMES.join(' ')),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 1 sends its write to the head.',
           'client-1 client-1>n1',
           operationHasState('put x=B', 'open'),
           replicasHaveKeyVersions('n1', 'A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The head has the write, but cannot pass it on. It may not skip n2 by its own decision.',
           'n1',
           replicasHaveKeyVersions('n1', 'B dirty, A clean'),
           replicasHaveKeyVersions('n3', 'A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Seven seconds later, n2 is still a member, and the write still waits. No answer was wrong, but the chain is stuck.',
           'client-1 n2',
           ({ atMs }) => atMs >= SCENARIO_START_MS + 8000,
@@ -156,26 +156,26 @@ export const REPLICA_FAILURES_CHAPTER: Chapter = {
       HEAD,
       'n2 becomes the head. The client tries again, the write happens once, and the reader gets B.',
       [
-        pauseTutorialWhen(
+        stopWhen(
           'The write has reached the head, and no other server has it yet.',
           'n1 n1>n2',
           replicasHaveKeyVersions('n1', 'B dirty, A clean'),
           replicasHaveKeyVersions('n2 n3', 'A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The head dies, and the write is lost with it. Client 1 has no answer, so no promise is broken.',
           'n1 client-1',
           processesAreDown('n1'),
           replicasHaveKeyVersions('n2 n3', 'A clean'),
           operationHasState('put x=B', 'open'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'After a wait that chapter 9 explains, n1 is removed from the chain, and n2 becomes the head.',
           'n2',
           replicasHaveFields('n2', { role: 'head' }),
           chainHasMembers('n2 n3'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 1 has sent its write again, this time to the new head.',
           'client-1 n2',
           replicasHaveKeyVersions('n2', 'B dirty, A clean'),
@@ -190,26 +190,26 @@ export const REPLICA_FAILURES_CHAPTER: Chapter = {
       MIDDLE,
       'n1 sends n3 what it lacks, the write is answered, and the reader gets B.',
       [
-        pauseTutorialWhen(
+        stopWhen(
           'The write has reached n1 and n2, but not the tail.',
           'n2 n2>n3',
           replicasHaveKeyVersions('n1 n2', 'B dirty, A clean'),
           replicasHaveKeyVersions('n3', 'A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The middle server dies. The head still keeps the write, because it has no acknowledgement for it.',
           'n1 n2',
           processesAreDown('n2'),
           replicasHaveKeyVersions('n1', 'B dirty, A clean'),
           replicasHaveKeyVersions('n3', 'A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'After a wait that chapter 9 explains, n2 is removed from the chain. n1 and n3 are neighbours now.',
           'n1 n3',
           replicasHaveFields('n1 n3', { epoch: 3 }),
           chainHasMembers('n1 n3'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'n1 has sent n3 the write that it lacked.',
           'n3',
           replicasHaveKeyVersions('n3', 'B dirty, A clean'),
@@ -224,26 +224,26 @@ export const REPLICA_FAILURES_CHAPTER: Chapter = {
       TAIL,
       'n3 had committed the write, answered it and shown it to a reader, and no other server knew this. n2 becomes the tail and commits the write before it answers anything. The reader gets B again.',
       [
-        pauseTutorialWhen(
+        stopWhen(
           'The tail has committed B, and answers client 1. Its acknowledgement is slow, so the other servers do not know this.',
           'n3 n3>n2',
           replicasHaveKeyVersions('n3', 'B clean'),
           replicasHaveKeyVersions('n1 n2', 'B dirty, A clean'),
           linkHasFault('n3>n2', 'slow'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 1 has its answer, and client 2 has read B at the tail. So this value must not be lost.',
           'client-1 client-2 n3',
           operationReturnedValue('get x at n3', 'B'),
           operationHasState('put x=B', 'ok'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The tail dies. n1 and n2 have the write, but neither knows that it was committed.',
           'n1 n2',
           processesAreDown('n3'),
           replicasHaveKeyVersions('n1 n2', 'B dirty, A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'n3 is removed, and n2 becomes the tail. It commits every write that it has, so B is safe.',
           'n2',
           replicasHaveFields('n2', { role: 'tail' }),

@@ -1,14 +1,14 @@
 import { SCENARIO_START_MS, timedGetAction, timedLinkSlowdownAction, timedPutAction } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { createSimulatedClusterScenario } from './scene.ts'
+import { createBoardScenario } from './scene.ts'
 import {
   checkerBlamesOperations,
   isLinearizable,
   linkHasFault,
   operationHasState,
   operationReturnedValue,
-  pauseTutorialWhen,
   replicasHaveKeyVersions,
+  stopWhen,
 } from './stop-conditions.ts'
 
 const story = [
@@ -19,7 +19,7 @@ const story = [
   timedGetAction(1400, 'client-2', 'x', 'n3'),
 ]
 
-const SLOW_WRITE = pauseTutorialWhen(
+const SLOW_WRITE = stopWhen(
   'Client 1 writes x = B. The head has it, but the link to n2 is slow, so the write is not committed.',
   'n1 n1>n2',
   replicasHaveKeyVersions('n1', 'B dirty, A clean'),
@@ -41,7 +41,7 @@ export const READS_AT_THE_TAIL_CHAPTER: Chapter = {
       'The head has B, and the tail does not have it yet. The later read returns the older value. A single server could never give these answers.',
   },
   scenarios: [
-    createSimulatedClusterScenario({
+    createBoardScenario({
       id: 'newest',
       title: 'Read anywhere, newest value',
       watch: ['The dirty version at the head.', 'The two reads, and the verdict of the checker.'],
@@ -51,25 +51,25 @@ export const READS_AT_THE_TAIL_CHAPTER: Chapter = {
       untilMs: SCENARIO_START_MS + 4000,
       expect: { verdict: 'not-linearizable' },
       stops: [
-        pauseTutorialWhen(
+        stopWhen(
           'x is A everywhere. In this run, every server answers a read with the newest value that it has.',
           'n1 n2 n3',
           replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
         ),
         SLOW_WRITE,
-        pauseTutorialWhen(
+        stopWhen(
           'Client 2 has read x at the head, and got the uncommitted B.',
           'client-2 n1',
           operationReturnedValue('get x at n1', 'B'),
           replicasHaveKeyVersions('n3', 'A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Now client 2 asks the tail, which has not received the write yet.',
           'client-2 n3',
           operationHasState('get x at n3', 'open'),
           replicasHaveKeyVersions('n3', 'A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The tail answers A. Client 2 has read B and then A, which a single server would never allow.',
           'client-2',
           operationReturnedValue('get x at n3', 'A'),
@@ -77,7 +77,7 @@ export const READS_AT_THE_TAIL_CHAPTER: Chapter = {
         ),
       ],
     }),
-    createSimulatedClusterScenario({
+    createBoardScenario({
       id: 'tail',
       title: 'Read at the tail',
       watch: ['The head refuses the read.', 'The tail answers A while the write is on its way.'],
@@ -86,31 +86,31 @@ export const READS_AT_THE_TAIL_CHAPTER: Chapter = {
       actions: story,
       untilMs: SCENARIO_START_MS + 4000,
       stops: [
-        pauseTutorialWhen(
+        stopWhen(
           'x is A everywhere. In this run, only the tail answers reads.',
           'n3',
           replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
         ),
         SLOW_WRITE,
-        pauseTutorialWhen(
+        stopWhen(
           'Client 2 has asked the head, and the head has refused. No client has seen the uncommitted B.',
           'client-2 n1',
           operationHasState('get x at n1', 'failed'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The tail answers A. This is correct, because the write is still open.',
           'client-2 n3',
           operationReturnedValue('get x at n3', 'A'),
           operationHasState('put x=B', 'open'),
           isLinearizable,
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The tail commits B. At this one moment, x changes for all readers.',
           'n3',
           replicasHaveKeyVersions('n3', 'B clean'),
           operationHasState('put x=B', 'open'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 1 has its answer. No reader saw B too early, and none will see A again.',
           'client-1',
           operationHasState('put x=B', 'ok'),

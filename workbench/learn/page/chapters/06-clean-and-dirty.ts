@@ -1,6 +1,6 @@
 import { SCENARIO_START_MS, timedGetAction, timedLinkSlowdownAction, timedPutAction } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { createSimulatedClusterScenario } from './scene.ts'
+import { createBoardScenario } from './scene.ts'
 import {
   isLinearizable,
   linkHasFault,
@@ -8,9 +8,9 @@ import {
   operationHasState,
   operationLatencyInRange,
   operationReturnedValue,
-  pauseTutorialWhen,
   replicasHaveFields,
   replicasHaveKeyVersions,
+  stopWhen,
 } from './stop-conditions.ts'
 
 export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
@@ -29,7 +29,7 @@ export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
       'y is clean, so the middle server knows that no newer version is committed. x is dirty, so it has to ask the tail which version is committed.',
   },
   scenarios: [
-    createSimulatedClusterScenario({
+    createBoardScenario({
       id: 'refused',
       title: 'Chain replication: ask the middle',
       watch: ['What does the middle server have, and what does it answer?'],
@@ -39,36 +39,36 @@ export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
       fromMs: SCENARIO_START_MS - 200,
       untilMs: SCENARIO_START_MS + 2000,
       stops: [
-        pauseTutorialWhen(
+        stopWhen(
           'This is plain chain replication, in which only the tail answers reads. Client 1 writes y = A.',
           'client-1',
           operationHasState('put y=A', 'open'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The write has reached n2. It is dirty there (orange): n2 does not know whether it is committed.',
           'n2',
           replicasHaveKeyVersions('n2', 'A dirty', 'y'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The acknowledgement of the tail has reached n2. Now y is clean there (blue): n2 knows that it is committed.',
           'n2',
           replicasHaveKeyVersions('n2', 'A clean', 'y'),
           replicasHaveKeyVersions('n3', 'A clean', 'y'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 2 asks n2 for y. n2 has exactly the value that the tail would return.',
           'client-2 n2',
           operationHasState('get y at n2', 'open'),
           replicasHaveKeyVersions('n1 n2 n3', 'A clean', 'y'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'n2 refuses, because it is not the tail. Three servers have the value, but one must answer all reads.',
           'client-2 n2',
           operationHasState('get y at n2', 'failed'),
         ),
       ],
     }),
-    createSimulatedClusterScenario({
+    createBoardScenario({
       id: 'craq',
       title: 'CRAQ: clean and dirty reads',
       watch: [
@@ -87,45 +87,45 @@ export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
       ],
       untilMs: SCENARIO_START_MS + 3000,
       stops: [
-        pauseTutorialWhen(
+        stopWhen(
           'In CRAQ, every server answers reads. x and y are A, and clean everywhere. One counter gives the versions of all keys.',
           'n1 n2 n3',
           replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
           replicasHaveKeyVersions('n1 n2 n3', 'A clean', 'y'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 1 writes x = B. Now n2 has two versions of x: the value B (v7) is dirty, and the value A is clean.',
           'n2',
           replicasHaveKeyVersions('n2', 'B dirty, A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The tail has committed x = B as version 7, and answers client 1. Its acknowledgement is slow, so x is still dirty at n2.',
           'n3 n3>n2',
           replicasHaveKeyVersions('n3', 'B clean'),
           replicasHaveKeyVersions('n2', 'B dirty, A clean'),
           linkHasFault('n3>n2', 'slow'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 2 has read y at n2. Because y is clean, n2 answered at once and asked no other server.',
           'client-2 n2',
           operationReturnedValue('get y at n2', 'A'),
           replicasHaveKeyVersions('n2', 'B dirty, A clean'),
           operationLatencyInRange('get y at n2', [0, 150]),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 2 reads x at n2. Because x is dirty, the read waits, and n2 asks the tail which version is committed.',
           'n2 n2>n3',
           messageIsInFlight('n2>n3', 'version-query'),
           replicasHaveFields('n2', { waitingReads: 1 }),
           replicasHaveKeyVersions('n2', 'B dirty, A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The tail replies only that version 7 is committed. n2 already has its value, which is B.',
           'n3 n3>n2',
           messageIsInFlight('n3>n2', 'version-reply 7'),
           operationHasState('get x at n2', 'open'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'n2 has answered B, the committed value. Only the read of the dirty key needed the tail.',
           'client-2 n2',
           operationReturnedValue('get x at n2', 'B'),

@@ -1,6 +1,6 @@
 import { SCENARIO_START_MS, timedGetAction, timedLinkSlowdownAction, timedPutAction } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { createSimulatedClusterScenario } from './scene.ts'
+import { createBoardScenario } from './scene.ts'
 import {
   checkerBlamesOperations,
   isLinearizable,
@@ -8,9 +8,9 @@ import {
   messageIsInFlight,
   operationHasState,
   operationReturnedValue,
-  pauseTutorialWhen,
   replicasHaveFields,
   replicasHaveKeyVersions,
+  stopWhen,
 } from './stop-conditions.ts'
 
 const story = [
@@ -23,13 +23,13 @@ const story = [
 
 /** The first stops and their sentences, which two scenarios of this chapter share. */
 const BEGINNING = [
-  pauseTutorialWhen(
+  stopWhen(
     'Client 1 writes x = B. The head now has two versions: B is dirty, and A is clean.',
     'n1',
     replicasHaveKeyVersions('n1', 'B dirty, A clean'),
     operationHasState('put x=B', 'open'),
   ),
-  pauseTutorialWhen(
+  stopWhen(
     'n3 has committed B. The head does not know it yet, because the acknowledgement is on a link that is 50 times slower.',
     'n3 n2>n1',
     messageIsInFlight('n2>n1', 'ack 6'),
@@ -37,7 +37,7 @@ const BEGINNING = [
     replicasHaveKeyVersions('n1', 'B dirty, A clean'),
     linkHasFault('n2>n1', 'slow'),
   ),
-  pauseTutorialWhen(
+  stopWhen(
     'The tail has answered the write. Client 2 has read x there, and got B.',
     'client-2 n3',
     operationReturnedValue('get x at n3', 'B'),
@@ -61,7 +61,7 @@ export const OLD_CLEAN_VALUE_CHAPTER: Chapter = {
       'The head does not know that B is committed. The value A is committed, too, but it is old, and a client has already seen the newer one.',
   },
   scenarios: [
-    createSimulatedClusterScenario({
+    createBoardScenario({
       id: 'old-clean',
       title: 'Answer the old clean value',
       watch: ['At the head, A is clean and B is dirty.', 'The order of the two reads.'],
@@ -71,19 +71,19 @@ export const OLD_CLEAN_VALUE_CHAPTER: Chapter = {
       untilMs: SCENARIO_START_MS + 4000,
       expect: { verdict: 'not-linearizable' },
       stops: [
-        pauseTutorialWhen(
+        stopWhen(
           'x is A everywhere. In this run, a server never asks the tail: it answers with its newest clean value.',
           'n1 n2 n3',
           replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
         ),
         ...BEGINNING,
-        pauseTutorialWhen(
+        stopWhen(
           'Now client 2 asks the head, where the newest clean value is still A.',
           'client-2 n1',
           operationHasState('get x at n1', 'open'),
           replicasHaveKeyVersions('n1', 'B dirty, A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The head answers A. That value was once committed, but the write of B is done, and client 2 has even seen B.',
           'client-2 n1',
           operationReturnedValue('get x at n1', 'A'),
@@ -92,7 +92,7 @@ export const OLD_CLEAN_VALUE_CHAPTER: Chapter = {
         ),
       ],
     }),
-    createSimulatedClusterScenario({
+    createBoardScenario({
       id: 'ask',
       title: 'Ask the tail',
       watch: ['The version query from the head, and its reply.'],
@@ -100,25 +100,25 @@ export const OLD_CLEAN_VALUE_CHAPTER: Chapter = {
       actions: story,
       untilMs: SCENARIO_START_MS + 4000,
       stops: [
-        pauseTutorialWhen(
+        stopWhen(
           'The same story begins again. This time, a server with a dirty version asks the tail before it answers.',
           'n1 n2 n3',
           replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
         ),
         ...BEGINNING,
-        pauseTutorialWhen(
+        stopWhen(
           'Now client 2 asks the head. x is dirty there, so the read waits, and the head sends the tail a version query.',
           'n1 n1>n3',
           messageIsInFlight('n1>n3', 'version-query'),
           replicasHaveFields('n1', { waitingReads: 1 }),
           replicasHaveKeyVersions('n1', 'B dirty, A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The tail replies that version 6, which has the value B, is committed.',
           'n3 n3>n1',
           messageIsInFlight('n3>n1', 'version-reply 6'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The head answers B. The two reads agree, at the price of one version query to the tail.',
           'client-2 n1',
           operationReturnedValue('get x at n1', 'B'),

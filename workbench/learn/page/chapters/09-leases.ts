@@ -6,7 +6,7 @@ import {
   timedPutAction,
 } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { createSimulatedClusterScenario } from './scene.ts'
+import { createBoardScenario } from './scene.ts'
 import {
   chainHasMembers,
   checkerBlamesOperations,
@@ -16,10 +16,10 @@ import {
   negateCondition,
   operationHasState,
   operationReturnedValue,
-  pauseTutorialWhen,
   replicasHaveFields,
   replicasHaveKeyVersions,
   serversHaveLease,
+  stopWhen,
   violatesInvariant,
 } from './stop-conditions.ts'
 
@@ -31,7 +31,7 @@ const story = [
   timedGetAction(7000, 'client-2', 'x', 'n2'),
 ]
 
-const CUT_OFF = pauseTutorialWhen(
+const CUT_OFF = stopWhen(
   'n2 is cut off from the other servers and from the coordinators. Only client 2 still reaches it.',
   'n2',
   linkHasFault('n2>n1', 'cut'),
@@ -39,7 +39,7 @@ const CUT_OFF = pauseTutorialWhen(
   linkHasFault('n2>coordinator-1', 'cut'),
   negateCondition(linkHasFault('client-2>n2', 'cut')),
 )
-const WRITTEN = pauseTutorialWhen(
+const WRITTEN = stopWhen(
   'Client 1 has written x = B through n1 and n3. At n2, the old value A still looks clean.',
   'client-1 n2',
   operationHasState('put x=B', 'ok'),
@@ -62,7 +62,7 @@ export const LEASES_CHAPTER: Chapter = {
       'x = A is clean at n2, and n2 cannot know that there is a newer version. The epoch does not help, because the read needs no other server.',
   },
   scenarios: [
-    createSimulatedClusterScenario({
+    createBoardScenario({
       id: 'no-lease',
       title: 'No lease',
       watch: ['The new epoch, which n2 does not know.', 'The read at n2.'],
@@ -72,27 +72,27 @@ export const LEASES_CHAPTER: Chapter = {
       untilMs: SCENARIO_START_MS + 18_000,
       expect: { verdict: 'not-linearizable', violations: ['ReadUnderLease'] },
       stops: [
-        pauseTutorialWhen(
+        stopWhen(
           'x is A everywhere. In this run, a server answers the read of a clean key without checking its lease.',
           'n1 n2 n3',
           replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
         ),
         CUT_OFF,
-        pauseTutorialWhen(
+        stopWhen(
           'The manager removes the silent n2. No message can tell n2, so it believes that it is still the middle.',
           'coordinators n2',
           chainHasMembers('n1 n3'),
           replicasHaveFields('n2', { role: 'middle', epoch: 1 }),
         ),
         WRITTEN,
-        pauseTutorialWhen(
+        stopWhen(
           'Client 2 reads x at n2. The key is clean, so n2 answers by itself, although it is no longer a member.',
           'n2 n2>client-2',
           violatesInvariant('ReadUnderLease'),
           operationHasState('get x at n2', 'open'),
           replicasHaveKeyVersions('n2', 'A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 2 gets A, although the write of B had ended before its read began.',
           'client-1 client-2',
           operationReturnedValue('get x at n2', 'A'),
@@ -100,7 +100,7 @@ export const LEASES_CHAPTER: Chapter = {
         ),
       ],
     }),
-    createSimulatedClusterScenario({
+    createBoardScenario({
       id: 'lease',
       title: 'With leases',
       watch: ['The bar of n2 shows its lease, which ends before the new epoch begins.'],
@@ -108,34 +108,34 @@ export const LEASES_CHAPTER: Chapter = {
       actions: story,
       untilMs: SCENARIO_START_MS + 18_000,
       stops: [
-        pauseTutorialWhen(
+        stopWhen(
           'The bar of a server is its lease. It may answer reads by itself only while the lease lasts.',
           'n1 n2 n3',
           serversHaveLease('n1 n2 n3'),
         ),
         CUT_OFF,
-        pauseTutorialWhen(
+        stopWhen(
           'n2 could not renew its lease, and the lease has ended. n2 knows this from its own clock.',
           'n2',
           negateCondition(serversHaveLease('n2')),
           chainHasMembers('n1 n2 n3'),
           serversHaveLease('n1 n3'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The manager removes n2 only now, after the end of the lease.',
           'coordinators n2',
           chainHasMembers('n1 n3'),
           negateCondition(serversHaveLease('n2')),
         ),
         WRITTEN,
-        pauseTutorialWhen(
+        stopWhen(
           'Client 2 reads x at n2. Without a lease, n2 must ask the chain first. Its request, the barrier, cannot get through.',
           'n2 client-2',
           replicasHaveFields('n2', { waitingReads: 1 }),
           messageIsInFlight('n2>n1', 'barrier'),
           linkHasFault('n2>n1', 'cut'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The read ends without an answer. Client 2 may try another server, and it has never seen the old value.',
           'client-2',
           operationHasState('get x at n2', 'failed'),

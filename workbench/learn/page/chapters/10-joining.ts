@@ -8,17 +8,17 @@ import {
   timedRestartAction,
 } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { createSimulatedClusterScenario } from './scene.ts'
+import { createBoardScenario } from './scene.ts'
 import {
   chainHasMembers,
   checkerBlamesOperations,
   isLinearizable,
   operationHasState,
   operationReturnedValue,
-  pauseTutorialWhen,
   processesAreDown,
   replicasHaveFields,
   replicasHaveKeyVersions,
+  stopWhen,
   violatesInvariant,
 } from './stop-conditions.ts'
 
@@ -47,7 +47,7 @@ const SEED = 5
 
 /** The first stops and their sentences, which two scenarios of this chapter share. */
 const BEGINNING = [
-  pauseTutorialWhen(
+  stopWhen(
     'n3 has died and was removed. Since then, n1 and n2 have committed x = B without it.',
     'n3',
     operationHasState('put x=B', 'ok'),
@@ -55,13 +55,13 @@ const BEGINNING = [
     chainHasMembers('n1 n2'),
     replicasHaveKeyVersions('n1 n2', 'B clean'),
   ),
-  pauseTutorialWhen(
+  stopWhen(
     'n3 is back, with the old value A. The manager lets it join behind the tail.',
     'coordinators n3',
     replicasHaveFields('n3', { role: 'joining' }),
     replicasHaveKeyVersions('n3', 'A clean'),
   ),
-  pauseTutorialWhen(
+  stopWhen(
     'n3 has copied from n2 what it had missed.',
     'n2 n3',
     replicasHaveKeyVersions('n3', 'B clean'),
@@ -83,7 +83,7 @@ export const JOINING_A_CHAIN_CHAPTER: Chapter = {
       'n1 and n2 obey the configuration that they know, so they correctly commit without n3. But n3 believes that it is the tail, and that no write can commit without it.',
   },
   scenarios: [
-    createSimulatedClusterScenario({
+    createBoardScenario({
       id: 'no-handoff',
       title: 'No handoff',
       watch: [
@@ -98,27 +98,27 @@ export const JOINING_A_CHAIN_CHAPTER: Chapter = {
       expect: { verdict: 'not-linearizable', violations: ['UpdatePropagation'] },
       stops: [
         ...BEGINNING,
-        pauseTutorialWhen(
+        stopWhen(
           'Epoch 5 makes n3 the tail, and in this run it serves at once. n2 is still in epoch 4, in which n2 is the tail.',
           'n2 n3',
           replicasHaveFields('n3', { role: 'tail', epoch: 5, serving: true }),
           replicasHaveFields('n2', { role: 'tail', epoch: 4 }),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 1 writes x = C, and n2 commits it without n3.',
           'n2 n3',
           replicasHaveKeyVersions('n2', 'C clean'),
           replicasHaveKeyVersions('n3', 'B clean'),
           violatesInvariant('UpdatePropagation'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 1 has its answer. Now client 2 reads x at n3, where B is clean.',
           'client-2 n3',
           operationHasState('get x at n3', 'open'),
           operationHasState('put x=C', 'ok'),
           replicasHaveKeyVersions('n3', 'B clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'n3 answers B, although the write of C had ended before the read began.',
           'client-1 client-2',
           operationReturnedValue('get x at n3', 'B'),
@@ -126,7 +126,7 @@ export const JOINING_A_CHAIN_CHAPTER: Chapter = {
         ),
       ],
     }),
-    createSimulatedClusterScenario({
+    createBoardScenario({
       id: 'handoff',
       title: 'With the handoff',
       watch: [
@@ -140,33 +140,33 @@ export const JOINING_A_CHAIN_CHAPTER: Chapter = {
       untilMs: SCENARIO_START_MS + 20_000,
       stops: [
         ...BEGINNING,
-        pauseTutorialWhen(
+        stopWhen(
           'Epoch 5 makes n3 the tail, but it does not serve yet. It waits for n2, which is still in epoch 4.',
           'n2 n3',
           replicasHaveFields('n3', { role: 'tail', epoch: 5, serving: false }),
           replicasHaveFields('n2', { epoch: 4 }),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 1 has written x = C, and n2 has committed it without n3.',
           'client-1 n2',
           operationHasState('put x=C', 'ok'),
           replicasHaveKeyVersions('n2', 'C clean'),
           replicasHaveKeyVersions('n3', 'B clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 2 has asked n3 for x. n3 has refused, so its old value does no harm.',
           'client-2 n3',
           operationHasState('get x at n3', 'failed'),
           replicasHaveKeyVersions('n3', 'B clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'n2 has learnt of epoch 5, and has handed over all that it committed. Only now does n3 serve.',
           'n2 n3',
           replicasHaveFields('n3', { serving: true }),
           replicasHaveKeyVersions('n3', 'C clean'),
           replicasHaveFields('n2', { role: 'middle', epoch: 5 }),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 2 asks n3 again, and gets C.',
           'client-2 n3',
           operationReturnedValue('get x at n3', 'C'),

@@ -7,16 +7,16 @@ import {
   timedRestartAction,
 } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { createSimulatedClusterScenario } from './scene.ts'
+import { createBoardScenario } from './scene.ts'
 import {
   checkerBlamesOperations,
   isLinearizable,
   operationHasState,
   operationReturnedValue,
-  pauseTutorialWhen,
   processesAreDown,
   replicasHaveFields,
   replicasHaveKeyVersions,
+  stopWhen,
   violatesInvariant,
 } from './stop-conditions.ts'
 
@@ -57,7 +57,7 @@ export const POWER_CUTS_CHAPTER: Chapter = {
       'All three servers have lost their memory. Copies only help against failures that come one by one.',
   },
   scenarios: [
-    createSimulatedClusterScenario({
+    createBoardScenario({
       id: 'memory',
       title: 'In memory only',
       watch: ['When does the client get its answer, and when does the power fail?'],
@@ -68,30 +68,30 @@ export const POWER_CUTS_CHAPTER: Chapter = {
       untilMs: SCENARIO_START_MS + 20_000,
       expect: { verdict: 'not-linearizable' },
       stops: [
-        pauseTutorialWhen(
+        stopWhen(
           'x is A everywhere. In this run, a write does not wait for any disk.',
           'n1 n2 n3',
           replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 1 has written x = B, and has its answer. All three servers have the value in their memory.',
           'client-1',
           operationHasState('put x=B', 'ok'),
           replicasHaveKeyVersions('n1 n2 n3', 'B clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The power fails for all machines at once.',
           'n1 n2 n3',
           processesAreDown('n1 n2 n3'),
           processesAreDown(COORDINATOR_NAMES.join(' ')),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The servers start again with what their disks hold. None of them has B.',
           'n1 n2 n3',
           replicasHaveFields('n1 n2 n3', { serving: false }),
           ({ servers }) => servers.every(({ replicas }) => replicas.every(({ last }) => last < 2)),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The chain starts again when two servers are back, and client 2 reads A. An acknowledged write is lost.',
           'client-1 client-2',
           operationReturnedValue('get x', 'A'),
@@ -100,7 +100,7 @@ export const POWER_CUTS_CHAPTER: Chapter = {
         ),
       ],
     }),
-    createSimulatedClusterScenario({
+    createBoardScenario({
       id: 'before-disk',
       title: 'Acknowledge before the disk',
       watch: [
@@ -114,31 +114,31 @@ export const POWER_CUTS_CHAPTER: Chapter = {
       untilMs: SCENARIO_START_MS + 2000,
       expect: { verdict: 'linearizable', violations: ['AckAfterDurable'] },
       stops: [
-        pauseTutorialWhen(
+        stopWhen(
           'The disks are slow, and in this run the tail does not wait for them. Client 1 writes x = A.',
           'client-1',
           operationHasState('put x=A', 'open'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Every server has the write in its memory (last 1), and none has it on its disk (durable 0).',
           'n1 n2 n3',
           replicasHaveFields('n3', { last: 1 }),
           replicasHaveFields('n1 n2 n3', { last: 1, durable: 0 }),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The tail commits the write too early: commit is 1, while durable is still 0.',
           'n3',
           replicasHaveFields('n3', { commit: 1 }),
           replicasHaveFields('n3', { durable: 0 }),
           violatesInvariant('AckAfterDurable'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 1 has its answer. A power cut at this moment would lose an acknowledged write.',
           'client-1',
           operationHasState('put x=A', 'ok'),
           replicasHaveFields('n1 n2 n3', { durable: 0 }),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The disks have caught up. No client has noticed the mistake, but only because the power stayed on.',
           'n1 n2 n3',
           replicasHaveFields('n1 n2 n3', { durable: 1 }),
@@ -146,7 +146,7 @@ export const POWER_CUTS_CHAPTER: Chapter = {
         ),
       ],
     }),
-    createSimulatedClusterScenario({
+    createBoardScenario({
       id: 'after-disk',
       title: 'Acknowledge after the disk',
       watch: ['The mark last moves first, then durable, then commit.', 'The chain starts again by itself.'],
@@ -156,31 +156,31 @@ export const POWER_CUTS_CHAPTER: Chapter = {
       fromMs: SCENARIO_START_MS + 5900,
       untilMs: SCENARIO_START_MS + 20_000,
       stops: [
-        pauseTutorialWhen(
+        stopWhen(
           'x is A on every disk. In this run, the tail commits a write only when all disks have it.',
           'n1 n2 n3',
           replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
           replicasHaveFields('n1 n2 n3', { durable: 1 }),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 1 writes x = B. Every server has it in its memory (last 2), but the tail waits for the disks (durable 1).',
           'n3',
           replicasHaveKeyVersions('n1 n2 n3', 'B dirty, A clean'),
           replicasHaveFields('n1 n2 n3', { last: 2, durable: 1 }),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The power fails for all machines. Client 1 gets no ok, so it knows that its write may be lost.',
           'client-1',
           operationHasState('put x=B', 'unknown'),
           processesAreDown('n1 n2 n3'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The servers start again with what their disks hold. All have the acknowledged A, and none has B.',
           'n1 n2 n3',
           replicasHaveFields('n1 n2 n3', { serving: false }),
           replicasHaveFields('n1 n2 n3', { last: 1 }),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The chain starts again when two servers are back, and client 2 reads A. This is correct: B was never acknowledged.',
           'client-2',
           operationReturnedValue('get x', 'A'),

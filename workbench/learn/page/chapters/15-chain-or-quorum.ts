@@ -1,18 +1,18 @@
 import { PROTOCOL_RACE_SCENARIOS } from '../race/races.ts'
 import { SCENARIO_START_MS, timedAction, timedPutAction } from './actions.ts'
-import type { Chapter, SimulatedClusterScenario } from './chapter.ts'
-import { createSimulatedClusterScenario } from './scene.ts'
+import type { BoardScenario, Chapter } from './chapter.ts'
+import { createBoardScenario } from './scene.ts'
 import {
   messageIsInFlight,
   operationHasState,
   operationLatencyInRange,
-  pauseTutorialWhen,
   replicasHaveFields,
   replicasHaveKeyVersions,
+  stopWhen,
 } from './stop-conditions.ts'
 
-const chainOf = (servers: number, id: string, title: string, outcome: string): SimulatedClusterScenario =>
-  createSimulatedClusterScenario({
+const chainOf = (servers: number, id: string, title: string, outcome: string): BoardScenario =>
+  createBoardScenario({
     id,
     title,
     watch: ['The write travels down the chain, one step after another.'],
@@ -22,32 +22,32 @@ const chainOf = (servers: number, id: string, title: string, outcome: string): S
     fromMs: SCENARIO_START_MS - 100,
     untilMs: SCENARIO_START_MS + 1000,
     stops: [
-      pauseTutorialWhen(
+      stopWhen(
         `This chain has ${servers} servers, and a message takes about 20 ms. Client 1 writes x = B.`,
         'client-1 client-1>n1',
         operationHasState('put x=B', 'open'),
         replicasHaveFields(`n${servers}`, { role: 'tail' }),
       ),
-      pauseTutorialWhen(
+      stopWhen(
         'After one message, the write is at the head.',
         'n1',
         replicasHaveKeyVersions('n1', 'B dirty, A clean'),
         replicasHaveKeyVersions('n2', 'A clean'),
       ),
-      pauseTutorialWhen(
+      stopWhen(
         `After ${servers} messages, the tail commits. It answers the client with message ${servers + 1}.`,
         `n${servers} n${servers}>client-1`,
         replicasHaveKeyVersions(`n${servers}`, 'B clean'),
         replicasHaveKeyVersions('n1', 'B dirty, A clean'),
       ),
-      pauseTutorialWhen(
+      stopWhen(
         `Client 1 has its answer after ${servers + 1} messages in a row, or about ${20 * (servers + 1)} ms. At the head, B is still dirty.`,
         'client-1',
         operationHasState('put x=B', 'ok'),
         operationLatencyInRange('put x=B', [15 * (servers + 1), 26 * (servers + 1)]),
         replicasHaveKeyVersions('n1', 'B dirty, A clean'),
       ),
-      pauseTutorialWhen(
+      stopWhen(
         `The acknowledgement has needed ${servers - 1} messages to reach the head. It answers, too, in case the answer of the tail was lost.`,
         'n1 n1>client-1',
         replicasHaveKeyVersions('n1', 'B clean'),
@@ -75,7 +75,7 @@ export const CHAIN_OR_QUORUM_CHAPTER: Chapter = {
   },
   scenarios: [
     ...PROTOCOL_RACE_SCENARIOS,
-    createSimulatedClusterScenario({
+    createBoardScenario({
       id: 'slow-member',
       title: 'One slow member',
       watch: ['Where does the write wait?'],
@@ -89,30 +89,30 @@ export const CHAIN_OR_QUORUM_CHAPTER: Chapter = {
       fromMs: SCENARIO_START_MS - 200,
       untilMs: SCENARIO_START_MS + 6000,
       stops: [
-        pauseTutorialWhen(
+        stopWhen(
           'n2 is alive but slow: it needs 40 ms for each message.',
           'n2',
           ({ servers }) => servers[1]?.slowMs === 40,
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 1 writes x = B. The head has the write at once, and passes it to n2.',
           'n1 n1>n2',
           replicasHaveKeyVersions('n1', 'B dirty, A clean'),
           messageIsInFlight('n1>n2', 'append'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'n2 has handled the write at last. The healthy n3 had to wait, because no write can skip a member.',
           'n2 n3',
           replicasHaveKeyVersions('n2', 'B dirty, A clean'),
           replicasHaveKeyVersions('n3', 'A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The tail commits B only now. It had to hear from the slow n2 that B is on the disks.',
           'n2 n3',
           replicasHaveKeyVersions('n3', 'B clean'),
           messageIsInFlight('n3>n2', 'ack'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The write took more than half a second, because messages queue at n2. A majority of n1 and n3 would not have waited for n2.',
           'client-1',
           operationHasState('put x=B', 'ok'),

@@ -1,4 +1,4 @@
-import type { ViewAndVerdictPredicate } from '../board/stop.ts'
+import type { StopCondition } from '../board/stop.ts'
 import type { KeyView } from '../board/view.ts'
 import {
   SCENARIO_START_MS,
@@ -8,7 +8,7 @@ import {
   timedPutAction,
 } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { createSimulatedClusterScenario } from './scene.ts'
+import { createBoardScenario } from './scene.ts'
 import {
   allConditionsHold,
   chainHasMembers,
@@ -18,9 +18,9 @@ import {
   messageIsInFlight,
   operationHasState,
   operationReturnedValue,
-  pauseTutorialWhen,
   replicasHaveKeyVersions,
   replicasSatisfy,
+  stopWhen,
   violatesInvariant,
 } from './stop-conditions.ts'
 
@@ -40,12 +40,12 @@ const story = [
   timedGetAction(6000, 'client-2', 'x'),
 ]
 
-const slotIs = (names: string, wanted: KeyView['slot'] | 'owned'): ViewAndVerdictPredicate =>
+const slotIs = (names: string, wanted: KeyView['slot'] | 'owned'): StopCondition =>
   replicasSatisfy(names, ({ keys }) => keys.some(({ slot = 'owned' }) => slot === wanted))
 
 /** The first stops and their sentences, which two scenarios of this chapter share. */
 const BEGINNING = [
-  pauseTutorialWhen(
+  stopWhen(
     'Keys are grouped into slots. The slot of x belongs to chain c1, and the operator wants to move it to chain c0.',
     'n3 n4',
     slotIs('n3 n4', 'owned'),
@@ -54,14 +54,14 @@ const BEGINNING = [
     replicasSatisfy('n3 n4', ({ chain }) => chain === 'c1'),
     replicasHaveKeyVersions('n1 n2', ''),
   ),
-  pauseTutorialWhen(
+  stopWhen(
     'c0 copies x = A from c1, and shows the copy to no client. c1 still serves x.',
     'n1',
     slotIs('n1', 'copy'),
     replicasHaveKeyVersions('n1', 'A dirty'),
     slotIs('n3 n4', 'owned'),
   ),
-  pauseTutorialWhen(
+  stopWhen(
     'The copy is up to date, so the manager lets n3 append an entry that gives the slot up. It travels slowly to n4.',
     'n3',
     slotIs('n3', 'given up'),
@@ -87,7 +87,7 @@ export const GROWING_THE_CLUSTER_CHAPTER: Chapter = {
       'The new chain copies the log only up to that entry. The write comes after it, and the old chain deletes its keys after the move.',
   },
   scenarios: [
-    createSimulatedClusterScenario({
+    createBoardScenario({
       id: 'keeps-writing',
       title: 'The old chain keeps writing',
       watch: ['Which servers ever have x = B?'],
@@ -98,33 +98,33 @@ export const GROWING_THE_CLUSTER_CHAPTER: Chapter = {
       expect: { verdict: 'not-linearizable', violations: ['OneOwner'] },
       stops: [
         ...BEGINNING,
-        pauseTutorialWhen(
+        stopWhen(
           'In this run, a rule is left out: n3 accepts x = B, although it has given the slot up.',
           'n3 client-1',
           replicasHaveKeyVersions('n3', 'B dirty, A clean'),
           slotIs('n3', 'given up'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The entry that gives the slot up has committed, so n3 tells c0 that the copy is complete. But B is not in it.',
           'n3 n3>n1',
           messageIsInFlight('n3>n1', 'last page'),
           replicasHaveKeyVersions('n1 n2', 'A clean'),
           replicasHaveKeyVersions('n3', 'B dirty, A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The manager gives the slot to c0, although the two chains have different values of x.',
           'n1 n4',
           violatesInvariant('OneOwner'),
           replicasHaveKeyVersions('n1 n2', 'A clean'),
           replicasHaveKeyVersions('n4', 'B clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'c1 has answered the write with ok, and has then deleted x. Now no server can return B.',
           'client-1 n3 n4',
           allConditionsHold(operationHasState('put x=B', 'ok'), replicasHaveKeyVersions('n3 n4', '')),
           replicasHaveKeyVersions('n1 n2', 'A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 2 reads x, and gets A. An acknowledged write is lost, although no server has failed.',
           'client-1 client-2',
           operationReturnedValue('get x', 'A'),
@@ -132,7 +132,7 @@ export const GROWING_THE_CLUSTER_CHAPTER: Chapter = {
         ),
       ],
     }),
-    createSimulatedClusterScenario({
+    createBoardScenario({
       id: 'waits',
       title: 'The write waits for the move',
       watch: ['Which chain commits x = B?'],
@@ -142,25 +142,25 @@ export const GROWING_THE_CLUSTER_CHAPTER: Chapter = {
       untilMs: SCENARIO_START_MS + 7000,
       stops: [
         ...BEGINNING,
-        pauseTutorialWhen(
+        stopWhen(
           'This time, n3 lets the write of B wait. So it is right when it tells c0 that the copy is complete.',
           'client-1 n3 n3>n1',
           messageIsInFlight('n3>n1', 'last page'),
           operationHasState('put x=B', 'open'),
           replicasHaveKeyVersions('n1 n2 n3 n4', 'A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'The manager has given the slot to c0. Client 1 is still waiting.',
           'n1',
           slotIs('n1', 'owned'),
           operationHasState('put x=B', 'open'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'n3 has refused the write, and client 1 has sent it to the new owner.',
           'client-1 n1',
           replicasHaveKeyVersions('n1', 'B dirty, A clean'),
         ),
-        pauseTutorialWhen(
+        stopWhen(
           'Client 2 reads B from c0, and c1 has deleted x. The move has delayed one write, and has lost nothing.',
           'client-2',
           operationReturnedValue('get x', 'B'),

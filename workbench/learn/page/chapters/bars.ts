@@ -19,12 +19,16 @@ export const TIME_AXIS_STEP = 0.5
 const LENGTH_MIN = 3
 
 /** Moves a bar or one of its ends, within the limits of the time axis and the minimum length of a bar. */
-export function dragOperationBar(bar: OperationTimeBar, grip: BarDragHandle, by: number): OperationTimeBar {
+export function dragOperationBar(bar: OperationTimeBar, handle: BarDragHandle, by: number): OperationTimeBar {
   const slack = bar.to - bar.from - LENGTH_MIN
-  const least = grip === 'to' ? -slack : -bar.from
-  const most = grip === 'from' ? slack : TIME_AXIS_END - bar.to
+  const least = handle === 'to' ? -slack : -bar.from
+  const most = handle === 'from' ? slack : TIME_AXIS_END - bar.to
   const shift = Math.max(least, Math.min(most, Math.round(by / TIME_AXIS_STEP) * TIME_AXIS_STEP))
-  return { ...bar, from: bar.from + (grip === 'to' ? 0 : shift), to: bar.to + (grip === 'from' ? 0 : shift) }
+  return {
+    ...bar,
+    from: bar.from + (handle === 'to' ? 0 : shift),
+    to: bar.to + (handle === 'from' ? 0 : shift),
+  }
 }
 
 export const formatOperationBarLabel = ({ kind, value }: OperationTimeBar): string =>

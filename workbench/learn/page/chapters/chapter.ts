@@ -6,8 +6,8 @@
  * There are four kinds of scenario: a guided run on the board, a slideshow, a history of
  * operations that the reader can edit, and a race of several protocols.
  */
-import type { TutorialRunScript } from '../board/guided-run.ts'
-import type { ProtocolRaceSettings, RaceProtocolName } from '../race/conditions.ts'
+import type { GuidedRunScript } from '../board/guided-run.ts'
+import type { RaceConditions, RaceProtocolName } from '../race/conditions.ts'
 import type { LiveRaftSetup } from '../raft-board/live-ensemble.ts'
 import type { SlideshowFrame } from '../stage/frame.ts'
 import type { OperationTimeBar } from './bars.ts'
@@ -39,12 +39,12 @@ export interface QuizQuestion {
 }
 
 export type ChapterScenario =
-  | SimulatedClusterScenario
+  | BoardScenario
   | SlideshowScenario
   | DraggableHistoryScenario
   | ProtocolRaceScenario
 
-interface Named {
+interface ScenarioBase {
   /** Unique within the chapter. It is part of URLs, so it must never change. */
   readonly id: string
   /** The label of the scenario's button. */
@@ -62,7 +62,7 @@ interface Named {
  * A scenario that runs the real protocol code on the board. To show the
  * failure that a protocol rule prevents, `options.mutant` switches that rule off.
  */
-export interface SimulatedClusterScenario extends Named, TutorialRunScript {
+export interface BoardScenario extends ScenarioBase, GuidedRunScript {
   readonly kind: 'board'
   readonly expect: {
     readonly verdict: 'linearizable' | 'not-linearizable'
@@ -75,7 +75,7 @@ export interface SimulatedClusterScenario extends Named, TutorialRunScript {
 }
 
 /** A scenario of precomputed frames, which are the same every time. */
-export interface SlideshowScenario extends Named {
+export interface SlideshowScenario extends ScenarioBase {
   readonly kind: 'stage'
   frames(): readonly SlideshowFrame[]
   /**
@@ -103,20 +103,20 @@ export interface EditableRaftLogs {
  * A history of client operations. The reader drags them along a time axis, and workbench/sim/checker checks
  * whether the history is linearizable.
  */
-export interface DraggableHistoryScenario extends Named {
+export interface DraggableHistoryScenario extends ScenarioBase {
   readonly kind: 'history'
   readonly bars: readonly OperationTimeBar[]
   readonly expect: 'linearizable' | 'not-linearizable'
 }
 
 /** Several protocols side by side, under conditions that the reader may change. */
-export interface ProtocolRaceScenario extends Named {
+export interface ProtocolRaceScenario extends ScenarioBase {
   readonly kind: 'race'
-  readonly conditions: ProtocolRaceSettings
-  readonly stops: readonly ProtocolRacePausePoint[]
+  readonly conditions: RaceConditions
+  readonly stops: readonly RaceStop[]
 }
 
-export interface ProtocolRacePausePoint {
+export interface RaceStop {
   readonly atMs: number
   readonly text: string
   /** The protocols to highlight during this pause of the playback. */

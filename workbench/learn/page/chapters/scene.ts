@@ -1,5 +1,5 @@
 import { SCENARIO_START_MS } from './actions.ts'
-import type { SimulatedClusterScenario, SlideshowScenario } from './chapter.ts'
+import type { BoardScenario, SlideshowScenario } from './chapter.ts'
 
 /** Creates a scenario that is a series of precomputed pictures. It is not checked for linearizability. */
 export const createSlideshowScenario = (
@@ -18,15 +18,15 @@ export const createSlideshowScenario = (
   expect: null,
 })
 
-type Usual = 'options' | 'fromMs' | 'expect'
+type FieldWithDefault = 'options' | 'fromMs' | 'expect'
 
 /**
  * Creates a scenario that runs in a simulated cluster. By default its clients have sessions, and it is
  * expected to be linearizable. By default the display also skips the first 800 ms of the scenario's actions.
  */
-export const createSimulatedClusterScenario = (
-  scenario: Omit<SimulatedClusterScenario, 'kind' | Usual> & Partial<Pick<SimulatedClusterScenario, Usual>>,
-): SimulatedClusterScenario => ({
+export const createBoardScenario = (
+  scenario: Omit<BoardScenario, 'kind' | FieldWithDefault> & Partial<Pick<BoardScenario, FieldWithDefault>>,
+): BoardScenario => ({
   kind: 'board',
   fromMs: SCENARIO_START_MS + 800,
   expect: { verdict: 'linearizable' },

@@ -2,7 +2,7 @@
  * Helpers for writing the conditions of a guided run's stops. A `names` argument is a list of
  * names separated by spaces.
  */
-import type { TutorialPausePoint, ViewAndVerdictPredicate } from '../board/stop.ts'
+import type { Stop, StopCondition } from '../board/stop.ts'
 import {
   type ClientOperationView,
   type ReplicaView,
@@ -10,12 +10,12 @@ import {
   type SimulatedClusterView,
 } from '../board/view.ts'
 
-export const pauseTutorialWhen = (
+export const stopWhen = (
   say: string,
   look: string,
-  when: ViewAndVerdictPredicate,
-  ...claims: readonly ViewAndVerdictPredicate[]
-): TutorialPausePoint => ({
+  when: StopCondition,
+  ...claims: readonly StopCondition[]
+): Stop => ({
   say,
   look: look.split(' '),
   when,
@@ -23,12 +23,12 @@ export const pauseTutorialWhen = (
 })
 
 export const negateCondition =
-  (fact: ViewAndVerdictPredicate): ViewAndVerdictPredicate =>
+  (fact: StopCondition): StopCondition =>
   (view, verdict) =>
     !fact(view, verdict)
 
 export const allConditionsHold =
-  (...facts: readonly ViewAndVerdictPredicate[]): ViewAndVerdictPredicate =>
+  (...facts: readonly StopCondition[]): StopCondition =>
   (view, verdict) =>
     facts.every((fact) => fact(view, verdict))
 
@@ -36,25 +36,25 @@ const serverOf = ({ servers }: SimulatedClusterView, wanted: string) =>
   servers.find(({ name }) => name === wanted)
 
 export const replicasSatisfy =
-  (names: string, isSo: (replica: ReplicaView) => boolean): ViewAndVerdictPredicate =>
+  (names: string, isSo: (replica: ReplicaView) => boolean): StopCondition =>
   (view) =>
     names.split(' ').every((name) => serverOf(view, name)?.replicas.some(isSo))
 
 /** True if the named replicas have these field values. */
-export const replicasHaveFields = (names: string, fields: Partial<ReplicaView>): ViewAndVerdictPredicate =>
+export const replicasHaveFields = (names: string, fields: Partial<ReplicaView>): StopCondition =>
   replicasSatisfy(names, (replica) =>
     (Object.keys(fields) as (keyof ReplicaView)[]).every((field) => replica[field] === fields[field]),
   )
 
 /** True if the named replicas have exactly these versions of a key, newest first: `2 dirty, 1 clean`. */
-export const replicasHaveKeyVersions = (names: string, wanted: string, key = 'x'): ViewAndVerdictPredicate =>
+export const replicasHaveKeyVersions = (names: string, wanted: string, key = 'x'): StopCondition =>
   replicasSatisfy(names, ({ keys }) => {
     const versions = keys.find((each) => each.key === key)?.versions ?? []
     return versions.map(({ value, state }) => `${value} ${state}`).join(', ') === wanted
   })
 
 export const processesAreDown =
-  (names: string): ViewAndVerdictPredicate =>
+  (names: string): StopCondition =>
   ({ servers, coordinators }) =>
     names
       .split(' ')
@@ -63,7 +63,7 @@ export const processesAreDown =
       )
 
 export const serversHaveLease =
-  (names: string): ViewAndVerdictPredicate =>
+  (names: string): StopCondition =>
   (view) =>
     names
       .split(' ')
@@ -71,57 +71,55 @@ export const serversHaveLease =
 
 /** True if the newest configuration of a chain has exactly these members, head first. */
 export const chainHasMembers =
-  (names: string): ViewAndVerdictPredicate =>
+  (names: string): StopCondition =>
   ({ configs }) =>
     configs.some(({ members }) => members.map(({ server }) => server).join(' ') === names)
 
 /** True if a message with these words in its label is in flight in the given direction, such as `n2>n1`. */
 export const messageIsInFlight =
-  (way: string, words: string): ViewAndVerdictPredicate =>
+  (way: string, words: string): StopCondition =>
   ({ messages }) =>
     messages.some(
       ({ from, to, label, routine }) => !routine && `${from}>${to}` === way && label.includes(words),
     )
 
 export const linkHasFault =
-  (way: string, fault: 'cut' | 'slow'): ViewAndVerdictPredicate =>
+  (way: string, fault: 'cut' | 'slow'): StopCondition =>
   ({ links }) =>
     links.some(({ from, to, cut }) => `${from}>${to}` === way && cut === (fault === 'cut'))
 
 const operation =
-  (text: string, isSo: (operation: ClientOperationView) => boolean): ViewAndVerdictPredicate =>
+  (text: string, isSo: (operation: ClientOperationView) => boolean): StopCondition =>
   ({ clients }) =>
     clients.some(({ operations }) => operations.some((each) => each.text === text && isSo(each)))
 
 /** True if an operation such as `put x=2` is in the given state. */
-export const operationHasState = (
-  text: string,
-  wanted: ClientOperationView['state'],
-): ViewAndVerdictPredicate => operation(text, ({ state }) => state === wanted)
+export const operationHasState = (text: string, wanted: ClientOperationView['state']): StopCondition =>
+  operation(text, ({ state }) => state === wanted)
 
-export const operationReturnedValue = (text: string, value: string): ViewAndVerdictPredicate =>
+export const operationReturnedValue = (text: string, value: string): StopCondition =>
   operation(text, ({ state, answer }) => state === 'ok' && answer?.split(' ')[0] === value)
 
 export const operationLatencyInRange = (
   text: string,
   [leastMs, mostMs]: readonly [number, number],
-): ViewAndVerdictPredicate =>
+): StopCondition =>
   operation(
     text,
     ({ calledMs, returnedMs }) =>
       returnedMs !== null && returnedMs - calledMs >= leastMs && returnedMs - calledMs <= mostMs,
   )
 
-export const isLinearizable: ViewAndVerdictPredicate = (_, { conclusion }) => conclusion === 'linearizable'
+export const isLinearizable: StopCondition = (_, { conclusion }) => conclusion === 'linearizable'
 
 /** True if the checker marks exactly these operations as contradictory. */
 export const checkerBlamesOperations =
-  (...texts: readonly string[]): ViewAndVerdictPredicate =>
+  (...texts: readonly string[]): StopCondition =>
   (view, verdict) =>
     verdict.culprits.length === texts.length &&
     texts.every((text) => operation(text, ({ id }) => verdict.culprits.includes(id))(view, verdict))
 
 export const violatesInvariant =
-  (name: string): ViewAndVerdictPredicate =>
+  (name: string): StopCondition =>
   (_, { violations }) =>
     violations.some(({ invariant }) => invariant === name)

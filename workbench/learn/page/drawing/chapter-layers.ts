@@ -1,5 +1,5 @@
 /** Says which details the pictures of each chapter show. */
-import type { RecordedTutorialRun } from '../board/guided-run.ts'
+import type { GuidedRun } from '../board/guided-run.ts'
 import { highlightsCoordinators } from '../board/stop.ts'
 import { clusterPicture, type Layers } from './cluster-picture.ts'
 import type { Picture } from './picture.ts'
@@ -17,7 +17,7 @@ const DETAILS: Readonly<Record<number, Layers>> = {
 
 export const layersOfChapter = (number: number): Layers => ({ names: true, dirty: true, ...DETAILS[number] })
 
-export const picturesOfStops = ({ stops }: RecordedTutorialRun, layers: Layers): Picture[] =>
+export const picturesOfStops = ({ stops }: GuidedRun, layers: Layers): Picture[] =>
   stops.map((stop) =>
     clusterPicture(stop.view, {
       nowMs: stop.atMs,

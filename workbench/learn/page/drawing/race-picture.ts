@@ -1,24 +1,24 @@
 /** Makes the picture of one protocol in a race. */
 import {
-  type ProtocolRaceSettings,
   RACE_PROTOCOLS,
+  type RaceConditions,
   type RaceProtocolName,
   replicaCountInMajoritySite,
   replicaIndexAtPosition,
 } from '../race/conditions.ts'
-import { MESSAGE_PURPOSES, type ProtocolPanelView } from '../race/record.ts'
+import { type LaneView, MESSAGE_PURPOSES } from '../race/record.ts'
 import { boldText, type Link, type Machine, type Picture, plainText, rowIfAny } from './picture.ts'
 
-interface RaceMoment extends Pick<ProtocolPanelView, 'members' | 'flying' | 'busy'> {
+interface RaceMoment extends Pick<LaneView, 'members' | 'flying' | 'busy'> {
   readonly protocol: RaceProtocolName
-  readonly conditions: ProtocolRaceSettings
+  readonly conditions: RaceConditions
   readonly nowMs: number
   /** The newest answers of the two clients, or the title of one box that stands for both. */
-  readonly clients: ProtocolPanelView['clients'] | { readonly sharedTitle: string }
+  readonly clients: LaneView['clients'] | { readonly sharedTitle: string }
 }
 
 /** A replica that is busy for more than this share of the time cannot keep up. */
-const FULL = 0.92
+const SATURATED_SHARE = 0.92
 
 export function racePicture(moment: RaceMoment): Picture {
   const { protocol, conditions, nowMs, members, flying, busy, clients } = moment
@@ -87,14 +87,14 @@ function replicaOf(moment: RaceMoment, replica: number, shares: RaceMoment['busy
     rows: [
       [role === 'dead' ? boldText(role, 'bad') : plainText(role)],
       [{ type: 'bar', parts: role === 'dead' ? [] : parts, hint }],
-      [role === 'dead' ? plainText('–') : total > FULL ? plainText(load, 'bad') : plainText(load)],
+      [role === 'dead' ? plainText('–') : total > SATURATED_SHARE ? plainText(load, 'bad') : plainText(load)],
       ...rowIfAny([isSlow && boldText('slow', 'bad')]),
       ...rowIfAny([isFar && plainText('site B')]),
     ],
   }
 }
 
-function clientOf(name: string, title: string, last: ProtocolPanelView['clients'][number]): Machine {
+function clientOf(name: string, title: string, last: LaneView['clients'][number]): Machine {
   const text =
     last === null ? `client ${title}` : last === 'waits' ? `${title} waits` : `${last.kind} ${last.tookMs} ms`
   const tone = last === null || last === 'waits' ? 'soft' : last.kind

@@ -1,12 +1,15 @@
-/** The races of the essay. test/workbench/learn/page/chapters/essay.full.test.ts checks each verdict against its numbers. */
-import { LOAD_START_MS, type ProtocolRaceSettings, type RaceProtocolName } from '../race/conditions.ts'
+/**
+ * The races of the essay. test/workbench/learn/page/chapters/essay.full.test.ts checks each verdict against
+ * its numbers.
+ */
+import { LOAD_START_MS, type RaceConditions, type RaceProtocolName } from '../race/conditions.ts'
 import { PROTOCOL_RACE_SCENARIOS } from '../race/races.ts'
 
 /** One of the loads that a reader can try in a figure. */
 export interface EssayRaceChoice {
   /** The label of its button. */
   readonly title: string
-  readonly conditions: ProtocolRaceSettings
+  readonly conditions: RaceConditions
   /** The kind of request whose time the figure shows. */
   readonly shows: 'read' | 'write'
   readonly verdict: string
@@ -15,7 +18,7 @@ export interface EssayRaceChoice {
 /** The essay shows this part of a race. */
 export const ESSAY_RACE_TIME_RANGE_MS = { from: LOAD_START_MS, until: LOAD_START_MS + 700 } as const
 
-function conditionsOf(race: string, changes: Partial<ProtocolRaceSettings>): ProtocolRaceSettings {
+function conditionsOf(race: string, changes: Partial<RaceConditions>): RaceConditions {
   const found = PROTOCOL_RACE_SCENARIOS.find(({ id }) => id === race)
   if (found === undefined) throw new RangeError(`there is no race ${race}`)
   return { ...found.conditions, ...changes }

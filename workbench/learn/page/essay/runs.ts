@@ -3,9 +3,9 @@
  * test/workbench/learn/page/chapters/essay.full.test.ts checks each sentence against the run.
  */
 import type { TimedVisitorAction } from '../board/action.ts'
-import type { TutorialRunScript } from '../board/guided-run.ts'
-import type { InteractiveSimulationOptions } from '../board/options.ts'
-import type { TutorialPausePoint, ViewAndVerdictPredicate } from '../board/stop.ts'
+import type { GuidedRunScript } from '../board/guided-run.ts'
+import type { BoardOptions } from '../board/options.ts'
+import type { Stop, StopCondition } from '../board/stop.ts'
 import {
   SCENARIO_START_MS,
   timedCrashAction,
@@ -24,15 +24,15 @@ import {
   operationHasState,
   operationLatencyInRange,
   operationReturnedValue,
-  pauseTutorialWhen,
   processesAreDown,
   replicasHaveFields,
   replicasHaveKeyVersions,
   serversHaveLease,
+  stopWhen,
 } from '../chapters/stop-conditions.ts'
 
 /** One of the things that a reader can try in a figure. */
-export interface EssayScenario extends TutorialRunScript {
+export interface EssayScenario extends GuidedRunScript {
   /** The label of its button. */
   readonly title: string
 }
@@ -59,8 +59,8 @@ const slow = (from: string, to: string, factor: number) =>
 function trial(
   title: string,
   story: readonly TimedVisitorAction[],
-  stops: readonly TutorialPausePoint[],
-  options: Partial<InteractiveSimulationOptions> = {},
+  stops: readonly Stop[],
+  options: Partial<BoardOptions> = {},
 ): EssayScenario {
   return {
     title,
@@ -73,7 +73,7 @@ function trial(
   }
 }
 
-const begin = (say: string) => pauseTutorialWhen(say, '', replicasHaveKeyVersions('n1 n2 n3', 'A clean'))
+const begin = (say: string) => stopWhen(say, '', replicasHaveKeyVersions('n1 n2 n3', 'A clean'))
 const WRITTEN = operationHasState('put x=B', 'ok')
 
 export const OPENING_FIGURE_SCENARIO = trial(
@@ -81,16 +81,12 @@ export const OPENING_FIGURE_SCENARIO = trial(
   [slow('n2', 'n1', 9), WRITE, read(75, 'n1')],
   [
     begin('Every server holds A.'),
-    pauseTutorialWhen(
+    stopWhen(
       'The head is not sure about B, so it asks the tail.',
       'n1',
       messageIsInFlight('n1>n3', 'version-query'),
     ),
-    pauseTutorialWhen(
-      'The reader has B.',
-      '',
-      allConditionsHold(WRITTEN, operationReturnedValue('get x at n1', 'B')),
-    ),
+    stopWhen('The reader has B.', '', allConditionsHold(WRITTEN, operationReturnedValue('get x at n1', 'B'))),
   ],
 )
 
@@ -100,19 +96,19 @@ export const PLAIN_CHAIN_REPLICATION_SCENARIOS = [
     [WRITE, read(220, 'n3')],
     [
       begin('All three servers hold the value A.'),
-      pauseTutorialWhen(
+      stopWhen(
         'The head has B, and passes it on.',
         'n1',
         replicasHaveKeyVersions('n1', 'B dirty, A clean'),
         replicasHaveKeyVersions('n2', 'A clean'),
       ),
-      pauseTutorialWhen(
+      stopWhen(
         'B has reached the tail, so every server has it. B is committed.',
         'n3',
         replicasHaveKeyVersions('n3', 'B clean'),
       ),
-      pauseTutorialWhen('The tail has answered the writer. The write is done.', WRITING_CLIENT_NAME, WRITTEN),
-      pauseTutorialWhen(
+      stopWhen('The tail has answered the writer. The write is done.', WRITING_CLIENT_NAME, WRITTEN),
+      stopWhen(
         'The reader asks the tail, and gets B.',
         READING_CLIENT_NAME,
         operationReturnedValue('get x at n3', 'B'),
@@ -124,7 +120,7 @@ export const PLAIN_CHAIN_REPLICATION_SCENARIOS = [
 
 const UNDER_WAY = [
   begin('A is clean everywhere. The link to the tail is slow today.'),
-  pauseTutorialWhen(
+  stopWhen(
     'B is dirty at the head and the middle. It has not reached the tail.',
     'n1 n2',
     replicasHaveKeyVersions('n2', 'B dirty, A clean'),
@@ -139,7 +135,7 @@ export const CLEAN_AND_DIRTY_SCENARIOS = [
     [read(0, 'n1')],
     [
       begin('A is clean everywhere. The reader asks the head.'),
-      pauseTutorialWhen(
+      stopWhen(
         'The head answers A by itself. The tail has had no work.',
         READING_CLIENT_NAME,
         operationReturnedValue('get x at n1', 'A'),
@@ -151,19 +147,19 @@ export const CLEAN_AND_DIRTY_SCENARIOS = [
     [slow('n2', 'n3', 20), WRITE, read(70, 'n1')],
     [
       ...UNDER_WAY,
-      pauseTutorialWhen(
+      stopWhen(
         'The read finds a dirty value, so the head asks the tail. What will the reader get?',
         'n1',
         messageIsInFlight('n1>n3', 'version-query'),
       ),
-      pauseTutorialWhen(
+      stopWhen(
         'The reader gets A, because the tail has not committed B. The write is not done, so that is correct.',
         READING_CLIENT_NAME,
         operationReturnedValue('get x at n1', 'A'),
         replicasHaveKeyVersions('n3', 'A clean'),
         operationHasState('put x=B', 'open'),
       ),
-      pauseTutorialWhen(
+      stopWhen(
         'B has reached the tail. Its acknowledgement has made B clean everywhere.',
         '',
         replicasHaveKeyVersions('n1 n2 n3', 'B clean'),
@@ -176,7 +172,7 @@ export const CLEAN_AND_DIRTY_SCENARIOS = [
 const SLOW_ACK = [slow('n2', 'n1', 40), WRITE, read(110, 'n3'), read(190, 'n1')]
 const SEEN_AT_TAIL = [
   begin('A is clean everywhere. The link back to the head is slow today.'),
-  pauseTutorialWhen(
+  stopWhen(
     'The write of B is done, and the reader has seen B at the tail. The head does not know yet.',
     `n3 ${READING_CLIENT_NAME}`,
     operationReturnedValue('get x at n3', 'B'),
@@ -191,12 +187,12 @@ export const INCORRECT_READ_SCENARIOS = [
     [slow('n2', 'n3', 40), WRITE, read(70, 'n1'), read(150, 'n3')],
     [
       ...UNDER_WAY,
-      pauseTutorialWhen(
+      stopWhen(
         'The head answers with its dirty value, B.',
         `n1 ${READING_CLIENT_NAME}`,
         operationReturnedValue('get x at n1', 'B'),
       ),
-      pauseTutorialWhen(
+      stopWhen(
         'Wrong: the next read, at the tail, gets A. The reader has gone back in time.',
         READING_CLIENT_NAME,
         operationReturnedValue('get x at n3', 'A'),
@@ -210,7 +206,7 @@ export const INCORRECT_READ_SCENARIOS = [
     SLOW_ACK,
     [
       ...SEEN_AT_TAIL,
-      pauseTutorialWhen(
+      stopWhen(
         'Wrong: the head answers with its clean value, A. The reader has gone back in time.',
         READING_CLIENT_NAME,
         operationReturnedValue('get x at n1', 'A'),
@@ -221,12 +217,12 @@ export const INCORRECT_READ_SCENARIOS = [
   ),
   trial('Ask the tail', SLOW_ACK, [
     ...SEEN_AT_TAIL,
-    pauseTutorialWhen(
+    stopWhen(
       'The next read goes to the head, which asks the tail.',
       'n1',
       messageIsInFlight('n1>n3', 'version-query'),
     ),
-    pauseTutorialWhen(
+    stopWhen(
       'Right: the reader gets B again.',
       READING_CLIENT_NAME,
       operationReturnedValue('get x at n1', 'B'),
@@ -242,19 +238,19 @@ function death(role: string, server: string, repair: string): EssayScenario {
     [timedCrashAction(STORY_MS, server), timedPutAction(STORY_MS + 150, WRITING_CLIENT_NAME, 'x', 'B')],
     [
       begin('The chain is whole.'),
-      pauseTutorialWhen(
+      stopWhen(
         `The ${role} is dead, so the write of B has to wait.`,
         server,
         operationHasState('put x=B', 'open'),
         processesAreDown(server),
       ),
-      pauseTutorialWhen(
+      stopWhen(
         `The coordinator removes it. ${repair}`,
         'coordinator-1',
         chainHasMembers(others),
         operationHasState('put x=B', 'open'),
       ),
-      pauseTutorialWhen(
+      stopWhen(
         'The write is done, and both servers have B.',
         WRITING_CLIENT_NAME,
         allConditionsHold(WRITTEN, replicasHaveKeyVersions(others, 'B clean')),
@@ -276,7 +272,7 @@ const CUT_OFF = [
   timedPutAction(STORY_MS + 5000, WRITING_CLIENT_NAME, 'x', 'B'),
   read(6000, 'n2'),
 ]
-const LEFT_BEHIND = pauseTutorialWhen(
+const LEFT_BEHIND = stopWhen(
   'B is written without the middle. There, the old value A still looks clean.',
   'n2',
   WRITTEN,
@@ -289,14 +285,14 @@ export const REMOVED_MEMBER_LEASE_SCENARIOS = [
     CUT_OFF,
     [
       begin('The middle is about to lose all its links, except the one to the reader.'),
-      pauseTutorialWhen(
+      stopWhen(
         'The coordinator removes the silent middle. No message can tell it so.',
         'n2 coordinator-1',
         chainHasMembers('n1 n3'),
         replicasHaveFields('n2', { role: 'middle' }),
       ),
       LEFT_BEHIND,
-      pauseTutorialWhen(
+      stopWhen(
         'Wrong: the removed server answers A, although the write of B was done.',
         READING_CLIENT_NAME,
         operationReturnedValue('get x at n2', 'A'),
@@ -307,19 +303,19 @@ export const REMOVED_MEMBER_LEASE_SCENARIOS = [
   ),
   trial('With a lease', CUT_OFF, [
     begin('The bar of each server is its lease. The middle is about to lose its links.'),
-    pauseTutorialWhen(
+    stopWhen(
       'The middle could not renew its lease, and it has ended.',
       'n2',
       negateCondition(serversHaveLease('n2')),
       chainHasMembers('n1 n2 n3'),
     ),
-    pauseTutorialWhen(
+    stopWhen(
       'Only now does the coordinator remove the middle.',
       'n2 coordinator-1',
       chainHasMembers('n1 n3'),
     ),
     LEFT_BEHIND,
-    pauseTutorialWhen(
+    stopWhen(
       'Right: without its lease, the removed server gives no answer. The reader can ask another one.',
       READING_CLIENT_NAME,
       operationHasState('get x at n2', 'failed'),
@@ -329,12 +325,12 @@ export const REMOVED_MEMBER_LEASE_SCENARIOS = [
 ]
 
 const mirrorHas =
-  (wanted: string): ViewAndVerdictPredicate =>
+  (wanted: string): StopCondition =>
   ({ clients }) =>
     clients.some(({ mirror }) => `${mirror?.value} ${mirror?.state}` === wanted)
 
 const readThroughMirror = (afterMs: number) => timedGetAction(STORY_MS + afterMs, READING_CLIENT_NAME, 'x')
-const MIRRORED = pauseTutorialWhen(
+const MIRRORED = stopWhen(
   'The reader has a mirror, in which A is clean.',
   READING_CLIENT_NAME,
   mirrorHas('A clean'),
@@ -346,7 +342,7 @@ export const MIRROR_SCENARIOS = [
     [readThroughMirror(0)],
     [
       MIRRORED,
-      pauseTutorialWhen(
+      stopWhen(
         'The reader has A at once. It has sent no message.',
         READING_CLIENT_NAME,
         operationReturnedValue('get x', 'A'),
@@ -360,27 +356,27 @@ export const MIRROR_SCENARIOS = [
     [slow('n2', 'n3', 15), WRITE, readThroughMirror(130)],
     [
       MIRRORED,
-      pauseTutorialWhen(
+      stopWhen(
         'The head holds the write back, and first warns the mirror.',
         'n1',
         messageIsInFlight(`n1>${READING_CLIENT_NAME}`, 'notice'),
         replicasHaveKeyVersions('n1', 'A clean'),
       ),
-      pauseTutorialWhen(
+      stopWhen(
         'The mirror has marked its value as dirty, and confirms that. Then the write may begin.',
         READING_CLIENT_NAME,
         mirrorHas('A dirty'),
         messageIsInFlight(`${READING_CLIENT_NAME}>n1`, 'confirms'),
         replicasHaveKeyVersions('n1', 'A clean'),
       ),
-      pauseTutorialWhen(
+      stopWhen(
         'A read finds the dirty value, so it has asked the chain. B is not committed yet, and it gets A.',
         READING_CLIENT_NAME,
         operationReturnedValue('get x', 'A'),
         operationLatencyInRange('get x', [10, 500]),
         replicasHaveKeyVersions('n3', 'A clean'),
       ),
-      pauseTutorialWhen(
+      stopWhen(
         'The write is done, and the head has sent B to the mirror, where it is clean.',
         READING_CLIENT_NAME,
         mirrorHas('B clean'),

@@ -3,9 +3,9 @@
  * part of the URL: `replicas=5&crash=first@1200`.
  */
 import {
-  type ProtocolRaceSettings,
   RACE_BASE_DURATION_MS,
   RACE_PROTOCOL_NAMES,
+  type RaceConditions,
   REPLICA_POSITIONS,
 } from './conditions.ts'
 
@@ -21,18 +21,12 @@ export const RACE_SETTING_SLIDERS = [
 export const COMPARED_PROTOCOLS_MIN = 2
 export const COMPARED_PROTOCOLS_MAX = 4
 
-const fieldsOf = ({ crash, ...others }: ProtocolRaceSettings): string[] => [
+const fieldsOf = ({ crash, ...others }: RaceConditions): string[] => [
   ...Object.entries(others).map(([name, value]) => `${name}=${value}`),
   `crash=${crash === null ? 'none' : `${crash.position}@${crash.atMs}`}`,
 ]
 
-export function encodeRaceSettingChanges({
-  from,
-  to,
-}: {
-  from: ProtocolRaceSettings
-  to: ProtocolRaceSettings
-}): string {
+export function encodeRaceSettingChanges({ from, to }: { from: RaceConditions; to: RaceConditions }): string {
   const before = fieldsOf(from)
   return fieldsOf(to)
     .filter((field) => !before.includes(field))
@@ -40,14 +34,11 @@ export function encodeRaceSettingChanges({
 }
 
 /** Applies changes. Those that are unknown or out of range are ignored. */
-export function applyRaceSettingChanges(
-  conditions: ProtocolRaceSettings,
-  changes: string,
-): ProtocolRaceSettings {
+export function applyRaceSettingChanges(conditions: RaceConditions, changes: string): RaceConditions {
   return Object.assign({}, conditions, ...changes.split('&').map(changeOf))
 }
 
-function changeOf(field: string): Partial<ProtocolRaceSettings> {
+function changeOf(field: string): Partial<RaceConditions> {
   const [name = '', value = ''] = field.split('=')
   const [where, when] = value.split('@')
   const position = REPLICA_POSITIONS.find((each) => each === where)

@@ -29,7 +29,7 @@ export const RACE_PROTOCOL_NAMES = Object.keys(RACE_PROTOCOLS) as readonly RaceP
 export const REPLICA_POSITIONS = ['first', 'second', 'last'] as const
 export type ReplicaPosition = (typeof REPLICA_POSITIONS)[number]
 
-export interface ProtocolRaceSettings {
+export interface RaceConditions {
   readonly seed: number
   readonly protocols: readonly RaceProtocolName[]
   readonly replicas: number
@@ -66,20 +66,18 @@ export const RACE_BASE_DURATION_MS = healthy.seconds * 1000
 /** The simulation continues for at least this long after a crash, so that the recovery can be seen. */
 const RECOVERY_MS = 4000
 
-export const raceDurationMs = ({ crash }: ProtocolRaceSettings): number =>
+export const raceDurationMs = ({ crash }: RaceConditions): number =>
   Math.max(RACE_BASE_DURATION_MS, (crash?.atMs ?? 0) + RECOVERY_MS)
 
-export const replicaIndexAtPosition = (
-  position: ReplicaPosition,
-  { replicas }: ProtocolRaceSettings,
-): number => ({ first: 0, second: 1, last: replicas - 1 })[position]
+export const replicaIndexAtPosition = (position: ReplicaPosition, { replicas }: RaceConditions): number =>
+  ({ first: 0, second: 1, last: replicas - 1 })[position]
 
 /**
  * Returns how many replicas are at site A, one of two data centres. Site A gets the first replicas, just
  * enough for a majority. This is the best placement for every protocol: a leader has its majority nearby, and
  * a chain crosses between the sites only once.
  */
-export const replicaCountInMajoritySite = ({ replicas }: ProtocolRaceSettings): number =>
+export const replicaCountInMajoritySite = ({ replicas }: RaceConditions): number =>
   Math.floor(replicas / 2) + 1
 
 export interface RaceWorkloadRequest {
@@ -94,7 +92,7 @@ export interface RaceWorkloadRequest {
  * Generates all requests in advance. Their times do not depend on the answers, so a slow protocol gets as
  * many requests as a fast one.
  */
-export function generateRaceRequests(conditions: ProtocolRaceSettings): RaceWorkloadRequest[] {
+export function generateRaceRequests(conditions: RaceConditions): RaceWorkloadRequest[] {
   const rng = new Rng(conditions.seed).fork('requests')
   const requests: RaceWorkloadRequest[] = [
     { atMs: 0, client: 0, kind: 'write', key: 'k0' },

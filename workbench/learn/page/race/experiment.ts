@@ -15,9 +15,9 @@ import {
 import healthy from '../../../compare/experiments/race/healthy.json' with { type: 'json' }
 import type { TestbedOptions } from '../../../compare/simulate/testbed.ts'
 import {
-  type ProtocolRaceSettings,
   RACE_MACHINE_AND_NETWORK_TIMINGS,
   RACE_PROTOCOL_NAMES,
+  type RaceConditions,
   type RaceProtocolName,
   type ReplicaPosition,
   raceDurationMs,
@@ -26,9 +26,10 @@ import {
 } from './conditions.ts'
 
 /**
- * Reads a file of workbench/compare/experiments/race. @throws {RangeError} it is not one point with an offered rate.
+ * Reads a file of workbench/compare/experiments/race. @throws {RangeError} it is not one point with an
+ * offered rate.
  */
-export function experimentToRaceSettings(description: ExperimentDescription): ProtocolRaceSettings {
+export function experimentToRaceConditions(description: ExperimentDescription): RaceConditions {
   const { seed, contenders, points } = buildExperiment(description)
   const [point] = points
   if (point?.loop.type !== 'open' || points.length > 1) throw new RangeError('a race has one offered rate')
@@ -56,9 +57,9 @@ export function experimentToRaceSettings(description: ExperimentDescription): Pr
 const positionAt = (index: number): ReplicaPosition => (['first', 'second'] as const)[index] ?? 'last'
 
 /** Returns the machines and the network on which one protocol runs under these conditions. */
-export function raceSettingsToTestbedOptions(
+export function raceConditionsToTestbedOptions(
   protocol: RaceProtocolName,
-  conditions: ProtocolRaceSettings,
+  conditions: RaceConditions,
 ): Omit<TestbedOptions, 'rng'> {
   const { contenders, points, costs } = buildExperiment({
     ...descriptionOf(conditions),
@@ -70,7 +71,7 @@ export function raceSettingsToTestbedOptions(
   return { contender, point, costs }
 }
 
-function descriptionOf(conditions: ProtocolRaceSettings): ExperimentDescription {
+function descriptionOf(conditions: RaceConditions): ExperimentDescription {
   const { replicas, rate, readPercent, slowness, slow, distanceMs, crash } = conditions
   const nameAt = (position: ReplicaPosition) =>
     replicaNameAtIndex(replicaIndexAtPosition(position, conditions))

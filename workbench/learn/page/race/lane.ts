@@ -12,21 +12,21 @@ import { Rng } from '../../../sim/kernel/rng.ts'
 import { toCommandAndCheckerInput } from '../board/visitor-client.ts'
 import {
   generateRaceRequests,
-  type ProtocolRaceSettings,
+  type RaceConditions,
   type RaceProtocolName,
   type RaceWorkloadRequest,
   raceDurationMs,
   WORKLOAD_KEYS,
 } from './conditions.ts'
-import { raceSettingsToTestbedOptions } from './experiment.ts'
+import { raceConditionsToTestbedOptions } from './experiment.ts'
 import {
+  type LaneRecord,
+  type LaneView,
   type MessagePurpose,
   memberReplicasAtTime,
   type ProtocolMembersAndMessages,
-  type ProtocolPanelDataSource,
-  type ProtocolPanelView,
-  type ProtocolRunRecord,
   protocolStatisticsAtTime,
+  type RaceLane,
   raceClientViewAtTime,
   replicaBusyFractionsAtTime,
 } from './record.ts'
@@ -38,16 +38,16 @@ const TIMEOUT_MS = 60_000
  * A client has at most this many reads and this many writes in flight. Further requests wait in a queue, and
  * the wait counts towards their latency.
  */
-const WINDOW = 24
+const IN_FLIGHT_MAX = 24
 
 /**
  * A lane is one protocol's part of a race. It holds a simulated cluster of real
  * servers and clients, and the record of its run.
  */
-export class ProtocolRunSimulator implements ProtocolPanelDataSource {
+export class SimulatedLane implements RaceLane {
   readonly protocol: RaceProtocolName
-  readonly conditions: ProtocolRaceSettings
-  readonly record: ProtocolRunRecord
+  readonly conditions: RaceConditions
+  readonly record: LaneRecord
   readonly history: HistoryRecorder
   /** The simulation has been recorded up to this time. The value is negative until the cluster is ready. */
   recordedMs = -1
@@ -58,7 +58,7 @@ export class ProtocolRunSimulator implements ProtocolPanelDataSource {
   #names: readonly string[] = []
   readonly #windows = new Map<string, { open: number; readonly queue: RaceWorkloadRequest[] }>()
 
-  constructor(protocol: RaceProtocolName, conditions: ProtocolRaceSettings) {
+  constructor(protocol: RaceProtocolName, conditions: RaceConditions) {
     this.protocol = protocol
     this.conditions = conditions
     this.record = {
@@ -69,7 +69,7 @@ export class ProtocolRunSimulator implements ProtocolPanelDataSource {
       lineups: [],
     }
     this.#testbed = new SimulatedTestbed({
-      ...raceSettingsToTestbedOptions(protocol, conditions),
+      ...raceConditionsToTestbedOptions(protocol, conditions),
       rng: new Rng(conditions.seed).fork('race'),
       listens: 'always', // a real client would begin to after three writes, and a race may have only one
     })
@@ -99,7 +99,7 @@ export class ProtocolRunSimulator implements ProtocolPanelDataSource {
     return { members: memberReplicasAtTime(this.record, nowMs), flying }
   }
 
-  viewAt(nowMs: number): ProtocolPanelView {
+  viewAt(nowMs: number): LaneView {
     const { record, conditions } = this
     return {
       ...this.trafficAt(nowMs),
@@ -155,7 +155,7 @@ export class ProtocolRunSimulator implements ProtocolPanelDataSource {
     const name = `${request.client} ${request.kind}`
     const slots = this.#windows.get(name) ?? { open: 0, queue: [] }
     this.#windows.set(name, slots)
-    if (slots.open === WINDOW) {
+    if (slots.open === IN_FLIGHT_MAX) {
       slots.queue.push(request)
       return
     }
@@ -214,7 +214,7 @@ const CLIENT_PURPOSES: Readonly<Record<string, MessagePurpose>> = {
 }
 
 /** Returns the purpose of each message in a batch. Between replicas, a message with a value is a write. */
-function purposesIn(batch: MessageBatch, { valueBytes }: ProtocolRaceSettings): MessagePurpose[] {
+function purposesIn(batch: MessageBatch, { valueBytes }: RaceConditions): MessagePurpose[] {
   if (batch.type !== 'chain') return batch.messages.map(({ type }) => CLIENT_PURPOSES[type] ?? 'other')
   // Probes serve the manager, and are the same in all protocols. So they are not shown.
   const items = batch.items.filter(({ message }) => !isHealthProbeOrReply(message))

@@ -12,20 +12,20 @@ import slow from '../../../compare/experiments/race/slow.json' with { type: 'jso
 import tailDies from '../../../compare/experiments/race/tail-dies.json' with { type: 'json' }
 import twoSites from '../../../compare/experiments/race/two-sites.json' with { type: 'json' }
 import writes from '../../../compare/experiments/race/writes.json' with { type: 'json' }
-import type { ProtocolRacePausePoint, ProtocolRaceScenario } from '../chapters/chapter.ts'
+import type { ProtocolRaceScenario, RaceStop } from '../chapters/chapter.ts'
 import {
   LOAD_START_MS,
-  type ProtocolRaceSettings,
   RACE_BASE_DURATION_MS,
+  type RaceConditions,
   type RaceProtocolName,
   raceDurationMs,
 } from './conditions.ts'
-import { experimentToRaceSettings } from './experiment.ts'
+import { experimentToRaceConditions } from './experiment.ts'
 
 /** At this time the lease of the replica that has crashed is not over yet. */
 const OUTAGE_MS = 1240
 
-const stop = (atMs: number, text: string, ...look: RaceProtocolName[]): ProtocolRacePausePoint => ({
+const stop = (atMs: number, text: string, ...look: RaceProtocolName[]): RaceStop => ({
   atMs,
   text,
   look,
@@ -35,9 +35,7 @@ const stop = (atMs: number, text: string, ...look: RaceProtocolName[]): Protocol
  * The stops and their sentences for a run whose conditions the visitor has changed. The sentences
  * are general, because the outcome is not known in advance.
  */
-export const pausePointsForCustomRace = (
-  conditions: ProtocolRaceSettings,
-): readonly ProtocolRacePausePoint[] => [
+export const stopsForCustomRace = (conditions: RaceConditions): readonly RaceStop[] => [
   stop(0, 'This race runs under your own conditions. Which protocol will win?'),
   stop(
     raceDurationMs(conditions),
@@ -48,12 +46,12 @@ export const pausePointsForCustomRace = (
 const race = (
   id: string,
   file: { readonly title: string },
-  stops: readonly ProtocolRacePausePoint[],
+  stops: readonly RaceStop[],
 ): ProtocolRaceScenario => ({
   kind: 'race',
   id,
   title: file.title,
-  conditions: experimentToRaceSettings(parseExperimentDescription(file)),
+  conditions: experimentToRaceConditions(parseExperimentDescription(file)),
   stops,
   watch: ['Predict the winner, and then press Play.', 'Move a slider, and the race runs again.'],
   outcome: stops.at(-1)?.text ?? '',

@@ -1,5 +1,5 @@
 /** The record of one protocol's run, and the statistics that are computed from it for any moment. */
-import type { ProtocolRaceSettings, RaceProtocolName, RaceWorkloadRequest } from './conditions.ts'
+import type { RaceConditions, RaceProtocolName, RaceWorkloadRequest } from './conditions.ts'
 
 /** The purpose of a message: a client's read, a value that is written, or the rest of the protocol. */
 export const MESSAGE_PURPOSES = ['read', 'write', 'other'] as const
@@ -24,33 +24,33 @@ export interface AnsweredRequest {
   readonly tookMs: number
 }
 
-interface Work {
+interface BusyInterval {
   readonly replica: number
   readonly purpose: MessagePurpose
   readonly fromMs: number
   readonly untilMs: number
 }
 
-export interface ProtocolRunRecord {
+export interface LaneRecord {
   readonly requests: readonly RaceWorkloadRequest[]
   readonly flights: MessageBatchInFlight[]
   readonly answers: AnsweredRequest[]
-  readonly work: Work[]
+  readonly work: BusyInterval[]
   /** The list of members after each change of the membership. The first member of a list takes the writes. */
   readonly lineups: { readonly atMs: number; readonly members: readonly number[] }[]
 }
 
 /** Latencies in ms. Each is null until the first answer has arrived. */
-export interface ProtocolRunLatencies {
+export interface LaneLatencies {
   readonly median: number | null
   readonly p99: number | null
   readonly medianAtA: number | null
   readonly medianAtB: number | null
 }
 
-export interface ProtocolRunStatistics {
-  readonly read: ProtocolRunLatencies
-  readonly write: ProtocolRunLatencies
+export interface LaneStatistics {
+  readonly read: LaneLatencies
+  readonly write: LaneLatencies
   /** Requests that have no answer yet. */
   readonly waiting: number
   /**
@@ -70,8 +70,8 @@ export interface ProtocolMembersAndMessages {
 }
 
 /** Everything that the page shows for one protocol at one moment, except its latency chart. */
-export interface ProtocolPanelView extends ProtocolMembersAndMessages {
-  readonly figures: ProtocolRunStatistics
+export interface LaneView extends ProtocolMembersAndMessages {
+  readonly figures: LaneStatistics
   readonly busy: readonly Readonly<Record<MessagePurpose, number>>[]
   /** The newest answer of each client, or null if the client has not sent a request yet. */
   readonly clients: readonly (
@@ -85,13 +85,13 @@ export interface ProtocolPanelView extends ProtocolMembersAndMessages {
  * One protocol's lane in a race. Its data comes either from a running simulation
  * or from a precomputed still picture.
  */
-export interface ProtocolPanelDataSource {
+export interface RaceLane {
   readonly protocol: RaceProtocolName
-  readonly conditions: ProtocolRaceSettings
+  readonly conditions: RaceConditions
   readonly recordedMs: number
-  readonly record: Pick<ProtocolRunRecord, 'answers'>
+  readonly record: Pick<LaneRecord, 'answers'>
   trafficAt(nowMs: number): ProtocolMembersAndMessages
-  viewAt(nowMs: number): ProtocolPanelView
+  viewAt(nowMs: number): LaneView
 }
 
 const BUSY_WINDOW_MS = 1000
@@ -99,9 +99,9 @@ const BUSY_WINDOW_MS = 1000
 const SILENCE_MS = 600
 
 export function protocolStatisticsAtTime(
-  { requests, answers, flights }: ProtocolRunRecord,
+  { requests, answers, flights }: LaneRecord,
   nowMs: number,
-): ProtocolRunStatistics {
+): LaneStatistics {
   const given = answers.filter(({ atMs }) => atMs <= nowMs)
   const messages = flights.reduce((sum, flight) => sum + (flight.sentMs <= nowMs ? flight.messages : 0), 0)
   const answered = new Set(given.map(({ request }) => request))
@@ -124,7 +124,7 @@ export function protocolStatisticsAtTime(
   }
 }
 
-function latencyOf(answers: AnsweredRequest[]): ProtocolRunLatencies {
+function latencyOf(answers: AnsweredRequest[]): LaneLatencies {
   answers.sort((a, b) => a.tookMs - b.tookMs)
   const rank = (some: readonly AnsweredRequest[], share: number) =>
     some[Math.ceil(some.length * share) - 1]?.tookMs ?? null
@@ -139,7 +139,7 @@ function latencyOf(answers: AnsweredRequest[]): ProtocolRunLatencies {
 
 /** Returns the fraction of the last `windowMs` that a replica spent on each kind of message. */
 export function replicaBusyFractionsAtTime(
-  record: ProtocolRunRecord,
+  record: LaneRecord,
   at: { replica: number; nowMs: number },
   windowMs = BUSY_WINDOW_MS,
 ): Record<MessagePurpose, number> {
@@ -152,13 +152,13 @@ export function replicaBusyFractionsAtTime(
   return busy
 }
 
-export const memberReplicasAtTime = ({ lineups }: ProtocolRunRecord, nowMs: number): readonly number[] =>
+export const memberReplicasAtTime = ({ lineups }: LaneRecord, nowMs: number): readonly number[] =>
   lineups.findLast(({ atMs }) => atMs <= nowMs)?.members ?? []
 
 export function raceClientViewAtTime(
-  { answers, requests }: ProtocolRunRecord,
+  { answers, requests }: LaneRecord,
   { client, nowMs }: { client: number; nowMs: number },
-): ProtocolPanelView['clients'][number] {
+): LaneView['clients'][number] {
   const given = answers.filter(({ request, atMs }) => request.client === client && atMs <= nowMs)
   const asked = requests.filter((request) => request.client === client && request.atMs < nowMs)
   const last = given.at(-1)

@@ -9,12 +9,12 @@
  */
 import type { ProtocolRaceScenario } from '../chapters/chapter.ts'
 import { generateRaceRequests, type RaceProtocolName } from './conditions.ts'
-import type { ProtocolPanelDataSource, ProtocolPanelView } from './record.ts'
+import type { LaneView, RaceLane } from './record.ts'
 
-export interface PrecomputedProtocolPanelViews {
+export interface RaceStills {
   readonly protocol: RaceProtocolName
   /** The picture for each moment at which playback pauses. */
-  readonly views: readonly ProtocolPanelView[]
+  readonly views: readonly LaneView[]
   /** The latency of each request in ms, within 5 %, for the chart. Null for a request without an answer. */
   readonly timesMs: readonly (number | null)[]
 }
@@ -23,13 +23,10 @@ export interface PrecomputedProtocolPanelViews {
  * Parses a file of still pictures. Returns one picture for each protocol and each stop of the
  * playback. A picture's `recordedMs` is the time of its stop.
  */
-export function decodePrecomputedProtocolPanels(
-  { conditions, stops }: ProtocolRaceScenario,
-  text: string,
-): ProtocolPanelDataSource[] {
+export function decodeStills({ conditions, stops }: ProtocolRaceScenario, text: string): RaceLane[] {
   const requests = generateRaceRequests(conditions)
   return (text.match(/.+/g) ?? []).flatMap((line) => {
-    const { protocol, views, timesMs } = JSON.parse(line) as PrecomputedProtocolPanelViews
+    const { protocol, views, timesMs } = JSON.parse(line) as RaceStills
     const answers = requests
       .flatMap((request, i) => {
         const tookMs = timesMs[i] ?? null

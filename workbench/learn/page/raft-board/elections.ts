@@ -24,21 +24,21 @@ export function simulateElectionPerCandidate(
   )
   const winners: string[] = []
   const tries = Object.keys(logs).flatMap((id) => {
-    const board = new ScriptedRaftCluster({ logs })
-    board.stand(id)
-    const voters = board
+    const cluster = new ScriptedRaftCluster({ logs })
+    cluster.stand(id)
+    const voters = cluster
       .deliver(2)
       .flatMap(({ from, message }) => (message.type === 'vote-reply' && message.granted ? [from] : []))
-    board.settle(() => board.leaders.length > 0)
-    const won = board.leaders.includes(id)
+    cluster.settle(() => cluster.leaders.length > 0)
+    const won = cluster.leaders.includes(id)
     if (won) winners.push(id)
     const support =
       voters.length === 0
         ? 'Every other log is more up to date, so nobody else votes for it.'
         : `Its log is up to date enough for ${listOf(voters)}.`
     const result = won ? 'With its own vote, it has a majority, and is elected.' : 'It is not elected.'
-    board.draw(`Suppose that ${id} times out first. ${support} ${result}`, { tone: won ? 'good' : 'plain' })
-    return board.frames
+    cluster.draw(`Suppose that ${id} times out first. ${support} ${result}`, { tone: won ? 'good' : 'plain' })
+    return cluster.frames
   })
   start.draw(`With these logs, ${listOf(winners)} can be elected. The timers decide who tries first.`)
   return [...start.frames.slice(0, 1), ...tries, ...start.frames.slice(1)]

@@ -6,11 +6,14 @@ import type { Chapter, ChapterScenario } from '../chapters/chapter.ts'
 import { CHAPTERS } from '../chapters/chapters.ts'
 import { formatGuideUrlFragment } from '../chapters/position.ts'
 import { builtPageDirectory } from './page-files.ts'
-import { renderRacePictures, renderSlideshowPictures, renderTutorialRunPictures } from './pictures/figures.ts'
+import { renderGuidedRunPictures, renderRacePictures, renderSlideshowPictures } from './pictures/figures.ts'
 import { renderOperationHistoryPictures } from './pictures/history.ts'
 import { type CaptionedPicture, htmlSpan } from './pictures/parts.ts'
 
-/** The files of docs/learning/guide as HTML, by their names on the site. workbench/learn/page/guide-text.ts builds them. */
+/**
+ * The files of docs/learning/guide as HTML, by their names on the site. workbench/learn/page/guide-text.ts
+ * builds them.
+ */
 type Texts = Readonly<Record<string, { readonly title: string; readonly html: string }>>
 /** The files of workbench/learn/page/race/stills, by the ids of their races. */
 type Stills = Readonly<Record<string, string>>
@@ -112,5 +115,5 @@ async function stopsOf(
   if (scenario.kind === 'stage') return renderSlideshowPictures(scenario.frames())
   if (scenario.kind === 'race') return renderRacePictures(scenario, stills[scenario.id] ?? '')
   if (scenario.kind === 'history') return renderOperationHistoryPictures(scenario.bars)
-  return renderTutorialRunPictures(scenario, number)
+  return renderGuidedRunPictures(scenario, number)
 }

@@ -20,18 +20,18 @@ export function singleServerPowerLossScene({
   readonly durable: boolean
 }): readonly SlideshowFrame[] {
   const server: OneServer = { durable, x: null, disk: null }
-  const story = new SlideshowBuilder([
+  const slideshow = new SlideshowBuilder([
     createSlideshowNode('client', 'client'),
     createSlideshowNode('server', 'server', { values: valuesOf(server) }),
   ])
-  story.draw('There is one server and one client. The data has no other copy.')
-  const put = story.call('client', 'put x = A', { f: 'put', key: 'x', value: 'A' })
-  story.draw('The client writes.', { arrows: [createSlideshowArrow('client', 'server', SAYS.put('A'))] })
+  slideshow.draw('There is one server and one client. The data has no other copy.')
+  const put = slideshow.call('client', 'put x = A', { f: 'put', key: 'x', value: 'A' })
+  slideshow.draw('The client writes.', { arrows: [createSlideshowArrow('client', 'server', SAYS.put('A'))] })
   server.x = 'A'
   if (durable) server.disk = 'A'
-  story.change('server', { values: valuesOf(server) })
-  story.answer(put, {})
-  story.draw(
+  slideshow.change('server', { values: valuesOf(server) })
+  slideshow.answer(put, {})
+  slideshow.draw(
     durable
       ? 'The server writes to its disk, waits until the data is safe there, and only then answers.'
       : 'The server keeps the value in memory, and answers.',
@@ -40,22 +40,25 @@ export function singleServerPowerLossScene({
     },
   )
   server.x = null
-  story.change('server', { state: 'down', values: valuesOf(server) })
-  story.draw('The power fails. The content of the memory is lost.', { tone: 'bad' })
-  const lost = story.call('client', 'get x', { f: 'get', key: 'x' })
-  story.draw('The client reads, and gets no answer. With a single server, one failure stops the service.', {
-    arrows: [createSlideshowArrow('client', 'server', SAYS.get, 'lost')],
-    tone: 'bad',
-  })
+  slideshow.change('server', { state: 'down', values: valuesOf(server) })
+  slideshow.draw('The power fails. The content of the memory is lost.', { tone: 'bad' })
+  const lost = slideshow.call('client', 'get x', { f: 'get', key: 'x' })
+  slideshow.draw(
+    'The client reads, and gets no answer. With a single server, one failure stops the service.',
+    {
+      arrows: [createSlideshowArrow('client', 'server', SAYS.get, 'lost')],
+      tone: 'bad',
+    },
+  )
   server.x = server.disk
-  story.change('server', { state: 'up', values: valuesOf(server) })
-  story.draw(
+  slideshow.change('server', { state: 'up', values: valuesOf(server) })
+  slideshow.draw(
     durable
       ? 'The power returns. The server reads its disk.'
       : 'The power returns. The server starts with nothing.',
   )
-  story.answer(lost, { found: server.x === null ? null : { value: server.x } })
-  story.draw(
+  slideshow.answer(lost, { found: server.x === null ? null : { value: server.x } })
+  slideshow.draw(
     durable
       ? 'The client tries again, and finds its write. It had to wait until the server was back.'
       : 'The client tries again, and finds nothing, although its write was acknowledged.',
@@ -67,5 +70,5 @@ export function singleServerPowerLossScene({
       tone: durable ? 'good' : 'bad',
     },
   )
-  return story.frames
+  return slideshow.frames
 }

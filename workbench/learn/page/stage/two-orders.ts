@@ -18,27 +18,27 @@ const ARRIVALS: readonly { readonly copy: Copy; readonly from: string; readonly 
 
 export function divergentWriteOrderScene(): readonly SlideshowFrame[] {
   const x: Record<Copy, string> = { n1: '', n2: '' }
-  const story = new SlideshowBuilder([
+  const slideshow = new SlideshowBuilder([
     createSlideshowNode('Ann', 'client'),
     ...COPIES.map((copy) => createSlideshowNode(copy, 'copy')),
     createSlideshowNode('Bob', 'client'),
   ])
-  story.draw('There are two copies of x. Clients write to both, and wait for both answers.')
+  slideshow.draw('There are two copies of x. Clients write to both, and wait for both answers.')
   const puts = {
-    Ann: story.call('Ann', 'put x = A', { f: 'put', key: 'x', value: 'A' }),
-    Bob: story.call('Bob', 'put x = B', { f: 'put', key: 'x', value: 'B' }),
+    Ann: slideshow.call('Ann', 'put x = A', { f: 'put', key: 'x', value: 'A' }),
+    Bob: slideshow.call('Bob', 'put x = B', { f: 'put', key: 'x', value: 'B' }),
   }
-  story.draw('Ann writes A, and Bob writes B, at the same time.')
+  slideshow.draw('Ann writes A, and Bob writes B, at the same time.')
   for (const { copy, from, value } of ARRIVALS) {
     x[copy] = value
-    story.change(copy, { values: [{ value }] })
-    story.draw(`${copy} gets ${value} from ${from}.`, {
+    slideshow.change(copy, { values: [{ value }] })
+    slideshow.draw(`${copy} gets ${value} from ${from}.`, {
       arrows: [createSlideshowArrow(from, copy, SAYS.copy(value))],
     })
   }
-  story.answer(puts.Ann, {})
-  story.answer(puts.Bob, {})
-  story.draw(
+  slideshow.answer(puts.Ann, {})
+  slideshow.answer(puts.Bob, {})
+  slideshow.draw(
     `Both writes are answered with ok. n1 has ${x.n1}, and n2 has ${x.n2}: each copy keeps the write that arrived last.`,
     {
       tone: 'bad',
@@ -50,18 +50,18 @@ export function divergentWriteOrderScene(): readonly SlideshowFrame[] {
     ['Bob', 'n2'],
     ['Bob', 'n1'],
   ] as const) {
-    const get = story.call(reader, `get x at ${copy}`, { f: 'get', key: 'x' })
-    story.draw(`${reader} reads at ${copy}.`, { arrows: [createSlideshowArrow(reader, copy, SAYS.get)] })
-    story.answer(get, { found: { value: x[copy] } })
-    story.draw(`${reader} gets ${x[copy]}.`, {
+    const get = slideshow.call(reader, `get x at ${copy}`, { f: 'get', key: 'x' })
+    slideshow.draw(`${reader} reads at ${copy}.`, { arrows: [createSlideshowArrow(reader, copy, SAYS.get)] })
+    slideshow.answer(get, { found: { value: x[copy] } })
+    slideshow.draw(`${reader} gets ${x[copy]}.`, {
       arrows: [createSlideshowArrow(copy, reader, SAYS.got(x[copy]))],
     })
   }
-  story.draw(
+  slideshow.draw(
     'Ann sees B and then A. Bob sees A and then B. No server has failed, but the copies stay different for ever.',
     {
       tone: 'bad',
     },
   )
-  return story.frames
+  return slideshow.frames
 }

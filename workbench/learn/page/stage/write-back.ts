@@ -25,7 +25,7 @@ const KEY = asKey('x')
 const textOf = (value: Uint8Array | null | undefined) => (value ? new TextDecoder().decode(value) : 'nothing')
 
 class Quorum {
-  readonly story = new SlideshowBuilder([
+  readonly slideshow = new SlideshowBuilder([
     createSlideshowNode('Ann', 'client'),
     ...NAMES.map((name) => createSlideshowNode(name, 'replica')),
     createSlideshowNode('Bob', 'client'),
@@ -47,7 +47,7 @@ class Quorum {
   ask(client: string, name: string, value?: string): void {
     const text = value === undefined ? 'get x' : `put x = ${value}`
     const request = asRequestId(
-      this.story.call(
+      this.slideshow.call(
         client,
         text,
         value === undefined ? { f: 'get', key: KEY } : { f: 'put', key: KEY, value },
@@ -79,11 +79,11 @@ class Quorum {
   draw(caption: string, drawn: SlideshowFrameOptions = {}): void {
     for (const { self, registers } of this.#members) {
       const { value, tag } = registers.synced(KEY)
-      this.story.change(nameOf(self), {
+      this.slideshow.change(nameOf(self), {
         values: [{ value: value && textOf(value), note: `tag ${tag.counter}` }],
       })
     }
-    this.story.draw(caption, { ...drawn, arrows: this.#arrows.splice(0) })
+    this.slideshow.draw(caption, { ...drawn, arrows: this.#arrows.splice(0) })
   }
 
   #step(from: number, event: AbdEvent): void {
@@ -93,7 +93,7 @@ class Quorum {
       send: (to, message) => this.#inFlight.push({ from, to, message }),
       reply: (request, result) => {
         const value = result.type === 'values' ? textOf(result.values[0]?.value) : null
-        this.story.answer(request, value === null ? {} : { found: { value } })
+        this.slideshow.answer(request, value === null ? {} : { found: { value } })
         this.#arrows.push(
           createSlideshowArrow(
             nameOf(from),
@@ -149,12 +149,12 @@ export function quorumReadWriteBackScene({
       ? 'n2 and n3 have B, so Bob gets it again. After the write-back, every quorum would find it.'
       : 'n2 and n3 agree on A, so Bob gets it, after he has seen B. This read is stale.',
   )
-  const isLinearizable = checkSceneLinearizable(quorum.story.frames)?.conclusion === 'linearizable'
+  const isLinearizable = checkSceneLinearizable(quorum.slideshow.frames)?.conclusion === 'linearizable'
   quorum.draw(
     isLinearizable
       ? 'The checker says: linearizable. The open write of Ann can take effect before both reads.'
       : 'The checker says: not linearizable. The open write of Ann would have to come before the first read, but after the second.',
     { tone: isLinearizable ? 'good' : 'bad', cites: 'Attiya, Bar-Noy and Dolev, 1995' },
   )
-  return quorum.story.frames
+  return quorum.slideshow.frames
 }

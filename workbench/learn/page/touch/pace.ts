@@ -3,12 +3,12 @@
  * pressed, long waits pass quickly, and time stands still when nothing is due.
  */
 import { isLeaderless } from '../../../../protocol/replication.ts'
-import type { InteractiveSimulation } from '../board/board.ts'
+import type { Board } from '../board/board.ts'
 import { isCoordinatorMessage } from '../board/view.ts'
 import { isHolding, repairInWords } from './situation.ts'
 
 /** Returns the virtual time that passes in one unit of real time, or 0 if time should stand still. */
-export type Pacer = (board: InteractiveSimulation) => number
+export type Pacer = (board: Board) => number
 
 const SPEEDS = { betweenServers: 1 / 90, withClient: 1 / 40, unseen: 0.25, retry: 0.2, waiting: 2 }
 /** After the last message, a disk or a timer may still cause the next one within this time. */

@@ -1,6 +1,6 @@
 /** Says in words what the cluster that a reader can touch is doing, or is waiting for. */
 import { isLeaderless } from '../../../../protocol/replication.ts'
-import type { InteractiveSimulationOptions } from '../board/options.ts'
+import type { BoardOptions } from '../board/options.ts'
 import { remainingLeaseFraction, type SimulatedClusterView } from '../board/view.ts'
 
 export const isHolding = ({ messages }: SimulatedClusterView): boolean =>
@@ -40,14 +40,11 @@ export function repairInWords(view: SimulatedClusterView, wantedMembers: number)
     : 'The servers learn of the new chain.'
 }
 
-export function situationInWords(view: SimulatedClusterView, options: InteractiveSimulationOptions): string {
+export function situationInWords(view: SimulatedClusterView, options: BoardOptions): string {
   return isLeaderless(options.replication) ? quorumInWords(view, options) : chainInWords(view, options)
 }
 
-function chainInWords(
-  view: SimulatedClusterView,
-  { replicationFactor }: InteractiveSimulationOptions,
-): string {
+function chainInWords(view: SimulatedClusterView, { replicationFactor }: BoardOptions): string {
   const members = view.configs[0]?.members.map(({ server }) => server) ?? []
   const working = workingServers(view).map(({ name }) => name)
   const spare = working.find((name) => !members.includes(name))
@@ -68,7 +65,7 @@ function chainInWords(
   )
 }
 
-function quorumInWords(view: SimulatedClusterView, { replication }: InteractiveSimulationOptions): string {
+function quorumInWords(view: SimulatedClusterView, { replication }: BoardOptions): string {
   if (2 * workingServers(view).length <= view.servers.length)
     return 'No majority works, so nothing is answered. Bring a server back.'
   if (view.clients.some(({ operations }) => operations.at(-1)?.state === 'unknown'))

@@ -1,16 +1,16 @@
 /** The cluster that a reader can touch: how it starts, and the rules that it can leave out. */
 import { isLeaderless } from '../../../../protocol/replication.ts'
 import type { TimedVisitorAction } from '../board/action.ts'
-import type { InteractiveSimulationOptions } from '../board/options.ts'
+import type { BoardOptions } from '../board/options.ts'
 import { WRITING_CLIENT_NAME } from '../essay/runs.ts'
 
 export interface Variant {
   /** Its name in the menu, which says what the servers do wrong, if anything. */
   readonly title: string
-  readonly options: Pick<InteractiveSimulationOptions, 'replication' | 'mutant'>
+  readonly options: Pick<BoardOptions, 'replication' | 'mutant'>
 }
 
-const chain = (title: string, mutant: InteractiveSimulationOptions['mutant']): Variant => ({
+const chain = (title: string, mutant: BoardOptions['mutant']): Variant => ({
   title,
   options: { replication: 'craq', mutant },
 })

@@ -9,7 +9,7 @@ import { findChapter } from './guide/open-scenario.ts'
 import { Quiz } from './guide/quiz.tsx'
 import { RunView } from './guide/run-view.tsx'
 import { SlideshowView } from './guide/stage-view.tsx'
-import { NewSimulationDialog } from './panels/setup-dialog.tsx'
+import { SetupDialog } from './panels/setup-dialog.tsx'
 import { ShareDialog } from './panels/share-dialog.tsx'
 import { KeyboardShortcutsDialog } from './panels/shortcuts-dialog.tsx'
 import { SourceCodeDialog } from './panels/source-dialog.tsx'
@@ -24,7 +24,7 @@ import {
 } from './run/page.ts'
 
 const DIALOGS = {
-  setup: NewSimulationDialog,
+  setup: SetupDialog,
   share: ShareDialog,
   keys: KeyboardShortcutsDialog,
   source: SourceCodeDialog,
@@ -45,66 +45,66 @@ function fontSizePx({ lecture, embed, route }: PageState): number {
 export function App({ page }: { readonly page: PageStore }) {
   useRedrawOnPageChange(page)
   const { lecture, embed, dialog, route } = page.state
-  const inHall = embed || (lecture && route.type === 'board')
+  const isPresenting = embed || (lecture && route.type === 'board')
   const sizePx = fontSizePx(page.state)
   useLayoutEffect(() => {
-    document.documentElement.classList.toggle('hall', inHall)
+    document.documentElement.classList.toggle('hall', isPresenting)
     document.documentElement.classList.toggle('embedded', embed)
     document.documentElement.style.fontSize = `${sizePx}px`
-  }, [inHall, embed, sizePx])
-  const DialogNow = dialog === null ? null : DIALOGS[dialog]
+  }, [isPresenting, embed, sizePx])
+  const OpenDialog = dialog === null ? null : DIALOGS[dialog]
   return (
     <PageStoreContext.Provider value={page}>
       {route.type === 'essay' ? (
-        <Guarded>
+        <ErrorBoundary>
           <CraqIntroEssay />
-        </Guarded>
+        </ErrorBoundary>
       ) : (
         <>
           {!embed && <TopBar state={page.state} />}
           <main class="page">
-            <Guarded>
+            <ErrorBoundary>
               {route.type === 'zookeeper-in-depth' && (
                 <article class="reading">
                   <h2>ZooKeeper in depth</h2>
                   <GuideText name={route.type} />
                 </article>
               )}
-              {route.type === 'board' && <Slide inHall={inHall} />}
-            </Guarded>
+              {route.type === 'board' && <Slide isPresenting={isPresenting} />}
+            </ErrorBoundary>
           </main>
         </>
       )}
-      {DialogNow !== null && <DialogNow onClose={() => page.set({ dialog: null })} />}
+      {OpenDialog !== null && <OpenDialog onClose={() => page.set({ dialog: null })} />}
     </PageStoreContext.Provider>
   )
 }
 
-function Slide({ inHall }: { readonly inHall: boolean }) {
+function Slide({ isPresenting }: { readonly isPresenting: boolean }) {
   const chapter = findChapter(usePageStore().state.chapter)
   return (
     <>
       <Notice />
-      <Middle />
-      {chapter !== null && !inHall && <ChapterText key={chapter.id} chapter={chapter} />}
+      <SlideContent />
+      {chapter !== null && !isPresenting && <ChapterText key={chapter.id} chapter={chapter} />}
     </>
   )
 }
 
 function Notice() {
-  const { runner } = usePageStore()
-  if (runner.error === null) return null
+  const { player } = usePageStore()
+  if (player.error === null) return null
   return (
     <p class="notice" role="alert">
-      {runner.error}{' '}
-      <button type="button" onClick={() => runner.dismiss()}>
+      {player.error}{' '}
+      <button type="button" onClick={() => player.dismiss()}>
         All right
       </button>
     </p>
   )
 }
 
-function Middle() {
+function SlideContent() {
   const { scenario, quiz, chapter: id } = usePageStore().state
   const chapter = findChapter(id)
   if (quiz !== null && chapter !== null) return <Quiz chapter={chapter} />
@@ -119,7 +119,10 @@ function Middle() {
 /**
  * An error boundary: it displays the error if a part cannot be drawn, and the rest of the page keeps working.
  */
-class Guarded extends Component<{ readonly children: ComponentChildren }, { readonly error: string | null }> {
+class ErrorBoundary extends Component<
+  { readonly children: ComponentChildren },
+  { readonly error: string | null }
+> {
   override state = { error: null }
 
   override componentDidCatch(error: Error, _info: ErrorInfo): void {

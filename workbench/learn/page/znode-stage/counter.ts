@@ -10,39 +10,43 @@ import {
 } from './scripted-ensemble.ts'
 
 export function znodeCounterScene(): readonly SlideshowFrame[] {
-  const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'], showsVersions: true })
+  const ensemble = new ScriptedEnsemble({
+    members: ['Z1', 'Z2'],
+    clients: ['Ann', 'Bob'],
+    showsVersions: true,
+  })
   const applyAll = () => {
-    stage.apply('Z1')
-    stage.apply('Z2')
+    ensemble.apply('Z1')
+    ensemble.apply('Z2')
   }
   const read = (client: string): ScriptedEnsembleReply | undefined => {
-    stage.ask(client, ZOOKEEPER_REQUEST_BUILDERS.get('/n'))
-    return stage.takeReplies(client).at(-1)
+    ensemble.ask(client, ZOOKEEPER_REQUEST_BUILDERS.get('/n'))
+    return ensemble.takeReplies(client).at(-1)
   }
   const addOne = (client: string, reply: ScriptedEnsembleReply | undefined) => {
     if (reply?.response?.type !== 'getData') throw new Error(`${client} has not read /n`)
     const { data, stat } = reply.response
     const value = Number(new TextDecoder().decode(data ?? undefined))
-    stage.ask(client, ZOOKEEPER_REQUEST_BUILDERS.set('/n', String(value + 1), stat.version))
+    ensemble.ask(client, ZOOKEEPER_REQUEST_BUILDERS.set('/n', String(value + 1), stat.version))
     applyAll()
-    stage.note(client, [stage.takeReplies(client).at(-1)?.isError ? 'starts again' : 'done'])
+    ensemble.note(client, [ensemble.takeReplies(client).at(-1)?.isError ? 'starts again' : 'done'])
   }
-  stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.create('/n', '10'))
+  ensemble.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.create('/n', '10'))
   applyAll()
-  stage.forgetArrows()
-  stage.draw('Ann and Bob each want to add 1 to the counter /n, which is 10.')
+  ensemble.forgetArrows()
+  ensemble.draw('Ann and Bob each want to add 1 to the counter /n, which is 10.')
   const ann = read('Ann')
   const bob = read('Bob')
-  stage.draw('Both read 10, together with the version, which counts the changes of the znode.')
+  ensemble.draw('Both read 10, together with the version, which counts the changes of the znode.')
   addOne('Ann', ann)
-  stage.draw('Ann writes 11 on the condition that the version is still 0, and she succeeds.', {
+  ensemble.draw('Ann writes 11 on the condition that the version is still 0, and she succeeds.', {
     cites: 'ZooKeeper §2.2',
   })
   addOne('Bob', bob)
-  stage.draw('Bob tries the same, but the version is now 1, so his write is refused.', { tone: 'bad' })
+  ensemble.draw('Bob tries the same, but the version is now 1, so his write is refused.', { tone: 'bad' })
   const again = read('Bob')
-  stage.draw('Bob starts again, and reads 11 with version 1.')
+  ensemble.draw('Bob starts again, and reads 11 with version 1.')
   addOne('Bob', again)
-  stage.draw('This time his write succeeds: /n is 12, and no addition was lost.', { tone: 'good' })
-  return stage.frames
+  ensemble.draw('This time his write succeeds: /n is 12, and no addition was lost.', { tone: 'good' })
+  return ensemble.frames
 }

@@ -12,49 +12,49 @@ const CITES = 'ZooKeeper §2.3'
  * ready.
  */
 function begin(): ScriptedEnsemble {
-  const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['writer', 'reader'] })
+  const ensemble = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['writer', 'reader'] })
   for (const request of [
     ZOOKEEPER_REQUEST_BUILDERS.create('/a', 'old'),
     ZOOKEEPER_REQUEST_BUILDERS.create('/b', 'old'),
     ZOOKEEPER_REQUEST_BUILDERS.create('/ready'),
   ])
-    stage.ask('writer', request)
-  stage.apply('Z1')
-  stage.apply('Z2')
-  stage.takeReplies('writer')
-  stage.forgetArrows()
-  stage.draw('/a and /b belong together. While /ready exists, both are complete.')
-  return stage
+    ensemble.ask('writer', request)
+  ensemble.apply('Z1')
+  ensemble.apply('Z2')
+  ensemble.takeReplies('writer')
+  ensemble.forgetArrows()
+  ensemble.draw('/a and /b belong together. While /ready exists, both are complete.')
+  return ensemble
 }
 
 /**
  * The writer deletes /ready, changes /a and /b, and creates /ready again. It sends all four requests without
  * waiting for replies, because ZooKeeper executes a client's requests in order.
  */
-function rewrite(stage: ScriptedEnsemble): void {
+function rewrite(ensemble: ScriptedEnsemble): void {
   for (const request of [
     ZOOKEEPER_REQUEST_BUILDERS.remove('/ready'),
     ZOOKEEPER_REQUEST_BUILDERS.set('/a', 'new'),
     ZOOKEEPER_REQUEST_BUILDERS.set('/b', 'new'),
     ZOOKEEPER_REQUEST_BUILDERS.create('/ready'),
   ])
-    stage.ask('writer', request)
-  stage.apply('Z1')
+    ensemble.ask('writer', request)
+  ensemble.apply('Z1')
 }
 
-const found = (stage: ScriptedEnsemble): string => stage.takeReplies('reader').at(-1)?.text ?? 'nothing'
+const found = (ensemble: ScriptedEnsemble): string => ensemble.takeReplies('reader').at(-1)?.text ?? 'nothing'
 
 /**
  * The reader reads /a. Then the writer changes both /a and /b, before the reader gets to /b. @returns the old
  * value of /a that was read.
  */
-function readAThenRewrite(stage: ScriptedEnsemble): string {
-  stage.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/a'))
-  const a = found(stage)
-  stage.note('reader', [`a = ${a}`])
-  stage.draw('It reads /a.')
-  rewrite(stage)
-  stage.draw(
+function readAThenRewrite(ensemble: ScriptedEnsemble): string {
+  ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/a'))
+  const a = found(ensemble)
+  ensemble.note('reader', [`a = ${a}`])
+  ensemble.draw('It reads /a.')
+  rewrite(ensemble)
+  ensemble.draw(
     'The writer deletes /ready, changes /a and /b, and creates /ready again. Z2 does not know this yet.',
   )
   return a
@@ -62,18 +62,18 @@ function readAThenRewrite(stage: ScriptedEnsemble): string {
 
 /** The reader looks for /ready first, but sets no watch. */
 export function readyZnodeUnwatchedScene(): readonly SlideshowFrame[] {
-  const stage = begin()
-  stage.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready'))
-  found(stage)
-  stage.draw('The reader finds /ready. It sets no watch.', { cites: CITES })
-  const a = readAThenRewrite(stage)
-  stage.apply('Z2')
-  stage.draw('Z2 applies all these changes.')
-  stage.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/b'))
-  const b = found(stage)
-  stage.note('reader', [`a = ${a}`, `b = ${b}`])
-  stage.draw(`It reads /b. It has a = ${a} and b = ${b}, which never belonged together.`, { tone: 'bad' })
-  return stage.frames
+  const ensemble = begin()
+  ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready'))
+  found(ensemble)
+  ensemble.draw('The reader finds /ready. It sets no watch.', { cites: CITES })
+  const a = readAThenRewrite(ensemble)
+  ensemble.apply('Z2')
+  ensemble.draw('Z2 applies all these changes.')
+  ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/b'))
+  const b = found(ensemble)
+  ensemble.note('reader', [`a = ${a}`, `b = ${b}`])
+  ensemble.draw(`It reads /b. It has a = ${a} and b = ${b}, which never belonged together.`, { tone: 'bad' })
+  return ensemble.frames
 }
 
 /**
@@ -81,20 +81,20 @@ export function readyZnodeUnwatchedScene(): readonly SlideshowFrame[] {
  * before it can see any new data.
  */
 export function readyZnodeWatchedScene(): readonly SlideshowFrame[] {
-  const stage = begin()
-  stage.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready', true))
-  found(stage)
-  stage.draw('The reader finds /ready, and sets a watch on it with the same request.', { cites: CITES })
-  readAThenRewrite(stage)
-  stage.apply('Z2', 1)
-  const [event] = stage.takeEvents('reader')
-  stage.note('reader', ['starts again'])
-  stage.draw(
+  const ensemble = begin()
+  ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready', true))
+  found(ensemble)
+  ensemble.draw('The reader finds /ready, and sets a watch on it with the same request.', { cites: CITES })
+  readAThenRewrite(ensemble)
+  ensemble.apply('Z2', 1)
+  const [event] = ensemble.takeEvents('reader')
+  ensemble.note('reader', ['starts again'])
+  ensemble.draw(
     `Z2 applies the deletion, and tells the reader at once: ${event ?? 'nothing'}. The reader forgets what it has read.`,
     { tone: 'good', cites: CITES },
   )
-  stage.apply('Z2')
-  return readAgain(stage)
+  ensemble.apply('Z2')
+  return readAgain(ensemble)
 }
 
 /**
@@ -102,37 +102,40 @@ export function readyZnodeWatchedScene(): readonly SlideshowFrame[] {
  * /ready, it also sees everything that was written before /ready.
  */
 export function readyZnodeRecreatedScene(): readonly SlideshowFrame[] {
-  const stage = begin()
-  rewrite(stage)
-  stage.apply('Z2', 1)
-  stage.draw(
+  const ensemble = begin()
+  rewrite(ensemble)
+  ensemble.apply('Z2', 1)
+  ensemble.draw(
     'The writer deletes /ready, changes /a and /b, and creates /ready again. Z2 has only the deletion so far.',
   )
-  stage.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready', true))
-  const looked = found(stage)
-  stage.note('reader', ['waits'])
-  stage.draw(`The reader looks for /ready (${looked}), sets a watch, and waits. It does not read /a or /b.`, {
-    cites: CITES,
-  })
-  stage.apply('Z2', 2)
-  stage.draw('Z2 applies the two changes. The reader gets no event, because it only watches /ready.')
-  stage.apply('Z2')
-  const [event] = stage.takeEvents('reader')
-  stage.draw(`Z2 applies the last change, and tells the reader: ${event ?? 'nothing'}.`)
-  return readAgain(stage)
+  ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready', true))
+  const looked = found(ensemble)
+  ensemble.note('reader', ['waits'])
+  ensemble.draw(
+    `The reader looks for /ready (${looked}), sets a watch, and waits. It does not read /a or /b.`,
+    {
+      cites: CITES,
+    },
+  )
+  ensemble.apply('Z2', 2)
+  ensemble.draw('Z2 applies the two changes. The reader gets no event, because it only watches /ready.')
+  ensemble.apply('Z2')
+  const [event] = ensemble.takeEvents('reader')
+  ensemble.draw(`Z2 applies the last change, and tells the reader: ${event ?? 'nothing'}.`)
+  return readAgain(ensemble)
 }
 
-function readAgain(stage: ScriptedEnsemble): readonly SlideshowFrame[] {
-  stage.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready', true))
-  found(stage)
-  stage.draw('The reader looks for /ready and finds it.')
-  stage.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/a'))
-  const a = found(stage)
-  stage.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/b'))
-  const b = found(stage)
-  stage.note('reader', [`a = ${a}`, `b = ${b}`])
-  stage.draw(`It reads a = ${a} and b = ${b}. No event has arrived, so the two belong together.`, {
+function readAgain(ensemble: ScriptedEnsemble): readonly SlideshowFrame[] {
+  ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready', true))
+  found(ensemble)
+  ensemble.draw('The reader looks for /ready and finds it.')
+  ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/a'))
+  const a = found(ensemble)
+  ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/b'))
+  const b = found(ensemble)
+  ensemble.note('reader', [`a = ${a}`, `b = ${b}`])
+  ensemble.draw(`It reads a = ${a} and b = ${b}. No event has arrived, so the two belong together.`, {
     tone: 'good',
   })
-  return stage.frames
+  return ensemble.frames
 }

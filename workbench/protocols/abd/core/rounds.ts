@@ -95,7 +95,7 @@ function ask(abd: AbdState, round: AbdQuorumRound, peers: readonly PeerLinkState
   const header = nextStamp(abd, round.number)
   // A member that has shown the register of a write-back does not get it again. All others share one request.
   const holders = round.phase === 'store' ? holdersOfAny(round) : 0
-  let shared: Sized | null = null
+  let shared: SizedRequest | null = null
   for (const peer of peers) {
     const isSpecial = bitmaskHasMember(holders, peer.member)
     if (!isSpecial) shared ??= round.phase === 'query' ? queryOf(round, header) : storeOf(round, header, 0)
@@ -108,12 +108,12 @@ function ask(abd: AbdState, round: AbdQuorumRound, peers: readonly PeerLinkState
   }
 }
 
-interface Sized {
+interface SizedRequest {
   readonly request: AbdRequest
   readonly bytes: number
 }
 
-function queryOf({ operations }: AbdQuorumRound, header: EchoedRequestHeader): Sized {
+function queryOf({ operations }: AbdQuorumRound, header: EchoedRequestHeader): SizedRequest {
   let bytes = REQUEST_BYTES
   const items = operations.map(({ key, isWrite, register }) => {
     bytes += key.length
@@ -127,7 +127,7 @@ function storeOf(
   { operations }: AbdQuorumRound,
   header: EchoedRequestHeader,
   receiver: MemberBitmask,
-): Sized {
+): SizedRequest {
   let bytes = REQUEST_BYTES
   const items: KeyedRegister[] = []
   for (const { key, register, holders } of operations) {

@@ -27,12 +27,12 @@ import {
   releaseWriteMemoryBudget,
 } from './reads.ts'
 import {
+  type BusyKey,
   beginTrackingKey,
   dequeueWhile,
   type HermesOutbox,
   type HermesState,
   type InvalidationRound,
-  type InvalidOrPendingKey,
   type PendingClientWrite,
 } from './state.ts'
 
@@ -77,14 +77,14 @@ export function beginRoundsForNewWrites(state: HermesState, out: HermesOutbox): 
 }
 
 /** Makes a key valid, and serves what has waited for that. */
-export function markKeyValid(state: HermesState, busy: InvalidOrPendingKey, out: HermesOutbox): void {
+export function markKeyValid(state: HermesState, busy: BusyKey, out: HermesOutbox): void {
   busy.isValid = true
   answerWaitingReads(state, busy, out)
   beginNext(state, busy, out)
 }
 
 /** Begins the next round of a valid key, or stops tracking the key if no update waits. */
-function beginNext(state: HermesState, busy: InvalidOrPendingKey, out: HermesOutbox): void {
+function beginNext(state: HermesState, busy: BusyKey, out: HermesOutbox): void {
   while (busy.isValid && busy.writes.length + busy.rmws.length > 0) {
     busy.hadRmws = busy.writes.length === 0 || (busy.rmws.length > 0 && !busy.hadRmws)
     if (busy.hadRmws) beginRmws(state, busy, out)
@@ -93,7 +93,7 @@ function beginNext(state: HermesState, busy: InvalidOrPendingKey, out: HermesOut
   if (busy.isValid) state.keys.delete(busy.key)
 }
 
-function beginWrites(state: HermesState, busy: InvalidOrPendingKey): void {
+function beginWrites(state: HermesState, busy: BusyKey): void {
   // Mutant: hermes-write-ties-with-rmw
   const step = TAG_COUNTER_STEP_PER_WRITE
   let { tag, value } = busy.register
@@ -113,7 +113,7 @@ function beginWrites(state: HermesState, busy: InvalidOrPendingKey): void {
  * with the highest tag wins. So a round gets higher counters the more often it was aborted. Otherwise the
  * same busy member could win every time.
  */
-function beginRmws(state: HermesState, busy: InvalidOrPendingKey, out: HermesOutbox): void {
+function beginRmws(state: HermesState, busy: BusyKey, out: HermesOutbox): void {
   const updates = busy.rmws.splice(0, RMWS_PER_ROUND_MAX)
   const aborts = Math.min(updates[0]?.aborts ?? 0, RMWS_PER_ROUND_MAX - 1)
   let { register } = busy
@@ -162,7 +162,7 @@ function ownTag({ config, position }: HermesState, counter: number): LogicalTime
 
 function beginRound(
   state: HermesState,
-  busy: InvalidOrPendingKey,
+  busy: BusyKey,
   register: TaggedRegister,
   answers: readonly Answer[],
 ): void {
@@ -173,11 +173,7 @@ function beginRound(
 }
 
 /** Opens a round for the newest register of an invalid key. Without answers, it is a replay (Hermes §3.4). */
-export function openInvalidationRound(
-  state: HermesState,
-  busy: InvalidOrPendingKey,
-  answers: readonly Answer[],
-): void {
+export function openInvalidationRound(state: HermesState, busy: BusyKey, answers: readonly Answer[]): void {
   const { key, register } = busy
   const round: InvalidationRound = {
     number: ++state.lastRound,
@@ -287,7 +283,7 @@ export function answerClientWrite(
 // Mutant: hermes-abort-is-told
 export function abortInvalidationRound(
   state: HermesState,
-  busy: InvalidOrPendingKey,
+  busy: BusyKey,
   round: InvalidationRound,
   _out: HermesOutbox,
 ): void {

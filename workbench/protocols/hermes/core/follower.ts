@@ -11,11 +11,11 @@ import {
 import { replyWhenLogSynced, sendInvalidation } from './links.ts'
 import { type Invalidation, NO_INVALIDATION_ROUND, type Validation } from './messages.ts'
 import {
+  type BusyKey,
   beginTrackingKey,
   type HermesOutbox,
   type HermesPeer,
   type HermesState,
-  type InvalidOrPendingKey,
 } from './state.ts'
 
 export function onInvalidation(
@@ -72,7 +72,7 @@ export function markKeyInvalid(
   key: Key,
   register: TaggedRegister,
   out: HermesOutbox,
-): InvalidOrPendingKey {
+): BusyKey {
   const busy = state.keys.get(key) ?? beginTrackingKey(state, key, register)
   const { round } = busy
   busy.register = register

@@ -123,12 +123,16 @@ export function describeHermesRole(state: HermesState): string {
 /** Sends this member's report to the manager, if it has changed. */
 export function sendReportToManager(state: HermesState, out: HermesOutbox): void {
   const { config, lastReport, self, incarnation } = state
-  const said = reportedState(state)
-  if (config === null || said === null) return
+  const reportedNow = reportedState(state)
+  if (config === null || reportedNow === null) return
   const suspects = stalledPeer(state, out)
-  if (lastReport?.epoch === config.epoch && lastReport.state === said && lastReport.suspects === suspects)
+  if (
+    lastReport?.epoch === config.epoch &&
+    lastReport.state === reportedNow &&
+    lastReport.suspects === suspects
+  )
     return
-  state.lastReport = { server: self, incarnation, epoch: config.epoch, state: said, suspects }
+  state.lastReport = { server: self, incarnation, epoch: config.epoch, state: reportedNow, suspects }
   out.report(state.lastReport)
 }
 

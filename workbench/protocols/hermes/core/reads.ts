@@ -8,11 +8,11 @@ import type { RequestId } from '../../../../protocol/ids.ts'
 import { registerToReadResult } from '../../leaderless/register.ts'
 import { sendEchoProbeToPeers } from './links.ts'
 import {
+  type BusyKey,
   dequeueWhile,
   type HermesOutbox,
   type HermesState,
   hasLease,
-  type InvalidOrPendingKey,
   isServing,
   type PendingClientWrite,
 } from './state.ts'
@@ -58,7 +58,7 @@ function refuseWaiting({ waitingReads, unconfirmed, limits, self, chain }: Herme
  * Answers the reads that have waited for a key, at the moment at which it becomes valid. If they looked again
  * later, the next INV of a hot key would always have come first.
  */
-export function answerWaitingReads(state: HermesState, busy: InvalidOrPendingKey, out: HermesOutbox): void {
+export function answerWaitingReads(state: HermesState, busy: BusyKey, out: HermesOutbox): void {
   if (busy.reads.length === 0) return
   const result = registerToReadResult(busy.register)
   for (const request of busy.reads) answerOnceMembershipConfirmed(state, request, result, null, out)

@@ -2,7 +2,7 @@
 import type { ServerId } from '../../../../protocol/ids.ts'
 import { openInvalidationRound, queueInvalidationRound } from './coordinator.ts'
 import { oldestInvalidationRound, sendEchoProbeToPeers, sendInvalidation } from './links.ts'
-import type { HermesOutbox, HermesPeer, HermesState, InvalidOrPendingKey } from './state.ts'
+import type { BusyKey, HermesOutbox, HermesPeer, HermesState } from './state.ts'
 
 /** Replays the keys whose VALs will not come, and sends a probe if anything else has waited too long. */
 export function recoverLostMessagesOnTick(state: HermesState): void {
@@ -22,7 +22,7 @@ export function recoverLostMessagesOnTick(state: HermesState): void {
 }
 
 /** Whether no round is known that would validate an invalid key. */
-const isAbandoned = ({ coordinator, coordinatorRound }: InvalidOrPendingKey): boolean =>
+const isAbandoned = ({ coordinator, coordinatorRound }: BusyKey): boolean =>
   coordinator === null || coordinator.oldestOpen > coordinatorRound
 
 /** Repeats the INVs that were sent before a probe, and that the peer has not acknowledged before its echo. */

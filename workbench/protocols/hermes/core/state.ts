@@ -68,7 +68,7 @@ export interface InvalidationRound extends Invalidation, Validation {
  * - *write* and *replay*: a `round` with and without answers.
  * - *invalid-write*: invalid, while an older round of the key is still in `HermesState.rounds`.
  */
-export interface InvalidOrPendingKey {
+export interface BusyKey {
   readonly key: Key
   /** The newest register of the key. */
   register: TaggedRegister
@@ -172,9 +172,9 @@ export interface HermesState {
   peers: readonly HermesPeer[]
   lastReport: ReplicaReport | null
 
-  readonly keys: ShortLivedEntryMap<Key, InvalidOrPendingKey>
+  readonly keys: ShortLivedEntryMap<Key, BusyKey>
   /** The valid keys that have got writes in this iteration. */
-  due: InvalidOrPendingKey[]
+  due: BusyKey[]
   /** The open rounds by number, oldest first. */
   readonly rounds: ShortLivedEntryMap<number, InvalidationRound>
   lastRound: number
@@ -260,12 +260,8 @@ export const isServing = (state: HermesState): boolean =>
 export const hasLease = ({ nowMs, leaseUntil }: HermesState): boolean => nowMs < leaseUntil
 
 /** Begins to track a valid key. */
-export function beginTrackingKey(
-  state: HermesState,
-  key: Key,
-  register: TaggedRegister,
-): InvalidOrPendingKey {
-  const busy: InvalidOrPendingKey = {
+export function beginTrackingKey(state: HermesState, key: Key, register: TaggedRegister): BusyKey {
+  const busy: BusyKey = {
     key,
     register,
     isValid: true,

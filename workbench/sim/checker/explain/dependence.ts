@@ -1,4 +1,4 @@
-import type { OperationKeyObservations } from './facts.ts'
+import type { OperationFacts } from './facts.ts'
 
 /**
  * Finds the operations that must be dropped together with a write when a history is shrunk. Dropping a write
@@ -6,10 +6,10 @@ import type { OperationKeyObservations } from './facts.ts'
  * new reason, which would explain nothing.
  */
 export class WriteDependentsFinder {
-  readonly #facts: readonly OperationKeyObservations[]
+  readonly #facts: readonly OperationFacts[]
   readonly #keys = new Map<string, KeyUsers>()
 
-  constructor(facts: readonly OperationKeyObservations[]) {
+  constructor(facts: readonly OperationFacts[]) {
     this.#facts = facts
     for (const [i, { writes, shows, misses, vague }] of facts.entries()) {
       for (const { key, isAppend } of writes) if (isAppend) this.#usersOf(key).isAppended = true

@@ -19,7 +19,7 @@ export interface ObservedKeyValue {
  * The facts that an operation and its answer reveal about its keys, in a form common to all models. A history
  * of a single register is treated as one of the key ''.
  */
-export interface OperationKeyObservations {
+export interface OperationFacts {
   /** The operation changed nothing, so removing it cannot make a correct history incorrect. */
   readonly isRead: boolean
   /**
@@ -46,7 +46,7 @@ export interface OperationKeyObservations {
   readonly vague: readonly string[]
 }
 
-const NOTHING: OperationKeyObservations = { isRead: false, writes: [], shows: [], misses: [], vague: [] }
+const NOTHING: OperationFacts = { isRead: false, writes: [], shows: [], misses: [], vague: [] }
 
 /**
  * Converts an operation on a single register into a key-value operation on the key ''. Values become text, so
@@ -72,15 +72,15 @@ export function toKeyValueOperation(operation: HistoryOperation): HistoryOperati
   )
 }
 
-export function extractKeyObservations(operation: HistoryOperation): OperationKeyObservations {
+export function extractOperationFacts(operation: HistoryOperation): OperationFacts {
   const { input, output } = toKeyValueOperation(operation)
   const version = output?.version
   const tag = version === undefined ? {} : { version }
   switch (input.f) {
     case 'get':
-      return { ...NOTHING, isRead: true, shows: toldOf([input.key], [output?.found]) }
+      return { ...NOTHING, isRead: true, shows: observedValues([input.key], [output?.found]) }
     case 'multi-get':
-      return { ...NOTHING, isRead: true, shows: toldOf(input.keys, output?.values) }
+      return { ...NOTHING, isRead: true, shows: observedValues(input.keys, output?.values) }
     case 'put':
     case 'append': {
       const isAppend = input.f === 'append'
@@ -108,12 +108,12 @@ function casFacts(
   input: Extract<KvInput, { f: 'cas' }>,
   output: KvOutput | null,
   tag: { version?: number },
-): OperationKeyObservations {
+): OperationFacts {
   const { key, expect, value } = input
   if (output?.matched !== false)
     return { ...NOTHING, ...expected(key, expect), writes: [{ key, value, isAppend: false, ...tag }] }
   if (output.current !== undefined)
-    return { ...NOTHING, isRead: true, shows: toldOf([key], [output.current]) }
+    return { ...NOTHING, isRead: true, shows: observedValues([key], [output.current]) }
   if ('version' in expect) return { ...NOTHING, isRead: true, vague: [key] }
   return { ...NOTHING, isRead: true, misses: [{ key, value: expect.value }] }
 }
@@ -122,9 +122,9 @@ function transactionFacts(
   input: Extract<KvInput, { f: 'txn' }>,
   output: KvOutput | null,
   tag: { version?: number },
-): OperationKeyObservations {
+): OperationFacts {
   const compares = input.compares.map(({ key, expect }) => expected(key, expect))
-  const reads = toldOf(input.reads, output?.reads)
+  const reads = observedValues(input.reads, output?.reads)
   if (output?.applied === false)
     return { ...NOTHING, isRead: true, shows: reads, vague: input.compares.map(({ key }) => key) }
   return {
@@ -136,14 +136,14 @@ function transactionFacts(
   }
 }
 
-function expected(key: string, expect: KvWriteCondition): Pick<OperationKeyObservations, 'shows' | 'vague'> {
+function expected(key: string, expect: KvWriteCondition): Pick<OperationFacts, 'shows' | 'vague'> {
   return 'version' in expect
     ? { shows: [], vague: [key] }
     : { shows: [{ key, value: expect.value }], vague: [] }
 }
 
 /** Pairs the keys with the values in an answer. A value is undefined if the answer does not include it. */
-const toldOf = (
+const observedValues = (
   keys: readonly string[],
   found: readonly (KvVersionedValue | null | undefined)[] = [],
 ): ObservedKeyValue[] =>

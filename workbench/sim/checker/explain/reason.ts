@@ -1,12 +1,12 @@
 import { isOperationCompleted } from '../event-list.ts'
 import type { HistoryOperation } from '../operations.ts'
-import { extractKeyObservations, type ObservedKeyValue, type OperationKeyObservations } from './facts.ts'
+import { extractOperationFacts, type ObservedKeyValue, type OperationFacts } from './facts.ts'
 import { operationLabel } from './labels.ts'
 import { formatLabelValue } from './text.ts'
 
-interface Known {
+interface OperationWithFacts {
   readonly operation: HistoryOperation
-  readonly facts: OperationKeyObservations
+  readonly facts: OperationFacts
 }
 
 /**
@@ -40,14 +40,14 @@ export function explainLinearizabilityViolation(
   )
 }
 
-const known = (operation: HistoryOperation): Known => ({
+const known = (operation: HistoryOperation): OperationWithFacts => ({
   operation,
-  facts: extractKeyObservations(operation),
+  facts: extractOperationFacts(operation),
 })
 const ended = (a: HistoryOperation, b: HistoryOperation) => a.return < b.call
 const time = (value: number) => String(Math.round(value * 1000) / 1000)
 /** Describes an operation without its answer. The callers add the answer in their own words. */
-const words = ({ operation }: Known) =>
+const words = ({ operation }: OperationWithFacts) =>
   `${operationLabel(operation).split(' → ')[0]} (process ${operation.process}, ${times(operation)})`
 const times = ({ call, return: end }: HistoryOperation) =>
   end === Number.POSITIVE_INFINITY ? `from ${time(call)}` : `${time(call)} to ${time(end)}`
@@ -56,7 +56,11 @@ const times = ({ call, return: end }: HistoryOperation) =>
  * Finds the operations that can have written this value. Returns null if that cannot be determined, because
  * the key has appends or writes of unknown values.
  */
-function writersOf(shown: ObservedKeyValue, all: readonly Known[], except: Known): readonly Known[] | null {
+function writersOf(
+  shown: ObservedKeyValue,
+  all: readonly OperationWithFacts[],
+  except: OperationWithFacts,
+): readonly OperationWithFacts[] | null {
   const writes = all.flatMap((each) => each.facts.writes.filter(({ key }) => key === shown.key))
   if (writes.some(({ isAppend, value }) => isAppend || value === undefined)) return null
   return all.filter(
@@ -66,9 +70,9 @@ function writersOf(shown: ObservedKeyValue, all: readonly Known[], except: Known
 }
 
 function nothingWrote(
-  reader: Known,
+  reader: OperationWithFacts,
   shown: ObservedKeyValue,
-  all: readonly Known[],
+  all: readonly OperationWithFacts[],
   initial: string | null,
 ): string | null {
   const writers = writersOf(
@@ -77,7 +81,7 @@ function nothingWrote(
     reader,
   )
   if (writers === null || shown.value === initial) return null
-  const what = `${words(reader)} found ${told(shown)}`
+  const what = `${words(reader)} found ${describeObserved(shown)}`
   if (writers.length === 0) return `${what}, which nothing wrote`
   const [first] = [...writers].sort((a, b) => a.operation.call - b.operation.call)
   if (first === undefined || !ended(reader.operation, first.operation)) return null
@@ -88,7 +92,11 @@ function nothingWrote(
  * Describes a stale read: its value was overwritten before the read began. The text names the overwriting
  * write.
  */
-function staleRead(reader: Known, shown: ObservedKeyValue, few: readonly Known[]): string | null {
+function staleRead(
+  reader: OperationWithFacts,
+  shown: ObservedKeyValue,
+  few: readonly OperationWithFacts[],
+): string | null {
   // `few` is the shrunk history. It includes the write of this value, because shrinking never drops a write
   // while it keeps a read of that write.
   const writers = writersOf(shown, few, reader)
@@ -102,14 +110,18 @@ function staleRead(reader: Known, shown: ObservedKeyValue, few: readonly Known[]
     )
   })
   if (newer === undefined) return null
-  return `${words(reader)} found ${told(shown)}, although ${words(newer)} had ended before and nothing wrote ${told(shown)} again`
+  return `${words(reader)} found ${describeObserved(shown)}, although ${words(newer)} had ended before and nothing wrote ${describeObserved(shown)} again`
 }
 
 /**
  * Describes a read that misses an append. If a key is only appended to, a read must return what earlier reads
  * returned, followed by every other append that completed before the read.
  */
-function missedAppend(reader: Known, shown: ObservedKeyValue, few: readonly Known[]): string | null {
+function missedAppend(
+  reader: OperationWithFacts,
+  shown: ObservedKeyValue,
+  few: readonly OperationWithFacts[],
+): string | null {
   const value = shown.value ?? ''
   const earlier = few.filter(({ operation }) => ended(operation, reader.operation))
   const writes = few.flatMap(({ facts }) => facts.writes.filter(({ key }) => key === shown.key))
@@ -126,7 +138,11 @@ function missedAppend(reader: Known, shown: ObservedKeyValue, few: readonly Know
 }
 
 /** Describes a read that returns an older state than an earlier read did. */
-function wentBack(reader: Known, shown: ObservedKeyValue, few: readonly Known[]): string | null {
+function wentBack(
+  reader: OperationWithFacts,
+  shown: ObservedKeyValue,
+  few: readonly OperationWithFacts[],
+): string | null {
   for (const earlier of few) {
     if (!ended(earlier.operation, reader.operation)) continue
     for (const before of earlier.facts.shows) {
@@ -138,15 +154,21 @@ function wentBack(reader: Known, shown: ObservedKeyValue, few: readonly Known[])
       (before) => before.key === shown.key && before.value !== shown.value && isOrdered(few, shown, before),
     )
     if (isNewer !== undefined)
-      return `${words(reader)} found ${told(shown)}, although ${words(earlier)} had found the newer ${told(isNewer)} before`
+      return `${words(reader)} found ${describeObserved(shown)}, although ${words(earlier)} had found the newer ${describeObserved(isNewer)} before`
   }
   return null
 }
 
 /** Whether every write of the value `older` had ended before any write of the value `newer` began. */
-function isOrdered(few: readonly Known[], older: ObservedKeyValue, newer: ObservedKeyValue): boolean {
-  const wrote = (told: ObservedKeyValue) =>
-    few.filter(({ facts }) => facts.writes.some(({ key, value }) => key === told.key && value === told.value))
+function isOrdered(
+  few: readonly OperationWithFacts[],
+  older: ObservedKeyValue,
+  newer: ObservedKeyValue,
+): boolean {
+  const wrote = (describeObserved: ObservedKeyValue) =>
+    few.filter(({ facts }) =>
+      facts.writes.some(({ key, value }) => key === describeObserved.key && value === describeObserved.value),
+    )
   const before = wrote(older)
   const after = wrote(newer)
   return after.length > 0 && before.every((a) => after.every((b) => ended(a.operation, b.operation)))
@@ -156,7 +178,7 @@ function isOrdered(few: readonly Known[], older: ObservedKeyValue, newer: Observ
  * Describes the case that one client read the value A and then B, while another read B and then A, although
  * each value was written only once.
  */
-function oppositeOrders(few: readonly Known[]): string | null {
+function oppositeOrders(few: readonly OperationWithFacts[]): string | null {
   const steps = few.flatMap((first) =>
     few.flatMap((second) => {
       if (!ended(first.operation, second.operation)) return []
@@ -174,7 +196,7 @@ function oppositeOrders(few: readonly Known[]): string | null {
         from.key === one.from.key && from.value === one.to.value && to.value === one.from.value,
     )
     if (other !== undefined)
-      return `${words(one.first)} and then ${words(one.second)} found ${told(one.from)} and then ${told(one.to)}, but ${words(other.first)} and then ${words(other.second)} found them the other way round`
+      return `${words(one.first)} and then ${words(one.second)} found ${describeObserved(one.from)} and then ${describeObserved(one.to)}, but ${words(other.first)} and then ${words(other.second)} found them the other way round`
   }
   return null
 }
@@ -183,7 +205,7 @@ function oppositeOrders(few: readonly Known[]): string | null {
  * Describes a lost update: two conditional writes expected the same old value and both succeeded, although
  * that value was written only once.
  */
-function sameBase(few: readonly Known[], all: readonly Known[]): string | null {
+function sameBase(few: readonly OperationWithFacts[], all: readonly OperationWithFacts[]): string | null {
   const conditional = few.filter(
     ({ operation, facts }) => isOperationCompleted(operation) && facts.writes.length > 0,
   )
@@ -191,17 +213,17 @@ function sameBase(few: readonly Known[], all: readonly Known[]): string | null {
     for (const two of conditional.slice(i + 1))
       for (const base of one.facts.shows) {
         const isSame = two.facts.shows.some(({ key, value }) => key === base.key && value === base.value)
-        const replaced = (each: Known) =>
+        const replaced = (each: OperationWithFacts) =>
           each.facts.writes.some((w) => w.key === base.key && w.value !== base.value)
         const writers = writersOf(base, all, one)
         if (isSame && replaced(one) && replaced(two) && (writers?.length ?? 2) <= 1)
-          return `both ${words(one)} and ${words(two)} replaced ${told(base)}, which was there only once: one of the two updates is lost`
+          return `both ${words(one)} and ${words(two)} replaced ${describeObserved(base)}, which was there only once: one of the two updates is lost`
       }
   return null
 }
 
 /** Describes writes of one key whose versions contradict the order in which they were made. */
-function versionOrder(few: readonly Known[]): string | null {
+function versionOrder(few: readonly OperationWithFacts[]): string | null {
   for (const one of few)
     for (const two of few)
       for (const a of one.facts.writes)
@@ -214,7 +236,7 @@ function versionOrder(few: readonly Known[]): string | null {
   return null
 }
 
-function sameNumber(few: readonly Known[]): string | null {
+function sameNumber(few: readonly OperationWithFacts[]): string | null {
   const increments = few.filter(
     ({ operation, facts }) =>
       isOperationCompleted(operation) &&
@@ -227,10 +249,10 @@ function sameNumber(few: readonly Known[]): string | null {
       const b = two.facts.writes[0]
       const isUp = [one, two].every(({ operation }) => (operation.input as { by: number }).by > 0)
       if (isUp && a?.key === b?.key && a?.value === b?.value)
-        return `${words(one)} and ${words(two)} both made ${told({ key: '', value: a?.value ?? null })}: one of the two is lost`
+        return `${words(one)} and ${words(two)} both made ${describeObserved({ key: '', value: a?.value ?? null })}: one of the two is lost`
     }
   return null
 }
 
-const told = ({ value, version }: ObservedKeyValue) =>
+const describeObserved = ({ value, version }: ObservedKeyValue) =>
   `${formatLabelValue(value)}${version === undefined ? '' : ` (version ${version})`}`

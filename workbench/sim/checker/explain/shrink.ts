@@ -7,7 +7,7 @@
 import { isOperationCompleted } from '../event-list.ts'
 import type { HistoryOperation } from '../operations.ts'
 import { WriteDependentsFinder } from './dependence.ts'
-import { extractKeyObservations } from './facts.ts'
+import { extractOperationFacts } from './facts.ts'
 
 /**
  * Returns true if a history is proved not to be linearizable. Returns false if it is linearizable, or if the
@@ -57,12 +57,12 @@ function until(operations: readonly HistoryOperation[], end: number): readonly H
     .map((operation) =>
       operation.return <= end ? operation : { ...operation, output: null, return: Number.POSITIVE_INFINITY },
     )
-    .filter((operation) => isOperationCompleted(operation) || !extractKeyObservations(operation).isRead)
+    .filter((operation) => isOperationCompleted(operation) || !extractOperationFacts(operation).isRead)
 }
 
 /** Drops large groups of operations first, then smaller ones, until no single operation can be dropped. */
 function withoutMost(operations: readonly HistoryOperation[], fails: Fails): readonly HistoryOperation[] {
-  const dependence = new WriteDependentsFinder(operations.map(extractKeyObservations))
+  const dependence = new WriteDependentsFinder(operations.map(extractOperationFacts))
   let present = operations.map((_, i) => i)
   let size = Math.max(1, present.length >>> 1)
   for (;;) {

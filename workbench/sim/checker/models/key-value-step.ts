@@ -62,8 +62,8 @@ function stepCell(
       return version === 0 ? null : write(keyState, null, version)
     case 'increment': {
       const sum = NUMBER.test(keyState.value ?? '0') ? Number(keyState.value ?? '0') + input.by : null
-      const told = output?.number ?? sum
-      return sum === null || told !== sum ? null : write(keyState, String(sum), version)
+      const reported = output?.number ?? sum
+      return sum === null || reported !== sum ? null : write(keyState, String(sum), version)
     }
     case 'cas': {
       if (output?.matched === false) {

@@ -1,5 +1,5 @@
 import { StringInterner } from '../../interner.ts'
-import { extractKeyObservations, toKeyValueOperation } from '../explain/facts.ts'
+import { extractOperationFacts, toKeyValueOperation } from '../explain/facts.ts'
 import { ILLEGAL_MODEL_TRANSITION, type ModelStateMachine, ModelTransitionCache } from '../machine.ts'
 import type { HistoryOperation, KvInput, KvOutput } from '../operations.ts'
 import { describeKeyState, keyStateFingerprint, type ModelKeyState } from './key-state.ts'
@@ -86,7 +86,7 @@ class KeyValueMachine implements ModelStateMachine {
     this.#positions = operations.map(({ input }) =>
       kvOperationKeys(input).map((key) => positions.get(key) ?? 0),
     )
-    this.#reads = operations.map((operation) => extractKeyObservations(operation).isRead)
+    this.#reads = operations.map((operation) => extractOperationFacts(operation).isRead)
     this.#after = versionOrder(operations)
     this.#seen = new ValuesObservedInHistory(operations)
     this.#joinsKeys = this.#positions.some((each) => each.length > 1)
@@ -174,7 +174,7 @@ class KeyValueMachine implements ModelStateMachine {
 function versionOrder(operations: readonly KvOperation[]): Int32Array {
   const chains = new Map<string, { operation: number; version: number; isRead: boolean; call: number }[]>()
   for (const [i, operation] of operations.entries()) {
-    const { isRead, shows, writes } = extractKeyObservations(operation)
+    const { isRead, shows, writes } = extractOperationFacts(operation)
     const [told] = isRead ? shows : writes
     const isAlone = kvOperationKeys(operation.input).length === 1
     if (!isAlone || operation.output === null || told?.version === undefined || told.version === 0) continue

@@ -1,4 +1,4 @@
-import { extractKeyObservations } from '../explain/facts.ts'
+import { extractOperationFacts } from '../explain/facts.ts'
 import type { HistoryOperation, KvInput, KvOutput } from '../operations.ts'
 
 /**
@@ -24,7 +24,7 @@ export class ValuesObservedInHistory {
       // An increment reveals something about the old value without returning it, so this key's values must
       // not be merged.
       if (input.f === 'increment') counted.add(input.key)
-      const { shows, misses } = extractKeyObservations(operation)
+      const { shows, misses } = extractOperationFacts(operation)
       for (const { key, value } of [...shows, ...misses, ...conditionsOf(input)]) {
         if (value === null) continue
         const values = seen.get(key) ?? new Set()

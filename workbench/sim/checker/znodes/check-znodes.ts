@@ -142,18 +142,18 @@ function explain(
   if (stuck === undefined || original === undefined) return { reason: 'no order explains them', operations }
   const { errors, answer } = machine.outcome(found.stateAfter, stuck)
   const expected = errors.length > 0 ? errors.join(' or ') : describeAnswer(answer)
-  const told = stuck.output?.error ?? describeAnswer(stuck.output ?? {})
+  const reported = stuck.output?.error ?? describeAnswer(stuck.output ?? {})
   const near = operations.filter((operation) => operation === original || isNear(operation, stuck))
   return {
-    reason: `${describeZnodeOperation(original)} was answered ${told} at zxid ${operationZxid(stuck)}, where the tree says ${expected}`,
+    reason: `${describeZnodeOperation(original)} was answered ${reported} at zxid ${operationZxid(stuck)}, where the tree says ${expected}`,
     operations: near,
   }
 }
 
 function describeAnswer(answer: object): string {
-  const told = Object.entries(answer).filter(([name]) => name !== 'zxid' && name !== 'error')
-  if (told.length === 0) return 'that it worked'
-  return told.map(([name, value]) => `${name} ${JSON.stringify(value)}`).join(', ')
+  const reported = Object.entries(answer).filter(([name]) => name !== 'zxid' && name !== 'error')
+  if (reported.length === 0) return 'that it worked'
+  return reported.map(([name, value]) => `${name} ${JSON.stringify(value)}`).join(', ')
 }
 
 /**

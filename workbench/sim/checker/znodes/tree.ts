@@ -61,14 +61,17 @@ export function applyToZnodeModel(tree: ModelZnodeTree, input: ZnodeInput): Mode
 }
 
 /** Whether the model's outcome matches the answer that the client received. */
-export function modelOutcomeMatchesResponse(outcome: ModelZnodeOutcome, told: ZnodeOutput): boolean {
-  if (told.error !== null) return !FORETOLD.includes(told.error) || outcome.errors.includes(told.error)
+export function modelOutcomeMatchesResponse(outcome: ModelZnodeOutcome, reported: ZnodeOutput): boolean {
+  if (reported.error !== null)
+    return !FORETOLD.includes(reported.error) || outcome.errors.includes(reported.error)
   if (outcome.errors.length > 0) return false
   const { path, version, data, children } = outcome.answer
-  if (told.path !== undefined && path !== undefined && told.path !== path) return false
-  if (told.version !== undefined && version !== undefined && told.version !== version) return false
-  if (told.data !== undefined && told.data !== data) return false
-  return told.children === undefined || sortedNames(told.children).join('/') === (children ?? []).join('/')
+  if (reported.path !== undefined && path !== undefined && reported.path !== path) return false
+  if (reported.version !== undefined && version !== undefined && reported.version !== version) return false
+  if (reported.data !== undefined && reported.data !== data) return false
+  return (
+    reported.children === undefined || sortedNames(reported.children).join('/') === (children ?? []).join('/')
+  )
 }
 
 const sortedNames = (names: readonly string[]): readonly string[] =>

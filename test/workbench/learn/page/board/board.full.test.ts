@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import type { VisitorAction } from '../../../../../workbench/learn/page/board/action.ts'
-import { InteractiveSimulation } from '../../../../../workbench/learn/page/board/board.ts'
+import { Board } from '../../../../../workbench/learn/page/board/board.ts'
 import {
   MESSAGE_HANDLER_CAPTIONS,
   TIMER_AND_DISK_HANDLER_CAPTIONS,
@@ -20,14 +20,14 @@ const get = (key: string, at?: string, client = 'client-2'): VisitorAction => ({
   op: { type: 'get', key, ...(at === undefined ? {} : { at }) },
 })
 
-const done = (board: InteractiveSimulation, action: VisitorAction) => expect(board.act(action)).toBeNull()
+const done = (board: Board, action: VisitorAction) => expect(board.act(action)).toBeNull()
 
 /** Returns the answers that each client received, in order. */
-const answers = (board: InteractiveSimulation) =>
+const answers = (board: Board) =>
   board.view.clients.flatMap(({ operations }) => operations.map(({ text, answer }) => `${text}: ${answer}`))
 
-async function story(): Promise<InteractiveSimulation> {
-  const board = await InteractiveSimulation.open({ seed: 7 })
+async function story(): Promise<Board> {
+  const board = await Board.open({ seed: 7 })
   done(board, put('x', '5'))
   for (let i = 0; i < 12; i++) await board.step()
   await board.runFor(333.3)
@@ -43,7 +43,7 @@ async function story(): Promise<InteractiveSimulation> {
 
 describe('a run', () => {
   test('shows who is what, and what a write does', async () => {
-    const board = await InteractiveSimulation.open({ seed: 1 })
+    const board = await Board.open({ seed: 1 })
     expect(board.view.servers.map(({ replicas }) => replicas[0]?.role)).toEqual(['head', 'middle', 'tail'])
     expect(board.view.coordinators.map(({ raft }) => raft?.role).sort()).toEqual([
       'follower',
@@ -77,9 +77,9 @@ describe('a run', () => {
     const board = await story()
     expect(answers(board).at(-1)).toMatch(/^get x at n2: 6/)
     expect(board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
-    const said = InteractiveSimulation.fromLink(board.toLink())
+    const said = Board.fromLink(board.toLink())
     if ('error' in said) throw new Error(said.error)
-    const again = await InteractiveSimulation.open(said.options, said.actions, { untilMs: said.untilMs })
+    const again = await Board.open(said.options, said.actions, { untilMs: said.untilMs })
     expect(again.hash).toBe(board.hash)
     expect(again.view).toEqual(board.view)
     expect(again.toLink()).toBe(board.toLink())
@@ -105,7 +105,7 @@ describe('a run', () => {
     await board.resume()
     expect(board.isLive).toBe(true)
     expect(board.view).toMatchObject({ events, atMs })
-    const untouched = await InteractiveSimulation.open(board.options, board.actions, {
+    const untouched = await Board.open(board.options, board.actions, {
       untilMs: board.view.atMs,
     })
     expect(untouched.hash).toBe(board.hash)
@@ -117,7 +117,7 @@ describe('a run', () => {
   })
 
   test('with clients that do things by themselves is checked as it goes', async () => {
-    const board = await InteractiveSimulation.open({ seed: 3, workload: true, clients: 3 })
+    const board = await Board.open({ seed: 3, workload: true, clients: 3 })
     await board.runFor(4000)
     expect(board.view.clients.every(({ operations }) => operations.length > 2)).toBe(true)
     expect(board.verdict.operations).toBeGreaterThan(6)
@@ -127,7 +127,7 @@ describe('a run', () => {
 
 describe('what a visitor does', () => {
   test('each thing is done, or refused with a reason', async () => {
-    const board = await InteractiveSimulation.open({ seed: 2, servers: 4 })
+    const board = await Board.open({ seed: 2, servers: 4 })
     const all: VisitorAction[] = [
       put('x', '1'),
       { type: 'client', client: 'client-1', op: { type: 'increment', key: 'count', by: 2 } },
@@ -188,7 +188,7 @@ describe('what a visitor does', () => {
   })
 
   test('a message is held, delayed, dropped, delivered', async () => {
-    const board = await InteractiveSimulation.open({ seed: 5 })
+    const board = await Board.open({ seed: 5 })
     const append = (to: string) =>
       board.view.messages.find((one) => one.to === to && one.kind === 'append' && !one.routine)
     const untilAppend = async (to: string) => {
@@ -216,7 +216,7 @@ describe('what a visitor does', () => {
     expect(await board.runUntil('answer', 5000)).toBe(true)
     expect(board.view.atMs - atMs).toBeGreaterThan(700)
     expect(board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
-    const again = await InteractiveSimulation.open(board.options, board.actions, { untilMs: board.view.atMs })
+    const again = await Board.open(board.options, board.actions, { untilMs: board.view.atMs })
     expect(again.hash).toBe(board.hash)
   })
 })

@@ -52,8 +52,8 @@ class OneLink {
 
   /** Applies a fault to the message in flight that `which` selects. */
   do(which: number, fault: InFlightMessageAction): void {
-    const parcels = this.network.parcels()
-    const inFlight = parcels[which % Math.max(1, parcels.length)]
+    const messagesInFlight = this.network.messagesInFlight()
+    const inFlight = messagesInFlight[which % Math.max(1, messagesInFlight.length)]
     if (inFlight === undefined) return
     if (this.network.byHand(inFlight.id, fault) === null && fault.type === 'drop')
       this.lost.add(inFlight.payload as number)
@@ -90,7 +90,7 @@ test('by hand or not: nothing overtakes, nothing is doubled, and only what was d
         }
         link.network.healAll()
         await link.pass(20_000)
-        for (const { id } of link.network.parcels()) link.network.byHand(id, { type: 'deliver' })
+        for (const { id } of link.network.messagesInFlight()) link.network.byHand(id, { type: 'deliver' })
         await link.pass(20_000)
         const all = Array.from({ length: link.sent }, (_, i) => i + 1)
         expect(link.received).toEqual(all.filter((n) => !link.lost.has(n)))

@@ -4,14 +4,14 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'vite'
 import { expect, test } from 'vitest'
-import { InteractiveSimulation } from '../../../../../workbench/learn/page/board/board.ts'
+import { Board } from '../../../../../workbench/learn/page/board/board.ts'
 import { startBrowser } from '../../../../support/browser.ts'
 
 type Bundle = typeof import('../../../../../workbench/learn/page/board/board.ts')
 
 const ENTRY = fileURLToPath(new URL('../../../../../workbench/learn/page/board/board.ts', import.meta.url))
 
-/** Bundles only the simulation engine, as one script that defines `page.InteractiveSimulation`. */
+/** Bundles only the simulation engine, as one script that defines `page.Board`. */
 async function bundle(): Promise<string> {
   const outDir = mkdtempSync(join(tmpdir(), 'page-board-'))
   try {
@@ -31,7 +31,7 @@ async function bundle(): Promise<string> {
 }
 
 test('a run in Chromium is the run in Node, event by event', async () => {
-  const here = await InteractiveSimulation.open({ seed: 11, workload: true })
+  const here = await Board.open({ seed: 11, workload: true })
   await here.runFor(700)
   here.act({ type: 'crash', node: 'n3' })
   await here.runFor(6_000)
@@ -41,7 +41,7 @@ test('a run in Chromium is the run in Node, event by event', async () => {
     const tab = await browser.newPage()
     await tab.addScriptTag({ content: source })
     const there = await tab.evaluate(async (link) => {
-      const There = (globalThis as unknown as { page: Bundle }).page.InteractiveSimulation
+      const There = (globalThis as unknown as { page: Bundle }).page.Board
       const said = There.fromLink(link)
       if ('error' in said) throw new Error(said.error)
       const board = await There.open(said.options, said.actions, { untilMs: said.untilMs })

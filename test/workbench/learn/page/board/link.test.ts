@@ -7,7 +7,7 @@ import {
   decodeRunRecordingFromUrl,
   encodeRunRecordingForUrl,
 } from '../../../../../workbench/learn/page/board/share-link.ts'
-import { parseInteractiveSimulationOptions } from '../../../../../workbench/learn/page/board/validate.ts'
+import { parseBoardOptions } from '../../../../../workbench/learn/page/board/validate.ts'
 import { parseScenario } from './run-scenario.ts'
 
 const node = fc.constantFrom('n1', 'n2', 'coordinator-1', 'client-1')
@@ -109,10 +109,8 @@ describe('links and scenarios', () => {
     expect(decodeRunRecordingFromUrl(`1.${'A'.repeat(300_000)}`)).toMatchObject({
       error: expect.stringMatching(/long/),
     })
-    expect(parseInteractiveSimulationOptions({ servers: 2, replicationFactor: 3 })).toHaveProperty('error')
-    expect(parseInteractiveSimulationOptions({ sessionTimeoutMs: 1000, latencyMs: 200 })).toHaveProperty(
-      'error',
-    )
+    expect(parseBoardOptions({ servers: 2, replicationFactor: 3 })).toHaveProperty('error')
+    expect(parseBoardOptions({ sessionTimeoutMs: 1000, latencyMs: 200 })).toHaveProperty('error')
     expect(parseScenario('catenary scenario 1\nuntil soon')).toHaveProperty('error')
   })
 })

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { InteractiveSimulation } from '../../../../../workbench/learn/page/board/board.ts'
+import { Board } from '../../../../../workbench/learn/page/board/board.ts'
 import { TimeSliderFrameStore } from '../../../../../workbench/learn/page/board/frames.ts'
 import type { SimulatedClusterView } from '../../../../../workbench/learn/page/board/view.ts'
 
@@ -16,7 +16,7 @@ test('ten minutes and more can be scrubbed, in bounded memory', () => {
 })
 
 test('a run with five servers: seeking is quick', async () => {
-  const board = await InteractiveSimulation.open({ seed: 4, servers: 5, replicationFactor: 5, clients: 6 })
+  const board = await Board.open({ seed: 4, servers: 5, replicationFactor: 5, clients: 6 })
   const began = performance.now()
   const { events } = board.view
   await board.runFor(8_000)
@@ -34,7 +34,7 @@ test('a run with five servers: seeking is quick', async () => {
 })
 
 test('thousands of messages on their way: the view stays small, and says how many it hides', async () => {
-  const board = await InteractiveSimulation.open({ seed: 4 })
+  const board = await Board.open({ seed: 4 })
   expect(board.act({ type: 'cut', from: 'client-1', to: 'n2', both: false })).toBeNull()
   const op = { type: 'get', key: 'x', at: 'n2' } as const
   for (let i = 0; i < 1_900; i++) board.act({ type: 'client', client: 'client-1', op })

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import type { VisitorAction } from '../../../../../workbench/learn/page/board/action.ts'
-import { InteractiveSimulation } from '../../../../../workbench/learn/page/board/board.ts'
+import { Board } from '../../../../../workbench/learn/page/board/board.ts'
 import type { DemonstratedMutantName } from '../../../../../workbench/learn/page/board/mutants.ts'
 import { DEMONSTRATED_MUTANT_NAMES } from '../../../../../workbench/learn/page/board/mutants.ts'
-import type { InteractiveSimulationOptions } from '../../../../../workbench/learn/page/board/options.ts'
+import type { BoardOptions } from '../../../../../workbench/learn/page/board/options.ts'
 
 const COORDINATORS = ['coordinator-1', 'coordinator-2', 'coordinator-3']
 
@@ -12,9 +12,9 @@ const COORDINATORS = ['coordinator-1', 'coordinator-2', 'coordinator-3']
  * below.
  */
 class Stage {
-  readonly board: InteractiveSimulation
+  readonly board: Board
 
-  constructor(board: InteractiveSimulation) {
+  constructor(board: Board) {
     this.board = board
   }
 
@@ -63,7 +63,7 @@ class Stage {
 }
 
 interface Story {
-  readonly options?: Partial<InteractiveSimulationOptions>
+  readonly options?: Partial<BoardOptions>
   /** The expected failure: a history that is not linearizable, or the name of a violated invariant. */
   readonly shows: 'not-linearizable' | string
   run(stage: Stage): Promise<void>
@@ -226,10 +226,10 @@ const SEEDS = 12
 /** Tries seeds until the scenario of this mutant (a removed safety rule) shows its expected failure. */
 async function shown(
   name: DemonstratedMutantName,
-): Promise<{ readonly seed: number; readonly board: InteractiveSimulation }> {
+): Promise<{ readonly seed: number; readonly board: Board }> {
   const { options, shows, run } = STORIES[name]
   for (let seed = 1; seed <= SEEDS; seed++) {
-    const stage = new Stage(await InteractiveSimulation.open({ ...options, seed, mutant: name }))
+    const stage = new Stage(await Board.open({ ...options, seed, mutant: name }))
     const told = await run(stage).then(
       () => true,
       () => false,
@@ -253,7 +253,7 @@ describe('a rule that is left out', () => {
       // For these four mutants, also check that the scenario passes when the safety rule is in place. For the
       // other rules, the simulator checks that.
       if (!['no-lease-check', 'tail-without-lease', 'no-fence', 'no-handoff'].includes(name)) return
-      const right = new Stage(await InteractiveSimulation.open({ ...options, seed }))
+      const right = new Stage(await Board.open({ ...options, seed }))
       await run(right)
       expect(right.board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
     })

@@ -1,5 +1,5 @@
-/** Runs a scenario: a text from `InteractiveSimulation.toScenario`, or one that was written by hand. */
-import { InteractiveSimulation } from '../../../../../workbench/learn/page/board/board.ts'
+/** Runs a scenario: a text from `Board.toScenario`, or one that was written by hand. */
+import { Board } from '../../../../../workbench/learn/page/board/board.ts'
 import {
   SCENARIO_TEXT_HEADER,
   violatedInvariantNames,
@@ -124,13 +124,13 @@ export function missed(
 
 interface ScenarioResult {
   /** The simulated cluster (board) after the run, or null if the text is not a valid scenario. */
-  readonly board: InteractiveSimulation | null
+  readonly board: Board | null
   /** The expectations that were not met, or why the text is not a valid scenario. Empty on success. */
   readonly failures: readonly string[]
 }
 
 /**
- * Runs a text from `InteractiveSimulation.toScenario`, or one that was written by hand.
+ * Runs a text from `Board.toScenario`, or one that was written by hand.
  *
  * @example
  * const { failures } = await runScenario(await readFile('stale-read.txt', 'utf8'))
@@ -139,6 +139,6 @@ export async function runScenario(text: string): Promise<ScenarioResult> {
   const scenario = parseScenario(text)
   if (isValidationFailure(scenario)) return { board: null, failures: [scenario.error] }
   const { options, actions, untilMs, expected } = scenario
-  const board = await InteractiveSimulation.open(options, actions, { untilMs })
+  const board = await Board.open(options, actions, { untilMs })
   return { board, failures: missed(expected, { verdict: board.verdict, hash: board.hash }) }
 }

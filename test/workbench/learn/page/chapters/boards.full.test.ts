@@ -1,16 +1,16 @@
 import { describe, expect, test } from 'vitest'
-import { InteractiveSimulation } from '../../../../../workbench/learn/page/board/board.ts'
+import { Board } from '../../../../../workbench/learn/page/board/board.ts'
 import type {
   ClientOperationView,
   SimulatedClusterView,
 } from '../../../../../workbench/learn/page/board/view.ts'
 import { SCENARIO_START_MS } from '../../../../../workbench/learn/page/chapters/actions.ts'
-import type { SimulatedClusterScenario } from '../../../../../workbench/learn/page/chapters/chapter.ts'
+import type { BoardScenario } from '../../../../../workbench/learn/page/chapters/chapter.ts'
 import { CHAPTERS } from '../../../../../workbench/learn/page/chapters/chapters.ts'
 
 /** The outcome of a scenario, as the reader sees it. */
 interface Seen {
-  readonly board: InteractiveSimulation
+  readonly board: Board
   readonly view: SimulatedClusterView
   /** The operations in the order of their calls. */
   readonly operations: readonly ClientOperationView[]
@@ -28,23 +28,23 @@ interface Seen {
   readonly epochs: readonly string[]
 }
 
-function scenarioOf(chapter: number, id: string): SimulatedClusterScenario {
+function scenarioOf(chapter: number, id: string): BoardScenario {
   const scenario = CHAPTERS[chapter - 1]?.scenarios.find((each) => each.id === id)
   if (scenario?.kind !== 'board') throw new Error(`no board ${id} in chapter ${chapter}`)
   return scenario
 }
 
 /** Caches the runs: each scenario runs once, and several tests read its outcome. */
-const runs = new Map<SimulatedClusterScenario, Promise<Seen>>()
+const runs = new Map<BoardScenario, Promise<Seen>>()
 
-function run(scenario: SimulatedClusterScenario): Promise<Seen> {
+function run(scenario: BoardScenario): Promise<Seen> {
   const known = runs.get(scenario) ?? play(scenario)
   runs.set(scenario, known)
   return known
 }
 
-async function play({ options, actions, untilMs }: SimulatedClusterScenario): Promise<Seen> {
-  const board = await InteractiveSimulation.open(options, actions, { untilMs })
+async function play({ options, actions, untilMs }: BoardScenario): Promise<Seen> {
+  const board = await Board.open(options, actions, { untilMs })
   const { view } = board
   const operations = view.clients
     .flatMap((client) => client.operations)

@@ -1,6 +1,6 @@
 /** Holds the sentences of the essay "CRAQ in five minutes" to the runs of the real code. */
 import { expect, test } from 'vitest'
-import { recordTutorialRun } from '../../../../../workbench/learn/page/board/guided-run.ts'
+import { recordGuidedRun } from '../../../../../workbench/learn/page/board/guided-run.ts'
 import {
   CRAQ_VERSUS_RAFT_RACE_CHOICES,
   ESSAY_RACE_TIME_RANGE_MS,
@@ -8,7 +8,7 @@ import {
   TAIL_BOTTLENECK_RACE_CHOICES,
 } from '../../../../../workbench/learn/page/essay/races.ts'
 import * as runs from '../../../../../workbench/learn/page/essay/runs.ts'
-import { ProtocolRunSimulator } from '../../../../../workbench/learn/page/race/lane.ts'
+import { SimulatedLane } from '../../../../../workbench/learn/page/race/lane.ts'
 import {
   protocolStatisticsAtTime,
   replicaBusyFractionsAtTime,
@@ -20,7 +20,7 @@ const TRIALS = Object.values(runs)
   .filter((one): one is runs.EssayScenario => typeof one === 'object' && 'stops' in one)
 
 test.each(TRIALS)('$title: every sentence is true at its stop', async (trial) => {
-  const { board, stops } = await recordTutorialRun(trial)
+  const { board, stops } = await recordGuidedRun(trial)
   expect(lateSentences(stops)).toEqual([])
   for (const { say, atMs, claims } of stops) {
     board.seek(atMs)
@@ -35,7 +35,7 @@ async function resultsOf(load: EssayRaceChoice | undefined) {
   if (load === undefined) throw new Error('the essay has no such load')
   const results = []
   for (const protocol of load.conditions.protocols) {
-    const lane = new ProtocolRunSimulator(protocol, load.conditions)
+    const lane = new SimulatedLane(protocol, load.conditions)
     for await (const _ of lane.run()) if (lane.recordedMs >= ESSAY_RACE_TIME_RANGE_MS.until) break
     const reading = [0, 1, 2].map(
       (replica) =>

@@ -1,7 +1,7 @@
-import type { RecordedTutorialRun } from '../../../../../workbench/learn/page/board/guided-run.ts'
+import type { GuidedRun } from '../../../../../workbench/learn/page/board/guided-run.ts'
 
 /** Returns the sentences whose condition already held at the stop before, so that they tell of the past. */
-export const lateSentences = (stops: RecordedTutorialRun['stops']): string[] =>
+export const lateSentences = (stops: GuidedRun['stops']): string[] =>
   stops.flatMap(({ when, say }, i) => {
     const before = stops[i - 1]
     return before !== undefined && when(before.view, before.verdict) ? [say] : []

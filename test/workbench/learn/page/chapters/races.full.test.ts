@@ -11,34 +11,34 @@ import {
   encodeRaceSettingChanges,
 } from '../../../../../workbench/learn/page/race/changes.ts'
 import {
-  type ProtocolRaceSettings,
   RACE_BASE_DURATION_MS,
+  type RaceConditions,
   type RaceProtocolName,
   type RaceWorkloadRequest,
 } from '../../../../../workbench/learn/page/race/conditions.ts'
 import {
-  experimentToRaceSettings,
-  raceSettingsToTestbedOptions,
+  experimentToRaceConditions,
+  raceConditionsToTestbedOptions,
 } from '../../../../../workbench/learn/page/race/experiment.ts'
-import { ProtocolRunSimulator } from '../../../../../workbench/learn/page/race/lane.ts'
+import { SimulatedLane } from '../../../../../workbench/learn/page/race/lane.ts'
 import { PROTOCOL_RACE_SCENARIOS } from '../../../../../workbench/learn/page/race/races.ts'
 import { protocolStatisticsAtTime } from '../../../../../workbench/learn/page/race/record.ts'
-import type { PrecomputedProtocolPanelViews } from '../../../../../workbench/learn/page/race/stills.ts'
+import type { RaceStills } from '../../../../../workbench/learn/page/race/stills.ts'
 import { checkLinearizability } from '../../../../../workbench/sim/checker/check.ts'
 import { eventsToOperations } from '../../../../../workbench/sim/client/history.ts'
 
 async function run(
   protocol: RaceProtocolName,
-  conditions: ProtocolRaceSettings,
+  conditions: RaceConditions,
   untilMs = RACE_BASE_DURATION_MS,
-): Promise<ProtocolRunSimulator> {
-  const lane = new ProtocolRunSimulator(protocol, conditions)
+): Promise<SimulatedLane> {
+  const lane = new SimulatedLane(protocol, conditions)
   for await (const _ of lane.run()) if (lane.recordedMs >= untilMs) break
   return lane
 }
 
 /** Returns the numbers that the page displays for one protocol at a given time. */
-function viewOf(lane: ProtocolRunSimulator, nowMs: number) {
+function viewOf(lane: SimulatedLane, nowMs: number) {
   const { record, conditions } = lane
   const { figures, members, busy, flying } = lane.viewAt(nowMs)
   const { replicas } = conditions
@@ -89,7 +89,7 @@ const SHORT_NAMES: Partial<Record<RaceProtocolName, string>> = {
   'primary-backup': 'backup',
   'primary-backup-local': 'local',
 }
-const HEALTHY = experimentToRaceSettings(fileOf('healthy'))
+const HEALTHY = experimentToRaceConditions(fileOf('healthy'))
 
 function fileOf(id: string): ExperimentDescription {
   const path = new URL(`../../../../../workbench/compare/experiments/race/${id}.json`, import.meta.url)
@@ -198,7 +198,7 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
 }
 
 /** The words with which the last stop of each race names its condition, and the settings that they mean. */
-const CONDITIONS: Record<string, readonly [string, Partial<ProtocolRaceSettings>]> = {
+const CONDITIONS: Record<string, readonly [string, Partial<RaceConditions>]> = {
   healthy: ['With three replicas and a light load', { replicas: 3, rate: 30 }],
   slow: ['If a follower is slow', { slow: 'second', slowness: 10 }],
   reads: ['At 360 requests a second and 1000 bytes', { rate: 360, valueBytes: 1000 }],
@@ -242,7 +242,7 @@ test.each(PROTOCOL_RACE_SCENARIOS)(
   '$title: each protocol is linearizable, and does what the stops and stills say',
   async (race) => {
     const { id, conditions, stops } = race
-    const lanes: ProtocolRunSimulator[] = []
+    const lanes: SimulatedLane[] = []
     for (const protocol of conditions.protocols) {
       const lane = await run(protocol, conditions)
       lanes.push(lane)
@@ -268,7 +268,7 @@ test.each(PROTOCOL_RACE_SCENARIOS)(
   ({ id, conditions }) => {
     const { contenders, points, costs } = buildExperiment(fileOf(id))
     expect(
-      conditions.protocols.map((protocol) => raceSettingsToTestbedOptions(protocol, conditions)),
+      conditions.protocols.map((protocol) => raceConditionsToTestbedOptions(protocol, conditions)),
     ).toEqual(contenders.map((contender) => ({ contender, point: points[0], costs })))
   },
 )
@@ -289,7 +289,7 @@ test('a slow leader makes Raft slow, too', async () => {
 })
 
 test('a crash leaves the race before it as it was', async () => {
-  const before = async (crash: ProtocolRaceSettings['crash']) =>
+  const before = async (crash: RaceConditions['crash']) =>
     (await run('craq', { ...HEALTHY, crash }, 1100)).record.flights.filter(({ sentMs }) => sentMs < 1050)
   expect(await before({ position: 'first', atMs: 1050 })).toEqual(await before(null))
 })
@@ -303,14 +303,14 @@ test('the address holds all changes of the conditions, and nonsense in it change
   expect(applyRaceSettingChanges(HEALTHY, nonsense)).toEqual(HEALTHY)
 })
 
-function encodeStills({ stops }: ProtocolRaceScenario, lanes: readonly ProtocolRunSimulator[]): string {
+function encodeStills({ stops }: ProtocolRaceScenario, lanes: readonly SimulatedLane[]): string {
   // The page shows shares as percentages, and latencies in whole milliseconds.
   const digitsOf = (name: string, value: number) => (/^(median|p99)/.test(name) ? 0 : value < 1 ? 5 : 1)
   const short = (name: string, value: unknown) =>
     typeof value === 'number' ? Number(value.toFixed(digitsOf(name, value))) : value
   // A dot of the chart cannot show a difference of 5 %, and fewer distinct numbers make the page smaller.
   const coarse = (ms: number) => Math.round(1.1 ** Math.round(Math.log(ms) / Math.log(1.1)))
-  const lines = lanes.map((lane): PrecomputedProtocolPanelViews => {
+  const lines = lanes.map((lane): RaceStills => {
     const took = new Map(lane.record.answers.map(({ request, tookMs }) => [request, coarse(tookMs)]))
     return {
       protocol: lane.protocol,

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { recordTutorialRun } from '../../../../../workbench/learn/page/board/guided-run.ts'
+import { recordGuidedRun } from '../../../../../workbench/learn/page/board/guided-run.ts'
 import { CHAPTERS } from '../../../../../workbench/learn/page/chapters/chapters.ts'
 import {
-  pauseTutorialWhen,
   replicasHaveKeyVersions,
+  stopWhen,
 } from '../../../../../workbench/learn/page/chapters/stop-conditions.ts'
 import { lateSentences } from './late-sentences.ts'
 
@@ -17,7 +17,7 @@ const boards = CHAPTERS.flatMap(({ number, scenarios }) =>
 )
 
 test.each(boards)('$name: each stop says what the cores hold at that moment', async ({ scenario }) => {
-  const { board, stops } = await recordTutorialRun(scenario)
+  const { board, stops } = await recordGuidedRun(scenario)
   expect(stops.length).toBeGreaterThanOrEqual(5)
   expect(stops.length).toBeLessThanOrEqual(8)
   expect(lateSentences(stops)).toEqual([])
@@ -46,8 +46,8 @@ test.each(boards)('$name: each stop says what the cores hold at that moment', as
 })
 
 test('a stop that the cores never reach is refused', async () => {
-  const stops = [pauseTutorialWhen('x is 5.', 'n1', replicasHaveKeyVersions('n1', '5 clean'))]
-  await expect(
-    recordTutorialRun({ options: {}, actions: [], fromMs: 0, untilMs: 300, stops }),
-  ).rejects.toThrow('x is 5.')
+  const stops = [stopWhen('x is 5.', 'n1', replicasHaveKeyVersions('n1', '5 clean'))]
+  await expect(recordGuidedRun({ options: {}, actions: [], fromMs: 0, untilMs: 300, stops })).rejects.toThrow(
+    'x is 5.',
+  )
 })

@@ -149,13 +149,13 @@ describe('a cluster', () => {
   test('of which a process answers late: it is no failure at once, but one after some time', async () => {
     const { 'coordinator-1': coordinator } = await cluster()
     const watch = new ClusterStatusPoller({ addresses: [coordinator.address] })
-    await expect.poll(async () => (await watch.look()).snapshot.coordinators).toHaveLength(1)
+    await expect.poll(async () => (await watch.poll()).snapshot.coordinators).toHaveLength(1)
     coordinator.hangs = true
-    const late = await watch.look()
+    const late = await watch.poll()
     expect(late.snapshot.coordinators).toMatchObject([{ answers: true, isLate: true, role: 'leader' }])
     expect(late.story.filter(({ kind }) => kind === 'bad')).toEqual([])
-    expect((await watch.look()).story).toEqual([])
-    const silent = await watch.look()
+    expect((await watch.poll()).story).toEqual([])
+    const silent = await watch.poll()
     expect(silent.story.map(({ text }) => text)).toContain('coordinator-1 no longer answers')
   })
 

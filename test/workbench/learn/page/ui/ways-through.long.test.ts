@@ -1,7 +1,7 @@
 /** A scenario must give the same run whether a visitor plays it, steps through it, or rewinds in between. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { InteractiveSimulation } from '../../../../../workbench/learn/page/board/board.ts'
-import type { SimulatedClusterScenario } from '../../../../../workbench/learn/page/chapters/chapter.ts'
+import { Board } from '../../../../../workbench/learn/page/board/board.ts'
+import type { BoardScenario } from '../../../../../workbench/learn/page/chapters/chapter.ts'
 import { CHAPTERS } from '../../../../../workbench/learn/page/chapters/chapters.ts'
 import { SimulationPlayer } from '../../../../../workbench/learn/page/ui/run/simulation-player.ts'
 
@@ -20,34 +20,34 @@ afterEach(() => {
 })
 
 /** Presses Play, and draws frames until the run pauses by itself. */
-async function play(runner: SimulationPlayer): Promise<void> {
-  runner.play()
-  for (let now = FRAME_MS; runner.playing; now += FRAME_MS) {
+async function play(player: SimulationPlayer): Promise<void> {
+  player.play()
+  for (let now = FRAME_MS; player.playing; now += FRAME_MS) {
     if (now > 7000) throw new Error('the next stop takes too long')
     draw?.(now)
     await new Promise((resolve) => setImmediate(resolve))
   }
 }
 
-const WAYS: Readonly<Record<string, (runner: SimulationPlayer, toMs: number) => Promise<void>>> = {
+const WAYS: Readonly<Record<string, (player: SimulationPlayer, toMs: number) => Promise<void>>> = {
   played: play,
-  stepped: async (runner, toMs) => {
-    while (runner.nowMs < toMs) await runner.step()
+  stepped: async (player, toMs) => {
+    while (player.nowMs < toMs) await player.step()
   },
-  scrubbed: async (runner, toMs) => {
-    for (const atMs of [Infinity, toMs / 2, toMs]) await runner.seek(atMs)
+  scrubbed: async (player, toMs) => {
+    for (const atMs of [Infinity, toMs / 2, toMs]) await player.seek(atMs)
   },
 }
 
 /** The history of the clients, and the verdict on it. */
-const seenOn = (board: InteractiveSimulation | null) => ({
+const seenOn = (board: Board | null) => ({
   clients: board?.view.clients,
   verdict: board?.verdict,
 })
 
 /** Runs the actions of a scenario without a player. */
-const plainRun = ({ options, actions }: SimulatedClusterScenario, untilMs: number) =>
-  InteractiveSimulation.open(
+const plainRun = ({ options, actions }: BoardScenario, untilMs: number) =>
+  Board.open(
     options,
     actions.filter(({ atMs }) => atMs <= untilMs),
     { untilMs },
@@ -60,35 +60,35 @@ const SCENARIOS = CHAPTERS.flatMap(({ id, scenarios }) =>
 )
 
 test.each(SCENARIOS)('$name has one outcome, and every way meets every stop', async ({ scenario }) => {
-  const runner = new SimulationPlayer()
-  await runner.loadTold(scenario, 0)
-  expect(runner.error).toBeNull()
-  const [firstMs = 0, ...laterMs] = runner.told?.stops.map(({ atMs }) => atMs) ?? []
-  const plain = await plainRun(scenario, runner.history.spanMs)
+  const player = new SimulationPlayer()
+  await player.loadGuidedRun(scenario, 0)
+  expect(player.error).toBeNull()
+  const [firstMs = 0, ...laterMs] = player.guidedRun?.stops.map(({ atMs }) => atMs) ?? []
+  const plain = await plainRun(scenario, player.history.spanMs)
   expect(plain.verdict.conclusion).toBe(scenario.expect.verdict)
   for (const [name, way] of Object.entries(WAYS)) {
-    await runner.goTo(firstMs)
+    await player.goTo(firstMs)
     for (const toMs of laterMs) {
-      await way(runner, toMs)
-      expect(runner.nowMs, name).toBe(toMs)
+      await way(player, toMs)
+      expect(player.nowMs, name).toBe(toMs)
     }
-    expect(seenOn(runner.board), name).toEqual(seenOn(plain))
+    expect(seenOn(player.board), name).toEqual(seenOn(plain))
   }
 })
 
 test('a story that the visitor changes loses its stops, and no step passes its later actions', async () => {
   const scenario = SCENARIOS.find((each) => each.scenario.id === 'old-clean')?.scenario
   if (scenario === undefined) throw new Error('chapter 7 has changed')
-  const runner = new SimulationPlayer()
-  runner.prepare(scenario)
-  await runner.loadTold(scenario, 0)
-  await runner.act({ type: 'skew', node: 'n3', rate: 1 })
-  expect(runner.told).toBeNull()
-  while (runner.nowMs < scenario.untilMs) await runner.step()
-  const done = runner.board?.actions.filter(({ action }) => action.type !== 'skew')
+  const player = new SimulationPlayer()
+  player.prepare(scenario)
+  await player.loadGuidedRun(scenario, 0)
+  await player.act({ type: 'skew', node: 'n3', rate: 1 })
+  expect(player.guidedRun).toBeNull()
+  while (player.nowMs < scenario.untilMs) await player.step()
+  const done = player.board?.actions.filter(({ action }) => action.type !== 'skew')
   expect(done).toMatchObject(scenario.actions)
-  expect(runner.board?.verdict.conclusion).toBe('not-linearizable')
+  expect(player.board?.verdict.conclusion).toBe('not-linearizable')
   // Loading the scenario again must give its original actions, without the one that the visitor added.
-  await runner.loadTold(scenario, 0)
-  expect(runner.board?.actions).toMatchObject(scenario.actions)
+  await player.loadGuidedRun(scenario, 0)
+  expect(player.board?.actions).toMatchObject(scenario.actions)
 })

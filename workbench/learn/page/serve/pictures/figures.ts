@@ -1,7 +1,7 @@
 /** Draws the stops of the runs, the precomputed stories and the races, for the exported guide. */
 import { escapeHtml } from '../../../../sim/checker/explain/text.ts'
 import { type EscapedHtml, htmlElement } from '../../../../sim/verdict-page/html.ts'
-import { recordTutorialRun, type TutorialRunScript } from '../../board/guided-run.ts'
+import { type GuidedRunScript, recordGuidedRun } from '../../board/guided-run.ts'
 import type { ProtocolRaceScenario } from '../../chapters/chapter.ts'
 import { layersOfChapter, picturesOfStops } from '../../drawing/chapter-layers.ts'
 import { drawPicture, type MakeElement } from '../../drawing/draw.ts'
@@ -10,8 +10,8 @@ import { heightsForAll, layOut } from '../../drawing/layout.ts'
 import type { Picture } from '../../drawing/picture.ts'
 import { racePicture } from '../../drawing/race-picture.ts'
 import { RACE_PROTOCOLS } from '../../race/conditions.ts'
-import type { ProtocolPanelDataSource } from '../../race/record.ts'
-import { decodePrecomputedProtocolPanels } from '../../race/stills.ts'
+import type { RaceLane } from '../../race/record.ts'
+import { decodeStills } from '../../race/stills.ts'
 import type { SlideshowFrame } from '../../stage/frame.ts'
 import { type CaptionedPicture, cssPercent, htmlSpan, renderCheckerVerdict } from './parts.ts'
 
@@ -27,11 +27,11 @@ function drawAll(pictures: readonly Picture[]): string[] {
   )
 }
 
-export async function renderTutorialRunPictures(
-  plot: TutorialRunScript,
+export async function renderGuidedRunPictures(
+  runScript: GuidedRunScript,
   chapter: number,
 ): Promise<CaptionedPicture[]> {
-  const run = await recordTutorialRun(plot)
+  const run = await recordGuidedRun(runScript)
   const drawn = drawAll(picturesOfStops(run, layersOfChapter(chapter)))
   return run.stops.map(({ say, verdict }, i) => ({
     say,
@@ -55,7 +55,7 @@ export function renderSlideshowPictures(frames: readonly SlideshowFrame[]): Capt
 
 /** @param stills - the text of the race's file in race/stills/. */
 export function renderRacePictures(race: ProtocolRaceScenario, stills: string): CaptionedPicture[] {
-  const all = decodePrecomputedProtocolPanels(race, stills)
+  const all = decodeStills(race, stills)
   return race.stops.map(({ atMs: nowMs, text, look }) => {
     const lanes = all.filter(({ recordedMs }) => recordedMs === nowMs)
     if (lanes.length === 0) throw new Error(`The race ${race.id} has no still of this stop: ${text}`)
@@ -71,7 +71,7 @@ export function renderRacePictures(race: ProtocolRaceScenario, stills: string): 
 }
 
 /** Returns the median times of the reads and the writes: for each site, if there are two. */
-function timesOf(lane: ProtocolPanelDataSource) {
+function timesOf(lane: RaceLane) {
   const { figures } = lane.viewAt(lane.recordedMs)
   return (['read', 'write'] as const).flatMap((kind) => {
     const { median, medianAtA, medianAtB } = figures[kind]
@@ -83,7 +83,7 @@ function timesOf(lane: ProtocolPanelDataSource) {
   })
 }
 
-function drawTimes(lane: ProtocolPanelDataSource, longestMs: number): string {
+function drawTimes(lane: RaceLane, longestMs: number): string {
   const bars = timesOf(lane).map(({ kind, name, ms }) => {
     if (ms === null) return `<p>${htmlSpan('soft', `${name}: no answer yet`)}</p>`
     const bar = `<i class="time is-${kind}" style="width:${cssPercent(ms / longestMs)}"></i>`

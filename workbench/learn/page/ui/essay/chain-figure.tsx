@@ -1,11 +1,6 @@
 /** The figures of the essay that play guided runs. */
 import { useEffect, useMemo, useState } from 'preact/hooks'
-import {
-  advancePlaybackTime,
-  lastPauseIndexAtTime,
-  type RecordedTutorialRun,
-  recordTutorialRun,
-} from '../../board/guided-run.ts'
+import { advancePlaybackTime, type GuidedRun, recordGuidedRun, stopIndexAt } from '../../board/guided-run.ts'
 import type { Layers } from '../../drawing/cluster-picture.ts'
 import { essayPicture, FIRST_CLUSTER, withoutPreparation } from '../../essay/picture.ts'
 import { type EssayScenario, OPENING_FIGURE_SCENARIO } from '../../essay/runs.ts'
@@ -27,20 +22,19 @@ const OPENING_REST_MS = 1500
 /** A figure records its first run when it comes this close to the window. */
 const AHEAD_PX = 500
 
-const recorded = new Map<EssayScenario, Promise<RecordedTutorialRun>>()
+const recorded = new Map<EssayScenario, Promise<GuidedRun>>()
 
 /** Returns the run of a trial once it is recorded, and until then the run before. It throws if that fails. */
 function useRun(
   trial: EssayScenario | undefined,
-): { readonly trial: EssayScenario; readonly run: RecordedTutorialRun } | null {
-  const [found, setFound] = useState<{ trial: EssayScenario; run: RecordedTutorialRun } | Error | null>(null)
+): { readonly trial: EssayScenario; readonly run: GuidedRun } | null {
+  const [found, setFound] = useState<{ trial: EssayScenario; run: GuidedRun } | Error | null>(null)
   useEffect(() => {
     if (trial === undefined) return
     let isWanted = true
     // The reader is waiting for the opening, so nothing may interrupt its recording.
     const run =
-      recorded.get(trial) ??
-      recordTutorialRun(trial, trial === OPENING_FIGURE_SCENARIO ? null : yieldToBrowser)
+      recorded.get(trial) ?? recordGuidedRun(trial, trial === OPENING_FIGURE_SCENARIO ? null : yieldToBrowser)
     recorded.set(trial, run)
     run.then((run) => isWanted && setFound({ trial, run }), setFound)
     return () => {
@@ -60,7 +54,7 @@ function Scene(props: { shown: ReturnType<typeof useRun>; nowMs: number; layers:
     [shown],
   )
   board?.seek(nowMs)
-  const stop = stops[lastPauseIndexAtTime(stops, nowMs)]
+  const stop = stops[stopIndexAt(stops, nowMs)]
   const picture = essayPicture(board === undefined ? FIRST_CLUSTER : withoutPreparation(board.view, fromMs), {
     nowMs,
     layers,
@@ -72,13 +66,13 @@ function Scene(props: { shown: ReturnType<typeof useRun>; nowMs: number; layers:
 
 /** Plays one write and one dirty read again and again. With reduced motion, it stands at the dirty read. */
 export function OpeningFigure() {
-  const { element, isInSight } = useIsNearViewport(0)
+  const { element, isNearViewport } = useIsNearViewport(0)
   const shown = useRun(OPENING_FIGURE_SCENARIO)
   const [isPlaying, setPlaying] = useState(!prefersReducedMotion())
   const [at, setAt] = useState<{ ms: number; restedMs: number } | null>(null)
   const times = shown?.run.stops.map(({ atMs }) => atMs) ?? []
   const nowMs = at?.ms ?? times[isPlaying ? 0 : 1] ?? 0
-  useAnimationFrames(isPlaying && isInSight && shown !== null, (realMs) => {
+  useAnimationFrames(isPlaying && isNearViewport && shown !== null, (realMs) => {
     if (shown === null) return
     const restedMs = nowMs === times.at(-1) ? (at?.restedMs ?? 0) + realMs : 0
     const ms = advancePlaybackTime(shown.run, { nowMs, realMs, speed: SPEED })
@@ -111,7 +105,7 @@ export function InteractiveChainFigure({
   trials: readonly EssayScenario[]
   layers?: Layers
 }) {
-  const { element, isInSight } = useIsNearViewport(AHEAD_PX)
+  const { element, isNearViewport } = useIsNearViewport(AHEAD_PX)
   const [playback, setPlayback] = useState<Playback>({
     chosen: null,
     ms: null,
@@ -120,20 +114,20 @@ export function InteractiveChainFigure({
   })
   const { chosen, restedMs, isPlaying } = playback
   const trial = trials[chosen ?? 0]
-  const shown = useRun(isInSight ? trial : undefined)
+  const shown = useRun(isNearViewport ? trial : undefined)
   const stops = shown?.run.stops ?? []
   const nowMs = playback.ms ?? stops[0]?.atMs ?? 0
-  const index = lastPauseIndexAtTime(stops, nowMs)
+  const index = stopIndexAt(stops, nowMs)
   const stop = shown?.trial === trial ? stops[index] : undefined
   const restMs = (stop?.say.length ?? 0) * READING_MS
-  useAnimationFrames(isPlaying && isInSight && shown?.trial === trial, (realMs) => {
+  useAnimationFrames(isPlaying && isNearViewport && shown?.trial === trial, (realMs) => {
     if (shown === null || stop === undefined) return
     if (index === stops.length - 1) setPlayback({ ...playback, isPlaying: false })
     else if (stop.atMs === nowMs && restedMs < restMs)
       setPlayback({ ...playback, restedMs: restedMs + realMs })
     else {
       const ms = advancePlaybackTime(shown.run, { nowMs, realMs, speed: SPEED })
-      setPlayback({ ...playback, ms, restedMs: lastPauseIndexAtTime(stops, ms) === index ? Infinity : 0 })
+      setPlayback({ ...playback, ms, restedMs: stopIndexAt(stops, ms) === index ? Infinity : 0 })
     }
   })
   const verdict = stop?.say.startsWith('Wrong:') ? 'bad' : stop?.say.startsWith('Right:') ? 'good' : 'plain'

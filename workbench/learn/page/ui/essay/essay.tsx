@@ -222,12 +222,12 @@ const Quorum = () => (
 
 function Touch() {
   const page = usePageStore()
-  const { element, isInSight } = useIsNearViewport(500)
+  const { element, isNearViewport } = useIsNearViewport(500)
   const [isStarted, setStarted] = useState(false)
   useRedrawOnPageChange(page)
   useEffect(() => {
-    if (isInSight && !isStarted) void openChapter(page, null).then(() => setStarted(true))
-  }, [isInSight])
+    if (isNearViewport && !isStarted) void openChapter(page, null).then(() => setStarted(true))
+  }, [isNearViewport])
   return (
     <section>
       <h2>Your turn</h2>

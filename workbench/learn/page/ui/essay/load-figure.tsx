@@ -2,8 +2,8 @@
 import { useEffect, useState } from 'preact/hooks'
 import { racePicture } from '../../drawing/race-picture.ts'
 import { ESSAY_RACE_TIME_RANGE_MS, type EssayRaceChoice } from '../../essay/races.ts'
-import { type ProtocolRaceSettings, RACE_PROTOCOLS, type RaceProtocolName } from '../../race/conditions.ts'
-import { ProtocolRunSimulator } from '../../race/lane.ts'
+import { RACE_PROTOCOLS, type RaceConditions, type RaceProtocolName } from '../../race/conditions.ts'
+import { SimulatedLane } from '../../race/lane.ts'
 import { protocolStatisticsAtTime, replicaBusyFractionsAtTime } from '../../race/record.ts'
 import { Figure } from '../figure/figure.tsx'
 import {
@@ -22,16 +22,12 @@ const BUSY_WINDOW_MS = 150
 const MEDIAN_EVERY_MS = 25
 
 /** Simulates the part of a race that the essay shows. Returns null until that is done. */
-function useLanes(load: EssayRaceChoice | undefined): readonly ProtocolRunSimulator[] | null {
-  const [found, setFound] = useState<{ load: EssayRaceChoice; lanes: ProtocolRunSimulator[] } | Error | null>(
-    null,
-  )
+function useLanes(load: EssayRaceChoice | undefined): readonly SimulatedLane[] | null {
+  const [found, setFound] = useState<{ load: EssayRaceChoice; lanes: SimulatedLane[] } | Error | null>(null)
   useEffect(() => {
     if (load === undefined) return
     let isWanted = true
-    const lanes = load.conditions.protocols.map(
-      (protocol) => new ProtocolRunSimulator(protocol, load.conditions),
-    )
+    const lanes = load.conditions.protocols.map((protocol) => new SimulatedLane(protocol, load.conditions))
     const record = async () => {
       for (const lane of lanes)
         for await (const _ of lane.run()) {
@@ -50,7 +46,7 @@ function useLanes(load: EssayRaceChoice | undefined): readonly ProtocolRunSimula
 }
 
 export function WorkloadComparisonFigure({ loads }: { readonly loads: readonly EssayRaceChoice[] }) {
-  const { element, isInSight } = useIsNearViewport(0)
+  const { element, isNearViewport } = useIsNearViewport(0)
   const [{ chosen, nowMs }, setShown] = useState<{ chosen: number | null; nowMs: number }>({
     chosen: null,
     nowMs: ESSAY_RACE_TIME_RANGE_MS.from,
@@ -58,7 +54,7 @@ export function WorkloadComparisonFigure({ loads }: { readonly loads: readonly E
   const load = chosen === null ? undefined : loads[chosen]
   const lanes = useLanes(load)
   const isOver = lanes !== null && nowMs === ESSAY_RACE_TIME_RANGE_MS.until
-  useAnimationFrames(lanes !== null && isInSight && !isOver, (realMs) =>
+  useAnimationFrames(lanes !== null && isNearViewport && !isOver, (realMs) =>
     setShown({ chosen, nowMs: Math.min(ESSAY_RACE_TIME_RANGE_MS.until, nowMs + realMs * SPEED) }),
   )
   const { conditions, shows } = load ?? loads[0] ?? {}
@@ -91,9 +87,9 @@ export function WorkloadComparisonFigure({ loads }: { readonly loads: readonly E
 
 interface LaneProps {
   readonly protocol: RaceProtocolName
-  readonly conditions: ProtocolRaceSettings
+  readonly conditions: RaceConditions
   /** Null until the race has been simulated. */
-  readonly lane: ProtocolRunSimulator | null
+  readonly lane: SimulatedLane | null
   readonly shows: EssayRaceChoice['shows']
   readonly nowMs: number
 }

@@ -8,7 +8,7 @@ import { usePageStore } from '../run/page.ts'
 const SLOW_MS = 50
 
 function CutLink({ name, act }: { readonly name: string; readonly act: (action: VisitorAction) => void }) {
-  const { view } = usePageStore().runner
+  const { view } = usePageStore().player
   const all = view === null ? [] : [...view.servers, ...view.coordinators, ...view.clients]
   const others = all.map((each) => each.name).filter((each) => each !== name)
   const [other, setOther] = useState(others[0] ?? '')
@@ -41,9 +41,9 @@ interface FaultMenuProps {
 
 /** The menu of faults that the visitor can inject into one process, and of their repairs. */
 export function FaultMenu({ node, isServer, onClose }: FaultMenuProps) {
-  const { runner } = usePageStore()
+  const { player } = usePageStore()
   const { name, state, slowMs, clockRate } = node
-  const act = (action: VisitorAction) => void runner.act(action)
+  const act = (action: VisitorAction) => void player.act(action)
   return (
     <MenuPanel onClose={onClose}>
       {state === 'crashed' && (

@@ -57,9 +57,9 @@ export function MessageInspector(props: {
 /** Offers the actions for the message that the visitor has selected, such as dropping it. */
 function Choices({ id }: Pick<MessageView, 'id'>) {
   const page = usePageStore()
-  const { runner } = page
+  const { player } = page
   const act = (action: Omit<Extract<VisitorAction, { type: 'message' }>, 'type' | 'id'>) =>
-    void runner.act({ type: 'message', id, ...action })
+    void player.act({ type: 'message', id, ...action })
   return (
     <div class="choices">
       <button type="button" onClick={() => act({ do: 'deliver' })}>

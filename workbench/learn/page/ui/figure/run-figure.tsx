@@ -22,7 +22,7 @@ interface RunFigureProps extends Omit<ClusterPictureOptions, 'nowMs' | 'culprits
 export function RunFigure(props: RunFigureProps) {
   const { layers, touchMachine = (machine) => machine, touchMessage } = props
   const page = usePageStore()
-  const { board } = page.runner
+  const { board } = page.player
   const { pinned, routine } = page.state
   const nowMs = useShownTime()
   const [hovered, setHovered] = useState<number | null>(null)

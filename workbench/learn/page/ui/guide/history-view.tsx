@@ -132,11 +132,11 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
   const line = useRef<HTMLDivElement>(null)
   const held = useRef({ bar, x: 0 })
   const name = `${formatOperationBarLabel(bar)} by ${bar.client}`
-  const onKey = (event: KeyboardEvent, grip: BarDragHandle) => {
+  const onKey = (event: KeyboardEvent, handle: BarDragHandle) => {
     const by = KEY_STEPS[event.key]
     if (by === undefined) return
     event.preventDefault()
-    onChange?.(dragOperationBar(bar, grip, by))
+    onChange?.(dragOperationBar(bar, handle, by))
   }
   return (
     <div class="bars-row">
@@ -160,16 +160,16 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
         >
           {onChange === undefined && formatOperationBarLabel(bar)}
           {onChange &&
-            GRIPS.map(([grip, part]) => (
+            GRIPS.map(([handle, part]) => (
               <span
-                key={grip}
+                key={handle}
                 role="slider"
                 tabIndex={0}
-                data-grip={grip}
+                data-grip={handle}
                 aria-label={part + name}
                 aria-valuemax={TIME_AXIS_END}
-                aria-valuenow={grip === 'to' ? bar.to : bar.from}
-                onKeyDown={(event) => onKey(event, grip)}
+                aria-valuenow={handle === 'to' ? bar.to : bar.from}
+                onKeyDown={(event) => onKey(event, handle)}
                 onPointerDown={(event) => {
                   event.currentTarget.setPointerCapture(event.pointerId)
                   held.current = { bar, x: event.clientX }
@@ -177,10 +177,10 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
                 onPointerMove={(event) => {
                   if (line.current === null || !event.currentTarget.hasPointerCapture(event.pointerId)) return
                   const by = ((event.clientX - held.current.x) / line.current.clientWidth) * TIME_AXIS_END
-                  onChange?.(dragOperationBar(held.current.bar, grip, by))
+                  onChange?.(dragOperationBar(held.current.bar, handle, by))
                 }}
               >
-                {grip === 'whole' && formatOperationBarLabel(bar)}
+                {handle === 'whole' && formatOperationBarLabel(bar)}
               </span>
             ))}
         </div>

@@ -75,9 +75,9 @@ export function NarrationBar(props: StopBarProps) {
   usePrepared(at >= (count - 1) / 2 && !playing ? after?.slide : undefined)
   usePrepared(at <= (count - 1) / 2 && !playing ? before?.slide : undefined)
   useLayoutEffect(() => {
-    page.player = { move, toggle: onPlay ?? null }
+    page.playbackKeys = { move, toggle: onPlay ?? null }
     return () => {
-      if (page.player?.move === move) page.player = null
+      if (page.playbackKeys?.move === move) page.playbackKeys = null
     }
   })
   return (
@@ -149,10 +149,10 @@ export function DetailsButton({ title }: { readonly title: string }) {
 
 /** Records the run of a neighbouring slide in the background, so that it opens without delay. */
 function usePrepared(next: ChapterSlide | undefined): void {
-  const { runner } = usePageStore()
+  const { player } = usePageStore()
   useEffect(() => {
     if (typeof next !== 'object' || next.kind !== 'board') return
-    const timer = setTimeout(() => void runner.prepare(next), PREPARE_AFTER_MS)
+    const timer = setTimeout(() => void player.prepare(next), PREPARE_AFTER_MS)
     return () => clearTimeout(timer)
   }, [next])
 }
@@ -176,12 +176,12 @@ function Stops({ at, count, onGo }: Required<Pick<StopBarProps, 'at' | 'count' |
 /** The bar with the sentence and the step buttons, for a scenario that runs in the simulated cluster. */
 export function SimulationNarrationBar() {
   const page = usePageStore()
-  const { runner } = page
-  const { told, stop, playing, isAtStop, board } = runner
+  const { player } = page
+  const { guidedRun, stop, playing, isAtStop, board } = player
   const position = currentGuidePosition(page)
   if (position === null || board === null) return null
   const onGo = (to: number) => void openGuidePosition(page, { ...position, stop: to })
-  if (told === null)
+  if (guidedRun === null)
     return (
       <NarrationBar details="Details">
         This run has left the story, so it has no stops. The checker still watches it.{' '}
@@ -194,14 +194,14 @@ export function SimulationNarrationBar() {
   return (
     <NarrationBar
       at={isAtStop ? stop : stop + 0.5}
-      count={told.stops.length}
+      count={guidedRun.stops.length}
       tone={isWrong ? 'bad' : 'plain'}
       onGo={onGo}
-      onAdvance={() => runner.play()}
+      onAdvance={() => player.play()}
       playing={playing}
       details="Details"
     >
-      <span class={isAtStop ? '' : 'passed'}>{told.stops[stop]?.say}</span>
+      <span class={isAtStop ? '' : 'passed'}>{guidedRun.stops[stop]?.say}</span>
     </NarrationBar>
   )
 }

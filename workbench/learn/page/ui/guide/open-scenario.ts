@@ -8,14 +8,14 @@ export const findChapter = (id: string | null): Chapter | null =>
   CHAPTERS.find((chapter) => chapter.id === id) ?? null
 
 /** Returns the displayed position in the guide, or null on the board. */
-export function currentGuidePosition({ state, runner }: PageStore): GuidePosition | null {
+export function currentGuidePosition({ state, player }: PageStore): GuidePosition | null {
   const chapter = findChapter(state.chapter)
   const slide = state.quiz ?? chapter?.scenarios.find((each) => each === state.scenario)
   if (chapter === null || slide === undefined) return null
   return {
     chapter,
     slide,
-    stop: state.scenario?.kind === 'board' ? runner.stop : state.picture,
+    stop: state.scenario?.kind === 'board' ? player.stop : state.picture,
     changes: state.changes,
   }
 }
@@ -25,16 +25,16 @@ export function openChapter(page: PageStore, id: string | null): Promise<void> {
   const chapter = findChapter(id)
   if (chapter !== null) return openGuidePosition(page, { chapter, slide: 'question', stop: 0 })
   page.set({ chapter: null, scenario: null, quiz: null, pinned: null, chain: null })
-  return page.runner.load(startOf(CHAIN_VARIANTS.correct))
+  return page.player.load(startOf(CHAIN_VARIANTS.correct))
 }
 
 export async function openGuidePosition(
   page: PageStore,
   { chapter, slide, stop, changes = '' }: GuidePosition,
 ): Promise<void> {
-  const { runner, state } = page
+  const { player, state } = page
   const [quiz, scenario] = typeof slide === 'string' ? [slide, null] : [null, slide]
-  const recorded = scenario === state.scenario && !runner.loading ? runner.told : null
+  const recorded = scenario === state.scenario && !player.loading ? player.guidedRun : null
   page.set({
     chapter: chapter.id,
     scenario,
@@ -47,10 +47,10 @@ export async function openGuidePosition(
     route: { type: 'board' },
     revealed: quiz === 'answer' ? new Set([...state.revealed, chapter.id]) : state.revealed,
   })
-  runner.dismiss()
-  if (scenario?.kind !== 'board') runner.pause()
-  else if (recorded === null) await runner.loadTold(scenario, stop)
-  else await runner.goTo((recorded.stops[stop] ?? recorded.stops.at(-1))?.atMs ?? 0)
+  player.dismiss()
+  if (scenario?.kind !== 'board') player.pause()
+  else if (recorded === null) await player.loadGuidedRun(scenario, stop)
+  else await player.goTo((recorded.stops[stop] ?? recorded.stops.at(-1))?.atMs ?? 0)
 }
 
 /** The slide before or after the one that is shown. An embedded scene has no neighbours. */

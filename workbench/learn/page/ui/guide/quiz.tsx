@@ -1,7 +1,7 @@
 import { useEffect, useMemo, useState } from 'preact/hooks'
-import type { RecordedTutorialRun } from '../../board/guided-run.ts'
+import type { GuidedRun } from '../../board/guided-run.ts'
 import { checkBarsLinearizable } from '../../chapters/bars.ts'
-import type { Chapter, ProtocolRaceScenario, SimulatedClusterScenario } from '../../chapters/chapter.ts'
+import type { BoardScenario, Chapter, ProtocolRaceScenario } from '../../chapters/chapter.ts'
 import { layersOfChapter, picturesOfStops } from '../../drawing/chapter-layers.ts'
 import { clusterPicture } from '../../drawing/cluster-picture.ts'
 import { framePicture } from '../../drawing/frame-picture.ts'
@@ -99,14 +99,14 @@ function Preview({ chapter, isAnswer }: { readonly chapter: Chapter; readonly is
 }
 
 function RunPreview(props: {
-  readonly scenario: SimulatedClusterScenario
+  readonly scenario: BoardScenario
   readonly number: number
   readonly at: number
 }) {
   const { scenario, number, at } = props
-  const { runner } = usePageStore()
-  const [run, setRun] = useState<RecordedTutorialRun | null>(null)
-  useEffect(() => void runner.prepare(scenario).then(setRun), [scenario])
+  const { player } = usePageStore()
+  const [run, setRun] = useState<GuidedRun | null>(null)
+  useEffect(() => void player.prepare(scenario).then(setRun), [scenario])
   const layers = layersOfChapter(number)
   const picture =
     (run && picturesOfStops(run, layers).at(at)) ?? clusterPicture(FIRST_CLUSTER, { nowMs: 0, layers })

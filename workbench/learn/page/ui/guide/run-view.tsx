@@ -1,6 +1,6 @@
 /** The simulated cluster on the page: a guided run of a chapter, or the board. */
 import { useMemo } from 'preact/hooks'
-import type { InteractiveSimulation } from '../../board/board.ts'
+import type { Board } from '../../board/board.ts'
 import { getMutantDemoScenario } from '../../board/mutants.ts'
 import { highlightsCoordinators } from '../../board/stop.ts'
 import { layersOfChapter, picturesOfStops } from '../../drawing/chapter-layers.ts'
@@ -26,11 +26,11 @@ const TABS = { 'space-time': 'Space and time', znodes: 'Znodes and sessions', st
 
 export function RunView() {
   const page = usePageStore()
-  const { runner, state } = page
-  const { board } = runner
+  const { player, state } = page
+  const { board } = player
   const number = state.scenario === null ? undefined : findChapter(state.chapter)?.number
-  if (board === null || (runner.loading && (number !== undefined || runner.told !== null)))
-    return <p class="loading">{runner.error === null ? 'The servers start…' : ''}</p>
+  if (board === null || (player.loading && (number !== undefined || player.guidedRun !== null)))
+    return <p class="loading">{player.error === null ? 'The servers start…' : ''}</p>
   const { configs } = board.view
   return (
     <>
@@ -45,7 +45,7 @@ export function RunView() {
           </p>
         </>
       ) : (
-        <ToldRun board={board} number={number} />
+        <GuidedRunView board={board} number={number} />
       )}
       {state.details && (
         <Details
@@ -57,31 +57,34 @@ export function RunView() {
   )
 }
 
-function ToldRun({ board, number }: { readonly board: InteractiveSimulation; readonly number: number }) {
-  const { runner, state } = usePageStore()
-  const { told, nowMs } = runner
+function GuidedRunView({ board, number }: { readonly board: Board; readonly number: number }) {
+  const { player, state } = usePageStore()
+  const { guidedRun, nowMs } = player
   const { mutant } = board.options
   const layers = useMemo(() => {
     const own = layersOfChapter(number)
     const { coordinators: _, ...all } = ALL_LAYERS
     return state.details ? { ...all, ...own } : own
   }, [number, state.details])
-  const alike = useMemo(() => (told === null ? [] : picturesOfStops(told, layers)), [told, layers])
-  const stop = told?.stops[runner.stop]
+  const alike = useMemo(
+    () => (guidedRun === null ? [] : picturesOfStops(guidedRun, layers)),
+    [guidedRun, layers],
+  )
+  const stop = guidedRun?.stops[player.stop]
   return (
     <>
       <p class="mutant" title={mutant === null ? undefined : getMutantDemoScenario(mutant).tryThis}>
         {mutant !== null && `Deliberate bug: ${getMutantDemoScenario(mutant).bug}`}
       </p>
-      <div class="scene" data-moves={runner.playing}>
+      <div class="scene" data-moves={player.playing}>
         <RunFigure
           label={state.scenario?.title ?? ''}
           layers={layers}
           alike={alike}
           chain={state.chain}
-          look={(runner.isAtStop && stop?.look) || []}
+          look={(player.isAtStop && stop?.look) || []}
           showsCoordinatorMessages={
-            state.routine || highlightsCoordinators(told?.stops.find(({ atMs }) => atMs >= nowMs))
+            state.routine || highlightsCoordinators(guidedRun?.stops.find(({ atMs }) => atMs >= nowMs))
           }
         />
       </div>
@@ -98,7 +101,7 @@ function Details({
   board,
   hidesCoordinators,
 }: {
-  readonly board: InteractiveSimulation
+  readonly board: Board
   readonly hidesCoordinators: boolean
 }) {
   const page = usePageStore()

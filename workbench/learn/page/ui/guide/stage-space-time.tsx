@@ -14,11 +14,11 @@ import { useElementWidth } from '../parts/use-width.ts'
 import { usePageStore } from '../run/page.ts'
 
 /** How many frames of a scenario fit side by side in the space-time diagram, with their labels. */
-const ACROSS = 10
+const FRAMES_SHOWN = 10
 /**
  * In the space-time diagram, the message arrows of one step together take this fraction of the step's width.
  */
-const FLIGHT = 0.8
+const ARROW_SHARE_OF_FRAME = 0.8
 
 /**
  * Draws all frames up to the current one as a space-time diagram. Time runs to the right, one step per frame.
@@ -34,8 +34,8 @@ export function SlideshowSpaceTimeDiagram(props: {
   const arrows = useMemo(() => arrowsOf(frames), [frames])
   const nodes = frames[at]?.nodes ?? []
   const height = diagramHeightPx(nodes.length)
-  const toMs = Math.max(ACROSS, at + 1.5)
-  const span: TimeSpan = { fromMs: toMs - ACROSS, toMs }
+  const toMs = Math.max(FRAMES_SHOWN, at + 1.5)
+  const span: TimeSpan = { fromMs: toMs - FRAMES_SHOWN, toMs }
   useLayoutEffect(() => {
     if (root.current === null || width === 0) return
     const picture: SpaceTimeDiagramData = {
@@ -47,7 +47,7 @@ export function SlideshowSpaceTimeDiagram(props: {
       culprits: new Set(),
       rows: nodes.map(rowOf),
       arrows: arrows.filter(({ sentMs }) => sentMs >= span.fromMs - 1),
-      nowMs: at + FLIGHT,
+      nowMs: at + ARROW_SHARE_OF_FRAME,
       timeText: (step) => (Number.isInteger(step) && step < frames.length ? String(step + 1) : ''),
     }
     drawSpaceTimeDiagram(root.current, picture, readDiagramColours(root.current))
@@ -82,7 +82,7 @@ const rowOf = ({ id, state }: SlideshowNode): SpaceTimeProcessRow => ({
 function arrowsOf(frames: readonly SlideshowFrame[]): readonly SpaceTimeArrowView[] {
   return frames.flatMap(({ arrows }, step) => {
     const rounds = assignCausalRoundsToMessages(arrows)
-    const flight = FLIGHT / (Math.max(0, ...rounds) + 1)
+    const flight = ARROW_SHARE_OF_FRAME / (Math.max(0, ...rounds) + 1)
     return arrows.map(({ from, to, label, tone, outcome }, i): SpaceTimeArrowView => {
       const isLost = outcome === 'lost'
       const sentMs = step + (rounds[i] ?? 0) * flight

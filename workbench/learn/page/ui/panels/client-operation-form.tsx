@@ -65,7 +65,7 @@ export const ClientOperationForm = memo(({ clients, servers, chosen }: ComposerP
   const send = (event: Event) => {
     event.preventDefault()
     if (client === undefined) return
-    void page.runner.act({ type: 'client', client, op: operationOf(draft) })
+    void page.player.act({ type: 'client', client, op: operationOf(draft) })
     if (draft.type === 'put') change({ value: following(draft.value) })
   }
   const { type } = draft

@@ -33,18 +33,18 @@ export const RunButtons = memo(({ names }: { readonly names: string }) => {
 
 /** The menu of faults that affect the whole cluster, or the link between any two processes. */
 function FaultsMenu({ names }: { readonly names: readonly string[] }) {
-  const { runner } = usePageStore()
+  const { player } = usePageStore()
   const [from, setFrom] = useState(names[0] ?? '')
   const [to, setTo] = useState(names[1] ?? '')
-  const cut = (both: boolean) => void runner.act({ type: 'cut', from, to, both })
+  const cut = (both: boolean) => void player.act({ type: 'cut', from, to, both })
   return (
     <Menu label="Faults" name="faults of everybody">
-      <MenuItem danger onChoose={() => void runner.act({ type: 'blackout' })}>
+      <MenuItem danger onChoose={() => void player.act({ type: 'blackout' })}>
         Power cut of everything
       </MenuItem>
-      <MenuItem onChoose={() => void runner.act({ type: 'heal-all' })}>Repair every link</MenuItem>
-      <MenuItem onChoose={() => void runner.act({ type: 'add-server' })}>Add a server</MenuItem>
-      <MenuItem onChoose={() => void runner.act({ type: 'move-slot', key: 'x' })}>
+      <MenuItem onChoose={() => void player.act({ type: 'heal-all' })}>Repair every link</MenuItem>
+      <MenuItem onChoose={() => void player.act({ type: 'add-server' })}>Add a server</MenuItem>
+      <MenuItem onChoose={() => void player.act({ type: 'move-slot', key: 'x' })}>
         Move the slot of x to another chain
       </MenuItem>
       <fieldset class="link-faults">
@@ -54,10 +54,10 @@ function FaultsMenu({ names }: { readonly names: readonly string[] }) {
         <div class="choices">
           <MenuItem onChoose={() => cut(true)}>Cut both ways</MenuItem>
           <MenuItem onChoose={() => cut(false)}>Cut one way</MenuItem>
-          <MenuItem onChoose={() => void runner.act({ type: 'slow-link', from, to, factor: 10 })}>
+          <MenuItem onChoose={() => void player.act({ type: 'slow-link', from, to, factor: 10 })}>
             Slow ×10
           </MenuItem>
-          <MenuItem onChoose={() => void runner.act({ type: 'heal', from, to, both: true })}>Heal</MenuItem>
+          <MenuItem onChoose={() => void player.act({ type: 'heal', from, to, both: true })}>Heal</MenuItem>
         </div>
       </fieldset>
       <p class="hint">Each process has its own faults in its box.</p>

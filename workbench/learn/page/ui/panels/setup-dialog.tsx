@@ -1,16 +1,14 @@
 import { useState } from 'preact/hooks'
 import { DEMONSTRATED_MUTANT_NAMES, getMutantDemoScenario } from '../../board/mutants.ts'
-import { DEFAULT_BOARD_OPTIONS, type InteractiveSimulationOptions } from '../../board/options.ts'
+import { type BoardOptions, DEFAULT_BOARD_OPTIONS } from '../../board/options.ts'
 import { Checkbox } from '../parts/checkbox.tsx'
 import { Dialog } from '../parts/dialog.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePageStore } from '../run/page.ts'
 
 type NumberName = {
-  [Name in keyof InteractiveSimulationOptions]: InteractiveSimulationOptions[Name] extends number
-    ? Name
-    : never
-}[keyof InteractiveSimulationOptions]
+  [Name in keyof BoardOptions]: BoardOptions[Name] extends number ? Name : never
+}[keyof BoardOptions]
 
 const NUMBERS: readonly (readonly [NumberName, string, number, number, number])[] = [
   ['seed', 'seed', 0, 2 ** 31, 1],
@@ -25,25 +23,23 @@ const NUMBERS: readonly (readonly [NumberName, string, number, number, number])[
   ['snapshotEntries', 'entries between two snapshots', 20, 100_000, 1],
 ]
 
-const READS: readonly (readonly [InteractiveSimulationOptions['replication'], string])[] = [
+const READS: readonly (readonly [BoardOptions['replication'], string])[] = [
   ['craq', 'at any replica (CRAQ)'],
   ['chain', 'only at the tail (chain replication)'],
   ['abd', 'at a quorum (ABD)'],
   ['abd-no-write-back', 'at a quorum, without write-back'],
 ]
-const DURABILITIES: readonly (readonly [InteractiveSimulationOptions['durability'], string])[] = [
+const DURABILITIES: readonly (readonly [BoardOptions['durability'], string])[] = [
   ['sync', 'sync: a write waits for the disks'],
   ['interval', 'interval: the disks follow within about 100 ms'],
   ['memory', 'memory: a write waits for no disk'],
 ]
 
 /** A dialog that starts a new run from a seed and options. It can also switch off a protocol rule. */
-export function NewSimulationDialog({ onClose }: { readonly onClose: () => void }) {
+export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
   const page = usePageStore()
-  const [options, setOptions] = useState<InteractiveSimulationOptions>(
-    page.runner.board?.options ?? DEFAULT_BOARD_OPTIONS,
-  )
-  const change = (part: Partial<InteractiveSimulationOptions>) => setOptions({ ...options, ...part })
+  const [options, setOptions] = useState<BoardOptions>(page.player.board?.options ?? DEFAULT_BOARD_OPTIONS)
+  const change = (part: Partial<BoardOptions>) => setOptions({ ...options, ...part })
   const mutant = options.mutant === null ? null : getMutantDemoScenario(options.mutant)
   const start = (event: Event) => {
     event.preventDefault()
@@ -56,7 +52,7 @@ export function NewSimulationDialog({ onClose }: { readonly onClose: () => void 
       chain: null,
       client: 'client-1',
     })
-    void page.runner.load({ options })
+    void page.player.load({ options })
   }
   return (
     <Dialog title="A new run" onClose={onClose}>
@@ -110,8 +106,8 @@ export function NewSimulationDialog({ onClose }: { readonly onClose: () => void 
 }
 
 function Choices(props: {
-  readonly options: InteractiveSimulationOptions
-  readonly change: (part: Partial<InteractiveSimulationOptions>) => void
+  readonly options: BoardOptions
+  readonly change: (part: Partial<BoardOptions>) => void
 }) {
   const { options, change } = props
   return (

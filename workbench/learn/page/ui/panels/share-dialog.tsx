@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import { Dialog } from '../parts/dialog.tsx'
 import { shareableUrlFragment } from '../run/address.ts'
-import { showsSimulatedCluster, usePageStore } from '../run/page.ts'
+import { showsBoard, usePageStore } from '../run/page.ts'
 
 async function copy(text: string, from: HTMLTextAreaElement | null): Promise<boolean> {
   try {
@@ -25,7 +25,7 @@ function save(text: string, name: string): void {
 export function ShareDialog({ onClose }: { readonly onClose: () => void }) {
   const page = usePageStore()
   const [said, setSaid] = useState('')
-  const board = showsSimulatedCluster(page.state) ? page.runner.board : null
+  const board = showsBoard(page.state) ? page.player.board : null
   // A `file:` URL would not work on another computer.
   const isFile = location.protocol === 'file:'
   const link = `${isFile ? '' : location.href.replace(/#.*/, '')}#${shareableUrlFragment(page)}`

@@ -18,9 +18,9 @@ const SOURCES: Readonly<Record<string, string>> = import.meta.glob(
 
 /** Shows the source file of the function that has just run. */
 export function SourceCodeDialog({ onClose }: { readonly onClose: () => void }) {
-  const { runner } = usePageStore()
+  const { player } = usePageStore()
   const marked = useRef<HTMLElement>(null)
-  const caption = runner.view?.caption ?? null
+  const caption = player.view?.caption ?? null
   const text = caption === null ? undefined : SOURCES[ROOT + caption.file]
   const lines = text?.split('\n') ?? []
   const name = caption?.handler ?? ''

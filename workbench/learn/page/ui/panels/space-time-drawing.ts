@@ -31,17 +31,17 @@ export interface SpaceTimeDiagramData {
   readonly timeText: (ms: number) => string
 }
 
-const LEFT = 92
-const RIGHT = 8
-const TOP = 22
-const ROW = 27
-const BAR = 8
+const LEFT_MARGIN_PX = 92
+const RIGHT_MARGIN_PX = 8
+const TOP_MARGIN_PX = 22
+const ROW_HEIGHT_PX = 27
+const BAR_HEIGHT_PX = 8
 
-export const diagramHeightPx = (rows: number): number => TOP + ROW * rows + 6
+export const diagramHeightPx = (rows: number): number => TOP_MARGIN_PX + ROW_HEIGHT_PX * rows + 6
 
 /** Returns the time at an x coordinate of the canvas, or null within the column of names. */
 export function timeAtCanvasX(x: number, width: number, { fromMs, toMs }: TimeSpan): number | null {
-  const share = (x - LEFT) / (width - LEFT - RIGHT)
+  const share = (x - LEFT_MARGIN_PX) / (width - LEFT_MARGIN_PX - RIGHT_MARGIN_PX)
   return share < 0 ? null : fromMs + share * (toMs - fromMs)
 }
 
@@ -69,13 +69,13 @@ export function readDiagramColours(element: Element): DiagramColours {
 
 export function drawSpaceTimeDiagram(
   canvas: HTMLCanvasElement,
-  picture: SpaceTimeDiagramData,
-  paint: DiagramColours,
+  diagram: SpaceTimeDiagramData,
+  colours: DiagramColours,
 ): void {
   const context = canvas.getContext('2d')
   if (context === null) return
   const ratio = devicePixelRatio
-  const { width, height } = picture
+  const { width, height } = diagram
   if (canvas.width !== Math.round(width * ratio) || canvas.height !== Math.round(height * ratio)) {
     canvas.width = Math.round(width * ratio)
     canvas.height = Math.round(height * ratio)
@@ -83,88 +83,89 @@ export function drawSpaceTimeDiagram(
   context.setTransform(ratio, 0, 0, ratio, 0, 0)
   context.clearRect(0, 0, width, height)
   context.font = '11px system-ui, sans-serif'
-  const { fromMs, toMs } = picture.span
-  const x = (ms: number) => LEFT + ((ms - fromMs) / (toMs - fromMs)) * (width - LEFT - RIGHT)
+  const { fromMs, toMs } = diagram.span
+  const x = (ms: number) =>
+    LEFT_MARGIN_PX + ((ms - fromMs) / (toMs - fromMs)) * (width - LEFT_MARGIN_PX - RIGHT_MARGIN_PX)
   const y = (name: string) => {
-    const row = picture.rows.findIndex((each) => each.name === name)
-    return row < 0 ? null : TOP + ROW * (row + 0.5)
+    const row = diagram.rows.findIndex((each) => each.name === name)
+    return row < 0 ? null : TOP_MARGIN_PX + ROW_HEIGHT_PX * (row + 0.5)
   }
-  const ground = { x, y, picture, paint }
-  drawGrid(context, ground)
+  const drawing = { x, y, diagram, colours }
+  drawGrid(context, drawing)
   context.save()
   context.beginPath()
-  context.rect(LEFT, 0, width - LEFT, height)
+  context.rect(LEFT_MARGIN_PX, 0, width - LEFT_MARGIN_PX, height)
   context.clip()
-  drawArrows(context, ground)
-  drawOperations(context, ground)
-  drawNow(context, ground)
+  drawArrows(context, drawing)
+  drawOperations(context, drawing)
+  drawNow(context, drawing)
   context.restore()
 }
 
 const LABELS_MAX = 80
 /** The opacity of a label's background. Arrows stay visible through it, and the label stays readable. */
-const BEHIND_ALPHA = 0.7
+const LABEL_BACKGROUND_ALPHA = 0.7
 /** The estimated width of a character in pixels. Measuring each label would take longer than drawing it. */
-const CHARACTER = 5.8
+const CHARACTER_WIDTH_PX = 5.8
 /**
- * An arrow gets a label only if the arrow's width is at least `ALONG_LEAST` times half the label's width. On
- * a shorter arrow, it would be unclear which arrow the label belongs to.
+ * An arrow gets a label only if the arrow's width is at least `ARROW_TO_LABEL_RATIO_MIN` times half the
+ * label's width. On a shorter arrow, it would be unclear which arrow the label belongs to.
  */
-const ALONG_LEAST = 0.5
+const ARROW_TO_LABEL_RATIO_MIN = 0.5
 /** The right margin, which fits half of a time label. */
-const EDGE = 24
-const STEPS = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000, 20_000, 60_000]
+const TIME_LABEL_MARGIN_PX = 24
+const GRID_STEPS_MS = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000, 20_000, 60_000]
 
-function drawGrid(context: CanvasRenderingContext2D, { x, picture, paint }: Ground): void {
-  const { width, rows, span, timeText } = picture
+function drawGrid(context: CanvasRenderingContext2D, { x, diagram, colours }: Drawing): void {
+  const { width, rows, span, timeText } = diagram
   context.textAlign = 'left'
   context.textBaseline = 'middle'
   for (const [row, { name, isDown }] of rows.entries()) {
-    const middle = TOP + ROW * (row + 0.5)
-    context.fillStyle = isDown ? paint.bad : paint.ink
+    const middle = TOP_MARGIN_PX + ROW_HEIGHT_PX * (row + 0.5)
+    context.fillStyle = isDown ? colours.bad : colours.ink
     context.fillText(name.replace('coordinator-', 'Z').replace('client-', 'client '), 6, middle)
-    context.strokeStyle = paint.line
+    context.strokeStyle = colours.line
     context.lineWidth = 1
     context.beginPath()
-    context.moveTo(LEFT, Math.round(middle) + 0.5)
+    context.moveTo(LEFT_MARGIN_PX, Math.round(middle) + 0.5)
     context.lineTo(width, Math.round(middle) + 0.5)
     context.stroke()
   }
   const wanted = (span.toMs - span.fromMs) / 7
-  const step = STEPS.find((each) => each >= wanted) ?? wanted
+  const step = GRID_STEPS_MS.find((each) => each >= wanted) ?? wanted
   context.textAlign = 'center'
-  context.fillStyle = paint.soft
+  context.fillStyle = colours.soft
   for (let ms = Math.ceil(Math.max(0, span.fromMs) / step) * step; ms <= span.toMs; ms += step) {
-    const at = Math.min(x(ms), width - EDGE)
-    if (at > LEFT + 14) context.fillText(timeText(ms), at, 10)
+    const at = Math.min(x(ms), width - TIME_LABEL_MARGIN_PX)
+    if (at > LEFT_MARGIN_PX + 14) context.fillText(timeText(ms), at, 10)
   }
 }
 
-interface Ground {
+interface Drawing {
   readonly x: (ms: number) => number
   readonly y: (name: string) => number | null
-  readonly picture: SpaceTimeDiagramData
-  readonly paint: DiagramColours
+  readonly diagram: SpaceTimeDiagramData
+  readonly colours: DiagramColours
 }
 
-function drawArrows(context: CanvasRenderingContext2D, { x, y, picture, paint }: Ground): void {
-  const { arrows, nowMs, routine } = picture
+function drawArrows(context: CanvasRenderingContext2D, { x, y, diagram, colours }: Drawing): void {
+  const { arrows, nowMs, routine } = diagram
   const shown = arrows.filter((arrow) => (routine || !arrow.routine) && arrow.sentMs <= nowMs)
-  const taken: Taken[] = []
+  const labelBoxes: LabelBox[] = []
   for (const arrow of shown) {
     const startY = y(arrow.from)
     const endY = y(arrow.to)
     if (startY === null || endY === null) continue
     const arrived = arrow.receivedMs !== null && arrow.receivedMs <= nowMs
     const until = arrived ? (arrow.receivedMs ?? nowMs) : nowMs
-    const whole = arrow.receivedMs ?? until
-    const isThere = arrived || whole <= arrow.sentMs
-    const share = isThere ? 1 : Math.min(0.9, (nowMs - arrow.sentMs) / (whole - arrow.sentMs))
+    const endMs = arrow.receivedMs ?? until
+    const isThere = arrived || endMs <= arrow.sentMs
+    const share = isThere ? 1 : Math.min(0.9, (nowMs - arrow.sentMs) / (endMs - arrow.sentMs))
     const startX = x(arrow.sentMs)
     const endX = x(until)
     const tipY = startY + (endY - startY) * (arrow.lost ? 0.5 : share)
     context.globalAlpha = arrow.routine ? 0.3 : 0.85
-    context.strokeStyle = arrow.lost ? paint.bad : (paint[arrow.tone] ?? paint.soft)
+    context.strokeStyle = arrow.lost ? colours.bad : (colours[arrow.tone] ?? colours.soft)
     context.fillStyle = context.strokeStyle
     context.lineWidth = 1.3
     context.setLineDash(arrow.lost ? [3, 3] : [])
@@ -175,10 +176,10 @@ function drawArrows(context: CanvasRenderingContext2D, { x, y, picture, paint }:
     if (arrived && !arrow.lost) drawTip(context, { fromX: startX, fromY: startY, x: endX, y: endY })
     if (arrow.lost) context.fillText('✕', endX, tipY)
     if (!arrow.routine)
-      label(context, taken, {
+      label(context, labelBoxes, {
         text: arrow.label.slice(0, 22),
-        along: Math.abs(endX - startX),
-        paper: paint.paper,
+        arrowWidth: Math.abs(endX - startX),
+        paper: colours.paper,
         x: (startX + endX) / 2,
         y: (startY + tipY) / 2 - 7,
       })
@@ -187,7 +188,7 @@ function drawArrows(context: CanvasRenderingContext2D, { x, y, picture, paint }:
   context.setLineDash([])
 }
 
-interface Taken {
+interface LabelBox {
   readonly left: number
   readonly right: number
   readonly y: number
@@ -196,20 +197,27 @@ interface Taken {
 /** Draws a label, unless it would cover another label. */
 function label(
   context: CanvasRenderingContext2D,
-  taken: Taken[],
-  { text, along, paper, ...middle }: { text: string; along: number; paper: string; x: number; y: number },
+  labelBoxes: LabelBox[],
+  {
+    text,
+    arrowWidth,
+    paper,
+    ...middle
+  }: { text: string; arrowWidth: number; paper: string; x: number; y: number },
 ): void {
-  const half = (text.length * CHARACTER) / 2 + 3
-  if (along < half * ALONG_LEAST) return
-  if (taken.length > LABELS_MAX) return
-  if (middle.x < LEFT) return
+  const half = (text.length * CHARACTER_WIDTH_PX) / 2 + 3
+  if (arrowWidth < half * ARROW_TO_LABEL_RATIO_MIN) return
+  if (labelBoxes.length > LABELS_MAX) return
+  if (middle.x < LEFT_MARGIN_PX) return
   const { y } = middle
-  const x = Math.max(LEFT + half, middle.x)
-  if (taken.some((other) => Math.abs(other.y - y) < 11 && x - half < other.right && x + half > other.left))
+  const x = Math.max(LEFT_MARGIN_PX + half, middle.x)
+  if (
+    labelBoxes.some((other) => Math.abs(other.y - y) < 11 && x - half < other.right && x + half > other.left)
+  )
     return
-  taken.push({ left: x - half, right: x + half, y })
+  labelBoxes.push({ left: x - half, right: x + half, y })
   const { fillStyle, globalAlpha } = context
-  context.globalAlpha = BEHIND_ALPHA
+  context.globalAlpha = LABEL_BACKGROUND_ALPHA
   context.fillStyle = paper
   context.fillRect(x - half, y - 6, 2 * half, 12)
   context.globalAlpha = globalAlpha
@@ -229,46 +237,46 @@ function drawTip(
   context.fill()
 }
 
-function drawOperations(context: CanvasRenderingContext2D, ground: Ground): void {
-  for (const { name, operations } of ground.picture.rows) {
-    const middle = ground.y(name)
+function drawOperations(context: CanvasRenderingContext2D, drawing: Drawing): void {
+  for (const { name, operations } of drawing.diagram.rows) {
+    const middle = drawing.y(name)
     if (middle === null) continue
-    for (const operation of operations) drawOperation(context, ground, operation, middle)
+    for (const operation of operations) drawOperation(context, drawing, operation, middle)
   }
 }
 
 function drawOperation(
   context: CanvasRenderingContext2D,
-  ground: Ground,
+  drawing: Drawing,
   operation: ClientOperationView,
   middle: number,
 ): void {
-  const { x, picture, paint } = ground
-  if (operation.calledMs > picture.nowMs) return
+  const { x, diagram, colours } = drawing
+  if (operation.calledMs > diagram.nowMs) return
   const startX = x(operation.calledMs)
-  const endX = x(Math.min(operation.returnedMs ?? picture.nowMs, picture.nowMs))
-  const bad = picture.culprits.has(operation.id)
+  const endX = x(Math.min(operation.returnedMs ?? diagram.nowMs, diagram.nowMs))
+  const bad = diagram.culprits.has(operation.id)
   const width = Math.max(3, endX - startX)
-  context.fillStyle = bad ? paint.bad : operation.state === 'ok' ? paint.good : paint.soft
+  context.fillStyle = bad ? colours.bad : operation.state === 'ok' ? colours.good : colours.soft
   context.globalAlpha = bad || operation.checked ? 1 : 0.45
-  context.fillRect(startX, middle - BAR / 2, width, BAR)
+  context.fillRect(startX, middle - BAR_HEIGHT_PX / 2, width, BAR_HEIGHT_PX)
   context.globalAlpha = 1
   const text = operation.answer === null ? operation.text : `${operation.text} → ${operation.answer}`
   context.textAlign = 'left'
-  context.fillStyle = bad ? paint.bad : paint.ink
+  context.fillStyle = bad ? colours.bad : colours.ink
   if (width > 46) context.fillText(text.slice(0, Math.floor(width / 5.4)), startX + 2, middle - 9)
   context.textAlign = 'center'
 }
 
-function drawNow(context: CanvasRenderingContext2D, { x, picture, paint }: Ground): void {
-  const { height, nowMs, marks } = picture
-  context.fillStyle = paint.soft
+function drawNow(context: CanvasRenderingContext2D, { x, diagram, colours }: Drawing): void {
+  const { height, nowMs, marks } = diagram
+  context.fillStyle = colours.soft
   for (const { atMs, kind } of marks) {
     if (kind === 'action') continue
     context.globalAlpha = 0.5
-    context.fillRect(x(atMs), TOP - 4, 1, height)
+    context.fillRect(x(atMs), TOP_MARGIN_PX - 4, 1, height)
   }
   context.globalAlpha = 1
-  context.fillStyle = paint.ink
-  context.fillRect(x(nowMs), TOP - 4, 1.5, height)
+  context.fillStyle = colours.ink
+  context.fillRect(x(nowMs), TOP_MARGIN_PX - 4, 1.5, height)
 }

@@ -19,7 +19,7 @@ import {
 } from './space-time-drawing.ts'
 
 const WIDTHS = [50, 100, 250, 500, 1000, 3000, 10_000, 60_000]
-const LISTED = 12
+const ARROWS_LISTED_MAX = 12
 const KEYS: Readonly<Record<string, number>> = { ArrowLeft: 0.2, ArrowRight: -0.2 }
 
 /** Chooses the zoom level that shows about five seconds of real time at this playback speed. */
@@ -45,13 +45,13 @@ interface SpaceTimeProps {
 }
 
 /** The part of the run that the diagram shows. */
-interface Shown {
+interface VisibleRange {
   readonly widthMs: number
   /** How far the diagram is scrolled into the past: the time between its right edge and the present. */
   readonly back: number
 }
 
-function spanAt(nowMs: number, { widthMs, back }: Shown): TimeSpan {
+function spanAt(nowMs: number, { widthMs, back }: VisibleRange): TimeSpan {
   const toMs = Math.max(widthMs, nowMs + widthMs * 0.06) - back
   return { fromMs: toMs - widthMs, toMs }
 }
@@ -61,14 +61,14 @@ function spanAt(nowMs: number, { widthMs, back }: Shown): TimeSpan {
  * back in time.
  */
 export function SpaceTimeDiagram({ view, verdict }: SpaceTimeProps) {
-  const { runner } = usePageStore()
+  const { player } = usePageStore()
   /** Null means that the zoom follows the playback speed. */
   const [chosen, setZoom] = useState<number | null>(null)
-  const zoom = chosen ?? zoomFor(runner.told === null ? runner.speed : 0.2)
+  const zoom = chosen ?? zoomFor(player.guidedRun === null ? player.speed : 0.2)
   const [back, setBack] = useState(0)
   const widthMs = WIDTHS[zoom] ?? 500
   const { canvas, width, height } = useDiagram({ view, verdict, widthMs, back })
-  const move = (ms: number) => setBack(Math.max(0, Math.min(runner.nowMs, back + ms)))
+  const move = (ms: number) => setBack(Math.max(0, Math.min(player.nowMs, back + ms)))
   const onKey = (event: KeyboardEvent) => {
     const share = KEYS[event.key]
     if (share === undefined) return
@@ -76,10 +76,10 @@ export function SpaceTimeDiagram({ view, verdict }: SpaceTimeProps) {
     move(share * widthMs)
   }
   const onClick = (event: MouseEvent) => {
-    const atMs = timeAtCanvasX(event.offsetX, width, spanAt(runner.nowMs, { widthMs, back }))
+    const atMs = timeAtCanvasX(event.offsetX, width, spanAt(player.nowMs, { widthMs, back }))
     if (atMs === null) return
     setBack(0)
-    void runner.goTo(atMs)
+    void player.goTo(atMs)
   }
   return (
     <div class="space-time">
@@ -98,17 +98,17 @@ export function SpaceTimeDiagram({ view, verdict }: SpaceTimeProps) {
         onKeyDown={onKey}
         onClick={onClick}
       />
-      {!runner.playing && (
-        <Recent arrows={runner.board?.arrows(runner.nowMs - widthMs, runner.nowMs) ?? []} />
+      {!player.playing && (
+        <Recent arrows={player.board?.arrows(player.nowMs - widthMs, player.nowMs) ?? []} />
       )}
     </div>
   )
 }
 
 /** Keeps the canvas painted. */
-function useDiagram({ view, verdict, widthMs, back }: SpaceTimeProps & Shown) {
+function useDiagram({ view, verdict, widthMs, back }: SpaceTimeProps & VisibleRange) {
   const page = usePageStore()
-  const { runner } = page
+  const { player } = page
   const { root: canvas, width } = useElementWidth<HTMLCanvasElement>()
   const names = rowsOf(view).map(({ name }) => name)
   const height = diagramHeightPx(names.length)
@@ -116,15 +116,15 @@ function useDiagram({ view, verdict, widthMs, back }: SpaceTimeProps & Shown) {
   let odd = false
   useAnimationPainter(
     (nowMs) => {
-      const { board } = runner
+      const { board } = player
       odd = !odd
       // During playback, redraw only every second frame. That is enough for a diagram.
-      if (canvas.current === null || board === null || (runner.playing && odd)) return
+      if (canvas.current === null || board === null || (player.playing && odd)) return
       paint ??= readDiagramColours(canvas.current)
       const span = spanAt(nowMs, { widthMs, back })
       const arrows = board
         .arrows(span.fromMs, Math.min(span.toMs, nowMs))
-        .filter((arrow) => runner.told === null || page.state.routine || !isCoordinatorMessage(arrow))
+        .filter((arrow) => player.guidedRun === null || page.state.routine || !isCoordinatorMessage(arrow))
       const marks = board.history.marks.filter(({ atMs }) => atMs >= span.fromMs && atMs <= nowMs)
       drawSpaceTimeDiagram(
         canvas.current,
@@ -182,7 +182,7 @@ function Tools(props: {
 
 /** Lists the latest messages in words, for those who cannot see the diagram. */
 function Recent({ arrows }: { readonly arrows: readonly SpaceTimeArrowView[] }) {
-  const last = arrows.filter(({ routine }) => !routine).slice(-LISTED)
+  const last = arrows.filter(({ routine }) => !routine).slice(-ARROWS_LISTED_MAX)
   return (
     <ol class="sr" aria-label="latest messages">
       {last.map(({ id, label, from, to, sentMs, lost }) => (

@@ -26,9 +26,9 @@ export async function jumpToNextEvent(
   what: JumpTargetEventKind,
   text: string,
 ): Promise<void> {
-  const found = await page.runner.jump(what)
-  if (!found && page.runner.error === null)
-    page.runner.fail(
+  const found = await page.player.jump(what)
+  if (!found && page.player.error === null)
+    page.player.fail(
       `There is no ${text} in the next minute of this run. Cause one: crash a process, or read a key where it is dirty.`,
     )
 }
@@ -62,20 +62,20 @@ const Marks = memo(
 )
 
 function Scrub({ history }: { readonly history: SimulationTimeline }) {
-  const { runner } = usePageStore()
+  const { player } = usePageStore()
   const input = useRef<HTMLInputElement>(null)
   const time = useRef<HTMLOutputElement>(null)
   let max = -1
-  let said = ''
+  let shownText = ''
   useAnimationPainter((nowMs) => {
-    const { spanMs } = runner.history
+    const { spanMs } = player.history
     if (input.current !== null) {
       if (spanMs !== max) input.current.max = String(Math.max(1, spanMs))
       max = spanMs
       input.current.value = String(nowMs)
-      const spoken = `${(nowMs / 1000).toFixed(runner.playing ? 0 : 3)} seconds`
-      if (spoken !== said) input.current.setAttribute('aria-valuetext', spoken)
-      said = spoken
+      const spoken = `${(nowMs / 1000).toFixed(player.playing ? 0 : 3)} seconds`
+      if (spoken !== shownText) input.current.setAttribute('aria-valuetext', spoken)
+      shownText = spoken
     }
     if (time.current !== null) time.current.textContent = `${(nowMs / 1000).toFixed(3)} s`
   }, [])
@@ -91,8 +91,8 @@ function Scrub({ history }: { readonly history: SimulationTimeline }) {
           step="any"
           aria-label="moment that is shown"
           onInput={(event) => {
-            runner.pause()
-            void runner.seek(Number(event.currentTarget.value))
+            player.pause()
+            void player.seek(Number(event.currentTarget.value))
           }}
         />
       </div>
@@ -102,8 +102,8 @@ function Scrub({ history }: { readonly history: SimulationTimeline }) {
 
 export function PlaybackControlBar() {
   const page = usePageStore()
-  const { runner } = page
-  const { playing } = runner
+  const { player } = page
+  const { playing } = player
   return (
     <fieldset class="time-bar" aria-label="time">
       <button
@@ -111,27 +111,27 @@ export function PlaybackControlBar() {
         class="play"
         aria-label={playing ? 'pause' : 'play'}
         title={`${playing ? 'pause' : 'play'} (space)`}
-        onClick={() => runner.toggle()}
+        onClick={() => player.toggle()}
       >
         <svg viewBox="0 0 20 20" aria-hidden="true">
           <path d={playing ? 'M5 4H8.5V16H5ZM11.5 4H15V16H11.5Z' : 'M6 3.5L16 10L6 16.5Z'} />
         </svg>
       </button>
-      <button type="button" title="the next event that matters (.)" onClick={() => void runner.step()}>
+      <button type="button" title="the next event that matters (.)" onClick={() => void player.step()}>
         Step
       </button>
       <label class="speed">
         <span>speed</span>
         <Select
-          value={String(runner.speed)}
+          value={String(player.speed)}
           title="[ slower, ] faster"
           options={PLAYBACK_SPEEDS.map(([speed, text]) => [String(speed), `${text}×`] as const)}
-          onChange={(speed) => runner.setSpeed(Number(speed))}
+          onChange={(speed) => player.setSpeed(Number(speed))}
         />
       </label>
-      <Scrub history={runner.history} />
-      {!runner.isLive && (
-        <button type="button" class="to-now" onClick={() => void runner.seek(Number.MAX_SAFE_INTEGER)}>
+      <Scrub history={player.history} />
+      {!player.isLive && (
+        <button type="button" class="to-now" onClick={() => void player.seek(Number.MAX_SAFE_INTEGER)}>
           To now
         </button>
       )}

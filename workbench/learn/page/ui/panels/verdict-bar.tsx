@@ -44,7 +44,7 @@ export function VerdictLine(
 
 /** The checker's reason and the violated invariants, with buttons that lead to their moments. */
 export const VerdictDetails = memo((props: VerdictProps) => {
-  const { runner } = usePageStore()
+  const { player } = usePageStore()
   const { operations, reason, violations } = props.verdict
   const culprits = culpritsOf(props)
   return (
@@ -59,7 +59,7 @@ export const VerdictDetails = memo((props: VerdictProps) => {
             <li key={operation.id}>
               <button
                 type="button"
-                onClick={() => void runner.goTo(operation.returnedMs ?? operation.calledMs)}
+                onClick={() => void player.goTo(operation.returnedMs ?? operation.calledMs)}
               >
                 {operation.client}: {operation.text}
                 {operation.answer === null ? '' : ` → ${operation.answer}`}
@@ -70,7 +70,7 @@ export const VerdictDetails = memo((props: VerdictProps) => {
       )}
       {violations.slice(0, 3).map(({ atMs, invariant, text }) => (
         <p key={`${atMs} ${text}`} class="violation">
-          <button type="button" onClick={() => void runner.goTo(atMs)}>
+          <button type="button" onClick={() => void player.goTo(atMs)}>
             ⚑ {invariant === null ? 'A bug' : `Broken rule: ${invariant}`}
           </button>{' '}
           <span>{text}</span>

@@ -66,7 +66,7 @@ const Answers = memo(({ answers }: Pick<SimulatedClusterView, 'answers'>) => (
 const TYPES: readonly ZnodeOperation['type'][] = ['create', 'set', 'get', 'delete', 'sync']
 
 function ZnodeComposer() {
-  const { runner } = usePageStore()
+  const { player } = usePageStore()
   const [type, setType] = useState<ZnodeOperation['type']>('create')
   const [path, setPath] = useState('/mine')
   const [data, setData] = useState('1')
@@ -82,7 +82,7 @@ function ZnodeComposer() {
           : type === 'get'
             ? { type, path, watch }
             : { type, path }
-    void runner.act({ type: 'znode', op })
+    void player.act({ type: 'znode', op })
   }
   const shown =
     type === 'create' ? (['ephemeral', 'sequential'] as const) : type === 'get' ? (['watch'] as const) : []

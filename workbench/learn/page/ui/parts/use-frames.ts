@@ -8,10 +8,10 @@ export const prefersReducedMotion = (): boolean => matchMedia('(prefers-reduced-
 /** Returns a reference for an element, and whether that element is within `marginPx` of the window. */
 export function useIsNearViewport(marginPx: number) {
   const element = useRef<HTMLElement>(null)
-  const [isInSight, setInSight] = useState(false)
+  const [isNearViewport, setIsNearViewport] = useState(false)
   useEffect(() => {
     const observer = new IntersectionObserver(
-      (entries) => setInSight(entries.at(-1)?.isIntersecting ?? false),
+      (entries) => setIsNearViewport(entries.at(-1)?.isIntersecting ?? false),
       {
         rootMargin: `${marginPx}px 0px`,
       },
@@ -19,7 +19,7 @@ export function useIsNearViewport(marginPx: number) {
     if (element.current !== null) observer.observe(element.current)
     return () => observer.disconnect()
   }, [marginPx])
-  return { element, isInSight }
+  return { element, isNearViewport }
 }
 
 /** Calls `onFrame` with the real time that has passed, in each animation frame while `isOn` is true. */

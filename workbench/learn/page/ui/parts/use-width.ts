@@ -14,9 +14,9 @@ export function useElementWidth<Kind extends HTMLElement>(): {
   useLayoutEffect(() => {
     const element = root.current
     if (element === null) return
-    const look = () => setWidth(Math.round(element.clientWidth))
-    look()
-    const observer = new ResizeObserver(look)
+    const measure = () => setWidth(Math.round(element.clientWidth))
+    measure()
+    const observer = new ResizeObserver(measure)
     observer.observe(element)
     return () => observer.disconnect()
   }, [])

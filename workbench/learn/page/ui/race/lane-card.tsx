@@ -1,30 +1,25 @@
 import { useLayoutEffect, useMemo } from 'preact/hooks'
 import { racePicture } from '../../drawing/race-picture.ts'
 import { RACE_PROTOCOLS } from '../../race/conditions.ts'
-import type {
-  ProtocolPanelDataSource,
-  ProtocolPanelView,
-  ProtocolRunLatencies,
-  ProtocolRunStatistics,
-} from '../../race/record.ts'
+import type { LaneLatencies, LaneStatistics, LaneView, RaceLane } from '../../race/record.ts'
 import { Figure } from '../figure/figure.tsx'
 import { useShownTime } from '../run/page.ts'
 import { drawLatencyMarks } from './latency-chart.ts'
 import { useCanvasSurface } from './use-canvas-surface.ts'
 
 interface Moment {
-  readonly lane: ProtocolPanelDataSource
-  readonly view: ProtocolPanelView
+  readonly lane: RaceLane
+  readonly view: LaneView
   readonly nowMs: number
 }
 
 interface LaneCardProps extends Moment {
   /** The statistics of all protocols in the race. */
-  readonly field: readonly ProtocolRunStatistics[]
+  readonly field: readonly LaneStatistics[]
   readonly isLookedAt: boolean
 }
 
-type Columns = readonly (readonly [keyof ProtocolRunLatencies, string])[]
+type Columns = readonly (readonly [keyof LaneLatencies, string])[]
 const ONE_SITE: Columns = [
   ['median', 'median'],
   ['p99', 'p99'],
@@ -39,7 +34,7 @@ const TIE_FACTOR = 1.15
 const TIE_MS = 7
 
 /** Displays one protocol: its replicas and clients, a chart of all answers so far, and the statistics. */
-export function ProtocolPanel(props: LaneCardProps) {
+export function LaneCard(props: LaneCardProps) {
   const { lane, nowMs, view, isLookedAt } = props
   const { title } = RACE_PROTOCOLS[lane.protocol]
   const answers = useCanvasSurface()
@@ -78,7 +73,7 @@ function Track({ lane, view }: Omit<Moment, 'nowMs'>) {
 
 function FigureTable({ lane, view: { figures }, field }: LaneCardProps) {
   const columns = lane.conditions.distanceMs > 0 ? TWO_SITES : ONE_SITE
-  const cell = (kind: 'read' | 'write', column: keyof ProtocolRunLatencies) => {
+  const cell = (kind: 'read' | 'write', column: keyof LaneLatencies) => {
     const ms = figures[kind][column]
     const all = field.map((each) => each[kind][column] ?? Infinity)
     const limitMs = Math.max(Math.min(...all) * TIE_FACTOR, Math.min(...all) + TIE_MS)

@@ -2,7 +2,7 @@
 
 import type { Point } from '../../drawing/layout.ts'
 import { raceDurationMs } from '../../race/conditions.ts'
-import type { MessagePurpose, ProtocolPanelDataSource } from '../../race/record.ts'
+import type { MessagePurpose, RaceLane } from '../../race/record.ts'
 
 /** A canvas. Sizes are in CSS pixels. */
 export interface CanvasSurface {
@@ -41,11 +41,11 @@ function mark(
  * to `drawnMs` are on the canvas already. If `drawnMs` is null, the whole chart is redrawn.
  */
 export function drawLatencyMarks(
-  sheet: CanvasSurface,
-  { record, conditions }: ProtocolPanelDataSource,
+  surface: CanvasSurface,
+  { record, conditions }: RaceLane,
   { drawnMs, nowMs }: { readonly drawnMs: number | null; readonly nowMs: number },
 ): void {
-  const { pen, width, height, colours, em } = sheet
+  const { pen, width, height, colours, em } = surface
   const left = pen.measureText('200 ms ').width
   const x = (atMs: number) => left + ((width - left - 3) * atMs) / raceDurationMs(conditions)
   const y = (ms: number) =>
@@ -68,6 +68,6 @@ export function drawLatencyMarks(
   pen.fillRect(left, height - em / 8, x(nowMs) - left, em / 8)
   for (const { request, atMs, tookMs } of record.answers) {
     if (atMs > nowMs) break
-    if (atMs > (drawnMs ?? 0)) mark(sheet, { x: x(atMs), y: y(tookMs) }, request.kind, em / 9)
+    if (atMs > (drawnMs ?? 0)) mark(surface, { x: x(atMs), y: y(tookMs) }, request.kind, em / 9)
   }
 }

@@ -1,8 +1,8 @@
 import { COMPARED_PROTOCOLS_MAX, COMPARED_PROTOCOLS_MIN, RACE_SETTING_SLIDERS } from '../../race/changes.ts'
 import {
-  type ProtocolRaceSettings,
   RACE_PROTOCOL_NAMES,
   RACE_PROTOCOLS,
+  type RaceConditions,
   type RaceProtocolName,
   REPLICA_POSITIONS,
   type ReplicaPosition,
@@ -19,7 +19,7 @@ const POSITION_TEXTS: Readonly<Record<ReplicaPosition, string>> = {
 
 interface ControlsProps {
   readonly player: ProtocolRacePlayer
-  readonly conditions: ProtocolRaceSettings
+  readonly conditions: RaceConditions
 }
 
 export const ProtocolRaceControls = memo(({ player, conditions }: ControlsProps) => (

@@ -1,17 +1,17 @@
-import { lastPauseIndexAtTime } from '../../board/guided-run.ts'
-import type { ProtocolRacePausePoint, ProtocolRaceScenario } from '../../chapters/chapter.ts'
+import { stopIndexAt } from '../../board/guided-run.ts'
+import type { ProtocolRaceScenario, RaceStop } from '../../chapters/chapter.ts'
 import { applyRaceSettingChanges, encodeRaceSettingChanges } from '../../race/changes.ts'
 import {
   LOAD_START_MS,
-  type ProtocolRaceSettings,
   RACE_BASE_DURATION_MS,
+  type RaceConditions,
   type ReplicaPosition,
   raceDurationMs,
 } from '../../race/conditions.ts'
-import { ProtocolRunSimulator } from '../../race/lane.ts'
-import { pausePointsForCustomRace } from '../../race/races.ts'
-import type { ProtocolPanelDataSource } from '../../race/record.ts'
-import { decodePrecomputedProtocolPanels } from '../../race/stills.ts'
+import { SimulatedLane } from '../../race/lane.ts'
+import { stopsForCustomRace } from '../../race/races.ts'
+import type { RaceLane } from '../../race/record.ts'
+import { decodeStills } from '../../race/stills.ts'
 import type { AnimationClock, PageStore } from '../run/page.ts'
 import type { AnimationPainter } from '../run/simulation-player.ts'
 
@@ -21,8 +21,8 @@ const STILLS = import.meta.glob<string>('../../race/stills/*', {
   eager: true,
 })
 
-export const stillsOf = (scenario: ProtocolRaceScenario): readonly ProtocolPanelDataSource[] =>
-  decodePrecomputedProtocolPanels(scenario, STILLS[`../../race/stills/${scenario.id}.jsonl`] ?? '')
+export const stillsOf = (scenario: ProtocolRaceScenario): readonly RaceLane[] =>
+  decodeStills(scenario, STILLS[`../../race/stills/${scenario.id}.jsonl`] ?? '')
 
 /** The first write and the first read are played so slowly that the eye can follow each message. */
 const OPENING_SPEED = 1 / 50
@@ -55,16 +55,16 @@ const NUMBERS_EVERY_MS = 160
  * page's state, not this class, holds the current step and the settings that the visitor has changed.
  */
 export class ProtocolRacePlayer implements AnimationClock {
-  conditions: ProtocolRaceSettings
+  conditions: RaceConditions
   /**
    * The displayed simulation of each protocol. After the visitor changes the conditions, the old simulations
    * stay on display until the new ones have caught up.
    */
-  lanes: readonly ProtocolPanelDataSource[] = []
+  lanes: readonly RaceLane[] = []
   playing = false
   speed = 1
   #wantedMs = 0
-  #next: readonly ProtocolRunSimulator[] = []
+  #next: readonly SimulatedLane[] = []
   #changes: string | null = null
   #frame = 0
   /** The lowest speeds of this playback, and the real time at which it jumps to its stop. */
@@ -72,7 +72,7 @@ export class ProtocolRacePlayer implements AnimationClock {
   #numbersDueMs = 0
   readonly #page: PageStore
   readonly #scenario: ProtocolRaceScenario
-  readonly #stills: readonly ProtocolPanelDataSource[]
+  readonly #stills: readonly RaceLane[]
   readonly #redraw: () => void
   readonly #painters = new Set<AnimationPainter>()
 
@@ -112,7 +112,7 @@ export class ProtocolRacePlayer implements AnimationClock {
     return this.isBehind && (this.playing || this.#still.length === 0)
   }
 
-  get #still(): readonly ProtocolPanelDataSource[] {
+  get #still(): readonly RaceLane[] {
     return this.isChanged ? [] : this.#stills.filter(({ recordedMs }) => recordedMs === this.#wantedMs)
   }
 
@@ -120,13 +120,13 @@ export class ProtocolRacePlayer implements AnimationClock {
     return encodeRaceSettingChanges({ from: this.#scenario.conditions, to: this.conditions }) !== ''
   }
 
-  get stops(): readonly ProtocolRacePausePoint[] {
-    return this.isChanged ? pausePointsForCustomRace(this.conditions) : this.#scenario.stops
+  get stops(): readonly RaceStop[] {
+    return this.isChanged ? stopsForCustomRace(this.conditions) : this.#scenario.stops
   }
 
   /** The index of the last stop that playback has reached. */
   get stop(): number {
-    return lastPauseIndexAtTime(this.stops, this.#wantedMs)
+    return stopIndexAt(this.stops, this.#wantedMs)
   }
 
   get isAtStop(): boolean {
@@ -143,7 +143,7 @@ export class ProtocolRacePlayer implements AnimationClock {
     this.playing = false
     cancelAnimationFrame(this.#frame)
     this.#wantedMs = atMs
-    this.#tell()
+    this.#notify()
   }
 
   /**
@@ -175,21 +175,21 @@ export class ProtocolRacePlayer implements AnimationClock {
     this.#pace = pace
     this.playing = true
     this.#awaitFrame(performance.now())
-    this.#tell()
+    this.#notify()
   }
 
   setSpeed(speed: number): void {
     this.speed = speed
-    this.#tell()
+    this.#notify()
   }
 
   /** Runs the race again with changed conditions. If playback is paused, it displays the end of the race. */
-  change(change: Partial<ProtocolRaceSettings>): void {
+  change(change: Partial<RaceConditions>): void {
     this.#adopt(
       encodeRaceSettingChanges({ from: this.#scenario.conditions, to: { ...this.conditions, ...change } }),
     )
     this.#wantedMs = Math.min(this.playing ? this.#wantedMs : Infinity, raceDurationMs(this.conditions))
-    this.#tell()
+    this.#notify()
   }
 
   /** Crashes a replica at the moment that is shown, and plays on. A race has at most one crash. */
@@ -210,17 +210,15 @@ export class ProtocolRacePlayer implements AnimationClock {
   #adopt(changes: string): void {
     this.#changes = changes
     this.conditions = applyRaceSettingChanges(this.#scenario.conditions, changes)
-    this.#next = this.conditions.protocols.map(
-      (protocol) => new ProtocolRunSimulator(protocol, this.conditions),
-    )
+    this.#next = this.conditions.protocols.map((protocol) => new SimulatedLane(protocol, this.conditions))
     if (this.lanes.length === 0) this.lanes = this.#next
     this.#record(this.#next).catch((error: Error) => {
       this.goTo(this.#wantedMs)
-      this.#page.runner.fail(`The race has stopped: ${error.message}`)
+      this.#page.player.fail(`The race has stopped: ${error.message}`)
     })
   }
 
-  async #record(lanes: readonly ProtocolRunSimulator[]): Promise<void> {
+  async #record(lanes: readonly SimulatedLane[]): Promise<void> {
     const runs = lanes.map((lane) => lane.run())
     let sliceEndMs = 0
     for (let run = runs.shift(); run !== undefined; run = runs.shift()) {
@@ -232,7 +230,7 @@ export class ProtocolRacePlayer implements AnimationClock {
       if (lanes !== this.#next) return
       const wasBehind = this.isBehind
       if (!(await run.next()).done) runs.push(run)
-      if (wasBehind && !this.isBehind) this.#tell()
+      if (wasBehind && !this.isBehind) this.#notify()
     }
   }
 
@@ -246,12 +244,12 @@ export class ProtocolRacePlayer implements AnimationClock {
       const speed = this.#wantedMs < LOAD_START_MS ? openingSpeed : Math.max(this.speed, loadSpeed)
       this.#wantedMs += Math.max(0, Math.min(FRAME_MAX_MS, realMs - lastMs)) * speed
       if (this.#wantedMs >= stopMs) this.goTo(stopMs)
-      else if (realMs >= this.#numbersDueMs) this.#tell()
+      else if (realMs >= this.#numbersDueMs) this.#notify()
       else this.#paint()
     })
   }
 
-  #tell(): void {
+  #notify(): void {
     const { state } = this.#page
     const changes = this.#changes ?? ''
     const picture = this.stop

@@ -5,7 +5,7 @@ import { ScenarioNotes } from '../guide/chapter-text.tsx'
 import { NarrationBar } from '../guide/narration-bar.tsx'
 import { Select } from '../parts/select.tsx'
 import { AnimationClockContext, usePageStore } from '../run/page.ts'
-import { ProtocolPanel } from './lane-card.tsx'
+import { LaneCard } from './lane-card.tsx'
 import { ProtocolRaceControls } from './race-controls.tsx'
 import { ProtocolRacePlayer } from './race-player.ts'
 import './race.css'
@@ -31,7 +31,7 @@ export function ProtocolRaceView({ scenario }: { readonly scenario: ProtocolRace
       <AnimationClockContext.Provider value={player}>
         <div class="lanes" aria-busy={isWaiting} data-moves={player.playing}>
           {rows.map((row) => (
-            <ProtocolPanel
+            <LaneCard
               key={row.lane.protocol}
               {...row}
               nowMs={nowMs}

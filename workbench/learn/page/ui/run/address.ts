@@ -1,5 +1,5 @@
 import type { TimedVisitorAction } from '../../board/action.ts'
-import { InteractiveSimulation } from '../../board/board.ts'
+import { Board } from '../../board/board.ts'
 import { DEFAULT_BOARD_OPTIONS } from '../../board/options.ts'
 import { encodeRunRecordingForUrl } from '../../board/share-link.ts'
 import type { ChapterScenario } from '../../chapters/chapter.ts'
@@ -8,7 +8,7 @@ import { decodeRunTraceFromUrl, runTraceToSlideshowFrames } from '../../stage/tr
 import { CHAIN_VARIANTS, startOf } from '../../touch/start.ts'
 import { ESSAY_URL_FRAGMENT } from '../essay/essay.tsx'
 import { currentGuidePosition, findChapter, openChapter, openGuidePosition } from '../guide/open-scenario.ts'
-import { type PageStore, showsSimulatedCluster } from './page.ts'
+import { type PageStore, showsBoard } from './page.ts'
 
 const FIRST_RUN = startOf(CHAIN_VARIANTS.correct)
 /** Browsers limit how often a page may change its address. */
@@ -20,9 +20,9 @@ export function syncPageWithUrl(page: PageStore): Promise<void> {
   let isDue = false
   const write = () => {
     isDue = false
-    const { runner, state } = page
-    if (opening > 0 || runner.loading || runner.error !== null || state.route.type !== 'board') return
-    const position = runner.told === null ? null : currentGuidePosition(page)
+    const { player, state } = page
+    if (opening > 0 || player.loading || player.error !== null || state.route.type !== 'board') return
+    const position = player.guidedRun === null ? null : currentGuidePosition(page)
     const address = position === null ? shareableUrlFragment(page) : formatGuideUrlFragment(position)
     if (address !== location.hash.slice(1)) history.replaceState(null, '', `#${address}`)
   }
@@ -46,12 +46,11 @@ export function syncPageWithUrl(page: PageStore): Promise<void> {
  * chapter and scenario.
  */
 export function shareableUrlFragment(page: PageStore): string {
-  const { state, runner } = page
-  const { recording } = runner
+  const { state, player } = page
+  const { recording } = player
   const position = currentGuidePosition(page)
-  if (position !== null && (!showsSimulatedCluster(state) || runner.isAtStop))
-    return formatGuideUrlFragment(position)
-  if (!showsSimulatedCluster(state) || recording === null) return location.hash.slice(1)
+  if (position !== null && (!showsBoard(state) || player.isAtStop)) return formatGuideUrlFragment(position)
+  if (!showsBoard(state) || recording === null) return location.hash.slice(1)
   const run = encodeRunRecordingForUrl(recording)
   const actions = FIRST_RUN.actions.map((action) => ({ ...action, after: 0 }))
   const options = { ...DEFAULT_BOARD_OPTIONS, ...FIRST_RUN.options }
@@ -72,7 +71,7 @@ async function openAddress(page: PageStore, hash: string): Promise<void> {
   page.set({
     route: { type: isEssay ? 'essay' : hash === 'zookeeper-in-depth' ? hash : 'board' },
   })
-  if (page.state.route.type !== 'board') return page.runner.pause()
+  if (page.state.route.type !== 'board') return page.player.pause()
   if (hash.startsWith('trace=')) return openTrace(page, hash.slice('trace='.length))
   const wanted = new URLSearchParams(hash)
   const run = wanted.get('run')
@@ -92,20 +91,20 @@ async function openAddress(page: PageStore, hash: string): Promise<void> {
 
 /** Displays why an address cannot be opened, above a run that the visitor can use. */
 async function refuse(page: PageStore, reason: string): Promise<void> {
-  if (page.runner.board === null) await page.runner.load(FIRST_RUN)
-  page.runner.fail(reason)
+  if (page.player.board === null) await page.player.load(FIRST_RUN)
+  page.player.fail(reason)
 }
 
 /** @param scenario - the scenario from which the run was shared, if any. */
 async function openRun(page: PageStore, text: string, scenario: ChapterScenario | null): Promise<void> {
-  const recording = InteractiveSimulation.fromLink(text)
+  const recording = Board.fromLink(text)
   if ('error' in recording) return refuse(page, recording.error)
   page.set({ scenario, quiz: null, pinned: null, chain: null, details: true })
   const { options, untilMs, actions } = recording
   const isDone = ({ atMs }: TimedVisitorAction) => atMs <= untilMs
   const script = actions.filter((action) => !isDone(action))
-  await page.runner.load({ options, untilMs, actions: actions.filter(isDone), script })
-  if (page.runner.board === null) await page.runner.load(FIRST_RUN)
+  await page.player.load({ options, untilMs, actions: actions.filter(isDone), script })
+  if (page.player.board === null) await page.player.load(FIRST_RUN)
 }
 
 /** Opens the link that `catenary lab grade --link` has printed. */
@@ -113,7 +112,7 @@ async function openTrace(page: PageStore, text: string): Promise<void> {
   const trace = decodeRunTraceFromUrl(text)
   if ('error' in trace) return refuse(page, trace.error)
   const frames = runTraceToSlideshowFrames(trace)
-  page.runner.pause()
+  page.player.pause()
   const { title, failure } = trace
   const scenario: ChapterScenario = {
     kind: 'stage',

@@ -2,12 +2,12 @@ import { CHAPTERS } from '../../chapters/chapters.ts'
 import { openChapter } from '../guide/open-scenario.ts'
 import { JUMP_TO_EVENT_CHOICES, jumpToNextEvent, PLAYBACK_SPEEDS } from '../panels/time-bar.tsx'
 import { setLectureMode } from '../panels/top-bar.tsx'
-import { type PageStore, showsSimulatedCluster } from './page.ts'
+import { type PageStore, showsBoard } from './page.ts'
 
 function faster(page: PageStore, by: number): void {
-  const index = PLAYBACK_SPEEDS.findIndex(([speed]) => speed >= page.runner.speed)
+  const index = PLAYBACK_SPEEDS.findIndex(([speed]) => speed >= page.player.speed)
   const next = PLAYBACK_SPEEDS[Math.max(0, Math.min(PLAYBACK_SPEEDS.length - 1, index + by))]
-  if (next !== undefined) page.runner.setSpeed(next[0])
+  if (next !== undefined) page.player.setSpeed(next[0])
 }
 
 const BUTTON = 'button, [role=button]'
@@ -18,8 +18,8 @@ const MOVES: Readonly<Record<string, -1 | 1>> = { ArrowLeft: -1, PageUp: -1, Arr
 function pressOnBoard(page: PageStore, key: string): boolean {
   const jump = JUMP_TO_EVENT_CHOICES.find(([, , letter]) => letter === key)
   if (jump !== undefined) void jumpToNextEvent(page, jump[0], jump[1])
-  else if (key === ' ') page.runner.toggle()
-  else if (key === '.') void page.runner.step()
+  else if (key === ' ') page.player.toggle()
+  else if (key === '.') void page.player.step()
   else if (key === '[') faster(page, -1)
   else if (key === ']') faster(page, 1)
   else return false
@@ -28,11 +28,11 @@ function pressOnBoard(page: PageStore, key: string): boolean {
 
 /** @returns whether the key was handled. */
 function press(page: PageStore, key: string): boolean {
-  const { player, state } = page
+  const { playbackKeys, state } = page
   const by = MOVES[key]
-  if (showsSimulatedCluster(state) && pressOnBoard(page, key)) return true
-  if (by !== undefined && player !== null) player.move(by)
-  else if (key === ' ' && player?.toggle) player.toggle()
+  if (showsBoard(state) && pressOnBoard(page, key)) return true
+  if (by !== undefined && playbackKeys !== null) playbackKeys.move(by)
+  else if (key === ' ' && playbackKeys?.toggle) playbackKeys.toggle()
   else if (state.embed) return false
   else if (by === 1 && state.lecture && state.chapter === null)
     void openChapter(page, CHAPTERS[0]?.id ?? null)

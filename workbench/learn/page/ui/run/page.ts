@@ -72,17 +72,17 @@ const FIRST: PageState = {
 }
 
 /** True if the middle of the page shows the simulated cluster. */
-export const showsSimulatedCluster = ({ route, quiz, scenario }: PageState): boolean =>
+export const showsBoard = ({ route, quiz, scenario }: PageState): boolean =>
   route.type === 'board' && quiz === null && (scenario === null || scenario.kind === 'board')
 
 export class PageStore {
-  readonly runner = new SimulationPlayer()
+  readonly player = new SimulationPlayer()
   state: PageState = FIRST
   /**
    * The handlers of the keyboard shortcuts for playback. `NarrationBar` sets this
    * field.
    */
-  player: { move(by: -1 | 1): void; readonly toggle: (() => void) | null } | null = null
+  playbackKeys: { move(by: -1 | 1): void; readonly toggle: (() => void) | null } | null = null
   readonly #listeners = new Set<() => void>()
 
   set(change: Partial<PageState>): void {
@@ -92,7 +92,7 @@ export class PageStore {
 
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener)
-    const stop = this.runner.onChange(listener)
+    const stop = this.player.onChange(listener)
     return () => {
       this.#listeners.delete(listener)
       stop()
@@ -120,8 +120,8 @@ export const AnimationClockContext = createContext<AnimationClock | null>(null)
 
 /** Registers an animation with the clock. It draws directly, without rendering the component tree. */
 export function useAnimationPainter(painter: AnimationPainter, depends: readonly unknown[]): void {
-  const { runner } = usePageStore()
-  const clock = useContext(AnimationClockContext) ?? runner
+  const { player } = usePageStore()
+  const clock = useContext(AnimationClockContext) ?? player
   useLayoutEffect(() => clock.onPaint(painter), [clock, ...depends])
 }
 

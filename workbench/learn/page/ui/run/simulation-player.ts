@@ -1,13 +1,13 @@
 import type { TimedVisitorAction, VisitorAction } from '../../board/action.ts'
-import { InteractiveSimulation, type JumpTargetEventKind } from '../../board/board.ts'
+import { Board, type JumpTargetEventKind } from '../../board/board.ts'
 import {
   advancePlaybackTime,
-  lastPauseIndexAtTime,
-  type RecordedTutorialRun,
-  recordTutorialRun,
-  type TutorialRunScript,
+  type GuidedRun,
+  type GuidedRunScript,
+  recordGuidedRun,
+  stopIndexAt,
 } from '../../board/guided-run.ts'
-import type { InteractiveSimulationOptions } from '../../board/options.ts'
+import type { BoardOptions } from '../../board/options.ts'
 import type { RunRecording } from '../../board/share-link.ts'
 import type { SimulatedClusterView, SimulationTimeline } from '../../board/view.ts'
 import { createPacer, type Pacer } from '../../touch/pace.ts'
@@ -28,7 +28,7 @@ const FRAME_MAX_MS = 100
  * The playback speed of the guide's scenarios, relative to real time. It is slow enough to follow each
  * message.
  */
-const TOLD_SPEED = 0.05
+const GUIDED_RUN_SPEED = 0.05
 /** The number of cached recordings: the displayed run, the previous one and the next one. */
 const RECORDED_MAX = 3
 /** A pacer is asked again after this much virtual time, so that no message passes unseen. */
@@ -37,7 +37,7 @@ const JUMP_MAX_MS = 60_000
 const JUMP_CHUNK_MS = 500
 
 interface RunSetup {
-  readonly options: Partial<InteractiveSimulationOptions>
+  readonly options: Partial<BoardOptions>
   /** Actions that are replayed immediately when the run is loaded. */
   readonly actions?: readonly TimedVisitorAction[]
   readonly untilMs?: number
@@ -64,12 +64,12 @@ export type AnimationPainter = (nowMs: number) => void
  * animation frame or on the visitor's commands. Commands are executed one at a time.
  */
 export class SimulationPlayer {
-  board: InteractiveSimulation | null = null
+  board: Board | null = null
   /**
    * The guide scenario that is being played, with its pauses. Null if there is none, or if the visitor has
    * changed the run.
    */
-  told: RecordedTutorialRun | null = null
+  guidedRun: GuidedRun | null = null
   /** The reason why something could not be done, in words for the visitor. */
   error: string | null = null
   playing = false
@@ -84,7 +84,7 @@ export class SimulationPlayer {
   #queue: Promise<void> = Promise.resolve()
   #loads = 0
   /** The guided runs that were most recently displayed or prepared, oldest first. */
-  readonly #recorded = new Map<TutorialRunScript, Promise<RecordedTutorialRun>>()
+  readonly #recorded = new Map<GuidedRunScript, Promise<GuidedRun>>()
   #advancing = false
   #breathedMs = 0
   #lastFrame = 0
@@ -110,11 +110,11 @@ export class SimulationPlayer {
 
   /** The index of the last stop of the guided run that playback has reached. */
   get stop(): number {
-    return this.told === null ? 0 : lastPauseIndexAtTime(this.told.stops, this.nowMs)
+    return this.guidedRun === null ? 0 : stopIndexAt(this.guidedRun.stops, this.nowMs)
   }
 
   get isAtStop(): boolean {
-    return this.told?.stops[this.stop]?.atMs === this.nowMs
+    return this.guidedRun?.stops[this.stop]?.atMs === this.nowMs
   }
 
   get scriptLeft(): number {
@@ -128,7 +128,7 @@ export class SimulationPlayer {
   get recording(): RunRecording | null {
     const recording = this.board?.recording ?? null
     if (recording === null) return null
-    const untilMs = this.told === null ? recording.untilMs : this.nowMs
+    const untilMs = this.guidedRun === null ? recording.untilMs : this.nowMs
     return { ...recording, untilMs, actions: [...recording.actions, ...this.#script] }
   }
 
@@ -145,23 +145,23 @@ export class SimulationPlayer {
 
   load({ options, actions = [], untilMs = 0, script = [] }: RunSetup): Promise<void> {
     return this.#load(async () => {
-      this.board = await InteractiveSimulation.open(options, actions, { untilMs, yieldToBrowser })
-      this.told = null
+      this.board = await Board.open(options, actions, { untilMs, yieldToBrowser })
+      this.guidedRun = null
       this.#script = [...script].sort((a, b) => a.atMs - b.atMs)
       this.nowMs = this.history.spanMs
     })
   }
 
   /** Records a guided run in the background, so that it is ready when the reader opens it. */
-  prepare(plot: TutorialRunScript): Promise<RecordedTutorialRun | null> {
-    // If the recording fails, `loadTold` reports the reason.
-    return this.#record(plot).catch(() => null)
+  prepare(runScript: GuidedRunScript): Promise<GuidedRun | null> {
+    // If the recording fails, `loadGuidedRun` reports the reason.
+    return this.#record(runScript).catch(() => null)
   }
 
-  #record(plot: TutorialRunScript): Promise<RecordedTutorialRun> {
-    const run = this.#recorded.get(plot) ?? recordTutorialRun(plot, this.#breatheInBackground)
-    this.#recorded.delete(plot)
-    this.#recorded.set(plot, run)
+  #record(runScript: GuidedRunScript): Promise<GuidedRun> {
+    const run = this.#recorded.get(runScript) ?? recordGuidedRun(runScript, this.#yieldInBackground)
+    this.#recorded.delete(runScript)
+    this.#recorded.set(runScript, run)
     for (const old of [...this.#recorded.keys()].slice(0, -RECORDED_MAX)) this.#recorded.delete(old)
     return run
   }
@@ -170,21 +170,21 @@ export class SimulationPlayer {
    * Yields to the browser while a scenario is simulated in the background, so that the page stays responsive.
    * It does not yield if the reader is waiting for a scenario to load.
    */
-  readonly #breatheInBackground = async (): Promise<void> => {
+  readonly #yieldInBackground = async (): Promise<void> => {
     if (this.loading || performance.now() < this.#breathedMs + BUDGET_MS) return
     await yieldToBrowser()
     this.#breathedMs = performance.now()
   }
 
   /** Simulates and records a scenario of the guide, and displays its pause point with the index `stop`. */
-  loadTold(plot: TutorialRunScript, stop: number): Promise<void> {
+  loadGuidedRun(runScript: GuidedRunScript, stop: number): Promise<void> {
     return this.#load(async () => {
-      if (!this.#recorded.has(plot)) await yieldToBrowser()
-      this.told = await this.#record(plot)
-      this.board = this.told.board
-      this.#script = plot.actions.filter(({ atMs }) => atMs > this.history.spanMs)
-      this.speed = TOLD_SPEED
-      this.#seek(this.board, (this.told.stops[stop] ?? this.told.stops.at(-1))?.atMs ?? 0)
+      if (!this.#recorded.has(runScript)) await yieldToBrowser()
+      this.guidedRun = await this.#record(runScript)
+      this.board = this.guidedRun.board
+      this.#script = runScript.actions.filter(({ atMs }) => atMs > this.history.spanMs)
+      this.speed = GUIDED_RUN_SPEED
+      this.#seek(this.board, (this.guidedRun.stops[stop] ?? this.guidedRun.stops.at(-1))?.atMs ?? 0)
     })
   }
 
@@ -193,10 +193,10 @@ export class SimulationPlayer {
     this.isPaused = false
     this.error = null
     this.#loads++
-    this.#tell(true)
+    this.#notify(true)
     return this.#do(open).finally(() => {
       this.#loads--
-      this.#tell(true)
+      this.#notify(true)
     })
   }
 
@@ -230,12 +230,12 @@ export class SimulationPlayer {
     this.isPaused = false
     this.#lastFrame = performance.now()
     requestAnimationFrame(this.#frame)
-    this.#tell(true)
+    this.#notify(true)
   }
 
   pause(): void {
     this.playing = false
-    this.#tell(true)
+    this.#notify(true)
   }
 
   toggle(): void {
@@ -246,7 +246,7 @@ export class SimulationPlayer {
   setSpeed(speed: number): void {
     this.speed = speed
     this.#pacer = null
-    this.#tell(true)
+    this.#notify(true)
   }
 
   /**
@@ -263,7 +263,7 @@ export class SimulationPlayer {
         if (atMostMs > 0) await board.step({ atMostMs })
         this.nowMs = this.history.spanMs
         this.#actScript(board)
-      } else this.#seek(board, this.told?.eventsMs.find((atMs) => atMs > this.nowMs) ?? this.nowMs + 5)
+      } else this.#seek(board, this.guidedRun?.eventsMs.find((atMs) => atMs > this.nowMs) ?? this.nowMs + 5)
     })
   }
 
@@ -286,7 +286,7 @@ export class SimulationPlayer {
         found = await board.runUntil(what, Math.min(JUMP_CHUNK_MS, this.#untilScript()))
         this.nowMs = this.history.spanMs
         this.#actScript(board)
-        this.#tell(false)
+        this.#notify(false)
         await yieldToBrowser()
       }
     }).then(() => found)
@@ -314,11 +314,11 @@ export class SimulationPlayer {
         const later = board.actions
           .filter((each) => each.atMs > atMs)
           .map(({ atMs, action }) => ({ atMs, action }))
-        this.#script = this.told === null ? [] : [...later, ...this.#script]
+        this.#script = this.guidedRun === null ? [] : [...later, ...this.#script]
         await board.resume()
         this.nowMs = Math.max(atMs, this.history.spanMs)
       }
-      this.told = null
+      this.guidedRun = null
       this.#recorded.clear()
       this.error = board.act(action)
     })
@@ -326,12 +326,12 @@ export class SimulationPlayer {
 
   dismiss(): void {
     this.error = null
-    this.#tell(true)
+    this.#notify(true)
   }
 
   fail(text: string): void {
     this.error = text
-    this.#tell(true)
+    this.#notify(true)
   }
 
   readonly #frame = (now: number): void => {
@@ -346,11 +346,11 @@ export class SimulationPlayer {
     })
   }
 
-  async #advance(board: InteractiveSimulation, realMs: number): Promise<void> {
-    const { told, nowMs, speed } = this
+  async #advance(board: Board, realMs: number): Promise<void> {
+    const { guidedRun, nowMs, speed } = this
     if (!this.playing || realMs === 0) return
-    if (told?.stops.some(({ atMs }) => atMs > nowMs)) {
-      this.#seek(board, advancePlaybackTime(told, { nowMs, realMs, speed }))
+    if (guidedRun?.stops.some(({ atMs }) => atMs > nowMs)) {
+      this.#seek(board, advancePlaybackTime(guidedRun, { nowMs, realMs, speed }))
       this.playing = !this.isAtStop
       return
     }
@@ -370,7 +370,7 @@ export class SimulationPlayer {
     this.nowMs = this.history.spanMs
   }
 
-  async #advanceAtPace(board: InteractiveSimulation, pacer: Pacer, realMs: number): Promise<void> {
+  async #advanceAtPace(board: Board, pacer: Pacer, realMs: number): Promise<void> {
     const end = performance.now() + BUDGET_MS
     for (let leftMs = realMs; leftMs > 0.01 && this.playing && performance.now() <= end; ) {
       const speed = pacer(board)
@@ -386,7 +386,7 @@ export class SimulationPlayer {
     return next === undefined ? Infinity : Math.max(0, next.atMs - this.history.spanMs)
   }
 
-  #actScript(board: InteractiveSimulation): void {
+  #actScript(board: Board): void {
     for (let next = this.#script[0]; next !== undefined; next = this.#script[0]) {
       if (next.atMs > board.history.spanMs + 1e-6) return
       this.#script.shift()
@@ -394,14 +394,14 @@ export class SimulationPlayer {
     }
   }
 
-  #seek(board: InteractiveSimulation, atMs: number): void {
+  #seek(board: Board, atMs: number): void {
     const span = board.history.spanMs
     this.nowMs = Math.max(0, Math.min(atMs, span))
     board.seek(this.nowMs)
   }
 
   /** Runs `what` on the simulated cluster, once the cluster has been created. */
-  #onBoard(what: (board: InteractiveSimulation) => Promise<void>): Promise<void> {
+  #onBoard(what: (board: Board) => Promise<void>): Promise<void> {
     return this.#do(async () => {
       if (this.board !== null) await what(this.board)
     })
@@ -415,7 +415,7 @@ export class SimulationPlayer {
         this.playing = false
         this.error = error instanceof Error ? error.message : String(error)
       }
-      this.#tell(false)
+      this.#notify(false)
     })
     this.#queue = done
     return done
@@ -425,7 +425,7 @@ export class SimulationPlayer {
    * Notifies the page of a change. Animations are always redrawn. Components are rerendered only if their
    * state has changed, or if `always` is set.
    */
-  #tell(always: boolean): void {
+  #notify(always: boolean): void {
     const { view, error } = this
     const shown = `${error} ${this.playing} ${this.isLive} ${this.isAtStop}`
     if (always || view !== this.#lastView || shown !== this.#shown) {

@@ -1,7 +1,7 @@
 /** Lab 4 on the board: the logs of a leader and a follower, and the message between them. */
 
 import { LOG_BACKTRACKING_TEST_CASES } from '../../../grade/grade-backup.ts'
-import type { StudentChosenEvent } from '../../../grade/run-record.ts'
+import type { StudentMove } from '../../../grade/run-record.ts'
 import type { LogBacktrackingLabState } from '../../../grade/student-board.ts'
 import {
   boldText,
@@ -16,7 +16,7 @@ import { waitingLook } from './waiting-look.ts'
 
 interface Props {
   readonly state: LogBacktrackingLabState
-  readonly make: (move: StudentChosenEvent) => void
+  readonly make: (move: StudentMove) => void
 }
 
 export function LogBacktrackingLabView({ state: { moment, steps, possible }, make }: Props) {

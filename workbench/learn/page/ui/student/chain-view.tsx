@@ -1,6 +1,6 @@
 /** Labs 1 to 3 on the board: the student's replicas, and the messages that wait between them. */
 import { describeGraderRequest } from '../../../grade/clients.ts'
-import type { StudentChosenEvent } from '../../../grade/run-record.ts'
+import type { StudentMove } from '../../../grade/run-record.ts'
 import type { ChainLabState } from '../../../grade/student-board.ts'
 import type { StudentNodeState } from '../../../grade/student-cluster.ts'
 import {
@@ -17,7 +17,7 @@ import { waitingLook } from './waiting-look.ts'
 
 interface Props {
   readonly state: ChainLabState
-  readonly make: (move: StudentChosenEvent) => void
+  readonly make: (move: StudentMove) => void
 }
 
 const MESSAGES_MAX = 12
@@ -119,7 +119,7 @@ function replicaOf(
   }
 }
 
-function labelOf(move: StudentChosenEvent): string | null {
+function labelOf(move: StudentMove): string | null {
   if (move.type === 'crash') return move.losesSent ? 'crash, lose sent' : 'crash'
   return 'key' in move ? `${move.type} ${move.key}` : null
 }

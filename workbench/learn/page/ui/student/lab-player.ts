@@ -3,16 +3,16 @@
  * board` process.
  */
 import type { Grade } from '../../../grade/grade.ts'
-import type { RecordedTestStep, StudentChosenEvent } from '../../../grade/run-record.ts'
+import type { RecordedTestStep, StudentMove } from '../../../grade/run-record.ts'
 import type { LabPageApiResponses, LabPageState } from '../../../grade/student-board.ts'
 
 const PLAY_MS = 900
 
-export class StudentLabController {
+export class LabPlayer {
   grade: Grade | null = null
   state: LabPageState | null = null
   /** All moves of the run, including those after the step that is shown. */
-  moves: readonly StudentChosenEvent[] = []
+  moves: readonly StudentMove[] = []
   notice: string | null = null
   isLoading = false
   isPlaying = false
@@ -33,7 +33,7 @@ export class StudentLabController {
    * The next move of the run. If all recorded events have been played, this is the delivery of a
    * message or configuration that is still in flight.
    */
-  get upcoming(): StudentChosenEvent | undefined {
+  get upcoming(): StudentMove | undefined {
     return (
       this.moves[this.at] ?? this.state?.possible.find(({ type }) => type === 'deliver' || type === 'config')
     )
@@ -62,7 +62,7 @@ export class StudentLabController {
   }
 
   /** Executes a move that the student chose. It replaces the rest of the run. */
-  make(move: StudentChosenEvent): void {
+  make(move: StudentMove): void {
     this.#enqueue(() => this.#show([...this.moves.slice(0, this.at), move]))
   }
 
@@ -106,19 +106,18 @@ export class StudentLabController {
     })
   }
 
-  async #show(moves: readonly StudentChosenEvent[], step = moves.length): Promise<void> {
+  async #show(moves: readonly StudentMove[], step = moves.length): Promise<void> {
     this.state = await ask('replay', moves.slice(0, step))
     this.moves = this.at < step ? moves.slice(0, this.at) : moves
     if (this.at < step) this.notice = `Step ${this.at + 1} is no longer possible, so the run ends before it.`
   }
 }
 
-const movesOf = (steps: readonly RecordedTestStep[]): StudentChosenEvent[] =>
-  steps.flatMap(({ move }) => move ?? [])
+const movesOf = (steps: readonly RecordedTestStep[]): StudentMove[] => steps.flatMap(({ move }) => move ?? [])
 
 async function ask<Type extends keyof LabPageApiResponses>(
   type: Type,
-  moves: readonly StudentChosenEvent[] = [],
+  moves: readonly StudentMove[] = [],
 ): Promise<LabPageApiResponses[Type]> {
   const body = JSON.stringify({ type, moves })
   const response = await fetch('/student', {

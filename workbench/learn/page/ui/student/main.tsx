@@ -7,12 +7,10 @@ import '../style/base.css'
 import '../style/figure.css'
 import { LogBacktrackingLabView } from './backup-boxes.tsx'
 import { ChainLabView } from './chain-view.tsx'
-import { StudentLabController } from './lab-player.ts'
+import { LabPlayer } from './lab-player.ts'
 import './student.css'
 
-const player = new StudentLabController(() =>
-  render(<StudentPage />, document.getElementById('app') ?? document.body),
-)
+const player = new LabPlayer(() => render(<StudentPage />, document.getElementById('app') ?? document.body))
 
 function StudentPage() {
   const { grade, state, notice, isLoading } = player

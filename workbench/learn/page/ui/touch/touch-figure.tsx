@@ -2,7 +2,7 @@
 import { useState } from 'preact/hooks'
 import { isLeaderless } from '../../../../../protocol/replication.ts'
 import type { VisitorAction } from '../../board/action.ts'
-import type { InteractiveSimulation } from '../../board/board.ts'
+import type { Board } from '../../board/board.ts'
 import type { SimulatedClusterView } from '../../board/view.ts'
 import { ALL_LAYERS, type Layers } from '../../drawing/cluster-picture.ts'
 import type { Heights } from '../../drawing/layout.ts'
@@ -25,15 +25,15 @@ const HEIGHTS: Heights = { server: 0, coordinator: 0, client: 76, beside: 0 }
 
 /** @param props.isInColumn - whether it stands in the essay's column, whose wide row holds four servers. */
 export function TouchFigure({ isInColumn = false, isDetailed = false }) {
-  const { runner, state } = usePageStore()
+  const { player, state } = usePageStore()
   const [challenge, setChallenge] = useState<Challenge | null>(null)
-  const { board } = runner
-  if (board === null || runner.told !== null) return <p class="loading">The servers start…</p>
+  const { board } = player
+  if (board === null || player.guidedRun !== null) return <p class="loading">The servers start…</p>
   const { options, view, verdict } = board
   const isQuorum = isLeaderless(options.replication)
   const start = (variant: Variant, next: Challenge | null = null) => {
     setChallenge(next)
-    void runner.load(startOf(variant))
+    void player.load(startOf(variant))
   }
   const variants: readonly Variant[] = Object.values(isQuorum ? QUORUM_VARIANTS : CHAIN_VARIANTS)
   const isRunning = ({ options: { mutant, replication } }: Variant) =>
@@ -42,7 +42,7 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
   const open = challenge !== null && isRunning(challenge.variant) ? challenge : null
   const layers = isDetailed ? ALL_LAYERS : isQuorum ? QUORUM : CHAIN
   return (
-    <div class="touch" aria-busy={runner.loading}>
+    <div class="touch" aria-busy={player.loading}>
       <div class="pills">
         <button type="button" aria-pressed={!isQuorum} onClick={() => start(CHAIN_VARIANTS.correct)}>
           Chain
@@ -58,7 +58,7 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
         />
       </div>
       {open !== null && (
-        <Task key={open.title} challenge={open} isSolved={!runner.loading && open.isSolved(view, verdict)} />
+        <Task key={open.title} challenge={open} isSolved={!player.loading && open.isSolved(view, verdict)} />
       )}
       <Requests board={board} onRestart={() => start(variant, open)} />
       <div class="scene">
@@ -70,8 +70,8 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
           chain={state.chain}
           showsCoordinatorMessages={isDetailed}
           {...(!isDetailed && { titles: CLIENT_TITLES })}
-          touchMachine={(machine, now) => withButtons(machine, now, runner)}
-          touchMessage={(message) => holding(message, runner)}
+          touchMachine={(machine, now) => withButtons(machine, now, player)}
+          touchMessage={(message) => holding(message, player)}
         />
       </div>
       <VerdictLine verdict={verdict} clients={view.clients} titles={isDetailed ? {} : CLIENT_TITLES} />
@@ -113,35 +113,29 @@ function Task({ challenge, isSolved }: { readonly challenge: Challenge; readonly
   )
 }
 
-function Requests({
-  board,
-  onRestart,
-}: {
-  readonly board: InteractiveSimulation
-  readonly onRestart: () => void
-}) {
-  const { runner } = usePageStore()
+function Requests({ board, onRestart }: { readonly board: Board; readonly onRestart: () => void }) {
+  const { player } = usePageStore()
   const writes = board.actions.filter(({ action }) => action.type === 'client' && action.op.type === 'put')
   const value = String.fromCharCode('A'.charCodeAt(0) + (writes.length % 26))
   const write = { type: 'client', client: WRITING_CLIENT_NAME, op: { type: 'put', key: 'x', value } } as const
   const isQuorum = isLeaderless(board.options.replication)
   const add = () =>
     isQuorum
-      ? runner.fail(
+      ? player.fail(
           'ABD cannot add a server: its members never change. Only a chain has a coordinator that replaces them.',
         )
-      : runner.touch({ type: 'add-server' })
+      : player.touch({ type: 'add-server' })
   return (
     <div class="pills">
-      <button type="button" class="primary" onClick={() => void runner.touch(write)}>
+      <button type="button" class="primary" onClick={() => void player.touch(write)}>
         Write {value}
       </button>
       <button
         type="button"
         class="pause-touch"
-        onClick={() => (runner.isPaused ? runner.follow() : runner.hold())}
+        onClick={() => (player.isPaused ? player.follow() : player.hold())}
       >
-        {runner.isPaused ? 'Go on' : 'Pause'}
+        {player.isPaused ? 'Go on' : 'Pause'}
       </button>
       <button type="button" onClick={add}>
         Add a server
@@ -154,23 +148,17 @@ function Requests({
 }
 
 /** Says what the cluster waits for, and what the reader can do. */
-function Situation({
-  board,
-  isDetailed,
-}: {
-  readonly board: InteractiveSimulation
-  readonly isDetailed: boolean
-}) {
-  const { runner, state } = usePageStore()
+function Situation({ board, isDetailed }: { readonly board: Board; readonly isDetailed: boolean }) {
+  const { player, state } = usePageStore()
   const { view, options } = board
   const toAllHeld = (what: 'deliver' | 'drop') => {
     for (const { id, held } of view.messages)
-      if (held === 'visitor') void runner.touch({ type: 'message', id, do: what })
+      if (held === 'visitor') void player.touch({ type: 'message', id, do: what })
   }
   const usual = `Press a server to read there, or a message to ${isDetailed ? 'look into' : 'hold'} it.`
   return (
     <p class="situation" aria-live="polite">
-      {(state.route.type === 'essay' ? runner.error : null) ??
+      {(state.route.type === 'essay' ? player.error : null) ??
         (isHolding(view) ? (
           <>
             You hold a message, and all that follows it on its link. You can still read and write.{' '}
@@ -192,7 +180,7 @@ function Situation({
   )
 }
 
-function withButtons(machine: Machine, view: SimulatedClusterView, runner: SimulationPlayer): Machine {
+function withButtons(machine: Machine, view: SimulatedClusterView, player: SimulationPlayer): Machine {
   const server = view.servers.find(({ name }) => name === machine.name)
   if (server === undefined) return machine
   const { name: node, state } = server
@@ -200,7 +188,7 @@ function withButtons(machine: Machine, view: SimulatedClusterView, runner: Simul
     type: 'button',
     text,
     tone: 'soft',
-    control: { label: `${text} ${node}`, press: () => void runner.touch(action) },
+    control: { label: `${text} ${node}`, press: () => void player.touch(action) },
   })
   const link = isCutOff(view, node)
     ? button('reconnect', { type: 'rejoin', node })
@@ -210,11 +198,11 @@ function withButtons(machine: Machine, view: SimulatedClusterView, runner: Simul
       ? [button('restart', { type: 'restart', node })]
       : [button('kill', { type: 'crash', node }), link]
   const client = view.clients.length > 1 ? READING_CLIENT_NAME : WRITING_CLIENT_NAME
-  const press = () => void runner.touch({ type: 'client', client, op: { type: 'get', key: 'x', at: node } })
+  const press = () => void player.touch({ type: 'client', client, op: { type: 'get', key: 'x', at: node } })
   return { ...machine, rows: [...machine.rows, buttons], control: { label: `read at ${node}`, press } }
 }
 
-const holding = ({ id, hint, isHeld }: Message, runner: SimulationPlayer): Control => ({
+const holding = ({ id, hint, isHeld }: Message, player: SimulationPlayer): Control => ({
   label: `${isHeld ? 'let go' : 'hold'} ${hint}`,
-  press: () => void runner.touch({ type: 'message', id: Number(id), do: isHeld ? 'deliver' : 'hold' }),
+  press: () => void player.touch({ type: 'message', id: Number(id), do: isHeld ? 'deliver' : 'hold' }),
 })
