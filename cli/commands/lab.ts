@@ -4,7 +4,7 @@ import { buildBasicAuthHeader } from '../../transport/basic-authorization.ts'
 import type {
   ClientListenerAddresses,
   ClusterStatusPollerOptions,
-} from '../../workbench/console/watch-cluster.ts'
+} from '../../workbench/console/status-poller.ts'
 import { findReachableHttpAddresses } from '../cluster/http-addresses.ts'
 import { defineCommand } from '../command.ts'
 import { coordinatorConnectionOptions } from '../connection/connect-coordinators.ts'

@@ -5,7 +5,7 @@ import {
   type LabServerOptions,
   type RunningLabServer,
   startLabServer,
-} from '../../workbench/console/open-lab.ts'
+} from '../../workbench/console/lab-server.ts'
 import { collectHealthForLiveView } from '../commands/health.ts'
 import { connectStore } from '../connection/connect-store.ts'
 import { toHttpCredentials } from '../connection/discover-cluster.ts'

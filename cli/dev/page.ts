@@ -2,7 +2,7 @@
 import { connect } from '../../client/connect.ts'
 import type { DevStore } from '../../server/node/local/dev-store.ts'
 import { LOOPBACK_ADDRESS } from '../../server/node/local/forwarder.ts'
-import { type RunningLabServer, startLabServer } from '../../workbench/console/open-lab.ts'
+import { type RunningLabServer, startLabServer } from '../../workbench/console/lab-server.ts'
 import { collectHealthForLiveView } from '../commands/health.ts'
 import { resolveClusterTarget } from '../connection/target.ts'
 

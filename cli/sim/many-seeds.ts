@@ -1,6 +1,6 @@
 import { SoakRunner } from '../../workbench/sim/soak/soak.ts'
-import { SoakTotals } from '../../workbench/sim/soak/tally.ts'
 import type { SoakRunReport } from '../../workbench/sim/soak/task.ts'
+import { SoakTotals } from '../../workbench/sim/soak/totals.ts'
 import { printJson, printToStderr, printToStdout, waitForInterrupt } from '../output/print.ts'
 import { describeCodeRevision } from './code-version.ts'
 import type { SimCommandOptions } from './one-seed.ts'

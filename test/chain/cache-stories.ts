@@ -1,6 +1,6 @@
 /**
  * Short runs of a head beside clients that cache keys and never return them. stories.test.ts runs them, and
- * the mutants of workbench/sim/broken/delegation-rules.ts must fail them.
+ * the mutants of workbench/sim/broken/client-cache-rules.ts must fail them.
  */
 
 import assert from 'node:assert/strict'

@@ -3,7 +3,7 @@ import { mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { startThirdPartyServers } from '../../workbench/compare/systems/foreign-store.ts'
+import { startThirdPartyServers } from '../../workbench/compare/systems/third-party-store.ts'
 import {
   createZooKeeperStoreDefinition,
   fetchZooKeeperServerRole,

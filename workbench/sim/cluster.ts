@@ -18,10 +18,10 @@ import {
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { AbdInvariantObserver } from './abd-observer.ts'
 import { SIM_VALUE_BYTES_MAX } from './client/boundary-values.ts'
-import type { PluggableSimClient } from './client/extra-client.ts'
 import { HistoryRecorder } from './client/history.ts'
 import { WorkloadKeyGroupPool } from './client/key-groups.ts'
 import type { PipelinedWriteWorkload } from './client/pipelines.ts'
+import type { PluggableSimClient } from './client/pluggable-client.ts'
 import { SimClient } from './client/sim-client.ts'
 import { CommittedWritesByKey, WeakReadViolation } from './client/weak-reads.ts'
 import { KvClientWorkload } from './client/workload.ts'
@@ -31,7 +31,7 @@ import {
   type SimClusterShape,
   SMALL_CLUSTER_SHAPE,
 } from './cluster-shape.ts'
-import type { SimProcessAndNetwork } from './control/session-platform.ts'
+import type { SimProcessAndNetwork } from './control/session-environment.ts'
 import { SimChainManager } from './control/sim-manager.ts'
 import { SimCoordinator } from './coordinator/sim-coordinator.ts'
 import { FaultAtlas, PromiseSuspended } from './faults/fault-atlas.ts'

@@ -2,7 +2,7 @@
 
 import { asKey, asMillis } from '../../protocol/ids.ts'
 import { hasFixedMembers, REPLICATION_PROTOCOLS, supportsFeature } from '../../protocol/replication.ts'
-import { ExpiryWorkload } from './client/expiring-keys.ts'
+import { ExpiryWorkload } from './client/expiry-workload.ts'
 import { SimClient } from './client/sim-client.ts'
 import type { SimCluster } from './cluster.ts'
 import { type FaultPlan, guaranteesUnderFaultPlan } from './faults/plan.ts'

@@ -13,8 +13,8 @@ export const labBoardCommand = defineCommand({
   handler: ({ file, port, timeout }) =>
     withStudentFileErrorReporting({}, async () => {
       const timeoutMs = parseDurationMs(timeout, '--timeout')
-      const { loadSubmission } = await import('../../../workbench/learn/grade/load-student.ts')
-      const { LabPageBackend } = await import('../../../workbench/learn/grade/student-board.ts')
+      const { loadSubmission } = await import('../../../workbench/learn/grade/load-submission.ts')
+      const { LabPageBackend } = await import('../../../workbench/learn/grade/lab-page-backend.ts')
       const board = new LabPageBackend(() => loadSubmission(file, timeoutMs))
       await board.open()
       const pageDirectory = resolvePackageFilePath('dist/student-page')

@@ -32,7 +32,7 @@ export const gradeCommand = defineCommand({
   epilogue: 'Ends with status 0: passed. 1: failed. 2: the file cannot be graded.',
   handler: ({ file, lab, html, link, timeout, json }) =>
     withStudentFileErrorReporting({ json }, async () => {
-      const { loadSubmission } = await import('../../../workbench/learn/grade/load-student.ts')
+      const { loadSubmission } = await import('../../../workbench/learn/grade/load-submission.ts')
       const { gradeSubmission, formatGrade, formatRecordedStepLines, violatedProperties } = await import(
         '../../../workbench/learn/grade/grade.ts'
       )
@@ -51,7 +51,7 @@ export const gradeCommand = defineCommand({
       if (!json) printToStderr(`To go through the runs step by step: catenary lab board ${file}`)
       const [first] = violatedProperties(grade)
       if (link && first !== undefined) {
-        const { encodeRunTraceForUrl } = await import('../../../workbench/learn/page/stage/trace.ts')
+        const { encodeRunTraceForUrl } = await import('../../../workbench/learn/page/slideshow/trace.ts')
         const failure = `This violates "${first.text}": ${first.detail}`
         const trace = encodeRunTraceForUrl({
           title: grade.title,

@@ -1,4 +1,4 @@
-import type { LabServerOptions } from '../../../workbench/console/open-lab.ts'
+import type { LabServerOptions } from '../../../workbench/console/lab-server.ts'
 import { numberOption } from '../../options/option-kinds.ts'
 import { printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
 
@@ -17,7 +17,7 @@ export async function serveLabPageUntilInterrupt({
   port,
   ...options
 }: Omit<LabServerOptions, 'port'> & { readonly port: number | undefined }): Promise<void> {
-  const { startLabServer } = await import('../../../workbench/console/open-lab.ts')
+  const { startLabServer } = await import('../../../workbench/console/lab-server.ts')
   const lab = await startLabServer({ port: port ?? USUAL_PORT, ...options }).catch(
     (error: NodeJS.ErrnoException) => {
       if (error.code !== 'EADDRINUSE') throw error

@@ -13,8 +13,8 @@ import type {
   LoadTargetSpec,
   SingleRequestLoadOperation,
 } from '../../../workbench/compare/load/target.ts'
-import { THIRD_PARTY_SYSTEMS_UNDER_TEST } from '../../../workbench/compare/systems/foreign-systems.ts'
 import type { RunningSystemUnderTest, SystemUnderTest } from '../../../workbench/compare/systems/system.ts'
+import { THIRD_PARTY_SYSTEMS_UNDER_TEST } from '../../../workbench/compare/systems/third-party-systems.ts'
 
 export function peerNamed(name: string): SystemUnderTest {
   const system = THIRD_PARTY_SYSTEMS_UNDER_TEST[name]

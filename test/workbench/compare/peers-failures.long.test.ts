@@ -4,8 +4,8 @@ import { delimiter, join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { openLoadTarget } from '../../../workbench/compare/load/open-target.ts'
 import type { SingleRequestLoadOperation } from '../../../workbench/compare/load/target.ts'
-import { ThirdPartyServerProcess } from '../../../workbench/compare/systems/foreign-server-process.ts'
 import type { SystemUnderTestOptions } from '../../../workbench/compare/systems/system.ts'
+import { ThirdPartyServerProcess } from '../../../workbench/compare/systems/third-party-server-process.ts'
 import {
   bytes,
   mustBeThere,

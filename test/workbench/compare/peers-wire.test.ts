@@ -10,8 +10,8 @@ import {
   JetStreamDriver,
   keyToNatsSubjectToken,
 } from '../../../workbench/compare/load/drivers/jetstream-driver.ts'
-import { openThirdPartyLoadTarget } from '../../../workbench/compare/load/drivers/open-foreign-store.ts'
 import { RedisDriver } from '../../../workbench/compare/load/drivers/redis-driver.ts'
+import { openThirdPartyLoadTarget } from '../../../workbench/compare/load/drivers/third-party-target.ts'
 import { keyToZnodePath, ZooKeeperDriver } from '../../../workbench/compare/load/drivers/zookeeper-driver.ts'
 import type { SingleRequestLoadOperation } from '../../../workbench/compare/load/target.ts'
 import { bytes, submitAll, submitOne } from './peer-kit.ts'

@@ -7,7 +7,7 @@ import type {
   LoadTargetSpec,
   SingleRequestLoadOperation,
 } from '../../../workbench/compare/load/target.ts'
-import { THIRD_PARTY_SYSTEMS_UNDER_TEST } from '../../../workbench/compare/systems/foreign-systems.ts'
+import { THIRD_PARTY_SYSTEMS_UNDER_TEST } from '../../../workbench/compare/systems/third-party-systems.ts'
 import {
   bytes,
   isAlive,

@@ -11,7 +11,7 @@ import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { type Client, connect } from '../../../client/index.ts'
 import { type DevStore, startDevStore } from '../../../server/node/local/dev-store.ts'
-import { type RunningLabServer, startLabServer } from '../../../workbench/console/open-lab.ts'
+import { type RunningLabServer, startLabServer } from '../../../workbench/console/lab-server.ts'
 import { startBrowser } from '../../support/browser.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-page-'))

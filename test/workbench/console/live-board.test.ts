@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { parseProcessStatus } from '../../../workbench/console/read-status.ts'
+import { parseProcessStatus } from '../../../workbench/console/parse-status.ts'
 import type { LiveClusterSnapshot } from '../../../workbench/console/snapshot.ts'
+import { formatCompactNumber } from '../../../workbench/console/ui/compact-number.ts'
 import { computeLinkTraffic, replicaCounterRatePerSecond } from '../../../workbench/console/ui/flow.ts'
 import { liveSnapshotToClusterView, missingStatusReason } from '../../../workbench/console/ui/live-board.ts'
-import { formatCompactNumber } from '../../../workbench/console/ui/short-number.ts'
 import { coordinatorStatus, serverStatus } from './fake-cluster.ts'
 
 const MOMENT = { atMs: 10_000, leaseLengthMs: 2000 }

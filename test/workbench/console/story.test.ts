@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest'
 import { asChainId } from '../../../protocol/ids.ts'
 import { describeClusterChanges } from '../../../workbench/console/cluster-changes.ts'
-import { parseProcessStatus } from '../../../workbench/console/read-status.ts'
+import { parseProcessStatus } from '../../../workbench/console/parse-status.ts'
 import {
   computeLiveRatesAndLatencies,
   extractRequestHistograms,
   subtractRequestHistograms,
-} from '../../../workbench/console/request-times.ts'
+} from '../../../workbench/console/request-histograms.ts'
 import type { LiveChainConfig, LiveClusterSnapshot } from '../../../workbench/console/snapshot.ts'
 import { coordinatorStatus, requestTimes, serverStatus } from './fake-cluster.ts'
 

@@ -3,7 +3,7 @@
  * its stream of operations for as long as the requests name the same ones.
  */
 import { Rng } from '../../sim/kernel/rng.ts'
-import { WorkloadOperationGenerator } from '../workload/operation-stream.ts'
+import { WorkloadOperationGenerator } from '../workload/operation-generator.ts'
 import { insertInitialRecords } from './load-records.ts'
 import type { LoadSpec, WorkloadSpec } from './load-spec.ts'
 import { openLoadTarget } from './open-target.ts'

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Rng } from '../../sim/kernel/rng.ts'
-import { WorkloadOperationGenerator } from '../workload/operation-stream.ts'
+import { WorkloadOperationGenerator } from '../workload/operation-generator.ts'
 import type { WorkloadSpec } from './load-spec.ts'
 import type { LoadTarget, SingleRequestLoadOperation } from './target.ts'
 

@@ -1,5 +1,5 @@
 import { openCatenaryLoadTarget } from './catenary-target.ts'
-import { openThirdPartyLoadTarget } from './drivers/open-foreign-store.ts'
+import { openThirdPartyLoadTarget } from './drivers/third-party-target.ts'
 import type { LoadTarget, LoadTargetSpec } from './target.ts'
 
 /**

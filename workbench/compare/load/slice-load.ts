@@ -3,7 +3,7 @@
  * has no clock and no sockets, so that real processes and the simulator count in the same way.
  */
 import { Rng } from '../../sim/kernel/rng.ts'
-import { WorkloadOperationGenerator } from '../workload/operation-stream.ts'
+import { WorkloadOperationGenerator } from '../workload/operation-generator.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
 import { OpenLoopArrivalSchedule } from './arrivals.ts'
 import type { LoadSpec, OpenOrClosedLoop } from './load-spec.ts'

@@ -3,7 +3,7 @@
  * steps to come are corrected by how long the steps of their kind have really taken.
  */
 import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
-import { loadSpecForPoint } from '../load/load-of-point.ts'
+import { loadSpecForPoint } from '../load/load-spec-for-point.ts'
 import type { ResultsRecorder } from '../results.ts'
 import type { MeasurementStage } from './plan.ts'
 import { levellingTurnsAt } from './warm-up.ts'

@@ -4,11 +4,6 @@
  */
 
 import {
-  createThirdPartySystemUnderTest,
-  type ThirdPartyServerSpec,
-  type ThirdPartyStoreDefinition,
-} from './foreign-store.ts'
-import {
   cachedExecutableOutput,
   type ExecutableVersion,
   missingOrOutdatedExecutableMessage,
@@ -17,6 +12,11 @@ import {
 import { releaseVersionAndYear } from './releases.ts'
 import { fetchJson } from './status-requests.ts'
 import type { SystemUnderTest, SystemUnderTestOptions } from './system.ts'
+import {
+  createThirdPartySystemUnderTest,
+  type ThirdPartyServerSpec,
+  type ThirdPartyStoreDefinition,
+} from './third-party-store.ts'
 
 const READS = {
   linearizable: 'linearizable: the member asks the leader, which asks a majority (ReadIndex)',

@@ -1,6 +1,6 @@
 /** Finds out whether a program is installed, and which version. */
 import { spawnSync } from 'node:child_process'
-import { searchPathWithSbin, THIRD_PARTY_SERVER_INSTALL_HINT } from './foreign-server-process.ts'
+import { searchPathWithSbin, THIRD_PARTY_SERVER_INSTALL_HINT } from './third-party-server-process.ts'
 
 export type ExecutableVersion = readonly [major: number, minor: number, patch: number]
 

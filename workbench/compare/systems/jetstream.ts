@@ -5,7 +5,6 @@
 import { writeFile } from 'node:fs/promises'
 import { connect, DiscardPolicy, RetentionPolicy, StorageType } from 'nats'
 import { retryUntilResult } from '../retry.ts'
-import { createThirdPartySystemUnderTest, type ThirdPartyServerSpec } from './foreign-store.ts'
 import {
   type ExecutableVersion,
   formatExecutableVersion,
@@ -16,6 +15,7 @@ import {
 import { releaseVersionAndYear } from './releases.ts'
 import { fetchJson } from './status-requests.ts'
 import type { SystemUnderTestOptions } from './system.ts'
+import { createThirdPartySystemUnderTest, type ThirdPartyServerSpec } from './third-party-store.ts'
 
 const BUCKET = 'bench'
 const READY_MS = 30_000

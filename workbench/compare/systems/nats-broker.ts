@@ -1,7 +1,7 @@
-import { startThirdPartyServers, type ThirdPartyServerSpec } from './foreign-store.ts'
 import { missingOrOutdatedExecutableMessage, readInstalledExecutableVersion } from './installed.ts'
-import type { ThirdPartyServerGroup } from './process-group.ts'
 import { sendTcpRequest } from './status-requests.ts'
+import type { ThirdPartyServerGroup } from './third-party-server-group.ts'
+import { startThirdPartyServers, type ThirdPartyServerSpec } from './third-party-store.ts'
 
 export interface NatsBroker {
   readonly url: string

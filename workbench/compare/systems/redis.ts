@@ -1,6 +1,5 @@
 /** Redis or Valkey in two setups: a single server, and a master whose writes are synced on every replica. */
 
-import { createThirdPartySystemUnderTest, type ThirdPartyStoreDefinition } from './foreign-store.ts'
 import {
   cachedExecutableOutput,
   type ExecutableVersion,
@@ -11,6 +10,7 @@ import {
 import { releaseVersionAndYear } from './releases.ts'
 import { sendTcpRequest } from './status-requests.ts'
 import type { SystemUnderTestOptions } from './system.ts'
+import { createThirdPartySystemUnderTest, type ThirdPartyStoreDefinition } from './third-party-store.ts'
 
 const OLDEST: ExecutableVersion = [5, 0, 0]
 /** The first version with WAITAOF. */

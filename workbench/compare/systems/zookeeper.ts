@@ -2,8 +2,6 @@
 import { existsSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { delimiter } from 'node:path'
-import { THIRD_PARTY_SERVER_INSTALL_HINT } from './foreign-server-process.ts'
-import { createThirdPartySystemUnderTest, type ThirdPartyStoreDefinition } from './foreign-store.ts'
 import {
   cachedExecutableOutput,
   missingOrOutdatedExecutableMessage,
@@ -12,6 +10,8 @@ import {
 import { releaseVersionAndYear } from './releases.ts'
 import { sendTcpRequest } from './status-requests.ts'
 import type { SystemUnderTest, SystemUnderTestOptions } from './system.ts'
+import { THIRD_PARTY_SERVER_INSTALL_HINT } from './third-party-server-process.ts'
+import { createThirdPartySystemUnderTest, type ThirdPartyStoreDefinition } from './third-party-store.ts'
 
 const READS = {
   stale: 'not linearizable: a member answers from its own copy',

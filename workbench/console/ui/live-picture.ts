@@ -14,10 +14,10 @@ import type {
   LiveProcessControls,
   LiveServerStatus,
 } from '../snapshot.ts'
+import { formatCompactNumber } from './compact-number.ts'
 import { computeLinkTraffic, replicaCounterRatePerSecond } from './flow.ts'
 import { counted } from './keys/words.ts'
 import { missingStatusReason } from './live-board.ts'
-import { formatCompactNumber } from './short-number.ts'
 
 export interface LiveFacts {
   readonly snapshot: LiveClusterSnapshot

@@ -2,7 +2,7 @@
 
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { ALL_LAYERS, clusterPicture, type Layers } from '../../learn/page/drawing/cluster-picture.ts'
-import { ChainSelector } from '../../learn/page/ui/figure/chain-choice.tsx'
+import { ChainSelector } from '../../learn/page/ui/figure/chain-selector.tsx'
 import { Figure } from '../../learn/page/ui/figure/figure.tsx'
 import type {
   ClusterChangeLogLine,

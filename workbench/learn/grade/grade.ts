@@ -4,8 +4,8 @@
  */
 import type { LinearizabilityVerdict } from '../../sim/checker/verdict.ts'
 import { LAB_TITLES, type LabNumber } from './contract.ts'
-import { createLogBacktrackingTestRunners } from './grade-backup.ts'
 import { createChainTestRunners, shrinkFailedRun } from './grade-chain.ts'
+import { createLogBacktrackingTestRunners } from './grade-log-backtracking.ts'
 import { GRADED_PROPERTIES, type GradedPropertyId } from './properties.ts'
 import type { RunnableSubmission } from './protocol.ts'
 import type { PropertyViolation, RecordedTestStep } from './run-record.ts'

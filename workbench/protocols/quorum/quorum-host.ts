@@ -44,9 +44,9 @@ import type { ReplicaHostOptions } from '../../../server/data/hosting/host-optio
 import type { ReplicaHost, ReplicaHostEvent } from '../../../server/data/hosting/replica-host.ts'
 import { CommandApplier } from './command-applier.ts'
 import { decodeQuorumCommand, encodeQuorumCommand, type QuorumCommand } from './commands.ts'
+import { LeaderGarbageCollector } from './garbage-collector.ts'
 import { configWithLeader, termToEpoch } from './group-config.ts'
 import { HandOverBackoff } from './hand-over-backoff.ts'
-import { LeaderGarbageCollector } from './housekeeping.ts'
 import { LeaderLease, NoVotePromise } from './leader-lease.ts'
 import {
   FOLLOWER_LIVENESS_WINDOW_MS,

@@ -7,7 +7,7 @@ import { type LogEntry, raftEntryBytes } from '../../../coordinator/raft/entry.t
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
 import { payloadToWalRecord } from '../../../server/data/hosting/base-host.ts'
 import type { WalRecord } from '../../../storage/wal/replay.ts'
-import { decodeRaftEntryBatch, encodeRaftEntryBatch } from './entry-block.ts'
+import { decodeRaftEntryBatch, encodeRaftEntryBatch } from './entry-batch.ts'
 
 /**
  * The type of a log record that cancels all earlier records, except Raft's term and vote. It is written when

@@ -10,7 +10,7 @@ import { serverSilenceTimeoutMs } from '../../../protocol/cluster.ts'
 import { asServerId, type Millis } from '../../../protocol/ids.ts'
 import type { DataServerForHost } from '../../../server/data/hosting/host-options.ts'
 import { RAFT_TICK_MS, RAFT_TIMING_PARAMETERS } from './limits.ts'
-import { type ElectionTimeoutInputs, RaftTimeouts } from './timing.ts'
+import { type ElectionTimeoutInputs, RaftTimeouts } from './timeouts.ts'
 
 export class RaftTicker {
   timing: RaftTimeouts

@@ -15,7 +15,7 @@ import {
 import { beginPayload, type FieldWriter } from '../../../protocol/codec/field-writer.ts'
 import { CodecError, FieldReader, throwUnknownKind } from '../../../protocol/codec/fields.ts'
 import { createMessageCodec } from '../../../server/data/hosting/base-host.ts'
-import { decodeRaftEntryBatch, encodeRaftEntryBatch } from './entry-block.ts'
+import { decodeRaftEntryBatch, encodeRaftEntryBatch } from './entry-batch.ts'
 
 /** A message of Raft, with what a leader adds to its entries, heartbeats and snapshots. */
 export interface QuorumMessage {

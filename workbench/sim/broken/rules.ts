@@ -1,7 +1,7 @@
 import { BREAKABLE_ABD_RULES } from './abd-rules.ts'
 import { BREAKABLE_CHAIN_RULES, CHAIN_RULES_FOR_MUTANTS } from './chain-rules.ts'
+import { BREAKABLE_CLIENT_CACHE_RULES } from './client-cache-rules.ts'
 import { BREAKABLE_DAMAGE_RULES } from './damage-rules.ts'
-import { BREAKABLE_CLIENT_CACHE_RULES } from './delegation-rules.ts'
 import { BREAKABLE_EARLY_ANSWER_RULES } from './early-answer-rules.ts'
 import { BREAKABLE_KEY_EXPIRY_RULES } from './expiry-rules.ts'
 import { BREAKABLE_FAST_PATH_RULES } from './fast-path-rules.ts'

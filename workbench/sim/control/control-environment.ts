@@ -6,7 +6,7 @@ import {
   createSimSessionEnvironment,
   SimIncarnationTimersAndLinks,
   type SimProcessAndNetwork,
-} from './session-platform.ts'
+} from './session-environment.ts'
 
 /**
  * Creates the simulated environment of the chain manager and of a server's membership code. It works

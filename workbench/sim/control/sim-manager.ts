@@ -9,7 +9,7 @@ import { toHistoryId } from '../../../protocol/history.ts'
 import { checkRedundancyFirst } from '../rules/probation.ts'
 import { DEFAULT_SIM_CLUSTER_ID } from '../server/sim-data-server.ts'
 import { createSimControlPlaneEnvironment } from './control-environment.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from './session-platform.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from './session-environment.ts'
 
 type SimManagerOptions = Omit<ManagerOptions, 'coordinator'> & {
   /** Names of the coordinators' processes. */

@@ -3,7 +3,7 @@ import type { ChainId, Incarnation, ServerId } from '../../../protocol/ids.ts'
 import { ClusterMembershipAgent } from '../../../server/data/membership/membership.ts'
 import type { MembershipOptions } from '../../../server/data/membership/membership-options.ts'
 import { createSimControlPlaneEnvironment } from './control-environment.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from './session-platform.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from './session-environment.ts'
 
 /**
  * Runs the real membership code of a data server (its session with the coordinators, and its lease) in a

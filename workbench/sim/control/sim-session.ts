@@ -1,6 +1,6 @@
 import type { CoordinatorClient, CoordinatorOptions } from '../../../client/coordinator/api.ts'
 import { openCoordinatorClient } from '../../../client/coordinator/session-client.ts'
-import { createSimSessionEnvironment, type SimProcessAndNetwork } from './session-platform.ts'
+import { createSimSessionEnvironment, type SimProcessAndNetwork } from './session-environment.ts'
 
 /**
  * Opens a session of the real coordinator client in the current incarnation of a simulated process. `servers`

@@ -13,7 +13,10 @@ import { FrameError } from '../../../protocol/frame.ts'
 import type { DataDirectory } from '../../../storage/directory/directory-identity.ts'
 import type { Wal } from '../../../storage/wal/wal.ts'
 import { traceLogger } from '../control/control-environment.ts'
-import { COORDINATOR_CLIENT_LISTENER_NAME, type SimProcessAndNetwork } from '../control/session-platform.ts'
+import {
+  COORDINATOR_CLIENT_LISTENER_NAME,
+  type SimProcessAndNetwork,
+} from '../control/session-environment.ts'
 import { isReasonNotToStart, SimDataDirectory } from '../kernel/data-directory.ts'
 import { type DiskLatencyModel, SimDisk } from '../kernel/disk.ts'
 import { type MessageFaultRates, SimTransport } from '../kernel/transport.ts'
@@ -21,7 +24,7 @@ import type { ObservedCoordinator } from '../observer/view.ts'
 import { acceptCoordinatorClient } from './client-socket.ts'
 import { type RaftPeerMessageCodec, SimRaftPeerTransport, unpackRaftPeerMessages } from './peers.ts'
 import { createSimSecrets } from './sim-secrets.ts'
-import { CorruptSimSnapshotError, SimSnapshotStorage } from './snapshot-disk.ts'
+import { CorruptSimSnapshotError, SimSnapshotStorage } from './snapshot-storage.ts'
 
 /** Name of the listener at which a coordinator accepts connections from the other coordinators. */
 export const RAFT_PEER_LISTENER_NAME = 'peer'

@@ -1,5 +1,5 @@
-import type { PluggableSimClient } from '../client/extra-client.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-platform.ts'
+import type { PluggableSimClient } from '../client/pluggable-client.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-environment.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { SimRedisClientConnection } from './connection.ts'
 import type { RedisWorkloadContext } from './context.ts'

@@ -1,5 +1,5 @@
 import type { TimerHandle } from '../../../protocol/timers.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-platform.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-environment.ts'
 import type { SimConnectionEndpoint } from '../kernel/connection.ts'
 import { encodeRequest, type RedisCommandWithArguments, type RespReply, readReply } from './resp.ts'
 

@@ -1,5 +1,5 @@
 import type { RedisListenerEnvironment } from '../../../server/redis/listener/environment.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-platform.ts'
+import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-environment.ts'
 
 const FACTS = {
   pid: 1,

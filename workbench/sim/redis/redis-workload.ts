@@ -3,7 +3,7 @@
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { CLOCK_DRIFT_FRACTION_MAX } from '../../../protocol/timers.ts'
 import type { SimCluster } from '../cluster.ts'
-import type { SimProcessAndNetwork } from '../control/session-platform.ts'
+import type { SimProcessAndNetwork } from '../control/session-environment.ts'
 import { hasHangingDisks, hasLossyLinks } from '../faults/bad-environments.ts'
 import type { FaultPlan } from '../faults/plan.ts'
 import { advanceTimeUntilOrFail } from '../finish.ts'

@@ -5,7 +5,7 @@ import {
   createSimSessionEnvironment,
   SimIncarnationTimersAndLinks,
   type SimProcessAndNetwork,
-} from '../control/session-platform.ts'
+} from '../control/session-environment.ts'
 import type { SessionGuaranteeObserver } from '../observer/session-observer.ts'
 import { SimNetworkCable } from './cable.ts'
 

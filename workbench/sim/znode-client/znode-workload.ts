@@ -1,6 +1,6 @@
 import { CLUSTER_ZNODE_PATHS, ZXID_FLOOR_MIN } from '../../../runtime/cluster-znodes.ts'
 import type { HistoryRecorder } from '../client/history.ts'
-import type { SimProcessAndNetwork } from '../control/session-platform.ts'
+import type { SimProcessAndNetwork } from '../control/session-environment.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { SessionGuaranteeObserver } from '../observer/session-observer.ts'
 import {

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { WorkloadSpec } from '../../../../workbench/compare/load/load-spec.ts'
 import type { LoadOperation } from '../../../../workbench/compare/load/target.ts'
 import { ycsbKeyName } from '../../../../workbench/compare/workload/fnv-hash.ts'
-import { WorkloadOperationGenerator } from '../../../../workbench/compare/workload/operation-stream.ts'
+import { WorkloadOperationGenerator } from '../../../../workbench/compare/workload/operation-generator.ts'
 import {
   YCSB_WORKLOADS,
   type YcsbWorkloadLetter,

@@ -3,7 +3,7 @@ import {
   createScrambledZipfianPicker,
   SCRAMBLED_ZIPFIAN_ITEM_COUNT,
   SCRAMBLED_ZIPFIAN_ZETA,
-} from '../../../../workbench/compare/workload/key-chooser.ts'
+} from '../../../../workbench/compare/workload/record-index-picker.ts'
 import { ZipfianGenerator, zipfianZetaSum } from '../../../../workbench/compare/workload/zipfian.ts'
 import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
 

@@ -6,9 +6,9 @@ import {
   gradeSubmission,
   violatedProperties,
 } from '../../../../workbench/learn/grade/grade.ts'
+import { LabPageBackend, type LabPageState } from '../../../../workbench/learn/grade/lab-page-backend.ts'
 import type { StudentModuleExports } from '../../../../workbench/learn/grade/module-replica.ts'
 import type { GradedPropertyId } from '../../../../workbench/learn/grade/properties.ts'
-import { LabPageBackend, type LabPageState } from '../../../../workbench/learn/grade/student-board.ts'
 import { LABS, solution } from './solved-labs.ts'
 import { inProcess } from './students.ts'
 

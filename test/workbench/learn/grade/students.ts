@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { extname, join } from 'node:path'
 import { onTestFinished } from 'vitest'
 import { gradeSubmission } from '../../../../workbench/learn/grade/grade.ts'
-import type { LoadedSubmission } from '../../../../workbench/learn/grade/load-student.ts'
-import { loadSubmission } from '../../../../workbench/learn/grade/load-student.ts'
+import type { LoadedSubmission } from '../../../../workbench/learn/grade/load-submission.ts'
+import { loadSubmission } from '../../../../workbench/learn/grade/load-submission.ts'
 import {
   adaptModuleToLineProtocol,
   detectLabNumber,

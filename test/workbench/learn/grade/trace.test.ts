@@ -4,7 +4,7 @@ import {
   decodeRunTraceFromUrl,
   encodeRunTraceForUrl,
   runTraceToSlideshowFrames,
-} from '../../../../workbench/learn/page/stage/trace.ts'
+} from '../../../../workbench/learn/page/slideshow/trace.ts'
 
 const trace = {
   title: 'lab 3, failures',

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { Board } from '../../../../workbench/learn/page/board/board.ts'
 import { CHAPTERS } from '../../../../workbench/learn/page/chapters/chapters.ts'
-import { encodeRunTraceForUrl } from '../../../../workbench/learn/page/stage/trace.ts'
+import { encodeRunTraceForUrl } from '../../../../workbench/learn/page/slideshow/trace.ts'
 import { act, hashOf, pagesFromDisk, press, ready, step } from './open-page.ts'
 
 const { open, goTo } = pagesFromDisk()

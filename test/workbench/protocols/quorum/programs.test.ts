@@ -8,7 +8,7 @@ import { RESERVED_KEYS_START } from '../../../../protocol/collections.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../../../protocol/ids.ts'
 import { decodeProgramAnswer, encodeProgram, programAnswerFromResult } from '../../../../protocol/programs.ts'
 import { decodeQuorumCommand, encodeQuorumCommand } from '../../../../workbench/protocols/quorum/commands.ts'
-import { LeaderGarbageCollector } from '../../../../workbench/protocols/quorum/housekeeping.ts'
+import { LeaderGarbageCollector } from '../../../../workbench/protocols/quorum/garbage-collector.ts'
 import { raftCommandToStoreEntry } from '../../../../workbench/protocols/quorum/state-machine.ts'
 import { runProgram } from '../../../support/program-host.ts'
 

@@ -2,7 +2,7 @@ import { type ChainConfig, parseChainConfigJson } from '../../../../protocol/cha
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../../../protocol/cluster.ts'
 import { asIncarnation, asServerId, type Incarnation } from '../../../../protocol/ids.ts'
 import type { DataServerForMembership } from '../../../../server/data/membership/membership-options.ts'
-import type { SimProcessAndNetwork } from '../../../../workbench/sim/control/session-platform.ts'
+import type { SimProcessAndNetwork } from '../../../../workbench/sim/control/session-environment.ts'
 import { SimChainManager } from '../../../../workbench/sim/control/sim-manager.ts'
 import { SimMembershipAgent } from '../../../../workbench/sim/control/sim-membership.ts'
 import type { SimProcess } from '../../../../workbench/sim/kernel/process.ts'

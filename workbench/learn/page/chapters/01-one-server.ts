@@ -1,4 +1,4 @@
-import { singleServerPowerLossScene } from '../stage/one-server.ts'
+import { singleServerPowerLossScene } from '../slideshow/one-server.ts'
 import type { Chapter } from './chapter.ts'
 
 export const ONE_SERVER_CHAPTER: Chapter = {
@@ -20,7 +20,7 @@ export const ONE_SERVER_CHAPTER: Chapter = {
   },
   scenarios: [
     {
-      kind: 'stage',
+      kind: 'slideshow',
       id: 'memory',
       title: 'In memory',
       watch: ['What does the server have when it answers the write, and what after the power cut?'],
@@ -29,7 +29,7 @@ export const ONE_SERVER_CHAPTER: Chapter = {
       expect: 'not-linearizable',
     },
     {
-      kind: 'stage',
+      kind: 'slideshow',
       id: 'disk',
       title: 'On a disk',
       watch: ['How long does the read wait?'],

@@ -1,4 +1,4 @@
-import { managerPicksPrimaryScene, splitBrainScene } from '../stage/split-brain.ts'
+import { managerPicksPrimaryScene, splitBrainScene } from '../slideshow/split-brain.ts'
 import type { Chapter } from './chapter.ts'
 
 export const SPLIT_BRAIN_CHAPTER: Chapter = {
@@ -17,7 +17,7 @@ export const SPLIT_BRAIN_CHAPTER: Chapter = {
   },
   scenarios: [
     {
-      kind: 'stage',
+      kind: 'slideshow',
       id: 'each-decides',
       title: 'Each decides alone',
       watch: ['How many primaries are there after the link has broken?'],
@@ -26,7 +26,7 @@ export const SPLIT_BRAIN_CHAPTER: Chapter = {
       expect: 'not-linearizable',
     },
     {
-      kind: 'stage',
+      kind: 'slideshow',
       id: 'third-party',
       title: 'A third party decides',
       watch: ['Which client waits, and for what?', 'The number of the configuration.'],

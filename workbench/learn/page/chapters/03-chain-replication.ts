@@ -1,7 +1,7 @@
-import { divergentWriteOrderScene } from '../stage/two-orders.ts'
+import { divergentWriteOrderScene } from '../slideshow/two-orders.ts'
 import { SCENARIO_START_MS, timedGetAction, timedPutAction } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { createBoardScenario } from './scene.ts'
+import { createBoardScenario } from './create-scenario.ts'
 import {
   allConditionsHold,
   chainHasMembers,
@@ -32,7 +32,7 @@ export const CHAIN_REPLICATION_CHAPTER: Chapter = {
   },
   scenarios: [
     {
-      kind: 'stage',
+      kind: 'slideshow',
       id: 'every-copy',
       title: 'Clients write to every copy',
       watch: ['In which order does each copy receive the two writes?'],

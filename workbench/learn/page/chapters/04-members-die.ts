@@ -9,7 +9,7 @@ import {
   timedPutAction,
 } from './actions.ts'
 import type { BoardScenario, Chapter } from './chapter.ts'
-import { createBoardScenario } from './scene.ts'
+import { createBoardScenario } from './create-scenario.ts'
 import {
   chainHasMembers,
   isLinearizable,

@@ -1,6 +1,6 @@
 import { SCENARIO_START_MS, timedGetAction, timedLinkSlowdownAction, timedPutAction } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { createBoardScenario } from './scene.ts'
+import { createBoardScenario } from './create-scenario.ts'
 import {
   checkerBlamesOperations,
   isLinearizable,

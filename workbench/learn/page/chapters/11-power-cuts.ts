@@ -7,7 +7,7 @@ import {
   timedRestartAction,
 } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { createBoardScenario } from './scene.ts'
+import { createBoardScenario } from './create-scenario.ts'
 import {
   checkerBlamesOperations,
   isLinearizable,

@@ -16,7 +16,7 @@ import {
   preVoteScene,
 } from '../raft-board/scenes.ts'
 import type { Chapter } from './chapter.ts'
-import { createSlideshowScenario } from './scene.ts'
+import { createSlideshowScenario } from './create-scenario.ts'
 
 const LOGS = { S1: '5 6 7', S2: '5 8', S3: '5 8' }
 

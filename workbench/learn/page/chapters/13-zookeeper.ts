@@ -1,18 +1,18 @@
-import { znodeCounterScene } from '../znode-stage/counter.ts'
+import { znodeCounterScene } from '../znode-slideshow/counter.ts'
 import {
   crashedLockHolderScene,
   lockWithHerdEffectScene,
   lockWithoutHerdEffectScene,
-} from '../znode-stage/locks.ts'
-import { watchAfterReconnectScene } from '../znode-stage/moved-watch.ts'
+} from '../znode-slideshow/locks.ts'
 import {
   readyZnodeRecreatedScene,
   readyZnodeUnwatchedScene,
   readyZnodeWatchedScene,
-} from '../znode-stage/ready-file.ts'
-import { staleReadsScene } from '../znode-stage/stale-reads.ts'
+} from '../znode-slideshow/ready-znode.ts'
+import { staleReadsScene } from '../znode-slideshow/stale-reads.ts'
+import { watchAfterReconnectScene } from '../znode-slideshow/watch-after-reconnect.ts'
 import type { Chapter } from './chapter.ts'
-import { createSlideshowScenario } from './scene.ts'
+import { createSlideshowScenario } from './create-scenario.ts'
 
 export const ZOOKEEPER_CHAPTER: Chapter = {
   id: '13-zookeeper',

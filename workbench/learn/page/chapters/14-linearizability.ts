@@ -1,7 +1,7 @@
-import { quorumReadWriteBackScene } from '../stage/write-back.ts'
+import { quorumReadWriteBackScene } from '../slideshow/write-back.ts'
 import type { OperationTimeBar } from './bars.ts'
 import type { Chapter, DraggableHistoryScenario } from './chapter.ts'
-import { createSlideshowScenario } from './scene.ts'
+import { createSlideshowScenario } from './create-scenario.ts'
 
 /** One operation, drawn as a bar as in MIT 6.824's lecture on linearizability. */
 type Row = readonly [client: string, kind: OperationTimeBar['kind'], value: string, from: number, to: number]

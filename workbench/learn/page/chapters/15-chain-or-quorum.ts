@@ -1,7 +1,7 @@
 import { PROTOCOL_RACE_SCENARIOS } from '../race/races.ts'
 import { SCENARIO_START_MS, timedAction, timedPutAction } from './actions.ts'
 import type { BoardScenario, Chapter } from './chapter.ts'
-import { createBoardScenario } from './scene.ts'
+import { createBoardScenario } from './create-scenario.ts'
 import {
   messageIsInFlight,
   operationHasState,

@@ -8,7 +8,7 @@ import {
   timedPutAction,
 } from './actions.ts'
 import type { Chapter } from './chapter.ts'
-import { createBoardScenario } from './scene.ts'
+import { createBoardScenario } from './create-scenario.ts'
 import {
   allConditionsHold,
   chainHasMembers,

@@ -9,7 +9,7 @@
 import type { GuidedRunScript } from '../board/guided-run.ts'
 import type { RaceConditions, RaceProtocolName } from '../race/conditions.ts'
 import type { LiveRaftSetup } from '../raft-board/live-ensemble.ts'
-import type { SlideshowFrame } from '../stage/frame.ts'
+import type { SlideshowFrame } from '../slideshow/frame.ts'
 import type { OperationTimeBar } from './bars.ts'
 
 export interface Chapter {
@@ -76,7 +76,7 @@ export interface BoardScenario extends ScenarioBase, GuidedRunScript {
 
 /** A scenario of precomputed frames, which are the same every time. */
 export interface SlideshowScenario extends ScenarioBase {
-  readonly kind: 'stage'
+  readonly kind: 'slideshow'
   frames(): readonly SlideshowFrame[]
   /**
    * The verdict of the checker on the clients' operations; null where no client does anything.

@@ -7,7 +7,7 @@ import {
   type SlideshowNode,
   type SlideshowWave,
   type SlideshowZnode,
-} from '../stage/frame.ts'
+} from '../slideshow/frame.ts'
 import {
   boldText,
   haveSameEnds,

@@ -1,5 +1,5 @@
 /** Shows which servers can win an election with the logs that the reader has entered. */
-import type { SlideshowFrame } from '../stage/frame.ts'
+import type { SlideshowFrame } from '../slideshow/frame.ts'
 import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
 
 const SERVERS = [2, 7] as const

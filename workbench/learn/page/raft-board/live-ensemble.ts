@@ -2,7 +2,7 @@
  * Raft servers that the reader drives, and two challenges for them. A step delivers all messages in flight,
  * and lets one tick pass. test/workbench/learn/page/raft.full.test.ts solves each challenge as its hint says.
  */
-import type { SlideshowFrame } from '../stage/frame.ts'
+import type { SlideshowFrame } from '../slideshow/frame.ts'
 import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
 
 export interface LiveRaftSetup {

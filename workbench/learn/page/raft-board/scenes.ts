@@ -2,7 +2,7 @@
  * The Raft runs of chapter 12. Each function returns a picture for each stop.
  * test/workbench/learn/page/chapters/raft-stops.test.ts holds every sentence to the state of the cores.
  */
-import type { SlideshowFrame } from '../stage/frame.ts'
+import type { SlideshowFrame } from '../slideshow/frame.ts'
 import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
 
 const threeEmptyServers = () =>

@@ -25,7 +25,7 @@ import type {
   SlideshowMessageArrow,
   SlideshowNode,
   SlideshowWave,
-} from '../stage/frame.ts'
+} from '../slideshow/frame.ts'
 import {
   type RaftMessageInFlight,
   raftMessageLabel,

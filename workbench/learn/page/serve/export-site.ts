@@ -112,7 +112,7 @@ async function stopsOf(
   { number }: Chapter,
   stills: Stills,
 ): Promise<readonly CaptionedPicture[]> {
-  if (scenario.kind === 'stage') return renderSlideshowPictures(scenario.frames())
+  if (scenario.kind === 'slideshow') return renderSlideshowPictures(scenario.frames())
   if (scenario.kind === 'race') return renderRacePictures(scenario, stills[scenario.id] ?? '')
   if (scenario.kind === 'history') return renderOperationHistoryPictures(scenario.bars)
   return renderGuidedRunPictures(scenario, number)

@@ -8,7 +8,7 @@ import { LiveRaft } from './guide/live-raft.tsx'
 import { findChapter } from './guide/open-scenario.ts'
 import { Quiz } from './guide/quiz.tsx'
 import { RunView } from './guide/run-view.tsx'
-import { SlideshowView } from './guide/stage-view.tsx'
+import { SlideshowView } from './guide/slideshow-view.tsx'
 import { SetupDialog } from './panels/setup-dialog.tsx'
 import { ShareDialog } from './panels/share-dialog.tsx'
 import { KeyboardShortcutsDialog } from './panels/shortcuts-dialog.tsx'
@@ -108,9 +108,9 @@ function SlideContent() {
   const { scenario, quiz, chapter: id } = usePageStore().state
   const chapter = findChapter(id)
   if (quiz !== null && chapter !== null) return <Quiz chapter={chapter} />
-  if (scenario?.kind === 'stage' && scenario.live !== undefined)
+  if (scenario?.kind === 'slideshow' && scenario.live !== undefined)
     return <LiveRaft key={scenario.id} setup={scenario.live} title={scenario.title} />
-  if (scenario?.kind === 'stage') return <SlideshowView key={scenario.id} scenario={scenario} />
+  if (scenario?.kind === 'slideshow') return <SlideshowView key={scenario.id} scenario={scenario} />
   if (scenario?.kind === 'race') return <ProtocolRaceView key={scenario.id} scenario={scenario} />
   if (scenario?.kind === 'history') return <DraggableHistoryView key={scenario.id} scenario={scenario} />
   return <RunView />

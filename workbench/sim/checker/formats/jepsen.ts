@@ -4,9 +4,9 @@
  * injected faults, are ignored.
  */
 import type { KvInput, KvOutput, RegisterInput, RegisterOutput } from '../operations.ts'
+import { CallResponseMatcher, type OperationCompletion } from './call-response-matcher.ts'
 import { type EdnMap, EdnReader, EdnSymbol, type EdnValue, TruncatedEdnError } from './edn-reader.ts'
 import { HistoryError, type HistoryLine, type ParsedHistory, truncateForErrorMessage } from './history.ts'
-import { CallResponseMatcher, type OperationCompletion } from './pairing.ts'
 
 /**
  * The meaning of a read with the answer `nil`. `absent`: the register was empty. `unknown`: the result of the

@@ -18,8 +18,8 @@ import {
   znodeInputSchema,
 } from '../operation-schemas.ts'
 import type { CheckerModelName, KvInput } from '../operations.ts'
+import { CallResponseMatcher } from './call-response-matcher.ts'
 import { HistoryError, type HistoryLine, type ParsedHistory, truncateForErrorMessage } from './history.ts'
-import { CallResponseMatcher } from './pairing.ts'
 
 export const CHECKER_MODEL_NAMES: readonly CheckerModelName[] = [
   'register',

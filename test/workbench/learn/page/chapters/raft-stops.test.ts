@@ -2,7 +2,10 @@
 import { expect, test } from 'vitest'
 import { RAFT_CHAPTER } from '../../../../../workbench/learn/page/chapters/12-raft.ts'
 import { LINEARIZABILITY_CHAPTER } from '../../../../../workbench/learn/page/chapters/14-linearizability.ts'
-import type { SlideshowFrame, SlideshowLogEntry } from '../../../../../workbench/learn/page/stage/frame.ts'
+import type {
+  SlideshowFrame,
+  SlideshowLogEntry,
+} from '../../../../../workbench/learn/page/slideshow/frame.ts'
 
 const termsOf = (slots: readonly SlideshowLogEntry[]) => `[${slots.map(({ text }) => text || '-').join(' ')}]`
 
@@ -153,7 +156,9 @@ const STOPS: Readonly<Record<string, readonly Stop[]>> = {
 }
 
 const runs = [...RAFT_CHAPTER.scenarios, ...LINEARIZABILITY_CHAPTER.scenarios].flatMap((run) =>
-  run.kind === 'stage' && run.live === undefined && (RAFT_CHAPTER.scenarios.includes(run) || run.id in STOPS)
+  run.kind === 'slideshow' &&
+  run.live === undefined &&
+  (RAFT_CHAPTER.scenarios.includes(run) || run.id in STOPS)
     ? [run]
     : [],
 )

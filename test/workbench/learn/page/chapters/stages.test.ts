@@ -10,22 +10,22 @@ import {
 import {
   assignCausalRoundsToMessages,
   type SlideshowFrame,
-} from '../../../../../workbench/learn/page/stage/frame.ts'
-import { checkSceneLinearizable } from '../../../../../workbench/learn/page/stage/verdict.ts'
+} from '../../../../../workbench/learn/page/slideshow/frame.ts'
+import { checkSceneLinearizable } from '../../../../../workbench/learn/page/slideshow/verdict.ts'
 import {
   lockWithHerdEffectScene,
   lockWithoutHerdEffectScene,
-} from '../../../../../workbench/learn/page/znode-stage/locks.ts'
+} from '../../../../../workbench/learn/page/znode-slideshow/locks.ts'
 import {
   readyZnodeRecreatedScene,
   readyZnodeUnwatchedScene,
   readyZnodeWatchedScene,
-} from '../../../../../workbench/learn/page/znode-stage/ready-file.ts'
-import { staleReadsScene } from '../../../../../workbench/learn/page/znode-stage/stale-reads.ts'
+} from '../../../../../workbench/learn/page/znode-slideshow/ready-znode.ts'
+import { staleReadsScene } from '../../../../../workbench/learn/page/znode-slideshow/stale-reads.ts'
 
 const stages = CHAPTERS.flatMap(({ id, scenarios }) =>
   scenarios.flatMap((scenario) =>
-    scenario.kind === 'stage' ? [{ ...scenario, name: `${id} ${scenario.id}` }] : [],
+    scenario.kind === 'slideshow' ? [{ ...scenario, name: `${id} ${scenario.id}` }] : [],
   ),
 )
 

@@ -1,16 +1,16 @@
 import { expect, test } from 'vitest'
 import { ZOOKEEPER_CHAPTER } from '../../../../../workbench/learn/page/chapters/13-zookeeper.ts'
-import type { SlideshowFrame, SlideshowNode } from '../../../../../workbench/learn/page/stage/frame.ts'
-import { znodeCounterScene } from '../../../../../workbench/learn/page/znode-stage/counter.ts'
+import type { SlideshowFrame, SlideshowNode } from '../../../../../workbench/learn/page/slideshow/frame.ts'
+import { znodeCounterScene } from '../../../../../workbench/learn/page/znode-slideshow/counter.ts'
 import {
   crashedLockHolderScene,
   lockWithHerdEffectScene,
-} from '../../../../../workbench/learn/page/znode-stage/locks.ts'
-import { watchAfterReconnectScene } from '../../../../../workbench/learn/page/znode-stage/moved-watch.ts'
+} from '../../../../../workbench/learn/page/znode-slideshow/locks.ts'
 import {
   ScriptedEnsemble,
   ZOOKEEPER_REQUEST_BUILDERS,
-} from '../../../../../workbench/learn/page/znode-stage/scripted-ensemble.ts'
+} from '../../../../../workbench/learn/page/znode-slideshow/scripted-ensemble.ts'
+import { watchAfterReconnectScene } from '../../../../../workbench/learn/page/znode-slideshow/watch-after-reconnect.ts'
 
 /** Lists, for each stop, the messages that one node receives. */
 const received = (frames: readonly SlideshowFrame[], id: string) =>
@@ -32,7 +32,7 @@ const noted = (frames: readonly SlideshowFrame[], fact: string) =>
   )
 
 test.each(ZOOKEEPER_CHAPTER.scenarios)('$id has five to eight stops', (scenario) => {
-  const stops = scenario.kind === 'stage' ? scenario.frames().length : 0
+  const stops = scenario.kind === 'slideshow' ? scenario.frames().length : 0
   expect(stops).toBeGreaterThanOrEqual(5)
   expect(stops).toBeLessThanOrEqual(8)
 })

@@ -2,14 +2,14 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { startLabServer } from '../../../../../workbench/console/open-lab.ts'
-import { LabPageBackend } from '../../../../../workbench/learn/grade/student-board.ts'
+import { startLabServer } from '../../../../../workbench/console/lab-server.ts'
+import { LabPageBackend } from '../../../../../workbench/learn/grade/lab-page-backend.ts'
 import { startBrowser } from '../../../../support/browser.ts'
 import { coordinatorStatus, fakeProcess, serverStatus } from '../../../console/fake-cluster.ts'
 import { handIn, PATIENCE_MS, solved } from '../../grade/students.ts'
 
 // Import from dist/, because a student's module is run by a program that exists only in the build.
-const { loadSubmission }: typeof import('../../../../../workbench/learn/grade/load-student.ts') =
+const { loadSubmission }: typeof import('../../../../../workbench/learn/grade/load-submission.ts') =
   await import(
     fileURLToPath(new URL('../../../../../dist/workbench/learn/grade/load-student.js', import.meta.url))
   )

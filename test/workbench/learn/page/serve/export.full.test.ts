@@ -36,7 +36,7 @@ function modesIn(folder: string): string[] {
 
 function stopCountOf(scenario: ChapterScenario): number {
   if (scenario.kind === 'history') return 2
-  return scenario.kind === 'stage' ? scenario.frames().length : scenario.stops.length
+  return scenario.kind === 'slideshow' ? scenario.frames().length : scenario.stops.length
 }
 
 test('the exported site has a picture without scripts for each stop, and all its links lead somewhere', async () => {

@@ -8,9 +8,9 @@ import {
   type LabServerOptions,
   type RunningLabServer,
   startLabServer,
-} from '../../../../../workbench/console/open-lab.ts'
+} from '../../../../../workbench/console/lab-server.ts'
 import type { LiveStreamEvent } from '../../../../../workbench/console/snapshot.ts'
-import { ClusterStatusPoller } from '../../../../../workbench/console/watch-cluster.ts'
+import { ClusterStatusPoller } from '../../../../../workbench/console/status-poller.ts'
 import { coordinatorStatus, fakeProcess, serverStatus } from '../../../console/fake-cluster.ts'
 
 const ends: (() => Promise<void> | void)[] = []

@@ -12,7 +12,7 @@ import { racePicture } from '../../drawing/race-picture.ts'
 import { RACE_PROTOCOLS } from '../../race/conditions.ts'
 import type { RaceLane } from '../../race/record.ts'
 import { decodeStills } from '../../race/stills.ts'
-import type { SlideshowFrame } from '../../stage/frame.ts'
+import type { SlideshowFrame } from '../../slideshow/frame.ts'
 import { type CaptionedPicture, cssPercent, htmlSpan, renderCheckerVerdict } from './parts.ts'
 
 const writeElement: MakeElement<EscapedHtml> = (tag, { key: _, ...attributes }, ...children) =>

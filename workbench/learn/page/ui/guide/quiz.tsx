@@ -81,7 +81,7 @@ function Preview({ chapter, isAnswer }: { readonly chapter: Chapter; readonly is
     scenarios.findIndex(({ id }) => id === question.shownBy),
   )
   const scenario = scenarios[index]
-  const frames = useMemo(() => (scenario?.kind === 'stage' ? scenario.frames() : []), [scenario])
+  const frames = useMemo(() => (scenario?.kind === 'slideshow' ? scenario.frames() : []), [scenario])
   const at = isAnswer ? -1 : (question.picturedAt ?? 0)
   const frame = frames.at(at)
   if (frame !== undefined) return <Figure picture={framePicture(frame)} label={LABEL} isNarrow />

@@ -4,7 +4,7 @@ import { DEFAULT_BOARD_OPTIONS } from '../../board/options.ts'
 import { encodeRunRecordingForUrl } from '../../board/share-link.ts'
 import type { ChapterScenario } from '../../chapters/chapter.ts'
 import { formatGuideUrlFragment, parseGuideUrlFragment } from '../../chapters/position.ts'
-import { decodeRunTraceFromUrl, runTraceToSlideshowFrames } from '../../stage/trace.ts'
+import { decodeRunTraceFromUrl, runTraceToSlideshowFrames } from '../../slideshow/trace.ts'
 import { CHAIN_VARIANTS, startOf } from '../../touch/start.ts'
 import { ESSAY_URL_FRAGMENT } from '../essay/essay.tsx'
 import { currentGuidePosition, findChapter, openChapter, openGuidePosition } from '../guide/open-scenario.ts'
@@ -115,7 +115,7 @@ async function openTrace(page: PageStore, text: string): Promise<void> {
   page.player.pause()
   const { title, failure } = trace
   const scenario: ChapterScenario = {
-    kind: 'stage',
+    kind: 'slideshow',
     id: text,
     title,
     watch: [],

@@ -1,7 +1,7 @@
 /** Labs 1 to 3 on the board: the student's replicas, and the messages that wait between them. */
 import { describeGraderRequest } from '../../../grade/clients.ts'
+import type { ChainLabState } from '../../../grade/lab-page-backend.ts'
 import type { StudentMove } from '../../../grade/run-record.ts'
-import type { ChainLabState } from '../../../grade/student-board.ts'
 import type { StudentNodeState } from '../../../grade/student-cluster.ts'
 import {
   boldText,

@@ -3,8 +3,8 @@
  * board` process.
  */
 import type { Grade } from '../../../grade/grade.ts'
+import type { LabPageApiResponses, LabPageState } from '../../../grade/lab-page-backend.ts'
 import type { RecordedTestStep, StudentMove } from '../../../grade/run-record.ts'
-import type { LabPageApiResponses, LabPageState } from '../../../grade/student-board.ts'
 
 const PLAY_MS = 900
 

@@ -1,13 +1,13 @@
 /** The page of `catenary lab board`: a student's replicas, their grade, and the steps of one run. */
 import { render } from 'preact'
 import type { Grade } from '../../../grade/grade.ts'
-import type { LabPageState } from '../../../grade/student-board.ts'
+import type { LabPageState } from '../../../grade/lab-page-backend.ts'
 import '../../drawing/drawing.css'
 import '../style/base.css'
 import '../style/figure.css'
-import { LogBacktrackingLabView } from './backup-boxes.tsx'
 import { ChainLabView } from './chain-view.tsx'
 import { LabPlayer } from './lab-player.ts'
+import { LogBacktrackingLabView } from './log-backtracking-view.tsx'
 import './student.css'
 
 const player = new LabPlayer(() => render(<StudentPage />, document.getElementById('app') ?? document.body))

@@ -1,7 +1,7 @@
 import type { WorkloadSpec } from '../load/load-spec.ts'
 import type { LoadOperation, LoadOperationType, SingleRequestLoadOperation } from '../load/target.ts'
 import { ycsbKeyName } from './fnv-hash.ts'
-import { createRecordIndexPicker, type RecordIndexPicker } from './key-chooser.ts'
+import { createRecordIndexPicker, type RecordIndexPicker } from './record-index-picker.ts'
 import type { UniformRng } from './zipfian.ts'
 
 /**

@@ -4,7 +4,7 @@
  * acknowledges only writes that its backup has.
  */
 import type { SlideshowFrame } from './frame.ts'
-import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from './scene-builder.ts'
+import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from './slideshow-builder.ts'
 
 const holding = (value: string) => ({ values: [{ value }] })
 const link = (isCut: boolean) => [{ from: 'n1', to: 'n2', isCut }]

@@ -15,7 +15,7 @@ import { step } from '../../../protocols/abd/core/step.ts'
 import { RegisterStore } from '../../../protocols/leaderless/registers.ts'
 import { describeAbdMessage } from '../board/abd-descriptions.ts'
 import type { SlideshowFrame, SlideshowFrameOptions, SlideshowMessageArrow } from './frame.ts'
-import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from './scene-builder.ts'
+import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from './slideshow-builder.ts'
 import { checkSceneLinearizable } from './verdict.ts'
 
 const NAMES = ['n1', 'n2', 'n3']

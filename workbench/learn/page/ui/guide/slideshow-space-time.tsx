@@ -1,6 +1,10 @@
 import { useLayoutEffect, useMemo } from 'preact/hooks'
 import type { SpaceTimeArrowView } from '../../board/view.ts'
-import { assignCausalRoundsToMessages, type SlideshowFrame, type SlideshowNode } from '../../stage/frame.ts'
+import {
+  assignCausalRoundsToMessages,
+  type SlideshowFrame,
+  type SlideshowNode,
+} from '../../slideshow/frame.ts'
 import {
   diagramHeightPx,
   drawSpaceTimeDiagram,

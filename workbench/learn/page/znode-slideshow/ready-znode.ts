@@ -2,7 +2,7 @@
  * ZooKeeper's example of a ready znode (ZooKeeper §2.3). A configuration consists of /a and /b, which must be
  * read together. A third znode, /ready, exists only while both are complete.
  */
-import type { SlideshowFrame } from '../stage/frame.ts'
+import type { SlideshowFrame } from '../slideshow/frame.ts'
 import { ScriptedEnsemble, ZOOKEEPER_REQUEST_BUILDERS } from './scripted-ensemble.ts'
 
 const CITES = 'ZooKeeper §2.3'

@@ -9,7 +9,7 @@ export const createSlideshowScenario = (
   frames: SlideshowScenario['frames'],
   watch: readonly string[],
 ): SlideshowScenario => ({
-  kind: 'stage',
+  kind: 'slideshow',
   id,
   title,
   watch,

@@ -2,7 +2,7 @@
  * Two clients add 1 to a counter, each with a loop of `getData` and a `setData` that names the version that
  * it has read (ZooKeeper §2.2).
  */
-import type { SlideshowFrame } from '../stage/frame.ts'
+import type { SlideshowFrame } from '../slideshow/frame.ts'
 import {
   ScriptedEnsemble,
   type ScriptedEnsembleReply,

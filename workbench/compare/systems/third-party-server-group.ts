@@ -1,5 +1,5 @@
 /** The server processes of one store. Either all of them start, or none is left running. */
-import { type ThirdPartyServerCommand, ThirdPartyServerProcess } from './foreign-server-process.ts'
+import { type ThirdPartyServerCommand, ThirdPartyServerProcess } from './third-party-server-process.ts'
 
 export class ThirdPartyServerGroup {
   readonly processes: readonly ThirdPartyServerProcess[]

@@ -1,6 +1,6 @@
 /** The scene of chapter 3 in which clients write directly to two copies. */
 import type { SlideshowFrame } from './frame.ts'
-import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from './scene-builder.ts'
+import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from './slideshow-builder.ts'
 
 const COPIES = ['n1', 'n2'] as const
 type Copy = (typeof COPIES)[number]

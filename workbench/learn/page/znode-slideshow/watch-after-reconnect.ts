@@ -2,7 +2,7 @@
  * A client with a watch moves to another coordinator, and the znode changes meanwhile. Only the coordinator
  * to which a client is connected knows its watches (ZooKeeper §4.4).
  */
-import type { SlideshowFrame } from '../stage/frame.ts'
+import type { SlideshowFrame } from '../slideshow/frame.ts'
 import { ScriptedEnsemble, ZOOKEEPER_REQUEST_BUILDERS } from './scripted-ensemble.ts'
 
 export function watchAfterReconnectScene(): readonly SlideshowFrame[] {

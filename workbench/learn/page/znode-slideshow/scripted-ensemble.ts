@@ -18,8 +18,13 @@ import type {
   SlideshowMessageArrow,
   SlideshowNode,
   SlideshowZnode,
-} from '../stage/frame.ts'
-import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from '../stage/scene-builder.ts'
+} from '../slideshow/frame.ts'
+import {
+  createSlideshowArrow,
+  createSlideshowNode,
+  SAYS,
+  SlideshowBuilder,
+} from '../slideshow/slideshow-builder.ts'
 import {
   watchEventLabel,
   znodeRequestLabel,

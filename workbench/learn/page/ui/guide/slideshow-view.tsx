@@ -3,14 +3,14 @@ import { useEffect, useMemo, useState } from 'preact/hooks'
 import { renderHistoryChart } from '../../../../sim/verdict-page/history-chart.ts'
 import type { EditableRaftLogs, SlideshowScenario } from '../../chapters/chapter.ts'
 import { framePicture, transcriptOf, wavesOf } from '../../drawing/frame-picture.ts'
-import type { SlideshowFrame } from '../../stage/frame.ts'
+import type { SlideshowFrame } from '../../slideshow/frame.ts'
 import { Figure } from '../figure/figure.tsx'
 import { TextField } from '../parts/field.tsx'
 import { prefersReducedMotion, useAnimationFrames } from '../parts/use-frames.ts'
 import { usePageStore } from '../run/page.ts'
 import { ScenarioNotes } from './chapter-text.tsx'
 import { NarrationBar } from './narration-bar.tsx'
-import { SlideshowSpaceTimeDiagram } from './stage-space-time.tsx'
+import { SlideshowSpaceTimeDiagram } from './slideshow-space-time.tsx'
 
 /** The real times for which messages travel, timers run down, and Play rests at a frame. */
 const FLIGHT_MS = 900

@@ -1,8 +1,8 @@
 /** Lab 4 on the board: the logs of a leader and a follower, and the message between them. */
 
-import { LOG_BACKTRACKING_TEST_CASES } from '../../../grade/grade-backup.ts'
+import { LOG_BACKTRACKING_TEST_CASES } from '../../../grade/grade-log-backtracking.ts'
+import type { LogBacktrackingLabState } from '../../../grade/lab-page-backend.ts'
 import type { StudentMove } from '../../../grade/run-record.ts'
-import type { LogBacktrackingLabState } from '../../../grade/student-board.ts'
 import {
   boldText,
   type Item,

@@ -7,7 +7,7 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { parseJsonWithSchema } from '../../protocol/json.ts'
 import type { DataServerStatus, ReplicaStatus } from '../../protocol/status.ts'
 import { dataServerStatusSchema } from '../../protocol/status.ts'
-import { extractRequestHistograms, type RequestLatencyHistograms } from './request-times.ts'
+import { extractRequestHistograms, type RequestLatencyHistograms } from './request-histograms.ts'
 import type {
   LiveChainConfig,
   LiveCoordinatorStatus,

@@ -7,13 +7,13 @@ import { type Client, type ConnectOptions, connect, StoreError } from '../../cli
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import { describeClusterChanges } from './cluster-changes.ts'
 import { fetchStatusText, type StatusFetchResult } from './fetch-status.ts'
-import type { ParsedCoordinatorStatus, ParsedServerStatus } from './read-status.ts'
-import { parseProcessStatus, toParsedServerStatus } from './read-status.ts'
+import type { ParsedCoordinatorStatus, ParsedServerStatus } from './parse-status.ts'
+import { parseProcessStatus, toParsedServerStatus } from './parse-status.ts'
 import {
   computeLiveRatesAndLatencies,
   type RequestLatencyHistograms,
   subtractRequestHistograms,
-} from './request-times.ts'
+} from './request-histograms.ts'
 import type {
   ClusterChangeLogLine,
   LiveChainConfig,

@@ -2,7 +2,7 @@
  * Four clients compete for one lock. Either all of them watch the lock, or each watches the client before it
  * (ZooKeeper §2.4).
  */
-import type { SlideshowFrame } from '../stage/frame.ts'
+import type { SlideshowFrame } from '../slideshow/frame.ts'
 import {
   ScriptedEnsemble,
   type ScriptedEnsembleReply,

@@ -2,7 +2,7 @@
 
 import { decodeBase64UrlJson, encodeBase64UrlJson } from '../board/base64url.ts'
 import type { SlideshowFrame, SlideshowMessageArrow, SlideshowNode } from './frame.ts'
-import { createSlideshowNode } from './scene-builder.ts'
+import { createSlideshowNode } from './slideshow-builder.ts'
 
 interface RunTrace {
   /** A title such as `lab 3, failures`. */

@@ -2,7 +2,7 @@
  * Shows that ZooKeeper's reads can be stale. A coordinator answers reads without asking the other
  * coordinators, from the log entries that it has applied so far (ZooKeeper §4.4).
  */
-import type { SlideshowFrame } from '../stage/frame.ts'
+import type { SlideshowFrame } from '../slideshow/frame.ts'
 import { ScriptedEnsemble, ZOOKEEPER_REQUEST_BUILDERS } from './scripted-ensemble.ts'
 
 const last = (ensemble: ScriptedEnsemble, client: string) => {

@@ -1,6 +1,6 @@
 /** One server with one value, in memory or on a disk: chapter 1. */
 import type { SlideshowFrame, SlideshowValue } from './frame.ts'
-import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from './scene-builder.ts'
+import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from './slideshow-builder.ts'
 
 interface OneServer {
   readonly durable: boolean

@@ -17,7 +17,7 @@ import {
   type ClientListenerAddresses,
   ClusterStatusPoller,
   type ClusterStatusPollerOptions,
-} from './watch-cluster.ts'
+} from './status-poller.ts'
 
 /** Controls for the cluster processes that the page's web server has started itself. */
 interface Controls {

@@ -7,13 +7,13 @@ import { isDeepStrictEqual } from 'node:util'
 import type { GraderClientRequest } from './clients.ts'
 import type { Config } from './contract.ts'
 import { type Grade, gradeSubmission } from './grade.ts'
+import { runRandomChainTest } from './grade-chain.ts'
 import {
   createLogBacktrackingTestRunners,
   LOG_BACKTRACKING_TEST_CASES,
   type LogBacktrackingStepState,
-} from './grade-backup.ts'
-import { runRandomChainTest } from './grade-chain.ts'
-import type { LoadedSubmission } from './load-student.ts'
+} from './grade-log-backtracking.ts'
+import type { LoadedSubmission } from './load-submission.ts'
 import { GRADED_PROPERTIES } from './properties.ts'
 import type { RecordedTestStep, StudentMove, TestRunRecord } from './run-record.ts'
 import { StudentCluster, type StudentNodeState } from './student-cluster.ts'

@@ -6,8 +6,8 @@ import { hasSlowDisk } from '../description/faults.ts'
 import { hasNoDelaysOrLimits } from '../description/network.ts'
 import type { ThirdPartyLoadTargetSpec } from '../load/target.ts'
 import type { SystemDescription } from '../results.ts'
-import { ThirdPartyServerGroup } from './process-group.ts'
 import type { RunningSystemUnderTest, SystemUnderTest, SystemUnderTestOptions } from './system.ts'
+import { ThirdPartyServerGroup } from './third-party-server-group.ts'
 
 /** One server process, before it is started. */
 export interface ThirdPartyServerSpec {
