@@ -126,7 +126,8 @@ export class ControlGroups {
  * because groups are also removed while this program exits.
  */
 function removeGroup(group: string): void {
-  for (const endMs = performance.now() + EXIT_MS; performance.now() < endMs; )
+  const endMs = performance.now() + EXIT_MS
+  while (performance.now() < endMs)
     try {
       return rmdirSync(group)
     } catch (error) {

@@ -13,12 +13,15 @@ export async function retryUntilResult<Answer>(
   attempt: () => Promise<Answer | null>,
 ): Promise<Answer> {
   let cause: unknown
-  for (const endMs = performance.now() + timeoutMs; performance.now() < endMs; await pause(PAUSE_MS))
+  const endMs = performance.now() + timeoutMs
+  while (performance.now() < endMs) {
     try {
       const answer = await attempt()
       if (answer !== null) return answer
     } catch (error) {
       cause = error
     }
+    await pause(PAUSE_MS)
+  }
   throw new Error(`${what} after ${timeoutMs} ms`, { cause })
 }

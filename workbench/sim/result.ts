@@ -56,7 +56,7 @@ export interface SimulationResult {
   readonly znodeOperations: OperationCounts
   /** The results of the Redis clients, or null if the run had none. */
   readonly redis: RedisWorkloadResult | null
-  /** Outcomes of the reads in ZooKeeper's "ready znode" recipe (see znode-client/ready-file.ts). */
+  /** Outcomes of the reads in ZooKeeper's "ready znode" recipe (see znode-client/ready-znode.ts). */
   readonly readings: ConfigReadOutcomeCounts
   readonly plan: FaultPlan
   /** Number of the plan's faults that were injected before the run ended. */

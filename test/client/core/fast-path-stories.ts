@@ -1,6 +1,6 @@
 /**
  * Short runs of the client's fast path, and of a write that the head holds. stories.test.ts runs them, and
- * some mutants of workbench/sim/broken/fast-path-rules.ts and delegation-rules.ts must fail them.
+ * some mutants of workbench/sim/broken/fast-path-rules.ts and client-cache-rules.ts must fail them.
  */
 import assert from 'node:assert/strict'
 import type { ClientStateMachineEvent } from '../../../client/core/events.ts'

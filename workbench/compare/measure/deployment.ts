@@ -125,7 +125,8 @@ export class BenchmarkDeployment {
     const total = () => ({ us: this.cpuUs()?.reduce((sum, us) => sum + us, 0), atMs: performance.now() })
     const share = SETTLED_SHARE + HEARTBEAT_SHARE * this.#members.length
     let before = total()
-    for (const endMs = before.atMs + msMax; before.us !== undefined && before.atMs < endMs; ) {
+    const endMs = before.atMs + msMax
+    while (before.us !== undefined && before.atMs < endMs) {
       await sleep(stepMs)
       const after = total()
       if ((after.us ?? 0) - before.us < share * 1000 * (after.atMs - before.atMs)) return

@@ -67,7 +67,7 @@ function chartOf(panel: ChartPanel): string {
   )
 }
 
-/** Gives the usual protocols the same look in every chart, and the others those that are left. */
+/** Gives the usual protocols the same style in every chart, and the others those that are left. */
 function linesOf(contenders: readonly Contender[]): ChartPanel['lines'] {
   const usualOf = ({ name }: Contender) => SERIES_STYLES[USUAL.indexOf(name)]
   const free = SERIES_STYLES.filter((style) => !contenders.some((contender) => usualOf(contender) === style))

@@ -12,6 +12,9 @@ import type { DataServerForHost } from '../../../server/data/hosting/host-option
 import { RAFT_TICK_MS, RAFT_TIMING_PARAMETERS } from './limits.ts'
 import { type ElectionTimeoutInputs, RaftTimeouts } from './timeouts.ts'
 
+/** A follower misses its leader after this many heartbeat intervals without a message. */
+const SILENT_HEARTBEATS_MAX = { idleLeader: 10, busyLeader: 3 }
+
 export class RaftTicker {
   timing: RaftTimeouts
   /** When this process last received a message from the leader, or null if it never has. */
@@ -110,6 +113,9 @@ export class RaftTicker {
 
   #missesLeader(nowMs: Millis): boolean {
     if (this.#raftHost.raft.leader === null || this.leaderHeardAtMs === null) return true
-    return nowMs - this.leaderHeardAtMs > (this.#isLeaderIdle ? 10 : 3) * this.timing.heartbeatMs
+    const heartbeats = this.#isLeaderIdle
+      ? SILENT_HEARTBEATS_MAX.idleLeader
+      : SILENT_HEARTBEATS_MAX.busyLeader
+    return nowMs - this.leaderHeardAtMs > heartbeats * this.timing.heartbeatMs
   }
 }

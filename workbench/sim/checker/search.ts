@@ -22,7 +22,7 @@ export interface LinearizationSearchResult {
   /** If the result is `unknown`, the limit that ended the search. */
   readonly limit: string | null
   /**
-   * The longest valid order that was found, as indices into the plan's operations. If the history is
+   * The longest valid order that was found, as indices into the history's operations. If the history is
    * linearizable, it includes all completed operations.
    */
   readonly path: readonly number[]
@@ -36,7 +36,8 @@ export function searchLinearization(
   budget: SearchBudget,
   name: string,
 ): LinearizationSearchResult {
-  for (const search = new LinearizationSearch(plan, machine, budget, name); ; ) {
+  const search = new LinearizationSearch(plan, machine, budget, name)
+  for (;;) {
     const found = search.advance(Number.POSITIVE_INFINITY)
     if (found !== null) return found
   }

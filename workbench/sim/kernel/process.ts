@@ -74,7 +74,7 @@ export class SimProcess {
   #iterationEnds: (() => void)[] = []
   /**
    * True while the process runs an action. If `iterationUs` is 0, the event-loop iteration ends
-   * as soon as that callback returns.
+   * as soon as that action returns.
    */
   #acting = false
 

@@ -66,7 +66,7 @@ interface SimDataServerOptions {
   readonly coordinators: readonly string[]
   /** The cluster whose data it holds. Default: `DEFAULT_SIM_CLUSTER_ID`. */
   readonly clusterId?: string
-  /** Its data centre. Default: none. */
+  /** The server's site. Default: none. */
   readonly site?: string
   /** Its zone. Default: the same for all servers. */
   readonly zone?: string

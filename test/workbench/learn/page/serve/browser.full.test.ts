@@ -11,7 +11,7 @@ import { handIn, PATIENCE_MS, solved } from '../../grade/students.ts'
 // Import from dist/, because a student's module is run by a program that exists only in the build.
 const { loadSubmission }: typeof import('../../../../../workbench/learn/grade/load-submission.ts') =
   await import(
-    fileURLToPath(new URL('../../../../../dist/workbench/learn/grade/load-student.js', import.meta.url))
+    fileURLToPath(new URL('../../../../../dist/workbench/learn/grade/load-submission.js', import.meta.url))
   )
 
 const PAGE = fileURLToPath(new URL('../../../../../dist/page/', import.meta.url))
