@@ -111,13 +111,13 @@ export class ControlGroups {
   close(): void {
     // The folder also holds the kernel's control files. They are not control groups, so the attempt to remove
     // them fails harmlessly.
-    for (const name of unless(() => readdirSync(this.#folder), [])) {
+    for (const name of tryOr(() => readdirSync(this.#folder), [])) {
       const group = join(this.#folder, name)
       const processes = readFileOrEmpty(join(group, 'cgroup.procs')).split('\n').filter(Boolean)
-      for (const pid of processes) unless(() => writeFileSync(join(this.#parent, 'cgroup.procs'), pid), null)
+      for (const pid of processes) tryOr(() => writeFileSync(join(this.#parent, 'cgroup.procs'), pid), null)
       removeGroup(group)
     }
-    unless(() => rmdirSync(this.#folder), null)
+    tryOr(() => rmdirSync(this.#folder), null)
   }
 }
 
@@ -146,7 +146,7 @@ const isListed = (file: string, controller: Controller) =>
   readFileOrEmpty(file).split(/\s+/).includes(controller)
 
 /** Returns `otherwise` if `act` throws. Files of control groups disappear when their processes exit. */
-function unless<Value>(act: () => Value, otherwise: Value): Value {
+function tryOr<Value>(act: () => Value, otherwise: Value): Value {
   try {
     return act()
   } catch {

@@ -1,4 +1,4 @@
-import { setTimeout as pause } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 const PAUSE_MS = 50
 
@@ -21,7 +21,7 @@ export async function retryUntilResult<Answer>(
     } catch (error) {
       cause = error
     }
-    await pause(PAUSE_MS)
+    await sleep(PAUSE_MS)
   }
   throw new Error(`${what} after ${timeoutMs} ms`, { cause })
 }

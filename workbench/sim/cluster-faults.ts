@@ -76,7 +76,7 @@ export function createFaultInjectorClusterAccess(cluster: SimCluster) {
       added.boot()
       return added.name
     },
-    ...ordersOf(cluster),
+    ...createOperatorCommands(cluster),
     override: (chain: string) => override(cluster, chain),
     copyCoordinators: (what: 'disks' | 'nothing') => copyCoordinators(cluster, what),
     setBackNode: (injector: SetBackNodeInjector, fault: NodeSetBack) =>
@@ -109,7 +109,7 @@ export function createFaultInjectorClusterAccess(cluster: SimCluster) {
 }
 
 /** The operator commands that the fault injector can issue. */
-function ordersOf(cluster: SimCluster) {
+function createOperatorCommands(cluster: SimCluster) {
   let drains = 0
   let wanted = cluster.shape.replicationFactor
   return {

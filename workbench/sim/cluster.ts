@@ -186,7 +186,7 @@ export class SimCluster extends SimWorld {
    * Checks the invariants if the cluster runs the quorum or the primary/backup protocol. Null for chain
    * replication.
    */
-  readonly copies: ReplicaGroupObserver | null
+  readonly groupObserver: ReplicaGroupObserver | null
   readonly coordinators: SimCoordinator[]
   readonly managers = new Map<string, SimChainManager>()
   readonly servers: SimDataServer[] = []
@@ -212,7 +212,7 @@ export class SimCluster extends SimWorld {
   #hasSmallCopies = true
   /** The committed history, against which weak reads are checked. */
   readonly #committed = new CommittedWritesByKey((chain, seq) =>
-    (this.copies ?? this.observer.chains).committed(chain).at(seq),
+    (this.groupObserver ?? this.observer.chains).committed(chain).at(seq),
   )
   /**
    * How long an entry stays dirty, in ms: from its arrival at the first server until the last server learns
@@ -247,7 +247,7 @@ export class SimCluster extends SimWorld {
       durability,
       leasesHold: options.leasesHold ?? true,
     })
-    this.copies = this.#makeCopies()
+    this.groupObserver = this.#createGroupObserver()
     for (let i = 0; i < shape.servers; i++) this.addServer()
     this.history = new HistoryRecorder(this.scheduler)
     this.groups = new WorkloadKeyGroupPool(this.chains, shape)
@@ -297,7 +297,7 @@ export class SimCluster extends SimWorld {
     return (this.config(chain ?? '')?.members ?? []).map((member) => this.server(member.server))
   }
 
-  #makeCopies(): ReplicaGroupObserver | null {
+  #createGroupObserver(): ReplicaGroupObserver | null {
     const { [this.shape.replication]: Groups = GenericGroupObserver } = GROUPS
     return Groups === null ? null : new Groups(this.servers, this.chains)
   }
@@ -356,7 +356,7 @@ export class SimCluster extends SimWorld {
       extend: this.#options.extend,
       trustsClients: hasCachesOrMirrors(this.shape) && this.shape.trustedCaches,
       hasSmallCopies: () => this.#hasSmallCopies,
-      ...(this.copies === null ? {} : { batchDelayMs: QUORUM_BATCH_MS }),
+      ...(this.groupObserver === null ? {} : { batchDelayMs: QUORUM_BATCH_MS }),
       ...(makeHost === undefined ? {} : { makeHost }),
       settings: {
         replication,
@@ -378,9 +378,9 @@ export class SimCluster extends SimWorld {
         fence: (replica, message) => this.#fence(replica, message),
         onMessage: (server) => this.#runCheck(server.process, () => this.observer.lookAtServer(server)),
         // Without a leader, the replicas have no common log whose entries could be compared.
-        ...(this.copies === null || isLeaderless(replication)
+        ...(this.groupObserver === null || isLeaderless(replication)
           ? {}
-          : { onCommitted: this.copies.onCommitted }),
+          : { onCommitted: this.groupObserver.onCommitted }),
       },
       ...(measured && {
         zone: process.name,
@@ -522,7 +522,7 @@ export class SimCluster extends SimWorld {
    * the members report, leader first.
    */
   config(chain: string): ChainConfig | null {
-    return this.copies?.config(asChainId(chain)) ?? this.observer.tree.config(chain)
+    return this.groupObserver?.config(asChainId(chain)) ?? this.observer.tree.config(chain)
   }
 
   /** Whether each chain has the wanted number of members, all of them serve, and no change is in progress. */
@@ -530,7 +530,7 @@ export class SimCluster extends SimWorld {
     const wanted = Math.min(this.shape.replicationFactor, this.servers.length)
     return this.chains.every((chain) => {
       const config = this.observer.tree.config(chain)
-      if (this.copies !== null) return this.copies.isWhole(chain, config, wanted)
+      if (this.groupObserver !== null) return this.groupObserver.isWhole(chain, config, wanted)
       return isReplicaGroupFullyFormed(
         config,
         wanted,
@@ -593,7 +593,7 @@ export class SimCluster extends SimWorld {
     if (this.#options.measured !== undefined && !this.managers.has(process.name)) return
     this.#guarded(process, () => {
       this.observer.look(process.name)
-      this.copies?.look(process.name)
+      this.groupObserver?.look(process.name)
       for (const server of this.servers)
         if (server.process === process) {
           checkScrubInvariants(server, this.servers)
@@ -606,7 +606,11 @@ export class SimCluster extends SimWorld {
   protected override onBug(process: SimProcess, error: unknown): void {
     // The failure's text begins with the name of the process, so remove that name from the error's message.
     const what = error instanceof Error ? error.message.replace(`: ${process.name}: `, ': ') : String(error)
-    this.fail(kindOf(error), `${process.name}: ${what}`, error instanceof Error ? callsOf(error) : '')
+    this.fail(
+      kindOf(error),
+      `${process.name}: ${what}`,
+      error instanceof Error ? stackWithoutMessage(error) : '',
+    )
   }
 
   /** Records a failure. Only the first one is kept. */
@@ -638,7 +642,7 @@ function kindOf(error: unknown): SimulationFailure['kind'] {
 }
 
 /** Returns the stack trace of an error, without the message at its top. */
-function callsOf({ stack = '' }: Error): string {
+function stackWithoutMessage({ stack = '' }: Error): string {
   const start = stack.search(/^ {4}at /m)
   return start === -1 ? '' : stack.slice(start)
 }

@@ -58,7 +58,7 @@ export async function stopClientsAndRunFinalChecks(cluster: SimCluster): Promise
   if (cluster.failure !== null) return
   try {
     cluster.observer.check()
-    cluster.copies?.check()
+    cluster.groupObserver?.check()
     for (const server of cluster.servers)
       for (const chain of cluster.chains) {
         const copy = server.hosted(chain)
@@ -101,7 +101,7 @@ function describeChains(cluster: SimCluster): string {
       lines.push(
         `${server.name} ${chain}: epoch ${replica.config?.epoch}, serving ${replica.serving}, last ${replica.log.last}, commit ${replica.log.commit.seq}, report ${replica.reportState}`,
       )
-  return [...lines, ...(cluster.copies?.describe() ?? [])].join('\n')
+  return [...lines, ...(cluster.groupObserver?.describe() ?? [])].join('\n')
 }
 
 /** Checks the history of the store's clients. Returns null if the run has already failed. */

@@ -8,7 +8,7 @@ import type { SimDataServer } from './server/sim-data-server.ts'
  * protocol, so a run relies on the checker of the clients' history. A subclass may add invariants.
  */
 export class GenericGroupObserver extends ReplicaGroupObserver {
-  protected readonly sameness = 'CleanMeansCommitted'
+  protected readonly agreementInvariant = 'CleanMeansCommitted'
 
   check(): void {}
 

@@ -95,7 +95,8 @@ export async function checkLiveness(cluster: SimCluster): Promise<void> {
 function whyChainCouldBeBetter(cluster: SimCluster, chain: ChainId): string | null {
   const { network, coordinators, managers } = cluster
   const config = cluster.config(chain)
-  if (config === null || config.lastMembers !== undefined || carrierOf(cluster, config) === null) return null
+  if (config === null || config.lastMembers !== undefined || findViableMember(cluster, config) === null)
+    return null
   const [host, manager] = [...managers].find(([, one]) => one.status().leads) ?? []
   const view = manager?.lastView
   if (!view?.chains.get(chain)?.config) return null
@@ -181,7 +182,11 @@ async function demand(cluster: SimCluster, demanded: Demand): Promise<void> {
   const isDone = () => {
     for (const chain of owing) {
       const config = cluster.config(chain)
-      if (config === null || carrierOf(cluster, config) === null || keyIn(demanded.slotsOf(config)) === null)
+      if (
+        config === null ||
+        findViableMember(cluster, config) === null ||
+        keyIn(demanded.slotsOf(config)) === null
+      )
         owing.delete(chain)
     }
     return owing.size === 0
@@ -190,7 +195,9 @@ async function demand(cluster: SimCluster, demanded: Demand): Promise<void> {
   const writer = startWriter(cluster, owing, demanded)
   const what = () => {
     const configs = [...owing].flatMap((chain) => cluster.config(chain) ?? [])
-    const carriers = configs.map((config) => `${carrierOf(cluster, config)} could carry ${config.chain}`)
+    const carriers = configs.map(
+      (config) => `${findViableMember(cluster, config)} could carry ${config.chain}`,
+    )
     return `a write is acknowledged while the faults last: ${carriers.join(', ')}`
   }
   await advanceTimeUntilOrFail(cluster, what, demanded.withinS, isDone)
@@ -202,7 +209,7 @@ async function demand(cluster: SimCluster, demanded: Demand): Promise<void> {
  * healthy, and it has healthy links to a majority of the coordinators. These are healthy, too, and have
  * healthy links to each other. All other processes and links may have any fault.
  */
-function carrierOf(cluster: SimCluster, config: ChainConfig): string | null {
+function findViableMember(cluster: SimCluster, config: ChainConfig): string | null {
   const { chain, members } = config
   // A member may have died before it heard of a new chain. It then looks like one whose disk was emptied.
   const mayLackData = ({ leaving }: Member) => leaving || hasNeverOwnedSlots(config)

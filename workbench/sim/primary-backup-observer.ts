@@ -13,7 +13,7 @@ import type { SimDataServer } from './server/sim-data-server.ts'
  * committed while a member could still lose it, and that backups with local reads never commit first.
  */
 export class PrimaryBackupInvariantObserver extends ReplicaGroupObserver {
-  protected readonly sameness = 'CleanMeansCommitted'
+  protected readonly agreementInvariant = 'CleanMeansCommitted'
   /** The highest commit point that any member of a group has had. */
   readonly #commits = new Map<ChainId, number>()
   /** The members that were primaries after their last event. One event may both commit and end that role. */

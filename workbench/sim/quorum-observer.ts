@@ -9,7 +9,7 @@ import type { SimDataServer } from './server/sim-data-server.ts'
 
 /** Observes groups that replicate with Raft, and checks Raft's five properties in each group. */
 export class QuorumInvariantObserver extends ReplicaGroupObserver {
-  protected readonly sameness = 'StateMachineSafety'
+  protected readonly agreementInvariant = 'StateMachineSafety'
   readonly #rafts = new Map(
     Array.from(this.logs.keys(), (chain) => [
       chain,

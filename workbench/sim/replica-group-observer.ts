@@ -21,7 +21,7 @@ export abstract class ReplicaGroupObserver {
   protected readonly servers: readonly SimDataServer[]
   protected readonly logs: ReadonlyMap<ChainId, CommittedLog>
   /** The name of the invariant to report if two replicas have applied different entries. */
-  protected abstract readonly sameness: InvariantName
+  protected abstract readonly agreementInvariant: InvariantName
 
   constructor(servers: readonly SimDataServer[], chains: readonly ChainId[]) {
     this.servers = servers
@@ -43,7 +43,7 @@ export abstract class ReplicaGroupObserver {
       return log.push(entry, server.name)
     }
     assertInvariant(
-      this.sameness,
+      this.agreementInvariant,
       entry.seq <= log.last && log.isSame(entry),
       server.name,
       () =>

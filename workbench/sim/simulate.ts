@@ -134,7 +134,7 @@ export async function simulate(given: SimulationOptions): Promise<SimulationResu
   const znodes = addZnodeClients(cluster)
   const redis = usesRedis ? new RedisWorkload(cluster, rng.fork('redis clients'), isProxy) : null
   const faults = { faultsDone: 0, faultsFromSeconds: 0 }
-  await live(cluster, plan, redis, faults).catch((error) => {
+  await runPhases(cluster, plan, redis, faults).catch((error) => {
     if (!(error instanceof PromiseSuspended)) throw error
     cluster.trace.add(cluster.scheduler.nowUs, 'nemesis', `the run ends early: ${error.message}`)
   })
@@ -390,7 +390,7 @@ type FaultsDone = { -readonly [Field in 'faultsDone' | 'faultsFromSeconds']: Sim
  *
  * @throws {PromiseSuspended} a member that has lost files goes on alone.
  */
-async function live(
+async function runPhases(
   cluster: SimCluster,
   plan: FaultPlan,
   redis: RedisWorkload | null,

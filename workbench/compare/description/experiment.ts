@@ -185,7 +185,7 @@ function casesOf(description: ExperimentDescription): ExperimentCase[] {
   const cases = (description.cases ?? [{ name: '' }]).flatMap(({ name, ...changes }) => {
     refuseAlternatives(changes)
     const settings = overrideExperimentSettings<ExperimentCaseSettings>(description, changes)
-    const { varies, second } = varyingOf(settings, description.vary)
+    const { varies, second } = findVaryingParameters(settings, description.vary)
     if (second === null) return [caseOf(name, settings, varies)]
     return parseSweepParameterValues(second, settings[second] ?? []).map((value) => {
       const phrase = SWEEP_PARAMETERS[second].phrase(value)
@@ -204,7 +204,7 @@ function refuseAlternatives(settings: ExperimentCaseSettings): void {
 }
 
 /** Finds the parameter of the horizontal axis, and a second one that has several values. */
-function varyingOf(settings: ExperimentCaseSettings, chosen: SweepParameterName | undefined) {
+function findVaryingParameters(settings: ExperimentCaseSettings, chosen: SweepParameterName | undefined) {
   const lists = SWEEP_PARAMETER_NAMES.filter((name) => {
     const given = settings[name]
     return given !== undefined && parseSweepParameterValues(name, given).length > 1

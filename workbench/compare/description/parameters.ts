@@ -101,7 +101,7 @@ export function parseSweepParameterValues(name: SweepParameterName, given: Sweep
     const [low = 0, high = low] = ends
     if (ends.length > 2 || high < low)
       throw new ExperimentError(`${name}: write the range "${item}" as LOWEST..HIGHEST`)
-    return stepsOf(low, high).map((value) => (SWEEP_PARAMETERS[name].isWhole ? Math.round(value) : value))
+    return divideRange(low, high).map((value) => (SWEEP_PARAMETERS[name].isWhole ? Math.round(value) : value))
   })
   return [...new Set(values)].sort((a, b) => a - b)
 }
@@ -118,7 +118,7 @@ export function parseSweepParameterValue(name: SweepParameterName, text: string)
 }
 
 /** Divides a wide range at round numbers that grow by a factor (1, 2, 5, 10), and a narrow one evenly. */
-function stepsOf(low: number, high: number): number[] {
+function divideRange(low: number, high: number): number[] {
   if (low === high) return [low]
   if (low === 0 || high < 10 * low)
     return [0, 1, 2, 3, 4, 5].map((i) => rounded(low + ((high - low) * i) / 5))

@@ -22,7 +22,8 @@ export type LoadProcessReply =
   | { readonly type: 'failed'; readonly message: string }
 
 /** A failure to send means that the parent has gone, and then this process exits. */
-const tell = (message: LoadProcessReply) => void process.send?.(message, undefined, undefined, () => {})
+const sendToParent = (message: LoadProcessReply) =>
+  void process.send?.(message, undefined, undefined, () => {})
 
 let connected = { key: '', targets: [] as readonly LoadTarget[] }
 let streaming: { key: string; generator: WorkloadOperationGenerator } | null = null
@@ -56,8 +57,8 @@ async function work(request: LoadProcessRequest): Promise<LoadResult | null> {
   }
   const result = await runLoad(request.load, targets, {
     generator: streamOf(request.load),
-    onBegin: () => tell({ type: 'began' }),
-    onEnd: () => tell({ type: 'ended' }),
+    onBegin: () => sendToParent({ type: 'began' }),
+    onEnd: () => sendToParent({ type: 'ended' }),
   })
   // Otherwise the clients would go on with their retries during the next slice.
   if (result.unanswered > 0) await disconnect()
@@ -68,8 +69,8 @@ process.once('disconnect', () => process.exit(0))
 process.on('SIGINT', () => {}) // Ctrl-C reaches all processes; this one is ended by its parent
 process.on('message', (request: LoadProcessRequest) => {
   work(request).then(
-    (result) => tell({ type: 'done', result }),
+    (result) => sendToParent({ type: 'done', result }),
     (error: unknown) =>
-      tell({ type: 'failed', message: error instanceof Error ? error.message : String(error) }),
+      sendToParent({ type: 'failed', message: error instanceof Error ? error.message : String(error) }),
   )
 })

@@ -60,9 +60,9 @@ export function useLiveStream(isWanted: boolean): LiveStreamState {
     }
     source.onmessage = ({ data }: MessageEvent<string>) => {
       const event = JSON.parse(data) as LiveStreamEvent
-      const anew = fresh
+      const isFirstEvent = fresh
       fresh = false
-      setState((old) => after(old, event, anew))
+      setState((old) => applyEvent(old, event, isFirstEvent))
     }
     source.onerror = () => setState((old) => ({ ...old, isLost: true }))
     return () => source.close()
@@ -70,8 +70,8 @@ export function useLiveStream(isWanted: boolean): LiveStreamState {
   return state
 }
 
-/** @param anew - true for the first event of a connection, which carries the whole event log. */
-function after(old: LiveStreamState, event: LiveStreamEvent, anew: boolean): LiveStreamState {
+/** @param isFirstEvent - true for the first event of a connection, which carries the whole event log. */
+function applyEvent(old: LiveStreamState, event: LiveStreamEvent, isFirstEvent: boolean): LiveStreamState {
   const { snapshot, story, controls } = event
   return {
     isLost: false,
@@ -80,7 +80,7 @@ function after(old: LiveStreamState, event: LiveStreamEvent, anew: boolean): Liv
     before: old.snapshot === null ? [] : [...old.before, old.snapshot].slice(-BEFORE_MAX),
     leaseLengthMs: Math.max(old.leaseLengthMs, ...snapshot.servers.map(({ leaseMs }) => leaseMs)),
     controls,
-    story: anew ? story : [...old.story, ...story].slice(-STORY_MAX),
+    story: isFirstEvent ? story : [...old.story, ...story].slice(-STORY_MAX),
     points: [...old.points, { atMs: snapshot.atMs, rates: snapshot.rates }].slice(-POINTS_MAX),
   }
 }

@@ -45,7 +45,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
   #hasFailed = false
 
   constructor(options: AbdHostOptions) {
-    super(options, encodingOnce())
+    super(options, createCachingCodec())
     this.#writesBack = options.writesBack
     this.#limits = { ...CHAIN_LIMITS, ...options.limits }
     this.#incarnation = options.incarnation
@@ -173,7 +173,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
 }
 
 /** Returns ABD's `MessageCodec`. A message that goes to several members in a row is encoded only once. */
-function encodingOnce(): MessageCodec<AbdMessage> {
+function createCachingCodec(): MessageCodec<AbdMessage> {
   let last: { readonly message: AbdMessage; readonly payload: Uint8Array } | null = null
   return createMessageCodec((message) => {
     if (last?.message !== message) last = { message, payload: encodeAbdMessage(message) }

@@ -387,7 +387,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   #send(to: RaftMemberId, message: RaftMessage): void {
     if (!isOfLeader(message)) return this.send(asServerId(to), { message, promiseMs: 0, isIdle: false })
     const hasReaders = this.#withLease && this.#isRecent(this.#readAtMs)
-    const wantedMs = hasReaders ? (this.#ticker?.timing.promiseMs(this.#lease.roundTripMs) ?? 0) : 0
+    const wantedMs = hasReaders ? (this.#ticker?.timeouts.promiseMs(this.#lease.roundTripMs) ?? 0) : 0
     const promiseMs = this.#lease.onSend(message, this.#nowMs, wantedMs)
     this.send(asServerId(to), { message, promiseMs, isIdle: this.isIdle })
   }

@@ -16,7 +16,7 @@ import { type ElectionTimeoutInputs, RaftTimeouts } from './timeouts.ts'
 const SILENT_HEARTBEATS_MAX = { idleLeader: 10, busyLeader: 3 }
 
 export class RaftTicker {
-  timing: RaftTimeouts
+  timeouts: RaftTimeouts
   /** When this process last received a message from the leader, or null if it never has. */
   leaderHeardAtMs: number | null = null
   readonly #server: DataServerForHost
@@ -36,10 +36,10 @@ export class RaftTicker {
     this.#raftHost = raftHost
     this.#firstTerm = raftHost.raft.term
     this.#ticks = Math.floor(nowMs / RAFT_TICK_MS)
-    this.timing = this.#presentTiming()
+    this.timeouts = this.#currentTimeouts()
   }
 
-  #presentTiming(): RaftTimeouts {
+  #currentTimeouts(): RaftTimeouts {
     return new RaftTimeouts(serverSilenceTimeoutMs(this.#server.environment.savedState?.options ?? {}))
   }
 
@@ -50,7 +50,7 @@ export class RaftTicker {
 
   /** Handles the server's timer. */
   onTick(nowMs: Millis): void {
-    this.timing = this.#presentTiming()
+    this.timeouts = this.#currentTimeouts()
     this.#isSaturated = this.#carriesBulk(this.#raftHost.raft)
     this.catchUp(nowMs)
     this.checkLeader(nowMs)
@@ -60,18 +60,18 @@ export class RaftTicker {
   catchUp(nowMs: Millis): void {
     const ticks = Math.floor(nowMs / RAFT_TICK_MS)
     if (ticks === this.#ticks) return
-    const { timing } = this
+    const { timeouts } = this
     const { raft } = this.#raftHost
-    const situation: ElectionTimeoutInputs = {
+    const timeoutInputs: ElectionTimeoutInputs = {
       isNew: this.leaderHeardAtMs === null && raft.term === this.#firstTerm,
       isLeaderDead: raft.leader === null && raft.term <= this.#deathTerm + RAFT_TIMING_PARAMETERS.quickTerms,
       isLeaderIdle: this.#isLeaderIdle && raft.role.type === 'follower' && raft.leader !== null,
       isSaturated: this.#isSaturated,
     }
-    const electionTicksMin = timing.electionTicks(situation)
+    const electionTicksMin = timeouts.electionTicks(timeoutInputs)
     const electionTicksMax = Math.ceil(electionTicksMin * RAFT_TIMING_PARAMETERS.electionSpread)
-    setRaftTimeouts(raft, { electionTicksMin, electionTicksMax, heartbeatTicks: timing.heartbeatTicks })
-    const due = Math.min(ticks - this.#ticks, timing.ticksAtOnceMax(raft, situation))
+    setRaftTimeouts(raft, { electionTicksMin, electionTicksMax, heartbeatTicks: timeouts.heartbeatTicks })
+    const due = Math.min(ticks - this.#ticks, timeouts.ticksAtOnceMax(raft, timeoutInputs))
     this.#ticks = ticks
     for (let i = 0; i < due; i++) this.#raftHost.step({ type: 'tick' })
   }
@@ -108,7 +108,7 @@ export class RaftTicker {
   tickMs(nowMs: Millis): number {
     const isCalm = this.#raftHost.raft.role.type === 'leader' || !this.#missesLeader(nowMs)
     // The timer is a little slower than the heartbeats, so that one is due at every tick.
-    return isCalm ? this.timing.heartbeatMs + RAFT_TIMING_PARAMETERS.timerSlackMs : RAFT_TICK_MS
+    return isCalm ? this.timeouts.heartbeatMs + RAFT_TIMING_PARAMETERS.timerSlackMs : RAFT_TICK_MS
   }
 
   #missesLeader(nowMs: Millis): boolean {
@@ -116,6 +116,6 @@ export class RaftTicker {
     const heartbeats = this.#isLeaderIdle
       ? SILENT_HEARTBEATS_MAX.idleLeader
       : SILENT_HEARTBEATS_MAX.busyLeader
-    return nowMs - this.leaderHeardAtMs > heartbeats * this.timing.heartbeatMs
+    return nowMs - this.leaderHeardAtMs > heartbeats * this.timeouts.heartbeatMs
   }
 }

@@ -97,7 +97,7 @@ class PartitionSearch {
   readonly #model: SequentialModel
   readonly #initial: string | null
   readonly #budget: SearchBudget
-  readonly #plan: IndexedHistory
+  readonly #indexedHistory: IndexedHistory
   readonly #machine: ModelStateMachine
   readonly #search: LinearizationSearch
 
@@ -106,9 +106,9 @@ class PartitionSearch {
     this.#model = model
     this.#initial = initial
     this.#budget = budget
-    this.#plan = indexHistory(part.operations)
-    this.#machine = model.machine(this.#plan.operations, initial)
-    this.#search = new LinearizationSearch(this.#plan, this.#machine, budget, part.name)
+    this.#indexedHistory = indexHistory(part.operations)
+    this.#machine = model.machine(this.#indexedHistory.operations, initial)
+    this.#search = new LinearizationSearch(this.#indexedHistory, this.#machine, budget, part.name)
   }
 
   advance(configurationsMax: number): LinearizationSearchResult | null {
@@ -126,7 +126,7 @@ class PartitionSearch {
       conclusion: found.outcome,
       reason: found.limit ?? explained?.reason ?? null,
       operations: part.operations,
-      longestPrefix: found.path.map((index) => this.#plan.operations[index]?.id ?? -1),
+      longestPrefix: found.path.map((index) => this.#indexedHistory.operations[index]?.id ?? -1),
       stateAfter: this.#machine.describe(found.stateAfter),
       smallest: explained?.smallest ?? null,
       configurationsVisited: found.configurations,
@@ -152,12 +152,12 @@ function explain(
   let spent = 0
   const fails = (operations: readonly HistoryOperation[]): boolean => {
     if (spent > SHRINK_CONFIGURATIONS_MAX || budget.isOver) return false
-    const plan = indexHistory(operations)
+    const indexedHistory = indexHistory(operations)
     const configurationsMax = Math.max(TRY_CONFIGURATIONS_MAX, 4 * operations.length)
     const limits = { configurationsMax, cacheBytesMax: TRY_CACHE_BYTES_MAX }
     const found = searchLinearization(
-      plan,
-      model.machine(plan.operations, initial),
+      indexedHistory,
+      model.machine(indexedHistory.operations, initial),
       new SearchBudget(limits),
       part.name,
     )

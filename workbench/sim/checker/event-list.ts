@@ -103,19 +103,19 @@ export class UnlinearizedEventList {
   readonly open: number
   readonly #next: Int32Array
   readonly #previous: Int32Array
-  readonly #plan: IndexedHistory
+  readonly #indexedHistory: IndexedHistory
 
-  constructor(plan: IndexedHistory) {
-    const size = plan.events.length + 1
-    this.#plan = plan
-    this.open = plan.events.length
+  constructor(indexedHistory: IndexedHistory) {
+    const size = indexedHistory.events.length + 1
+    this.#indexedHistory = indexedHistory
+    this.open = indexedHistory.events.length
     this.#next = new Int32Array(size)
     this.#previous = new Int32Array(size)
     let completed = this.completed
     let open = this.open
-    for (let event = 1; event < plan.events.length; event++) {
-      const operation = plan.events[event] ?? 0
-      if (operation >= plan.completedCount) open = this.#link(open, event)
+    for (let event = 1; event < indexedHistory.events.length; event++) {
+      const operation = indexedHistory.events[event] ?? 0
+      if (operation >= indexedHistory.completedCount) open = this.#link(open, event)
       else completed = this.#link(completed, event)
     }
     this.#link(completed, this.completed)
@@ -128,16 +128,16 @@ export class UnlinearizedEventList {
 
   /** Unlinks the events of an operation. They keep their own links, so that `unlift` can put them back. */
   lift(operation: number): void {
-    this.#takeOut(this.#plan.calls[operation] ?? 0)
-    const end = this.#plan.returns[operation] ?? 0
+    this.#takeOut(this.#indexedHistory.calls[operation] ?? 0)
+    const end = this.#indexedHistory.returns[operation] ?? 0
     if (end !== 0) this.#takeOut(end)
   }
 
   /** Undoes the most recent `lift`: puts the operation's events back into their list. */
   unlift(operation: number): void {
-    const end = this.#plan.returns[operation] ?? 0
+    const end = this.#indexedHistory.returns[operation] ?? 0
     if (end !== 0) this.#putBack(end)
-    this.#putBack(this.#plan.calls[operation] ?? 0)
+    this.#putBack(this.#indexedHistory.calls[operation] ?? 0)
   }
 
   #link(from: number, to: number): number {

@@ -16,12 +16,14 @@ export class LinearizedOperationSet {
   #top = 0
   #hash = 0
 
-  constructor(plan: IndexedHistory) {
-    this.#completedCount = plan.completedCount
-    this.#completed = new Uint32Array((plan.completedCount >>> 5) + 1)
-    this.#open = new Uint32Array(((plan.operations.length - plan.completedCount) >>> 5) + 1)
+  constructor(indexedHistory: IndexedHistory) {
+    this.#completedCount = indexedHistory.completedCount
+    this.#completed = new Uint32Array((indexedHistory.completedCount >>> 5) + 1)
+    this.#open = new Uint32Array(
+      ((indexedHistory.operations.length - indexedHistory.completedCount) >>> 5) + 1,
+    )
     this.key = new Uint32Array(4 + this.#completed.length + this.#open.length)
-    this.#salts = Int32Array.from(plan.operations, (_, i) => scramble(i + 1))
+    this.#salts = Int32Array.from(indexedHistory.operations, (_, i) => scramble(i + 1))
   }
 
   has(operation: number): boolean {

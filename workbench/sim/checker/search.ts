@@ -31,12 +31,12 @@ export interface LinearizationSearchResult {
 }
 
 export function searchLinearization(
-  plan: IndexedHistory,
+  indexedHistory: IndexedHistory,
   machine: ModelStateMachine,
   budget: SearchBudget,
   name: string,
 ): LinearizationSearchResult {
-  const search = new LinearizationSearch(plan, machine, budget, name)
+  const search = new LinearizationSearch(indexedHistory, machine, budget, name)
   for (;;) {
     const found = search.advance(Number.POSITIVE_INFINITY)
     if (found !== null) return found
@@ -45,7 +45,7 @@ export function searchLinearization(
 
 /** A search that can be paused and resumed, so that several searches can be interleaved. */
 export class LinearizationSearch {
-  readonly #plan: IndexedHistory
+  readonly #indexedHistory: IndexedHistory
   readonly #machine: ModelStateMachine
   readonly #budget: SearchBudget
   readonly #name: string
@@ -81,14 +81,19 @@ export class LinearizationSearch {
   #bestCompleted = -1
   #bestState: number
 
-  constructor(plan: IndexedHistory, machine: ModelStateMachine, budget: SearchBudget, name: string) {
-    const count = plan.operations.length
-    this.#plan = plan
+  constructor(
+    indexedHistory: IndexedHistory,
+    machine: ModelStateMachine,
+    budget: SearchBudget,
+    name: string,
+  ) {
+    const count = indexedHistory.operations.length
+    this.#indexedHistory = indexedHistory
     this.#machine = machine
     this.#budget = budget
     this.#name = name
-    this.#list = new UnlinearizedEventList(plan)
-    this.#taken = new LinearizedOperationSet(plan)
+    this.#list = new UnlinearizedEventList(indexedHistory)
+    this.#taken = new LinearizedOperationSet(indexedHistory)
     this.#path = new Int32Array(count)
     this.#states = new Int32Array(count + 1)
     this.#states[0] = machine.start
@@ -101,7 +106,7 @@ export class LinearizationSearch {
 
   /** Continues the search for at most this many search states. Returns null if the search is not finished. */
   advance(configurationsMax: number): LinearizationSearchResult | null {
-    const { events, completedCount } = this.#plan
+    const { events, completedCount } = this.#indexedHistory
     const pauseAt = this.#configurations + configurationsMax
     while (this.#completedTaken < completedCount) {
       // An operation may come next only if it was called before any remaining operation returned. Operations
@@ -146,7 +151,7 @@ export class LinearizationSearch {
    * the resulting search state was visited before.
    */
   #take(operation: number): boolean {
-    const { predecessors, twins, completedCount } = this.#plan
+    const { predecessors, twins, completedCount } = this.#indexedHistory
     const before = predecessors[operation] ?? -1
     const twin = twins[operation] ?? -1
     if ((before >= 0 && !this.#taken.has(before)) || (twin >= 0 && !this.#taken.has(twin))) return false
@@ -181,12 +186,15 @@ export class LinearizationSearch {
    */
   get #unnoticed(): number {
     const last = this.#depth === 0 ? -1 : (this.#path[this.#depth - 1] ?? -1)
-    return last >= this.#plan.completedCount ? last : -1
+    return last >= this.#indexedHistory.completedCount ? last : -1
   }
 
   #isNew(state: number, unnoticed: number): boolean {
     const first = this.#list.after(this.#list.completed)
-    const low = first === this.#list.completed ? this.#plan.completedCount : (this.#plan.events[first] ?? 0)
+    const low =
+      first === this.#list.completed
+        ? this.#indexedHistory.completedCount
+        : (this.#indexedHistory.events[first] ?? 0)
     const length = this.#taken.writeKey({ low, state, unnoticed })
     return this.#cache.add(this.#taken.hash(state), this.#taken.key, length)
   }
@@ -204,9 +212,9 @@ export class LinearizationSearch {
       const operation = this.#path[this.#depth] ?? 0
       this.#list.unlift(operation)
       this.#taken.delete(operation)
-      if (operation < this.#plan.completedCount) this.#completedTaken--
+      if (operation < this.#indexedHistory.completedCount) this.#completedTaken--
       if (this.#isForced[this.#depth] === 1) continue
-      this.#at = this.#list.after(this.#plan.calls[operation] ?? 0)
+      this.#at = this.#list.after(this.#indexedHistory.calls[operation] ?? 0)
       this.#boundary = this.#boundaries[this.#depth] ?? 0
       return true
     }
@@ -231,7 +239,7 @@ export class LinearizationSearch {
   readonly #progress = () => ({
     part: this.#name,
     explained: Math.max(this.#bestCompleted, this.#completedTaken),
-    operations: this.#plan.completedCount,
+    operations: this.#indexedHistory.completedCount,
     configurations: this.#budget.configurations,
   })
 }

@@ -29,13 +29,13 @@ export function createSimControlPlaneEnvironment(
 export function traceLogger(process: SimProcess): Logger {
   const line = (fields: object | string, text?: string) => {
     if (typeof fields === 'string') process.note(fields)
-    else process.note(text ?? '', () => JSON.stringify(fields, readable))
+    else process.note(text ?? '', () => JSON.stringify(fields, jsonReplacer))
   }
   return { debug: line, info: line, warn: line, error: line }
 }
 
 /** A JSON replacer for values that JSON cannot express. */
-function readable(_key: string, value: unknown): unknown {
+function jsonReplacer(_key: string, value: unknown): unknown {
   if (typeof value === 'bigint') return value.toString(16)
   return value instanceof Error ? value.message : value
 }

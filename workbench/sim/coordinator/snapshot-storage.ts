@@ -144,20 +144,21 @@ const isSame = (a: SnapshotMeta, b: SnapshotMeta) => a.lastIndex === b.lastIndex
 
 function withSum(parts: readonly Uint8Array[]): Uint8Array {
   const bytes = concatBytes([new Uint8Array(SUM_BYTES), ...parts])
-  new DataView(bytes.buffer).setUint32(0, sumOf(bytes.subarray(SUM_BYTES)))
+  new DataView(bytes.buffer).setUint32(0, computeChecksum(bytes.subarray(SUM_BYTES)))
   return bytes
 }
 
 function verified(bytes: Uint8Array): Uint8Array {
   const payload = bytes.slice(SUM_BYTES)
   const holds =
-    bytes.length >= SUM_BYTES && new DataView(bytes.buffer, bytes.byteOffset).getUint32(0) === sumOf(payload)
+    bytes.length >= SUM_BYTES &&
+    new DataView(bytes.buffer, bytes.byteOffset).getUint32(0) === computeChecksum(payload)
   if (!holds) throw new CorruptSimSnapshotError('a snapshot does not match its checksum')
   return payload
 }
 
 /** FNV-1a: enough to notice a flipped bit. */
-function sumOf(bytes: Uint8Array): number {
+function computeChecksum(bytes: Uint8Array): number {
   let hash = 0x811c9dc5
   for (const byte of bytes) hash = Math.imul(hash ^ byte, 0x01000193)
   return hash >>> 0

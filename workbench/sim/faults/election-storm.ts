@@ -104,7 +104,7 @@ function drawTrouble(context: DrawContext, gaps: readonly [number, number]): Sch
 }
 
 /** Draws the coordinator that a fault hits. It is the Raft leader more than half of the time. */
-function anyOf({ rng, names }: DrawContext): FaultTargetSelector {
+function drawTargetCoordinator({ rng, names }: DrawContext): FaultTargetSelector {
   return rng.chance(0.55) ? { role: 'leader' } : { role: 'process', name: rng.pick(names) }
 }
 
@@ -112,29 +112,41 @@ function anyOf({ rng, names }: DrawContext): FaultTargetSelector {
 const forMs = ({ rng }: DrawContext) => rng.scale(20, 3_000)
 
 const FAULTS: { readonly [K in (typeof TROUBLE)[number]]: (context: DrawContext) => Fault } = {
-  crash: (context) => ({ type: 'crash', targets: [anyOf(context)], downMs: [context.rng.scale(2, 1_500)] }),
+  crash: (context) => ({
+    type: 'crash',
+    targets: [drawTargetCoordinator(context)],
+    downMs: [context.rng.scale(2, 1_500)],
+  }),
   partition: (context) => ({
     type: 'partition',
     shape: context.rng.chance(0.7)
-      ? { type: 'alone', target: anyOf(context), clientsToo: false }
+      ? { type: 'alone', target: drawTargetCoordinator(context), clientsToo: false }
       : { type: 'halves', share: 0.5, order: context.rng.below(1_000_000) },
     forMs: forMs(context),
   }),
   'one-way': (context) => ({
     type: 'one-way',
-    target: anyOf(context),
+    target: drawTargetCoordinator(context),
     mute: context.rng.pick(['out', 'in'] as const),
     share: context.rng.pick([0.5, 1]),
     forMs: forMs(context),
   }),
-  'link-break': (context) => ({ type: 'link-break', a: anyOf(context), b: anyOf(context) }),
+  'link-break': (context) => ({
+    type: 'link-break',
+    a: drawTargetCoordinator(context),
+    b: drawTargetCoordinator(context),
+  }),
   'slow-disk': (context) => ({
     type: 'slow-disk',
-    target: anyOf(context),
+    target: drawTargetCoordinator(context),
     factor: context.rng.scale(5, 300),
     forMs: forMs(context),
   }),
-  pause: (context) => ({ type: 'pause', target: anyOf(context), forMs: context.rng.scale(20, 1_500) }),
+  pause: (context) => ({
+    type: 'pause',
+    target: drawTargetCoordinator(context),
+    forMs: context.rng.scale(20, 1_500),
+  }),
   'harsh-raft': (context) => ({
     type: 'harsh-raft',
     model: {

@@ -75,7 +75,7 @@ export function generateFaultPlan(rng: Rng, options: FaultGeneratorOptions): Fau
   const kinds =
     options.everyKind === true
       ? allowed
-      : together(drawn, rng.fork('losses'), options.kinds === undefined ? LOSS_SHARE : 1)
+      : withoutConflictingKinds(drawn, rng.fork('losses'), options.kinds === undefined ? LOSS_SHARE : 1)
   const environment = drawEnvironment({ ...context, rng: rng.fork('environment') }, kinds)
   const actions: ScheduledFault[] = []
   for (const kind of kinds) actions.push(...drawKind({ ...context, rng: rng.fork(kind) }, kind, kinds.length))
@@ -100,7 +100,11 @@ const LOSS_SHARE = 1 / 6
  * Removes kinds of faults that must not occur in the same run. At most one kind may destroy the coordinators'
  * data.
  */
-function together(drawn: readonly FaultKind[], rng: Rng, lossShare: number): readonly FaultKind[] {
+function withoutConflictingKinds(
+  drawn: readonly FaultKind[],
+  rng: Rng,
+  lossShare: number,
+): readonly FaultKind[] {
   const losses = drawn.filter((kind) => COORDINATOR_DATA_LOSS_FAULT_KINDS.includes(kind))
   const loss = losses.length > 0 && rng.chance(lossShare) ? rng.pick(losses) : null
   return drawn.filter((kind) => kind === loss || !losses.includes(kind))
@@ -350,7 +354,7 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
     type: 'one-way',
     target: anyNode(context),
     mute: context.rng.pick(['out', 'in'] as const),
-    share: context.rng.chance(0.5) ? 1 : roughly(context.rng.fraction()),
+    share: context.rng.chance(0.5) ? 1 : roundForReading(context.rng.fraction()),
     forMs: forMs(context, 50, 20_000),
   }),
   'server-cut': (context) => ({
@@ -524,8 +528,8 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   'slot-moves': (context) => ({
     type: 'move-slots',
     to: context.rng.pick(context.chains),
-    from: roughly(context.rng.fraction()),
-    share: roughly(context.rng.pick([0.1, 0.3, 0.6])),
+    from: roundForReading(context.rng.fraction()),
+    share: roundForReading(context.rng.pick([0.1, 0.3, 0.6])),
     forMs: context.rng.chance(0.3) ? forMs(context, 20, 3_000) : 120_000,
   }),
   'scale-chains': ({ rng, chains }) => ({ type: 'scale-chains', chains: 1 + rng.below(chains.length + 1) }),
@@ -571,7 +575,7 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   'drift-beyond': (context) => ({
     type: 'clock-rate',
     target: anyNode(context),
-    rate: roughly(context.rng.chance(0.5) ? 1 + 5 * DRIFT_BOUND : 1 / (1 + 5 * DRIFT_BOUND)),
+    rate: roundForReading(context.rng.chance(0.5) ? 1 + 5 * DRIFT_BOUND : 1 / (1 + 5 * DRIFT_BOUND)),
   }),
   override: (context) => ({ type: 'override', chain: context.rng.pick(context.chains) }),
 }
@@ -609,7 +613,7 @@ const whomToDrain = (context: DrawContext): FaultTargetSelector =>
 function drawShape(context: DrawContext): NetworkPartitionShape {
   const { rng } = context
   const order = rng.below(1_000_000)
-  const share = roughly(0.2 + 0.6 * rng.fraction())
+  const share = roundForReading(0.2 + 0.6 * rng.fraction())
   const type = rng.pick(['halves', 'alone', 'alone', 'control', 'bridge', 'leader'] as const)
   if (type === 'halves') return { type, share, order }
   if (type === 'control') return { type, target: anyServer(context) }
@@ -621,7 +625,7 @@ function drawShape(context: DrawContext): NetworkPartitionShape {
 }
 
 function drawMessageFaultRates(rng: Rng): MessageFaultRates {
-  const sometimes = (most: number) => (rng.chance(0.7) ? roughly(most * rng.fraction()) : 0)
+  const sometimes = (most: number) => (rng.chance(0.7) ? roundForReading(most * rng.fraction()) : 0)
   return {
     duplicate: sometimes(0.3),
     late: sometimes(0.3),
@@ -658,11 +662,11 @@ function drawRate(rng: Rng): number {
   const most = 0.47 * DRIFT_BOUND
   // Prefer the extreme rates, because they expose bugs.
   const off = rng.chance(0.4) ? rng.pick([-1, 1]) : 2 * rng.fraction() - 1
-  return roughly(1 + most * off)
+  return roundForReading(1 + most * off)
 }
 
 /** Rounds to few digits, so that a plan is easy to read. */
-const roughly = (value: number) => Math.round(value * 10_000) / 10_000
+const roundForReading = (value: number) => Math.round(value * 10_000) / 10_000
 
 /** Draws the parameters of the `OldTermLeaderScenario` scenario. */
 export function generateOldTermLeaderFault(rng: Rng): Fault {

@@ -7,7 +7,7 @@ import type { Rng } from './rng.ts'
 /** A disk writes a sector whole or not at all. */
 const SECTOR_BYTES = 512
 
-abstract class Cached<State> {
+abstract class CachedInode<State> {
   cached: State
   durable: State
   protected unsynced: ((state: State) => void)[] = []
@@ -35,36 +35,36 @@ abstract class Cached<State> {
 }
 
 export class FileContent {
-  #room: Uint8Array
+  #buffer: Uint8Array
   length: number
 
   constructor(bytes = new Uint8Array(0)) {
-    this.#room = bytes
+    this.#buffer = bytes
     this.length = bytes.length
   }
 
   get bytes(): Uint8Array {
-    return this.#room.subarray(0, this.length)
+    return this.#buffer.subarray(0, this.length)
   }
 
   write(bytes: Uint8Array, position: number): void {
     this.resize(Math.max(this.length, position + bytes.length))
-    this.#room.set(bytes, position)
+    this.#buffer.set(bytes, position)
   }
 
   /** Cuts the file, or extends it with zeros. */
   resize(length: number): void {
-    if (length > this.#room.length) {
-      const room = new Uint8Array(Math.max(length, 2 * this.#room.length))
-      room.set(this.bytes)
-      this.#room = room
+    if (length > this.#buffer.length) {
+      const grown = new Uint8Array(Math.max(length, 2 * this.#buffer.length))
+      grown.set(this.bytes)
+      this.#buffer = grown
     }
-    this.#room.fill(0, length, this.length)
+    this.#buffer.fill(0, length, this.length)
     this.length = length
   }
 }
 
-export class SimFile extends Cached<FileContent> {
+export class SimFile extends CachedInode<FileContent> {
   constructor(bytes: Uint8Array = new Uint8Array(0)) {
     super(new FileContent(bytes.slice()), new FileContent(bytes.slice()))
   }
@@ -95,7 +95,7 @@ export class SimFile extends Cached<FileContent> {
 
 export type SimInode = SimFile | SimDirectory
 
-export class SimDirectory extends Cached<Map<string, SimInode>> {
+export class SimDirectory extends CachedInode<Map<string, SimInode>> {
   constructor(entries: readonly (readonly [string, SimInode])[] = []) {
     super(new Map(entries), new Map(entries))
   }

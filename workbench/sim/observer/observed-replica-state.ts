@@ -39,7 +39,7 @@ export const createObservedReplicaState = (replica: Replica): ObservedReplicaSta
   localReads: replica.counters.localReads,
   query: null,
   waitingSince: -1,
-  got: dirtyOf(replica),
+  got: uncommittedEntries(replica),
   last: -1,
   sent: 0,
   received: 0,
@@ -85,7 +85,7 @@ export function findNewReadWaitingForTail(
 }
 
 /** The uncommitted entries in a replica's log, by seq. Used when the replica has just started. */
-function dirtyOf({ log }: Replica): Map<number, Entry> {
+function uncommittedEntries({ log }: Replica): Map<number, Entry> {
   const dirty = new Map<number, Entry>()
   for (let seq = log.commit.seq + 1; seq <= log.last; seq++) {
     const entry = log.entryAt(asSeq(seq))

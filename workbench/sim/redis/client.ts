@@ -120,7 +120,7 @@ export abstract class SimRedisClient implements PluggableSimClient {
    * Retries an idempotent request until it succeeds, or until `givesUp` accepts a refusal, which is then
    * returned. Follows `MOVED` redirects.
    */
-  protected async insist(
+  protected async askUntilAccepted(
     first: string,
     words: RedisCommandWithArguments,
     givesUp?: (reply: RespReply) => boolean,

@@ -85,7 +85,7 @@ export class KeyGroupStateMachine implements ModelStateMachine {
     const next: Content[] = []
     for (const before of this.#states[state] ?? [])
       for (const content of this.#withExpiries(before, operation, this.#keys[index] ?? []))
-        for (const variant of variantsOf(operation)) {
+        for (const variant of possibleOutcomes(operation)) {
           const { replies, writes } = this.#model.run(variant, keysOf(content), index + 1)
           if (seen === null || seen === formatRepliesForComparison(commands, replies))
             next.push(changed(content, writes))
@@ -141,7 +141,7 @@ export class KeyGroupStateMachine implements ModelStateMachine {
  * Lists what an operation may have done. As in Redis, an `EVALSHA` in a transaction can fail with `NOSCRIPT`
  * while the other commands take effect. Without a reply, it is unknown which of them failed.
  */
-function variantsOf(operation: RedisOperation): RedisOperation[] {
+function possibleOutcomes(operation: RedisOperation): RedisOperation[] {
   let variants = [operation]
   if (operation.outcome !== 'open' || operation.commands.length === 1) return variants
   for (const script of operation.commands.filter(({ words }) => words[0] === 'evalsha')) {

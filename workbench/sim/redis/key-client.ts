@@ -46,7 +46,7 @@ export class RandomKeyCommandClient extends SimRedisClient {
    * named.
    */
   readonly #masters = new Map<string, string>()
-  #home: string | null = null
+  #defaultAddress: string | null = null
   #burst = 0
 
   constructor(context: RedisWorkloadContext, name: string, options: RandomKeyCommandClientOptions) {
@@ -68,18 +68,18 @@ export class RandomKeyCommandClient extends SimRedisClient {
   protected async round(): Promise<void> {
     const { rng } = this
     await this.rest(this.#options.thinkMs)
-    const side = rng.below(2)
-    const connection = this.#connectionFor(this.#group.tags[side] ?? '')
+    const tagIndex = rng.below(2)
+    const connection = this.#connectionFor(this.#group.tags[tagIndex] ?? '')
     const length = Math.max(this.#burst, rng.scale(1, PIPELINE_MAX))
     const gapMs = this.#burst > 0 ? 0 : rng.pick([0, 0, 3, 30, 100])
     this.#burst = 0
     const answered: Promise<unknown>[] = []
     for (let i = 0; i < length && connection.isOpen; i++) {
-      answered.push(this.#sendAny(connection, side))
+      answered.push(this.#sendAny(connection, tagIndex))
       if (gapMs > 0) await this.sleep(gapMs * rng.fraction())
     }
     await Promise.all(answered)
-    if (rng.chance(0.1)) await this.#checkAndSet(connection, side)
+    if (rng.chance(0.1)) await this.#checkAndSet(connection, tagIndex)
     if (rng.chance(0.02)) await this.#leave(connection)
     if (!connection.isOpen) this.#forget(connection.address)
   }
@@ -89,7 +89,11 @@ export class RandomKeyCommandClient extends SimRedisClient {
     const { servers, isProxy, groups } = this.context
     for (const server of servers)
       if (this.#options.mode === 'cluster' || isProxy(server))
-        await this.insist(`${server}:${SIM_REDIS_PORT}`, ['set', `${this.name} at ${server}`, 'well'])
+        await this.askUntilAccepted(`${server}:${SIM_REDIS_PORT}`, [
+          'set',
+          `${this.name} at ${server}`,
+          'well',
+        ])
     for (const group of groups.all.filter(({ operations }) => operations[0]?.client === this.name))
       for (const tag of group.tags) await this.#readAll(group, tag)
   }
@@ -114,14 +118,14 @@ export class RandomKeyCommandClient extends SimRedisClient {
 
   #connectionFor(tag: string): SimRedisClientConnection {
     const isPlain = this.#options.mode === 'plain'
-    if (this.#home === null || this.rng.chance(isPlain ? 0.05 : 0.3))
-      this.#home = this.anyAddress(isPlain ? 'proxy' : 'any port')
+    if (this.#defaultAddress === null || this.rng.chance(isPlain ? 0.05 : 0.3))
+      this.#defaultAddress = this.anyAddress(isPlain ? 'proxy' : 'any port')
     const master = this.rng.chance(0.8) ? this.#masters.get(tag) : undefined
-    return this.connectionTo(master ?? this.#home)
+    return this.connectionTo(master ?? this.#defaultAddress)
   }
 
   #forget(address: string): void {
-    if (this.#home === address) this.#home = null
+    if (this.#defaultAddress === address) this.#defaultAddress = null
     for (const [tag, master] of this.#masters) if (master === address) this.#masters.delete(tag)
   }
 
@@ -137,9 +141,9 @@ export class RandomKeyCommandClient extends SimRedisClient {
   #targetIn(
     { database, tags }: RedisKeyGroup,
     connection: SimRedisClientConnection,
-    side: number,
+    tagIndex: number,
   ): CommandDatabaseAndHashTags {
-    if (!this.context.isProxy(connection.server)) return { database, tags: [tags[side] ?? ''] }
+    if (!this.context.isProxy(connection.server)) return { database, tags: [tags[tagIndex] ?? ''] }
     return { database, tags: this.rng.chance(0.1) ? tags : [this.rng.pick(tags)] }
   }
 
@@ -162,11 +166,11 @@ export class RandomKeyCommandClient extends SimRedisClient {
     return Array.from({ length: count }, () => this.#draw(this.rng.pick(this.rng.pick(tables)), target))
   }
 
-  #sendAny(connection: SimRedisClientConnection, side: number): Promise<unknown> {
+  #sendAny(connection: SimRedisClientConnection, tagIndex: number): Promise<unknown> {
     if (this.rng.chance(0.1)) return this.#sendKeyless(connection)
     const group = this.#group
     const count = this.rng.chance(0.12) ? this.rng.between(2, 4) : 1
-    const target = this.#targetIn(group, connection, side)
+    const target = this.#targetIn(group, connection, tagIndex)
     const commands = this.#drawCommands(group, target, count)
     // A proxy may split such a command by chain, and the model knows only atomic ones. A transaction is not
     // split.
@@ -203,9 +207,9 @@ export class RandomKeyCommandClient extends SimRedisClient {
    * Reads a key under WATCH, and later sends a transaction. Redis may run that transaction only if the key
    * has not changed since the WATCH.
    */
-  async #checkAndSet(connection: SimRedisClientConnection, side: number): Promise<void> {
+  async #checkAndSet(connection: SimRedisClientConnection, tagIndex: number): Promise<void> {
     const group = this.#group
-    const target = this.#targetIn(group, connection, side)
+    const target = this.#targetIn(group, connection, tagIndex)
     const template = this.rng.pick([
       'get $s',
       'get $n',

@@ -45,7 +45,7 @@ export class MessageCheckingClient extends NotificationClient {
 
   protected override async lastRound(): Promise<void> {
     for (const server of this.context.servers)
-      await this.insist(`${server}:${SIM_REDIS_PORT}`, ['publish', 'anybody', this.name])
+      await this.askUntilAccepted(`${server}:${SIM_REDIS_PORT}`, ['publish', 'anybody', this.name])
     await super.lastRound()
   }
 

@@ -10,7 +10,7 @@ import type { ObservedCommit } from './context.ts'
 import { parseMovedAddress } from './resp.ts'
 
 const THINK_MS = [1_000, 10_000] as const
-const KEYS = 50
+const KEY_COUNT = 50
 
 export class PipelinedWriteClient extends SimRedisClient {
   #writes = 0
@@ -34,7 +34,7 @@ export class PipelinedWriteClient extends SimRedisClient {
   #drawKey(): string {
     const { cluster } = this.context
     const moving = cluster.chains.flatMap((chain) => cluster.config(chain)?.moving?.slots ?? [])
-    const keys = Array.from({ length: 10 }, () => asKey(`stream:${this.rng.below(KEYS)}`))
+    const keys = Array.from({ length: 10 }, () => asKey(`stream:${this.rng.below(KEY_COUNT)}`))
     return keys.find((key) => rangesContainSlot(moving, slotOfKey(key))) ?? keys[0] ?? ''
   }
 

@@ -87,7 +87,7 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
     // A server that is no longer a head refuses for good. Then begin again, with the present heads.
     const isReadOnly = (reply: RespReply) => isErrorReply(reply) && reply.startsWith('-READONLY')
     for (const address of addresses)
-      if (isReadOnly(await this.insist(address, ['flushall'], isReadOnly)))
+      if (isReadOnly(await this.askUntilAccepted(address, ['flushall'], isReadOnly)))
         return this.flushAll(SIM_REDIS_RETRY_DELAY_MS)
     // A move that was ordered during the faults may have carried keys to a master that was visited before
     // (docs/using/REDIS-MODES.md). Only a proxy promises to miss none.

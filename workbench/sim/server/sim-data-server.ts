@@ -158,7 +158,7 @@ export class SimDataServer {
   #extension: SimServerExtension | undefined
   #replicas: Map<ChainId, Replica> = new Map()
   /**
-   * Counts the unsent replies to each version query (`askedOf`) that may name a commit point. It keeps the
+   * Counts the unsent replies to each version query (`versionQueryKey`) that may name a commit point. It keeps the
    * violation if a further one does. A slow process may get a query twice in one iteration, first with a
    * lease and then without.
    */
@@ -514,7 +514,7 @@ export class SimDataServer {
    */
   #checkVersion(replica: Replica, from: string, chain: ChainId, message: VersionQuery): void {
     if (this.#hooks.onVersionAnswered === undefined) return
-    const asked = askedOf(chain, from, message)
+    const asked = versionQueryKey(chain, from, message)
     const answers = this.#versionAnswers.get(asked) ?? { allowedCount: 0 }
     this.#versionAnswers.set(asked, answers)
     try {
@@ -595,7 +595,7 @@ export class SimDataServer {
   #watchVersions(to: string, items: readonly PeerMessageWithChainId[]): void {
     for (const { chain, message } of items) {
       if (message.type !== 'version-reply' || message.commit === null) continue
-      const answers = this.#versionAnswers.get(askedOf(chain, to, message))
+      const answers = this.#versionAnswers.get(versionQueryKey(chain, to, message))
       if (answers === undefined || answers.allowedCount-- > 0 || answers.violation === undefined) continue
       if (this.#hooks.onWrongVersion === undefined) throw answers.violation
       this.#hooks.onWrongVersion(this, answers.violation)
@@ -607,7 +607,7 @@ type VersionQuery = Extract<ChainMessage, { readonly type: 'version-query' }>
 type VersionReply = Extract<ChainMessage, { readonly type: 'version-reply' }>
 
 /** A key that identifies a version query and its reply. */
-const askedOf = (chain: ChainId, asker: string, { epoch, query }: VersionQuery | VersionReply) =>
+const versionQueryKey = (chain: ChainId, asker: string, { epoch, query }: VersionQuery | VersionReply) =>
   `${chain} ${asker} ${epoch} ${query}`
 
 /** Time that a stopping server gets to close its session, if a coordinator is reachable. */

@@ -45,19 +45,19 @@ export function explainShrunkHistory(
   const limits = { configurationsMax: SEARCHED_CONFIGURATIONS_MAX }
   const [again] = checkLinearizability(smallest, { model, partition: false, limits }).parts
   if (again?.conclusion !== 'not-linearizable') return unorderedSteps(smallest, smallest)
-  return orderedSteps(model, again, extended(smallest, again.longestPrefix))
+  return orderedSteps(model, again, extendOrder(smallest, again.longestPrefix))
 }
 
 /**
  * Appends operations to a valid order as long as one fits, so that the order ends just before the wrong
  * answer.
  */
-function extended(operations: readonly HistoryOperation[], order: readonly number[]): readonly number[] {
+function extendOrder(operations: readonly HistoryOperation[], order: readonly number[]): readonly number[] {
   const state: ReplayedKeyValueState = new Map()
   for (const id of order) for (const one of operations) if (one.id === id) replayOperation(state, one)
   const rest = operations.filter(({ id }) => !order.includes(id))
   const fitting = candidates(rest).find((operation) => replayOperation(new Map(state), operation) === null)
-  return fitting === undefined || rest.length === 1 ? order : extended(operations, [...order, fitting.id])
+  return fitting === undefined || rest.length === 1 ? order : extendOrder(operations, [...order, fitting.id])
 }
 
 /** Lists operations in the order of their calls, and marks those that contradict each other. */

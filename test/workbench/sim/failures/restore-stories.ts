@@ -200,7 +200,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
       server.process.pause()
     }
     cluster.observer.overridden(C0)
-    cluster.copies?.committed(C0).forgetAbove(20)
+    cluster.groupObserver?.committed(C0).forgetAbove(20)
     story.acknowledged = 20
     middle.boot()
     await story.mustServe(middle)

@@ -1,6 +1,6 @@
 /** Connects the load generator to a third-party store, and chooses the connection for each operation. */
 import { randomBytes } from 'node:crypto'
-import { setTimeout as pause } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { LoadOperationCallback, LoadTarget, ThirdPartyLoadTargetSpec } from '../target.ts'
 import { type DriverConnection, type StoreProtocolDriver, ThirdPartyStoreConnection } from './connection.ts'
 import { EtcdDriver } from './etcd-driver.ts'
@@ -45,7 +45,7 @@ export async function openThirdPartyLoadTarget(
       await close()
       throw new Error(`${failed.endpoint} cannot be reached: ${failed.lastError}`)
     }
-    await pause(POLL_MS)
+    await sleep(POLL_MS)
   }
   return {
     submit(operation, done) {

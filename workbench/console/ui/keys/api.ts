@@ -40,7 +40,7 @@ export const rememberSecret = (secret: string): void => sessionStorage.setItem('
 const inUrl = (bytes: string): string => percentEncode(toBytes(bytes))
 
 /** @throws {Error} with a sentence for the user. A condition that does not hold is not an error. */
-async function ask(url: string, init: RequestInit & { headers?: Record<string, string> } = {}) {
+async function requestOrThrow(url: string, init: RequestInit & { headers?: Record<string, string> } = {}) {
   const headers = { ...init.headers, authorization: `Bearer ${sessionStorage.getItem('secret')}` }
   const doubt = ' The write may have happened.'
   const response = await fetch(url, { ...init, headers }).catch(() => {
@@ -57,7 +57,7 @@ const toStoredKey = (item: Json) => ({ ...item, name: fromJsonField(item, 'key')
 export async function listKeys(prefix: string, after: string | null) {
   const from = after === null ? '' : `&after=${inUrl(after)}`
   const url = `/kv?keysOnly&separators=${inUrl(SEPARATORS)}&prefix=${inUrl(prefix)}${from}`
-  const { items, next }: { items: Json[]; next: string | null } = await (await ask(url)).json()
+  const { items, next }: { items: Json[]; next: string | null } = await (await requestOrThrow(url)).json()
   const entries = items.map((item): ListEntry => {
     const name = fromJsonField(item, 'prefix')
     return name === null ? toStoredKey(item) : { name, type: 'group' }
@@ -67,11 +67,13 @@ export async function listKeys(prefix: string, after: string | null) {
 
 /** Reads a key with all that is known about it, in one step. Returns null if it is absent. */
 export async function readKey(name: string): Promise<KeyContent | null> {
-  const [item]: Json[] = (await (await ask(`/kv?limit=1&prefix=${inUrl(name)}`)).json()).items
+  const [item]: Json[] = (await (await requestOrThrow(`/kv?limit=1&prefix=${inUrl(name)}`)).json()).items
   if (item === undefined || fromJsonField(item, 'key') !== name) return null
   const key = toStoredKey(item)
   if (key.type === 'string') return { ...key, value: fromJsonField(item, 'value'), members: [] }
-  const found: Json[] = await (await ask(`/live/members?type=${key.type}&key=${inUrl(name)}`)).json()
+  const found: Json[] = await (
+    await requestOrThrow(`/live/members?type=${key.type}&key=${inUrl(name)}`)
+  ).json()
   const members = found.map((member) => ({
     field: fromJsonField(member, 'field') ?? '',
     value: fromJsonField(member, 'value') ?? '',
@@ -90,8 +92,8 @@ export async function writeKey(name: string, value: string | null, etag: string 
   if (name === '.' || name === '..') throw new Error('A browser cannot put this key into an address.')
   const headers = etag === null ? { 'if-none-match': '*' } : { 'if-match': `"${etag}"` }
   const response = await (value === null
-    ? ask(`/kv/${inUrl(name)}`, { method: 'DELETE', headers })
-    : ask(`/kv/${inUrl(name)}?keepExpiry`, { method: 'PUT', headers, body: toBytes(value) }))
+    ? requestOrThrow(`/kv/${inUrl(name)}`, { method: 'DELETE', headers })
+    : requestOrThrow(`/kv/${inUrl(name)}?keepExpiry`, { method: 'PUT', headers, body: toBytes(value) }))
   return response.ok
 }
 
@@ -100,7 +102,7 @@ export async function writeKey(name: string, value: string | null, etag: string 
  * change can be missed. An `EventSource` could not send the secret.
  */
 export async function* followChanges(prefix: string, signal: AbortSignal): AsyncGenerator<KeyChange[]> {
-  const { body } = await ask(`/changes?keysOnly&prefix=${inUrl(prefix)}`, { signal })
+  const { body } = await requestOrThrow(`/changes?keysOnly&prefix=${inUrl(prefix)}`, { signal })
   const reader = body?.pipeThrough(new TextDecoderStream()).getReader()
   let rest = ''
   for (let part = await reader?.read(); part?.done === false; part = await reader?.read()) {

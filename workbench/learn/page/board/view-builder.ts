@@ -120,8 +120,8 @@ export class SimulatedClusterViewBuilder {
   }
 
   #mostTelling(messagesInFlight: readonly InFlightMessageView[]): InFlightMessageView[] {
-    const telling = messagesInFlight.filter(({ id }) => this.#run.descriptions.get(id)?.routine !== true)
-    return telling.slice(0, MESSAGES_SHOWN_MAX)
+    const nonRoutine = messagesInFlight.filter(({ id }) => this.#run.descriptions.get(id)?.routine !== true)
+    return nonRoutine.slice(0, MESSAGES_SHOWN_MAX)
   }
 
   #messageView(inFlight: InFlightMessageView): MessageView {

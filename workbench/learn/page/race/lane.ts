@@ -22,10 +22,10 @@ import { raceConditionsToTestbedOptions } from './experiment.ts'
 import {
   type LaneRecord,
   type LaneView,
+  laneStatisticsAtTime,
   type MessagePurpose,
   memberReplicasAtTime,
   type ProtocolMembersAndMessages,
-  protocolStatisticsAtTime,
   type RaceLane,
   raceClientViewAtTime,
   replicaBusyFractionsAtTime,
@@ -103,7 +103,7 @@ export class SimulatedLane implements RaceLane {
     const { record, conditions } = this
     return {
       ...this.trafficAt(nowMs),
-      figures: protocolStatisticsAtTime(record, nowMs),
+      figures: laneStatisticsAtTime(record, nowMs),
       busy: Array.from({ length: conditions.replicas }, (_, replica) =>
         replicaBusyFractionsAtTime(record, { replica, nowMs }),
       ),

@@ -98,7 +98,7 @@ const BUSY_WINDOW_MS = 1000
 /** A client whose last answer is older than this is shown as waiting. */
 const SILENCE_MS = 600
 
-export function protocolStatisticsAtTime(
+export function laneStatisticsAtTime(
   { requests, answers, flights }: LaneRecord,
   nowMs: number,
 ): LaneStatistics {

@@ -92,7 +92,7 @@ function onMessage(state: HermesState, from: ServerId, message: HermesMessage, o
   if (message.epoch !== (state.config?.epoch ?? NO_EPOCH)) return exchangeConfig(state, from, message, out)
   const peer = state.peers.find(({ server }) => server === from)
   if (peer === undefined) return
-  if (!peer.isHeard) greet(state, peer)
+  if (!peer.isHeard) repeatNewestProbe(state, peer)
   // The writes that have just arrived begin first, or the INVs of this message could make them wait.
   beginRoundsForNewWrites(state, out)
   switch (message.type) {
@@ -123,7 +123,7 @@ function exchangeConfig(
 }
 
 /** Repeats the newest probe to a peer that has just reached this epoch, and may have dropped it. */
-function greet(state: HermesState, peer: HermesPeer): void {
+function repeatNewestProbe(state: HermesState, peer: HermesPeer): void {
   peer.isHeard = true
   outgoingBatchForPeer(peer).probe = state.lastProbe
 }

@@ -25,7 +25,7 @@ export function shrinkHistory(
   let tries = 0
   const test: Fails = (candidate) => ++tries <= TRIES_MAX && fails(candidate)
   const cut = shortestPrefix(operations, test)
-  const small = withoutMost(cut, test)
+  const small = dropUnneededOperations(cut, test)
   // Shrinking may have removed the answers of some operations. So return the remaining operations in their
   // original form.
   const ids = new Set(small.map(({ id }) => id))
@@ -42,7 +42,7 @@ function shortestPrefix(operations: readonly HistoryOperation[], fails: Fails): 
   let high = ends.length - 1
   while (low < high) {
     const middle = (low + high) >>> 1
-    const candidate = until(operations, ends[middle] ?? 0)
+    const candidate = cutOffAt(operations, ends[middle] ?? 0)
     if (fails(candidate)) {
       best = candidate
       high = middle
@@ -51,7 +51,7 @@ function shortestPrefix(operations: readonly HistoryOperation[], fails: Fails): 
   return best
 }
 
-function until(operations: readonly HistoryOperation[], end: number): readonly HistoryOperation[] {
+function cutOffAt(operations: readonly HistoryOperation[], end: number): readonly HistoryOperation[] {
   return operations
     .filter(({ call }) => call <= end)
     .map((operation) =>
@@ -61,8 +61,11 @@ function until(operations: readonly HistoryOperation[], end: number): readonly H
 }
 
 /** Drops large groups of operations first, then smaller ones, until no single operation can be dropped. */
-function withoutMost(operations: readonly HistoryOperation[], fails: Fails): readonly HistoryOperation[] {
-  const dependence = new WriteDependentsFinder(operations.map(extractOperationFacts))
+function dropUnneededOperations(
+  operations: readonly HistoryOperation[],
+  fails: Fails,
+): readonly HistoryOperation[] {
+  const dependentsFinder = new WriteDependentsFinder(operations.map(extractOperationFacts))
   let present = operations.map((_, i) => i)
   let size = Math.max(1, present.length >>> 1)
   for (;;) {
@@ -70,7 +73,7 @@ function withoutMost(operations: readonly HistoryOperation[], fails: Fails): rea
     for (let from = 0; from < present.length; ) {
       const kept = new Set(present)
       const group = present.slice(from, from + size)
-      const dropped = dependence.closure(group, (i) => kept.has(i))
+      const dropped = dependentsFinder.closure(group, (i) => kept.has(i))
       const rest = present.filter((i) => !dropped.has(i))
       if (rest.length > 0 && fails(pick(operations, rest))) {
         present = rest

@@ -30,9 +30,9 @@ export function checkZnodeHistory(
 ): readonly HistoryPartitionVerdict[] {
   const operations = history as readonly ZnodeOperation[]
   const bounds = computeZxidLowerBounds(operations)
-  const fault = findZxidOrderViolation(operations, bounds)
-  if (fault !== null) return [faultVerdict(operations, fault)]
-  const parts = partition ? partsOf(operations) : [{ name: 'all', operations }]
+  const violation = findZxidOrderViolation(operations, bounds)
+  if (violation !== null) return [violationVerdict(operations, violation)]
+  const parts = partition ? splitBySubtree(operations) : [{ name: 'all', operations }]
   return parts.map((part) =>
     checkTree(part.name, part.operations as readonly ZnodeOperation[], bounds, budget),
   )
@@ -42,7 +42,7 @@ export function checkZnodeHistory(
  * Splits a history by the subtrees below the root, so that each can be checked separately. That is not
  * possible if an operation counts or lists the root's children.
  */
-function partsOf(operations: readonly ZnodeOperation[]): readonly HistoryPartition[] {
+function splitBySubtree(operations: readonly ZnodeOperation[]): readonly HistoryPartition[] {
   const isJoined = operations.some(
     ({ input }) =>
       (input.f === 'children' && input.path === '/') ||
@@ -68,19 +68,20 @@ function checkTree(
   bounds: ZxidLowerBounds,
   budget: SearchBudget,
 ): HistoryPartitionVerdict {
-  const plan = indexHistory(inZxidOrder(operations, bounds))
-  const ordered = plan.operations as readonly ZnodeOperation[]
+  const indexedHistory = indexHistory(inZxidOrder(operations, bounds))
+  const ordered = indexedHistory.operations as readonly ZnodeOperation[]
   const machine = new ZnodeTreeStateMachine(ordered)
-  const found = searchLinearization(plan, machine, budget, name)
-  const wrong = found.outcome === 'not-linearizable' ? explain(operations, ordered, machine, found) : null
+  const found = searchLinearization(indexedHistory, machine, budget, name)
+  const explanation =
+    found.outcome === 'not-linearizable' ? explain(operations, ordered, machine, found) : null
   return {
     name,
     conclusion: found.outcome,
-    reason: found.limit ?? wrong?.reason ?? null,
+    reason: found.limit ?? explanation?.reason ?? null,
     operations,
     longestPrefix: found.path.map((index) => ordered[index]?.id ?? -1),
     stateAfter: machine.describe(found.stateAfter),
-    smallest: wrong?.operations ?? null,
+    smallest: explanation?.operations ?? null,
     configurationsVisited: found.configurations,
   }
 }
@@ -143,10 +144,10 @@ function explain(
   const { errors, answer } = machine.outcome(found.stateAfter, stuck)
   const expected = errors.length > 0 ? errors.join(' or ') : describeAnswer(answer)
   const reported = stuck.output?.error ?? describeAnswer(stuck.output ?? {})
-  const near = operations.filter((operation) => operation === original || isNear(operation, stuck))
+  const related = operations.filter((operation) => operation === original || mayAffect(operation, stuck))
   return {
     reason: `${describeZnodeOperation(original)} was answered ${reported} at zxid ${operationZxid(stuck)}, where the tree says ${expected}`,
-    operations: near,
+    operations: related,
   }
 }
 
@@ -160,7 +161,7 @@ function describeAnswer(answer: object): string {
  * Whether the answer of `to` may depend on the write `operation`. The write must not come after `to`, and
  * must concern the same znode, its parent or a child.
  */
-function isNear(operation: ZnodeOperation, to: ZnodeOperation): boolean {
+function mayAffect(operation: ZnodeOperation, to: ZnodeOperation): boolean {
   if (!isZnodeWrite(operation) || !('path' in operation.input) || !('path' in to.input)) return false
   if (
     operation.output !== null &&
@@ -172,12 +173,12 @@ function isNear(operation: ZnodeOperation, to: ZnodeOperation): boolean {
   return path === other || parentZnodePath(path) === other || path === parentZnodePath(other)
 }
 
-function faultVerdict(
+function violationVerdict(
   operations: readonly ZnodeOperation[],
-  fault: ZxidOrderViolation,
+  violation: ZxidOrderViolation,
 ): HistoryPartitionVerdict {
-  const ids = new Set(fault.operations.map(({ id }) => id))
-  const first = Math.min(...fault.operations.map(operationZxid))
+  const ids = new Set(violation.operations.map(({ id }) => id))
+  const first = Math.min(...violation.operations.map(operationZxid))
   const before = operations
     .filter(
       (operation) => operation.output !== null && !ids.has(operation.id) && operationZxid(operation) < first,
@@ -186,11 +187,11 @@ function faultVerdict(
   return {
     name: 'all',
     conclusion: 'not-linearizable',
-    reason: fault.reason,
+    reason: violation.reason,
     operations,
     longestPrefix: before.map(({ id }) => id),
     stateAfter: `everything before zxid ${first}`,
-    smallest: fault.operations,
+    smallest: violation.operations,
     configurationsVisited: 0,
   }
 }

@@ -10,7 +10,7 @@ import {
 import * as runs from '../../../../../workbench/learn/page/essay/runs.ts'
 import { SimulatedLane } from '../../../../../workbench/learn/page/race/lane.ts'
 import {
-  protocolStatisticsAtTime,
+  laneStatisticsAtTime,
   replicaBusyFractionsAtTime,
 } from '../../../../../workbench/learn/page/race/record.ts'
 import { lateSentences } from './late-sentences.ts'
@@ -42,9 +42,7 @@ async function resultsOf(load: EssayRaceChoice | undefined) {
         replicaBusyFractionsAtTime(lane.record, { replica, nowMs: ESSAY_RACE_TIME_RANGE_MS.until }).read,
     )
     results.push({
-      ms:
-        protocolStatisticsAtTime(lane.record, ESSAY_RACE_TIME_RANGE_MS.until)[load.shows].median ??
-        Number.NaN,
+      ms: laneStatisticsAtTime(lane.record, ESSAY_RACE_TIME_RANGE_MS.until)[load.shows].median ?? Number.NaN,
       reading,
     })
   }

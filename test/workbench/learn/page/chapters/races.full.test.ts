@@ -22,7 +22,7 @@ import {
 } from '../../../../../workbench/learn/page/race/experiment.ts'
 import { SimulatedLane } from '../../../../../workbench/learn/page/race/lane.ts'
 import { PROTOCOL_RACE_SCENARIOS } from '../../../../../workbench/learn/page/race/races.ts'
-import { protocolStatisticsAtTime } from '../../../../../workbench/learn/page/race/record.ts'
+import { laneStatisticsAtTime } from '../../../../../workbench/learn/page/race/record.ts'
 import type { RaceStills } from '../../../../../workbench/learn/page/race/stills.ts'
 import { checkLinearizability } from '../../../../../workbench/sim/checker/check.ts'
 import { eventsToOperations } from '../../../../../workbench/sim/client/history.ts'
@@ -231,8 +231,7 @@ test.each([
     const medians: (number | null)[] = []
     for (const protocol of conditions.protocols.slice(0, ms.length))
       medians.push(
-        protocolStatisticsAtTime((await run(protocol, conditions)).record, RACE_BASE_DURATION_MS)[kind]
-          .median,
+        laneStatisticsAtTime((await run(protocol, conditions)).record, RACE_BASE_DURATION_MS)[kind].median,
       )
     expect(medians).toEqual(ms.map(about))
   },
@@ -285,7 +284,7 @@ test.each(['hermes', 'abd'] as const)('%s goes on after a crash with writes in f
 
 test('a slow leader makes Raft slow, too', async () => {
   const { record } = await run('raft-lease', { ...HEALTHY, slowness: 10, slow: 'first' }, 200)
-  expect(protocolStatisticsAtTime(record, 200).write.median).toBeGreaterThan(100)
+  expect(laneStatisticsAtTime(record, 200).write.median).toBeGreaterThan(100)
 })
 
 test('a crash leaves the race before it as it was', async () => {

@@ -16,7 +16,7 @@ import { useIsNearViewport } from '../parts/use-frames.ts'
 import { usePageStore, useRedrawOnPageChange } from '../run/page.ts'
 import { TouchFigure } from '../touch/touch-figure.tsx'
 import { InteractiveChainFigure, OpeningFigure } from './chain-figure.tsx'
-import { WorkloadComparisonFigure } from './load-figure.tsx'
+import { LoadFigure } from './load-figure.tsx'
 import './essay.css'
 
 /** The address of the essay's first section. */
@@ -107,7 +107,7 @@ const Chain = () => (
         Most applications <Read>read</Read> far more often than they write. We pay for three servers, but only
         one of them answers. Here, a server can answer about 300 reads a second.
       </p>
-      <WorkloadComparisonFigure loads={TAIL_BOTTLENECK_RACE_CHOICES} />
+      <LoadFigure loads={TAIL_BOTTLENECK_RACE_CHOICES} />
     </section>
   </>
 )
@@ -211,7 +211,7 @@ const Quorum = () => (
       Usually the leader also answers all <Read>reads</Read>. Both protocols get the same requests here. Guess
       the winner first.
     </p>
-    <WorkloadComparisonFigure loads={CRAQ_VERSUS_RAFT_RACE_CHOICES} />
+    <LoadFigure loads={CRAQ_VERSUS_RAFT_RACE_CHOICES} />
     <p>
       So a chain suits many reads on healthy servers, and a quorum suits writes that must not wait. Raft can
       share its reads, too, but then its followers have to ask the leader before they answer.{' '}

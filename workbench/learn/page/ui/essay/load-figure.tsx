@@ -4,7 +4,7 @@ import { racePicture } from '../../drawing/race-picture.ts'
 import { ESSAY_RACE_TIME_RANGE_MS, type EssayRaceChoice } from '../../essay/races.ts'
 import { RACE_PROTOCOLS, type RaceConditions, type RaceProtocolName } from '../../race/conditions.ts'
 import { SimulatedLane } from '../../race/lane.ts'
-import { protocolStatisticsAtTime, replicaBusyFractionsAtTime } from '../../race/record.ts'
+import { laneStatisticsAtTime, replicaBusyFractionsAtTime } from '../../race/record.ts'
 import { Figure } from '../figure/figure.tsx'
 import {
   prefersReducedMotion,
@@ -45,7 +45,7 @@ function useLanes(load: EssayRaceChoice | undefined): readonly SimulatedLane[] |
   return found !== null && found.load === load ? found.lanes : null
 }
 
-export function WorkloadComparisonFigure({ loads }: { readonly loads: readonly EssayRaceChoice[] }) {
+export function LoadFigure({ loads }: { readonly loads: readonly EssayRaceChoice[] }) {
   const { element, isNearViewport } = useIsNearViewport(0)
   const [{ chosen, nowMs }, setShown] = useState<{ chosen: number | null; nowMs: number }>({
     chosen: null,
@@ -100,7 +100,7 @@ function Lane({ protocol, conditions, lane, shows, nowMs }: LaneProps) {
   const title = RACE_PROTOCOLS[protocol].title.replace(/,.*/, '')
   const flying = nowMs < ESSAY_RACE_TIME_RANGE_MS.until ? (lane?.trafficAt(nowMs).flying ?? []) : []
   const steadyMs = nowMs - (nowMs % MEDIAN_EVERY_MS)
-  const median = lane && protocolStatisticsAtTime(lane.record, steadyMs)[shows].median
+  const median = lane && laneStatisticsAtTime(lane.record, steadyMs)[shows].median
   const result =
     median === null || nowMs === ESSAY_RACE_TIME_RANGE_MS.from
       ? ''

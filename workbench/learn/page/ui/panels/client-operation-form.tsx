@@ -44,7 +44,7 @@ function operationOf({ type, key, value, expect, at, consistency, bound }: Draft
 }
 
 /** Suggests the next value to write, so that repeated writes have different values. */
-function following(value: string): string {
+function suggestNextValue(value: string): string {
   if (/^[A-Z]$/.test(value)) return value === 'Z' ? 'A' : String.fromCharCode(value.charCodeAt(0) + 1)
   return /^\d+$/.test(value) ? String((Number(value) + 1) % 1e9) : value
 }
@@ -66,7 +66,7 @@ export const ClientOperationForm = memo(({ clients, servers, chosen }: ComposerP
     event.preventDefault()
     if (client === undefined) return
     void page.player.act({ type: 'client', client, op: operationOf(draft) })
-    if (draft.type === 'put') change({ value: following(draft.value) })
+    if (draft.type === 'put') change({ value: suggestNextValue(draft.value) })
   }
   const { type } = draft
   return (

@@ -39,7 +39,7 @@ const MARKS_MAX = 300
  * Rounds up the duration of the run, so that the timeline's event marks are not redrawn each time the run
  * grows slightly.
  */
-function coarse(spanMs: number): number {
+function roundUpDuration(spanMs: number): number {
   const leap = 10 ** Math.floor(Math.log10(Math.max(1, spanMs))) / 100
   return Math.ceil(spanMs / leap) * leap
 }
@@ -83,7 +83,7 @@ function Scrub({ history }: { readonly history: SimulationTimeline }) {
     <div class="scrub">
       <output ref={time} class="time" aria-label="virtual time" />
       <div class="scrub-track">
-        <Marks marks={history.marks} spanMs={coarse(history.spanMs)} />
+        <Marks marks={history.marks} spanMs={roundUpDuration(history.spanMs)} />
         <input
           ref={input}
           type="range"

@@ -23,7 +23,7 @@ const GRID = [
 ] as const
 
 /** Writes are squares, so that they differ from reads by more than their colour. */
-function mark(
+function drawMark(
   { pen, colours }: CanvasSurface,
   { x, y }: Point,
   purpose: MessagePurpose,
@@ -68,6 +68,6 @@ export function drawLatencyMarks(
   pen.fillRect(left, height - em / 8, x(nowMs) - left, em / 8)
   for (const { request, atMs, tookMs } of record.answers) {
     if (atMs > nowMs) break
-    if (atMs > (drawnMs ?? 0)) mark(surface, { x: x(atMs), y: y(tookMs) }, request.kind, em / 9)
+    if (atMs > (drawnMs ?? 0)) drawMark(surface, { x: x(atMs), y: y(tookMs) }, request.kind, em / 9)
   }
 }

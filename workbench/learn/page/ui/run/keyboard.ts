@@ -27,7 +27,7 @@ function pressOnBoard(page: PageStore, key: string): boolean {
 }
 
 /** @returns whether the key was handled. */
-function press(page: PageStore, key: string): boolean {
+function handleKey(page: PageStore, key: string): boolean {
   const { playbackKeys, state } = page
   const by = MOVES[key]
   if (showsBoard(state) && pressOnBoard(page, key)) return true
@@ -68,7 +68,8 @@ export function listenForShortcuts(page: PageStore): () => void {
     if (event.ctrlKey || event.metaKey || event.altKey || page.state.route.type !== 'board') return
     const target = event.target as HTMLElement
     if (event.defaultPrevented || target.closest(TYPED_IN) !== null) return
-    if ((target === clicked || !needs(target, event.key)) && press(page, event.key)) event.preventDefault()
+    if ((target === clicked || !needs(target, event.key)) && handleKey(page, event.key))
+      event.preventDefault()
   }
   const listening = new AbortController()
   const { signal } = listening
