@@ -79,14 +79,6 @@ import { View, type ViewOptions } from './view.ts'
 import { type Change, Watch, watchWaitMs } from './watch.ts'
 
 const NO_OPTIONS = {}
-
-const putCommand = (key: Bytes, value: Bytes, options: PutOptions): WriteCommand & { type: 'put' } => ({
-  type: 'put',
-  key: parseKeyArgument(key),
-  value: parseValueArgument(value),
-  expiry: parseExpiryOptions(options),
-  condition: parseConditionOptions(options),
-})
 const PAGE_SIZE = 256
 /** Pause before a watch retries a failed request to a chain. */
 const WATCH_PAUSE_MS = 100
@@ -225,14 +217,18 @@ export class Client extends EventEmitter<ClientEvents> {
    * if (!outcome.applied) console.log(`held by ${outcome.current?.text()}`)
    */
   put(key: Bytes, value: Bytes, options: PutOptions = NO_OPTIONS): Promise<WriteOutcome> {
-    if (options === NO_OPTIONS) return runTracedOperation('put', key, () => this.#put(key, value))
-    const call = { name: 'put', key, fields: PUT_OPTION_FIELDS }
-    return this.#calls.write(call, options, () => putCommand(key, value, options), toWriteOutcome)
-  }
-
-  #put(key: Bytes, value: Bytes): Promise<WriteOutcome> {
-    return new Promise((resolve, reject) =>
-      this.#calls.put(putCommand(key, value, NO_OPTIONS), resolve, reject),
+    const command = (): WriteCommand => ({
+      type: 'put',
+      key: parseKeyArgument(key),
+      value: parseValueArgument(value),
+      expiry: parseExpiryOptions(options),
+      condition: parseConditionOptions(options),
+    })
+    return this.#calls.write(
+      { name: 'put', key, fields: PUT_OPTION_FIELDS },
+      options,
+      command,
+      toWriteOutcome,
     )
   }
 

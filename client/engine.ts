@@ -3,7 +3,7 @@ import type { ClientToServerMessage } from '../protocol/client-messages.ts'
 import type { ClusterMap } from '../protocol/cluster.ts'
 import { decodeServerToClientBatch, encodeClientPayloads } from '../protocol/codec/client-codec.ts'
 import { CodecError } from '../protocol/codec/fields.ts'
-import type { VersionedValue, WriteResult } from '../protocol/commands.ts'
+import type { VersionedValue } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import {
   asMillis,
@@ -23,9 +23,7 @@ import type { Address, Transport, TransportEvents } from '../protocol/transport.
 import { type CacheStats, describeCacheRefusal } from './cache-stats.ts'
 import { lookUpCachedValue, wantsDelegation } from './core/delegated-reads.ts'
 import type { MirrorHandle, OperationResult, SubmittedOperation } from './core/events.ts'
-import { FastPath, type FastPathOutbox } from './core/fast-path.ts'
-import type { PutCommand } from './core/fast-puts.ts'
-import type { FastReadOptions } from './core/fast-reads.ts'
+import { FastPath, type FastPathOutbox, type FastReadOptions } from './core/fast-path.ts'
 import { CLIENT_TICK_MS } from './core/limits.ts'
 import type { MirrorItem } from './core/mirrors/items.ts'
 import type { ClientMirror, ClientState } from './core/state.ts'
@@ -74,10 +72,10 @@ const SLOW_TICK_MS = 700
  * reports each operation's result. All requests that are issued in one iteration of the event loop are sent
  * as one batch per server.
  */
-export class ClientEngine implements FastPathOutbox<FastReadCallbacks, OperationResultCallbacks> {
+export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   readonly loop: EventLoop
   readonly #state: ClientState
-  readonly #fastPath: FastPath<FastReadCallbacks, OperationResultCallbacks>
+  readonly #fastPath: FastPath<FastReadCallbacks>
   readonly #bootstrap: ReadonlyMap<string, Address>
   readonly #addresses = new Map<string, Address>()
   #transport: Transport | null = null
@@ -122,7 +120,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks, Operation
   constructor(options: { state: ClientState; bootstrap: ReadonlyMap<string, Address>; loop: EventLoop }) {
     this.loop = options.loop
     this.#state = options.state
-    this.#fastPath = new FastPath<FastReadCallbacks, OperationResultCallbacks>(options.state, this)
+    this.#fastPath = new FastPath<FastReadCallbacks>(options.state, this)
     this.#sleep = options.state.cache === null ? null : this.#newSuspendDetector()
     this.#bootstrap = options.bootstrap
   }
@@ -278,33 +276,20 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks, Operation
     const fastPath = this.#fastPath
     if (wantsDelegation(this.#state)) return false
     if (!fastPath.hasUnsent) fastPath.setNow(this.nowMs())
-    if (!fastPath.reads.begin(key, callbacks, options)) return false
+    if (!fastPath.beginRead(key, callbacks, options)) return false
     if (this.#state.cache !== null) this.#state.cache.misses++
     this.#startTicking()
     const count = ++this.#unsentReadCount
     // Other requests wait for the end of the iteration, because until then their callers may abort them
     // unsent.
     const isHalf = count >= EARLY_SEND_READS && count === this.#answeredCount >> 1
-    if (isHalf && count === this.#unsentCount && count === fastPath.reads.count) this.#sendAll()
+    if (isHalf && count === this.#unsentCount && count === fastPath.count) this.#sendAll()
     return true
   }
 
   completeFastRead(callbacks: FastReadCallbacks, found: VersionedValue | null): void {
     this.#answeredCount++
     callbacks.found(found)
-  }
-
-  /** Sends a put on the fast path. @returns false if the caller must submit it. */
-  beginFastPut(command: PutCommand, callbacks: OperationResultCallbacks, timeoutMs: number): boolean {
-    const fastPath = this.#fastPath
-    if (!fastPath.hasUnsent) fastPath.setNow(this.nowMs())
-    if (!fastPath.puts.begin(command, callbacks, timeoutMs)) return false
-    this.#startTicking()
-    return true
-  }
-
-  completeFastPut(callbacks: OperationResultCallbacks, result: WriteResult): void {
-    callbacks.done(result)
   }
 
   register(callbacks: OperationResultCallbacks): RequestId {

@@ -25,20 +25,18 @@ import {
   parseTimeoutOption,
 } from './arguments.ts'
 import type { MirrorHandle, OperationResult, ReadOperation, RequestDestination } from './core/events.ts'
-import type { PutCommand } from './core/fast-puts.ts'
-import type { FastReadOptions } from './core/fast-reads.ts'
+import type { FastReadOptions } from './core/fast-path.ts'
 import type { ReadPolicy } from './core/read-policy.ts'
 import { runTracedOperation } from './diagnostics.ts'
 import type { ClientEngine, FastReadCallbacks, OperationResultCallbacks } from './engine.ts'
 import type { OptionsSchema } from './fields.ts'
 import { checkOptionFields } from './option-fields.ts'
-import type { CallOptions, GetOptions, ServerStatus, WriteOutcome } from './options.ts'
+import type { CallOptions, GetOptions, ServerStatus } from './options.ts'
 import {
   errorIfCommandRefused,
   errorIfKeyHoldsCollection,
   toServerStatus,
   toStoredValues,
-  toWriteOutcome,
 } from './results.ts'
 import { StoredValue } from './stored-value.ts'
 import { checkTotalKeyBytes, slotOfCommand } from './transaction.ts'
@@ -83,13 +81,6 @@ export class OperationSubmitter {
     if (this.#engine.beginFastRead(key, pending, this.#defaults)) return
     const destination = { type: 'slot', slot: slotOfKey(key) } as const
     this.#submitRead(destination, { type: 'get', keys: [key] }, {}, (result) => pending.done(result), reject)
-  }
-
-  /** Stores a value with this client's defaults: on the fast path, or like any other write. */
-  put(command: PutCommand, resolve: (outcome: WriteOutcome) => void, reject: Failed): void {
-    const pending = new PendingWrite(toWriteOutcome, resolve, reject)
-    if (!this.#engine.beginFastPut(command, pending, this.#defaults.timeoutMs))
-      this.#submitWrite(command, {}, pending)
   }
 
   /** Reads keys of one chain. Exactly one of `done` and `failed` is called. */

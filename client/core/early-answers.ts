@@ -107,10 +107,6 @@ export class EarlyAnswers {
     timed.earlyAtMs = Number.POSITIVE_INFINITY
   }
 
-  isListening(chain: ChainId): boolean {
-    return this.#chainOf(chain).registration !== null
-  }
-
   /** Returns the call of the write that an early answer is for, or 0 if the answer is outdated. */
   onEarlyAnswer(state: ListeningClient, from: string, answer: EarlyAnswer): number {
     const chain = this.#byCall.get(answer.call)

@@ -160,8 +160,3 @@ export interface ClientRng {
   /** Returns a number in [0, 1). */
   next(): number
 }
-
-/** When a request on the fast path was sent. Until it has left, this is the time of its call. */
-export interface Departure {
-  readonly atMs: number
-}

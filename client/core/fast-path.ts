@@ -1,50 +1,81 @@
 /**
- * The first attempt of a plain `get` or `put` bypasses the state machine (docs/internals/chain.md). It has
- * no operation, request or deadline. Unless it gets a prompt and plain answer, the state machine takes the
- * attempt over, and goes on as if it had sent it.
+ * The first attempt of a plain strong `get` bypasses the state machine (docs/internals/chain.md). It has no
+ * operation, request or deadline. Unless it gets a prompt and plain answer, the state machine takes the
+ * attempt over, and goes on as if it had sent it. Writes always go through the state machine.
  */
-import type { Millis } from '../../protocol/ids.ts'
-import type { ClientStateMachineEvent } from './events.ts'
-import { type FastPutOutbox, FastPuts } from './fast-puts.ts'
-import { type FastReadOutbox, FastReads } from './fast-reads.ts'
-import { type ClientState, setClientTime } from './state.ts'
+
+import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
+import { isCollectionRoot } from '../../protocol/collections.ts'
+import { STRONG_READ_OPTIONS, type VersionedValue } from '../../protocol/commands.ts'
+import type { Key, Millis, RequestId, Seq, ServerId } from '../../protocol/ids.ts'
+import { slotOfKey } from '../../protocol/slots.ts'
+import { assignToChain, noteAttemptSent } from './attempts.ts'
+import { CallRing } from './call-ring.ts'
+import type { ClientOutbox, ClientStateMachineEvent, ReadOperation } from './events.ts'
+import type { ReadPolicy } from './read-policy.ts'
+import type { ChainRoute } from './routing.ts'
+import {
+  type ClientState,
+  createPendingRequest,
+  getChainWriteSession,
+  hasRoomForRequest,
+  setClientTime,
+} from './state.ts'
 import { step } from './step.ts'
 
-export type FastPathOutbox<Reader, Writer> = FastReadOutbox<Reader> & FastPutOutbox<Writer>
+/** The options of a read that its client usually sets for all reads. */
+export interface FastReadOptions {
+  readonly policy: ReadPolicy
+  readonly timeoutMs: number
+}
+
+/** @typeParam Caller - whatever the owner needs to answer the caller of a read. */
+export interface FastPathOutbox<Caller> extends ClientOutbox {
+  /** Ends a read with a plain value, or with null if the key is absent. `at` is the commit point. */
+  completeFastRead(caller: Caller, found: VersionedValue | null, at: Seq): void
+  /** Returns the id under which the state machine will complete or fail this read. */
+  register(caller: Caller): RequestId
+}
+
+/** The time at which a batch of reads was sent. Until it has left, this is the time of its first read. */
+interface Departure {
+  atMs: number
+}
+
+interface FastRead<Caller> {
+  readonly call: number
+  readonly key: Key
+  readonly caller: Caller
+  readonly options: FastReadOptions
+  readonly route: ChainRoute
+  readonly server: ServerId
+  readonly departure: Departure
+}
 
 /** Stands before the state machine. All events must pass through it. */
-export class FastPath<Reader, Writer> {
-  readonly reads: FastReads<Reader>
-  readonly puts: FastPuts<Writer>
+export class FastPath<Caller> {
   readonly #state: ClientState
-  readonly #out: FastPathOutbox<Reader, Writer>
-  /**
-   * When the requests of this iteration of the event loop leave. They share it, so the clock is read seldom.
-   */
-  #departure: { atMs: number } | null = null
+  readonly #out: FastPathOutbox<Caller>
+  readonly #ring = new CallRing<FastRead<Caller>>(1024)
+  /** The reads of one iteration of the event loop share this, so that the clock is seldom read. */
+  #departure: Departure | null = null
 
-  constructor(state: ClientState, out: FastPathOutbox<Reader, Writer>) {
+  constructor(state: ClientState, out: FastPathOutbox<Caller>) {
     this.#state = state
     this.#out = out
-    const departure = () => {
-      this.#departure ??= { atMs: state.nowMs }
-      return this.#departure
-    }
-    this.reads = new FastReads(state, out, departure)
-    this.puts = new FastPuts(state, out, departure)
   }
 
-  /** The number of requests that the state machine does not know. */
+  /** The number of reads that the state machine does not know. */
   get count(): number {
-    return this.reads.count + this.puts.count
+    return this.#ring.count
   }
 
-  /** Whether some requests have not left yet. The owner must call `onSent` when they do. */
+  /** Whether some reads have not left yet. The owner must call `onSent` when they do. */
   get hasUnsent(): boolean {
     return this.#departure !== null
   }
 
-  /** Tells the time before the first request of an iteration. */
+  /** Sets the time before the first read of an iteration. */
   setNow(nowMs: Millis): void {
     setClientTime(this.#state, nowMs)
   }
@@ -54,10 +85,103 @@ export class FastPath<Reader, Writer> {
     this.#departure = null
   }
 
-  /** Applies an event as `step` does. The state machine first gets the requests that the event concerns. */
+  /** Sends a strong read of one key. @returns false if the state machine must take it instead. */
+  beginRead(key: Key, caller: Caller, options: FastReadOptions): boolean {
+    const state = this.#state
+    const { routing, nextCall: call } = state
+    const hasRoom = this.#ring.hasRoomFor(call) && hasRoomForRequest(state, key.length)
+    const chain = hasRoom && !state.closed ? routing.chainOfSlot(slotOfKey(key)) : null
+    const route = chain === null ? null : routing.route(chain)
+    if (chain === null || route === null) return false
+    state.outstandingCount++
+    routing.nextRead(state)
+    const { policy } = options
+    const server =
+      state.hotKeys.redirect(key, route, policy) ?? routing.reader(route, policy, state.health, null)
+    if (server === null) {
+      state.outstandingCount--
+      return false
+    }
+    state.nextCall++
+    state.outstandingBytes += key.length
+    this.#departure ??= { atMs: state.nowMs }
+    this.#ring.add({ call, key, caller, options, route, server, departure: this.#departure })
+    const command = { type: 'get', keys: [key] } as const
+    this.#out.send(server, { type: 'read', call, chain, command, options: STRONG_READ_OPTIONS })
+    return true
+  }
+
+  /** Applies an event as the state machine's `step` does. */
   step(event: ClientStateMachineEvent): void {
-    if (this.reads.count > 0 && this.reads.isHandled(event)) return
-    if (this.puts.count > 0 && this.puts.isHandled(event)) return
+    if (this.count > 0 && this.#intercept(event)) return
     step(this.#state, event, this.#out)
+  }
+
+  /** Gives the state machine the reads that an event concerns. @returns true if it need not get the event. */
+  #intercept(event: ClientStateMachineEvent): boolean {
+    const { nowMs } = event
+    if (event.type === 'message') return this.#onMessage(event.message, nowMs)
+    if (event.type === 'close') this.#handOver(() => true)
+    if (event.type === 'down') this.#handOver(({ server }) => server === event.peer)
+    // Mutant: fast-read-waits-for-ever
+    if (event.type === 'tick')
+      this.#handOver(({ departure, options }) => {
+        return nowMs - departure.atMs >= Math.min(this.#state.limits.hedgeMinMs, options.timeoutMs)
+      })
+    return false
+  }
+
+  /** @returns whether the message has completed a read. */
+  #onMessage(message: ServerToClientMessage, nowMs: Millis): boolean {
+    // A map may say that a server no longer answers reads.
+    if (message.type === 'map-reply' || (message.type === 'failed' && message.map !== null))
+      this.#handOver(() => true)
+    const read = this.#ring.get(message.call)
+    if (read === null) return false
+    const result = message.type === 'read-reply' && message.result.type === 'values' ? message.result : null
+    const found = result?.committed ? result.values[0] : undefined
+    if (result === null || found === undefined || (found !== null && isCollectionRoot(found.value))) {
+      this.#adopt(read)
+      return false
+    }
+    const state = this.#state
+    this.#ring.remove(read)
+    setClientTime(state, nowMs)
+    state.outstandingCount--
+    state.outstandingBytes -= read.key.length
+    const latencyMs = nowMs - read.departure.atMs
+    state.health.answered(read.server, latencyMs, read.call)
+    state.hotKeys.answered(read.key, read.server, latencyMs, result.cleanAt)
+    if (state.inOtherCluster.size > 0) state.inOtherCluster.delete(read.server)
+    // Mutant: fast-read-forgets-version
+    if (!state.routing.isLeaderless)
+      getChainWriteSession(state, read.route.config.chain).sawCommitted(result.at)
+    this.#out.completeFastRead(read.caller, found, result.at)
+    return true
+  }
+
+  #handOver(isDue: (read: FastRead<Caller>) => boolean): void {
+    for (const read of this.#ring.filter(isDue)) this.#adopt(read)
+  }
+
+  /** Turns a read into a request of the state machine whose first attempt is in flight. */
+  #adopt(read: FastRead<Caller>): void {
+    const { call, key, caller, options, route, server, departure } = read
+    this.#ring.remove(read)
+    const operation: ReadOperation = {
+      type: 'read',
+      id: this.#out.register(caller),
+      destination: { type: 'slot', slot: slotOfKey(key) },
+      command: { type: 'get', keys: [key] },
+      consistency: STRONG_READ_OPTIONS.consistency,
+      policy: options.policy,
+      timeoutMs: options.timeoutMs,
+      bytes: key.length,
+    }
+    const request = createPendingRequest(this.#state, operation, null)
+    request.deadlineMs = departure.atMs + options.timeoutMs
+    request.epoch = route.config.epoch
+    assignToChain(this.#state, request, route.config.chain)
+    noteAttemptSent(this.#state, request, { server, call, sentAtMs: departure.atMs })
   }
 }

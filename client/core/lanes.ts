@@ -17,7 +17,7 @@ export interface WriteOrderQueueNode<Write> {
   next: WriteOrderQueueNode<Write> | null
 }
 
-export function lanesOf({ lanes, command, destination }: WriteOperation): readonly number[] {
+function lanesOf({ lanes, command, destination }: WriteOperation): readonly number[] {
   if (lanes !== undefined) return lanes
   if ('key' in command && destination.type === 'slot') return [destination.slot]
   return [...new Set(keysOfCommand(command).map(slotOfKey))]
@@ -42,11 +42,6 @@ export class WriteOrderQueues<Write> {
    */
   join(operation: WriteOperation, write: Write): WriteOrderQueueNode<Write>[] {
     return lanesOf(operation).map((lane) => this.#append(lane, write))
-  }
-
-  /** Whether no unfinished write is in the lane of a slot. */
-  isIdle(slot: number): boolean {
-    return this.#lastOfSlot[slot] === null
   }
 
   #append(lane: number, write: Write): WriteOrderQueueNode<Write> {

@@ -38,11 +38,7 @@ export function keepsWaiting(state: ClientState, request: PendingRequest, out: C
 }
 
 /** Notes that an attempt of a write was answered. */
-export function noteWriteProgress(
-  state: ClientState,
-  request: Pick<PendingRequest, 'session' | 'sentAtMs'> & { operation: { bytes: number; timeoutMs: number } },
-  call: number,
-): void {
+export function noteWriteProgress(state: ClientState, request: PendingRequest, call: number): void {
   const { session, operation } = request
   if (session === null) return
   const { progress, window } = session

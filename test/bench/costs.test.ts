@@ -20,7 +20,7 @@ const STEADY = [
  * The costs of each load when it was last made cheaper. Raise a number only for a feature that is worth it.
  */
 const MEASURED: Record<string, Costs> = {
-  '64 writes': { bytes: 793_000, socketWrites: 8, logWrites: 6, clockReads: 63, wakeUps: 13 },
+  '64 writes': { bytes: 970_600, socketWrites: 8, logWrites: 6, clockReads: 125, wakeUps: 13 },
   '64 reads': { bytes: 221_000, socketWrites: 3, logWrites: 0, clockReads: 25, wakeUps: 3 },
   'one read': { bytes: 19_265, socketWrites: 2, logWrites: 0, clockReads: 13, wakeUps: 3 },
   '16 GETs': { bytes: 11_775, socketWrites: 1, logWrites: 0, clockReads: 13, wakeUps: 1 },

@@ -99,7 +99,7 @@ export interface SimClusterShape {
   readonly pace: number
   /** Whether data servers tick less often while they have nothing to do, as real ones do. */
   readonly rests: boolean
-  /** Whether clean reads and plain puts take the fast paths of servers and clients, as real ones do. */
+  /** Whether clean reads take the fast paths of servers and clients, as real ones do. */
   readonly hasFastPath: boolean
   /** When the clients listen for early answers. Real ones do so `if-sooner`. */
   readonly listens: NonNullable<EarlyAnswerOptions['listens']>

@@ -69,24 +69,4 @@ export const BREAKABLE_FAST_PATH_RULES = {
     rule: 'a client remembers the version that a read on the fast path has shown',
     mutant: { change: 'remove', noticed: { story: 'a later eventual read' } },
   },
-  'fast-put-overtakes': {
-    rule: 'a put takes the fast path only if the state machine has no write of its slot',
-    mutant: { change: 'remove', noticed: { story: 'a put stays off the fast path' } },
-  },
-  'fast-put-names-no-other': {
-    rule: 'a put on the fast path names the unfinished one before it in its slot',
-    mutant: { change: () => null, noticed: { story: 'puts of one slot follow each other' } },
-  },
-  'write-overtakes-fast-put': {
-    rule: 'the state machine takes over a put before it sends another write of its slot',
-    mutant: { change: 'remove', noticed: { story: 'a later write of the key names the put' } },
-  },
-  'fast-put-waits-for-ever': {
-    rule: 'the state machine takes over a put whose head is silent',
-    mutant: { change: 'remove', noticed: { story: 'a put on the fast path is repeated' } },
-  },
-  'fast-put-forgets-version': {
-    rule: 'a client remembers the version of a put on the fast path',
-    mutant: { change: 'remove', noticed: { story: 'after a put on the fast path' } },
-  },
 } as const satisfies Readonly<Record<string, BreakableRule>>

@@ -13,7 +13,7 @@ import { readClockAndDetectSuspend } from '../../../client/core/step.ts'
 import type { ClientToServerMessage } from '../../../protocol/client-messages.ts'
 import { decodeMessageBatch, type MessageBatch } from '../../../protocol/codec/batch.ts'
 import { encodeClientPayloads } from '../../../protocol/codec/client-codec.ts'
-import type { VersionedValue, WriteResult } from '../../../protocol/commands.ts'
+import type { VersionedValue } from '../../../protocol/commands.ts'
 import type { StoreError } from '../../../protocol/errors.ts'
 import {
   asMillis,
@@ -69,7 +69,7 @@ interface SimClientOptions extends Pick<EarlyAnswerOptions, 'listens'> {
    * A prefix that the client mirrors. Its strong `get`s of such keys go through the mirror. Default: none.
    */
   readonly mirrors?: Key | undefined
-  /** Whether a plain strong read or put bypasses the state machine if it can. Default: true. */
+  /** Whether a plain strong read bypasses the state machine if it can. Default: true. */
   readonly hasFastPath?: boolean
 }
 
@@ -87,12 +87,12 @@ export interface OperationCallbacks {
  * Runs the real state machine of our own (non-Redis) client in a simulated process. In a real process, the
  * class `ClientEngine` does this job.
  */
-export class SimClient implements FastPathOutbox<OperationCallbacks, OperationCallbacks> {
+export class SimClient implements FastPathOutbox<OperationCallbacks> {
   readonly process: SimProcess
   readonly #options: SimClientOptions
   readonly #losses: Rng
   #state: ClientState | null = null
-  #fastPath: FastPath<OperationCallbacks, OperationCallbacks> | null = null
+  #fastPath: FastPath<OperationCallbacks> | null = null
   #mirror: MirrorHandle | null = null
   #clock: SuspendDetector | null = null
   #transport: SimTransport | null = null
@@ -236,20 +236,14 @@ export class SimClient implements FastPathOutbox<OperationCallbacks, OperationCa
     return this.#mirror !== null || this.#waiters.size + (this.#fastPath?.count ?? 0) > 0
   }
 
-  /** Tries what a real `get` or `put` tries first. @returns false if the state machine must take it. */
+  /** Tries what a real `get` tries first. @returns false if the state machine must take it. */
   #beginsOnFastPath(operation: SubmittedOperation, callbacks: OperationCallbacks): boolean {
     const state = this.#state
     const fastPath = this.#fastPath
     if (state === null || fastPath === null || this.#options.hasFastPath === false) return false
-    if (operation.type === 'status' || operation.destination.type !== 'slot') return false
+    if (operation.type !== 'read' || operation.destination.type !== 'slot') return false
     const nowMs = this.#now()
     fastPath.setNow(nowMs)
-    if (operation.type === 'write') {
-      const { command, lanes, timeoutMs } = operation
-      return (
-        command.type === 'put' && lanes === undefined && fastPath.puts.begin(command, callbacks, timeoutMs)
-      )
-    }
     const key = keyOfStrongGet(operation)
     if (key === null) return false
     const mirror = operation.mirror && state.mirrors.get(operation.mirror)
@@ -257,13 +251,9 @@ export class SimClient implements FastPathOutbox<OperationCallbacks, OperationCa
       ? mirror.find(mirror.items.nameOf(key), nowMs)
       : lookUpCachedValue(state, key, nowMs, this)
     if (found === undefined)
-      return !mirror && !wantsDelegation(state) && fastPath.reads.begin(key, callbacks, operation)
+      return !mirror && !wantsDelegation(state) && fastPath.beginRead(key, callbacks, operation)
     this.completeFastRead(callbacks, found, NO_SEQ)
     return true
-  }
-
-  completeFastPut(callbacks: OperationCallbacks, result: WriteResult): void {
-    this.#answers.push(() => callbacks.done(result))
   }
 
   completeFastRead(callbacks: OperationCallbacks, found: VersionedValue | null, at: Seq): void {
