@@ -8,7 +8,7 @@
  */
 import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
 import type { SessionRequestNumber } from '../../protocol/ids.ts'
-import { InvariantViolation } from '../../protocol/invariants.ts'
+import { invariant } from '../../protocol/invariants.ts'
 import type { ClientState, PendingRequest } from './state.ts'
 
 /**
@@ -32,12 +32,11 @@ function numbersBefore(request: PendingRequest): SessionRequestNumber[] | null {
   for (const { previous } of request.positions) {
     if (previous === null) continue
     const earlier = previous.write
-    // `invariant` would bring the statements of all invariants into the client's package.
-    if (earlier.requestNumber === null || !hasLowerRequestNumber(earlier, request))
-      throw new InvariantViolation(
-        'WriteOrder',
-        `request ${request.requestNumber} cannot name the write before it`,
-      )
+    invariant(
+      'WriteOrder',
+      earlier.requestNumber !== null && hasLowerRequestNumber(earlier, request),
+      () => `request ${request.requestNumber} cannot name the write before it`,
+    )
     if (numbers === null) numbers = [earlier.requestNumber]
     else numbers.push(earlier.requestNumber)
   }

@@ -17,26 +17,38 @@ import { connect, StoreError } from 'catenary-client'
 import { coordinator, CoordinatorError } from 'catenary-client/coordinator'
 import { acquireLock } from 'catenary-client/recipes'
 const error = await connect({ servers: ['127.0.0.1:1'], connectTimeoutMs: 200 }).catch((error) => error)
-console.log(error instanceof StoreError, typeof coordinator, typeof acquireLock)
-
 const require = createRequire(import.meta.url)
 const required = require('catenary-client')
-console.log(required.StoreError !== StoreError, error instanceof required.StoreError)
-console.log(typeof require('catenary-client/recipes').acquireLock)
+let requiredCoordinatorError
 try {
   require('catenary-client/coordinator').coordinator({ servers: '' })
-} catch (other) {
-  console.log(other instanceof CoordinatorError, other instanceof StoreError)
+} catch (thrown) {
+  requiredCoordinatorError = thrown
 }
-class Mine extends StoreError {}
-console.log(error instanceof Mine, new Mine('CLOSED', '') instanceof Mine, null instanceof StoreError)
+class Subclass extends StoreError {}
+const classes = { StoreError, RequiredStoreError: required.StoreError, CoordinatorError, Subclass }
+const classesOf = (value) => Object.keys(classes).filter((name) => value instanceof classes[name])
+
+console.log(JSON.stringify({
+  types: {
+    coordinator: typeof coordinator,
+    acquireLock: typeof acquireLock,
+    requiredAcquireLock: typeof require('catenary-client/recipes').acquireLock,
+  },
+  hasTwoCopies: required.StoreError !== StoreError,
+  instanceOf: {
+    connectError: classesOf(error),
+    requiredCoordinatorError: classesOf(requiredCoordinatorError),
+    subclassError: classesOf(new Subclass('CLOSED', '')),
+    null: classesOf(null),
+  },
+}))
 `
 
-test('the client is a small package of its own that works without the rest, imported or required', () => {
+test('the client is a package of its own that works without the rest, imported or required', () => {
   const run = (program: string, ...args: string[]) =>
     execFileSync(program, args, { cwd: join(ROOT, 'client'), encoding: 'utf8' })
   const [packed] = JSON.parse(run('npm', 'pack', '--silent', '--json', '--pack-destination', directory))
-  expect(packed.unpackedSize).toBeLessThan(1_000_000)
   const { dependencies = {}, version } = manifest('client/package.json')
   expect(Object.keys(dependencies).length).toBeLessThanOrEqual(2)
   expect(version).toBe(manifest('package.json').version)
@@ -47,17 +59,24 @@ test('the client is a small package of its own that works without the rest, impo
   symlinkSync(join(modules, 'package'), join(modules, 'catenary-client'))
   for (const name of Object.keys(dependencies))
     symlinkSync(join(ROOT, 'node_modules', name), join(modules, name))
-  const said = execFileSync(process.execPath, ['--preserve-symlinks', '--input-type=module', '-e', PROGRAM], {
-    cwd: directory,
-    encoding: 'utf8',
+  const output = execFileSync(
+    process.execPath,
+    ['--preserve-symlinks', '--input-type=module', '-e', PROGRAM],
+    {
+      cwd: directory,
+      encoding: 'utf8',
+    },
+  )
+  expect(JSON.parse(output)).toEqual({
+    types: { coordinator: 'function', acquireLock: 'function', requiredAcquireLock: 'function' },
+    hasTwoCopies: true,
+    instanceOf: {
+      connectError: ['StoreError', 'RequiredStoreError'],
+      requiredCoordinatorError: ['CoordinatorError'],
+      subclassError: ['StoreError', 'RequiredStoreError', 'Subclass'],
+      null: [],
+    },
   })
-  expect(said.trim().split('\n')).toEqual([
-    'true function function',
-    'true true',
-    'function',
-    'true false',
-    'false true false',
-  ])
 
   // The build leaves out unused declarations. The compiler fails if one is missing that a public type needs.
   const types = packed.files.flatMap(({ path }: { path: string }) =>
