@@ -13,12 +13,13 @@ import type { TlsSource } from '../transport/tls-options.ts'
 import { awaitUnlessAborted } from './abort.ts'
 import { abortedStoreCallError, throwIfAborted } from './abortable-calls.ts'
 import { badArgumentError, parseReadPolicyOption, parseTimeoutOption } from './arguments.ts'
+import { toBootstrapPeer } from './bootstrap-peers.ts'
 import { Client } from './client.ts'
 import { type ClientLimits, checkClientLimits, DEFAULT_CLIENT_LIMITS } from './core/limits.ts'
 import { type CacheLimits, DEFAULT_CACHE_LIMITS } from './core/read-cache.ts'
 import type { ReadPolicy } from './core/read-policy.ts'
 import { createClientState } from './core/state.ts'
-import { ClientEngine } from './engine.ts'
+import { ClientEngine, type ConnectionFailure } from './engine.ts'
 import { buildNumericOptionsSchema, type OptionsSchema, TLS_OPTION_FIELDS } from './fields.ts'
 import { checkOptionFields } from './option-fields.ts'
 import { Refusals } from './refusals.ts'
@@ -102,7 +103,7 @@ export interface ConnectOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-const CONNECT: OptionsSchema<ConnectOptions> = {
+const CONNECT_OPTION_FIELDS: OptionsSchema<ConnectOptions> = {
   servers: ['array'],
   transport: ['string'],
   cluster: ['string'],
@@ -121,9 +122,9 @@ const CONNECT: OptionsSchema<ConnectOptions> = {
   signal: ['AbortSignal'],
 }
 
-const CLUSTER = 'catenary'
-const TIMEOUT_MS = 10_000
-const CONNECT_TIMEOUT_MS = 5_000
+const DEFAULT_CLUSTER = 'catenary'
+const DEFAULT_TIMEOUT_MS = 10_000
+const DEFAULT_CONNECT_TIMEOUT_MS = 5_000
 /** The ways to write the address at which `catenary dev` listens by default. */
 const DEV_ADDRESSES = [`127.0.0.1:${DEFAULT_NATIVE_PORT}`, `localhost:${DEFAULT_NATIVE_PORT}`]
 
@@ -172,19 +173,20 @@ export async function connect(
       'connect: a URL is for tcp; over another transport, give the ids of servers as servers',
     )
   const options = servers === undefined ? mergeUrlOptions(url, given) : { ...given, servers }
-  const timeoutMs = parseTimeoutOption(options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS)
+  const timeoutMs = parseTimeoutOption(options.connectTimeoutMs ?? DEFAULT_CONNECT_TIMEOUT_MS)
   const beganMs = nodeEventLoop.timers.nowMs()
   const needsSurvey = transport === 'tcp' && options.servers.length > 1
-  if (!needsSurvey) return connectOverTransport(options, dialler(options), { maps: [], beganMs })
+  if (!needsSurvey)
+    return connectOverTransport(options, createTransportOpener(options), { maps: [], beganMs })
   const refusals = new Refusals(addressesOf(options.servers).keys())
   const maps = mapsOfOneCluster(await surveyServers(options, timeoutMs, refusals), options.clusterId)
-  return connectOverTransport(options, dialler(options), { maps, refusals, beganMs })
+  return connectOverTransport(options, createTransportOpener(options), { maps, refusals, beganMs })
 }
 
-/** Returns the map of each address in `servers` that answers, by that address. For tcp only. @internal */
+/** Returns the map of each address in `servers` that answers, by that address. It needs tcp. @internal */
 export function surveyServers(options: ConnectOptions, timeoutMs: number, refusals?: Refusals) {
   throwIfAborted('connect', options.signal)
-  return surveyAddresses(addressesOf(options.servers), dialler(options), {
+  return surveyAddresses(addressesOf(options.servers), createTransportOpener(options), {
     timeoutMs,
     signal: options.signal,
     clusterId: options.clusterId,
@@ -193,7 +195,7 @@ export function surveyServers(options: ConnectOptions, timeoutMs: number, refusa
 }
 
 /** The result of asking the servers for their maps, which `connect` does before it starts the engine. */
-interface Survey {
+interface SurveyResult {
   /** Maps of one cluster, which servers have sent. */
   readonly maps: readonly ClusterMap[]
   readonly refusals?: Refusals
@@ -201,7 +203,7 @@ interface Survey {
 }
 
 function checkOptions(options: Partial<ConnectOptions>): void {
-  checkOptionFields('connect', options, CONNECT)
+  checkOptionFields('connect', options, CONNECT_OPTION_FIELDS)
   const { servers = [], tls, cache, limits = {} } = options
   if (!servers.every((server) => typeof server === 'string'))
     throw badArgumentError('servers: name them in an array of strings')
@@ -217,13 +219,13 @@ function checkOptions(options: Partial<ConnectOptions>): void {
 }
 
 /** Returns a function that opens the configured transport, under a random client name. @internal */
-export function dialler(options: ConnectOptions): OpenTransport {
-  const { transport = 'tcp', cluster = CLUSTER, tls } = options
+export function createTransportOpener(options: ConnectOptions): OpenTransport {
+  const { transport = 'tcp', cluster = DEFAULT_CLUSTER, tls } = options
   const self = `client-${randomBytes(8).toString('hex')}`
-  const proof = proofOf(options)
+  const credentials = toCredentials(options)
   if (tls !== undefined && transport !== 'tcp')
     throw badArgumentError('tls is for tcp: over nats, put it into the transport (nats://host:port?ca=FILE)')
-  const security = { ...proof, ...(tls !== undefined && { tls }) }
+  const security = { ...(credentials !== null && { credentials }), ...(tls !== undefined && { tls }) }
   // An idle client keeps one connection open, to receive updates of the cluster map. `unref` lets the process
   // exit although that connection is open.
   return (events) => openClientTransport({ transport, self, cluster, events, unref: true, ...security })
@@ -233,84 +235,94 @@ export function dialler(options: ConnectOptions): OpenTransport {
 export async function connectOverTransport(
   options: ConnectOptions,
   open: OpenTransport,
-  survey?: Survey,
+  survey?: SurveyResult,
 ): Promise<Client> {
-  const timeoutMs = parseTimeoutOption(options.timeoutMs ?? TIMEOUT_MS)
+  const timeoutMs = parseTimeoutOption(options.timeoutMs ?? DEFAULT_TIMEOUT_MS)
   const readPolicy = parseReadPolicyOption(options.readPolicy ?? 'spread')
   return new Client({ engine: await startClientEngine(options, open, survey), timeoutMs, readPolicy })
 }
 
 /**
- * Starts an `ClientEngine`, the callback-based layer below `Client`. A load generator uses the engine
+ * Starts a `ClientEngine`, the callback-based layer below `Client`. A load generator uses the engine
  * directly, to avoid the cost of a promise per operation.
  * @internal
  */
 export async function startClientEngine(
   options: ConnectOptions,
-  open = dialler(options),
-  { maps, beganMs, ...survey }: Survey = { maps: [], beganMs: nodeEventLoop.timers.nowMs() },
+  open = createTransportOpener(options),
+  { maps, beganMs, ...survey }: SurveyResult = { maps: [], beganMs: nodeEventLoop.timers.nowMs() },
 ): Promise<ClientEngine> {
-  const { transport: kind = 'tcp', zone = null, exactlyOnce = true, limits, signal } = options
+  const { signal } = options
   throwIfAborted('connect', signal)
-  const connectTimeoutMs = parseTimeoutOption(options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS)
-  const addresses = kind === 'tcp' ? addressesOf(options.servers) : new Map<string, Address>()
-  const bootstrap = kind === 'tcp' ? [...addresses.keys()] : options.servers.map(toServerName)
+  const timeoutMs = parseTimeoutOption(options.connectTimeoutMs ?? DEFAULT_CONNECT_TIMEOUT_MS)
+  const addresses = usesTcp(options) ? addressesOf(options.servers) : new Map<string, Address>()
+  const bootstrap = usesTcp(options) ? [...addresses.keys()] : options.servers.map(toServerId)
   if (bootstrap.length === 0) throw badArgumentError('servers: name at least one')
   const refusals = survey.refusals ?? new Refusals(bootstrap)
-  const rng = { next: Math.random }
   const state = createClientState({
     bootstrap,
-    rng,
-    zone,
+    rng: { next: Math.random },
+    zone: options.zone ?? null,
     site: options.site,
-    exactlyOnce,
-    mayLoseMessages: kind !== 'tcp',
-    limits: toClientLimits(limits),
+    exactlyOnce: options.exactlyOnce ?? true,
+    mayLoseMessages: !usesTcp(options),
+    limits: toClientLimits(options.limits),
     clusterId: options.clusterId,
     cache: toCacheLimits(options.cache ?? false),
   })
   const engine = new ClientEngine({ state, bootstrap: addresses, loop: nodeEventLoop })
-  const aborted = (by: AbortSignal) => abortedStoreCallError('connect', by)
+  const abortError = (aborted: AbortSignal) => abortedStoreCallError('connect', aborted)
   const opening = Promise.resolve(open(engine.events))
-  const transport = await awaitUnlessAborted(opening, signal, aborted).catch((error: unknown) => {
+  const transport = await awaitUnlessAborted(opening, signal, abortError).catch((error: unknown) => {
     opening.then((late) => late.close()).catch(() => {}) // the caller already gets an error
     throw error
   })
-  const isDev =
-    options.user === undefined && options.servers.every((server) => DEV_ADDRESSES.includes(server))
   try {
-    const endsIfRefused = isDev && options.connectTimeoutMs === undefined
-    const leftMs = connectTimeoutMs - (nodeEventLoop.timers.nowMs() - beganMs)
-    const isKnown = await awaitUnlessAborted(
-      engine.start(transport, leftMs, { endsIfRefused, maps, refusals }),
-      signal,
-      aborted,
-    )
-    if (isKnown && state.cache !== null && !state.routing.delegates)
+    const endsIfNothingListens = isDevStore(options) && options.connectTimeoutMs === undefined
+    const leftMs = timeoutMs - (nodeEventLoop.timers.nowMs() - beganMs)
+    const starting = engine.start(transport, leftMs, { endsIfNothingListens, maps, refusals })
+    const hasMap = await awaitUnlessAborted(starting, signal, abortError)
+    if (!hasMap) throw noMapError(options, refusals, engine.lastFailure)
+    if (state.cache !== null && !engine.hasDelegations)
       throw badArgumentError(`cache: ${unsupportedFeatureMessage('delegations')}`)
-    if (isKnown) return engine
-    const { text } = refusals
-    const lastFailure =
-      refusals.atTimeout ??
-      (text === '' || engine.lastFailure instanceof StoreError
-        ? engine.lastFailure
-        : new Error(`${text}; the others have not answered`))
-    if (lastFailure instanceof StoreError)
-      throw new StoreError(lastFailure.code, `connect: ${lastFailure.message}`)
-    const servers = options.servers.join(', ')
-    if (isDev && engine.wasRefused) {
-      const message = `connect: no store listens at ${servers}; start one with \`npx catenary dev\`, or give the URL of another`
-      const code = endsIfRefused ? 'CONNECTION_LOST' : 'TIMEOUT'
-      throw new StoreError(code, message, { outcome: 'definite', cause: lastFailure })
-    }
-    const why = lastFailure === undefined ? '' : ` (${lastFailure.message})`
-    const message = `connect: none of ${servers} reported any chain within ${connectTimeoutMs} ms${why}`
-    throw new StoreError('TIMEOUT', message, { outcome: 'definite', cause: lastFailure })
+    return engine
   } catch (error) {
     await engine.close()
     throw error
   }
 }
+
+/** Returns the error that best explains why no server has sent a map. */
+function noMapError(
+  options: ConnectOptions,
+  refusals: Refusals,
+  failure: ConnectionFailure | null,
+): StoreError {
+  const refusal = refusals.atTimeout
+  if (refusal !== null) return new StoreError(refusal.code, `connect: ${refusal.message}`)
+  if (failure?.type === 'other-cluster') return new StoreError('OTHER_CLUSTER', `connect: ${failure.reason}`)
+
+  const servers = options.servers.join(', ')
+  const reason = refusals.byPeer.size > 0 ? `${refusals.text}; the others have not answered` : failure?.reason
+  const details = {
+    outcome: 'definite',
+    cause: reason === undefined ? undefined : new Error(reason),
+  } as const
+  if (failure?.type === 'nothing-listens' && isDevStore(options)) {
+    const hasWaited = options.connectTimeoutMs !== undefined
+    const message = `connect: no store listens at ${servers}; start one with \`npx catenary dev\`, or give the URL of another`
+    return new StoreError(hasWaited ? 'TIMEOUT' : 'CONNECTION_LOST', message, details)
+  }
+  const timeoutMs = options.connectTimeoutMs ?? DEFAULT_CONNECT_TIMEOUT_MS
+  const message = `connect: none of ${servers} reported any chain within ${timeoutMs} ms`
+  return new StoreError('TIMEOUT', reason === undefined ? message : `${message} (${reason})`, details)
+}
+
+const usesTcp = ({ transport = 'tcp' }: ConnectOptions): boolean => transport === 'tcp'
+
+/** Whether the options name the store that `catenary dev` starts by default. */
+const isDevStore = ({ user, servers }: ConnectOptions): boolean =>
+  user === undefined && servers.every((server) => DEV_ADDRESSES.includes(server))
 
 function toClientLimits(limits: Partial<ClientLimits> = {}): ClientLimits {
   try {
@@ -328,23 +340,21 @@ function toCacheLimits(cache: boolean | Partial<CacheLimits>): CacheLimits | nul
   return limits
 }
 
-function proofOf({ user, password, transport = 'tcp' }: ConnectOptions): {
-  credentials?: PasswordCredentials
-} {
-  if (user === undefined && password === undefined) return {}
+function toCredentials({ user, password, transport = 'tcp' }: ConnectOptions): PasswordCredentials | null {
+  if (user === undefined && password === undefined) return null
   if (user === undefined || password === undefined || user === '')
     throw badArgumentError('user and password must be given together')
   if (transport !== 'tcp')
     throw badArgumentError('user and password are for tcp: over nats, log in at the broker')
-  return { credentials: { user, password } }
+  return { user, password }
 }
 
 /**
- * Parses the `servers` option into a map from peer name to address. The servers' ids are not known yet, so
- * each is named `@host:port`. @internal
+ * Parses the `servers` option into a map from the names of bootstrap peers to their addresses.
+ * @internal
  */
 export function addressesOf(servers: readonly string[]): Map<string, Address> {
-  return new Map(servers.map((server) => [`@${server}`, toAddress(server)]))
+  return new Map(servers.map((server) => [toBootstrapPeer(server), toAddress(server)]))
 }
 
 function toAddress(server: string): Address {
@@ -353,7 +363,7 @@ function toAddress(server: string): Address {
   throw badArgumentError(`server ${JSON.stringify(server)}: use host:port, or [address]:port for IPv6`)
 }
 
-function toServerName(server: string): string {
+function toServerId(server: string): string {
   if (isValidNodeId(server)) return server
   throw badArgumentError(`server ${JSON.stringify(server)}: over nats, use the ids of servers`)
 }

@@ -41,7 +41,13 @@ export interface FastReadCallbacks extends OperationResultCallbacks {
   found(value: VersionedValue | null): void
 }
 
-/** Hears of the engine's connections and maps. It must not call the engine back, except to read from it. */
+/** The reason why the client could not use a server. */
+export interface ConnectionFailure {
+  readonly type: 'nothing-listens' | 'connection-lost' | 'other-cluster'
+  readonly reason: string
+}
+
+/** Observes the engine's connections and maps. It must not call the engine back, except to read from it. */
 export interface ClientEngineObserver {
   /** While this is true, the engine looks for changes every second, even if it is idle. */
   readonly hasListeners: boolean
@@ -51,7 +57,7 @@ export interface ClientEngineObserver {
   onMap(configs: readonly ChainConfig[]): void
 }
 
-/** Hears of one mirror. It must not call the engine back. */
+/** Observes one mirror. It must not call the engine back. */
 interface MirrorObserver {
   onChange(key: Key, item: MirrorItem | null): void
   onEnd(error: StoreError): void
@@ -79,7 +85,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   readonly #bootstrap: ReadonlyMap<string, Address>
   readonly #addresses = new Map<string, Address>()
   #transport: Transport | null = null
-  readonly #waiters = new ShortLivedEntryMap<RequestId, OperationResultCallbacks>()
+  readonly #callbacks = new ShortLivedEntryMap<RequestId, OperationResultCallbacks>()
   /**
    * The messages for each server that will be sent together at the end of this iteration of the event loop.
    */
@@ -97,18 +103,16 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
    */
   #ticker: TimerHandle | null = null
   #slowTicker: TimerHandle | null = null
-  #sleep: SuspendDetector | null
+  #suspendDetector: SuspendDetector | null
   readonly #mirrors = new Map<MirrorHandle, MirrorObserver>()
   /** Peers for which `transport.send` has returned false, and so has dropped our messages. */
-  #refused: string[] = []
-  /** Why the last connection ended or could not be made. */
-  lastFailure: Error | undefined = undefined
+  #peersWithDroppedMessages: string[] = []
+  /** The latest failure at any server. `connect` reports it if no map arrives. */
+  lastFailure: ConnectionFailure | null = null
   observer: ClientEngineObserver | null = null
-  /** Whether the last connection failed because nothing listens at its address. */
-  wasRefused = false
   #whenReady: {
-    readonly atMostMs: number
-    readonly endsIfRefused: boolean
+    readonly deadlineMs: number
+    readonly endsIfNothingListens: boolean
     readonly ready: (known: boolean) => void
     readonly refusals: Refusals
   } | null = null
@@ -121,7 +125,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     this.loop = options.loop
     this.#state = options.state
     this.#fastPath = new FastPath<FastReadCallbacks>(options.state, this)
-    this.#sleep = options.state.cache === null ? null : this.#newSuspendDetector()
+    this.#suspendDetector = options.state.cache === null ? null : this.#newSuspendDetector()
     this.#bootstrap = options.bootstrap
   }
 
@@ -137,25 +141,25 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   get events(): TransportEvents {
     return {
       onPayload: (from, payload) => this.#onPayload(from, payload),
-      onDown: (peer, reason, isRefused) => this.#onDown(peer, reason, isRefused),
+      onDown: (peer, reason, nothingListens) => this.#onDown(peer, reason, nothingListens),
       onRefused: (peer, reason, code, isProved = false) => this.#onRefused(peer, { reason, code, isProved }),
     }
   }
 
   /**
    * Waits for the first map. Resolves with false if no server has sent one within `timeoutMs`, or as soon as
-   * the `refusals`, which it adds to, are final. With `endsIfRefused`, it also does so as soon as nothing
+   * the `refusals`, which it adds to, are final. With `endsIfNothingListens`, it also does so as soon as nothing
    * listens at an address. It begins with `maps`, if they are given.
    */
   start(
     transport: Transport,
     timeoutMs: number,
     {
-      endsIfRefused = false,
+      endsIfNothingListens = false,
       maps = [],
       refusals = new Refusals(this.#state.bootstrap),
     }: {
-      readonly endsIfRefused?: boolean
+      readonly endsIfNothingListens?: boolean
       readonly maps?: readonly ClusterMap[]
       readonly refusals?: Refusals
     } = {},
@@ -165,7 +169,12 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     this.#slowTicker = this.loop.timers.every(SLOW_TICK_MS, () => this.#onSlowTick())
     this.#slowTicker.unref?.()
     return new Promise((ready) => {
-      this.#whenReady = { atMostMs: this.loop.timers.nowMs() + timeoutMs, endsIfRefused, ready, refusals }
+      this.#whenReady = {
+        deadlineMs: this.loop.timers.nowMs() + timeoutMs,
+        endsIfNothingListens,
+        ready,
+        refusals,
+      }
       for (const map of maps) this.learnMap(map)
       this.#fastPath.step({ type: 'start', nowMs: this.nowMs() })
       this.#startTicking()
@@ -175,9 +184,9 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
 
   /** Returns the monotonic time. Only a cache or a mirror has to notice suspensions of the machine. */
   nowMs(): Millis {
-    return this.#sleep === null
+    return this.#suspendDetector === null
       ? asMillis(this.loop.timers.nowMs())
-      : readClockAndDetectSuspend(this.#state, this.#sleep, this)
+      : readClockAndDetectSuspend(this.#state, this.#suspendDetector, this)
   }
 
   /** The id of the cluster that this client uses, or null while it is not known yet. */
@@ -245,7 +254,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
 
   /** @throws {StoreError} `CLOSED`: the client is closed. */
   openMirror(mirror: MirrorHandle, observer: MirrorObserver): ClientMirror {
-    this.#sleep ??= this.#newSuspendDetector()
+    this.#suspendDetector ??= this.#newSuspendDetector()
     this.#fastPath.step({ type: 'mirror', nowMs: this.nowMs(), mirror, isOpen: true })
     const opened = this.#state.mirrors.get(mirror)
     if (opened === undefined) throw new StoreError('CLOSED', 'mirror: the client is closed')
@@ -294,14 +303,14 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
 
   register(callbacks: OperationResultCallbacks): RequestId {
     const id = this.newId()
-    this.#waiters.set(id, callbacks)
+    this.#callbacks.set(id, callbacks)
     return id
   }
 
   submit(operation: SubmittedOperation, callbacks: OperationResultCallbacks, isAbortable = false): void {
-    this.#waiters.set(operation.id, callbacks)
+    this.#callbacks.set(operation.id, callbacks)
     this.#fastPath.step({ type: 'submit', nowMs: this.nowMs(), operation, isAbortable })
-    if (this.#ticker === null && this.#waiters.size > 0) this.#startTicking()
+    if (this.#ticker === null && this.#callbacks.size > 0) this.#startTicking()
   }
 
   /** Fails operations that were submitted as abortable, unless they have ended. */
@@ -361,22 +370,22 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   }
 
   complete(id: RequestId, result: OperationResult): void {
-    const callbacks = this.#waiters.get(id)
-    this.#waiters.delete(id)
+    const callbacks = this.#callbacks.get(id)
+    this.#callbacks.delete(id)
     callbacks?.done(result)
   }
 
   fail(id: RequestId, error: StoreError): void {
-    const callbacks = this.#waiters.get(id)
-    this.#waiters.delete(id)
+    const callbacks = this.#callbacks.get(id)
+    this.#callbacks.delete(id)
     callbacks?.failed(error)
   }
 
   #endIteration(): void {
     this.#isSendPlanned = false
     this.#sendAll()
-    if (this.#refused.length === 0) return
-    for (const peer of new Set(this.#refused.splice(0)))
+    if (this.#peersWithDroppedMessages.length === 0) return
+    for (const peer of new Set(this.#peersWithDroppedMessages.splice(0)))
       this.#onDown(peer, 'its queue is full, or its address unknown')
   }
 
@@ -392,7 +401,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   #sendBatch(peer: string, batch: ClientToServerMessage[]): void {
     for (const part of splitClientBatch(batch.splice(0)))
       for (const payload of encodeClientPayloads(part, this.clusterId ?? ''))
-        if (this.#transport?.send(peer, payload) === false) this.#refused.push(peer)
+        if (this.#transport?.send(peer, payload) === false) this.#peersWithDroppedMessages.push(peer)
   }
 
   #onPayload(from: string, payload: Uint8Array): void {
@@ -401,7 +410,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     try {
       for (const message of decodeServerToClientBatch(payload)) {
         if (message.type === 'failed' && message.failure.code === 'OTHER_CLUSTER')
-          this.lastFailure = new StoreError('OTHER_CLUSTER', `${from}: ${message.failure.message}`)
+          this.lastFailure = { type: 'other-cluster', reason: `${from}: ${message.failure.message}` }
         this.#fastPath.step({ type: 'message', nowMs, from, message })
         if (message.type === 'map-reply' || (message.type === 'failed' && message.map !== null))
           this.observer?.onMap(this.configs)
@@ -423,11 +432,10 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     this.#checkReady()
   }
 
-  #onDown(peer: string, reason: string, isRefused = false): void {
-    this.lastFailure = new Error(reason)
+  #onDown(peer: string, reason: string, nothingListens = false): void {
+    this.lastFailure = { type: nothingListens ? 'nothing-listens' : 'connection-lost', reason }
     // We close connections ourselves to bootstrap peers, and to servers that have left the map.
     if (this.#addresses.has(peer)) this.observer?.onDown(peer, reason)
-    this.wasRefused = isRefused
     this.#fastPath.step({ type: 'down', nowMs: this.nowMs(), peer, reason })
   }
 
@@ -457,7 +465,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   #onTick(): void {
     this.#fastPath.step({ type: 'tick', nowMs: this.nowMs() })
     this.#checkReady()
-    const isBusy = this.#waiters.size + this.#fastPath.count + this.#mirrors.size > 0
+    const isBusy = this.#callbacks.size + this.#fastPath.count + this.#mirrors.size > 0
     if (isBusy || this.#whenReady !== null || this.#ticker === null) return
     this.#ticker.cancel()
     this.#ticker = null
@@ -467,7 +475,9 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     const waiting = this.#whenReady
     if (waiting === null) return
     const { known } = this.#state.routing
-    const isOver = this.loop.timers.nowMs() >= waiting.atMostMs || (waiting.endsIfRefused && this.wasRefused)
+    const nothingListens = this.lastFailure?.type === 'nothing-listens'
+    const isOver =
+      this.loop.timers.nowMs() >= waiting.deadlineMs || (waiting.endsIfNothingListens && nothingListens)
     if (!known && !isOver && waiting.refusals.final === null) return
     this.#whenReady = null
     waiting.ready(known)

@@ -4,6 +4,7 @@
  */
 import { StoreError } from '../protocol/errors.ts'
 import type { HandshakeRefusal } from '../protocol/transport.ts'
+import { describePeer } from './bootstrap-peers.ts'
 
 export interface Refusal {
   readonly reason: string
@@ -42,11 +43,11 @@ export class Refusals {
     return this.#errorIf(this.byPeer.size > this.#peers.size / 2)
   }
 
-  /** Says who has refused, and why. Empty if nobody has. */
+  /** Says who has refused, and why. */
   get text(): string {
     return [...this.byPeer]
       .map(([peer, { reason }]) => {
-        const name = peer.replace(/^@/, '')
+        const name = describePeer(peer)
         return reason.startsWith(name) ? reason : `${name}: ${reason}`
       })
       .sort()

@@ -1,11 +1,12 @@
-/** The survey by which commands learn about servers. It is no part of the client's package. */
+/** The survey by which commands learn about servers. It is not part of the client's package. */
 
 import { formatAddress } from '../protocol/address.ts'
 import type { ServerToClientMessage } from '../protocol/client-messages.ts'
 import { parseJsonWithSchema } from '../protocol/json.ts'
 import { adminTicketSchema, ticketReplyCaSchema } from '../protocol/ticket.ts'
 import { nodeTimers } from '../transport/node-timers.ts'
-import { addressesOf, type ConnectOptions, dialler } from './connect.ts'
+import { toBootstrapPeer } from './bootstrap-peers.ts'
+import { addressesOf, type ConnectOptions, createTransportOpener } from './connect.ts'
 import { toServerStatus } from './results.ts'
 import { mayStillAnswer, readMap, Survey, type SurveyedServer, type SurveyOptions } from './survey.ts'
 
@@ -16,7 +17,7 @@ interface StatusSurveyOptions extends SurveyOptions {
 }
 
 /** A request for a status is repeated after this long. */
-const AGAIN_MS = 250
+const RETRY_MS = 250
 const CALLS = { ticket: 1, status: 2 } as const
 
 /**
@@ -37,16 +38,16 @@ export async function askServersForStatus(
     (message, server) => readStatus(message, server, options),
   )
   const peers = hasAddresses ? addressesOf(servers) : new Map(servers.map((id) => [id, null]))
-  const open = dialler(connect)
-  const again = nodeTimers.every(AGAIN_MS, () => survey.askAgain())
+  const open = createTransportOpener(connect)
+  const retryTimer = nodeTimers.every(RETRY_MS, () => survey.askAgain())
   const onChange = ({ map }: SurveyedServer) => {
     if (isEnough?.(survey.all)) return true
     for (const [id, address] of Object.entries(map?.addresses ?? {}))
-      if (hasAddresses) survey.add(`@${formatAddress(address)}`, address)
+      if (hasAddresses) survey.add(toBootstrapPeer(formatAddress(address)), address)
       else survey.add(id, null)
     return !survey.all.some(mayStillAnswer)
   }
-  await survey.run(peers, open, onChange).finally(() => again.cancel())
+  await survey.run(peers, open, onChange).finally(() => retryTimer.cancel())
   return survey.all
 }
 

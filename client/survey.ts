@@ -15,6 +15,7 @@ import type { Address, Transport, TransportEvents } from '../protocol/transport.
 import { nodeTimers } from '../transport/node-timers.ts'
 import { awaitUnlessAborted } from './abort.ts'
 import { abortedStoreCallError } from './abortable-calls.ts'
+import { describePeer } from './bootstrap-peers.ts'
 import type { Refusal, Refusals } from './refusals.ts'
 
 /** The result of a survey for one server. */
@@ -47,8 +48,8 @@ export interface SurveyOptions {
 type Peers = ReadonlyMap<string, Address | null>
 export type OpenTransport = (events: TransportEvents) => Promise<Transport> | Transport
 
-/** Once one server has sent its map, the others get this long. It is what a silent address costs. */
-const OTHERS_MS = 1000
+/** Once one server has sent its map, the others get this long. So a silent address delays us this long. */
+const WAIT_FOR_OTHERS_MS = 1000
 /** The number of the request for the map. It is the last request, so its answer comes last. */
 const MAP_CALL = 3
 
@@ -68,7 +69,7 @@ export async function surveyAddresses(
   const survey = new Survey([], options)
   await survey.run(peers, open, ({ map, refusal }) => {
     // The refusal of an unknown server must not shorten the time of the others.
-    if (map !== null || refusal?.isProved) survey.endAfter(OTHERS_MS)
+    if (map !== null || refusal?.isProved) survey.endAfter(WAIT_FOR_OTHERS_MS)
     const isWanted = map !== null && map.clusterId === options.clusterId && map.chains.length > 0
     const listed = isWanted ? Object.values(map.addresses).map(formatAddress) : []
     return survey.all.every(({ state, address }) => state !== 'waiting' || listed.includes(address))
@@ -106,7 +107,7 @@ export class Survey {
     return [...this.servers.values()]
   }
 
-  /** @param onChange - is called with each server that has news. It returns whether the survey is over. */
+  /** @param onChange - is called with each server whose state has changed. It returns whether the survey is over. */
   async run(peers: Peers, open: OpenTransport, onChange: (server: SurveyedServer) => boolean): Promise<void> {
     if (peers.size === 0) return
     const ended = new Promise<void>((resolve) => {
@@ -142,7 +143,7 @@ export class Survey {
   add(peer: string, address: Address | null): void {
     if (this.#transport === null || this.servers.has(peer)) return
     const unknown = { state: 'waiting', error: 'no answer', map: null, status: null, ticket: null } as const
-    this.servers.set(peer, { address: peer.replace(/^@/, ''), ...unknown })
+    this.servers.set(peer, { address: describePeer(peer), ...unknown })
     if (address !== null) this.#transport.setAddress(peer, address)
     this.#ask(peer)
   }
