@@ -40,18 +40,20 @@ export class AbortableCalls {
       return callbacks.failed(abortedStoreCallError(describeOperationForError(operation), signal))
     const { ids, stopListening } = this.#groups.get(signal) ?? this.#newGroup(signal)
     ids.add(operation.id)
-    const ending =
-      <Ending>(report: (ending: Ending) => void) =>
-      (result: Ending) => {
-        ids.delete(operation.id)
-        if (ids.size === 0) {
-          this.#groups.delete(signal)
-          stopListening()
-        }
-        report(result)
-      }
-    const done = ending((result: OperationResult) => callbacks.done(result))
-    const failed = ending((error: StoreError) => callbacks.failed(error))
+    const leaveGroup = () => {
+      ids.delete(operation.id)
+      if (ids.size > 0) return
+      this.#groups.delete(signal)
+      stopListening()
+    }
+    const done = (result: OperationResult) => {
+      leaveGroup()
+      callbacks.done(result)
+    }
+    const failed = (error: StoreError) => {
+      leaveGroup()
+      callbacks.failed(error)
+    }
     this.#engine.submit(operation, { done, failed }, true)
   }
 

@@ -8,7 +8,7 @@ import { KEY_BYTES_MAX, MILLIS_MAX, VALUE_BYTES_MAX } from '../protocol/limits.t
 import type { RedisCommandArguments } from '../protocol/programs.ts'
 import { withoutUrlLogin } from '../protocol/url-login.ts'
 import { READ_POLICIES, type ReadPolicy } from './core/read-policy.ts'
-import { type OptionFieldType, whyInvalidOptions } from './fields.ts'
+import { type OptionKind, whyInvalidOptions } from './fields.ts'
 
 /** Keys and values: a string stands for its UTF-8 bytes. */
 export type Bytes = string | Uint8Array
@@ -48,7 +48,7 @@ export interface ConditionOptions {
   readonly ifVersion?: number
 }
 
-export const SCAN_PAGE_SIZE_MAX = 10_000
+const SCAN_PAGE_SIZE_MAX = 10_000
 /**
  * The longest timeout that a caller may give. A longer one could make retries unsafe: a chain recognises a
  * retried write only while it remembers the client's session, and it forgets idle sessions.
@@ -59,7 +59,7 @@ const ASCII = /^[\0-\x7f]*$/
 
 export const badArgumentError = (message: string) => new StoreError('BAD_ARGUMENT', withoutUrlLogin(message))
 
-/** A key as a byte string. @throws {StoreError} `BAD_ARGUMENT`, `TOO_LARGE`. */
+/** Returns a key as a byte string. @throws {StoreError} `BAD_ARGUMENT`, `TOO_LARGE`. */
 export function parseKeyArgument(key: Bytes): Key {
   const bytes = toByteString(key, 'a key')
   if (bytes.length === 0) throw badArgumentError(`the key is empty; a key has 1 to ${KEY_BYTES_MAX} bytes`)
@@ -95,7 +95,8 @@ export function parseValueArgument(value: Bytes): Uint8Array {
 /** Packs the arguments of a Redis command into one buffer. @internal */
 export function packRedisArguments(parts: readonly Bytes[]): RedisCommandArguments {
   const values = parts.map(parseValueArgument)
-  const [starts, ends]: [number[], number[]] = [[], []]
+  const starts: number[] = []
+  const ends: number[] = []
   let at = 0
   for (const { length } of values) {
     starts.push(at)
@@ -112,7 +113,7 @@ export function parseReadConsistencyOption(option: ConsistencyOption | undefined
   if (option === undefined || option === 'strong') return STRONG
   if (option === 'eventual') return EVENTUAL
   if (hasOnly(option, 'maxAgeMs', ['number'])) {
-    return { type: 'bounded-age', maxAgeMs: asMillis(positive('maxAgeMs', option.maxAgeMs)) }
+    return { type: 'bounded-age', maxAgeMs: asMillis(checkPositiveMillis('maxAgeMs', option.maxAgeMs)) }
   }
   if (
     hasOnly(option, 'maxVersions', ['number']) &&
@@ -145,20 +146,21 @@ export function parseExpiryOptions(options: ExpiryOptions): Expiry {
   if (keepExpiry || (expiresInMs !== undefined && expiresAt !== undefined)) {
     throw badArgumentError('use only one of expiresInMs, expiresAt and keepExpiry')
   }
-  if (expiresInMs !== undefined) return { type: 'span', ms: asMillis(positive('expiresInMs', expiresInMs)) }
+  if (expiresInMs !== undefined)
+    return { type: 'span', ms: asMillis(checkPositiveMillis('expiresInMs', expiresInMs)) }
   // Clamp a time that is too far in the future to the largest supported time.
   const at = Math.min(Math.ceil(Number(expiresAt)), MILLIS_MAX)
-  return { type: 'set', atWallMs: asMillis(positive('expiresAt', at)) }
+  return { type: 'set', atWallMs: asMillis(checkPositiveMillis('expiresAt', at)) }
 }
 
 /** @param when - when the key expires, or null for never. */
 export function toExpireCommand(key: Key, when: ExpiryTime | null): WriteCommand {
-  const expiry = toMoment(when)
+  const expiry = parseExpiryTime(when)
   if (expiry.type === 'span') return { type: 'expire-in', key, ms: expiry.ms }
   return { type: 'expire', key, atWallMs: expiry.type === 'set' ? expiry.atWallMs : asMillis(0) }
 }
 
-function toMoment(when: ExpiryTime | null): Expiry {
+function parseExpiryTime(when: ExpiryTime | null): Expiry {
   if (when === null) return NEVER
   if (hasOnly(when, 'inMs', ['number'])) return parseExpiryOptions({ expiresInMs: when.inMs })
   if (hasOnly(when, 'at', ['date', 'number'])) return parseExpiryOptions({ expiresAt: when.at })
@@ -169,7 +171,7 @@ function toMoment(when: ExpiryTime | null): Expiry {
 function hasOnly<Given, Name extends string>(
   given: Given,
   name: Name,
-  kinds: readonly OptionFieldType[],
+  kinds: readonly OptionKind[],
 ): given is Extract<Given, Readonly<Record<Name, unknown>>> {
   return (
     whyInvalidOptions(given, { [name]: kinds }) === null &&
@@ -217,12 +219,17 @@ export function toWatchStartSeq(
   )
 }
 
+export function checkPageSize(pageSize: number): void {
+  if (Number.isInteger(pageSize) && pageSize >= 1 && pageSize <= SCAN_PAGE_SIZE_MAX) return
+  throw badArgumentError(`pageSize ${pageSize}: use a whole number from 1 to ${SCAN_PAGE_SIZE_MAX}`)
+}
+
 export function parseIncrementAmount(by: number): number {
   if (Number.isSafeInteger(by)) return by
   throw badArgumentError(`increment by ${by}: use a whole number between -(2^53 - 1) and 2^53 - 1`)
 }
 
-function positive(name: string, value: number): number {
+function checkPositiveMillis(name: string, value: number): number {
   if (value > 0 && value <= MILLIS_MAX) return value
   throw badArgumentError(`${name} ${value}: use a number above 0 and up to ${MILLIS_MAX}`)
 }

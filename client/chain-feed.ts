@@ -25,7 +25,7 @@ import {
   type Millis,
   NO_EPOCH,
 } from '../protocol/ids.ts'
-import type { Member } from './key-commands.ts'
+import type { Member } from './collection-commands.ts'
 import { type ClusterMapForScans, nextPageCursor, type ScanPageReader } from './scan.ts'
 import type { ValueType } from './stored-value.ts'
 
@@ -36,14 +36,14 @@ import type { ValueType } from './stored-value.ts'
  */
 export type DecodedChange = ChangeRecord & { readonly field: string | null; readonly type: ValueType | null }
 
-function readChange(record: ChangeRecord): DecodedChange {
+function decodeChange(record: ChangeRecord): DecodedChange {
   const part = decodeCollectionPartKey(record.key)
   if (part !== null) return { field: part.member, type: part.type, ...record, key: part.key }
   return { field: null, type: typeOf(record.value), ...record }
 }
 
-type ReadCollection = DecodedChange & { readonly type: CollectionType }
-const isCollection = (change: DecodedChange): change is ReadCollection =>
+type CollectionChange = DecodedChange & { readonly type: CollectionType }
+const isCollection = (change: DecodedChange): change is CollectionChange =>
   change.type !== null && change.type !== 'string'
 
 const typeOf = (value: Uint8Array | null): ValueType | null =>
@@ -108,7 +108,7 @@ const PAGE_MEMBERS = 256
  * A range of keys that was read as one page of a watch's initial snapshot. That page shows the chain's state
  * at seq `at`. So the changefeed skips changes of these keys up to `at`: the page already includes them.
  */
-interface Covered {
+interface SnapshotRange {
   /** The last key of the range, or null if the range includes all remaining keys. */
   readonly last: Key | null
   readonly at: number
@@ -125,7 +125,7 @@ export class SingleChainChangeFeed {
   #taken = 0
   #after: LogPosition | null
   #cursor: Key | null = null
-  #covered: Covered[] = []
+  #snapshotRanges: SnapshotRange[] = []
   /** The seq at which the latest page of the initial snapshot was read, or -1 before the first page. */
   #lastPageAt = -1
   /** Whether more pages of the snapshot have to be read. */
@@ -134,10 +134,10 @@ export class SingleChainChangeFeed {
    * The collections, such as hashes, that still have members to deliver. They come from the latest page of
    * the watch's initial snapshot.
    */
-  #collections: ReadCollection[] = []
+  #collections: CollectionChange[] = []
   /** Iterator over the members of the first of `#collections`. */
   #members: AsyncIterator<Member, void> | null = null
-  asking = false
+  isFilling = false
   /** Whether the chain has been removed, and all of its changes have been read. */
   hasEnded = false
   /**
@@ -161,7 +161,7 @@ export class SingleChainChangeFeed {
     this.#hasPages = snapshot
   }
 
-  get begun(): boolean {
+  get hasBegun(): boolean {
     return this.#after !== null
   }
 
@@ -170,10 +170,10 @@ export class SingleChainChangeFeed {
    * snapshot, if one was requested.
    */
   get isFollowing(): boolean {
-    return this.begun && !this.#inSnapshot
+    return this.hasBegun && !this.#isReadingSnapshot
   }
 
-  get #inSnapshot(): boolean {
+  get #isReadingSnapshot(): boolean {
     return this.#hasPages || this.#collections.length > 0
   }
 
@@ -183,7 +183,7 @@ export class SingleChainChangeFeed {
 
   /** Records that the caller has handled all changes that it has taken. */
   markHandled(): void {
-    if (this.isEmpty && this.#after !== null && !this.#inSnapshot)
+    if (this.isEmpty && this.#after !== null && !this.#isReadingSnapshot)
       // A later watch normally resumes after the last entry that was read. There is one exception: that entry
       // moved keys here from another chain, and we still wait for that chain's older changes (`#waitsFor`).
       // Then the later watch must read the entry again, so that it also waits for those changes.
@@ -212,7 +212,7 @@ export class SingleChainChangeFeed {
         `watch: slots left ${this.chain} while its snapshot was read; ${BEGIN_AGAIN}`,
       )
     if (this.hasEnded) return true
-    return this.isEmpty && !this.#inSnapshot && this.#after !== null && this.#after.seq >= upTo
+    return this.isEmpty && !this.#isReadingSnapshot && this.#after !== null && this.#after.seq >= upTo
   }
 
   fill(): Promise<void> {
@@ -223,7 +223,7 @@ export class SingleChainChangeFeed {
     if (this.#collections.length > 0) return this.#nextMembers()
     const end = this.#source.map.endOf(this.chain)
     if (end !== null) return this.#endAt(end)
-    return this.#hasPages ? this.#nextOfSnapshot() : this.#nextChanges()
+    return this.#hasPages ? this.#nextSnapshotPage() : this.#nextChanges()
   }
 
   /**
@@ -272,25 +272,25 @@ export class SingleChainChangeFeed {
 
   async #nextChanges(): Promise<void> {
     const { changes, next, move } = await this.#askChanges(this.#after, this.#source.waitMs())
-    const fresh = changes.map(readChange).filter((change) => !this.#isKnown(change))
-    this.#put(fresh.map((change) => ({ chain: this.chain, change, snapshot: false })))
+    const fresh = changes.map(decodeChange).filter((change) => !this.#isInSnapshot(change))
+    this.#setBuffer(fresh.map((change) => ({ chain: this.chain, change, snapshot: false })))
     if (this.#after === null) this.position = next.seq + 1
     this.#after = next
     this.seen.advanceTo(next)
-    if (this.#covered.every(({ at }) => at <= next.seq)) this.#covered = []
+    if (this.#snapshotRanges.every(({ at }) => at <= next.seq)) this.#snapshotRanges = []
     if (move === undefined) return
     if (move.upTo === null) this.#source.onSlotsLeft(this.chain, move.chain)
     else this.#waitsFor = move
   }
 
-  #put(items: readonly ChangeFeedItem[]): void {
+  #setBuffer(items: readonly ChangeFeedItem[]): void {
     this.#items = items
     this.#taken = 0
   }
 
-  #isKnown({ key, seq }: ChangeRecord): boolean {
-    if (this.#covered.length === 0) return false
-    const part = this.#covered.find(({ last }) => last === null || key <= last)
+  #isInSnapshot({ key, seq }: ChangeRecord): boolean {
+    if (this.#snapshotRanges.length === 0) return false
+    const part = this.#snapshotRanges.find(({ last }) => last === null || key <= last)
     return part !== undefined && seq <= part.at
   }
 
@@ -299,12 +299,12 @@ export class SingleChainChangeFeed {
    * state at a different seq. Afterwards the feed reads the changes from the lowest of these seqs, and skips
    * those that a page already includes.
    */
-  async #nextOfSnapshot(): Promise<void> {
+  async #nextSnapshotPage(): Promise<void> {
     const page = await this.#source.readPage(this.chain, this.#cursor)
     const last = page.type === 'page' ? nextPageCursor(page) : null
     if (page.type !== 'page' || (page.more && last === null))
       throw new Error(`a page of a scan of ${this.chain} does not advance it`)
-    this.#covered.push({ last: page.more ? last : null, at: page.at })
+    this.#snapshotRanges.push({ last: page.more ? last : null, at: page.at })
     this.#after = { epoch: NO_EPOCH, seq: asSeq(Math.min(this.#after?.seq ?? page.at, page.at)) }
     this.seen.add({ epoch: page.stamp ?? NO_EPOCH, seq: page.at })
     this.#cursor = last
@@ -327,7 +327,7 @@ export class SingleChainChangeFeed {
       if (isCollection(item)) this.#collections.push(item)
       else plain.push({ chain: this.chain, change: item, snapshot: true })
     }
-    this.#put(plain)
+    this.#setBuffer(plain)
   }
 
   /**
@@ -360,6 +360,6 @@ export class SingleChainChangeFeed {
       this.#collections.shift()
       this.#members = null
     }
-    this.#put(items)
+    this.#setBuffer(items)
   }
 }

@@ -21,7 +21,7 @@ export interface AllChainsFeedSource extends ChangeFeedReadFunctions {
   onUnknownChain?(from: ChainId, to: ChainId): void
 }
 
-const isLasting = (error: unknown): boolean =>
+const isPermanentError = (error: unknown): boolean =>
   !(error instanceof StoreError) || ERRORS[error.code].retry === 'never'
 
 export class AllChainsChangeFeed {
@@ -58,7 +58,7 @@ export class AllChainsChangeFeed {
     if (this.has(start.chain)) return
     const feed = new SingleChainChangeFeed(start, this.#source)
     this.#feeds.push(feed)
-    this.#ask(feed)
+    this.#startFilling(feed)
   }
 
   /**
@@ -82,8 +82,8 @@ export class AllChainsChangeFeed {
 
   /** Resolves once the feed knows its starting position in the log of every chain. */
   async ready(): Promise<void> {
-    while (!this.#closed && this.#error === null && !this.#feeds.every((feed) => feed.begun))
-      await this.#news()
+    while (!this.#closed && this.#error === null && !this.#feeds.every((feed) => feed.hasBegun))
+      await this.#untilWoken()
     if (this.#error !== null) throw this.#error
   }
 
@@ -100,7 +100,7 @@ export class AllChainsChangeFeed {
         goals.set(feed, goal)
         return await feed.hasDelivered(goal)
       } catch (error) {
-        if (isLasting(error) && !this.#closed) throw error
+        if (isPermanentError(error) && !this.#closed) throw error
         return false
       }
     }
@@ -144,8 +144,8 @@ export class AllChainsChangeFeed {
       // first entries would already be deleted.
       if (this.#feeds.every((feed) => feed.isFollowing))
         for (const chain of this.#source.map.chains) this.addNew(chain)
-      for (const feed of this.#feeds) if (!feed.asking && !feed.hasEnded) this.#ask(feed)
-      await this.#news()
+      for (const feed of this.#feeds) if (!feed.isFilling && !feed.hasEnded) this.#startFilling(feed)
+      await this.#untilWoken()
     }
     return null
   }
@@ -178,10 +178,10 @@ export class AllChainsChangeFeed {
     return this.#feeds.find((feed) => feed.chain === chain)
   }
 
-  #ask(feed: SingleChainChangeFeed): void {
-    feed.asking = true
+  #startFilling(feed: SingleChainChangeFeed): void {
+    feed.isFilling = true
     void this.#fill(feed).then(() => {
-      feed.asking = false
+      feed.isFilling = false
       this.#wake()
     })
   }
@@ -192,7 +192,7 @@ export class AllChainsChangeFeed {
       try {
         return await feed.fill()
       } catch (error) {
-        if (isLasting(error)) {
+        if (isPermanentError(error)) {
           if (!this.#closed && this.#feeds.includes(feed)) this.#error ??= error
           return
         }
@@ -206,7 +206,7 @@ export class AllChainsChangeFeed {
     }
   }
 
-  #news(): Promise<void> {
+  #untilWoken(): Promise<void> {
     return new Promise((resolve) => this.#wakers.push(resolve))
   }
 

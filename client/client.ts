@@ -6,6 +6,7 @@ import {
   type Bytes,
   badArgumentError,
   buildCompareAndSetCondition,
+  checkPageSize,
   type ExpiryOptions,
   type ExpiryTime,
   parseConditionOptions,
@@ -15,7 +16,6 @@ import {
   parsePrefixArgument,
   parseReadPolicyOption,
   parseValueArgument,
-  SCAN_PAGE_SIZE_MAX,
   TIMEOUT_MS_MAX,
   toExpireCommand,
   toWatchStartSeq,
@@ -23,17 +23,17 @@ import {
 import type { CacheStats } from './cache-stats.ts'
 import type { ChangeFeedReadFunctions } from './chain-feed.ts'
 import { ClientEventReporter, type ClientEvents } from './client-events.ts'
-import type { OperationResult } from './core/events.ts'
-import type { ReadPolicy } from './core/read-policy.ts'
-import { runTracedOperation } from './diagnostics.ts'
-import type { ClientEngine } from './engine.ts'
-import { Hash } from './hash.ts'
 import {
   CollectionCommandSender,
   type Member,
   type MembersOptions,
   scanCollectionMembers,
-} from './key-commands.ts'
+} from './collection-commands.ts'
+import type { OperationResult } from './core/events.ts'
+import type { ReadPolicy } from './core/read-policy.ts'
+import { runTracedOperation } from './diagnostics.ts'
+import type { ClientEngine } from './engine.ts'
+import { Hash } from './hash.ts'
 import { OperationSubmitter } from './operation-submitter.ts'
 import {
   CALL_AND_EXPIRY_OPTION_FIELDS,
@@ -74,7 +74,7 @@ import { scanAllChains } from './scan.ts'
 import { sleep } from './sleep.ts'
 import { ScanItem, type StoredValue } from './stored-value.ts'
 import { buildTransactionCommand } from './transaction.ts'
-import { ReadModifyWriteRunner, type Updater } from './update.ts'
+import { UpdateRunner, type Updater } from './update.ts'
 import { View, type ViewOptions } from './view.ts'
 import { type Change, Watch, watchWaitMs } from './watch.ts'
 
@@ -105,8 +105,8 @@ const WATCH_PAUSE_MS = 100
  */
 export class Client extends EventEmitter<ClientEvents> {
   readonly #engine: ClientEngine
-  readonly #calls: OperationSubmitter
-  readonly #updates: ReadModifyWriteRunner
+  readonly #submitter: OperationSubmitter
+  readonly #updates: UpdateRunner
   #watchCount = 0
 
   /** Applications do not call this constructor. They get a client from `connect`. @internal */
@@ -114,8 +114,8 @@ export class Client extends EventEmitter<ClientEvents> {
     super()
     options.engine.observer = new ClientEventReporter(options.engine, this)
     this.#engine = options.engine
-    this.#calls = new OperationSubmitter(options)
-    this.#updates = new ReadModifyWriteRunner(this, options.engine.loop.timers)
+    this.#submitter = new OperationSubmitter(options)
+    this.#updates = new UpdateRunner(this, options.engine.loop.timers)
   }
 
   /**
@@ -170,11 +170,11 @@ export class Client extends EventEmitter<ClientEvents> {
   }
 
   #get(key: Bytes, options: GetOptions): Promise<StoredValue | null> {
-    if (options === NO_OPTIONS) return this.#calls.get(key)
+    if (options === NO_OPTIONS) return this.#submitter.get(key)
     return new Promise((resolve, reject) => {
       checkOptionFields('get', options, GET_OPTION_FIELDS)
       const done = (result: OperationResult) => resolve(toStoredValues(result)[0] ?? null)
-      this.#calls.read([parseKeyArgument(key)], options, done, reject)
+      this.#submitter.read([parseKeyArgument(key)], options, done, reject)
     })
   }
 
@@ -195,7 +195,7 @@ export class Client extends EventEmitter<ClientEvents> {
     return runTracedOperation('getMany', keys[0], async () => {
       checkOptionFields('getMany', options, GET_OPTION_FIELDS)
       throwIfAborted('getMany', options.signal)
-      return this.#calls.readMany(keys, options)
+      return this.#submitter.readMany(keys, options)
     })
   }
 
@@ -224,7 +224,7 @@ export class Client extends EventEmitter<ClientEvents> {
       expiry: parseExpiryOptions(options),
       condition: parseConditionOptions(options),
     })
-    return this.#calls.write(
+    return this.#submitter.write(
       { name: 'put', key, fields: PUT_OPTION_FIELDS },
       options,
       command,
@@ -244,7 +244,7 @@ export class Client extends EventEmitter<ClientEvents> {
       key: parseKeyArgument(key),
       condition: parseConditionOptions(options),
     })
-    return this.#calls.write(
+    return this.#submitter.write(
       { name: 'delete', key, fields: DELETE_OPTION_FIELDS },
       options,
       command,
@@ -275,7 +275,7 @@ export class Client extends EventEmitter<ClientEvents> {
       const expiry = parseExpiryOptions(options)
       return { type: 'put', key: parseKeyArgument(key), value: parseValueArgument(next), expiry, condition }
     }
-    return this.#calls.write(
+    return this.#submitter.write(
       {
         name: 'compareAndSet',
         key,
@@ -315,7 +315,7 @@ export class Client extends EventEmitter<ClientEvents> {
   ): Promise<StoredValue | null> {
     return runTracedOperation('update', key, async () => {
       checkOptionFields('update', options, CALL_AND_EXPIRY_OPTION_FIELDS)
-      return this.#updates.run(key, updater, { ...options, timeoutMs: this.#calls.timeoutOf(options) })
+      return this.#updates.run(key, updater, { ...options, timeoutMs: this.#submitter.timeoutOf(options) })
     })
   }
 
@@ -329,7 +329,7 @@ export class Client extends EventEmitter<ClientEvents> {
    * await client.append('log', 'a line\n')
    */
   append(key: Bytes, value: Bytes, options: CallOptions = NO_OPTIONS): Promise<number> {
-    return this.#calls.write(
+    return this.#submitter.write(
       { name: 'append', key, fields: COMMON_CALL_OPTION_FIELDS },
       options,
       () => ({ type: 'append', key: parseKeyArgument(key), value: parseValueArgument(value) }),
@@ -339,7 +339,7 @@ export class Client extends EventEmitter<ClientEvents> {
 
   /** Adds bytes to the beginning of a value, and is otherwise like `append`. */
   prepend(key: Bytes, value: Bytes, options: CallOptions = NO_OPTIONS): Promise<number> {
-    return this.#calls.write(
+    return this.#submitter.write(
       { name: 'prepend', key, fields: COMMON_CALL_OPTION_FIELDS },
       options,
       () => ({ type: 'prepend', key: parseKeyArgument(key), value: parseValueArgument(value) }),
@@ -360,7 +360,7 @@ export class Client extends EventEmitter<ClientEvents> {
    * const visits = await client.increment('visits')
    */
   increment(key: Bytes, by = 1, options: CallOptions = NO_OPTIONS): Promise<number> {
-    return this.#calls.write(
+    return this.#submitter.write(
       { name: 'increment', key, fields: COMMON_CALL_OPTION_FIELDS },
       options,
       () => ({ type: 'increment', key: parseKeyArgument(key), by: parseIncrementAmount(by) }),
@@ -370,7 +370,7 @@ export class Client extends EventEmitter<ClientEvents> {
 
   /** Subtracts, and is otherwise like `increment`. */
   decrement(key: Bytes, by = 1, options: CallOptions = NO_OPTIONS): Promise<number> {
-    return this.#calls.write(
+    return this.#submitter.write(
       { name: 'decrement', key, fields: COMMON_CALL_OPTION_FIELDS },
       options,
       () => ({ type: 'increment', key: parseKeyArgument(key), by: -parseIncrementAmount(by) }),
@@ -395,7 +395,7 @@ export class Client extends EventEmitter<ClientEvents> {
       value: value === null ? null : parseValueArgument(value),
       expiry: parseExpiryOptions(options),
     })
-    return this.#calls.write(
+    return this.#submitter.write(
       {
         name: 'getAndSet',
         key,
@@ -417,7 +417,7 @@ export class Client extends EventEmitter<ClientEvents> {
    */
   expire(key: Bytes, when: ExpiryTime | null, options: CallOptions = NO_OPTIONS): Promise<boolean> {
     const command = () => toExpireCommand(parseKeyArgument(key), when)
-    return this.#calls.write(
+    return this.#submitter.write(
       { name: 'expire', key, fields: COMMON_CALL_OPTION_FIELDS },
       options,
       command,
@@ -443,11 +443,11 @@ export class Client extends EventEmitter<ClientEvents> {
   transaction(transaction: Transaction, options: CallOptions = NO_OPTIONS): Promise<TransactionOutcome> {
     const command = () => {
       const { command: built, keys } = buildTransactionCommand(transaction)
-      this.#calls.checkOneChain(keys)
+      this.#submitter.checkOneChain(keys)
       return built
     }
     const key = transaction?.compare?.[0]?.key ?? transaction?.read?.[0] ?? transaction?.write?.[0]?.key
-    return this.#calls.write(
+    return this.#submitter.write(
       { name: 'transaction', key, fields: COMMON_CALL_OPTION_FIELDS },
       options,
       command,
@@ -473,7 +473,7 @@ export class Client extends EventEmitter<ClientEvents> {
       store: this,
       startWatch: this.#watch.bind(this),
       engine: this.#engine,
-      calls: this.#calls,
+      submitter: this.#submitter,
     }
     return new View(prefix, options, environment)
   }
@@ -517,9 +517,9 @@ export class Client extends EventEmitter<ClientEvents> {
   }
 
   #commandsOn(key: Bytes): CollectionCommandSender {
-    const own = parseKeyArgument(key)
-    return new CollectionCommandSender(own, (requests, options) =>
-      this.#calls.runRequests([own], requests, { refusal: 'TOO_LARGE', ...options }),
+    const parsedKey = parseKeyArgument(key)
+    return new CollectionCommandSender(parsedKey, (requests, options) =>
+      this.#submitter.runRequests([parsedKey], requests, { refusal: 'TOO_LARGE', ...options }),
     )
   }
 
@@ -546,10 +546,10 @@ export class Client extends EventEmitter<ClientEvents> {
 
   async #script(source: string, options: ScriptOptions): Promise<ScriptValue> {
     checkOptionFields('script', options, SCRIPT_OPTION_FIELDS)
-    const { keys = [], args = [], ...how } = options
+    const { keys = [], args = [], ...callOptions } = options
     const request = ['EVAL', source, String(keys.length), ...keys, ...args]
-    const all = { writes: true, refusal: 'SCRIPT_FAILED', ...how } as const
-    const [reply] = await this.#calls.runRequests(keys.map(parseKeyArgument), [request], all)
+    const all = { writes: true, refusal: 'SCRIPT_FAILED', ...callOptions } as const
+    const [reply] = await this.#submitter.runRequests(keys.map(parseKeyArgument), [request], all)
     return toScriptValue(reply ?? new Uint8Array())
   }
 
@@ -566,19 +566,21 @@ export class Client extends EventEmitter<ClientEvents> {
   async *scan(options: ScanOptions = NO_OPTIONS): AsyncGenerator<ScanItem, void, void> {
     checkOptionFields('scan', options, SCAN_OPTION_FIELDS)
     const { prefix = '', pageSize = PAGE_SIZE } = options
-    if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > SCAN_PAGE_SIZE_MAX) {
-      throw badArgumentError(`pageSize ${pageSize}: use a whole number from 1 to ${SCAN_PAGE_SIZE_MAX}`)
-    }
+    checkPageSize(pageSize)
     const from = parsePrefixArgument(prefix)
     const scan = scanAllChains(
       this.#engine,
       (chain, after, lastMove) =>
         runTracedOperation('scan', prefix, () =>
-          this.#calls.ask(chain, { type: 'scan', prefix: from, after, limit: pageSize, lastMove }, options),
+          this.#submitter.ask(
+            chain,
+            { type: 'scan', prefix: from, after, limit: pageSize, lastMove },
+            options,
+          ),
         ),
       {
         timers: this.#engine.loop.timers,
-        patienceMs: this.#calls.timeoutOf(options),
+        patienceMs: this.#submitter.timeoutOf(options),
         from: options.after === undefined ? null : parseKeyArgument(options.after),
       },
     )
@@ -618,7 +620,7 @@ export class Client extends EventEmitter<ClientEvents> {
     const from = parsePrefixArgument(prefix)
     // The watch's requests end with it. A request that waits for changes would keep the process alive.
     const requests = new AbortController()
-    const how = {
+    const callOptions = {
       signal: requests.signal,
       ...(readPolicy !== undefined && { readPolicy: parseReadPolicyOption(readPolicy) }),
     }
@@ -633,16 +635,20 @@ export class Client extends EventEmitter<ClientEvents> {
       waitMs: () => watchWaitMs(this.#watchCount),
       askChanges: (chain, command) => {
         const lastMove = this.#engine.lastMoveOf(chain)
-        const timeoutMs = Math.min(command.waitMs + this.#calls.timeoutOf(NO_OPTIONS), TIMEOUT_MS_MAX)
+        const timeoutMs = Math.min(command.waitMs + this.#submitter.timeoutOf(NO_OPTIONS), TIMEOUT_MS_MAX)
         const asked = command.after === null ? { ...command, lastMove } : command
-        return this.#calls.ask(chain, asked, { timeoutMs, ...how })
+        return this.#submitter.ask(chain, asked, { timeoutMs, ...callOptions })
       },
       map: this.#engine,
       readPage: (chain, after) => {
         const lastMove = this.#engine.lastMoveOf(chain)
-        return this.#calls.ask(chain, { type: 'scan', prefix: from, after, limit: PAGE_SIZE, lastMove }, how)
+        return this.#submitter.ask(
+          chain,
+          { type: 'scan', prefix: from, after, limit: PAGE_SIZE, lastMove },
+          callOptions,
+        )
       },
-      readMembers: (key, type) => this.members(Buffer.from(key, 'latin1'), type, how),
+      readMembers: (key, type) => this.members(Buffer.from(key, 'latin1'), type, callOptions),
       pause: () => sleep(this.#engine.loop.timers, WATCH_PAUSE_MS),
     }
     this.#watchCount++
@@ -661,7 +667,7 @@ export class Client extends EventEmitter<ClientEvents> {
   async status(options: CallOptions = NO_OPTIONS): Promise<ServerStatus[]> {
     checkOptionFields('status', options, COMMON_CALL_OPTION_FIELDS)
     return runTracedOperation('status', null, () =>
-      Promise.all(this.#engine.servers.map((server) => this.#calls.status(server, options))),
+      Promise.all(this.#engine.servers.map((server) => this.#submitter.status(server, options))),
     )
   }
 

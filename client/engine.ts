@@ -148,8 +148,8 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
 
   /**
    * Waits for the first map. Resolves with false if no server has sent one within `timeoutMs`, or as soon as
-   * the `refusals`, which it adds to, are final. With `endsIfNothingListens`, it also does so as soon as nothing
-   * listens at an address. It begins with `maps`, if they are given.
+   * the `refusals`, which it adds to, are final. With `endsIfNothingListens`, it also does so as soon as
+   * nothing listens at an address. It begins with `maps`, if they are given.
    */
   start(
     transport: Transport,

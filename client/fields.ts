@@ -6,7 +6,7 @@
 import { isBytes } from '../protocol/is-bytes.ts'
 import type { TlsOptions } from '../transport/tls-options.ts'
 
-export type OptionFieldType =
+export type OptionKind =
   | 'boolean'
   | 'number'
   | 'string'
@@ -22,7 +22,7 @@ export type OptionFieldType =
  * Lists the kinds of value that each field may have. The compiler checks that every field of `Given` is
  * listed.
  */
-export type OptionsSchema<Given> = { readonly [Name in keyof Given]-?: readonly OptionFieldType[] }
+export type OptionsSchema<Given> = { readonly [Name in keyof Given]-?: readonly OptionKind[] }
 
 export const BYTES_ALLOWED_TYPES = ['string', 'bytes'] as const
 
@@ -61,7 +61,7 @@ export function whyInvalidOptions(
 }
 
 /**
- * Builds the `OptionsSchema` (the allowed names and kinds) for an options object whose values are all numbers.
+ * Builds the `OptionsSchema` for an options object whose values are all numbers.
  * The names are those of `defaults`.
  */
 export const buildNumericOptionsSchema = <Given extends object>(defaults: Given): OptionsSchema<Given> =>

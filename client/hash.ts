@@ -6,7 +6,7 @@ import {
   type Member,
   type MembersOptions,
   scanCollectionMembers,
-} from './key-commands.ts'
+} from './collection-commands.ts'
 import type { CallOptions, GetOptions } from './options.ts'
 import { addFieldValueMethods, type FieldValue } from './value-formats.ts'
 
@@ -14,7 +14,7 @@ import { addFieldValueMethods, type FieldValue } from './value-formats.ts'
 export type HashFields = Readonly<Record<string, Bytes>> | Iterable<readonly [Bytes, Bytes]>
 
 const NO_OPTIONS = {}
-const FIELDS_ARE = 'the fields of a hash must be an object, a Map, or pairs of a name and a value'
+const INVALID_FIELDS_MESSAGE = 'the fields of a hash must be an object, a Map, or pairs of a name and a value'
 
 /**
  * A hash: fields with values under one key, as in Redis. A small hash is stored as one value, and a large one
@@ -90,7 +90,7 @@ export class Hash {
     const fields: HashFields = isOne ? [[first, second as Bytes]] : first
     if (!isOne && third !== NO_OPTIONS) throw badArgumentError('set: give the options after the fields')
     const options = isOne ? third : (second as CallOptions)
-    return (await this.#commands.write([setting(fields)], options)) as number
+    return (await this.#commands.write([buildSetCommand(fields)], options)) as number
   }
 
   /**
@@ -100,7 +100,7 @@ export class Hash {
    * await client.hash('session:7').replace({ user: '42' })
    */
   async replace(fields: HashFields, options: CallOptions = NO_OPTIONS): Promise<void> {
-    await this.#commands.write([['DEL'], setting(fields)], options)
+    await this.#commands.write([['DEL'], buildSetCommand(fields)], options)
   }
 
   /** Deletes one field, or several atomically. Returns how many of them existed. */
@@ -139,10 +139,11 @@ export class Hash {
   }
 }
 
-function setting(fields: HashFields): CollectionKeyCommand {
-  if (typeof fields !== 'object' || fields === null) throw badArgumentError(FIELDS_ARE)
+function buildSetCommand(fields: HashFields): CollectionKeyCommand {
+  if (typeof fields !== 'object' || fields === null) throw badArgumentError(INVALID_FIELDS_MESSAGE)
   const pairs = Symbol.iterator in fields ? [...fields] : Object.entries(fields)
-  if (!pairs.every((pair) => Array.isArray(pair) && pair.length === 2)) throw badArgumentError(FIELDS_ARE)
+  if (!pairs.every((pair) => Array.isArray(pair) && pair.length === 2))
+    throw badArgumentError(INVALID_FIELDS_MESSAGE)
   if (pairs.length === 0) throw badArgumentError('a hash has at least one field: name one')
   return ['HSET', ...pairs.flatMap(([field, value]) => [field, parseValueArgument(value)])]
 }

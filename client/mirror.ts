@@ -53,12 +53,15 @@ export interface MirrorEvents<Value> {
 
 interface MirrorEnvironment<Value> {
   readonly engine: ClientEngine
-  readonly calls: OperationSubmitter
+  readonly submitter: OperationSubmitter
   /** Decodes a value as the view does. */
   decode(wholeKey: string, type: string | null, bytes: Uint8Array): Value
 }
 
-const OPTIONS: OptionsSchema<MirrorOptions> = { ...COMMON_CALL_OPTION_FIELDS, bytesMax: ['number'] }
+const MIRROR_OPTION_FIELDS: OptionsSchema<MirrorOptions> = {
+  ...COMMON_CALL_OPTION_FIELDS,
+  bytesMax: ['number'],
+}
 const BYTES_MAX = 64 * 1024 * 1024
 const NO_OPTIONS = {}
 const ASCII = /^[\0-\x7f]+$/
@@ -109,7 +112,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     options: MirrorOptions,
     environment: MirrorEnvironment<Value>,
   ): Promise<Mirror<Value>> {
-    checkOptionFields('mirror', options, OPTIONS)
+    checkOptionFields('mirror', options, MIRROR_OPTION_FIELDS)
     const { bytesMax = BYTES_MAX, ...call } = options
     if (!(bytesMax > 0)) throw badArgumentError(`mirror: bytesMax ${bytesMax}: use a positive number`)
     if (!environment.engine.hasDelegations)
@@ -147,12 +150,12 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   async #getAtChain(key: string, name: string, options: CallOptions): Promise<Value | null> {
     this.#throwIfEnded()
     this.#misses++
-    const whole = asKey(this.#state.handle.prefix + name)
+    const wholeKey = asKey(this.#state.handle.prefix + name)
     const result = await runTracedOperation('get', this.#prefix + key, () =>
-      this.#environment.calls.askMirror(this.#state.handle, { type: 'get', keys: [whole] }, options),
+      this.#environment.submitter.askMirror(this.#state.handle, { type: 'get', keys: [wholeKey] }, options),
     )
     const found = result.type === 'values' ? (result.values[0] ?? null) : null
-    return found === null ? null : this.#decode(whole, found)
+    return found === null ? null : this.#decode(wholeKey, found)
   }
 
   /**
@@ -178,7 +181,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   async #list(options: CallOptions): Promise<readonly MirrorItem[]> {
     this.#throwIfEnded()
     const scan = { type: 'scan', prefix: this.#state.handle.prefix, after: null, limit: Infinity } as const
-    const result = await this.#environment.calls
+    const result = await this.#environment.submitter
       .askMirror(this.#state.handle, scan, options)
       .catch((error) => {
         throw this.#state.error ?? error
@@ -247,10 +250,10 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     )
   }
 
-  #emitChange(whole: Key, item: MirrorItem | null): void {
+  #emitChange(wholeKey: Key, item: MirrorItem | null): void {
     if (this.#state.error !== null) return
     const change = {
-      key: this.#textOf(whole),
+      key: this.#textOf(wholeKey),
       value: null as Value | null,
       deleted: item === null,
       error: null as StoreError | null,

@@ -44,7 +44,7 @@ import { checkTotalKeyBytes, slotOfCommand } from './transaction.ts'
 type Failed = (error: Error) => void
 
 /** A key, and its position in the caller's list. */
-interface KeyAt {
+interface IndexedKey {
   readonly key: Key
   readonly index: number
 }
@@ -93,9 +93,9 @@ export class OperationSubmitter {
     const [first] = keys
     if (first === undefined) throw badArgumentError('get: no keys')
     const check = (result: OperationResult) => {
-      const other = errorIfKeyHoldsCollection(result, keys)
-      if (other === null) done(result)
-      else failed(other)
+      const error = errorIfKeyHoldsCollection(result, keys)
+      if (error === null) done(result)
+      else failed(error)
     }
     this.#submitRead({ type: 'slot', slot: slotOfKey(first) }, { type: 'get', keys }, options, check, failed)
   }
@@ -107,7 +107,7 @@ export class OperationSubmitter {
       checkTotalKeyBytes('getMany', all)
       const values: (StoredValue | null)[] = new Array(keys.length).fill(null)
       let missing = 0
-      const read = (wanted: readonly KeyAt[]) => {
+      const read = (wanted: readonly IndexedKey[]) => {
         const groups = this.#groupByChain(wanted)
         missing += groups.length
         for (const group of groups) {
@@ -275,8 +275,8 @@ export class OperationSubmitter {
   }
 
   /** Groups keys by the chain that has them. */
-  #groupByChain(keys: readonly KeyAt[]): KeyAt[][] {
-    const groups = new Map<string | null, KeyAt[]>()
+  #groupByChain(keys: readonly IndexedKey[]): IndexedKey[][] {
+    const groups = new Map<string | null, IndexedKey[]>()
     for (const item of keys) {
       const chain = this.#engine.chainOf(item.key)
       const group = groups.get(chain)

@@ -10,18 +10,18 @@ import type { OperationResult } from './core/events.ts'
 import type { ServerStatus, TransactionOutcome, WriteOutcome } from './options.ts'
 import { StoredValue } from './stored-value.ts'
 
-const stored = (versioned: VersionedValue | null, committed = true): StoredValue | null =>
+const toStoredValue = (versioned: VersionedValue | null, committed = true): StoredValue | null =>
   versioned === null ? null : new StoredValue(versioned, committed)
 
 export function toStoredValues(result: OperationResult): (StoredValue | null)[] {
-  return result.type === 'values' ? result.values.map((value) => stored(value, result.committed)) : []
+  return result.type === 'values' ? result.values.map((value) => toStoredValue(value, result.committed)) : []
 }
 
 export const toTransactionReads = (result: WriteResult): (StoredValue | null)[] =>
-  result.type === 'read-back' ? result.reads.map((read) => stored(read)) : []
+  result.type === 'read-back' ? result.reads.map((read) => toStoredValue(read)) : []
 
 export function toWriteOutcome(result: WriteResult): WriteOutcome {
-  if (result.type === 'unmatched') return { applied: false, current: stored(result.current) }
+  if (result.type === 'unmatched') return { applied: false, current: toStoredValue(result.current) }
   return { applied: true, version: writtenVersion(result) }
 }
 

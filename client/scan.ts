@@ -89,14 +89,14 @@ async function* mergeScans(
   const cursors = chains.map((chain) => new Cursor(chain, readPage, from))
   await Promise.all(cursors.map((cursor) => cursor.fill()))
   for (;;) {
-    let least: Cursor | null = null
+    let first: Cursor | null = null
     for (const cursor of cursors) {
-      if (cursor.key !== null && (least?.key == null || cursor.key < least.key)) least = cursor
+      if (cursor.key !== null && (first?.key == null || cursor.key < first.key)) first = cursor
     }
-    const taken = least?.take() ?? null
-    if (least === null || taken === null) return
+    const taken = first?.take() ?? null
+    if (first === null || taken === null) return
     yield taken
-    if (least.isEmpty) await least.fill()
+    if (first.isEmpty) await first.fill()
   }
 }
 
@@ -105,8 +105,7 @@ export interface ClusterMapForScans {
   readonly chains: readonly ChainId[]
   lastMoveOf(chain: ChainId): number
   /**
-   * For a chain that was removed from the cluster, returns the seq at which its changes end. Returns null for
-   * any other chain.
+   * Returns the seq at which the changes of a removed chain end, or null if the chain was not removed.
    */
   endOf(chain: ChainId): number | null
 }

@@ -107,7 +107,10 @@ export class Survey {
     return [...this.servers.values()]
   }
 
-  /** @param onChange - is called with each server whose state has changed. It returns whether the survey is over. */
+  /**
+   * @param onChange - is called with each server whose state has changed. It returns whether the survey is
+   * over.
+   */
   async run(peers: Peers, open: OpenTransport, onChange: (server: SurveyedServer) => boolean): Promise<void> {
     if (peers.size === 0) return
     const ended = new Promise<void>((resolve) => {

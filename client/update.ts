@@ -38,7 +38,7 @@ interface Store {
 const BACKOFF_FIRST_MS = 4
 const BACKOFF_MAX_MS = 200
 
-export class ReadModifyWriteRunner {
+export class UpdateRunner {
   readonly #store: Store
   readonly #timers: Timers
   /**
@@ -57,8 +57,8 @@ export class ReadModifyWriteRunner {
     updater: Updater<StoredValue, Bytes | StoredValue>,
     { timeoutMs, signal, ...given }: UpdateOptions & { readonly timeoutMs: number },
   ): Promise<StoredValue | null> {
-    const own = parseKeyArgument(key)
-    const keyBytes = Buffer.from(own, 'latin1')
+    const parsedKey = parseKeyArgument(key)
+    const keyBytes = Buffer.from(parsedKey, 'latin1')
     const name = `update ${JSON.stringify(keyBytes.toString())}`
     if (typeof updater !== 'function')
       throw badArgumentError(`${name}: give a function that returns the next value`)
@@ -66,16 +66,16 @@ export class ReadModifyWriteRunner {
     const expiry = { ...given, keepExpiry }
     parseExpiryOptions(expiry) // refuses invalid options before the updater runs
     const deadline = new Deadline({ name, timers: this.#timers, timeoutMs, signal })
-    const earlier = this.#queues.get(own)
+    const earlier = this.#queues.get(parsedKey)
     const update = async () => {
       if (earlier !== undefined) await deadline.wait(earlier, 'earlier updates of the key have not ended')
       return this.#loop({ name, key: keyBytes, updater, expiry, deadline })
     }
     const result = update()
     const queue = Promise.allSettled([earlier, result]).then(() => {
-      if (this.#queues.get(own) === queue) this.#queues.delete(own)
+      if (this.#queues.get(parsedKey) === queue) this.#queues.delete(parsedKey)
     })
-    this.#queues.set(own, queue)
+    this.#queues.set(parsedKey, queue)
     return result
   }
 
@@ -91,7 +91,7 @@ export class ReadModifyWriteRunner {
     readonly deadline: Deadline
   }): Promise<StoredValue | null> {
     const { name, key, updater, expiry, deadline } = update
-    let current = await this.#store.get(key, deadline.rest('the key was not read'))
+    let current = await this.#store.get(key, deadline.nextCallOptions('the key was not read'))
     for (let conflicts = 0; ; conflicts++) {
       const why = conflicts === 0 ? 'its function has not returned' : `it lost to ${conflicts} other writes`
       throwIfAborted(name, deadline.signal)
@@ -100,22 +100,23 @@ export class ReadModifyWriteRunner {
       const isSame = next === current && (current === null || before?.equals(current.value))
       if (next === undefined || isSame) return current
       const value = next === null ? null : parseValueArgument(next instanceof StoredValue ? next.value : next)
-      const options = { ...deadline.rest(why), ...(value !== null && expiry) }
+      const options = { ...deadline.nextCallOptions(why), ...(value !== null && expiry) }
       const outcome = await this.#store.compareAndSet(key, current?.version ?? null, value, options)
-      if (outcome.applied) return value === null ? null : written(value, outcome.version, expiry, current)
+      if (outcome.applied)
+        return value === null ? null : toWrittenValue(value, outcome.version, expiry, current)
       // A lost write returns the newest value. Every other time, try again with it at once. An attempt after
       // a pause and a read would almost always lose against a client that writes the key without pauses.
       current = outcome.current
       if (conflicts % 2 === 0 && (current === null || current.type === 'string')) continue
       const pauseMs = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** (conflicts / 2)) * Math.random()
       await deadline.wait(sleep(this.#timers, pauseMs), why)
-      current = await this.#store.get(key, deadline.rest(why))
+      current = await this.#store.get(key, deadline.nextCallOptions(why))
     }
   }
 }
 
 /** Describes the value that an update has stored. The head's reply has only its version. */
-function written(value: Uint8Array, version: number, options: ExpiryOptions, old: StoredValue | null) {
+function toWrittenValue(value: Uint8Array, version: number, options: ExpiryOptions, old: StoredValue | null) {
   const expiry = parseExpiryOptions(options)
   const kept = old?.expiresAt?.getTime() ?? 0
   const atWallMs =
@@ -140,7 +141,7 @@ class Deadline {
   }
 
   /** Returns the options for the next read or write. @param why - explains a timeout. */
-  rest(why: string): CallOptions {
+  nextCallOptions(why: string): CallOptions {
     const timeoutMs = Math.floor(this.#atMs - this.#timers.nowMs())
     if (timeoutMs <= 0) throw this.#timeout(why)
     return { timeoutMs, signal: this.signal }

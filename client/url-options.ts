@@ -23,7 +23,8 @@ export function mergeUrlOptions<Options extends Partial<Target>>(
       : parseStoreUrl(url, 'connect: URL')
   const merged = { ...parts, ...withoutUndefined(options) }
   if (files === undefined) return merged
-  const [fromUrl, { tls = {} }] = [readTlsFiles(files), options]
+  const fromUrl = readTlsFiles(files)
+  const { tls = {} } = options
   const merge = (own: TlsOptions) => ({ ...fromUrl, ...withoutUndefined(own) })
   return { ...merged, tls: typeof tls === 'function' ? () => merge(tls()) : merge(tls) }
 }

@@ -47,8 +47,9 @@ export function parseStoreUrl(url: string | URL, source = 'URL'): StoreUrl {
   try {
     return parse(String(url).trim())
   } catch (error) {
-    if (error instanceof StoreError) throw bad(`${source}: ${error.message}`)
-    if (error instanceof URIError) throw bad(`${source}: its percent-encoding is invalid; write % as %25`)
+    if (error instanceof StoreError) throw urlError(`${source}: ${error.message}`)
+    if (error instanceof URIError)
+      throw urlError(`${source}: its percent-encoding is invalid; write % as %25`)
     throw error
   }
 }
@@ -74,18 +75,18 @@ const encode = (text: string) =>
 function parse(url: string): StoreUrl {
   const [, name, authority = '', rest = ''] = /^([a-z][a-z\d+.-]*):\/\/([^/?#]*)(.*)$/is.exec(url) ?? []
   const scheme = name?.toLowerCase()
-  if (scheme !== 'catenary' && scheme !== 'catenarys') throw bad(helpForScheme(scheme))
+  if (scheme !== 'catenary' && scheme !== 'catenarys') throw urlError(helpForScheme(scheme))
   if (/[@#]/.test(rest))
-    throw bad('write / as %2F, ? as %3F, # as %23 and @ as %40 in a user name, a password or an option')
+    throw urlError('write / as %2F, ? as %3F, # as %23 and @ as %40 in a user name, a password or an option')
   const at = authority.lastIndexOf('@')
   const servers = authority.slice(at + 1).split(',')
   const [path, query = ''] = splitAt(rest, '?')
   const cluster = path.replace(/^\/|\/$/g, '')
-  if (cluster.includes('/')) throw bad('the path is the name of the cluster, so it has only one part')
+  if (cluster.includes('/')) throw urlError('the path is the name of the cluster, so it has only one part')
   const { clusterId, ...tls } = parseQuery(query)
   const [tlsOption] = Object.keys(tls)
   if (scheme === 'catenary' && tlsOption !== undefined)
-    throw bad(`the option ${tlsOption} is for TLS, so begin with catenarys://`)
+    throw urlError(`the option ${tlsOption} is for TLS, so begin with catenarys://`)
   return {
     servers: servers.map(parseServer),
     ...(cluster !== '' && { cluster: decodeURIComponent(cluster) }),
@@ -108,12 +109,12 @@ function helpForScheme(scheme: string | undefined): string {
 function parseServer(text: string): string {
   const address = parseHostPort(decodeURIComponent(text), DEFAULT_NATIVE_PORT)
   if (address !== null && address.port > 0 && HOST.test(address.host)) return formatAddress(address)
-  throw bad('write each server as host, host:port or [IPv6 address]:port, with a port from 1 to 65535')
+  throw urlError('write each server as host, host:port or [IPv6 address]:port, with a port from 1 to 65535')
 }
 
 function parseLogin(text: string): Pick<StoreUrl, 'user' | 'password'> {
   const [user, password] = splitAt(text, ':')
-  if (user === '') throw bad('the user name is missing; write user:password@ before the host')
+  if (user === '') throw urlError('the user name is missing; write user:password@ before the host')
   return {
     user: decodeURIComponent(user),
     ...(password !== undefined && { password: decodeURIComponent(password) }),
@@ -126,17 +127,17 @@ function parseQuery(query: string): UrlTlsOptions & Pick<StoreUrl, 'clusterId'> 
     if (pair === '') continue
     const [name, value = ''] = splitAt(pair, '=')
     if (!OPTIONS.includes(name))
-      throw bad(`there is no option ${JSON.stringify(name)} in a URL; use any of ${OPTIONS.join(', ')}`)
-    if (value === '' || name in options) throw bad(`give the option ${name} exactly one value`)
+      throw urlError(`there is no option ${JSON.stringify(name)} in a URL; use any of ${OPTIONS.join(', ')}`)
+    if (value === '' || name in options) throw urlError(`give the option ${name} exactly one value`)
     options[name] = decodeURIComponent(value)
   }
-  if ('cert' in options !== 'key' in options) throw bad('cert and key must be given together')
+  if ('cert' in options !== 'key' in options) throw urlError('cert and key must be given together')
   const problem = 'fingerprint' in options ? whyInvalidCaFingerprint(options['fingerprint'] ?? '') : null
-  if (problem !== null) throw bad(problem)
+  if (problem !== null) throw urlError(problem)
   return options
 }
 
-/** Returns why a text is no fingerprint of a CA, or null if it is one. */
+/** Returns why a text is not the fingerprint of a CA, or null if it is one. */
 export const whyInvalidCaFingerprint = (text: string): string | null =>
   /^[\da-f]{32}$/i.test(text) ? null : 'fingerprint: give the 32 hex digits that `catenary login` prints'
 
@@ -146,4 +147,4 @@ function splitAt(text: string, separator: string): [before: string, after?: stri
   return at < 0 ? [text] : [text.slice(0, at), text.slice(at + 1)]
 }
 
-const bad = (message: string) => new StoreError('BAD_ARGUMENT', message)
+const urlError = (message: string) => new StoreError('BAD_ARGUMENT', message)

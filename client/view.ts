@@ -88,10 +88,10 @@ interface ViewEnvironment {
   readonly store: Store
   readonly startWatch: StartWatch
   readonly engine: ClientEngine
-  readonly calls: OperationSubmitter
+  readonly submitter: OperationSubmitter
 }
 
-const VIEW: OptionsSchema<ViewOptions<unknown>> = { codec: ['string', 'object'] }
+const VIEW_OPTION_FIELDS: OptionsSchema<ViewOptions<unknown>> = { codec: ['string', 'object'] }
 
 /**
  * The keys that begin with one prefix, with values of one type. Its methods take and return keys without the
@@ -116,7 +116,7 @@ export class View<Value> {
   constructor(prefix: string, options: ViewOptions<Value>, environment: ViewEnvironment) {
     if (typeof prefix !== 'string')
       throw badArgumentError(`view: the prefix must be a string, not ${typeof prefix}`)
-    checkOptionFields('view', options, VIEW)
+    checkOptionFields('view', options, VIEW_OPTION_FIELDS)
     this.prefix = prefix
     this.#store = environment.store
     this.#environment = environment
@@ -136,14 +136,14 @@ export class View<Value> {
    * if (entry !== null) await users.delete('42', { ifVersion: entry.version })
    */
   async getEntry(key: string, options?: GetOptions): Promise<Entry<Value> | null> {
-    const stored = await this.#store.get(this.#whole(key), options)
+    const stored = await this.#store.get(this.#wholeKey(key), options)
     return stored && this.#entryOf(key, stored)
   }
 
   /** Reads several values, in the order of `keys`. An absent key gives null. */
   async getMany(keys: readonly string[], options?: GetOptions): Promise<(Value | null)[]> {
     if (!Array.isArray(keys)) throw badArgumentError('getMany: the keys must be an array')
-    const wholeKeys = keys.map((key) => this.#whole(key))
+    const wholeKeys = keys.map((key) => this.#wholeKey(key))
     const found = await this.#store.getMany(wholeKeys, options)
     return found.map((stored, i) => stored && this.#decode(wholeKeys[i] ?? '', stored.type, stored.value))
   }
@@ -155,13 +155,13 @@ export class View<Value> {
    * const { applied } = await users.put('42', { name: 'Ada' }, { ifAbsent: true })
    */
   async put(key: string, value: Value, options?: PutOptions): Promise<WriteOutcome<Entry<Value>>> {
-    const whole = this.#whole(key)
-    return this.#outcomeOf(key, await this.#store.put(whole, this.#encode(whole, value), options))
+    const wholeKey = this.#wholeKey(key)
+    return this.#outcomeOf(key, await this.#store.put(wholeKey, this.#encode(wholeKey, value), options))
   }
 
   /** Deletes a key. With `ifVersion`, deletes it only if it has that version. */
   async delete(key: string, options?: DeleteOptions): Promise<WriteOutcome<Entry<Value>>> {
-    return this.#outcomeOf(key, await this.#store.delete(this.#whole(key), options))
+    return this.#outcomeOf(key, await this.#store.delete(this.#wholeKey(key), options))
   }
 
   /**
@@ -175,12 +175,12 @@ export class View<Value> {
    * await users.update('42', (user) => user && { ...user, visits: user.visits + 1 })
    */
   async update(key: string, updater: Updater<Value>, options?: UpdateOptions): Promise<Value | null> {
-    const whole = this.#whole(key)
-    const name = `update ${JSON.stringify(whole)}`
+    const wholeKey = this.#wholeKey(key)
+    const name = `update ${JSON.stringify(wholeKey)}`
     if (typeof updater !== 'function')
       throw badArgumentError(`${name}: give a function that returns the next value`)
     const decode = (stored: StoredValue | null) =>
-      stored && this.#decode(whole, stored.type, Buffer.from(stored.value))
+      stored && this.#decode(wholeKey, stored.type, Buffer.from(stored.value))
     let result: Value | null = null
     const updateBytes = async (stored: StoredValue | null) => {
       const current = decode(stored)
@@ -188,9 +188,9 @@ export class View<Value> {
       if (next === undefined && !isDeepStrictEqual(current, decode(stored)))
         throw badArgumentError(`${name}: the function has modified the value, but not returned it`)
       result = next === undefined ? current : next
-      return next === undefined ? undefined : next === null ? null : this.#encode(whole, next)
+      return next === undefined ? undefined : next === null ? null : this.#encode(wholeKey, next)
     }
-    await this.#store.update(whole, updateBytes, options)
+    await this.#store.update(wholeKey, updateBytes, options)
     return result
   }
 
@@ -204,7 +204,7 @@ export class View<Value> {
     options: ScanOptions & { readonly prefix?: string } = {},
   ): AsyncGenerator<Entry<Value>, void, void> {
     checkOptionFields('scan', options, SCAN_OPTION_FIELDS)
-    for await (const item of this.#store.scan({ ...options, prefix: this.#whole(options.prefix ?? '') }))
+    for await (const item of this.#store.scan({ ...options, prefix: this.#wholeKey(options.prefix ?? '') }))
       yield this.#entryOf(item.key.slice(this.prefix.length), item)
   }
 
@@ -218,7 +218,7 @@ export class View<Value> {
    * for await (const { key, value } of users.watch('', { snapshot: true })) console.log(key, value?.name)
    */
   watch(prefix = '', options: WatchOptions = {}): Watch<ViewChange<Value>> {
-    return this.#environment.startWatch(this.#whole(prefix), options, (change): ViewChange<Value> => {
+    return this.#environment.startWatch(this.#wholeKey(prefix), options, (change): ViewChange<Value> => {
       const { key, type, value, chain, seq, epoch, snapshot, expiresAt } = change
       const common = { key: key.slice(this.prefix.length), chain, seq, epoch, snapshot, expiresAt }
       checkNotCollection(key, type)
@@ -245,11 +245,11 @@ export class View<Value> {
    * flags.on('change', ({ key, value }) => console.log(key, value?.isOn))
    */
   mirror(options: MirrorOptions = {}): Promise<Mirror<Value>> {
-    const { engine, calls } = this.#environment
-    return Mirror.open(this.prefix, options, { engine, calls, decode: this.#decode.bind(this) })
+    const { engine, submitter } = this.#environment
+    return Mirror.open(this.prefix, options, { engine, submitter, decode: this.#decode.bind(this) })
   }
 
-  #whole(key: string): string {
+  #wholeKey(key: string): string {
     if (typeof key === 'string') return this.prefix + key
     throw badArgumentError(
       `view ${JSON.stringify(this.prefix)}: a key or prefix must be a string, not ${typeof key}`,

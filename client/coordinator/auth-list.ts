@@ -10,11 +10,11 @@ interface Entry {
 }
 
 /**
- * The client's credentials. A server forgets them when the connection closes, so they are sent again on each
+ * The client's logins. A server forgets them when the connection closes, so they are sent again on each
  * new connection. Replies to auth requests come in their own order, and may overtake replies to other
  * requests.
  */
-export class SessionCredentialList {
+export class AuthList {
   #entries: Entry[] = []
   /** Auth requests sent on this connection that are not answered yet. */
   #sent: Entry[] = []
@@ -26,10 +26,10 @@ export class SessionCredentialList {
    * sent when a connection opens.
    */
   add(
-    shown: { readonly scheme: string; readonly auth: Uint8Array },
+    login: { readonly scheme: string; readonly auth: Uint8Array },
     isOpen: boolean,
   ): { readonly request: ZkRequestOfOp<'auth'>; readonly done: Promise<void> } {
-    const request = { type: 'auth', authType: 0, ...shown } as const
+    const request = { type: 'auth', authType: 0, ...login } as const
     const done = new Promise<void>((onDone, onFail) => {
       const entry: Entry = { request, refusedBy: new Set(), onDone, onFail }
       this.#entries.push(entry)
@@ -41,17 +41,17 @@ export class SessionCredentialList {
   /** Returns an auth request for each of the client's logins, to be sent on a new connection. */
   requests(): readonly ZkRequestOfOp<'auth'>[] {
     this.#sent = []
-    return this.rest()
+    return this.takeUnsent()
   }
 
   /**
    * Returns the auth requests that this connection has not sent yet. They are for logins that were added
    * after `requests` was called, while the connection was still opening.
    */
-  rest(): readonly ZkRequestOfOp<'auth'>[] {
-    const rest = this.#entries.filter((entry) => !this.#sent.includes(entry))
-    this.#sent.push(...rest)
-    return rest.map(({ request }) => request)
+  takeUnsent(): readonly ZkRequestOfOp<'auth'>[] {
+    const unsent = this.#entries.filter((entry) => !this.#sent.includes(entry))
+    this.#sent.push(...unsent)
+    return unsent.map(({ request }) => request)
   }
 
   /** Whether this connection has sent an auth request that is not answered yet. */
@@ -63,10 +63,10 @@ export class SessionCredentialList {
    * Handles the reply to the oldest pending auth request. A login that the ensemble refuses is not sent
    * again.
    *
-   * @param doubted - the address of a server that may belong to another cluster, and the number of all
+   * @param unverified - the address of a server that may belong to another cluster, and the number of all
    * addresses. Its refusal counts only if most addresses agree. Null if the server has our session.
    */
-  onReply(err: number, doubted: { readonly address: string; readonly count: number } | null): void {
+  onReply(err: number, unverified: { readonly address: string; readonly count: number } | null): void {
     const entry = this.#sent.shift()
     if (entry === undefined) return
     if (err === 0) {
@@ -74,7 +74,7 @@ export class SessionCredentialList {
       entry.onDone()
       return
     }
-    if (doubted !== null && entry.refusedBy.add(doubted.address).size <= doubted.count / 2) return
+    if (unverified !== null && entry.refusedBy.add(unverified.address).size <= unverified.count / 2) return
     this.#entries = this.#entries.filter((other) => other !== entry)
     entry.onFail(coordinatorErrorFromWireCode(err, `addAuth ${entry.request.scheme}`))
   }

@@ -12,8 +12,11 @@ export interface CoordinatorConnectionEvents {
    */
   onOpen(response: ConnectResponse): void
   onPacket(packet: Uint8Array): void
-  /** Called exactly once, as the last event, whichever side has closed. `isLate`: it did not open in time. */
-  onClose(reason: string, isLate: boolean): void
+  /**
+   * Called exactly once, as the last event, whichever side has closed. `hasTimedOut`: it did not open in
+   * time.
+   */
+  onClose(reason: string, hasTimedOut: boolean): void
 }
 
 /** Longest reply. It may exceed the limit for requests, because a list of children can be long. */
@@ -21,13 +24,13 @@ const REPLY_BYTES_MAX = 64 * 1024 * 1024
 
 /** One connection to one coordinator, from connecting to closing. A malformed packet closes it. */
 export class CoordinatorConnection {
-  readonly #link: CoordinatorSocket
+  readonly #socket: CoordinatorSocket
   readonly #timers: Timers
   readonly #events: CoordinatorConnectionEvents
   readonly #splitter = new PacketSplitter(REPLY_BYTES_MAX)
   readonly #deadline: TimerHandle
-  #open = false
-  #closed = false
+  #isOpen = false
+  #isClosed = false
   /** When the last packet was received, and when the last one was sent. */
   receivedAtMs: number
   sentAtMs: number
@@ -40,19 +43,19 @@ export class CoordinatorConnection {
      * Returns the packets to send right after the ConnectRequest, without waiting for its reply: the client's
      * logins.
      */
-    readonly introduction: () => readonly Uint8Array[]
+    readonly authPackets: () => readonly Uint8Array[]
     /** Timeout for connecting and for receiving the reply to the ConnectRequest, together. */
     readonly openTimeoutMs: number
     readonly events: CoordinatorConnectionEvents
   }) {
-    const { platform, address, request, introduction, openTimeoutMs, events } = options
+    const { platform, address, request, authPackets, openTimeoutMs, events } = options
     this.#timers = platform.timers
     this.#events = events
     this.receivedAtMs = this.#timers.nowMs()
     this.sentAtMs = this.receivedAtMs
-    this.#link = platform.dial(address, {
+    this.#socket = platform.dial(address, {
       onConnect: () => {
-        for (const packet of [encodeConnectRequest(request), ...introduction()]) this.send(packet)
+        for (const packet of [encodeConnectRequest(request), ...authPackets()]) this.send(packet)
       },
       onData: (chunk) => this.#onData(chunk),
       onClose: (reason) => this.close(reason),
@@ -63,25 +66,25 @@ export class CoordinatorConnection {
   }
 
   send(frame: Uint8Array): void {
-    if (this.#closed) return
+    if (this.#isClosed) return
     this.sentAtMs = this.#timers.nowMs()
-    this.#link.write(frame)
+    this.#socket.write(frame)
   }
 
   keepAlive(ping: Uint8Array): void {
-    if (!this.#closed) this.#link.keepAlive?.(ping)
+    if (!this.#isClosed) this.#socket.keepAlive?.(ping)
   }
 
-  close(reason: string, isLate = false): void {
-    if (this.#closed) return
-    this.#closed = true
+  close(reason: string, hasTimedOut = false): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
     this.#deadline.cancel()
-    this.#link.destroy()
-    this.#events.onClose(reason, isLate)
+    this.#socket.destroy()
+    this.#events.onClose(reason, hasTimedOut)
   }
 
   #onData(chunk: Uint8Array): void {
-    if (this.#closed) return
+    if (this.#isClosed) return
     this.receivedAtMs = this.#timers.nowMs()
     let packets: Uint8Array[]
     try {
@@ -91,8 +94,8 @@ export class CoordinatorConnection {
       return
     }
     for (const packet of packets) {
-      if (this.#closed) return
-      if (this.#open) this.#events.onPacket(packet)
+      if (this.#isClosed) return
+      if (this.#isOpen) this.#events.onPacket(packet)
       else this.#onFirstPacket(packet)
     }
   }
@@ -105,7 +108,7 @@ export class CoordinatorConnection {
       this.close(`bad first packet: ${String(error)}`)
       return
     }
-    this.#open = true
+    this.#isOpen = true
     this.#deadline.cancel()
     this.#events.onOpen(response)
   }

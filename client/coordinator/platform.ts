@@ -1,13 +1,13 @@
 import type { Timers } from '../../protocol/timers.ts'
 import type { Address } from '../../protocol/transport.ts'
 
-/** Events of a link. They come from the event loop, never from inside `dial`, `write` or `destroy`. */
+/** Events of a socket. They come from the event loop, never from inside `dial`, `write` or `destroy`. */
 export interface CoordinatorSocketEvents {
   /** The connection is open: from now on `write` reaches the coordinator. */
   onConnect(): void
   /** Delivers bytes in order. Chunks may be split at any position. */
   onData(chunk: Uint8Array): void
-  /** The link has ended, or could not be opened. This is the last event. */
+  /** The connection has ended, or could not be opened. This is the last event. */
   onClose(reason: string): void
 }
 
@@ -19,7 +19,7 @@ export interface CoordinatorSocket {
    * may send this ping in addition.
    */
   keepAlive?(ping: Uint8Array): void
-  /** Ends the link at once. Unsent bytes may be lost. Idempotent. */
+  /** Ends the connection at once. Unsent bytes may be lost. Idempotent. */
   destroy(): void
 }
 
@@ -29,10 +29,10 @@ export interface EnsembleCheck {
   /**
    * Returns why the ensemble must not be used, or null if it may.
    *
-   * @param data - null if the znode is missing, or closed to us.
-   * @param isClosed - whether it is closed to us.
+   * @param data - null if the znode is missing, or if we may not read it.
+   * @param isForbidden - whether its ACL forbids us to read it.
    */
-  refusalOf(data: Uint8Array | null, address: Address, isClosed: boolean): string | null
+  refusalOf(data: Uint8Array | null, address: Address, isForbidden: boolean): string | null
 }
 
 /** The environment of a session: sockets and clock, from Node.js or from the simulator. */

@@ -13,43 +13,43 @@ export function readOnEveryChange<Value>(options: {
   readonly onBug: (error: unknown) => void
   readonly onState: (listener: (state: CoordinatorState) => void) => Stop
 }): Stop {
-  let stopped = false
-  let reading = false
-  let again = false
+  let isStopped = false
+  let isReading = false
+  let hasChangedDuringRead = false
   /**
    * Whether the value must be read again, because the last read failed or its watch was lost when the session
    * expired.
    */
-  let owed = false
+  let needsRead = false
 
   const start = (): void => {
-    if (stopped) return
-    if (reading) again = true
+    if (isStopped) return
+    if (isReading) hasChangedDuringRead = true
     else run().catch(options.onBug)
   }
   const run = async (): Promise<void> => {
-    reading = true
-    again = false
-    owed = false
+    isReading = true
+    hasChangedDuringRead = false
+    needsRead = false
     let read: { readonly value: Value } | null = null
     try {
       read = { value: await options.read(start) }
     } catch (error) {
       if (!isCoordinatorError(error)) throw error
       if (error.code === 'CLOSED') stop()
-      owed = true
+      needsRead = true
     }
-    reading = false
-    if (read && !stopped) options.deliver(read.value)
-    if (again) start()
+    isReading = false
+    if (read && !isStopped) options.deliver(read.value)
+    if (hasChangedDuringRead) start()
   }
   const stopListening = options.onState((state) => {
-    if (state === 'expired') owed = true
+    if (state === 'expired') needsRead = true
     if (state === 'closed') stop()
-    if (state === 'connected' && (owed || reading)) start()
+    if (state === 'connected' && (needsRead || isReading)) start()
   })
   const stop = () => {
-    stopped = true
+    isStopped = true
     stopListening()
   }
   start()

@@ -1,3 +1,4 @@
+import { unreachable } from '../../protocol/invariants.ts'
 import { isBytes } from '../../protocol/is-bytes.ts'
 import type { MultiOp, MultiResult } from '../../protocol/zookeeper/multi.ts'
 import { ADD_WATCH_MODES, WATCHER_TYPES } from '../../protocol/zookeeper/ops.ts'
@@ -40,7 +41,7 @@ import type { OneShotWatchKind, PersistentWatchKind } from './watch-table.ts'
 
 const SESSION_TIMEOUT_MS = 6_000
 const ANY_VERSION = -1
-const NOTHING = new Uint8Array(0)
+const NO_DATA = new Uint8Array(0)
 const encoder = new TextEncoder()
 
 /**
@@ -128,7 +129,7 @@ class SessionClient implements CoordinatorClient {
    */
   create(path: string, data: ZnodeData, options: CreateOptions & CallOptions = {}): Promise<string> {
     try {
-      const call = callOf(`create ${path}`, options, {
+      const call = checkCall(`create ${path}`, options, {
         ...ZNODE_CREATE_OPTION_FIELDS,
         ...ZNODE_CALL_OPTION_FIELDS,
       })
@@ -155,40 +156,40 @@ class SessionClient implements CoordinatorClient {
   }
 
   delete(path: string, version = ANY_VERSION, options: CallOptions = {}): Promise<void> {
-    const request = { path: this.#serverPath(path), version: int32(version) }
-    return this.#session.ask('delete', request, callOf(`delete ${path}`, options), () => undefined)
+    const request = { path: this.#serverPath(path), version: checkVersion(version) }
+    return this.#session.ask('delete', request, checkCall(`delete ${path}`, options), () => undefined)
   }
 
   exists(path: string, options: WatchOption = {}): Promise<Stat | null> {
-    const full = this.#serverPath(path)
-    const watching = this.#watching(full, options)
+    const serverPath = this.#serverPath(path)
+    const oneShot = this.#prepareWatch(serverPath, options)
     return this.#session.ask<'exists', Stat | null>(
       'exists',
-      { path: full, watch: watching.atServer },
+      { path: serverPath, watch: oneShot.atServer },
       { what: `exists ${path}`, signal: options.signal },
       ({ stat }) => {
-        watching.begin('data')
+        oneShot.begin('data')
         return stat
       },
       (error) => {
         if (error.code !== 'NO_NODE') throw error
-        watching.begin('exist')
+        oneShot.begin('exist')
         return null
       },
     )
   }
 
   getData(path: string, options: WatchOption = {}): Promise<Znode> {
-    const full = this.#serverPath(path)
-    const watching = this.#watching(full, options)
-    const request = { path: full, watch: watching.atServer }
+    const serverPath = this.#serverPath(path)
+    const oneShot = this.#prepareWatch(serverPath, options)
+    const request = { path: serverPath, watch: oneShot.atServer }
     return this.#session.ask(
       'getData',
       request,
       { what: `getData ${path}`, signal: options.signal },
       ({ data, stat }) => {
-        watching.begin('data')
-        return { data: data ?? NOTHING, stat }
+        oneShot.begin('data')
+        return { data: data ?? NO_DATA, stat }
       },
     )
   }
@@ -198,7 +199,7 @@ class SessionClient implements CoordinatorClient {
    * sets no watch at the server. The client then fires the one-shot watch itself, when the persistent watch
    * gets an event.
    */
-  #watching(path: string, options: WatchOption) {
+  #prepareWatch(path: string, options: WatchOption) {
     checkCoordinatorOptionFields(`reading ${path}`, options, ZNODE_WATCH_OPTION_FIELDS)
     const { watch, signal } = options
     const { watches } = this.#session
@@ -214,20 +215,20 @@ class SessionClient implements CoordinatorClient {
   }
 
   setData(path: string, data: ZnodeData, version = ANY_VERSION, options: CallOptions = {}): Promise<Stat> {
-    const request = { path: this.#serverPath(path), data: bytesOf(data), version: int32(version) }
-    return this.#session.ask('setData', request, callOf(`setData ${path}`, options), ({ stat }) => stat)
+    const request = { path: this.#serverPath(path), data: bytesOf(data), version: checkVersion(version) }
+    return this.#session.ask('setData', request, checkCall(`setData ${path}`, options), ({ stat }) => stat)
   }
 
   getChildren(path: string, options: WatchOption = {}): Promise<readonly string[]> {
-    const full = this.#serverPath(path)
-    const watching = this.#watching(full, options)
-    const request = { path: full, watch: watching.atServer }
+    const serverPath = this.#serverPath(path)
+    const oneShot = this.#prepareWatch(serverPath, options)
+    const request = { path: serverPath, watch: oneShot.atServer }
     return this.#session.ask(
       'getChildren',
       request,
       { what: `getChildren ${path}`, signal: options.signal },
       ({ children }) => {
-        watching.begin('child')
+        oneShot.begin('child')
         return children
       },
     )
@@ -237,22 +238,22 @@ class SessionClient implements CoordinatorClient {
     checkCoordinatorOptionFields('reconfig', change, RECONFIG_FIELDS)
     const { joining = '', leaving = '', version = ANY_VERSION } = change
     const request = { joining, leaving, newMembers: '', currentConfigId: version }
-    return this.#session.ask('reconfig', request, callOf('reconfig', options), ({ data, stat }) => ({
-      data: data ?? NOTHING,
+    return this.#session.ask('reconfig', request, checkCall('reconfig', options), ({ data, stat }) => ({
+      data: data ?? NO_DATA,
       stat,
     }))
   }
 
   sync(path = '/', options: CallOptions = {}): Promise<void> {
     const request = { path: this.#serverPath(path) }
-    return this.#session.ask('sync', request, callOf(`sync ${path}`, options), () => undefined)
+    return this.#session.ask('sync', request, checkCall(`sync ${path}`, options), () => undefined)
   }
 
   multi(steps: readonly MultiStep[], options: CallOptions = {}): Promise<readonly MultiStepResult[]> {
     const ops = steps.map((step) => this.#multiOp(step))
     const named = steps.slice(0, 8).map(({ type, path }) => `${type} ${path}`)
     const what = `multi of ${named.join(', ')}${steps.length > 8 ? ' and more' : ''}`
-    return this.#session.ask('multi', { ops }, callOf(what, options), ({ results }) => {
+    return this.#session.ask('multi', { ops }, checkCall(what, options), ({ results }) => {
       throwFailure(results, what)
       return results.map((result) => this.#stepResult(result))
     })
@@ -260,26 +261,27 @@ class SessionClient implements CoordinatorClient {
 
   async addWatch(path: string, deliver: WatchCallback, options: AddWatchOptions = {}): Promise<Stop> {
     checkCoordinatorOptionFields('addWatch', options, ADD_WATCH_OPTION_FIELDS)
-    const full = this.#serverPath(path)
+    const serverPath = this.#serverPath(path)
     const kind = options.recursive ? 'persistentRecursive' : 'persistent'
     const { watches } = this.#session
     // Callbacks are kept in a set. Wrap the function, so that adding it twice creates two separate watches.
     const callback: WatchCallback = (event) => deliver(event)
-    const isCovered = () => watches.isCovered(full, ['persistentRecursive'])
+    const isCovered = () => watches.isCovered(serverPath, ['persistentRecursive'])
     const atServer = isCovered() ? 'persistentRecursive' : kind
-    const answered = watches.begin(kind, full)
+    const answered = watches.beginAdding(kind, serverPath)
     try {
       return await this.#session.ask(
         'addWatch',
-        { path: full, mode: ADD_WATCH_MODES[atServer] },
+        { path: serverPath, mode: ADD_WATCH_MODES[atServer] },
         { what: `addWatch ${path}`, signal: options.signal },
         () => {
           answered()
-          watches.add(kind, full, callback)
-          if (atServer !== kind && !isCovered()) this.#session.watchAgain(full)
+          watches.add(kind, serverPath, callback)
+          if (atServer !== kind && !isCovered()) this.#session.watchAgain(serverPath)
           const stop = () => {
-            const isLast = watches.remove(kind, full, callback) && !watches.isCovered(full, [kind])
-            if (isLast) this.#forgetWatch(kind, full)
+            const isLast =
+              watches.remove(kind, serverPath, callback) && !watches.isCovered(serverPath, [kind])
+            if (isLast) this.#forgetWatch(kind, serverPath)
           }
           if (options.signal?.aborted) stop() // the caller has got an error, so it cannot stop the watch
           return stop
@@ -301,7 +303,7 @@ class SessionClient implements CoordinatorClient {
   #forgetWatch(kind: PersistentWatchKind, path: string): void {
     if (this.state !== 'connected') return // the server forgets watches with the connection
     const { watches } = this.#session
-    const forgotten = kind === 'persistentRecursive' ? watches.leave(path) : () => {}
+    const forgotten = kind === 'persistentRecursive' ? watches.beginRemoving(path) : () => {}
     const ask = (type: 'addWatch' | 'removeWatches', request: object) =>
       this.#session
         .ask(type, request as never, { what: `${type} ${path}` }, forgotten, forgotten)
@@ -319,15 +321,15 @@ class SessionClient implements CoordinatorClient {
 
   getAcl(path: string, options: CallOptions = {}): Promise<ZnodeAcl> {
     const request = { path: this.#serverPath(path) }
-    return this.#session.ask('getACL', request, callOf(`getAcl ${path}`, options), ({ acl, stat }) => ({
+    return this.#session.ask('getACL', request, checkCall(`getAcl ${path}`, options), ({ acl, stat }) => ({
       acl,
       stat,
     }))
   }
 
   setAcl(path: string, acl: readonly Acl[], version = ANY_VERSION, options: CallOptions = {}): Promise<Stat> {
-    const request = { path: this.#serverPath(path), acl, version: int32(version) }
-    return this.#session.ask('setACL', request, callOf(`setAcl ${path}`, options), ({ stat }) => stat)
+    const request = { path: this.#serverPath(path), acl, version: checkVersion(version) }
+    return this.#session.ask('setACL', request, checkCall(`setAcl ${path}`, options), ({ stat }) => stat)
   }
 
   addAuth(scheme: string, auth: string | Uint8Array): Promise<void> {
@@ -335,7 +337,7 @@ class SessionClient implements CoordinatorClient {
   }
 
   whoAmI(options: CallOptions = {}): Promise<readonly Identity[]> {
-    return this.#session.ask('whoAmI', {}, callOf('whoAmI', options), ({ identities }) => identities)
+    return this.#session.ask('whoAmI', {}, checkCall('whoAmI', options), ({ identities }) => identities)
   }
 
   getEphemerals(prefix = '/', options: CallOptions = {}): Promise<readonly string[]> {
@@ -343,7 +345,7 @@ class SessionClient implements CoordinatorClient {
     return this.#session.ask(
       'getEphemerals',
       request,
-      callOf(`getEphemerals ${prefix}`, options),
+      checkCall(`getEphemerals ${prefix}`, options),
       ({ paths }) => paths.map((path) => this.#clientPath(path)),
     )
   }
@@ -353,7 +355,7 @@ class SessionClient implements CoordinatorClient {
     return this.#session.ask(
       'getAllChildrenNumber',
       request,
-      callOf(`getAllChildrenNumber ${path}`, options),
+      checkCall(`getAllChildrenNumber ${path}`, options),
       ({ total }) => total,
     )
   }
@@ -417,16 +419,18 @@ class SessionClient implements CoordinatorClient {
       case 'create':
         return this.#newZnode(step.path, step.data, step)
       case 'delete':
-        return { type: 'delete', path, version: int32(step.version ?? ANY_VERSION) }
+        return { type: 'delete', path, version: checkVersion(step.version ?? ANY_VERSION) }
       case 'setData':
         return {
           type: 'setData',
           path,
           data: bytesOf(step.data),
-          version: int32(step.version ?? ANY_VERSION),
+          version: checkVersion(step.version ?? ANY_VERSION),
         }
       case 'check':
-        return { type: 'check', path, version: int32(step.version) }
+        return { type: 'check', path, version: checkVersion(step.version) }
+      default:
+        return unreachable(step)
     }
   }
 
@@ -437,7 +441,7 @@ class SessionClient implements CoordinatorClient {
 }
 
 /** Checks the options of a call, and returns what the session needs of them. */
-function callOf(what: string, options: CallOptions, fields = ZNODE_CALL_OPTION_FIELDS): CallNameAndSignal {
+function checkCall(what: string, options: CallOptions, fields = ZNODE_CALL_OPTION_FIELDS): CallNameAndSignal {
   checkCoordinatorOptionFields(what, options, fields)
   return { what, signal: options.signal }
 }
@@ -457,7 +461,7 @@ function throwFailure(results: readonly MultiResult[], what: string): void {
  * Checks that a version fits into the protocol's signed 32 bits. Without this check, 2^32 - 1 would be sent
  * as -1, which matches any version.
  */
-function int32(version: number): number {
+function checkVersion(version: number): number {
   if ((version | 0) === version) return version
   throw new CoordinatorError('BAD_ARGUMENTS', `a version must be a 32-bit integer, not ${version}`)
 }

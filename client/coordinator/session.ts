@@ -25,7 +25,7 @@ import type { ConnectResponse } from '../../protocol/zookeeper/records.ts'
 import { reconnectBackoffMs } from '../../transport/backoff.ts'
 import { onAbort } from '../abort.ts'
 import type { CoordinatorState, SessionInfo, Stop } from './api.ts'
-import { SessionCredentialList } from './auth-list.ts'
+import { AuthList } from './auth-list.ts'
 import { CoordinatorConnection } from './connection.ts'
 import {
   abortedCoordinatorCallError,
@@ -42,7 +42,7 @@ export interface CallNameAndSignal {
   readonly signal?: AbortSignal | undefined
 }
 
-interface Exchange {
+interface PendingCall {
   readonly xid: number
   readonly request: ZkRequest
   /**
@@ -56,13 +56,13 @@ const NO_PASSWORD = new Uint8Array(16)
 /** Largest `setWatches` request. Other ZooKeeper clients use the same limit. */
 const SET_WATCHES_BYTES_MAX = 128 * 1024
 const CLOSE_WAIT_MS = 1_000
-/** The time that each of several addresses gets at first. It is what a dead one costs. */
-const FIRST_TRY_MS = 1_000
-const EXCHANGES_MAX = 100_000
+/** The timeout of the first attempt at each of several addresses, so that a dead one delays us little. */
+const FIRST_ATTEMPT_MS = 1_000
+const PENDING_CALLS_MAX = 100_000
 
 export class CoordinatorSession {
   readonly watches: ClientWatchTable
-  readonly #auths = new SessionCredentialList()
+  readonly #auths = new AuthList()
   readonly #platform: CoordinatorSessionEnvironment
   readonly #addresses: () => readonly Address[]
   readonly #askedTimeoutMs: number
@@ -73,18 +73,18 @@ export class CoordinatorSession {
   #isOpen = false
   #nextAddress: number
   #failures = 0
-  /** How many more addresses get only `FIRST_TRY_MS`. */
-  #firstTries: number
+  /** How many more addresses get only `FIRST_ATTEMPT_MS`. */
+  #shortAttemptsLeft: number
   #redial: TimerHandle | null = null
   #heartbeat: TimerHandle | null = null
   /** When the heartbeat last ran, and whether long work has held the event loop since. */
-  #beatAtMs = 0
-  #wasHeld = false
+  #heartbeatAtMs = 0
+  #wasLoopBlocked = false
   #xid = 0
   /** Requests without an answer, in order. */
-  #sent: Exchange[] = []
+  #sent: PendingCall[] = []
   /** Requests that wait for a connection. */
-  #waiting: Exchange[] = []
+  #waiting: PendingCall[] = []
   #sessionId = 0n
   #password: Uint8Array = NO_PASSWORD
   #timeoutMs: number
@@ -95,7 +95,7 @@ export class CoordinatorSession {
    * Set while the connection has a session of its own for the check of the ensemble. `expiry`: the
    * coordinator has said that our session has expired, as a foreign one would, too.
    */
-  #checking: 'new session' | 'expiry' | null = null
+  #checking: 'new-session' | 'expiry' | null = null
   /** The session that this connection offers, while the replies to our logins are awaited. */
   #offered: ConnectResponse | null = null
   readonly #chroot: string
@@ -115,7 +115,7 @@ export class CoordinatorSession {
     this.#timeoutMs = options.sessionTimeoutMs
     this.#renewExpired = options.renewExpired
     const count = options.addresses().length
-    this.#firstTries = count > 1 ? count : 0
+    this.#shortAttemptsLeft = count > 1 ? count : 0
     // Start with a random address, so that the clients are spread over all coordinators.
     this.#nextAddress = Math.floor(this.#platform.random() * count)
     this.#dial()
@@ -153,7 +153,7 @@ export class CoordinatorSession {
       // A request that was sent stays in `#sent`, because replies are matched by their order.
       const stopListening = onAbort(signal, (aborted) => {
         stopListening()
-        const index = this.#waiting.indexOf(exchange)
+        const index = this.#waiting.indexOf(call)
         if (index >= 0) this.#waiting.splice(index, 1)
         reject(abortedCoordinatorCallError(what, aborted, index >= 0 ? 'definite' : 'indefinite'))
       })
@@ -166,7 +166,7 @@ export class CoordinatorSession {
           reject(error)
         }
       }
-      const exchange: Exchange = {
+      const call: PendingCall = {
         xid: this.#nextXid(),
         request: { type: name, ...request } as unknown as ZkRequest,
         onReply: (err, body) =>
@@ -180,7 +180,7 @@ export class CoordinatorSession {
           reject(new CoordinatorError(error.code, `${what}: ${error.message}`, { outcome: error.outcome }))
         },
       }
-      this.#submit(exchange)
+      this.#submit(call)
     })
   }
 
@@ -196,7 +196,7 @@ export class CoordinatorSession {
   /** Pings from inside long work, during which no timer runs and no reply is read. */
   keepAlive(): void {
     const connection = this.#connection
-    this.#wasHeld = true
+    this.#wasLoopBlocked = true
     if (connection === null || !this.#isOpen) return
     const ping = encodeRequest(RESERVED_XIDS.ping, { type: 'ping' })
     if (this.#platform.timers.nowMs() - connection.sentAtMs >= this.#timeoutMs / 8) connection.send(ping)
@@ -212,13 +212,13 @@ export class CoordinatorSession {
   async close(): Promise<void> {
     if (this.#state === 'closed') return
     if (this.#isOpen && this.#state === 'connected') {
-      const farewell = this.ask('closeSession', {}, { what: 'close' }, () => null).catch(() => null)
+      const closing = this.ask('closeSession', {}, { what: 'close' }, () => null).catch(() => null)
       // From here on nothing else may be sent, and replies are ignored.
       this.#setState('closed')
       await new Promise<void>((resolve) => {
-        const late = this.#platform.timers.after(CLOSE_WAIT_MS, resolve)
-        void farewell.then(() => {
-          late.cancel()
+        const timer = this.#platform.timers.after(CLOSE_WAIT_MS, resolve)
+        void closing.then(() => {
+          timer.cancel()
           resolve()
         })
       })
@@ -239,22 +239,22 @@ export class CoordinatorSession {
     return this.#xid
   }
 
-  #submit(exchange: Exchange): void {
+  #submit(call: PendingCall): void {
     if (this.#state === 'closed') {
-      exchange.onFail(new CoordinatorError('CLOSED', 'the client was closed'))
+      call.onFail(new CoordinatorError('CLOSED', 'the client was closed'))
     } else if (this.#state === 'expired') {
-      exchange.onFail(new CoordinatorError('SESSION_EXPIRED', 'the session has expired'))
-    } else if (this.#sent.length + this.#waiting.length >= EXCHANGES_MAX) {
-      exchange.onFail(
+      call.onFail(new CoordinatorError('SESSION_EXPIRED', 'the session has expired'))
+    } else if (this.#sent.length + this.#waiting.length >= PENDING_CALLS_MAX) {
+      call.onFail(
         new CoordinatorError('CONNECTION_LOSS', 'too many requests are pending', { outcome: 'definite' }),
       )
-    } else if (this.#isOpen) this.#send(exchange)
-    else this.#waiting.push(exchange)
+    } else if (this.#isOpen) this.#send(call)
+    else this.#waiting.push(call)
   }
 
-  #send(exchange: Exchange): void {
-    this.#sent.push(exchange)
-    this.#connection?.send(encodeRequest(exchange.xid, exchange.request))
+  #send(call: PendingCall): void {
+    this.#sent.push(call)
+    this.#connection?.send(encodeRequest(call.xid, call.request))
   }
 
   // ---- connections ----
@@ -267,11 +267,11 @@ export class CoordinatorSession {
     this.#offered = null
     const resumes = this.#checking === null
     const dialledAtMs = this.#platform.timers.nowMs()
-    const isHurried = this.#firstTries-- > 0 && this.#openTimeoutMs > FIRST_TRY_MS
+    const isShortAttempt = this.#shortAttemptsLeft-- > 0 && this.#openTimeoutMs > FIRST_ATTEMPT_MS
     const connection = new CoordinatorConnection({
       platform: this.#platform,
       address,
-      openTimeoutMs: isHurried ? FIRST_TRY_MS : this.#openTimeoutMs,
+      openTimeoutMs: isShortAttempt ? FIRST_ATTEMPT_MS : this.#openTimeoutMs,
       request: {
         protocolVersion: 0,
         lastZxidSeen: resumes ? this.#lastZxid : 0,
@@ -282,16 +282,16 @@ export class CoordinatorSession {
       },
       // Send the credentials together with the connect request. A coordinator that has reached its connection
       // limit accepts a new connection only from a client that logs in as one of the cluster's own processes.
-      introduction: () => this.#auths.requests().map((request) => encodeRequest(RESERVED_XIDS.auth, request)),
+      authPackets: () => this.#auths.requests().map((request) => encodeRequest(RESERVED_XIDS.auth, request)),
       events: {
         onOpen: (response) => {
           this.#openedInMs = Math.ceil(this.#platform.timers.nowMs() - dialledAtMs)
           this.#onOpen(response, address)
         },
         onPacket: (packet) => this.#onPacket(packet, address),
-        onClose: (reason, isLate) => {
+        onClose: (reason, hasTimedOut) => {
           // The coordinator may only be slow, so this does not count as a failure.
-          if (isHurried && isLate) this.#dial()
+          if (isShortAttempt && hasTimedOut) this.#dial()
           else this.#onClose(connection, `${formatAddress(address)}: ${reason}`)
         },
       },
@@ -303,7 +303,8 @@ export class CoordinatorSession {
    * Timeout for opening a connection. At first it is short enough to try every coordinator within one session
    * timeout. But opening a session is a replicated write, which may take longer on a slow network. So the
    * timeout doubles each time that all coordinators have failed, up to the whole session timeout. It is at
-   * least twice the time that the last connection needed, so that far coordinators cost no such round again.
+   * least twice the time that the last connection needed, so that the next attempt at a distant
+   * coordinator does not time out again.
    */
   get #openTimeoutMs(): number {
     const count = this.#addresses().length
@@ -320,13 +321,15 @@ export class CoordinatorSession {
     const { ensembleCheck } = this.#platform
     if (response.timeoutMs <= 0) {
       if (ensembleCheck === undefined || this.#checking !== null) this.#onExpired()
-      else this.#doubtExpiry()
+      else this.#verifyExpiry()
       return
     }
     if (this.#checking === null) this.#timeoutMs = response.timeoutMs
     this.#heartbeat?.cancel()
-    this.#heartbeat = this.#platform.timers.every(Math.max(5, this.#timeoutMs / 12), () => this.#beat())
-    for (const request of this.#auths.rest())
+    this.#heartbeat = this.#platform.timers.every(Math.max(5, this.#timeoutMs / 12), () =>
+      this.#onHeartbeat(),
+    )
+    for (const request of this.#auths.takeUnsent())
       this.#connection?.send(encodeRequest(RESERVED_XIDS.auth, request))
     // Only our own ensemble can resume our session, so that needs no check.
     const isResumed = this.#sessionId !== 0n && this.#checking === null
@@ -335,21 +338,23 @@ export class CoordinatorSession {
     else if (this.#auths.isWaiting && this.#addresses().length > 1) {
       // An unknown server may refuse our logins. If we had taken its session, our own ensemble would call
       // that expired.
-      this.#checking = 'new session'
+      this.#checking = 'new-session'
       this.#offered = response
     } else this.#useSession(response)
   }
 
   #onAuthReply(err: number, address: Address): void {
-    const doubted = this.#isOpen ? null : { address: formatAddress(address), count: this.#addresses().length }
-    this.#auths.onReply(err, doubted)
-    if (doubted === null) return
+    const unverified = this.#isOpen
+      ? null
+      : { address: formatAddress(address), count: this.#addresses().length }
+    this.#auths.onReply(err, unverified)
+    if (unverified === null) return
     if (err !== 0) this.#connection?.close('it has refused our login')
     else if (this.#offered !== null && !this.#auths.isWaiting) this.#useSession(this.#offered)
   }
 
   /** Dials the same coordinator again, to find out whether it is one of ours. */
-  #doubtExpiry(): void {
+  #verifyExpiry(): void {
     this.#drop('the session may have expired')
     this.#checking = 'expiry'
     this.#nextAddress -= 1
@@ -358,11 +363,11 @@ export class CoordinatorSession {
 
   /** A session that is not used after this check expires by itself. */
   #checkEnsemble(check: EnsembleCheck, response: ConnectResponse, address: Address): void {
-    this.#checking ??= 'new session'
+    this.#checking ??= 'new-session'
     const onReply = (err: number, body: JuteReader) => {
       const data = err === 0 ? decodeResponseBody('getData', body).data : null
-      const isClosed = err !== 0 && coordinatorErrorFromWireCode(err, 'getData').code === 'NO_AUTH'
-      const refusal = check.refusalOf(data, address, isClosed)
+      const isForbidden = err !== 0 && coordinatorErrorFromWireCode(err, 'getData').code === 'NO_AUTH'
+      const refusal = check.refusalOf(data, address, isForbidden)
       if (refusal !== null) this.#connection?.close(refusal)
       else if (this.#checking === 'expiry') this.#onExpired()
       else this.#useSession(response)
@@ -374,28 +379,28 @@ export class CoordinatorSession {
   #useSession(response: ConnectResponse): void {
     this.#checking = null
     this.#isOpen = true
-    this.#firstTries = 0
+    this.#shortAttemptsLeft = 0
     this.#sessionId = response.sessionId
     this.#password = response.password?.slice() ?? NO_PASSWORD
     // Logins that were added during the check of the ensemble.
-    for (const request of this.#auths.rest())
+    for (const request of this.#auths.takeUnsent())
       this.#connection?.send(encodeRequest(RESERVED_XIDS.auth, request))
     // Register the watches on the new connection before the waiting requests are sent. ZooKeeper promises
     // that a client gets a watch's event before any reply that shows the change.
-    for (const portion of this.watches.portions(SET_WATCHES_BYTES_MAX)) this.#setWatches(portion)
+    for (const batch of this.watches.batches(SET_WATCHES_BYTES_MAX)) this.#setWatches(batch)
     const waiting = this.#waiting
     this.#waiting = []
-    for (const exchange of waiting) this.#send(exchange)
+    for (const call of waiting) this.#send(call)
     this.#setState('connected')
   }
 
   // Mutant: watches-lost-on-the-way
-  #setWatches(portion: WatchPathsByKind): void {
+  #setWatches(batch: WatchPathsByKind): void {
     // Prefer the older request `setWatches`. Only persistent watches need `setWatches2`, which ZooKeeper
     // supports only since version 3.6.
-    const stays = portion.persistent.length + portion.persistentRecursive.length > 0
-    const type = stays ? 'setWatches2' : 'setWatches'
-    const request = { type, relativeZxid: this.#lastZxid, ...portion } as const
+    const hasPersistent = batch.persistent.length + batch.persistentRecursive.length > 0
+    const type = hasPersistent ? 'setWatches2' : 'setWatches'
+    const request = { type, relativeZxid: this.#lastZxid, ...batch } as const
     this.#connection?.send(encodeRequest(RESERVED_XIDS.setWatches, request))
   }
 
@@ -404,8 +409,8 @@ export class CoordinatorSession {
    * were not registered before, because they used the events of a persistent watch that has now been removed.
    */
   watchAgain(path: string): void {
-    const portion = this.#isOpen ? this.watches.portionOf(path) : null
-    if (portion !== null) this.#setWatches(portion)
+    const batch = this.#isOpen ? this.watches.batchOfPath(path) : null
+    if (batch !== null) this.#setWatches(batch)
   }
 
   #onClose(connection: CoordinatorConnection, reason: string): void {
@@ -454,10 +459,10 @@ export class CoordinatorSession {
   }
 
   #failAll(code: CoordinatorErrorCode, message: string): void {
-    const exchanges = [...this.#sent, ...this.#waiting]
+    const calls = [...this.#sent, ...this.#waiting]
     this.#sent = []
     this.#waiting = []
-    for (const { onFail } of exchanges) onFail(new CoordinatorError(code, message))
+    for (const { onFail } of calls) onFail(new CoordinatorError(code, message))
     this.#auths.failAll(new CoordinatorError(code, `addAuth: ${message}`))
   }
 
@@ -469,14 +474,14 @@ export class CoordinatorSession {
       onFail(new CoordinatorError('CONNECTION_LOSS', message, { outcome: 'definite' }))
   }
 
-  #beat(): void {
+  #onHeartbeat(): void {
     const connection = this.#connection
     if (!connection) return
     const nowMs = this.#platform.timers.nowMs()
     // Replies that arrived during long work are still unread, so that time counts only at the next beat.
-    const readUntilMs = this.#wasHeld ? this.#beatAtMs : nowMs
-    this.#beatAtMs = nowMs
-    this.#wasHeld = false
+    const readUntilMs = this.#wasLoopBlocked ? this.#heartbeatAtMs : nowMs
+    this.#heartbeatAtMs = nowMs
+    this.#wasLoopBlocked = false
     if (readUntilMs - connection.receivedAtMs > (this.#timeoutMs * 2) / 3) {
       // The coordinator has been silent for two thirds of the session timeout. Give up now, so that there is
       // time to reach another one before the session expires.
@@ -518,14 +523,14 @@ export class CoordinatorSession {
       if (header.err !== 0) this.#connection?.close(`setWatches was refused: ${header.err}`)
       return
     }
-    const [exchange] = this.#sent
-    if (exchange?.xid !== header.xid) {
-      this.#connection?.close(`got reply ${header.xid}, expected ${exchange?.xid ?? 'none'}`)
+    const [call] = this.#sent
+    if (call?.xid !== header.xid) {
+      this.#connection?.close(`got reply ${header.xid}, expected ${call?.xid ?? 'none'}`)
       return
     }
     // Remove the request from `#sent` only after its reply has been decoded. If decoding throws, the
     // connection is closed, and the request fails like all other unanswered ones.
-    exchange.onReply(header.err, body)
+    call.onReply(header.err, body)
     this.#sent.shift()
   }
 

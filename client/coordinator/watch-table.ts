@@ -48,9 +48,9 @@ const FIRED_BY: Record<WatchEvent['type'], readonly OneShotWatchKind[]> = {
 export class ClientWatchTable {
   readonly #chroot: string
   /** Persistent watches that the server has not confirmed yet. */
-  readonly #coming = new Set<{ readonly kind: PersistentWatchKind; readonly path: string }>()
+  readonly #beingAdded = new Set<{ readonly kind: PersistentWatchKind; readonly path: string }>()
   /** Paths whose recursive watch is being removed, until the server confirms the removal. */
-  readonly #leaving = new Set<string>()
+  readonly #beingRemoved = new Set<string>()
   readonly #tables: Record<OneShotWatchKind | PersistentWatchKind, Table> = {
     data: new Map(),
     exist: new Map(),
@@ -73,10 +73,10 @@ export class ClientWatchTable {
   /**
    * Records that a persistent watch is being set. Returns a function to call when the server has answered.
    */
-  begin(kind: PersistentWatchKind, path: string): () => void {
-    const coming = { kind, path }
-    this.#coming.add(coming)
-    return () => this.#coming.delete(coming)
+  beginAdding(kind: PersistentWatchKind, path: string): () => void {
+    const watch = { kind, path }
+    this.#beingAdded.add(watch)
+    return () => this.#beingAdded.delete(watch)
   }
 
   /** Whether a persistent watch, confirmed or still being set, already reports all changes of this znode. */
@@ -85,7 +85,7 @@ export class ClientWatchTable {
     by: readonly PersistentWatchKind[] = ['persistent', 'persistentRecursive'],
   ): boolean {
     if (by.some((kind) => this.#tables[kind].has(path))) return true
-    for (const coming of this.#coming) if (coming.path === path && by.includes(coming.kind)) return true
+    for (const watch of this.#beingAdded) if (watch.path === path && by.includes(watch.kind)) return true
     return false
   }
 
@@ -105,13 +105,13 @@ export class ClientWatchTable {
    * Begins to remove the recursive watch of this path. @returns a function to call when the server has
    * forgotten it.
    */
-  leave(path: string): () => void {
-    this.#leaving.add(path)
-    return () => this.#leaving.delete(path)
+  beginRemoving(path: string): () => void {
+    this.#beingRemoved.add(path)
+    return () => this.#beingRemoved.delete(path)
   }
 
   #isRecursive(path: string): boolean {
-    return this.#tables.persistentRecursive.has(path) || this.#leaving.has(path)
+    return this.#tables.persistentRecursive.has(path) || this.#beingRemoved.has(path)
   }
 
   /** Calls every callback that an event concerns, once. One-shot watches are removed first. */
@@ -119,29 +119,30 @@ export class ClientWatchTable {
     const type = TYPE_NAMES[event.type]
     if (type === undefined) return
     const parent = event.path.slice(0, event.path.lastIndexOf('/')) || '/'
-    const concludes = (type === 'created' || type === 'deleted') && this.#isRecursive(parent)
-    this.#tell(type, event.path, !(type === 'children-changed' && this.#isRecursive(event.path)))
-    if (concludes && event.path !== '/') this.#tell('children-changed', parent, true)
+    const changesWatchedParent = (type === 'created' || type === 'deleted') && this.#isRecursive(parent)
+    this.#notify(type, event.path, !(type === 'children-changed' && this.#isRecursive(event.path)))
+    if (changesWatchedParent && event.path !== '/') this.#notify('children-changed', parent, true)
   }
 
   /**
    * Calls the callbacks that watch the path `at` for this type of event.
    *
-   * @param staying - whether to call the callbacks of persistent watches too, or only those of one-shot
-   * watches. It is false if the persistent watches get this event in another way (see `fire`).
+   * @param includesPersistent - whether to call the callbacks of persistent watches too, or only those of
+   * one-shot watches. It is false if the persistent watches get this event in another way (see `fire`).
    */
-  #tell(type: WatchEvent['type'], at: string, staying: boolean): void {
+  #notify(type: WatchEvent['type'], at: string, includesPersistent: boolean): void {
     const callbacks = new Set<WatchCallback>()
     for (const kind of FIRED_BY[type]) {
       for (const callback of this.#tables[kind].get(at) ?? []) callbacks.add(callback)
       this.#tables[kind].delete(at)
     }
-    if (staying) for (const callback of this.#staying(type, at)) callbacks.add(callback)
+    if (includesPersistent)
+      for (const callback of this.#persistentCallbacks(type, at)) callbacks.add(callback)
     const path = at.slice(this.#chroot.length) || '/'
     for (const callback of callbacks) callback({ type, path })
   }
 
-  *#staying(type: WatchEvent['type'], path: string): Iterable<WatchCallback> {
+  *#persistentCallbacks(type: WatchEvent['type'], path: string): Iterable<WatchCallback> {
     yield* this.#tables.persistent.get(path) ?? []
     const recursive = this.#tables.persistentRecursive
     if (type === 'children-changed' || recursive.size === 0) return
@@ -159,33 +160,33 @@ export class ClientWatchTable {
    * Returns all watches, split into requests of at most `bytesMax` bytes, to register them on a new
    * connection.
    */
-  portions(bytesMax: number): WatchPathsByKind[] {
+  batches(bytesMax: number): WatchPathsByKind[] {
     // Send the persistent watches last, because ZooKeeper keeps only the last watch that is set on a path.
-    const portions: WatchPathsByKind[] = []
+    const batches: WatchPathsByKind[] = []
     let bytes = Number.POSITIVE_INFINITY
     for (const kind of KINDS) {
       for (const path of this.#tables[kind].keys()) {
         bytes += 4 + path.length * 3
         if (bytes > bytesMax) {
-          portions.push(emptyPortion())
+          batches.push(emptyBatch())
           bytes = 4 + path.length * 3
         }
-        portions.at(-1)?.[kind].push(path)
+        batches.at(-1)?.[kind].push(path)
       }
     }
-    return portions
+    return batches
   }
 
   /** Returns the watches of one path, or null if there are none. */
-  portionOf(path: string): WatchPathsByKind | null {
-    const portion = emptyPortion()
+  batchOfPath(path: string): WatchPathsByKind | null {
+    const batch = emptyBatch()
     const kinds = KINDS.filter((kind) => this.#tables[kind].has(path))
-    for (const kind of kinds) portion[kind].push(path)
-    return kinds.length === 0 ? null : portion
+    for (const kind of kinds) batch[kind].push(path)
+    return kinds.length === 0 ? null : batch
   }
 }
 
-const emptyPortion = (): WatchPathsByKind => ({
+const emptyBatch = (): WatchPathsByKind => ({
   data: [],
   exist: [],
   child: [],

@@ -1,5 +1,5 @@
 /**
- * Makes one attempt (a "try") of a request: chooses the server, builds the message, and schedules the next
+ * Makes one attempt of a request: chooses the server, builds the message, and schedules the next
  * attempt.
  */
 import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
@@ -42,7 +42,7 @@ import {
 } from './write-order.ts'
 
 /** The id of the client's internal requests, which no caller waits for. */
-export const NOBODY = 0 as RequestId
+export const INTERNAL_REQUEST_ID = 0 as RequestId
 
 const TOO_MANY_WRITES = {
   code: 'OVERLOADED',
@@ -76,18 +76,22 @@ function findChain(
   operation: ReadOperation | WriteOperation,
   out: ClientOutbox,
 ): boolean {
-  const { destination: at } = operation
-  const chain = at.type === 'chain' ? at.chain : state.routing.chainOfSlot(at.slot)
+  const { destination } = operation
+  const chain = destination.type === 'chain' ? destination.chain : state.routing.chainOfSlot(destination.slot)
   if (chain === null || state.routing.route(chain) === null) {
     backOffBeforeRetry(state, request, { refresh: true }, out)
     return false
   }
-  if (at.type === 'chain' && (state.routing.endOf(chain) !== null || isOutdated(state, operation, chain))) {
+  if (
+    destination.type === 'chain' &&
+    (state.routing.endOf(chain) !== null || isOutdated(state, operation, chain))
+  ) {
     failRequest(state, request, { code: 'WRONG_CHAIN', message: `slots were moved to or from ${chain}` }, out)
     return false
   }
-  const apart = request.lastFailure?.code === 'WRONG_CHAIN' ? keysApart(state, operation) : null
-  const isMoved = chain !== request.chain || apart !== null
+  const crossChainMessage =
+    request.lastFailure?.code === 'WRONG_CHAIN' ? whyKeysCrossChains(state, operation) : null
+  const isMoved = chain !== request.chain || crossChainMessage !== null
   // The key may have moved to another chain while an earlier attempt of this write is unanswered. The new
   // chain does not know that attempt, so it could apply the write a second time. So first send a `settle`
   // command, which asks the old chain whether it has applied the write. A write that has begun to
@@ -101,8 +105,8 @@ function findChain(
     return false
   }
   if (request.settles) return true
-  if (apart !== null) {
-    failRequest(state, request, { code: 'CROSS_CHAIN', message: apart }, out)
+  if (crossChainMessage !== null) {
+    failRequest(state, request, { code: 'CROSS_CHAIN', message: crossChainMessage }, out)
     return false
   }
   if (isMoved) assignToChain(state, request, chain)
@@ -134,7 +138,10 @@ const isOutdated = (
   command.lastMove !== routing.lastMoveOf(chain)
 
 /** Returns an error message if a command's keys now belong to different chains, otherwise null. */
-function keysApart({ routing }: ClientState, { command }: ReadOperation | WriteOperation): string | null {
+function whyKeysCrossChains(
+  { routing }: ClientState,
+  { command }: ReadOperation | WriteOperation,
+): string | null {
   const [first, ...others] = command.type === 'changes' ? [] : keysOfCommand(command).map(slotOfKey)
   if (first === undefined) return null
   const other = others.find((slot) => routing.chainOfSlot(slot) !== routing.chainOfSlot(first))
@@ -335,7 +342,7 @@ function openSession(
   }
   const operation: WriteOperation = {
     type: 'write',
-    id: NOBODY,
+    id: INTERNAL_REQUEST_ID,
     destination: { type: 'chain', chain },
     command: { type: 'open-session' },
     timeoutMs,
@@ -350,9 +357,9 @@ function openSession(
  * may unblock the next, thousands in a row, so this uses a loop instead of recursion.
  */
 export function dispatchUnblockedWrites(state: ClientState, out: ClientOutbox): void {
-  const { released, draining } = state
-  while (released.length > 0 || draining.length > 0) {
-    const request = released.pop()
+  const { unblocked, draining } = state
+  while (unblocked.length > 0 || draining.length > 0) {
+    const request = unblocked.pop()
     const session = request === undefined ? draining.pop() : undefined
     if (request?.phase === 'held' && state.waiting.has(request)) dispatchRequest(state, request, out)
     if (session !== undefined) drainQueue(state, session, out)
@@ -388,7 +395,7 @@ export function sendRequestAttempt(
 ): void {
   const call = state.nextCall++
   noteAttemptSent(state, request, { server, call, sentAtMs: state.nowMs })
-  out.send(server, messageOf(request, call, delegate))
+  out.send(server, buildAttemptMessage(request, call, delegate))
 }
 
 /** Records the attempt in flight, and when it needs attention. */
@@ -408,13 +415,17 @@ export function noteAttemptSent(
   // timeout of the attempt.
   const waitMs =
     operation.type === 'read' && operation.command.type === 'changes' ? operation.command.waitMs : 0
-  const patient = request.operation.type === 'status' || !isRequestSafeToRetry(state, request)
+  const waitsUntilDeadline = request.operation.type === 'status' || !isRequestSafeToRetry(state, request)
   const { limits, health } = state
-  const tryMs = waitMs + Math.max(limits.tryTimeoutMs, health.patienceMs(server))
-  request.tryUntilMs = patient ? request.deadlineMs : Math.min(request.deadlineMs, sentAtMs + tryMs)
+  const attemptMs = waitMs + Math.max(limits.tryTimeoutMs, health.patienceMs(server))
+  request.attemptUntilMs = waitsUntilDeadline
+    ? request.deadlineMs
+    : Math.min(request.deadlineMs, sentAtMs + attemptMs)
   // Check for silence before the attempt times out, unless the server may hold the request on purpose.
   const isHeld = operation.type === 'read' && operation.command.type === 'changes'
-  request.wakeAtMs = isHeld ? request.tryUntilMs : Math.min(request.tryUntilMs, sentAtMs + limits.hedgeMinMs)
+  request.wakeAtMs = isHeld
+    ? request.attemptUntilMs
+    : Math.min(request.attemptUntilMs, sentAtMs + limits.hedgeMinMs)
 }
 
 /**
@@ -426,7 +437,11 @@ export const isRequestSafeToRetry = (state: ClientState, request: PendingRequest
   request.opens !== null ||
   (request.operation.type === 'write' && usesWriteSessions(state))
 
-function messageOf(request: PendingRequest, call: number, delegate: boolean): ClientToServerMessage {
+function buildAttemptMessage(
+  request: PendingRequest,
+  call: number,
+  delegate: boolean,
+): ClientToServerMessage {
   const { operation, chain, session } = request
   if (operation.type === 'status') return { type: 'status-request', call }
   if (chain === null || session === null) throw new Error('a request was sent before it had a chain')
@@ -537,13 +552,13 @@ export function failRequest(
   failure: { readonly code: ErrorCode; readonly message: string; readonly cause?: unknown },
   out: ClientOutbox,
 ): void {
-  const doubt = mayWriteHaveBeenApplied(request)
+  const isInDoubt = mayWriteHaveBeenApplied(request)
   forget(state, request)
   if (request.opens !== null) failQueue(state, request.opens, failure, out)
   else {
-    const end = doubt ? '; the write may have happened' : ''
+    const end = isInDoubt ? '; the write may have happened' : ''
     const message = `${describeOperationForError(request.operation)}: ${failure.message}${end}`
-    const outcome = doubt ? 'indefinite' : 'definite'
+    const outcome = isInDoubt ? 'indefinite' : 'definite'
     report(state, request, new StoreError(failure.code, message, { outcome, cause: failure.cause }), out)
   }
 }
@@ -556,7 +571,7 @@ function report(
   out: ClientOutbox,
 ): void {
   const { operation } = request
-  if (operation.id === NOBODY && operation.type === 'read' && operation.mirror !== undefined) {
+  if (operation.id === INTERNAL_REQUEST_ID && operation.type === 'read' && operation.mirror !== undefined) {
     request.outcome = outcome
     state.dueMirrors.add(operation.mirror)
   } else if ('type' in outcome) out.complete(operation.id, outcome)

@@ -4,8 +4,9 @@
  * expires or the client returns it. So the cached value is the newest committed one, and a cached read is
  * linearizable.
  *
- * The client counts the delegation's time from when it sent the read, and subtracts a tenth (`CLOCK_DRIFT_FRACTION_MAX`),
- * because its clock may be slow. The replica counts the whole time, from a later moment.
+ * The client counts the delegation's time from when it sent the read, and subtracts a tenth
+ * (`CLOCK_DRIFT_FRACTION_MAX`), because its clock may be slow. The replica counts the whole time, from a
+ * later moment.
  */
 import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
@@ -18,7 +19,7 @@ import type { CacheableRead, CachedKey, DelegationExpiry, ReadCache, ValueResult
 import type { ChainRoute } from './routing.ts'
 import { type CacheFill, type ClientState, getChainWriteSession, type PendingRequest } from './state.ts'
 
-/** Returns the end of a time that a replica has granted, if the request was sent at `sentAtMs`. */
+/** Returns when a delegation of `ms` expires, if the request was sent at `sentAtMs`. */
 export const delegatedUntilMs = (sentAtMs: number, ms: number): number =>
   sentAtMs + ms * (1 - CLOCK_DRIFT_FRACTION_MAX) - UNDETECTED_SUSPEND_MS_MAX
 
@@ -31,10 +32,10 @@ function cacheableCommand(operation: SubmittedOperation): CacheableRead | null {
 }
 
 /** Returns the name under which the cache keeps the answer to a program, or null for a `get`. */
-const programOf = (command: CacheableRead): string | null =>
+const programCacheKey = (command: CacheableRead): string | null =>
   command.type === 'get' ? null : command.payload.reduce((text, byte) => text + String.fromCharCode(byte), '')
 
-const getOf = (key: Key): CacheableRead => ({ type: 'get', keys: [key] })
+const getCommand = (key: Key): CacheableRead => ({ type: 'get', keys: [key] })
 
 /** Returns the key if this is a strong `get` of one key, otherwise null. */
 export function keyOfStrongGet(operation: SubmittedOperation): Key | null {
@@ -59,7 +60,7 @@ export function wantsDelegation({ cache, routing }: ClientState): boolean {
 /**
  * Asks for a delegation of a read's key, if it is worth it. Only the head grants one. If the read policy
  * prefers other replicas, or the head is distant, the caller must not wait for it. A second read then fills
- * the cache. So do reads of single keys beside a read of several.
+ * the cache. A read of several keys also fills it by further reads, one for each key.
  *
  * @param chosen - the replica that the read would go to without a cache.
  * @returns the head if the read itself must go there and ask, otherwise null.
@@ -80,7 +81,7 @@ export function seekDelegation(
     for (const key of new Set(command.keys.slice(0, CACHE_FILLS_MAX))) {
       if (state.cache?.find(key, state.nowMs)?.value || !wantsDelegation(state)) continue
       state.cache?.count('delegation')
-      fillCache(state, { server: head, chain, command: getOf(key) }, out)
+      fillCache(state, { server: head, chain, command: getCommand(key) }, out)
     }
     return null
   }
@@ -130,14 +131,14 @@ export function tryAnswerFromCache(
   const { cache } = state
   if (cache === null) return false
   if (operation.type === 'write') {
-    // A write cannot commit while any client holds a delegation (a lease to cache the key). So give our own
+    // A write cannot commit while any client holds a delegation. So give our own
     // delegations back before the write is sent.
-    for (const key of keysOfCommand(operation.command)) giveBack(state, key, cache.take(key), out)
+    for (const key of keysOfCommand(operation.command)) returnDelegation(state, key, cache.take(key), out)
     return false
   }
   const command = cacheableCommand(operation)
   if (command === null) return false
-  const program = programOf(command)
+  const program = programCacheKey(command)
   const found: { key: Key; read: CachedKey; result: ValueResult }[] = []
   for (const key of command.keys) {
     const read = cache.find(key, state.nowMs)
@@ -154,7 +155,7 @@ export function tryAnswerFromCache(
   let at = NO_SEQ
   for (const { key, read, result } of found) {
     if (noteHit(cache, read, state.nowMs))
-      refresh(state, program === null ? getOf(key) : command, read.time, state.nowMs, out)
+      renewDelegations(state, program === null ? getCommand(key) : command, read.expiry, state.nowMs, out)
     if (result.at > at) at = result.at
   }
   const values = found.map(({ result }) => cache.copyOf(result.values[0]))
@@ -177,7 +178,7 @@ export function lookUpCachedValue(
   const read = cache?.find(key, nowMs)
   if (cache === null || !read?.value) return undefined
   cache.hits++
-  if (noteHit(cache, read, nowMs)) refresh(state, getOf(key), read.time, nowMs, out)
+  if (noteHit(cache, read, nowMs)) renewDelegations(state, getCommand(key), read.expiry, nowMs, out)
   return cache.copyOf(read.value.values[0])
 }
 
@@ -185,42 +186,42 @@ export function lookUpCachedValue(
 function noteHit(cache: ReadCache, read: CachedKey, nowMs: number): boolean {
   read.isUsed = true
   cache.count('hit')
-  return read.time.untilMs - nowMs < read.time.lengthMs * REFRESH_BELOW
+  return read.expiry.untilMs - nowMs < read.expiry.lengthMs * RENEW_BELOW_SHARE
 }
 
 /**
- * A cache hit renews the key's delegation (the lease to cache it) if the delegation has less than this share
+ * A cache hit renews the key's delegation if the delegation has less than this share
  * of its length left. A delegation without cache hits is not renewed, and expires.
  */
-const REFRESH_BELOW = 0.6
-const REFRESH_AGAIN_MS = 200
+const RENEW_BELOW_SHARE = 0.6
+const RENEW_AGAIN_MS = 200
 
 /**
- * Renews all delegations (leases on cached keys) from one replica. Reading one key again is enough, because
+ * Renews all delegations from one replica. Reading one key again is enough, because
  * each new delegation extends all others from the same replica.
  */
-function refresh(
+function renewDelegations(
   state: ClientState,
   command: CacheableRead,
-  time: DelegationExpiry,
+  expiry: DelegationExpiry,
   nowMs: Millis,
   out: ClientOutbox,
 ): void {
-  const { server, chain } = time
+  const { server, chain } = expiry
   // The next read replaces the one in flight, so wait as long as this replica may need for its answer.
-  const againMs = Math.max(REFRESH_AGAIN_MS, state.health.patienceMs(server))
-  if (nowMs - time.refreshedAtMs < againMs) return
+  const againMs = Math.max(RENEW_AGAIN_MS, state.health.patienceMs(server))
+  if (nowMs - expiry.renewedAtMs < againMs) return
   // Delegations cannot be renewed once newer ones from the same replica have replaced them.
-  if (state.delegations.get(nameOf(server, chain)) !== time) return
-  time.refreshedAtMs = nowMs
+  if (state.delegations.get(replicaName(server, chain)) !== expiry) return
+  expiry.renewedAtMs = nowMs
   state.nowMs = nowMs
   fillCache(state, { server, chain, command }, out)
 }
 
-const nameOf = (server: string, chain: ChainId) => `${server} ${chain}`
+const replicaName = (server: string, chain: ChainId) => `${server} ${chain}`
 
 /**
- * Caches the answer to a read, if the replica has granted a delegation (a lease to cache the key) with it.
+ * Caches the answer to a read, if the replica has granted a delegation with it.
  */
 export function cacheDelegatedRead(
   state: ClientState,
@@ -231,7 +232,7 @@ export function cacheDelegatedRead(
   if (state.cache === null || result.type !== 'values') return
   const { chain, operation } = request
   const command = cacheableCommand(operation)
-  // A delegation (the lease to cache the key) starts at the time when the read was sent. If the read was
+  // A delegation starts at the time when the read was sent. If the read was
   // retried, we know the send time only of its latest attempt. So a delegation in the reply to an earlier
   // attempt counts as expired, and is given back.
   const sentAtMs = call === request.call ? request.sentAtMs : Number.NEGATIVE_INFINITY
@@ -246,21 +247,21 @@ function keepOrReturn(state: ClientState, read: CacheFill, result: ValueResult, 
   if (result.cacheRefusal !== undefined) state.cache.refusal = result.cacheRefusal
   if (result.delegation === undefined) return
   state.cache.refusal = null
-  const time = state.closed ? null : prolong(state, read, result.delegation)
-  if (time === null) {
+  const expiry = state.closed ? null : extendDelegations(state, read, result.delegation)
+  if (expiry === null) {
     // At the replica, this delegation has replaced any earlier one of the key. So a cached answer of an
     // earlier read would be left without a delegation, and no write would wait for it.
-    giveBack(state, key, state.cache.take(key), out)
+    returnDelegation(state, key, state.cache.take(key), out)
     return out.send(server, { type: 'returned', call, chain, key })
   }
   const keyUntilMs = sentAtMs + (result.delegation.keyMs ?? Infinity) * (1 - CLOCK_DRIFT_FRACTION_MAX)
-  const answer = { program: programOf(command), result }
-  const evicted = state.cache.keep(key, { time, call, sentAtMs, keyUntilMs }, answer, state.nowMs)
-  for (const [other, gone] of evicted) giveBack(state, other, gone, out)
+  const answer = { program: programCacheKey(command), result }
+  const evicted = state.cache.keep(key, { expiry, call, sentAtMs, keyUntilMs }, answer, state.nowMs)
+  for (const [other, cached] of evicted) returnDelegation(state, other, cached, out)
 }
 
 /**
- * Handles a new delegation (a lease to cache a key). All older delegations from the same replica are
+ * Handles a new delegation. All older delegations from the same replica are
  * extended, so that they expire together with the new one. They are not extended if a write of a cached key
  * may have committed without our knowledge. That is possible in two cases:
  * - The older delegations have already expired.
@@ -268,7 +269,7 @@ function keepOrReturn(state: ClientState, read: CacheFill, result: ValueResult, 
  *
  * @returns the expiry of the new delegation, or null if the answer came too late.
  */
-function prolong(
+function extendDelegations(
   state: ClientState,
   { server, chain, sentAtMs }: CacheFill,
   { ms, recalls }: CacheDelegation,
@@ -276,7 +277,7 @@ function prolong(
   const { delegations, nowMs, sleptAtMs } = state
   const untilMs = delegatedUntilMs(sentAtMs, ms)
   if (untilMs <= nowMs || sentAtMs <= sleptAtMs) return null
-  const known = delegations.get(nameOf(server, chain))
+  const known = delegations.get(replicaName(server, chain))
   // Mutant: lost-recall-forgotten
   const hasAllRecalls = known?.recalls === recalls
   if (known !== undefined && known.untilMs > nowMs && hasAllRecalls) {
@@ -284,9 +285,9 @@ function prolong(
     known.lengthMs = ms
     return known
   }
-  const time = { server, chain, untilMs, lengthMs: ms, recalls, refreshedAtMs: Number.NEGATIVE_INFINITY }
-  delegations.set(nameOf(server, chain), time)
-  return time
+  const expiry = { server, chain, untilMs, lengthMs: ms, recalls, renewedAtMs: Number.NEGATIVE_INFINITY }
+  delegations.set(replicaName(server, chain), expiry)
+  return expiry
 }
 
 /**
@@ -299,8 +300,8 @@ export function onDelegationRecall(
   { call, chain, key }: ServerToClientMessage & { type: 'recall' },
   out: ClientOutbox,
 ): void {
-  const time = state.delegations.get(nameOf(from, chain))
-  if (time !== undefined) time.recalls++
+  const expiry = state.delegations.get(replicaName(from, chain))
+  if (expiry !== undefined) expiry.recalls++
   state.cache?.count('recall')
   // Mutant: recall-ignored
   state.cache?.take(key)
@@ -308,19 +309,19 @@ export function onDelegationRecall(
 }
 
 /**
- * Empties the cache and gives all its delegations (leases on keys) back, so that no write has to wait for
+ * Empties the cache and gives all its delegations back, so that no write has to wait for
  * this client.
  */
 export function returnAllDelegations(state: ClientState, out: ClientOutbox): void {
-  for (const [key, read] of state.cache?.takeAll() ?? []) giveBack(state, key, read, out)
+  for (const [key, read] of state.cache?.takeAll() ?? []) returnDelegation(state, key, read, out)
 }
 
 /**
  * Tells the replica that we no longer cache this key, so that writes of it need not wait. Nothing is sent if
- * the delegation (the lease on the key) has expired.
+ * the delegation has expired.
  */
-function giveBack(state: ClientState, key: Key, read: CachedKey | null, out: ClientOutbox): void {
-  if (read === null || read.time.untilMs <= state.nowMs) return
-  const { server, chain } = read.time
+function returnDelegation(state: ClientState, key: Key, read: CachedKey | null, out: ClientOutbox): void {
+  if (read === null || read.expiry.untilMs <= state.nowMs) return
+  const { server, chain } = read.expiry
   out.send(server, { type: 'returned', call: read.call, chain, key })
 }

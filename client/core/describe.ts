@@ -3,7 +3,7 @@ import type { Key } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { SubmittedOperation } from './events.ts'
 
-const SHOWN = 60
+const SHOWN_KEY_LENGTH_MAX = 60
 
 /** Names an operation for error messages: `put "user:42"`. */
 export function describeOperationForError(operation: SubmittedOperation): string {
@@ -33,4 +33,5 @@ function describeKeys(keys: readonly Key[]): string {
   return keys.length === 1 ? quote(first) : `${quote(first)} and ${keys.length - 1} more`
 }
 
-const quote = (key: Key) => JSON.stringify(key.length > SHOWN ? `${key.slice(0, SHOWN)}...` : key)
+const quote = (key: Key) =>
+  JSON.stringify(key.length > SHOWN_KEY_LENGTH_MAX ? `${key.slice(0, SHOWN_KEY_LENGTH_MAX)}...` : key)

@@ -68,8 +68,9 @@ const SCORE_TO_LISTEN = 3
 const SCORE_MAX = 12
 /** A write without a gain takes this much from the score. A write with a gain adds one. */
 const SCORE_OF_MISS = 4
-/** The pause after listening has not paid. It doubles each time. */
-const [PAUSE_FIRST_MS, PAUSE_MAX_MS] = [1_000, 16_000]
+/** The pause after listening has saved too little time. It doubles each time. */
+const PAUSE_FIRST_MS = 1_000
+const PAUSE_MAX_MS = 16_000
 /** Another write is timed if the head has not answered the timed one for this long. */
 const TIMED_MS_MAX = 5_000
 

@@ -1,7 +1,7 @@
 /**
  * Sends the reads of hot keys to the tail (docs/internals/chain.md). Another replica must ask the tail
  * about a dirty key, which doubles the time of the read. But reads at the tail do not spread, and they split
- * the client's batches. So a key goes there only while most of its reads meet it dirty, and the tail is
+ * the client's batches. So a key goes there only while most of its reads find it dirty, and the tail answers
  * sooner.
  *
  * Under primary/backup, the primary takes the place of the tail.
@@ -12,10 +12,10 @@ import type { ReadPolicy } from './read-policy.ts'
 import type { ChainRoute } from './routing.ts'
 import { SAVED_MS_MIN, savesEnough } from './saved-time.ts'
 
-/** Sums up what the reads of one key have met at the replicas other than the tail. */
+/** Statistics of the reads of one key at the replicas other than the tail. */
 interface HotKey {
   tail: ServerId
-  /** The share of those reads that met the key dirty, and their latency, as moving averages. */
+  /** The share of those reads that found the key dirty, and their latency, as moving averages. */
   dirtyShare: number
   latencyMs: number
   /** Counts the reads that could have been redirected. */
@@ -28,7 +28,8 @@ const KEYS_MAX = 256
 /** The tail must save this share of a read's time. */
 const SAVED_SHARE_MIN = 0.25
 /**
- * One read in this many takes the other way. No key is dirty at the tail, so only that shows it has cooled.
+ * One read in this many is a probe, which goes to the replica that seems slower. No key is dirty at the tail,
+ * so only a read at another replica can show that a key is no longer hot.
  */
 const PROBE_EVERY = 16
 

@@ -8,13 +8,13 @@ import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
 import type { WriteOperation } from './events.ts'
 
-/** One write's node in the linked list of a lane (a queue of writes that must be applied in order). */
-export interface WriteOrderQueueNode<Write> {
+/** One write's node in the linked list of a lane. */
+export interface LanePosition<Write> {
   readonly lane: number
   readonly write: Write
-  /** The unfinished write just before this one in the same queue, or null if there is none. */
-  previous: WriteOrderQueueNode<Write> | null
-  next: WriteOrderQueueNode<Write> | null
+  /** The unfinished write just before this one in the same lane, or null if there is none. */
+  previous: LanePosition<Write> | null
+  next: LanePosition<Write> | null
 }
 
 function lanesOf({ lanes, command, destination }: WriteOperation): readonly number[] {
@@ -23,45 +23,45 @@ function lanesOf({ lanes, command, destination }: WriteOperation): readonly numb
   return [...new Set(keysOfCommand(command).map(slotOfKey))]
 }
 
-export class WriteOrderQueues<Write> {
+export class Lanes<Write> {
   /**
    * The newest unfinished write of each hash slot, or null. This is an array because every write accesses it
    * twice, and a map is slower.
    */
-  readonly #lastOfSlot = new Array<WriteOrderQueueNode<Write> | null>(SLOT_COUNT).fill(null)
+  readonly #lastOfSlot = new Array<LanePosition<Write> | null>(SLOT_COUNT).fill(null)
   /**
-   * The newest write in each lane (queue of ordered writes) that a caller has defined. The default lanes, one
+   * The newest write in each lane that a caller has defined. The default lanes, one
    * per hash slot, are in `#lastOfSlot`. Empty lanes have no entry.
    */
-  readonly #lastOfOther = new ShortLivedEntryMap<number, WriteOrderQueueNode<Write>>()
+  readonly #lastOfOther = new ShortLivedEntryMap<number, LanePosition<Write>>()
 
   /**
-   * Appends a write to its lanes (queues of ordered writes). By default there is one lane for each hash slot
+   * Appends a write to its lanes. By default there is one lane for each hash slot
    * of its keys. One lane per key would not be enough, because a script may also write undeclared keys in the
    * same slots.
    */
-  join(operation: WriteOperation, write: Write): WriteOrderQueueNode<Write>[] {
+  join(operation: WriteOperation, write: Write): LanePosition<Write>[] {
     return lanesOf(operation).map((lane) => this.#append(lane, write))
   }
 
-  #append(lane: number, write: Write): WriteOrderQueueNode<Write> {
+  #append(lane: number, write: Write): LanePosition<Write> {
     const previous = (lane < SLOT_COUNT ? this.#lastOfSlot[lane] : this.#lastOfOther.get(lane)) ?? null
-    const position: WriteOrderQueueNode<Write> = { lane, write, previous, next: null }
+    const position: LanePosition<Write> = { lane, write, previous, next: null }
     if (previous !== null) previous.next = position
     this.#setLast(lane, position)
     return position
   }
 
   /**
-   * Removes a finished write from one lane (a linked list of ordered writes), and links its two neighbours.
+   * Removes a finished write from one lane, and links its two neighbours.
    */
-  leave({ lane, previous, next }: WriteOrderQueueNode<Write>): void {
+  leave({ lane, previous, next }: LanePosition<Write>): void {
     if (previous !== null) previous.next = next
     if (next !== null) next.previous = previous
     else this.#setLast(lane, previous)
   }
 
-  #setLast(lane: number, position: WriteOrderQueueNode<Write> | null): void {
+  #setLast(lane: number, position: LanePosition<Write> | null): void {
     if (lane < SLOT_COUNT) this.#lastOfSlot[lane] = position
     else if (position === null) this.#lastOfOther.delete(lane)
     else this.#lastOfOther.set(lane, position)

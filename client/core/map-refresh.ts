@@ -21,7 +21,7 @@ export function requestClusterMapIfDue(state: ClientState, out: ClientOutbox): v
  * failed attempt to connect takes. With a shorter wait, some attempt would always be pending, and would keep
  * the process from exiting.
  */
-const IDLE_TRY_MS = 3_000
+const IDLE_ATTEMPT_MS = 3_000
 
 /**
  * Runs on the slow timer. Requests a cluster map if ours is old, or if we have lost the connection to the
@@ -29,7 +29,7 @@ const IDLE_TRY_MS = 3_000
  */
 export function refreshStaleClusterMap(state: ClientState, out: ClientOutbox): void {
   const { refresh, nowMs, limits } = state
-  if (state.closed || (refresh !== null && nowMs < refresh.sentAtMs + IDLE_TRY_MS)) return
+  if (state.closed || (refresh !== null && nowMs < refresh.sentAtMs + IDLE_ATTEMPT_MS)) return
   // If no server answers or accepts our password, slow down instead of asking every second for ever.
   const hasAskedAll = state.mapFailures > 2 * (state.routing.servers.length + state.bootstrap.length)
   if (hasAskedAll && nowMs < state.mapNotBeforeMs + limits.mapAgeMaxMs) return
@@ -59,13 +59,15 @@ function giveUpRefresh(state: ClientState): void {
 /**
  * Chooses the next server to ask for a cluster map. Servers that have not failed recently come first. If they
  * do not answer, the addresses that were given to `connect` are tried too, because a new server may listen at
- * one of them by now. So they are if the map lacks addresses, because its sender may be cut off for good.
+ * one of them by now. They are also tried if the map lacks addresses, because its sender may be partitioned
+ * permanently.
  */
 function choosePeer(state: ClientState): string | null {
   const { routing, health, bootstrap } = state
-  const well = routing.servers.filter((server) => !health.isSuspect(server))
-  const isHopeful = well.length > 0 && state.mapFailures < routing.servers.length && !routing.lacksAddresses
-  const peers = isHopeful ? well : [...routing.servers, ...bootstrap]
+  const healthy = routing.servers.filter((server) => !health.isSuspect(server))
+  const knowsEnoughServers =
+    healthy.length > 0 && state.mapFailures < routing.servers.length && !routing.lacksAddresses
+  const peers = knowsEnoughServers ? healthy : [...routing.servers, ...bootstrap]
   return peers[state.mapCursor++ % peers.length] ?? null
 }
 

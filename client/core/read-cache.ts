@@ -34,12 +34,12 @@ export interface DelegationExpiry {
    */
   recalls: number
   /** When the last read was sent whose only purpose was to extend `untilMs`. */
-  refreshedAtMs: number
+  renewedAtMs: number
 }
 
 /** The delegation of a cached key: the replica's lease on it. */
 export interface KeyDelegation {
-  readonly time: DelegationExpiry
+  readonly expiry: DelegationExpiry
   /** The id of the read whose reply has granted it, and the time at which that read was sent. */
   readonly call: number
   readonly sentAtMs: number
@@ -89,7 +89,7 @@ export class ReadCache {
   refusal: CacheRefusal | null = null
   readonly #limits: CacheLimits
   /** The next key to be considered for eviction comes first. */
-  readonly #reads = new Map<Key, CachedKey>()
+  readonly #keys = new Map<Key, CachedKey>()
   #bytes = 0
   readonly #slab = new SlabAllocator()
   /** The credit at the beginning, which is enough to fill the cache. It never grows beyond that. */
@@ -119,10 +119,10 @@ export class ReadCache {
 
   /** Returns what is cached of a key, or null if it must be read from a replica. */
   find(key: Key, nowMs: number): CachedKey | null {
-    const read = this.#reads.get(key)
-    if (read === undefined) return null
-    if (nowMs < read.time.untilMs && nowMs < read.keyUntilMs && nowMs < read.sentAtMs + KEPT_MS_MAX)
-      return read
+    const cached = this.#keys.get(key)
+    if (cached === undefined) return null
+    if (nowMs < cached.expiry.untilMs && nowMs < cached.keyUntilMs && nowMs < cached.sentAtMs + KEPT_MS_MAX)
+      return cached
     this.take(key)
     return null
   }
@@ -147,15 +147,15 @@ export class ReadCache {
    */
   keep(
     key: Key,
-    { time, call, sentAtMs, keyUntilMs }: KeyDelegation,
+    { expiry, call, sentAtMs, keyUntilMs }: KeyDelegation,
     { program, result }: { readonly program: string | null; readonly result: ValueResult },
     nowMs: number,
   ): (readonly [Key, CachedKey])[] {
     const old = this.find(key, nowMs)
     this.take(key)
     const { value = null, programs = null, bytes = key.length } = old ?? {}
-    const read: CachedKey = {
-      time,
+    const cached: CachedKey = {
+      expiry,
       call,
       sentAtMs,
       keyUntilMs,
@@ -172,46 +172,46 @@ export class ReadCache {
     }
     const replaced = program === null ? value : (programs?.get(program) ?? null)
     if (replaced === null)
-      read.bytes += ENTRY_BYTES + (program?.length ?? 0) + (copy.values[0]?.value.length ?? 0)
-    if (program === null) read.value = copy
-    else read.programs = (programs ?? new Map()).set(program, copy)
-    const gone = this.#makeRoom(read.bytes)
-    if (read.bytes > this.#limits.bytesMax) return [...gone, [key, read]]
-    this.#reads.set(key, read)
-    this.#bytes += read.bytes
-    return gone
+      cached.bytes += ENTRY_BYTES + (program?.length ?? 0) + (copy.values[0]?.value.length ?? 0)
+    if (program === null) cached.value = copy
+    else cached.programs = (programs ?? new Map()).set(program, copy)
+    const evicted = this.#makeRoom(cached.bytes)
+    if (cached.bytes > this.#limits.bytesMax) return [...evicted, [key, cached]]
+    this.#keys.set(key, cached)
+    this.#bytes += cached.bytes
+    return evicted
   }
 
   #makeRoom(bytes: number): (readonly [Key, CachedKey])[] {
-    const gone: (readonly [Key, CachedKey])[] = []
-    if (bytes > this.#limits.bytesMax) return gone
-    for (const [key, read] of this.#reads) {
-      if (this.#reads.size < this.#limits.keysMax && this.#bytes + bytes <= this.#limits.bytesMax) break
-      if (read.isUsed) {
-        read.isUsed = false
-        this.#reads.delete(key)
-        this.#reads.set(key, read)
+    const evicted: (readonly [Key, CachedKey])[] = []
+    if (bytes > this.#limits.bytesMax) return evicted
+    for (const [key, cached] of this.#keys) {
+      if (this.#keys.size < this.#limits.keysMax && this.#bytes + bytes <= this.#limits.bytesMax) break
+      if (cached.isUsed) {
+        cached.isUsed = false
+        this.#keys.delete(key)
+        this.#keys.set(key, cached)
       } else {
         this.take(key)
-        gone.push([key, read])
+        evicted.push([key, cached])
       }
     }
-    return gone
+    return evicted
   }
 
   /** Removes the answers for a key. */
   take(key: Key): CachedKey | null {
-    const read = this.#reads.get(key)
-    if (read === undefined) return null
-    this.#reads.delete(key)
-    this.#bytes -= read.bytes
-    return read
+    const cached = this.#keys.get(key)
+    if (cached === undefined) return null
+    this.#keys.delete(key)
+    this.#bytes -= cached.bytes
+    return cached
   }
 
   /** Removes all answers. */
   takeAll(): (readonly [Key, CachedKey])[] {
-    const all = [...this.#reads]
-    this.#reads.clear()
+    const all = [...this.#keys]
+    this.#keys.clear()
     this.#bytes = 0
     return all
   }

@@ -51,7 +51,7 @@ type SetAddress = (server: ServerId, address: Address | null) => void
  * The read policy `nearest` uses the fastest replica. It sends this fraction of the reads round-robin
  * instead, to measure the latency of the other replicas.
  */
-const EXPLORE = 1 / 64
+const EXPLORE_SHARE = 1 / 64
 
 /**
  * With at least this many requests in flight, a client sends all reads to one replica for `STAY_MS`, and then
@@ -168,8 +168,7 @@ export class RequestRouter {
   }
 
   /**
-   * For a chain that was removed from the cluster, returns the seq at which its changes end. Returns null for
-   * any other chain.
+   * Returns the seq at which the changes of a removed chain end, or null if the chain was not removed.
    */
   endOf(chain: ChainId | null): number | null {
     const config = chain === null ? undefined : this.#chains.get(chain)?.config
@@ -243,7 +242,7 @@ export class RequestRouter {
    */
   #forgetUnknownServers(map: ClusterMap, setAddress: SetAddress): void {
     const members = new Set(
-      [...this.#chains.values()].flatMap(({ config }) => config.members.map((m) => m.server)),
+      [...this.#chains.values()].flatMap(({ config }) => config.members.map((member) => member.server)),
     )
     for (const server of this.#addresses.keys()) {
       if (members.has(server) || Object.hasOwn(map.addresses, server)) continue
@@ -253,12 +252,16 @@ export class RequestRouter {
   }
 
   #routeOf(config: ChainConfig): ChainRoute {
-    const servers = config.members.filter((member) => member.serving && !member.leaving).map((m) => m.server)
+    const servers = config.members
+      .filter((member) => member.serving && !member.leaving)
+      .map((member) => member.server)
     // A member that is about to be removed from the chain (`leaving`) stops answering reads. So send reads to
     // it only if no other member is serving.
     const serving =
-      servers.length > 0 ? servers : config.members.filter((m) => m.serving).map((m) => m.server)
-    const allReaders = this.#whoReads(serving)
+      servers.length > 0
+        ? servers
+        : config.members.filter((member) => member.serving).map((member) => member.server)
+    const allReaders = this.#readersAmong(serving)
     const local = allReaders.filter((server) => this.#addresses.get(server)?.site === this.#site)
     const spread = this.#site !== undefined && local.length > 0 ? local : allReaders
     const near = spread.filter((server) => this.#addresses.get(server)?.zone === this.#zone)
@@ -277,7 +280,7 @@ export class RequestRouter {
     }
   }
 
-  #whoReads(serving: readonly ServerId[]): readonly ServerId[] {
+  #readersAmong(serving: readonly ServerId[]): readonly ServerId[] {
     if (this.#readers === 'any') return serving
     return this.#readers === 'head' ? serving.slice(0, 1) : serving.slice(-1)
   }
@@ -351,7 +354,7 @@ export class RequestRouter {
     health: ServerHealthTracker,
     avoid: string | null,
   ): ServerId | null {
-    if (candidates.length > 1 && this.#rng.next() < EXPLORE)
+    if (candidates.length > 1 && this.#rng.next() < EXPLORE_SHARE)
       return this.#roundRobin(candidates, health, avoid)
     let best: ServerId | null = null
     for (const server of candidates) {

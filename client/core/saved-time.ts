@@ -1,4 +1,7 @@
-/** A detour costs messages and CPU time, so it must save at least this much time. One machine saves less. */
+/**
+ * Asking another member costs messages and CPU time, so it must save at least this much time. If all members
+ * run on one machine, it saves less.
+ */
 export const SAVED_MS_MIN = 2
 
 /** Whether it is worth asking another member, if that saves `savedMs` of a request that takes `latencyMs`. */

@@ -16,7 +16,7 @@ import { type EarlyAnswerOptions, EarlyAnswers } from './early-answers.ts'
 import type { ClientOutbox, ClientRng, MirrorHandle, OperationResult, SubmittedOperation } from './events.ts'
 import { ServerHealthTracker } from './health.ts'
 import { HotKeys } from './hot-keys.ts'
-import { type WriteOrderQueueNode, WriteOrderQueues } from './lanes.ts'
+import { type LanePosition, Lanes } from './lanes.ts'
 import { type ClientLimits, checkClientLimits } from './limits.ts'
 import type { MirrorItem, MirrorItems } from './mirrors/items.ts'
 import type { RequestPhase } from './phases.ts'
@@ -31,7 +31,7 @@ export interface PendingRequest {
   /** When the request's current wait ends, for example the wait for a reply or for the end of a backoff. */
   wakeAtMs: number
   /** When the attempt in flight times out. */
-  tryUntilMs: number
+  attemptUntilMs: number
   /** The attempts of a read after which another replica was asked too, oldest first. */
   hedged: readonly SentAttempt[]
   /**
@@ -61,8 +61,7 @@ export interface PendingRequest {
   hops: number
   backoffs: number
   /**
-   * Used by the requests of a watch: the servers that have already discarded the changes that the request
-   * asks for.
+   * The servers that have already discarded the changes that this request of a watch asks for.
    */
   lostAt: readonly string[]
   session: ChainWriteSession<PendingRequest> | null
@@ -73,14 +72,14 @@ export interface PendingRequest {
   /** The bytes that it takes there. They are 0 once the head has held it. */
   windowBytes: number
   /**
-   * The write's position in each of its lanes (queues of writes that must be applied in order). Empty for a
+   * The write's position in each of its lanes (see `lanes.ts`). Empty for a
    * request that is not ordered, such as a read.
    */
-  positions: readonly WriteOrderQueueNode<PendingRequest>[]
+  positions: readonly LanePosition<PendingRequest>[]
   lastFailure: { readonly code: ErrorCode; readonly message: string } | null
-  /** For an internal `open-session` request: the session that it opens. Null for an application's request. */
+  /** The session that an internal `open-session` request opens. It is null for all other requests. */
   readonly opens: ChainWriteSession<PendingRequest> | null
-  /** How a read has ended that a mirror has made for itself. Null until then, and for all other requests. */
+  /** The outcome of a mirror's own read. It is null until the read ends, and for all other requests. */
   outcome: OperationResult | StoreError | null
 }
 
@@ -114,7 +113,7 @@ export interface ClientMirror {
   /** Takes a strong `get` of one key of the prefix, or a `scan`, which stands for all keys at once. */
   onRead(state: ClientState, request: PendingRequest, out: ClientOutbox): void
   /**
-   * Does all that has become possible: after an answer to one of the mirror's own reads, and at each tick.
+   * Handles the answers to the mirror's own reads, and sends the next ones. It also runs at each tick.
    */
   advance(state: ClientState, out: ClientOutbox): void
   /** Returns the delegation of one chain, or of all. The mirror goes on, and asks for new ones. */
@@ -123,7 +122,7 @@ export interface ClientMirror {
   end(state: ClientState, error: StoreError, out: ClientOutbox): void
 }
 
-interface Refresh {
+interface MapRequest {
   readonly call: number
   readonly peer: string
   readonly sentAtMs: number
@@ -159,12 +158,12 @@ export interface ClientState {
   readonly waiting: Set<PendingRequest>
   /** The unfinished requests that their callers may abort. */
   readonly abortable: Map<RequestId, PendingRequest>
-  readonly lanes: WriteOrderQueues<PendingRequest>
+  readonly lanes: Lanes<PendingRequest>
   /**
    * Writes that waited for an earlier write, and may now be able to proceed. They are dispatched again once
    * the current event has been handled.
    */
-  readonly released: PendingRequest[]
+  readonly unblocked: PendingRequest[]
   /**
    * Sessions in which a request number has become free. Their queued writes are numbered and sent once the
    * current event has been handled.
@@ -184,7 +183,8 @@ export interface ClientState {
   readonly dueMirrors: Set<MirrorHandle>
   /**
    * When the client last noticed that the machine had been suspended. The clock stops during a suspension, so
-   * a lease that was requested before this time cannot be trusted. A new generation of the cluster sets it too.
+   * a lease that was requested before this time cannot be trusted. A new generation of the cluster sets it
+   * too.
    */
   sleptAtMs: number
   nowMs: Millis
@@ -193,7 +193,8 @@ export interface ClientState {
   nextCall: number
   outstandingCount: number
   outstandingBytes: number
-  refresh: Refresh | null
+  /** The unanswered request for a cluster map, or null. */
+  refresh: MapRequest | null
   mapWanted: boolean
   mapNotBeforeMs: number
   mapAtMs: number
@@ -241,8 +242,8 @@ export function createClientState(options: ClientOptions): ClientState {
     calls: new ShortLivedEntryMap(),
     waiting: new Set(),
     abortable: new Map(),
-    lanes: new WriteOrderQueues(),
-    released: [],
+    lanes: new Lanes(),
+    unblocked: [],
     draining: [],
     cache: options.cache ? new ReadCache(options.cache) : null,
     delegations: new Map(),
@@ -269,9 +270,9 @@ export function createClientState(options: ClientOptions): ClientState {
   }
 }
 
-const NOBODY: readonly string[] = []
-const NO_TRIES: readonly SentAttempt[] = []
-const NO_POSITIONS: readonly WriteOrderQueueNode<PendingRequest>[] = []
+const NO_SERVERS: readonly string[] = []
+const NO_ATTEMPTS: readonly SentAttempt[] = []
+const NO_POSITIONS: readonly LanePosition<PendingRequest>[] = []
 
 export const createPendingRequest = (
   state: ClientState,
@@ -282,8 +283,8 @@ export const createPendingRequest = (
   phase: 'backing-off',
   deadlineMs: state.nowMs + operation.timeoutMs,
   wakeAtMs: 0,
-  tryUntilMs: 0,
-  hedged: NO_TRIES,
+  attemptUntilMs: 0,
+  hedged: NO_ATTEMPTS,
   call: 0,
   unanswered: null,
   inDoubt: false,
@@ -294,7 +295,7 @@ export const createPendingRequest = (
   epoch: NO_EPOCH,
   hops: 0,
   backoffs: 0,
-  lostAt: NOBODY,
+  lostAt: NO_SERVERS,
   session: null,
   sessionId: null,
   requestNumber: null,

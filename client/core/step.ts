@@ -13,8 +13,7 @@ import type { EarlyAnswer, ServerToClientMessage } from '../../protocol/client-m
 import type { ClusterMap } from '../../protocol/cluster.ts'
 import type { Failure } from '../../protocol/commands.ts'
 import { ERRORS, StoreError } from '../../protocol/errors.ts'
-import type { ChainId } from '../../protocol/ids.ts'
-import { asMillis, type Millis } from '../../protocol/ids.ts'
+import { asMillis, type ChainId, type Millis } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import {
@@ -113,7 +112,7 @@ export function step(state: ClientState, event: ClientStateMachineEvent, out: Cl
 }
 
 /**
- * Lets each mirror go on that has news. What that causes at once, such as a refusal, waits for the next tick.
+ * Advances each mirror that is due. If that makes a mirror due again, it waits for the next tick.
  */
 function advanceMirrors(state: ClientState, out: ClientOutbox): void {
   for (const handle of [...state.dueMirrors]) state.mirrors.get(handle)?.advance(state, out)
@@ -300,11 +299,11 @@ function onResult(
   if (operation.type !== kind || (request.opens !== null && result.type !== 'written')) return
   // Do not measure the latency of a watch's `changes` request, because the replica holds that request until a
   // key changes.
-  const timed = kind === 'read' && result.type !== 'changes' && call === request.call
+  const isTimed = kind === 'read' && result.type !== 'changes' && call === request.call
   const latencyMs = state.nowMs - request.sentAtMs
-  if (timed) state.health.answered(from, latencyMs, call)
+  if (isTimed) state.health.answered(from, latencyMs, call)
   else state.health.heard(from, call)
-  const key = timed ? keyOfStrongGet(operation) : null
+  const key = isTimed ? keyOfStrongGet(operation) : null
   if (key !== null && result.type === 'values') state.hotKeys.answered(key, from, latencyMs, result.cleanAt)
   if (kind === 'write') noteWriteProgress(state, request, call)
   if (request.hedged.length > 0) recordHedgedReadWinner(state, request, call)
@@ -353,7 +352,8 @@ function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
   const { known: wasKnown, resetCount } = state.routing
   const newer = new Set<ChainId | null>(mergeClusterMap(state, map, out))
   if (wasKnown && state.routing.resetCount > resetCount) {
-    // This client may have used directories that the cluster has left behind. What they granted is void.
+    // This client may have used directories that the cluster has left behind. Its sessions and
+    // delegations from there are no longer valid.
     for (const session of state.sessions.values()) session.abandon()
     distrustDelegations(state, out)
   }
@@ -437,7 +437,7 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
         : holdBehindEarlierWrite(state, request)
     case 'after-refresh':
     case 'if-idempotent':
-      return onTryEnded(state, request, isDefinite ? 'refused' : 'lost', out)
+      return onAttemptFailed(state, request, isDefinite ? 'refused' : 'lost', out)
     default:
       return unreachable(ERRORS[code])
   }
@@ -499,7 +499,7 @@ function retryElsewhere(state: ClientState, request: PendingRequest, out: Client
 }
 
 /** Retries or fails a request whose attempt has failed. `lastFailure` holds the reason. */
-function onTryEnded(
+function onAttemptFailed(
   state: ClientState,
   request: PendingRequest,
   how: 'refused' | 'lost',
@@ -512,7 +512,7 @@ function onTryEnded(
 }
 
 /** Gives up on the attempt in flight. If its answer still arrives, it is accepted. */
-function onTryLost(
+function onAttemptLost(
   state: ClientState,
   request: PendingRequest,
   failure: Omit<Failure, 'type'>,
@@ -520,7 +520,7 @@ function onTryLost(
 ): void {
   endRequestAttempt(request, { mayBeAnswered: true })
   request.lastFailure = failure
-  onTryEnded(state, request, 'lost', out)
+  onAttemptFailed(state, request, 'lost', out)
 }
 
 function onDown(state: ClientState, peer: string, reason: string, out: ClientOutbox): void {
@@ -530,7 +530,7 @@ function onDown(state: ClientState, peer: string, reason: string, out: ClientOut
   if (state.refresh?.peer === peer) onClusterMapRequestLost(state, out)
   for (const [call, request] of [...state.calls]) {
     if (state.calls.get(call) !== request || request.call !== call || request.server !== peer) continue
-    onTryLost(
+    onAttemptLost(
       state,
       request,
       {
@@ -571,12 +571,12 @@ function onDue(state: ClientState, request: PendingRequest, out: ClientOutbox): 
     endRequestAttempt(request, { mayBeAnswered: true })
     return dispatchRequest(state, request, out)
   }
-  if (nowMs < request.tryUntilMs || keepsWaiting(state, request, out))
+  if (nowMs < request.attemptUntilMs || keepsWaiting(state, request, out))
     return checkUnansweredAttempt(state, request, out)
   const { server, session, operation } = request
   if (server !== null) state.health.suspect(server)
   if (operation.type === 'read') session?.forgetUncommitted()
-  onTryLost(
+  onAttemptLost(
     state,
     request,
     { code: 'TIMEOUT', message: `no reply from ${state.routing.describe(server)}` },

@@ -1,5 +1,5 @@
 /**
- * What a request does when its server is silent, long before its attempt times out.
+ * Decides what a request does when its server is silent, long before its attempt times out.
  *
  * A read is *hedged* (Dean and Barroso, "The Tail at Scale"): it asks another replica too, and the first
  * answer wins. Both attempts are ordinary reads that began after the call, so either answer keeps every

@@ -25,7 +25,7 @@ export function buildWriteRequestIdentity(request: PendingRequest): ExactlyOnceW
 
 /**
  * Returns the request numbers of the writes that the head must execute before this one: the previous write in
- * each of its lanes (queues of ordered writes). Null if there are none.
+ * each of its lanes. Null if there are none.
  */
 function numbersBefore(request: PendingRequest): SessionRequestNumber[] | null {
   let numbers: SessionRequestNumber[] | null = null
@@ -47,7 +47,7 @@ type Relation = (earlier: PendingRequest, later: PendingRequest) => boolean
 
 /**
  * Whether `holds(earlier, request)` is true for every write that directly precedes `request`. There is at
- * most one such write in each of its lanes (queues of ordered writes).
+ * most one such write in each of its lanes.
  */
 export function isTrueOfDirectlyPrecedingWrites(request: PendingRequest, holds: Relation): boolean {
   for (const { previous } of request.positions)
@@ -95,5 +95,5 @@ export function holdBehindEarlierWrite(state: ClientState, request: PendingReque
  * been handled.
  */
 export function unblockNextWrites(state: ClientState, request: PendingRequest): void {
-  for (const { next } of request.positions) if (next?.write.phase === 'held') state.released.push(next.write)
+  for (const { next } of request.positions) if (next?.write.phase === 'held') state.unblocked.push(next.write)
 }

@@ -34,12 +34,12 @@ export async function update(
   }
 }
 
-interface Seen {
+interface VersionedData {
   readonly data: Uint8Array
   readonly version: number
 }
 
-async function read(client: CoordinatorClient, path: string): Promise<Seen | null> {
+async function read(client: CoordinatorClient, path: string): Promise<VersionedData | null> {
   try {
     const { data, stat } = await client.getData(path)
     return { data, version: stat.version }

@@ -52,11 +52,11 @@ export async function publishWithReady(
   await retryOnConnectionLoss(async () => {
     // Send all requests without waiting for replies, because ZooKeeper applies a session's requests in order.
     // If a reply is lost, repeat all of them.
-    const steps = [unless('NO_NODE', client.delete(ready))]
-    for (const [name, data] of Object.entries(parts)) steps.push(put(client, `${path}/${name}`, data))
+    const steps = [ignoreError('NO_NODE', client.delete(ready))]
+    for (const [name, data] of Object.entries(parts)) steps.push(writePart(client, `${path}/${name}`, data))
     const results = await Promise.allSettled(steps)
     for (const result of results) if (result.status === 'rejected') throw result.reason
-    await unless('NODE_EXISTS', client.create(ready, null))
+    await ignoreError('NODE_EXISTS', client.create(ready, null))
   }, signal)
 }
 
@@ -64,12 +64,12 @@ export async function publishWithReady(
  * Writes one znode of the configuration, whether or not it exists. `create` and `setData` are sent together,
  * and NODE_EXISTS is ignored.
  */
-async function put(client: CoordinatorClient, path: string, data: ZnodeData): Promise<void> {
-  const made = unless('NODE_EXISTS', client.create(path, data))
-  await Promise.all([made, client.setData(path, data)])
+async function writePart(client: CoordinatorClient, path: string, data: ZnodeData): Promise<void> {
+  const created = ignoreError('NODE_EXISTS', client.create(path, data))
+  await Promise.all([created, client.setData(path, data)])
 }
 
-async function unless(code: 'NO_NODE' | 'NODE_EXISTS', request: Promise<unknown>): Promise<void> {
+async function ignoreError(code: 'NO_NODE' | 'NODE_EXISTS', request: Promise<unknown>): Promise<void> {
   try {
     await request
   } catch (error) {
@@ -106,19 +106,19 @@ export async function tryReadWithReady(
   path: string,
   watch: WatchCallback = () => {},
 ): Promise<Configuration | null> {
-  let begun = false
+  let hasWriterBegun = false
   const stat = await client.exists(`${path}/${READY}`, {
     watch: (event) => {
-      begun = true
+      hasWriterBegun = true
       watch(event)
     },
   })
   if (stat === null) return null
   const configuration = await readParts(client, path)
-  // `begun` is set by our watch on the znode `ready`, which a writer deletes before it changes any part. That
-  // watch fires before any reply that shows a changed part. So if `begun` is still false, all parts belong to
-  // one configuration.
-  return begun ? null : configuration
+  // `hasWriterBegun` is set by our watch on the znode `ready`, which a writer deletes before it changes any
+  // part. That watch fires before any reply that shows a changed part. So if `hasWriterBegun` is still false,
+  // all parts belong to one configuration.
+  return hasWriterBegun ? null : configuration
 }
 
 /**
@@ -134,11 +134,11 @@ export function watchConfiguration(
   const ready = `${path}/${READY}`
   const stopWatching = client.watchData(ready, (znode) => {
     if (znode === null) return
-    const look = async () => {
+    const readAndDeliver = async () => {
       const configuration = await tryReadWithReady(client, path)
       if (configuration !== null && !stopped) deliver(configuration)
     }
-    look().catch(() => {}) // the connection broke: `watchData` reads again once it is back
+    readAndDeliver().catch(() => {}) // the connection broke: `watchData` reads again once it is back
   })
   return () => {
     stopped = true

@@ -66,7 +66,7 @@ export async function enterBarrier(
   checkCoordinatorOptionFields('enterBarrier', options, WAIT_OPTION_FIELDS)
   await retryOnConnectionLoss(() => client.ensurePath(path), options.signal)
   for (;;) {
-    const round = await openRound(client, path, options)
+    const round = await waitForOpenRound(client, path, options)
     const enter = async (own: string) => {
       await untilReady(client, { path, round, count }, options)
       return new Participant(client, { path, round, own })
@@ -85,10 +85,14 @@ export async function enterBarrier(
  * Waits until the barrier's previous round has ended. Returns the number of the round that processes can now
  * enter.
  */
-async function openRound(client: CoordinatorClient, path: string, options: WaitOptions): Promise<number> {
+async function waitForOpenRound(
+  client: CoordinatorClient,
+  path: string,
+  options: WaitOptions,
+): Promise<number> {
   for (;;) {
-    const round = await retryOnConnectionLoss(() => roundOf(client, path), options.signal)
-    const { ready, names } = await retryOnConnectionLoss(() => look(client, path), options.signal)
+    const round = await retryOnConnectionLoss(() => readRound(client, path), options.signal)
+    const { ready, names } = await retryOnConnectionLoss(() => readBarrier(client, path), options.signal)
     if (!ready) return round
     // If all processes of the running round have died, end the round for them.
     if (names.length === 0) await endRound(client, { path, round }, options)
@@ -96,12 +100,12 @@ async function openRound(client: CoordinatorClient, path: string, options: WaitO
   }
 }
 
-async function roundOf(client: CoordinatorClient, path: string): Promise<number> {
+async function readRound(client: CoordinatorClient, path: string): Promise<number> {
   await client.sync(path)
   return (await client.getData(path)).stat.version
 }
 
-async function look(
+async function readBarrier(
   client: CoordinatorClient,
   path: string,
 ): Promise<{ ready: boolean; names: readonly string[] }> {
@@ -120,8 +124,8 @@ function registration(client: CoordinatorClient, path: string, round: number): Z
     async create() {
       const own: MultiStep = { type: 'create', path: prefix, data: null, ephemeral: true, sequential: true }
       try {
-        const [, made] = await client.multi([{ type: 'check', path, version: round }, own])
-        return made !== null && made !== undefined && 'path' in made ? made.path : null
+        const [, created] = await client.multi([{ type: 'check', path, version: round }, own])
+        return created !== null && created !== undefined && 'path' in created ? created.path : null
       } catch (error) {
         if (isCoordinatorError(error, 'BAD_VERSION')) return null
         throw error
@@ -135,7 +139,7 @@ async function untilReady(
   { path, round, count }: Round & { readonly count: number },
   options: WaitOptions,
 ): Promise<void> {
-  const { names } = await retryOnConnectionLoss(() => look(client, path), options.signal)
+  const { names } = await retryOnConnectionLoss(() => readBarrier(client, path), options.signal)
   if (names.length >= count) await makeReady(client, { path, round }, options)
   const arm = async (watch: () => void) => (await client.exists(`${path}/${READY}`, { watch })) === null
   await waitForWatch(client, arm, options)
@@ -201,9 +205,9 @@ class Participant implements Inside {
   async leave(options: WaitOptions = {}): Promise<void> {
     const path = this.#path
     for (;;) {
-      if ((await retryOnConnectionLoss(() => roundOf(this.#client, path), options.signal)) !== this.round)
+      if ((await retryOnConnectionLoss(() => readRound(this.#client, path), options.signal)) !== this.round)
         return
-      const { names } = await retryOnConnectionLoss(() => look(this.#client, path), options.signal)
+      const { names } = await retryOnConnectionLoss(() => readBarrier(this.#client, path), options.signal)
       const own = this.#own.slice(path.length + 1)
       const [first] = names
       const last = names.at(-1)
@@ -213,7 +217,11 @@ class Participant implements Inside {
       else if (first === own) await waitUntilDeleted(this.#client, `${path}/${last}`, options)
       else {
         if (names.includes(own))
-          await deleteOwnZnode(this.#client, { path: this.#own, czxid: null, isSure: true }, options.signal)
+          await deleteOwnZnode(
+            this.#client,
+            { path: this.#own, czxid: null, isCertainlyOurs: true },
+            options.signal,
+          )
         await waitUntilDeleted(this.#client, `${path}/${first}`, options)
       }
       if (this.#client.state === 'expired' || this.#client.state === 'closed')

@@ -27,8 +27,8 @@ export async function joinGroup(
     data: ZNODE_DATA_ALLOWED_TYPES,
   })
   const { name = 'member', data = null, signal } = options
-  const making = sequentialZnodeCreator(client, { parent: path, label: name, data, ephemeral: true })
-  return createZnodeOnceAndUse(client, making, (own) => HeldZnode.of(client, own, options), signal)
+  const creator = sequentialZnodeCreator(client, { parent: path, label: name, data, ephemeral: true })
+  return createZnodeOnceAndUse(client, creator, (own) => HeldZnode.of(client, own, options), signal)
 }
 
 /**

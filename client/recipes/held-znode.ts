@@ -71,13 +71,13 @@ export class HeldZnode implements AsyncDisposable {
   static async of(client: CoordinatorClient, path: string, options: HoldOptions = {}): Promise<HeldZnode> {
     const { signal, keepWhileCutOff = false } = options
     let held: HeldZnode | null = null
-    let gone = false
+    let isDeleted = false
     const watch = () => {
-      gone = true
+      isDeleted = true
       held?.lose(new CoordinatorError('NO_NODE', `${path} was deleted`))
     }
     const stat = await retryOnConnectionLoss(() => client.exists(path, { watch }), signal)
-    if (stat === null || gone) throw new CoordinatorError('NO_NODE', `${path} was deleted`)
+    if (stat === null || isDeleted) throw new CoordinatorError('NO_NODE', `${path} was deleted`)
     held = new HeldZnode(client, path, stat.czxid, keepWhileCutOff)
     return held
   }
@@ -99,10 +99,10 @@ export class HeldZnode implements AsyncDisposable {
   }
 
   #observe(keepWhileCutOff: boolean): Stop {
-    let doubt: { cancel(): void } | null = null
+    let lossTimer: { cancel(): void } | null = null
     const stop = this.#client.onState((state) => {
-      doubt?.cancel()
-      doubt = null
+      lossTimer?.cancel()
+      lossTimer = null
       if (state === 'expired')
         this.lose(
           new CoordinatorError('SESSION_EXPIRED', `${this.path} was lost, because its session expired`),
@@ -114,14 +114,14 @@ export class HeldZnode implements AsyncDisposable {
       // The client needs up to two thirds of the session timeout to notice a silent server. So wait only for
       // the remaining third, minus a margin for clock drift.
       const leftMs = this.#client.session.timeoutMs * 0.3
-      doubt = this.#client.platform.timers.after(leftMs, () =>
+      lossTimer = this.#client.platform.timers.after(leftMs, () =>
         this.lose(
           new CoordinatorError('CONNECTION_LOSS', `${this.path}: no coordinator was reached in time`),
         ),
       )
     })
     return () => {
-      doubt?.cancel()
+      lossTimer?.cancel()
       stop()
     }
   }
@@ -133,8 +133,8 @@ export class HeldZnode implements AsyncDisposable {
   async release(): Promise<void> {
     this.#released = true
     this.#stop()
-    const isSure = !this.signal.aborted && this.#client.session.sessionId === this.#sessionId
-    const deleted = deleteOwnZnode(this.#client, { path: this.path, czxid: this.token, isSure })
+    const isCertainlyOurs = !this.signal.aborted && this.#client.session.sessionId === this.#sessionId
+    const deleted = deleteOwnZnode(this.#client, { path: this.path, czxid: this.token, isCertainlyOurs })
     await waitAtMost(this.#client, this.#client.session.timeoutMs, deleted)
   }
 
@@ -157,16 +157,18 @@ export async function enqueueAndAwaitTurn(
     readonly parent: string
     readonly label: string
     readonly data?: ZnodeData
-    readonly blockedBy: (own: string, line: readonly string[]) => string | null
+    readonly blockedBy: (own: string, queue: readonly string[]) => string | null
   } & HoldOptions,
 ): Promise<HeldZnode> {
   const { parent, label, data = null, blockedBy, signal } = options
   const waitInQueue = async (path: string): Promise<HeldZnode> => {
     const own = path.slice(parent.length + 1)
     for (;;) {
-      const line = sortBySequenceNumber(await retryOnConnectionLoss(() => client.getChildren(parent), signal))
-      if (!line.includes(own)) throw new CoordinatorError('NO_NODE', `${path} was deleted while it waited`)
-      const before = blockedBy(own, line)
+      const queue = sortBySequenceNumber(
+        await retryOnConnectionLoss(() => client.getChildren(parent), signal),
+      )
+      if (!queue.includes(own)) throw new CoordinatorError('NO_NODE', `${path} was deleted while it waited`)
+      const before = blockedBy(own, queue)
       if (before === null) return await HeldZnode.of(client, path, options)
       await waitUntilDeleted(client, `${parent}/${before}`, options)
     }
@@ -180,6 +182,6 @@ export async function enqueueAndAwaitTurn(
 }
 
 /** Returns the znode name just before `own` in the sorted list of waiters, or null if `own` is the first. */
-export function precedingZnode(own: string, line: readonly string[]): string | null {
-  return line[line.indexOf(own) - 1] ?? null
+export function precedingZnode(own: string, queue: readonly string[]): string | null {
+  return queue[queue.indexOf(own) - 1] ?? null
 }

@@ -50,13 +50,13 @@ export async function acquireSimpleLock(
   const { signal } = options
   for (;;) {
     const id = client.platform.uniqueId()
-    const making = {
+    const creator = {
       find: () => findOwnZnodeByData(client, path, id),
       create: () => tryCreate(client, path, id),
     }
     const held = await createZnodeOnceAndUse(
       client,
-      making,
+      creator,
       () => HeldZnode.of(client, path, options),
       signal,
     )

@@ -22,7 +22,7 @@ interface OwnZnode {
 export interface ZnodeCreator<Path extends string | null> {
   /** Tries once to create the znode. Returns its path, or null if it cannot be created now. */
   readonly create: () => Promise<Path>
-  /** Finds a znode that an earlier try has created, although its reply was lost. */
+  /** Finds a znode that an earlier attempt has created, although its reply was lost. */
   readonly find: () => Promise<OwnZnode | null>
 }
 
@@ -30,7 +30,7 @@ export interface ZnodeCreator<Path extends string | null> {
  * A recipe (such as acquiring a lock) that fails deletes its znode before it throws. It waits at most this
  * long for the deletion, which then continues in the background.
  */
-const TIDY_MS = 250
+const CLEANUP_WAIT_MS = 250
 
 /**
  * Creates a znode exactly once, even if replies are lost, and passes its path to `use`. If `use` fails, or
@@ -44,8 +44,8 @@ export async function createZnodeOnceAndUse<Result, Path extends string | null>(
   use: (path: string) => Promise<Result>,
   signal?: AbortSignal,
 ): Promise<Result | Exclude<Path, string>> {
-  let lastTry: Promise<unknown> | null = null
-  const make = async (isFirst: boolean): Promise<string | Path> => {
+  let lastAttempt: Promise<unknown> | null = null
+  const findOrCreate = async (isFirst: boolean): Promise<string | Path> => {
     // On a retry, first look for the znode, because the earlier `create` may have been applied although its
     // reply was lost. If the znode is not there, that `create` can no longer be applied, because the session
     // has moved to a new connection.
@@ -54,30 +54,31 @@ export async function createZnodeOnceAndUse<Result, Path extends string | null>(
   }
   try {
     const path = await retryOnConnectionLoss(() => {
-      const made = make(lastTry === null)
-      lastTry = made
-      return made
+      const attempt = findOrCreate(lastAttempt === null)
+      lastAttempt = attempt
+      return attempt
     }, signal)
     return typeof path === 'string' ? await use(path) : (path as Exclude<Path, string>)
   } catch (error) {
-    if (lastTry !== null) await waitAtMost(client, TIDY_MS, takeBack(client, find, lastTry))
+    if (lastAttempt !== null)
+      await waitAtMost(client, CLEANUP_WAIT_MS, deleteIfCreated(client, find, lastAttempt))
     throw error
   }
 }
 
 /**
  * Deletes our znode if it was created.
- * @param lastTry - a request that may still be in flight, and may create the znode later.
+ * @param lastAttempt - a request that may still be in flight, and may create the znode later.
  */
-async function takeBack(
+async function deleteIfCreated(
   client: CoordinatorClient,
   find: () => Promise<OwnZnode | null>,
-  lastTry: Promise<unknown>,
+  lastAttempt: Promise<unknown>,
 ): Promise<void> {
-  await lastTry.catch(() => {})
+  await lastAttempt.catch(() => {})
   try {
     const own = await retryOnConnectionLoss(find)
-    if (own !== null) await deleteOwnZnode(client, { ...own, isSure: true })
+    if (own !== null) await deleteOwnZnode(client, { ...own, isCertainlyOurs: true })
   } catch (error) {
     // Ignore a `CoordinatorError` here, so that the caller gets the original error, which caused this
     // cleanup. A `CoordinatorError` here means that the znode was already deleted with its session, or that
@@ -88,14 +89,14 @@ async function takeBack(
 
 /** Resolves when `work` finishes or after `ms`, whichever comes first. */
 export async function waitAtMost(client: CoordinatorClient, ms: number, work: Promise<void>): Promise<void> {
-  let late = { cancel: () => {} }
-  const patience = new Promise<void>((resolve) => {
-    late = client.platform.timers.after(ms, resolve)
+  let timer = { cancel: () => {} }
+  const timeout = new Promise<void>((resolve) => {
+    timer = client.platform.timers.after(ms, resolve)
   })
   try {
-    await Promise.race([work, patience])
+    await Promise.race([work, timeout])
   } finally {
-    late.cancel()
+    timer.cancel()
   }
 }
 
@@ -170,22 +171,23 @@ async function unlessMissing<Result>(read: () => Promise<Result>): Promise<Resul
 /**
  * Deletes a znode that we created, but not one that has replaced it since.
  *
- * @param own.isSure - whether the znode is certainly still ours, so that the first attempt need not check.
+ * @param own.isCertainlyOurs - whether the znode is certainly still ours, so that the first attempt need not
+ * check.
  */
 export async function deleteOwnZnode(
   client: CoordinatorClient,
-  own: OwnZnode & { readonly isSure: boolean },
+  own: OwnZnode & { readonly isCertainlyOurs: boolean },
   signal?: AbortSignal,
 ): Promise<void> {
   const { path, czxid } = own
-  let look = !own.isSure
+  let mustCheckOwner = !own.isCertainlyOurs
   try {
     await retryOnConnectionLoss(async () => {
-      if (look && czxid !== null) {
+      if (mustCheckOwner && czxid !== null) {
         await client.sync(path)
         if ((await client.exists(path))?.czxid !== czxid) return
       }
-      look = true
+      mustCheckOwner = true
       await client.delete(path)
     }, signal)
   } catch (error) {

@@ -49,13 +49,13 @@ export async function enqueue(
   data: ZnodeData,
   options: RecipeOptions = {},
 ): Promise<void> {
-  const making = sequentialZnodeCreator(client, {
+  const creator = sequentialZnodeCreator(client, {
     parent: `${path}/items`,
     label: 'item',
     data,
     ephemeral: false,
   })
-  await createZnodeOnceAndUse(client, making, async () => {}, checkOptionsAndGetSignal('enqueue', options))
+  await createZnodeOnceAndUse(client, creator, async () => {}, checkOptionsAndGetSignal('enqueue', options))
 }
 
 /**
@@ -73,19 +73,22 @@ export async function dequeue(
     await retryOnConnectionLoss(() => client.ensurePath(`${path}/${below}`), options.signal)
   for (;;) {
     let changed = () => {}
-    const fired = { now: false }
+    let hasFired = false
     const watch = () => {
-      fired.now = true
+      hasFired = true
       changed()
     }
-    const free = await retryOnConnectionLoss(() => freeItems(client, path, watch), options.signal)
-    for (const name of free) {
+    const unclaimed = await retryOnConnectionLoss(
+      () => listUnclaimedItems(client, path, watch),
+      options.signal,
+    )
+    for (const name of unclaimed) {
       const item = await claimOne(client, path, name, options.signal)
       if (item !== null) return item
     }
     const arm = async (wake: () => void) => {
       changed = wake
-      return !fired.now
+      return !hasFired
     }
     await waitForWatch(client, arm, options)
   }
@@ -95,7 +98,11 @@ export async function dequeue(
  * Lists the queue's items that no consumer has claimed. `watch` is called when an item or a claim is added or
  * deleted.
  */
-async function freeItems(client: CoordinatorClient, path: string, watch: () => void): Promise<string[]> {
+async function listUnclaimedItems(
+  client: CoordinatorClient,
+  path: string,
+  watch: () => void,
+): Promise<string[]> {
   // Read the items first, and then the consumers' claims on them. If a consumer finishes an item between the
   // two reads, the item looks unclaimed. That is harmless, because `claimOne` then fails for it.
   const items = await client.getChildren(`${path}/items`, { watch })
@@ -126,11 +133,11 @@ async function claimOne(
       signal,
     )
     if (claimStat === null) return null
-    const found = { item, claim, claimZxid: claimStat.czxid, data: znode.data, token: znode.stat.czxid }
-    return new Claimed(client, found)
+    const details = { item, claim, claimZxid: claimStat.czxid, data: znode.data, token: znode.stat.czxid }
+    return new ClaimedItem(client, details)
   }
-  const making = { find: () => findOwnZnodeByData(client, claim, id), create }
-  return unlessTaken(() => createZnodeOnceAndUse(client, making, read, signal))
+  const creator = { find: () => findOwnZnodeByData(client, claim, id), create }
+  return unlessTaken(() => createZnodeOnceAndUse(client, creator, read, signal))
 }
 
 /** Runs `work`. Returns null if the item is already done, or another consumer has claimed it. */
@@ -143,7 +150,7 @@ async function unlessTaken<Result>(work: () => Promise<Result>): Promise<Result 
   }
 }
 
-interface Found {
+interface ClaimDetails {
   readonly item: string
   readonly claim: string
   readonly claimZxid: number
@@ -151,19 +158,19 @@ interface Found {
   readonly token: number
 }
 
-class Claimed implements QueueItem {
+class ClaimedItem implements QueueItem {
   readonly data: Uint8Array
   readonly token: number
   readonly #client: CoordinatorClient
-  readonly #found: Found
+  readonly #details: ClaimDetails
   readonly #sessionId: bigint
 
-  constructor(client: CoordinatorClient, found: Found) {
+  constructor(client: CoordinatorClient, details: ClaimDetails) {
     this.#client = client
-    this.#found = found
+    this.#details = details
     this.#sessionId = client.session.sessionId
-    this.data = found.data
-    this.token = found.token
+    this.data = details.data
+    this.token = details.token
   }
 
   /**
@@ -176,13 +183,13 @@ class Claimed implements QueueItem {
   }
 
   async done(): Promise<boolean> {
-    const { item, claim } = this.#found
-    let doubtful = false
+    const { item, claim } = this.#details
+    let hasAttempted = false
     try {
       return await retryOnConnectionLoss(async () => {
-        const before = doubtful
+        const isRetry = hasAttempted
         if (!this.#isHeld) return false
-        doubtful = true
+        hasAttempted = true
         try {
           await this.#client.multi([
             { type: 'delete', path: claim },
@@ -190,7 +197,7 @@ class Claimed implements QueueItem {
           ])
         } catch (error) {
           // NO_NODE on a retry means that our earlier attempt succeeded.
-          if (!(before && isCoordinatorError(error, 'NO_NODE'))) throw error
+          if (!(isRetry && isCoordinatorError(error, 'NO_NODE'))) throw error
         }
         return true
       })
@@ -201,7 +208,8 @@ class Claimed implements QueueItem {
   }
 
   async giveBack(): Promise<void> {
-    const { claim, claimZxid } = this.#found
-    if (this.#isHeld) await deleteOwnZnode(this.#client, { path: claim, czxid: claimZxid, isSure: true })
+    const { claim, claimZxid } = this.#details
+    if (this.#isHeld)
+      await deleteOwnZnode(this.#client, { path: claim, czxid: claimZxid, isCertainlyOurs: true })
   }
 }

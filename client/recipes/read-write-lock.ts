@@ -44,6 +44,6 @@ export async function acquireReadLock(
   return enqueueAndAwaitTurn(client, { ...options, parent: path, label: 'read', blockedBy: writerBefore })
 }
 
-function writerBefore(own: string, line: readonly string[]): string | null {
-  return line.slice(0, line.indexOf(own)).findLast((name) => hasZnodeLabelPrefix(name, 'write')) ?? null
+function writerBefore(own: string, queue: readonly string[]): string | null {
+  return queue.slice(0, queue.indexOf(own)).findLast((name) => hasZnodeLabelPrefix(name, 'write')) ?? null
 }

@@ -1,7 +1,7 @@
 /** Tests the hash commands and scripts of our own client library against a real server. */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
+import { type CollectionKeyCommand, scanCollectionMembers } from '../../client/collection-commands.ts'
 import { type Change, type Client, connect, StoreError, type Watch } from '../../client/index.ts'
-import { type CollectionKeyCommand, scanCollectionMembers } from '../../client/key-commands.ts'
 import { TOMBSTONE_KEY_PREFIX } from '../../protocol/collections.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 

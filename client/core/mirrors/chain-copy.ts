@@ -18,7 +18,7 @@ import { rangesContainSlot, type SlotRange, slotOfKey } from '../../../protocol/
 import { delegatedUntilMs } from '../delegated-reads.ts'
 import type { PendingRequest } from '../state.ts'
 import { isSameItem, type MirrorItem, MirrorItems, newMirrorItem } from './items.ts'
-import { beginOwnRead, cancelOwnRead, isLastingError, type MirrorContext } from './own-reads.ts'
+import { beginOwnRead, cancelOwnRead, isPermanentError, type MirrorContext } from './own-reads.ts'
 
 /** The slots of a chain, and the number of the last move that has changed them. */
 export interface ChainLayout {
@@ -36,7 +36,7 @@ interface Snapshot {
 }
 
 /** A request for the next page of the snapshot or of changes. `round` is 0 for the snapshot. */
-interface Asked {
+interface PageRequest {
   readonly request: PendingRequest
   readonly round: number
   readonly atMs: number
@@ -44,7 +44,7 @@ interface Asked {
 
 const NEVER = Number.NEGATIVE_INFINITY
 const PAGE_KEYS = 1_024
-/** How long a replica without news may hold a request. The head renews a delegation sooner. */
+/** How long a replica without changes may hold a request. The head renews a delegation sooner. */
 const WAIT_MS = asMillis(500)
 /** The pause after a request that has failed. */
 const PAUSE_MS = 100
@@ -58,7 +58,7 @@ export class ChainCopy {
   /** Whether the chain no longer has the changes that this copy needs, so that it must be replaced. */
   isLost = false
   /** A version that a listing waits for. */
-  wanted = 0
+  wantedVersion = 0
   readonly seen = new SeenPositions()
   readonly #id: number
   #snapshot: Snapshot | null
@@ -66,11 +66,11 @@ export class ChainCopy {
   /** The newest version that any item of this copy may show. */
   #changedUpTo = 0
   /** The round of the delegation that the head believes to be in use, and that head. */
-  #held: { readonly round: number; readonly server: string | null } | null = null
+  #delegation: { readonly round: number; readonly server: string | null } | null = null
   /** The newest wall-clock time of a replica, and a moment before it on the client's monotonic clock. */
   #clock = { wallMs: 0, atMs: NEVER }
-  #next: Asked | null = null
-  /** A request for the changes up to `wanted`, which does not wait for the head's next news. */
+  #next: PageRequest | null = null
+  /** A request for the changes up to `wantedVersion`, which does not wait for the head's next page. */
   #catchUp: PendingRequest | null = null
   #pausedUntilMs = NEVER
 
@@ -100,19 +100,20 @@ export class ChainCopy {
 
   /** Whether an item that the delegation covers may be shown. */
   mayShow(item: MirrorItem, nowMs: number): boolean {
-    return !item.isCollection && !this.isPastItsTime(item, nowMs)
+    return !item.isCollection && !this.mayHaveExpired(item, nowMs)
   }
 
   /** Whether all keys of this copy may be shown. */
-  mayShowAll({ special }: MirrorItems, nowMs: number): boolean {
+  mayShowAll({ collectionsAndExpiring }: MirrorItems, nowMs: number): boolean {
     if (nowMs >= this.#untilMs || this.#dirty.size > 0) return false
-    for (const item of special) if (!this.mayShow(item, nowMs) && this.owns(item.key)) return false
+    for (const item of collectionsAndExpiring)
+      if (!this.mayShow(item, nowMs) && this.owns(item.key)) return false
     return true
   }
 
   /** Whether an item's time to live may have ended. Only the chain can tell. */
   // Mutant: mirror-shows-expired
-  isPastItsTime({ expiresAtWallMs }: MirrorItem, nowMs: number): boolean {
+  mayHaveExpired({ expiresAtWallMs }: MirrorItem, nowMs: number): boolean {
     const { wallMs, atMs } = this.#clock
     return expiresAtWallMs !== 0 && nowMs >= delegatedUntilMs(atMs, expiresAtWallMs - wallMs)
   }
@@ -139,7 +140,7 @@ export class ChainCopy {
   ask(context: MirrorContext): void {
     if (this.isLost || context.mirror.error !== null || context.state.nowMs < this.#pausedUntilMs) return
     if (this.#next === null) this.#askNext(context)
-    if (this.#catchUp === null && (this.version ?? Infinity) < this.wanted)
+    if (this.#catchUp === null && (this.version ?? Infinity) < this.wantedVersion)
       this.#catchUp = this.#askChanges(context, { round: 0, returnsBelow: 0 }, asMillis(0))
   }
 
@@ -155,9 +156,10 @@ export class ChainCopy {
     if (state.nowMs >= this.#untilMs) this.giveBack(context)
     // The ids of calls are unique, so that no `returned` message of a cached key can be taken for this round.
     const round = state.nextCall++
-    // A complete snapshot waits for no news. An idle chain without a lease has none, and would never answer.
+    // A complete snapshot waits for no changes. An idle chain without a lease has none, and would never
+    // answer.
     const isComplete = this.#snapshot !== null && (this.#position?.seq ?? 0) >= this.#changedUpTo
-    const returnsBelow = this.#held?.round ?? round
+    const returnsBelow = this.#delegation?.round ?? round
     const request = this.#askChanges(context, { round, returnsBelow }, isComplete ? asMillis(0) : WAIT_MS)
     this.#next = { request, round, atMs: state.nowMs }
   }
@@ -210,7 +212,7 @@ export class ChainCopy {
       this.#changedUpTo = Math.max(change.seq, this.#changedUpTo)
       if (this.#snapshot !== null) this.#snapshot.items.set(change.key, itemOf(change))
       else {
-        // The head does not wait for a key that it believes to be past its time here, or to be a collection.
+        // The head does not wait for a key that it believes to have expired here, or to be a collection.
         // Mutant: mirror-catch-up-is-clean
         this.#dirty.add(context.mirror.items.nameOf(change.key))
         applyChange(context, change.key, itemOf(change))
@@ -221,20 +223,21 @@ export class ChainCopy {
     this.seen.advanceTo(next)
   }
 
-  #onRound(context: MirrorContext, page: ChangefeedPage, asked: Asked): void {
+  #onRound(context: MirrorContext, page: ChangefeedPage, pageRequest: PageRequest): void {
     const { state, mirror } = context
     this.#onChanges(context, page)
     mirror.refusal = page.cacheRefusal ?? null
-    if (page.mirror !== undefined) this.#clock = { wallMs: page.mirror.wallMs, atMs: asked.atMs }
+    if (page.mirror !== undefined) this.#clock = { wallMs: page.mirror.wallMs, atMs: pageRequest.atMs }
     const isNewest = page.next.seq >= this.#changedUpTo
     if (this.#snapshot !== null && isNewest) this.#install(context, this.#snapshot)
     const delegation = page.mirror?.delegation
-    const { server } = asked.request
-    if (delegation === undefined || !isNewest || asked.atMs <= state.sleptAtMs) return this.giveBack(context)
-    if (server !== this.#held?.server) this.giveBack(context)
-    this.#held = { round: asked.round, server }
+    const { server } = pageRequest.request
+    if (delegation === undefined || !isNewest || pageRequest.atMs <= state.sleptAtMs)
+      return this.giveBack(context)
+    if (server !== this.#delegation?.server) this.giveBack(context)
+    this.#delegation = { round: pageRequest.round, server }
     // Mutant: mirror-lease-from-the-reply
-    const sinceMs = asked.atMs
+    const sinceMs = pageRequest.atMs
     this.#untilMs = delegatedUntilMs(sinceMs, delegation.ms)
     this.#dirty.clear()
     // Mutant: mirror-reads-dirty-key
@@ -256,7 +259,7 @@ export class ChainCopy {
   }
 
   #onFailure(context: MirrorContext, error: StoreError): void {
-    if (isLastingError(error)) context.mirror.error ??= error
+    if (isPermanentError(error)) context.mirror.error ??= error
     this.isLost ||= error.code === 'POSITION_LOST'
     this.#pausedUntilMs = context.state.nowMs + PAUSE_MS
   }
@@ -265,8 +268,8 @@ export class ChainCopy {
   giveBack(context: MirrorContext): void {
     this.#untilMs = NEVER
     this.#dirty.clear()
-    if (this.#held !== null) this.#return(context, this.#held)
-    this.#held = null
+    if (this.#delegation !== null) this.#return(context, this.#delegation)
+    this.#delegation = null
   }
 
   #return({ mirror, out }: MirrorContext, { round, server }: { round: number; server: string | null }): void {

@@ -33,7 +33,7 @@ export const isSameItem = (a: MirrorItem, b: MirrorItem): boolean =>
 export class MirrorItems {
   readonly byName = new Map<string, MirrorItem>()
   /** The items that a mirror cannot always answer for: collections, and keys with a time to live. */
-  readonly special = new Set<MirrorItem>()
+  readonly collectionsAndExpiring = new Set<MirrorItem>()
   bytes = 0
   readonly #prefixLength: number
   #sorted: readonly MirrorItem[] | null = null
@@ -54,12 +54,12 @@ export class MirrorItems {
     this.#sorted = null
     if (old !== undefined) {
       this.bytes -= bytesOf(old)
-      this.special.delete(old)
+      this.collectionsAndExpiring.delete(old)
     }
     if (item === null) return this.byName.delete(name)
     this.byName.set(name, item)
     this.bytes += bytesOf(item)
-    if (item.isCollection || item.expiresAtWallMs !== 0) this.special.add(item)
+    if (item.isCollection || item.expiresAtWallMs !== 0) this.collectionsAndExpiring.add(item)
     return true
   }
 

@@ -2,9 +2,9 @@ import { StoreError } from '../../../protocol/errors.ts'
 import { asMillis } from '../../../protocol/ids.ts'
 import type { PendingRequest } from '../state.ts'
 import type { ChainCopy } from './chain-copy.ts'
-import { beginOwnRead, cancelOwnRead, isLastingError, type MirrorContext } from './own-reads.ts'
+import { beginOwnRead, cancelOwnRead, isPermanentError, type MirrorContext } from './own-reads.ts'
 
-/** What one chain's copy must reach before a listing may show it. */
+/** The version that one chain's copy must reach before a listing may show it. */
 interface Goal {
   step: 'commit-point' | 'expired-keys' | 'done'
   /** The unanswered reads of this step. The versions in their answers raise `version`. */
@@ -17,7 +17,7 @@ const KEYS_PER_READ = 256
 /**
  * A strong read of all keys of a mirror. A copy that has a delegation and only clean keys can be shown at
  * once. Otherwise the listing asks the chain for its commit point, and waits until the copy has reached it.
- * So it never waits for a write that another mirror holds up. The keys that are past their time are then read
+ * So it never waits for a write that another mirror holds up. The keys that may have expired are then read
  * at the chain, which makes the head delete them.
  */
 export class MirrorListing {
@@ -51,7 +51,7 @@ export class MirrorListing {
         outcome.type === 'changes' ? outcome.next.seq : outcome.type === 'values' ? outcome.at : 0
       goal.version = Math.max(goal.version, version)
     }
-    copy.wanted = Math.max(copy.wanted, goal.version)
+    copy.wantedVersion = Math.max(copy.wantedVersion, goal.version)
     if (copy.version < goal.version) return false
     goal.reads = goal.step === 'commit-point' ? readExpiredKeys(context, copy) : []
     goal.step = goal.reads.length > 0 ? 'expired-keys' : 'done'
@@ -66,7 +66,7 @@ export class MirrorListing {
 
   #startOver(context: MirrorContext, copy: ChainCopy): false {
     for (const read of this.#goals.get(copy)?.reads ?? []) {
-      if (isLastingError(read.outcome) && read.outcome.code !== 'TOO_LARGE')
+      if (isPermanentError(read.outcome) && read.outcome.code !== 'TOO_LARGE')
         context.mirror.error ??= read.outcome
       copy.isLost ||= read.outcome instanceof StoreError && read.outcome.code === 'POSITION_LOST'
       cancelOwnRead(context, read)
@@ -98,8 +98,8 @@ function askCommitPoint(
 
 function readExpiredKeys(context: MirrorContext, copy: ChainCopy): PendingRequest[] {
   const { mirror, state } = context
-  const keys = [...mirror.items.special].flatMap((item) =>
-    copy.isPastItsTime(item, state.nowMs) && copy.owns(item.key) ? item.key : [],
+  const keys = [...mirror.items.collectionsAndExpiring].flatMap((item) =>
+    copy.mayHaveExpired(item, state.nowMs) && copy.owns(item.key) ? item.key : [],
   )
   return Array.from({ length: Math.ceil(keys.length / KEYS_PER_READ) }, (_, i) =>
     beginOwnRead(context, copy.layout.chain, {

@@ -60,13 +60,13 @@ export class MirrorState implements ClientMirror {
       request.lastFailure = { code: 'TIMEOUT', message: 'the mirror has not caught up with its chains' }
       this.#listings.push(new MirrorListing(request))
       state.dueMirrors.add(this.handle)
-    } else if (!this.#answersRead({ state, out, mirror: this }, request)) {
+    } else if (!this.#tryAnswerRead({ state, out, mirror: this }, request)) {
       this.#reads.push(request)
       dispatchRequest(state, request, out)
     }
   }
 
-  #answersRead({ state, out }: MirrorContext, request: PendingRequest): boolean {
+  #tryAnswerRead({ state, out }: MirrorContext, request: PendingRequest): boolean {
     const key = keyOfStrongGet(request.operation)
     const item = key === null ? undefined : this.find(this.items.nameOf(key), state.nowMs)
     if (item === undefined) return false
@@ -82,14 +82,14 @@ export class MirrorState implements ClientMirror {
     if (this.error !== null) return this.end(state, this.error, out)
     if (this.#reads.length > 0)
       this.#reads = this.#reads.filter(
-        (read) => isUnfinished(state, read) && !this.#answersRead(context, read),
+        (read) => isUnfinished(state, read) && !this.#tryAnswerRead(context, read),
       )
     if (this.#listings.length === 0) return
-    this.#listings = this.#listings.filter((listing) => !this.#endsListing(context, listing))
+    this.#listings = this.#listings.filter((listing) => !this.#tryEndListing(context, listing))
     for (const copy of this.#copies) copy.ask(context)
   }
 
-  #endsListing(context: MirrorContext, listing: MirrorListing): boolean {
+  #tryEndListing(context: MirrorContext, listing: MirrorListing): boolean {
     const { state, out } = context
     if (isUnfinished(state, listing.request)) {
       if (!listing.isReady(context, this.#copies) || !this.#hasAllSlots) return false

@@ -2,11 +2,11 @@
 import { type ChangefeedCommand, type ReadCommand, STRONG_READ_OPTIONS } from '../../../protocol/commands.ts'
 import { ERRORS, StoreError } from '../../../protocol/errors.ts'
 import type { ChainId } from '../../../protocol/ids.ts'
-import { dispatchRequest, failRequest, NOBODY } from '../attempts.ts'
+import { dispatchRequest, failRequest, INTERNAL_REQUEST_ID } from '../attempts.ts'
 import type { ClientOutbox, ReadOperation } from '../events.ts'
 import { type ClientMirror, type ClientState, createPendingRequest, type PendingRequest } from '../state.ts'
 
-/** What the parts of a mirror need to handle one event. */
+/** The objects that the parts of a mirror need to handle one event. */
 export interface MirrorContext {
   readonly state: ClientState
   readonly out: ClientOutbox
@@ -26,7 +26,7 @@ export function beginOwnRead(
 ): PendingRequest {
   const operation: ReadOperation = {
     type: 'read',
-    id: NOBODY,
+    id: INTERNAL_REQUEST_ID,
     destination: { type: 'chain', chain },
     command,
     consistency: STRONG_READ_OPTIONS.consistency,
@@ -50,5 +50,5 @@ export function cancelOwnRead({ state, out }: MirrorContext, request: PendingReq
 }
 
 /** Whether an outcome is an error that no later attempt will avoid, such as a revoked grant. */
-export const isLastingError = (outcome: PendingRequest['outcome']): outcome is StoreError =>
+export const isPermanentError = (outcome: PendingRequest['outcome']): outcome is StoreError =>
   outcome instanceof StoreError && ERRORS[outcome.code].retry === 'never' && outcome.code !== 'POSITION_LOST'

@@ -2,7 +2,7 @@ import { COLLECTION_TYPES, type CollectionType } from '../protocol/collections.t
 import { type ErrorCode, StoreError } from '../protocol/errors.ts'
 import type { Key } from '../protocol/ids.ts'
 import { throwIfAborted } from './abortable-calls.ts'
-import { type Bytes, badArgumentError, SCAN_PAGE_SIZE_MAX } from './arguments.ts'
+import { type Bytes, badArgumentError, checkPageSize } from './arguments.ts'
 import { runTracedOperation } from './diagnostics.ts'
 import type { OptionsSchema } from './fields.ts'
 import { COMMON_CALL_OPTION_FIELDS, checkOptionFields, GET_OPTION_FIELDS } from './option-fields.ts'
@@ -23,7 +23,7 @@ type RunRequests = (
 /** The name of a command, and the arguments that follow the key. */
 export type CollectionKeyCommand = readonly [command: string, ...args: Bytes[]]
 
-const ownBytes = (bytes: Buffer): Buffer => Buffer.from(bytes)
+const copyBytes = (bytes: Buffer): Buffer => Buffer.from(bytes)
 
 /** Sends Redis commands for one key that holds a collection. */
 export class CollectionCommandSender {
@@ -38,8 +38,8 @@ export class CollectionCommandSender {
   read(command: CollectionKeyCommand, options: GetOptions): Promise<unknown> {
     return runTracedOperation(command[0], this.#key, async () => {
       checkOptionFields(command[0], options, GET_OPTION_FIELDS)
-      const [reply] = await this.#run([this.#requestOf(command)], { writes: false, ...options })
-      return this.#valueIn(reply, 'BAD_ARGUMENT')
+      const [reply] = await this.#run([this.#withKey(command)], { writes: false, ...options })
+      return this.#decodeReply(reply, 'BAD_ARGUMENT')
     })
   }
 
@@ -57,13 +57,13 @@ export class CollectionCommandSender {
     const name = commands.at(-1)?.[0] ?? ''
     return runTracedOperation(name, this.#key, async () => {
       checkOptionFields(name, options, COMMON_CALL_OPTION_FIELDS)
-      const requests = commands.map((command) => this.#requestOf(command))
+      const requests = commands.map((command) => this.#withKey(command))
       const replies = await this.#run(requests, { writes: true, ...options })
-      return replies.map((reply) => this.#valueIn(reply, refusal)).at(-1)
+      return replies.map((reply) => this.#decodeReply(reply, refusal)).at(-1)
     })
   }
 
-  #requestOf([command, ...args]: CollectionKeyCommand): readonly Bytes[] {
+  #withKey([command, ...args]: CollectionKeyCommand): readonly Bytes[] {
     return [command, this.#key, ...args]
   }
 
@@ -73,12 +73,12 @@ export class CollectionCommandSender {
    * @throws {StoreError} if the reply is an error. Its code is `WRONG_TYPE` if the key holds another type,
    * and otherwise `refusal`.
    */
-  #valueIn(reply: Uint8Array | undefined, refusal: ErrorCode): unknown {
-    const value = parseRedisReply(reply ?? new Uint8Array(), ownBytes)
+  #decodeReply(reply: Uint8Array | undefined, refusal: ErrorCode): unknown {
+    const value = parseRedisReply(reply ?? new Uint8Array(), copyBytes)
     if (!(value instanceof RedisErrorReply)) return value
-    const isOther = value.text.startsWith('WRONGTYPE ')
-    const why = isOther ? 'the key holds another type' : value.text.replace(/^ERR /, '')
-    throw new StoreError(isOther ? 'WRONG_TYPE' : refusal, `${JSON.stringify(String(this.#key))}: ${why}`)
+    const isWrongType = value.text.startsWith('WRONGTYPE ')
+    const why = isWrongType ? 'the key holds another type' : value.text.replace(/^ERR /, '')
+    throw new StoreError(isWrongType ? 'WRONG_TYPE' : refusal, `${JSON.stringify(String(this.#key))}: ${why}`)
   }
 }
 
@@ -100,7 +100,7 @@ export interface Member {
   readonly value: FieldValue
 }
 
-const MEMBERS: OptionsSchema<MembersOptions> = { ...GET_OPTION_FIELDS, pageSize: ['number'] }
+const MEMBERS_OPTION_FIELDS: OptionsSchema<MembersOptions> = { ...GET_OPTION_FIELDS, pageSize: ['number'] }
 const PAGE_SIZE = 256
 const EMPTY = Buffer.alloc(0)
 
@@ -112,7 +112,7 @@ const memberOf = (fieldBytes: Buffer, value: Buffer): Member => ({
 
 /** Yields the members of a collection. It reads page by page, as members are consumed. */
 export async function* scanCollectionMembers(
-  commands: Reads,
+  commands: CollectionReader,
   type: CollectionType,
   given: MembersOptions,
 ): AsyncGenerator<Member, void, void> {
@@ -120,12 +120,11 @@ export async function* scanCollectionMembers(
     throw badArgumentError(
       `members: the type must be one of ${COLLECTION_TYPES.join(', ')}, not ${JSON.stringify(type)}`,
     )
-  checkOptionFields('members', given, MEMBERS)
+  checkOptionFields('members', given, MEMBERS_OPTION_FIELDS)
   const { pageSize = PAGE_SIZE, ...options } = given
-  if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > SCAN_PAGE_SIZE_MAX)
-    throw badArgumentError(`pageSize ${pageSize}: use a whole number from 1 to ${SCAN_PAGE_SIZE_MAX}`)
+  checkPageSize(pageSize)
   for (let cursor: string | null = '0'; cursor !== null; ) {
-    const page: MembersPage = await PAGES[type](commands, { cursor, pageSize }, options)
+    const page: MembersPage = await PAGE_READERS[type](commands, { cursor, pageSize }, options)
     for (const member of page.members) {
       throwIfAborted('members', options.signal)
       yield member
@@ -140,16 +139,16 @@ interface MembersPage {
   readonly next: string | null
 }
 
-type Reads = Pick<CollectionCommandSender, 'read'>
+type CollectionReader = Pick<CollectionCommandSender, 'read'>
 
 type ReadPage = (
-  commands: Reads,
+  commands: CollectionReader,
   at: { readonly cursor: string; readonly pageSize: number },
   options: GetOptions,
 ) => Promise<MembersPage>
 
 /** @param width - elements of the reply per member: 1 for only its name, 2 for its name and value. */
-const scanned =
+const scanPageReader =
   (command: string, width: 1 | 2): ReadPage =>
   async (commands, { cursor, pageSize }, options) => {
     const reply = await commands.read([command, cursor, 'COUNT', String(pageSize)], options)
@@ -160,7 +159,7 @@ const scanned =
     return { members, next: next.toString() === '0' ? null : next.toString() }
   }
 
-const listed: ReadPage = async (commands, { cursor, pageSize }, options) => {
+const readListPage: ReadPage = async (commands, { cursor, pageSize }, options) => {
   const end = Number(cursor) + pageSize
   try {
     const values = (await commands.read(['LRANGE', cursor, String(end - 1)], options)) as Buffer[]
@@ -170,13 +169,13 @@ const listed: ReadPage = async (commands, { cursor, pageSize }, options) => {
     // LRANGE fails if its reply would be too large, whereas the scan commands return fewer items. So retry
     // with a smaller page.
     if (!(error instanceof StoreError && error.code === 'TOO_LARGE') || pageSize === 1) throw error
-    return listed(commands, { cursor, pageSize: Math.ceil(pageSize / 4) }, options)
+    return readListPage(commands, { cursor, pageSize: Math.ceil(pageSize / 4) }, options)
   }
 }
 
-const PAGES: Readonly<Record<CollectionType, ReadPage>> = {
-  hash: scanned('HSCAN', 2),
-  set: scanned('SSCAN', 1),
-  zset: scanned('ZSCAN', 2),
-  list: listed,
+const PAGE_READERS: Readonly<Record<CollectionType, ReadPage>> = {
+  hash: scanPageReader('HSCAN', 2),
+  set: scanPageReader('SSCAN', 1),
+  zset: scanPageReader('ZSCAN', 2),
+  list: readListPage,
 }
