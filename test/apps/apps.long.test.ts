@@ -97,7 +97,7 @@ async function startBalancer(nodes: ThreeNodes): Promise<number> {
 }
 
 test(
-  'the same as with Redis, although their own node is killed, frozen or cut off',
+  'applications behave as with Redis, although their own node is killed, frozen or cut off',
   async () => {
     const redis = await RedisWire.open(real.port)
     await redis.ask('CONFIG', 'SET', 'requirepass', PASSWORD)

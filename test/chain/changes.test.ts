@@ -120,8 +120,8 @@ function soleMember(
   }
 }
 
-describe('what has been committed behind a position', () => {
-  test('is shown in order, never before it is committed', () => {
+describe('the change feed', () => {
+  test('shows changes in order, and never before they are committed', () => {
     const one = soleMember()
     one.put('a', 'x')
     one.put('b', 'y')
@@ -136,7 +136,7 @@ describe('what has been committed behind a position', () => {
     expect(one.shown(one.changes(0, { prefix: 'b' }))).toBe('2by next 2')
   })
 
-  test('of other keys wakes nobody, and costs no second look', () => {
+  test('does not wake a watch for changes of other keys', () => {
     const one = soleMember()
     const waiting = one.changes(0, { prefix: 'z' })
     one.put('a', 'x')
@@ -149,7 +149,7 @@ describe('what has been committed behind a position', () => {
     expect(one.replica.changefeed.waiting.count).toBe(0)
   })
 
-  test('is shown page by page', () => {
+  test('shows changes page by page', () => {
     const one = soleMember({ changesPageBytes: 10 })
     for (const key of ['a', 'b', 'c']) one.put(key, '123456')
     one.commit()
@@ -158,7 +158,7 @@ describe('what has been committed behind a position', () => {
   })
 })
 
-test('however many ask for old changes at once, an iteration looks at some thousand entries, and everybody is answered', () => {
+test('reads only some thousand entries in an iteration, and answers all watches that ask for old changes', () => {
   const one = soleMember()
   const COUNT = 10_000
   for (let i = 0; i < COUNT; i++) one.put('a', '')
@@ -205,7 +205,7 @@ test('a long wait ends before the position that the client knows is trimmed', ()
   expect(one.shown(waiting)).toBe('next 50')
 })
 
-test('who waits too long is told how far the feed has come; who has gone is forgotten', () => {
+test('tells a watch that times out its new position, and forgets a watch whose client has gone', () => {
   const one = soleMember()
   const [waiting, gone] = [one.changes(0, { prefix: 'z', waitMs: 500 }), one.changes(0)]
   one.unwanted.add(gone)
@@ -221,7 +221,7 @@ test('who waits too long is told how far the feed has come; who has gone is forg
   expect([one.replies.has(gone), one.replica.changefeed.waiting.count]).toEqual([false, 0])
 })
 
-test('a position that is no longer kept, too many who wait, and a replica that leaves', () => {
+test('fails a watch if its position is trimmed, too many watches wait, or the replica loses its session', () => {
   const one = soleMember({ retainedBytesMax: 300, waitingReadsMax: 2 })
   for (let i = 0; i < 10; i++) one.put('k', 'x'.repeat(50))
   one.commit()

@@ -12,7 +12,7 @@ const at = asMillis
 const ann = (call: number) => ({ client: 'ann', call })
 const [a, b] = [asKey('a'), asKey('b')]
 
-test('what takes the place of a vanished entry waits for the same clients', () => {
+test('an entry that replaces a dropped entry waits for the same caching clients', () => {
   const delegations = new CacheDelegationTable()
   delegations.add(a, ann(1), at(0), at(1000))
   delegations.add(b, ann(2), at(0), at(1000))

@@ -122,7 +122,7 @@ test('keys that were given up expire when the move is taken back', () => {
   expect(source.has('{go}a')).toBe(false)
 })
 
-test('a key expires whose time was over before its write committed', () => {
+test('a key expires even if its time was over before its write committed', () => {
   const head = new LoneHead()
   const expiry = { type: 'span', ms: asMillis(1) } as const
   head.write({ type: 'put', key: asKey('a'), value: new Uint8Array(1), expiry, condition: null })

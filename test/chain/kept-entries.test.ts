@@ -108,7 +108,7 @@ test('a large entry that the log has forgotten no longer takes memory', async ()
   ])
 })
 
-test('whatever happens, the log agrees with a list of entries', () => {
+test('the log agrees with a plain list of entries after random operations', () => {
   const step = fc.oneof(
     {
       weight: 3,

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
 import { ChainWorld } from '../support/chain-world.ts'
 
-test('a member that is asked to leave before it serves stays with that it has left', () => {
+test('a member that is asked to leave before it serves keeps reporting that it has left', () => {
   const world = new ChainWorld({ seed: 1, servers: 4, members: 3 })
   const settle = () => {
     for (const server of world.servers) world.tellConfig(server)

@@ -46,7 +46,7 @@ const origins = fc
       .map(({ origin }) => origin),
   )
 
-test('it keeps, counts and forgets as a list searched from the front would (trap 13)', () => {
+test('a session keeps, counts and forgets results as a plain list would (trap 13)', () => {
   fc.assert(
     fc.property(origins, fc.nat(60), (sequence, copiedAt) => {
       let live = new SessionResultBuffer(session, 'ann')
@@ -70,7 +70,7 @@ test('it keeps, counts and forgets as a list searched from the front would (trap
   )
 })
 
-test('a record does not change with what comes later', () => {
+test('later writes do not change a record that was taken of a session', () => {
   const live = new SessionResultBuffer(session, 'ann')
   live.apply(asSeq(1), originOf(1, 1), 1)
   const { record } = live

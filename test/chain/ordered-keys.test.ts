@@ -6,7 +6,7 @@ import { Rng } from '../../workbench/sim/kernel/rng.ts'
 
 const nameOf = (number: number): Key => asKey(String(number).padStart(5, '0'))
 
-test('keys that come and go are in order, each once', () => {
+test('keys stay sorted and unique while they are added and deleted', () => {
   const rng = new Rng(1)
   const keys = new OrderedKeys()
   const live = new Set<Key>()

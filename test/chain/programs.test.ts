@@ -28,7 +28,7 @@ const called = (outcome: ProgramOutcome, keepsResult = true) =>
     call: () => outcome,
   })
 
-test('what a program changes is one entry, or nothing if no entry can hold it', () => {
+test('the changes of a program become one entry, or are dropped if they do not fit into one', () => {
   const reply = new Uint8Array(3)
   const small = called({ writes: [put(1), put(2)], reply })
   expect(small.writes.map(({ value }) => value?.length)).toEqual([2])

@@ -32,7 +32,7 @@ const PROMISES =
   'UpdatePropagation, InprocessRequests, CleanMeansCommitted, AckAfterDurable, EpochFence, ReadUnderLease, ExactlyOnce'
 
 describe.skipIf(seed !== 0)(`random walks keep ${PROMISES}`, () => {
-  test('short ones, where the chain has just begun', () => {
+  test('in short walks on a new chain', () => {
     const sum = walkMany({ first: 1, count: 1500, steps: 120 })
     expect(sum.strongReads).toBeGreaterThan(1000)
   })
@@ -44,13 +44,13 @@ describe.skipIf(seed !== 0)(`random walks keep ${PROMISES}`, () => {
     expect(sum.snapshots).toBeGreaterThan(250)
   })
 
-  test('long ones, with many lives of every server', () => {
+  test('in long walks, in which every server restarts many times', () => {
     const sum = walkMany({ first: 100_001, count: 300, steps: 1200 })
     expect(sum.acknowledged).toBeGreaterThan(5000)
   })
 })
 
-test('the same seed walks the same way', () => {
+test('the same seed gives the same walk', () => {
   const traceOf = () => walk({ seed: 77, steps: 400, trace: true }).world.trace?.join('\n')
   expect(traceOf()).toBe(traceOf())
 })

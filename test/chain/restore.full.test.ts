@@ -92,7 +92,7 @@ describe('recovery', () => {
     expect([replica.log.base.seq, replica.log.commit.seq, replica.log.last]).toEqual([2, 2, 5])
   })
 
-  test('a gap between store and log is no state: it comes back empty, and may not seed (trap 11)', () => {
+  test('a replica with a gap between store and log restarts empty, and may not seed a chain (trap 11)', () => {
     const store = new MemoryStore()
     store.setMeta({ applied: { epoch: asEpoch(1), seq: asSeq(2) }, memberEpoch: asEpoch(4) })
     const { replica, added } = restored([4, 5].map(entryRecord), store)
@@ -117,7 +117,7 @@ describe('an entry that cannot be read', () => {
   const member: WriteAheadLogRecord = { type: 'member', epoch: asEpoch(1) }
   const commit: WriteAheadLogRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(5) } }
 
-  test('is said, leaves a gap that nothing is applied over, and what follows keeps its place', () => {
+  test('is reported, and later entries stay in the log but are not applied', () => {
     const store = new MemoryStore()
     // Entry 2 is corrupt. Entry 3 is missing too, because it followed entry 2 in the same log record, and so
     // the reader cannot find where it begins.
@@ -148,7 +148,7 @@ describe('an entry that cannot be read', () => {
     expect([replica.serving, describeDecodeFailure(replica), replica.log.commit.seq]).toEqual([true, null, 3])
   })
 
-  test('does not matter where the store holds what it did, or the log was rewritten since', () => {
+  test('does not matter if the store has applied it, or the log was rewritten since', () => {
     const store = new MemoryStore()
     store.setMeta({ applied: { epoch: asEpoch(1), seq: asSeq(2) } })
     const { replica } = restored([entryRecord(1), unreadable(2), entryRecord(3)], store)
@@ -158,7 +158,7 @@ describe('an entry that cannot be read', () => {
     expect(describeDecodeFailure(restored(rewritten, new MemoryStore()).replica)).toBeNull()
   })
 
-  test('never costs the store what it holds, even where log and store do not fit together', () => {
+  test('never empties the store, even if log and store do not fit together', () => {
     const store = new MemoryStore()
     store.setMeta({ applied: { epoch: asEpoch(2), seq: asSeq(2) }, memberEpoch: asEpoch(2) })
     const { replica, added } = restored([entryRecord(1), unreadable(2), entryRecord(3)], store)

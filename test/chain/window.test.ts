@@ -115,7 +115,7 @@ function soleMember() {
   return { replica, sent, out, put, commitAll, link }
 }
 
-test('what is sent before anything is confirmed stays far below what a link takes: large entries after many small ones', () => {
+test('unconfirmed bytes stay far below the limit of a link when large entries follow many small ones', () => {
   const { replica, sent, out, put, link } = soleMember()
   for (let i = 0; i < 5000; i++) put(`small/${i}`, 1)
   link(EMPTY, 0)
@@ -137,7 +137,7 @@ test('what is sent before anything is confirmed stays far below what a link take
   expect(bytesOf(sent)).toBeLessThan(TRANSPORT_LIMITS.queueBytesMax / 2)
 })
 
-test('entries and pages of a snapshot together stay below it, too; confirmations let more through, to the end', () => {
+test('entries and snapshot pages together stay below the limit of a link, and confirmations release the rest', () => {
   const { replica, sent, out, put, commitAll, link } = soleMember()
   for (let i = 0; i < 20; i++) put(`clean/${i}`, VALUE_BYTES)
   commitAll()

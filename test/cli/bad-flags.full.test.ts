@@ -53,7 +53,7 @@ describe('flags', () => {
     [['demo', '--cities', 'many'], 2, /--cities: .*not a number/],
   ]
 
-  test('each is refused by name, with what would do', () =>
+  test('a bad value is refused with the name of its flag and the valid values', () =>
     eachOf(cases, async ([args, status, sense]) => {
       const ended = await catenary(args)
       expect(ended.stderr, args.join(' ')).toMatch(sense)
@@ -62,7 +62,7 @@ describe('flags', () => {
       expect(existsSync(join(root, 'untouched')), args.join(' ')).toBe(false)
     }))
 
-  test('members that contradict each other', () =>
+  test('a coordinator refuses an inconsistent --members list', () =>
     eachOf(
       [
         ['coordinator-2', COORDINATOR, /"coordinator-2" itself is not among them/],

@@ -16,13 +16,13 @@ beforeAll(() => {
 })
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-test('a right history: status 0', async () => {
+test('a linearizable history exits with status 0', async () => {
   const { status, stdout } = await catenary(['check', RIGHT])
   expect(stdout).toContain('linearizable (register, 4 operations')
   expect(status).toBe(0)
 })
 
-test('a wrong history: status 1, what is wrong, and a page', async () => {
+test('a history that is not linearizable exits with status 1, an explanation and a page', async () => {
   const page = join(folder, 'wrong.html')
   const { status, stdout } = await catenary(['check', WRONG, '--html', page])
   expect(stdout).toContain('NOT linearizable')
@@ -32,7 +32,7 @@ test('a wrong history: status 1, what is wrong, and a page', async () => {
   expect(status).toBe(1)
 })
 
-test('standard input, and JSON', async () => {
+test('the history can come from standard input, and the verdict can be JSON', async () => {
   const { status, stdout } = await catenary(['check', '--json', '-'], { input: readFileSync(WRONG) })
   expect(JSON.parse(stdout)).toMatchObject({
     file: 'standard input',
@@ -42,7 +42,7 @@ test('standard input, and JSON', async () => {
   expect(status).toBe(1)
 })
 
-test('what is no history: status 2, and where it is broken', async () => {
+test('a malformed history exits with status 2 and the position of the error', async () => {
   const input = `${readFileSync(RIGHT, 'utf8')}{"type":"ok","op":9,"time":20,"output":{}}\n`
   const { status, stderr } = await catenary(['check', '-'], { input })
   expect(stderr).toContain('line 10, op: an answer to 9, which has no invoke')
@@ -53,21 +53,21 @@ test.each([
   ['no file', ['check', 'no-such-file'], 'there is no such file'],
   ['a folder', ['check', tmpdir()], 'is a directory'],
   ['another model', ['check', RIGHT, '--model', 'znodes'], 'cannot be checked as znodes'],
-  ['one page for two', ['check', RIGHT, WRONG, '--html', 'x.html'], '--html shows one history'],
+  ['one page for two histories', ['check', RIGHT, WRONG, '--html', 'x.html'], '--html shows one history'],
   ['no time', ['check', RIGHT, '--timeout', 'soon'], '--timeout "soon"'],
   ['no files', ['check'], 'Missing arguments'],
-])('%s: status 2', async (_, args, message) => {
+])('the command exits with status 2 for %s', async (_, args, message) => {
   const { status, stderr } = await catenary(args)
   expect(stderr).toContain(message)
   expect(status).toBe(2)
 })
 
-test('of several files the worst counts', async () => {
+test('with several files, the worst verdict decides the exit status', async () => {
   expect((await catenary(['check', RIGHT, 'no-such-file'])).status).toBe(2)
   expect((await catenary(['check', 'no-such-file', WRONG, RIGHT])).status).toBe(1)
 })
 
-test('a limit: status 3, and which', async () => {
+test('a check that reaches a limit exits with status 3, and names the limit', async () => {
   const header = '{"format":"catenary-history","version":1,"model":"register"}\n'
   const events = Array.from({ length: 14 }, (_, op) => [
     { type: 'invoke', op, process: `p${op}`, time: 0, input: { f: 'write', value: op } },

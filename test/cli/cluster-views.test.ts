@@ -69,13 +69,13 @@ describe('status', () => {
     answer('n5'),
   ]
 
-  test('one line for each chain, by its newest epoch', () => {
+  test('shows one line for each chain, from its newest epoch', () => {
     expect(collectReportedChains(servers).map(formatChainStatusLine)).toEqual([
       'c0, epoch 4: n2 -> n1 (not serving) -> n3 (leaving)  <- n4 joining',
     ])
   })
 
-  test('how far a chain is from the members that it should have', () => {
+  test('shows how far a chain is from its wanted number of members', () => {
     const knows = (replicationFactor: number, revision: number): ServerStatus => {
       const cluster = { ...CLUSTER, replicationFactor, revision }
       return { server: 'n6', status: statusOfServer('n6', { replicas: [replica({})], cluster }), error: null }
@@ -85,7 +85,7 @@ describe('status', () => {
     expect(line(knows(1, 3), knows(5, 2))).toMatch(/<- n4 joining$/)
   })
 
-  test('a row for every replica in chain order, and for every server that has none', () => {
+  test('shows a row for every replica in chain order, and for every server without a replica', () => {
     const rows = formatReplicaTable(collectReportedChains(servers), servers)
       .split('\n')
       .filter((line) => line.startsWith('│'))
@@ -115,7 +115,7 @@ describe('status', () => {
     expect(alarms(running(900))).toEqual([])
   })
 
-  test('a full disk and several versions are alarms', () => {
+  test('warns of a full disk and of mixed versions', () => {
     const running = (server: string, version: string, isFull: boolean): ServerStatus => ({
       server,
       status: statusOfServer(server, {
@@ -132,7 +132,7 @@ describe('status', () => {
     ])
   })
 
-  test('as JSON', () => {
+  test('lists chains, replicas and servers as JSON', () => {
     const json = JSON.parse(JSON.stringify(clusterStatusToJson(collectReportedChains(servers), servers)))
     expect(json.chains[0]).toMatchObject({ chain: 'c0', epoch: 4, joining: { server: 'n4' } })
     expect(
@@ -145,7 +145,7 @@ describe('status', () => {
     expect(json.servers[2]).toMatchObject({ server: 'n3', answers: false, error: 'no reply' })
   })
 
-  test('c10 follows c2', () => {
+  test('sorts chains by number, so that c10 follows c2', () => {
     const chains = ['c10', 'c2'].map((chain) => replica({ chain: asChainId(chain) }))
     expect(collectReportedChains([answer('n1', ...chains)]).map(({ chain }) => chain)).toEqual(['c2', 'c10'])
   })
@@ -196,7 +196,7 @@ function tree(members: readonly Member[], servers: readonly ServerRegistration[]
 }
 
 describe('what drain and add wait for', () => {
-  test('drain: until the server is in no chain; the manager says why it takes long', () => {
+  test('drain waits until the server is in no chain, and shows the manager’s reason for a delay', () => {
     const both = tree([member('n1'), member('n2')], [registration('n1'), registration('n2')])
     expect(describeChainsLeftToDrain(both, 'n1')).toBe('n1 is in c0: n1 -> n2')
     expect(describeChainsLeftToDrain(both, 'n3')).toBeNull()
@@ -206,7 +206,7 @@ describe('what drain and add wait for', () => {
     )
   })
 
-  test('add: until it serves, or until no chain needs it', () => {
+  test('add waits until the server serves, or until no chain needs it', () => {
     const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
     expect(describePendingJoin(tree([member('n1'), member('n2')], servers), 'n3')).toBeNull()
     expect(describePendingJoin(tree([member('n1'), member('n2')], servers), 'n2')).toBeNull()
@@ -287,7 +287,7 @@ describe('settings', () => {
     )
   })
 
-  test('less safety for acknowledged writes needs a yes', () => {
+  test('asks for confirmation before it makes acknowledged writes less safe', () => {
     const options: ClusterOptions = { ...CLUSTER, replicationFactor: 3 }
     const weaker = (change: Partial<ClusterOptions>) =>
       describeDurabilityReduction(options, { ...options, ...change })
@@ -385,7 +385,7 @@ describe('znode watch', () => {
     stat: { czxid, mzxid, version: mzxid } as Stat,
   })
 
-  test('tells what has happened to the data', () => {
+  test('reports changes of the data', () => {
     const story = new ZnodeDataChangeDescriber()
     const types = [null, null, znode(1, 1), znode(1, 1), znode(1, 2), znode(5, 5), null].map((next) =>
       story.next(next).map(({ type }) => type),
@@ -401,7 +401,7 @@ describe('znode watch', () => {
     ])
   })
 
-  test('and to the children', () => {
+  test('reports changes of the children', () => {
     const story = new ZnodeChildrenChangeDescriber()
     expect(story.next(['a', 'b'])).toEqual([{ type: 'children', children: ['a', 'b'] }])
     expect(story.next(['b', 'c'])).toEqual([

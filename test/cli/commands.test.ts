@@ -18,9 +18,12 @@ test('a command is loaded alone, by each of its names', async () => {
   expect(await wordsOf('set')).toEqual(['put', 'set'])
 })
 
-test.each(['', '--help', '--config', 'stauts', 'toString'])('all are loaded for %j', async (first) => {
-  expect(await wordsOf(first)).toEqual(await wordsOf('--version'))
-})
+test.each(['', '--help', '--config', 'stauts', 'toString'])(
+  'all commands are loaded for %j',
+  async (first) => {
+    expect(await wordsOf(first)).toEqual(await wordsOf('--version'))
+  },
+)
 
 /**
  * Matches the path in a static or dynamic import of our own code. It skips type imports, which load nothing.

@@ -83,7 +83,7 @@ describe('catenary scrub', () => {
     expect(follower).toMatchObject({ isOver: true, findings: [], rows: 10, share: 1 })
   })
 
-  test('reports damage that was found and repaired between two looks', () => {
+  test('reports damage that was found and repaired between two polls', () => {
     const follower = follow()
     follower.look(serversWith({ order: 'mine' }, { n2: REPAIRED }), 0)
     expect(follower.findings).toEqual([expect.stringMatching(/^n2 had damaged data/)])

@@ -150,7 +150,7 @@ test.each<[string, CollectedClusterState, RegExp]>([
     seen([answer('n1', { managerNotes: { zxid: 1, notes: [{ chain: 'c0', reason: 'c0 is down' }] } })]),
     /^c0 is down$/,
   ],
-])('%s is told, with what to do', (_, findings, problem) => {
+])('%s is reported with a remedy', (_, findings, problem) => {
   expect(describeHealthProblems(findings)).toContainEqual(expect.stringMatching(problem))
 })
 
@@ -223,7 +223,7 @@ test('the remedy for the silent coordinator of a running node is a restart of th
   ])
 })
 
-test('a command that has only timed out calls nothing down', () => {
+test('a timeout of the command does not report any process as down', () => {
   const late: ServerStatus = { server: 'n3', status: null, error: new Error('no answer') }
   const silent = coordinator({ answers: false, serves: false, state: 'does not answer', isLate: true })
   const more = { metadata: treeWithN3({}, []), nodes: [N3], coordinators: [silent] }
@@ -233,7 +233,7 @@ test('a command that has only timed out calls nothing down', () => {
   ])
 })
 
-test('on a machine that is cut off, that comes before any advice to recover', () => {
+test('a machine that is cut off is told so before any advice to recover', () => {
   const cutOff = 'n1 is cut off: it hears nobody'
   const problems = describeHealthProblems(
     seen([answer('n1', { cutOff })], { coordinators: [coordinator({ serves: false })] }),

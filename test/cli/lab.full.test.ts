@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { handIn } from '../workbench/learn/grade/students.ts'
 import { catenary } from './run-catenary.ts'
 
-test('catenary lab grade: a skeleton fails kindly, nonsense is a usage error', async () => {
+test('catenary lab grade fails a skeleton with a hint, and treats bad arguments as a usage error', async () => {
   const skeleton = await catenary([
     'lab',
     'grade',
@@ -24,7 +24,7 @@ test('catenary lab grade: a skeleton fails kindly, nonsense is a usage error', a
   expect([none.status, none.stderr]).toEqual([2, expect.stringContaining('there is no file')])
 })
 
-test('catenary lab grade --json: properties, points, and what the code printed at each step', async () => {
+test('catenary lab grade --json prints properties, points, and the output of each step', async () => {
   const code = `export const lab = 4
     export function onAppendEntries(log) {
       console.log('length %d', log.length)
@@ -53,7 +53,7 @@ test('catenary lab grade --json: properties, points, and what the code printed a
   ])
 })
 
-test('catenary lab: what is not an address is a usage error', async () => {
+test('catenary lab treats a malformed address as a usage error', async () => {
   const wrong = await catenary(['lab', '--connect', 'nobody'])
   expect([wrong.status, wrong.stderr]).toEqual([2, expect.stringContaining('host:port')])
   const port = await catenary(['lab', '--port', '70000'])

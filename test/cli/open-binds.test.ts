@@ -8,12 +8,12 @@ const tried = (args: Parameters<typeof refuseInsecureBind>[0], host: string) =>
     (error: Error) => error.message,
   )
 
-test.each(['127.0.0.1', '127.8.9.1', '::1', 'localhost'])('%s is this machine alone', async (host) => {
+test.each(['127.0.0.1', '127.8.9.1', '::1', 'localhost'])('%s counts as a loopback address', async (host) => {
   expect(await tried(open, host)).toBe('listens')
 })
 
 test.each(['0.0.0.0', '::', '192.0.2.7', '2001:db8::7', '::ffff:192.0.2.7'])(
-  '%s is refused where nobody has to prove who he is',
+  '%s is refused if the listener has no authentication',
   async (host) => {
     expect(await tried(open, host)).toMatch(/^--host .*--secret-file FILE.*127\.0\.0\.1.*--insecure/)
     expect(await tried({ insecure: true }, host)).toBe('listens')

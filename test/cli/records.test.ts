@@ -18,7 +18,7 @@ async function lines(max: number, ...texts: string[]): Promise<[number, string |
 }
 
 describe('lines', () => {
-  test('however the stream is cut', async () => {
+  test('are the same wherever the stream is cut into chunks', async () => {
     const expected = [
       [1, 'ab'],
       [2, ''],
@@ -30,7 +30,7 @@ describe('lines', () => {
     expect(await lines(10)).toEqual([])
   })
 
-  test('one that is too long is passed over, without being kept', async () => {
+  test('that are too long are skipped without being buffered', async () => {
     expect(await lines(3, 'abc\nab', 'cd', 'e\nf\n')).toEqual([
       [1, 'abc'],
       [2, null],
@@ -42,7 +42,7 @@ describe('lines', () => {
 describe('records', () => {
   const parse = (text: string) => parseImportRecord(Buffer.from(text))
 
-  test('text and base64', () => {
+  test('may have keys and values as text or as base64', () => {
     expect(parse('{"key":"ä","value":""}')).toEqual({
       key: Buffer.from('ä'),
       value: Buffer.alloc(0),
@@ -74,13 +74,13 @@ describe('records', () => {
     expect(parse(text)).toMatch(says)
   })
 
-  test('the largest value in base64', () => {
+  test('may hold the largest value in base64', () => {
     const value = Buffer.alloc(VALUE_BYTES_MAX, 0xff)
     const record = parse(`{"key":"a","valueBase64":"${value.toString('base64')}"}`)
     expect(typeof record === 'object' && 'value' in record && record.value.equals(value)).toBe(true)
   })
 
-  test('what is not UTF-8', () => {
+  test('are refused if they are not UTF-8', () => {
     expect(parseImportRecord(Buffer.from([0x22, 0xff, 0x22]))).toMatch(/not UTF-8/)
   })
 })
@@ -112,7 +112,7 @@ describe('the importer', () => {
 
   const nextIteration = () => new Promise((resolve) => setImmediate(resolve))
 
-  test('keeps no more than so many outstanding', async () => {
+  test('limits the number of outstanding writes', async () => {
     const store = new HeldStore()
     const importer = new RecordImporter(store.client, { outstandingMax: 2, outstandingBytesMax: 1000 })
     await importer.put(1, record('a'))
@@ -132,7 +132,7 @@ describe('the importer', () => {
     expect([importer.stored, importer.storedBelow]).toEqual([3, 4])
   })
 
-  test('nor so many bytes, but one record always', async () => {
+  test('limits the outstanding bytes, but always lets one record through', async () => {
     const store = new HeldStore()
     const importer = new RecordImporter(store.client, { outstandingMax: 10, outstandingBytesMax: 1 })
     await importer.put(1, record('a'))
@@ -146,7 +146,7 @@ describe('the importer', () => {
     await importer.drain()
   })
 
-  test('of one key the later line is put after the earlier one has ended', async () => {
+  test('puts a later line of a key only after the earlier one has ended', async () => {
     const store = new HeldStore()
     const importer = new RecordImporter(store.client, { outstandingMax: 10, outstandingBytesMax: 1000 })
     await importer.put(1, record('a'))
@@ -189,7 +189,7 @@ describe('the importer', () => {
     },
   )
 
-  test('a put that fails: the lines before it are what can be relied on', async () => {
+  test('stops at a put that fails, and counts only the lines before it as stored', async () => {
     const store = new HeldStore()
     const importer = new RecordImporter(store.client, { outstandingMax: 10, outstandingBytesMax: 1000 })
     for (const [i, key] of ['a', 'b', 'c'].entries()) await importer.put(i + 1, record(key))

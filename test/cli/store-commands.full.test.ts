@@ -48,7 +48,7 @@ const json = (text: string) =>
     .filter((line) => line !== '')
     .map((line) => JSON.parse(line))
 
-test('put, get, delete', async () => {
+test('put stores a key, get prints it, and delete removes it', async () => {
   expect(await run(['put', 'greeting', 'hello'])).toMatchObject({
     status: 0,
     stdout: expect.stringMatching(/^stored, version \d+\n$/),
@@ -60,7 +60,7 @@ test('put, get, delete', async () => {
   expect(await client.getMany(['greeting', 'greeting:2'])).toEqual([null, null])
 })
 
-test('a missing key: status 1, a line on standard error, and the others all the same', async () => {
+test('a missing key gives status 1 and a line on standard error, and the other keys are still printed', async () => {
   await client.put('there', 'yes')
   const [gone, both] = await Promise.all([run(['get', 'gone']), run(['get', 'there', 'gone', '--json'])])
   expect(gone).toEqual({ status: 1, stdout: '', stderr: 'catenary: no such key: "gone"\n' })
@@ -88,7 +88,7 @@ test('arguments are text, whatever they look like', async () => {
   expect(stdout).toBe('007\t1.50\nempty\t\nquoted\t"x"\n-k\t--v\n')
 })
 
-test('bytes that are not text, from standard input', async () => {
+test('a binary value can come from standard input', async () => {
   const value = Buffer.from([0x61, 0x00, 0xff, 0x5c, 0x0a])
   await run(['put', 'bytes', '-'], value)
   const [text, asJson] = await Promise.all([run(['get', 'bytes']), run(['get', 'bytes', '--json'])])
@@ -96,7 +96,7 @@ test('bytes that are not text, from standard input', async () => {
   expect(json(asJson.stdout)).toMatchObject([{ key: 'bytes', valueBase64: value.toString('base64') }])
 })
 
-test('conditions that do not hold: status 1, and what was met', async () => {
+test('a failed condition gives status 1, and shows the current state of the key', async () => {
   await client.put('lock', 'me')
   const [absent, cas] = await Promise.all([
     run(['put', 'lock', 'you', '--if-absent']),
@@ -110,7 +110,7 @@ test('conditions that do not hold: status 1, and what was met', async () => {
   expect((await client.get('lock'))?.text()).toBe('you')
 })
 
-test('incr', async () => {
+test('incr adds to a number, and refuses a value that is not a number', async () => {
   expect((await run(['incr', 'visits'])).stdout).toBe('1\n')
   expect((await run(['incr', 'visits', '-5'])).stdout).toBe('-4\n')
   await client.put('word', 'x')
@@ -120,7 +120,7 @@ test('incr', async () => {
   })
 })
 
-test('import and export: what goes in comes out, expiry and odd bytes included', async () => {
+test('export returns what import has stored, including expiry times and binary data', async () => {
   const file = join(directory, 'in.ndjson')
   const records = [
     ...Array.from({ length: 600 }, (_, i) => ({ key: `im:${String(i).padStart(4, '0')}`, value: `v${i}` })),
@@ -161,7 +161,7 @@ test('import: a bad line stops it, with file, line and reason, and says where to
   expect(existsSync(join(directory, 'nope'))).toBe(false)
 })
 
-test('status: servers that say nothing of chains are shown, too', async () => {
+test('status also shows servers that report no chains', async () => {
   const [text, asJson] = await Promise.all([run(['status']), run(['status', '--json'])])
   expect(text.status).toBe(0)
   expect(text.stdout).toMatch(/n1 .*in no chain/)
@@ -169,7 +169,7 @@ test('status: servers that say nothing of chains are shown, too', async () => {
   expect(status.servers.map((server: { server: string }) => server.server)).toEqual(NAMES)
 })
 
-test('watch shows what there is and what changes, and where to go on', async () => {
+test('watch shows existing keys, later changes, and the position from which to resume', async () => {
   await client.put('feed:a', 'one')
   const first = await run(['watch', 'feed:', '--snapshot', '--limit', '1', '--json'])
   expect(json(first.stdout)).toEqual([

@@ -145,7 +145,7 @@ test.each<[args: string[], says: RegExp]>([
   expect(usageErrorMessage(outcome)).toMatch(says)
 })
 
-test('what cannot be understood ends with status 2 and says what would be', async () => {
+test('a usage error exits with status 2, and says what is expected', async () => {
   const cases: [args: string[], says: RegExp][] = [
     [['--json'], /Name a command/],
     [['gte'], /Did you mean get/],
@@ -170,7 +170,7 @@ test('what cannot be understood ends with status 2 and says what would be', asyn
   })
 })
 
-test('nobody there: status 1, and what to do', async () => {
+test('an unreachable cluster gives status 1 and advice', async () => {
   const store = await catenary(['get', 'k', '--servers', NOBODY, '--timeout', '200ms'])
   expect(store).toMatchObject({ status: 1, stdout: '' })
   expect(store.stderr).toMatch(/none of the servers .* has answered.*Are they running.*--url/s)
@@ -180,7 +180,7 @@ test('nobody there: status 1, and what to do', async () => {
   expect(ensemble.stderr).toMatch(/none of the coordinators .* has answered.*--coordinator/s)
 })
 
-test('variables stand for options; those of other commands do no harm', async () => {
+test('environment variables set options, and those of other commands are ignored', async () => {
   const env = {
     CATENARY_SERVERS: NOBODY,
     CATENARY_TIMEOUT: '200ms',
@@ -199,7 +199,7 @@ test('--version is that of the package, whatever directory it runs in', async ()
   expect(await catenary(['--version'])).toMatchObject({ status: 0, stdout: `${version}\n` })
 })
 
-test('completion scripts for bash and zsh', async () => {
+test('completion prints scripts for bash and zsh', async () => {
   const bash = await catenary(['completion'], { env: { SHELL: '/bin/bash' } })
   expect(bash.stdout).toContain('complete -o bashdefault -o default -F _catenary_yargs_completions catenary')
   const zsh = await catenary(['completion'], { env: { SHELL: '/bin/zsh', ZSH_NAME: 'zsh' } })

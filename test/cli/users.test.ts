@@ -33,8 +33,8 @@ afterAll(async () => {
 
 const texts = (grants: UserZnode['grants']) => grants.map(grantToText)
 
-describe('grants, as people write them', () => {
-  test('are added once, and taken away only where they are', () => {
+describe('grants on the command line', () => {
+  test('are added once, and can be revoked only if the user has them', () => {
     const had = parseGrants(['read:', 'write:usérs/'])
     expect(texts(withGrants(had, parseGrants(['read:', 'admin:x', 'admin:x'])))).toEqual([
       'read:',
@@ -45,7 +45,7 @@ describe('grants, as people write them', () => {
     expect(() => withoutGrants(had, parseGrants(['read:x']))).toThrow(/there are read:, write:usérs\//)
   })
 
-  test('what is none is refused with an example', () => {
+  test('are refused with an example if they are malformed', () => {
     for (const text of ['read', 'reader:x', '', 'x:read'])
       expect(() => parseGrants([text])).toThrow(UsageError)
     expect(() => parseGrants(['users/'])).toThrow(/such as write:users\//)

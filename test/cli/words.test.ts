@@ -10,7 +10,7 @@ import {
 import { escapeForTerminal, escapeToOneLine, quoteForMessage } from '../../cli/output/bytes-as-text.ts'
 import { bytesToJsonField } from '../../runtime/json-records.ts'
 
-describe('what people write', () => {
+describe('parsing of arguments', () => {
   test('durations need a unit', () => {
     expect(['500ms', '10s', '1.5m', '2h', '7d'].map((text) => parseDurationMs(text, '--x'))).toEqual([
       500, 10_000, 90_000, 7_200_000, 604_800_000,
@@ -19,7 +19,7 @@ describe('what people write', () => {
       expect(() => parseDurationMs(text, '--x')).toThrow(UsageError)
   })
 
-  test('whole numbers', () => {
+  test('a whole number may have a sign, but no fraction or exponent', () => {
     expect([
       parseWholeNumber('-5', 'by'),
       parseWholeNumber('+5', 'by'),
@@ -30,7 +30,7 @@ describe('what people write', () => {
     expect(() => parseWholeNumber('0', '--limit', 1)).toThrow(/from 1 on/)
   })
 
-  test('consistency', () => {
+  test('a consistency is strong, eventual, or bounded by age or by versions', () => {
     expect(['strong', 'eventual', 'age:500', 'versions:0'].map(parseConsistencyOption)).toEqual([
       'strong',
       'eventual',
@@ -41,12 +41,12 @@ describe('what people write', () => {
       expect(() => parseConsistencyOption(text)).toThrow(UsageError)
   })
 
-  test('paths', () => {
+  test('a znode path must be absolute, and loses its trailing slash', () => {
     expect(['/', '/a', '/a/b/'].map(parseZnodePath)).toEqual(['/', '/a', '/a/b'])
     for (const text of ['', 'a', '/a//b']) expect(() => parseZnodePath(text)).toThrow(UsageError)
   })
 
-  test('words with a dash pass where they are meant as words', () => {
+  test('a lone dash and the arguments after -- are not taken for options', () => {
     const words = escapeDashArguments(['put', '--if-absent', '-', '--', '-k', 'v', '--'])
     expect(words).toEqual(['put', '--if-absent', '\0-', '\0-k', 'v', '\0--'])
     const argv = { _: ['put'], $0: 'catenary', key: words[3], rest: [words[2], 'v', 3] }
@@ -55,7 +55,7 @@ describe('what people write', () => {
   })
 })
 
-describe('bytes as people see them', () => {
+describe('printing of bytes', () => {
   const bytes = Buffer.from([0x61, 0x00, 0xff, 0x5c, 0x0a])
 
   test('text stays as it is, but cannot steer a terminal', () => {
@@ -70,7 +70,7 @@ describe('bytes as people see them', () => {
     expect(bytesToJsonField('value', Buffer.from('a'))).toEqual({ value: 'a' })
   })
 
-  test('names in messages are cut', () => {
+  test('long names in messages are shortened', () => {
     expect(quoteForMessage('k'.repeat(100))).toBe(`"${'k'.repeat(60)}..."`)
   })
 })

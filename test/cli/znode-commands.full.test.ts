@@ -11,20 +11,20 @@ import { catenary } from './run-catenary.ts'
 const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
 
 describe('as text', () => {
-  test('ACLs, whose ids may have colons', () => {
+  test('the id in an ACL may contain colons', () => {
     const text = 'world:anyone:cdrwa,digest:ann:aGFzaA==:rw,ip:10.0.0.0/8:r,auth::a'
     expect(formatAcl(parseAclText(text))).toBe(text)
     expect(parseAclText('world:anyone:r')).toEqual([{ perms: 1, id: { scheme: 'world', id: 'anyone' } }])
   })
 
   test.each(['world', 'world:anyone', ':anyone:r', 'world:anyone:rx', 'world:anyone:', ''])(
-    'what is no ACL: %j',
+    'the malformed ACL %j is refused',
     (text) => {
       expect(() => parseAclText(text)).toThrow(/^ACL/)
     },
   )
 
-  test('branches of a tree, cut to a width, with ephemerals marked and control characters escaped', () => {
+  test('a tree is cut to a width, with ephemerals marked and control characters escaped', () => {
     const znode = (data: string, owner = 0n) => ({
       data: new TextEncoder().encode(data),
       stat: { ephemeralOwner: owner } as Stat,
@@ -61,7 +61,7 @@ describe('against an ensemble', () => {
     return { status, lines: stdout.trimEnd().split('\n'), stderr }
   }
 
-  test('tree and ls -R', async () => {
+  test('tree and ls -R list all descendants', async () => {
     const [tree, shallow, list] = await Promise.all([
       run('tree', '/shell'),
       run('tree', '/shell', '--depth', '1', '--width', '0'),
@@ -72,7 +72,7 @@ describe('against an ensemble', () => {
     expect(list.lines).toEqual(['/shell/a', '/shell/a/here', '/shell/b'])
   })
 
-  test('acl: who may do what, by name', async () => {
+  test('acl shows and changes the permissions of a znode', async () => {
     const ann = ['--auth', 'digest:ann:secret']
     expect((await run('acl', '/shell/b')).lines).toEqual(['world:anyone:cdrwa'])
     const changed = await run('acl', '/shell/b', 'world:anyone:r,auth::cdrwa', ...ann)
@@ -83,7 +83,7 @@ describe('against an ensemble', () => {
     expect((await run('set', '/shell/b', 'x', ...ann)).status).toBe(0)
   })
 
-  test('watch --recursive tells of everything below, in order', async () => {
+  test('watch --recursive reports every change below a znode, in order', async () => {
     const child = spawn(process.execPath, [
       MAIN,
       'znode',

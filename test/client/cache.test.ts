@@ -40,7 +40,7 @@ test('a client that caches sees every write that was acknowledged before', async
   }
 })
 
-test('a repeated read asks nobody', async () => {
+test('a repeated read sends no request', async () => {
   const readTwice = async () => {
     await caching.get('again')
     const before = readsAtServer()
@@ -106,7 +106,7 @@ test('a client without a cache says so', () => {
   expect(other.cacheStats).toEqual({ hits: 0, misses: 0, refusal: expect.stringContaining('option cache') })
 })
 
-test('a closed client keeps nobody waiting', async () => {
+test('a closed client delays no write', async () => {
   const brief = await connect({ servers: [`127.0.0.1:${solo.server.address?.port}`], cache: true })
   const [chain] = solo.server.view.chains
   const delegations = replicaIn(solo.server, chain?.chain ?? asChainId(''))?.delegations
@@ -131,7 +131,7 @@ test('Redis writes of cached keys are applied although their client has hung up'
   await expect.poll(() => solo.listener.sessionCount).toBe(0)
 })
 
-test('limits that are no limits are refused', async () => {
+test('invalid cache limits are refused', async () => {
   const options = { servers: ['127.0.0.1:1'], cache: { keysMax: 0 } }
   await expect(connect(options)).rejects.toMatchObject({ code: 'BAD_ARGUMENT' })
 })

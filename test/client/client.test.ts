@@ -67,7 +67,7 @@ async function until(holds: () => boolean): Promise<void> {
 }
 
 describe('operations', () => {
-  test('put and get: text, bytes, version, expiry', async () => {
+  test('get returns the text or bytes of a put, with its version and expiry', async () => {
     const client = await world().connect()
     expect(await client.get('k')).toBeNull()
     const at = new Date(4_000_000_000_000)
@@ -83,7 +83,7 @@ describe('operations', () => {
     expect((await client.get('k'))?.expiresAt).toBeNull()
   })
 
-  test('whatever a caller may say of time can be sent, stored and shown', async () => {
+  test('the largest times that a caller may give can be sent, stored and read back', async () => {
     const client = await world().connect()
     await client.put('k', 'v', { expiresAt: MILLIS_MAX })
     expect(await codeOf(client.get('k', { consistency: { maxAgeMs: 0 } }))).toBe('BAD_ARGUMENT')
@@ -116,7 +116,7 @@ describe('operations', () => {
     ])
   })
 
-  test('conditions tell what they met', async () => {
+  test('a failed condition returns the current state of the key', async () => {
     const client = await world().connect()
     const first = await client.put('k', 'a', { ifAbsent: true })
     expect(first.applied).toBe(true)
@@ -131,7 +131,7 @@ describe('operations', () => {
     expect((await client.compareAndSet('k', null, 'new')).applied).toBe(true)
   })
 
-  test('append, prepend, increment, decrement, getAndSet, expire', async () => {
+  test('append, prepend, increment, decrement, getAndSet and expire change a key', async () => {
     const client = await world().connect()
     await client.append('k', 'b')
     expect(await client.prepend('k', 'a')).toBeGreaterThan(0)
@@ -152,7 +152,7 @@ describe('operations', () => {
     })
   })
 
-  test('transaction', async () => {
+  test('a transaction reads and writes several keys, and applies only if its conditions hold', async () => {
     const client = await world(twoChains()).connect()
     await client.put('{a}1', '100')
     const outcome = await client.transaction({
@@ -171,7 +171,7 @@ describe('operations', () => {
     expect((await client.transaction({ compare: [{ key: '{a}1', ifPresent: true }] })).applied).toBe(false)
   })
 
-  test('getMany over chains, in the order of its keys', async () => {
+  test('getMany reads from several chains, and keeps the order of its keys', async () => {
     const { connect, cluster } = world(twoChains())
     const client = await connect()
     const keys = Array.from({ length: 20 }, (_, i) => `key-${i}`)
@@ -217,7 +217,7 @@ describe('operations', () => {
 })
 
 describe('arguments', () => {
-  test('what no server would take is refused before anything is sent', async () => {
+  test('invalid arguments are refused before anything is sent', async () => {
     const { connect, cluster } = world(twoChains())
     const client = await connect()
     const before = cluster.received.length
@@ -241,7 +241,7 @@ describe('arguments', () => {
     expect(cluster.received.length).toBe(before)
   })
 
-  test('connect refuses what it cannot use', async () => {
+  test('connect refuses invalid options', async () => {
     const { connect } = world()
     expect(await codeOf(connect({ servers: [] }))).toBe('BAD_ARGUMENT')
     expect(await codeOf(connect({ transport: 'tcp', servers: ['nonsense'] }))).toBe('BAD_ARGUMENT')
@@ -267,7 +267,7 @@ describe('one iteration', () => {
     expect(cluster.payloads - before).toBe(1)
   })
 
-  test('what would make too large a frame leaves in several', async () => {
+  test('requests that are too large for one frame are sent in several', async () => {
     const { connect, cluster } = world(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
     const client = await connect()
     await client.put('k', 'v')
@@ -292,7 +292,7 @@ describe('failures', () => {
     expect(await codeOf(client.get('k'))).toBe('CLOSED')
   })
 
-  test('a connection lost under a write without a session: CONNECTION_LOST, indefinite', async () => {
+  test('a write without a session ends as an indefinite CONNECTION_LOST if its connection breaks', async () => {
     const { connect, cluster, network } = world()
     const client = await connect({ exactlyOnce: false })
     cluster.intercept = (_, message) => (message.type === 'write' ? 'drop' : null)
@@ -302,7 +302,7 @@ describe('failures', () => {
     expect(await write).toMatchObject({ code: 'CONNECTION_LOST', outcome: 'indefinite' })
   })
 
-  test('with a session, the same write happens once', async () => {
+  test('a write with a session is applied once if its connection breaks', async () => {
     const { connect, cluster, network } = world()
     const client = await connect()
     expect(await client.increment('k')).toBe(1)
@@ -331,7 +331,7 @@ describe('failures', () => {
     expect((await client.get('k'))?.text()).toBe('2')
   })
 
-  test('a new head is found through the others', async () => {
+  test('a new head is found through the other servers', async () => {
     const { connect, cluster, network } = world()
     const client = await connect()
     await client.put('k', '1')
@@ -342,7 +342,7 @@ describe('failures', () => {
     expect((await client.get('k'))?.text()).toBe('2')
   })
 
-  test('keys that slots moved apart: getMany reads them anew, and a transaction tells why it cannot', async () => {
+  test('if a move puts keys on different chains, getMany reads them again, and a transaction fails', async () => {
     const oneChain = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })])
     const { connect, cluster } = world(oneChain)
     const client = await connect()
@@ -389,7 +389,7 @@ describe('failures', () => {
     for (let i = 0; i < 6; i++) expect((await client.get('k'))?.text()).toBe('v')
   })
 
-  test('connect: no server has answered', async () => {
+  test('connect times out and names the servers if none answers', async () => {
     const { connect, network } = world()
     network.break(CLIENT, 'n1')
     network.break(CLIENT, 'n2')

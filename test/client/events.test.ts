@@ -32,7 +32,7 @@ async function start() {
   return { cluster, client, events, n1, n2, listen }
 }
 
-test('an outage is told once, however many attempts fail, and so is its end', async () => {
+test('an outage is reported once, however many attempts fail, and so is its end', async () => {
   const { client, events, n1, listen } = await start()
   await client.put('k', 'v')
   const { port } = n1.address

@@ -47,7 +47,7 @@ describe('a hash', () => {
     expect([await user.size(), (await user.getAll()).size]).toEqual([0, 0])
   })
 
-  test('replaces whatever there was', async () => {
+  test('can replace any earlier value of its key', async () => {
     await client.put('other', 'plain', { expiresInMs: 100_000 })
     await client.hash('other').replace({ a: '1' })
     await client.hash('other').replace([['b', '2']])
@@ -72,7 +72,7 @@ describe('a hash', () => {
     await client.delete('large')
   })
 
-  test('is no plain value, and the error says what to call', async () => {
+  test('cannot be read as a plain value, and the error names the right method', async () => {
     await client.hash('h').set('a', 'x')
     await client.put('p', 'plain')
     const error = await errorOf(client.get('h'))

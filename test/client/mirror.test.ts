@@ -50,7 +50,7 @@ test('a mirror is complete when it resolves, and answers from memory, also for a
   await expect.poll(newHits).toBe(2) // a slow machine may need some tries
 })
 
-test('it sees every write that was acknowledged before, whichever client has made it', async () => {
+test('a mirror sees every write that was acknowledged before, whichever client has made it', async () => {
   const mirror = await mirrorOf<number>('fresh:')
   for (let n = 0; n < 100; n++) {
     await (n % 2 === 0 ? writer : reader).put(`fresh:${n % 3}`, `${n}`)
@@ -64,14 +64,14 @@ test('it sees every write that was acknowledged before, whichever client has mad
   ])
 })
 
-test('its values are decoded once and frozen', async () => {
+test('the values of a mirror are decoded once and frozen', async () => {
   await writer.view('frozen:').put('a', { list: [{ n: 1 }] })
   const mirror = await mirrorOf<{ list: object[] }>('frozen:')
   expect(mirror.peek('a')).toBe(mirror.peek('a'))
   expect(Object.isFrozen((await mirror.get('a'))?.list[0])).toBe(true)
 })
 
-test('its listeners hear of each change, and of its end', async () => {
+test('the listeners of a mirror hear of each change, and of its end', async () => {
   const mirror = await mirrorOf('told:')
   const changes: MirrorChange<unknown>[] = []
   mirror.on('change', (change) => changes.push(change))

@@ -58,7 +58,7 @@ describe('values', () => {
     expect((await watch.next()).value?.json()).toBeNull()
   })
 
-  test('that are not UTF-8 are no JSON, and print as base64', async () => {
+  test('that are not UTF-8 cannot be parsed as JSON, and print as base64', async () => {
     await client.put('binary', Uint8Array.of(0x22, 0xff, 0x22))
     const value = await client.get('binary')
     expect(() => value?.json()).toThrow(expect.objectContaining({ code: 'UNDECODABLE' }))
@@ -139,7 +139,7 @@ describe('update', () => {
     expect(await client.view().get('sum')).toBe(60)
   })
 
-  test('of one client do not defeat each other, and one that throws does not stop the others', async () => {
+  test('calls of one client do not conflict, and one that throws does not stop the others', async () => {
     let calls = 0
     const failure = new Error('mine')
     const updater = () => (++calls === 2 ? Promise.reject(failure) : `${calls}`)

@@ -34,7 +34,7 @@ async function take(watch: Watch, count: number): Promise<Change[]> {
   return changes
 }
 
-test('what is written once it is ready, in order, with what a transaction wrote together', async () => {
+test('a watch shows later writes in order, and the writes of a transaction together', async () => {
   const watch = client.watch('a:')
   await watch.ready()
   await client.put('a:1', 'x')
@@ -70,7 +70,7 @@ test('a running watch says at which entry it is, so that a log that was set back
   watch.close()
 })
 
-test('a slow reader is asked nothing for, and asks for no more than a page', async () => {
+test('a watch fetches only one page ahead of a slow reader', async () => {
   const start = client.watch('slow:')
   await start.ready()
   const { positions } = start
@@ -106,7 +106,7 @@ test('servers that do not answer, or refuse, are waited for', async () => {
   cluster.intercept = () => null
 })
 
-test('a lost position is lost once all replicas have said so', async () => {
+test('a position counts as lost only when all replicas have said so', async () => {
   const lostAt: string[] = []
   cluster.intercept = (server, message) => {
     if (message.type !== 'changes') return null
@@ -137,7 +137,7 @@ test('a position of another log is lost at once, although another replica would 
   await expect(client.watch('', { fromSeq: 1 }).next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
 })
 
-test('what makes no sense is refused, and a closed client ends its watches', async () => {
+test('invalid arguments are refused, and a closed client ends its watches', async () => {
   expect(() => client.watch('', { fromSeq: 0 })).toThrow(/fromSeq 0/)
   expect(() => client.watch('', { fromSeq: { c0: 2, 'c0_?': 1 } })).toThrow(/not from the positions/)
   expect(() => client.watch('', { fromSeq: 1, snapshot: true })).toThrow(/either/)

@@ -66,8 +66,8 @@ async function memoryOf(server: string): Promise<number> {
   return (await world().cluster.serverStatus(server))?.residentBytes ?? Infinity
 }
 
-describe('not our protocol', () => {
-  test.each(PORTS)('garbage: %s', async (name) => {
+describe('bytes that break the protocol', () => {
+  test.each(PORTS)('the cluster survives garbage: %s', async (name) => {
     const port = ports()[name]
     const garbage = [
       randomBytes(100_000),
@@ -96,14 +96,17 @@ describe('not our protocol', () => {
     await expect.poll(() => world().cluster.leader()).toBe('coordinator-1')
   })
 
-  test.each(PORTS)('thousands of connections, opened and dropped: %s', async (name) => {
-    await knockAt(ports()[name], 1500)
-    const { cluster } = world()
-    await expect.poll(() => cluster.serverStatus('n2')).not.toBeNull()
-    await expect.poll(() => cluster.coordinatorStatus('coordinator-1')).not.toBeNull()
-  })
+  test.each(PORTS)(
+    'the cluster survives thousands of connections that are opened and dropped: %s',
+    async (name) => {
+      await knockAt(ports()[name], 1500)
+      const { cluster } = world()
+      await expect.poll(() => cluster.serverStatus('n2')).not.toBeNull()
+      await expect.poll(() => cluster.coordinatorStatus('coordinator-1')).not.toBeNull()
+    },
+  )
 
-  test('mutated batches of a client', async () => {
+  test('mutated batches of a client cost the chain no member', async () => {
     const { cluster } = world()
     const payload = encodeClientBatch([
       read({ type: 'get', keys: [asKey('mutated/1'), asKey('mutated/2')] })(1),
@@ -135,7 +138,7 @@ describe('not our protocol', () => {
     expect(await membersOf(cluster)).toHaveLength(3)
   })
 
-  test('payloads that are small on the wire and large in memory', async () => {
+  test('a payload that is small on the wire but large in memory closes its connection', async () => {
     const { cluster } = world()
     const head = await memberAt(cluster, 'head')
     // Three requests: a get of ten million empty keys, 17,000 requests for the map, and appends of empty
@@ -155,8 +158,8 @@ describe('not our protocol', () => {
   })
 })
 
-describe('our protocol, ill used', () => {
-  test('a client that never reads what it asked for', async () => {
+describe('abuse of the protocol', () => {
+  test('a client that never reads its replies takes bounded memory, and others are still served', async () => {
     const { cluster, connect: open } = world()
     const head = await memberAt(cluster, 'head')
     await (await open()).put('heavy', bytes(8 * MIB))
@@ -178,7 +181,7 @@ describe('our protocol, ill used', () => {
     rawClient.socket.destroy()
   })
 
-  test('a client that sends one byte at a time', async () => {
+  test('a client that sends one byte at a time is answered, unless its hello takes too long', async () => {
     const { cluster } = world()
     const frame = Buffer.concat([
       helloOf('slow'),
@@ -223,7 +226,7 @@ describe('our protocol, ill used', () => {
     second.end()
   })
 
-  test('messages between replicas from somebody who is none, of chains that are none, and of no epoch', async () => {
+  test('replica messages with a false sender, chain or epoch leave the chain whole', async () => {
     const { cluster } = world()
     const status = await cluster.chain()
     if (status === null) throw new Error('there is no chain')

@@ -45,7 +45,7 @@ describe('ports and directories', () => {
     ...more,
   })
 
-  test('a port in use: status 1, and one line that names it', async () => {
+  test('a port in use gives status 1, and one line that names it', async () => {
     const [free = 0, another = 0] = await findFreePorts(2)
     const member = (ports: string) => ({
       id: 'coordinator-1',
@@ -68,7 +68,7 @@ describe('ports and directories', () => {
     expect(await world.cluster.isWhole(2)).toBe(true)
   })
 
-  test('an address that is not of this machine', async () => {
+  test('an address of another machine gives status 1, and one line that names it', async () => {
     const members = 'coordinator-1=192.0.2.1:1:2'
     const { status, stderr } = await start(
       { id: 'coordinator-1', data: freshDirectory(), members },
@@ -79,13 +79,13 @@ describe('ports and directories', () => {
     expect(status).toBe(1)
   })
 
-  test('an address that others reach, where nobody has to prove who he is', async () => {
+  test('a public address without authentication is a usage error', async () => {
     const { status, stderr } = await start(serverArgs({ host: '192.0.2.1' }))
     expect(stderr).toMatch(/^--host 192\.0\.2\.1: .*--secret-file FILE.*--insecure/)
     expect(status).toBe(2)
   })
 
-  test('a directory of somebody else', async () => {
+  test('a process refuses the data directory of another process', async () => {
     const { directory } = world.cluster.options
     expect(await world.cluster.process('n2').stop()).toBe(0)
     const elsewhere = freshDirectory()

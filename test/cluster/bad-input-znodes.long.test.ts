@@ -30,11 +30,11 @@ test.each([
   ['no JSON', '{{{'],
   ['nothing', ''],
   ['JSON half a million brackets deep', DEEP],
-  ['a name that is none', registration({ server: 'a b' })],
+  ['a space in its name', registration({ server: 'a b' })],
   ['another’s name', registration({ server: 'n1', port: 9 })],
-  ['a port that is none', registration({ port: 70_000 })],
+  ['a port above 65535', registration({ port: 70_000 })],
   ['no host', registration({ host: '' })],
-])('a registration with %s', async (_, data) => {
+])('a registration with %s is logged and ignored', async (_, data) => {
   const { cluster, coordinator } = world()
   const zk = coordinator()
   const before = cluster.servers.map(
@@ -47,7 +47,7 @@ test.each([
   expect(await cluster.isWhole()).toBe(true)
 })
 
-test('a registration that claims to hold data, in a form that makes no sense', async () => {
+test('a registration with a malformed list of its data leaves the chain whole', async () => {
   const { cluster, coordinator } = world()
   const zk = coordinator()
   for (const holds of [
@@ -67,7 +67,7 @@ test('a registration that claims to hold data, in a form that makes no sense', a
   expect(await cluster.isWhole()).toBe(true)
 })
 
-test('a drain marker of a server that nobody knows', async () => {
+test('a drain marker of an unknown server leaves the chain whole', async () => {
   const { cluster, coordinator } = world()
   const zk = coordinator()
   await zk.ensurePath('/catenary/drain/nobody')
@@ -78,7 +78,7 @@ test('a drain marker of a server that nobody knows', async () => {
   await zk.delete('/catenary/drain/a b')
 })
 
-test('a chain that is none', async () => {
+test('a chain znode without a valid configuration is logged and ignored', async () => {
   const { cluster, coordinator } = world()
   const zk = coordinator()
   await zk.create('/catenary/chains/garbage', DEEP)
@@ -88,7 +88,7 @@ test('a chain that is none', async () => {
   expect(await cluster.isWhole()).toBe(true)
 })
 
-test('garbage in the configuration of a chain: what was known before stays in force until it is corrected', async () => {
+test('if the configuration of a chain is malformed, the previous one applies until it is corrected', async () => {
   const { cluster, coordinator, connect } = world()
   const zk = coordinator()
   const client = await connect()
@@ -126,7 +126,7 @@ test('garbage in the configuration of a chain: what was known before stays in fo
   expect(await cluster.isWhole()).toBe(true)
 })
 
-test('garbage in the options of the cluster: whoever starts meanwhile says so, and waits for the correction', async () => {
+test('if the options of the cluster are malformed, a starting process says so, and waits for the correction', async () => {
   const { cluster, coordinator } = world()
   const zk = coordinator()
   const path = '/catenary/cluster'

@@ -25,7 +25,7 @@ describe('every method of the client on a real cluster', () => {
     }
   })
 
-  test('put and get: text, bytes, nothing, other alphabets', async () => {
+  test('get returns what put has stored: text, bytes, an empty value and other alphabets', async () => {
     const outcome = await client.put('greeting', 'hello')
     const found = await client.get('greeting')
     expect(outcome).toEqual({ applied: true, version: found?.version })
@@ -54,7 +54,7 @@ describe('every method of the client on a real cluster', () => {
     await client.delete('large')
   })
 
-  test('conditions: ifAbsent, ifPresent, ifVersion; a failed one returns what it met', async () => {
+  test('ifAbsent, ifPresent and ifVersion guard a write, and a failed one returns the current state', async () => {
     expect((await client.put('c', '1', { ifPresent: true })).applied).toBe(false)
     const first = await client.put('c', '1', { ifAbsent: true })
     const second = await client.put('c', '2', { ifAbsent: true })
@@ -68,7 +68,7 @@ describe('every method of the client on a real cluster', () => {
     expect(text(await client.get('c'))).toBe('3')
   })
 
-  test('delete; a version never goes back, not even by a delete', async () => {
+  test('delete removes a key, and its version never goes back', async () => {
     const put = await client.put('d', '1')
     expect((await client.delete('d')).applied).toBe(true)
     expect(await client.get('d')).toBeNull()
@@ -78,7 +78,7 @@ describe('every method of the client on a real cluster', () => {
     expect(again.version).toBeGreaterThan(put.version)
   })
 
-  test('compareAndSet by value, by version, from nothing, to nothing', async () => {
+  test('compareAndSet compares a value or a version, and can create and delete a key', async () => {
     expect((await client.compareAndSet('cas', null, 'a')).applied).toBe(true)
     expect((await client.compareAndSet('cas', null, 'b')).applied).toBe(false)
     expect((await client.compareAndSet('cas', 'x', 'b')).applied).toBe(false)
@@ -88,7 +88,7 @@ describe('every method of the client on a real cluster', () => {
     expect(await client.get('cas')).toBeNull()
   })
 
-  test('append, prepend, increment, decrement, getAndSet', async () => {
+  test('append, prepend, increment, decrement and getAndSet change a value', async () => {
     await client.append('text', 'b')
     const version = await client.prepend('text', 'a')
     expect(await client.get('text')).toMatchObject({ version })
@@ -105,7 +105,7 @@ describe('every method of the client on a real cluster', () => {
     expect(await client.getAndSet('n', null)).toBeNull()
   })
 
-  test('expiry: set with the value, kept, changed, cleared; an expired key is gone for every reader', async () => {
+  test('an expiry can be set, kept, changed and cleared, and an expired key is gone for every reader', async () => {
     await client.put('expires', 'late', { expiresInMs: 3_600_000 })
     expect((await client.get('expires'))?.expiresAt?.getTime()).toBeGreaterThan(Date.now() + 3_000_000)
     await client.put('expires', 'soon', { expiresInMs: 400 })
@@ -127,7 +127,7 @@ describe('every method of the client on a real cluster', () => {
     expect((await client.put('expires', 'anew', { ifAbsent: true })).applied).toBe(true)
   })
 
-  test('transactions: all or nothing, on one chain', async () => {
+  test('a transaction is atomic, and is limited to one chain', async () => {
     await client.put('{t}.a', '100')
     const done = await client.transaction({
       compare: [
@@ -166,7 +166,7 @@ describe('every method of the client on a real cluster', () => {
     expect(await client.getMany(['{t}.a', '{t}.b'])).toEqual([null, null])
   })
 
-  test('getMany over chains, and scan in the order of bytes, page by page', async () => {
+  test('getMany reads from several chains, and scan returns pages in byte order', async () => {
     const keys = Array.from({ length: 300 }, (_, n) => `many/${n}`)
     await Promise.all(keys.map((key) => client.put(key, key)))
     expect((await client.getMany([...keys, 'absent'])).map(text)).toEqual([...keys, null])
@@ -214,7 +214,7 @@ describe('every method of the client on a real cluster', () => {
     }
   })
 
-  test('status tells of every server; close ends what is outstanding', async () => {
+  test('status reports every server, and close ends outstanding requests', async () => {
     const statuses = await client.status()
     expect(statuses.map(({ server }) => server).sort()).toEqual([...(await membersOf(test_.cluster))].sort())
     for (const { status, error } of statuses) {

@@ -17,7 +17,7 @@ async function fill(from: CoordinatorClient): Promise<void> {
   await from.create('/app/ann', 'hers', { acl: [{ perms: 31, id: { scheme: 'auth', id: '' } }] })
 }
 
-test('znode copy takes a tree of Apache ZooKeeper in, as it is', () =>
+test('znode copy imports a tree of Apache ZooKeeper unchanged', () =>
   withApacheZooKeeper({ tickMs: 500 }, async ({ addresses }) => {
     const ensemble = await Ensemble.start(1)
     const { host, port } = ensemble.addressOf(1)

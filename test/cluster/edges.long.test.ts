@@ -102,7 +102,7 @@ async function backUp({ cluster, coordinator }: TestCluster, file: string): Prom
 }
 
 test(
-  'what is accepted anywhere is read everywhere, by whoever comes after',
+  'extreme values that a listener accepts survive replication, recovery and a backup',
   { timeout: 2 * PATIENCE_MS },
   () =>
     withCluster(

@@ -182,8 +182,9 @@ test('each start and each scene belongs to an example', () => {
 })
 
 describe.skipIf(!isRoot)('on separate hosts', PATIENCE, () => {
-  test.for(['three machines', 'one machine'] as const)('README, with its nodes on %s', (machines) =>
-    withReader((reader) => followReadme(reader, machines)),
+  test.for(['three machines', 'one machine'] as const)(
+    'the examples of README work with nodes on %s',
+    (machines) => withReader((reader) => followReadme(reader, machines)),
   )
 
   test.for(SECTIONS)('runbook: %s', (section) =>

@@ -109,21 +109,28 @@ const addressOf = ({ cluster }: Coordinators, name: string) => ({
   port: cluster.port(name),
 })
 
-test('a session keeps its promises', { timeout: STORY_TIMEOUT_MS }, () =>
-  withCoordinators(async (coordinators) => {
-    // A session must survive the death of its coordinator, and its requests must stay in order. First a
-    // follower dies, then the leader.
-    for (const role of ['follower', 'leader'] as const) {
-      let isComplete = false
-      for (let attempt = 1; !isComplete; attempt++) {
-        expect(attempt, 'every attempt lost a second connection').toBeLessThanOrEqual(ATTEMPTS_MAX)
-        isComplete = await pipelineAcrossMove(coordinators, await coordinators[role](), `/${role}-${attempt}`)
-        await coordinators.untilServing()
+test(
+  'a coordinator session keeps ZooKeeper’s guarantees of order, freshness, watches and expiry',
+  { timeout: STORY_TIMEOUT_MS },
+  () =>
+    withCoordinators(async (coordinators) => {
+      // A session must survive the death of its coordinator, and its requests must stay in order. First a
+      // follower dies, then the leader.
+      for (const role of ['follower', 'leader'] as const) {
+        let isComplete = false
+        for (let attempt = 1; !isComplete; attempt++) {
+          expect(attempt, 'every attempt lost a second connection').toBeLessThanOrEqual(ATTEMPTS_MAX)
+          isComplete = await pipelineAcrossMove(
+            coordinators,
+            await coordinators[role](),
+            `/${role}-${attempt}`,
+          )
+          await coordinators.untilServing()
+        }
       }
-    }
-    for (const part of [freshAfterLag, eventBeforeData, expiredIsRefused])
-      await repeatAfterElection(coordinators, part)
-  }),
+      for (const part of [freshAfterLag, eventBeforeData, expiredIsRefused])
+        await repeatAfterElection(coordinators, part)
+    }),
 )
 
 /**

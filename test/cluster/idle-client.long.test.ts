@@ -37,11 +37,13 @@ async function replaceOnlyServer({ cluster, connect }: TestCluster): Promise<voi
   expect((await client.get('k'))?.text()).toBe('before')
 }
 
-test('over tcp, it follows when its only server is replaced', { timeout: STORY_TIMEOUT_MS }, () =>
+test('over TCP, an idle client follows when its only server is replaced', { timeout: STORY_TIMEOUT_MS }, () =>
   withCluster(OPTIONS, replaceOnlyServer),
 )
 
-test('over NATS, it follows when its only server is replaced', { timeout: STORY_TIMEOUT_MS }, async () => {
+test('over NATS, an idle client follows when its only server is replaced', {
+  timeout: STORY_TIMEOUT_MS,
+}, async () => {
   const nats = await startNatsServer()
   try {
     await withCluster({ transport: nats.url, ...OPTIONS }, replaceOnlyServer)
@@ -50,7 +52,9 @@ test('over NATS, it follows when its only server is replaced', { timeout: STORY_
   }
 })
 
-test('the link for its map does not keep a program from exiting', { timeout: STORY_TIMEOUT_MS }, async () => {
+test('the connection of an idle client does not keep a program from exiting', {
+  timeout: STORY_TIMEOUT_MS,
+}, async () => {
   const store = await startStore()
   onTestFinished(store.stop)
   const program = `

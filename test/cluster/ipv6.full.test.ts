@@ -12,7 +12,7 @@ import { startLocalCluster } from '../../server/node/local/local-cluster.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { builtEntry } from '../support/cluster.ts'
 
-test('a cluster on [::1]: members, servers, clients, commands', async () => {
+test('coordinators, servers, clients and commands work on [::1]', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-ipv6-'))
   const cluster = await startLocalCluster({
     directory,

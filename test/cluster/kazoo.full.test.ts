@@ -26,7 +26,7 @@ function run(args: readonly string[]): Promise<{ code: number | null; output: st
   })
 }
 
-test('kazoo, a ZooKeeper client of others, finds ephemerals, sequences, watches, recipes as it knows them', async () => {
+test('ephemerals, sequential znodes, watches and recipes work with kazoo, a third-party ZooKeeper client', async () => {
   if ((await run(['-c', 'import kazoo'])).code !== 0) throw new Error(ADVICE)
   await withCoordinators(async ({ addresses }) => {
     const { code, output } = await run([scriptAt('kazoo-smoke.py'), addresses.join(',')])

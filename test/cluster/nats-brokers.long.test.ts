@@ -35,7 +35,7 @@ function watchOwn(client: Client): Set<string> {
   return seen
 }
 
-test('three brokers, of which the first dies under load and comes back: nothing is lost', SLOW, async () => {
+test('nothing is lost when the first of three brokers dies under load and returns', SLOW, async () => {
   const folder = mkdtempSync(join(tmpdir(), 'catenary-nats-'))
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }))
   const password = join(folder, 'password')
@@ -93,36 +93,32 @@ test('three brokers, of which the first dies under load and comes back: nothing 
   })
 })
 
-test(
-  'messages between members, clients and the broker are lost and late: nothing that was acknowledged is',
-  SLOW,
-  async () => {
-    const broker = await startNatsServer()
-    const proxy = await startNatsProxy(broker.url)
-    onTestFinished(async () => {
-      await proxy.close()
-      await broker.dispose()
-    })
-    await withCluster({ coordinators: 1, transport: proxy.url, sessionTimeoutMs: 3000 }, async (cluster) => {
-      const load = await ClusterLoad.start(cluster)
-      await load.progress()
-      load.cut('undisturbed')
-      proxy.delayMs = 10
-      proxy.loss = 0.01
-      await load.progress()
-      await load.progress()
-      const { reads, writes } = load.cut(
-        `three messages in a hundred lost, each up to ${ms(proxy.delayMs)} late`,
-      )
-      expect(Math.max(reads, writes)).toBeLessThan(STALL_MAX_MS)
-      proxy.loss = 0
-      proxy.delayMs = 0
-      proxy.cut()
-      await load.progress()
-      load.cut('every connection to the broker cut at once')
-      await cluster.cluster.untilWhole()
-      await load.verify()
-      expect(load.errors).toEqual([])
-    })
-  },
-)
+test('no acknowledged write is lost when messages through the broker are lost or late', SLOW, async () => {
+  const broker = await startNatsServer()
+  const proxy = await startNatsProxy(broker.url)
+  onTestFinished(async () => {
+    await proxy.close()
+    await broker.dispose()
+  })
+  await withCluster({ coordinators: 1, transport: proxy.url, sessionTimeoutMs: 3000 }, async (cluster) => {
+    const load = await ClusterLoad.start(cluster)
+    await load.progress()
+    load.cut('undisturbed')
+    proxy.delayMs = 10
+    proxy.loss = 0.01
+    await load.progress()
+    await load.progress()
+    const { reads, writes } = load.cut(
+      `three messages in a hundred lost, each up to ${ms(proxy.delayMs)} late`,
+    )
+    expect(Math.max(reads, writes)).toBeLessThan(STALL_MAX_MS)
+    proxy.loss = 0
+    proxy.delayMs = 0
+    proxy.cut()
+    await load.progress()
+    load.cut('every connection to the broker cut at once')
+    await cluster.cluster.untilWhole()
+    await load.verify()
+    expect(load.errors).toEqual([])
+  })
+})

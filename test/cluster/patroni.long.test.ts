@@ -77,7 +77,7 @@ const follows = (node: PatroniNode) =>
     PATIENCE_MS,
   )
 
-test('a primary whose daemon sleeps or dies, whose machine is cut off or dies: never two', {
+test('Patroni never has two primaries when a daemon freezes or dies, or a machine is cut off or dies', {
   timeout: STORY_MS,
 }, ({ skip }) => {
   const missing = missingForPatroni()

@@ -46,7 +46,7 @@ async function scanAt(wire: RedisWire): Promise<string[]> {
 }
 
 test(
-  'proxies show every key and tell every change',
+  'proxies show every key and report every change while slots move',
   () =>
     withCluster(
       { servers: 4, replication: 2, chains: 2, coordinators: 1, redis: 'proxy', sessionTimeoutMs: 4000 },

@@ -18,7 +18,7 @@ const SHELL = '/usr/share/zookeeper/bin/zkCli.sh'
 const PATIENCE = { timeout: 60_000 }
 const ADVICE = 'run scripts/install-test-servers.sh'
 
-test('kazoo: recipes and watches', { timeout: STORY_TIMEOUT_MS }, () =>
+test('the recipes and watches of kazoo work', { timeout: STORY_TIMEOUT_MS }, () =>
   withCoordinators(async (coordinators) => {
     const script = join(import.meta.dirname, 'real-clients-kazoo.py')
     const args = [script, coordinators.addresses.join(',')]
@@ -28,7 +28,7 @@ test('kazoo: recipes and watches', { timeout: STORY_TIMEOUT_MS }, () =>
   }),
 )
 
-test('node-zookeeper-client and zkCli.sh', { timeout: STORY_TIMEOUT_MS }, () =>
+test('node-zookeeper-client and zkCli.sh work', { timeout: STORY_TIMEOUT_MS }, () =>
   withCoordinators(async (coordinators) => {
     await nodeClient(coordinators)
     await javaShell(coordinators)

@@ -25,7 +25,7 @@ const numberIn = (text: string | undefined, metric: string): number =>
   )
 
 test(
-  'a rolling restart: every coordinator, and every server after it was drained; a backup is taken meanwhile',
+  'all coordinators and drained servers restart one by one, while a backup is taken',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ servers: 3, replication: 2 }, async (test) => {

@@ -4,7 +4,7 @@ import { membersOf, STORY_TIMEOUT_MS, until, withCluster } from '../support/clus
 import { commandsBelow, Operator } from '../support/runbook.ts'
 
 test(
-  'draining without a spare: the command waits, says for what, and a new server ends the waiting',
+  'a drain without a spare waits and says why, until a new server arrives',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ servers: 4, coordinators: 1, sessionTimeoutMs: 6000 }, async ({ cluster }) => {

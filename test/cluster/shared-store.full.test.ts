@@ -36,7 +36,7 @@ async function errorOf(attempt: Promise<unknown>): Promise<string> {
 }
 
 describe('sizes', () => {
-  test('keys', async () => {
+  test('the longest key is accepted, and a longer or empty one is refused', async () => {
     const client = await world().connect()
     const rawClient = await rawClientAtHead()
     await client.put(LONGEST, 'longest')
@@ -62,7 +62,7 @@ describe('sizes', () => {
     rawClient.end()
   })
 
-  test('values', async () => {
+  test('the largest value is accepted, and a write that would exceed it is refused', async () => {
     const client = await world().connect()
     const rawClient = await rawClientAtHead()
     const large = bytes(LIMIT).fill(7)
@@ -80,7 +80,7 @@ describe('sizes', () => {
     rawClient.end()
   })
 
-  test('transactions: the sum of what they write, of what they read, and their keys', async () => {
+  test('a transaction is refused if its writes, reads or keys are too large in total', async () => {
     const client = await world().connect()
     const rawClient = await rawClientAtHead()
     const half = [
@@ -129,7 +129,7 @@ describe('answers that hold values', () => {
     for (const outcome of await Promise.all(burst)) expect(outcome.applied).toBe(false)
   })
 
-  test('a client session that never says what arrived is stopped, and told why', async () => {
+  test('a client session that never confirms its answers is stopped, and told why', async () => {
     const rawClient = await rawClientAtHead()
     const opened = await rawClient.ask(write({ type: 'open-session' }))
     if (opened.type !== 'write-reply' || opened.result.type !== 'written') throw new Error(opened.type)
@@ -162,7 +162,7 @@ describe('answers that hold values', () => {
   })
 })
 
-describe('numbers', () => {
+describe('invalid numbers', () => {
   test('the client library refuses them before anything is sent', async () => {
     const client = await world().connect()
     const attempts: readonly [string, (client: Client) => Promise<unknown>, RegExp][] = [
@@ -175,8 +175,8 @@ describe('numbers', () => {
       ['a timeout', (c) => c.get('n', { timeoutMs: Number.NaN }), /timeoutMs NaN/],
       ['an age', (c) => c.get('n', { consistency: { maxAgeMs: -5 } }), /maxAgeMs -5/],
       ['versions', (c) => c.get('n', { consistency: { maxVersions: 1.5 } }), /maxVersions/],
-      ['a page of nothing', (c) => c.scan({ pageSize: 0 }).next(), /pageSize 0: .*1 to 10000/],
-      ['a page of everything', (c) => c.scan({ pageSize: 1e9 }).next(), /pageSize 1000000000/],
+      ['a page size of 0', (c) => c.scan({ pageSize: 0 }).next(), /pageSize 0: .*1 to 10000/],
+      ['a page size above the limit', (c) => c.scan({ pageSize: 1e9 }).next(), /pageSize 1000000000/],
     ]
     for (const [, attempt, sense] of attempts) {
       const error = await errorOf(attempt(client))
@@ -186,7 +186,7 @@ describe('numbers', () => {
     expect(await client.get('n')).toBeNull()
   })
 
-  test('a server refuses what makes no sense, and changes nothing', async () => {
+  test('a server refuses them, and changes nothing', async () => {
     const client = await world().connect()
     const rawClient = await rawClientAtHead()
     const by = (amount: number) => write({ type: 'increment', key: asKey('huge'), by: amount })
@@ -221,8 +221,8 @@ describe('numbers', () => {
   })
 
   test.each([
-    ['one that never ends', ENDLESS_COUNT],
-    ['more than is exact', HUGE_COUNT],
+    ['without a last byte', ENDLESS_COUNT],
+    ['above the largest safe integer', HUGE_COUNT],
   ])('where a frame has a number %s, its connection is closed with one line in the log', async (_, wrong) => {
     const { cluster } = world()
     const head = await memberAt(cluster, 'head')

@@ -125,7 +125,7 @@ async function measure({ clientIn }: Story): Promise<void> {
 const TWO_SITES = { servers: 'aabb', coordinators: 'aab', placement: 'a:2,b:1' }
 
 test(
-  'two sites: the costs, a restart of the head, and a move to the other site',
+  'a chain in two sites is measured and scaled, survives a restart of its head, and moves to the other site',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withSites(TWO_SITES, async (story) => {
@@ -154,7 +154,7 @@ test(
     }),
 )
 
-test('two sites: each is lost, and returns', { timeout: 2 * STORY_TIMEOUT_MS }, () =>
+test('a cluster in two sites recovers from the loss of either', { timeout: 2 * STORY_TIMEOUT_MS }, () =>
   withSites(TWO_SITES, async ({ cluster, becomes, type, lose }) => {
     await becomes('aab')
     const lost = await lose('b')
@@ -192,7 +192,7 @@ test('two sites: each is lost, and returns', { timeout: 2 * STORY_TIMEOUT_MS }, 
 )
 
 test(
-  'three sites: each is lost and returns, and no operator is needed',
+  'a cluster in three sites recovers from the loss of each without an operator',
   { timeout: 2 * STORY_TIMEOUT_MS },
   () =>
     withSites({ servers: 'abc', coordinators: 'abc', placement: 'a:1,b:1,c:1' }, async (story) => {

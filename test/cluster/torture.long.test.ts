@@ -35,7 +35,7 @@ function processesOf(directory: string): string[] {
   })
 }
 
-describe('the torture', () => {
+describe('the torture test', () => {
   test('kills and pauses real processes, and finds what clients saw linearizable', async () => {
     const out = join(root, 'out')
     const words = '--minutes 0.4 --seed 1 --faults kill,pause --clients 4'.split(' ')
@@ -50,7 +50,7 @@ describe('the torture', () => {
     expect(operations.length).toBeGreaterThan(500)
   })
 
-  test('moves slots and kills the manager, with ioredis among the witnesses', async () => {
+  test('moves slots and kills the manager, with ioredis among the clients', async () => {
     const out = join(root, 'moves')
     const words = '--minutes 0.2 --seed 3 --clients 4 --redis cluster --faults kill-manager'.split(' ')
     const { status, stdout } = await torture([...words, '--out', out])
@@ -85,7 +85,7 @@ describe('the torture', () => {
     expect(leftIn(temporary)).toEqual([])
   })
 
-  test('names options that make no sense', async () => {
+  test('refuses invalid options by name', async () => {
     const wrong: [words: string[], complaint: string][] = [
       [['--faults', 'kill,flood'], '--faults: "flood" is none of kill, kill-coordinator, pause, power-cut'],
       [['--minutes', '0'], '--minutes: use a number from 0.1 to 10000; not 0'],

@@ -42,7 +42,7 @@ function redis(credentials: object = {}): Redis {
 }
 
 describe('a cluster with a secret', () => {
-  test('a user is added, comes in, and is removed; nobody else comes in', async () => {
+  test('a user can log in from being added until being removed, and nobody else can', async () => {
     const passwordFile = join(testing.cluster.options.directory, 'ann.password')
     writeFileSync(passwordFile, 'geheim\n', { mode: 0o600 })
     const added = await catenary('user', 'add', 'ann', 'write:users/', '--password-file', passwordFile)

@@ -6,7 +6,7 @@ import { tellWatchStories } from '../support/watch-stories.ts'
 
 const BETWEEN = ['nothing', 'a new connection', 'one is stopped'] as const
 
-test('our coordinators tell each watch what it promises', async () => {
+test('our coordinators send each kind of watch the expected events', async () => {
   const ensemble = await Ensemble.start(3)
   try {
     const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
@@ -16,7 +16,7 @@ test('our coordinators tell each watch what it promises', async () => {
   }
 })
 
-test('so does Apache ZooKeeper', () =>
+test('Apache ZooKeeper sends each kind of watch the expected events', () =>
   withApacheZooKeeper({ tickMs: 500 }, async ({ addresses }) => {
     for (const between of BETWEEN) await tellWatchStories(addresses, between)
   }))

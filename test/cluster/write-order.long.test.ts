@@ -71,7 +71,7 @@ function redisSwap(wire: RedisWire, key: string): Swap {
 }
 
 test(
-  'WriteOrder: at a native client and at each proxy, through slot moves, move-head and a clean restart',
+  'WriteOrder holds at a native client and at each proxy, through slot moves, move-head and a clean restart',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ servers: 3, chains: 2, coordinators: 1, redis: 'proxy' }, async ({ cluster, connect }) => {

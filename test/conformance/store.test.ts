@@ -228,7 +228,7 @@ describe.each([
     }
   })
 
-  test('scan: prefix, after, limit, and what is deleted', async () => {
+  test('scan obeys prefix, after and limit, and skips deleted keys', async () => {
     const subject = begin()
     const users = ['user:1', 'user:2', 'user:3', 'user:4']
     subject.store.apply(entry(1, ...['use', ...users, 'user;', 'v'].map((name) => put(name, name))))
@@ -248,7 +248,7 @@ describe.each([
     })
   })
 
-  test('expired: soonest first, up to the limit, never what was deleted, renewed or made permanent', async () => {
+  test('expired lists keys soonest first up to the limit, and skips deleted, renewed and permanent ones', async () => {
     const subject = begin()
     subject.store.apply(
       entry(1, put('late', 'x', 300), put('soon', 'x', 100), put('never', 'x'), put('mid', 'x', 200)),
@@ -339,7 +339,7 @@ describe.each([
     await everywhere(subject, (store) => expect(names(all(store))).toEqual(['z']))
   })
 
-  test('sessions: opened, answered, forgotten up to what was answered, expired', async () => {
+  test('a session keeps its results until they are confirmed or the session expires', async () => {
     const subject = begin()
     const session = asSessionId(1)
     subject.store.apply({ ...entry(1), sessions: { opens: true, owner: 'ann/1' } })
@@ -397,7 +397,7 @@ describe.each([
     })
   })
 
-  test('whatever happens, it agrees with the obvious model', async () => {
+  test('agrees with a simple model after random operations', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step(), { minLength: 1, maxLength: 60 }), async (steps) => {
         const subject = start()

@@ -63,7 +63,7 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
       )
     })
 
-    test('what is sent to an unknown peer harms nobody', async () => {
+    test('ignores a payload for an unknown peer', async () => {
       const [ears, nodes] = await openPair(fabric)
       nodes[0].send('nobody', numbered(0))
       nodes[0].send('n2', numbered(1))

@@ -80,7 +80,7 @@ function expectAlerts(alerts: readonly string[]): void {
   expect(status, stdout + stderr).toBe(0)
 }
 
-test('every alert is tried here', () => {
+test('every alert has a test in this file', () => {
   expect(readFileSync(RULES, 'utf8').match(/(?<=alert: Catenary)\w+/g)).toEqual(Object.keys(ALERTS))
 })
 

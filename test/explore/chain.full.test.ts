@@ -27,7 +27,7 @@ test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
     { members: 2, crashes: 1, partitions: 1, restarts: 1 },
     1_000,
   ],
-])('every order of %s', (_, scope, states) => {
+])('the invariants hold in every order of %s', (_, scope, states) => {
   const search = explored(new ChainModel({ ...NOTHING, ...scope }))
   expect(traceOf(search)).toBe('')
   expect(search.frontier).toBe(0)
@@ -56,22 +56,22 @@ test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
     { members: 2, writes: 1, flips: 1, crashes: 1, restarts: 1, holds: 0 },
     1_000,
   ],
-])('%s, in order', (_, scope, states) => {
+])('the invariants hold for %s, in order', (_, scope, states) => {
   const search = explored(new ChainModel({ ...NOTHING, ...scope }))
   expect(traceOf(search)).toBe('')
   expect(search.frontier).toBe(0)
   expect(search.states).toBeGreaterThan(states)
 })
 
-test('two writes, a read, a crash and a join: every order, to a depth', () => {
+test('the invariants hold for two writes, a read, a crash and a join, in every order up to a depth', () => {
   const search = explored(new ChainModel(), { depthMax: 9 })
   expect(traceOf(search)).toBe('')
   expect(search.completeDepth).toBe(9)
   expect(search.states).toBeGreaterThan(10_000)
 })
 
-describe('what is merged', () => {
-  test('behaves as if it were not: a history is as good as another with the same text', () => {
+describe('the merging of equivalent states', () => {
+  test('does not change the behaviour of the model', () => {
     for (const scope of [{}, { partitions: 1, restarts: 2, hasty: 2 }, { snapshots: true, restarts: 1 }]) {
       const [a, b] = [new ChainModel(scope), new ChainModel(scope, null, unmerged)]
       const options = { walks: 20, steps: 150, rng: new Rng(7) }

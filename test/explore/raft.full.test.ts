@@ -14,21 +14,21 @@ test.each<[what: string, scope: Partial<RaftScope>, states: number]>([
   ['an entry and a crash', { entries: 1, crashes: 1 }, 20_000],
   ['two elections (Raft §5.2)', { campaigns: 2 }, 100_000],
   ['an election, messages that overtake each other and a crash', { network: 'any', crashes: 1 }, 2_000],
-])('every order of %s', (_, scope, states) => {
+])('the invariants hold in every order of %s', (_, scope, states) => {
   const search = explored(new RaftModel({ ...NOTHING, ...scope }))
   expect(traceOf(search)).toBe('')
   expect(search.frontier).toBe(0)
   expect(search.states).toBeGreaterThan(states)
 })
 
-test('two entries, a crash and two elections: every order, to a depth', () => {
+test('the invariants hold for two entries, a crash and two elections, in every order up to a depth', () => {
   const search = explored(new RaftModel(), { depthMax: 12 })
   expect(traceOf(search)).toBe('')
   expect(search.completeDepth).toBe(12)
   expect(search.states).toBeGreaterThan(5_000)
 })
 
-test('what is merged behaves as if it were not', () => {
+test('the merging of equivalent states does not change the behaviour of the model', () => {
   const scope: Partial<RaftScope> = { entries: 3, crashes: 3, campaigns: 6, heartbeats: 6 }
   const [a, b] = [new RaftModel(scope), new RaftModel(scope, null, unmerged)]
   expect(firstDifference(a, b, { walks: 25, steps: 200, rng: new Rng(7) })).toBeNull()

@@ -58,7 +58,7 @@ test.each<[what: string, scope: Partial<ChainScope>]>([
   ['reads and a join, in order', { members: 2, writes: 0, reads: 2, crashes: 0, joins: 1, holds: 0 }],
   ['a join, one thing held up', { members: 2, writes: 1, reads: 0, crashes: 0, joins: 1, holds: 1 }],
   ['two writes and a read, every order', { members: 2, writes: 2, reads: 1, crashes: 0, joins: 0 }],
-])('%s: the same verdict from fewer states', (_, scope) => {
+])('%s: the reduced search reaches the same verdict from fewer states', (_, scope) => {
   const [full, reduced] = [violationsOf(inFull(new ChainModel(scope))), violationsOf(new ChainModel(scope))]
 
   expect([...full.messages, ...reduced.messages]).toEqual([])

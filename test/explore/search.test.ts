@@ -35,20 +35,20 @@ describe('the search', () => {
     expect(explored(jugs(9))).toMatchObject({ states: 16, completeDepth: search.completeDepth })
   })
 
-  test('finds a shortest way', () => {
+  test('finds a shortest path', () => {
     const { violation } = explored(jugs(4))
     expect(violation?.message).toBe('the jug holds 4')
     expect(violation?.steps).toHaveLength(6)
   })
 
-  test('says how deep it is complete, and what it left', () => {
+  test('reports the depth up to which it is complete, and what it has not explored', () => {
     const search = explored(jugs(9), { depthMax: 3 })
     expect(search.completeDepth).toBe(3)
     expect(search.frontier).toBeGreaterThan(0)
     expect(search.states).toBeLessThan(16)
   })
 
-  test('takes a broken step for what it is', () => {
+  test('reports a step that throws a violation, with the path to it', () => {
     const model: ExplorableModel = {
       ...jugs(9),
       actions: ([a]) => (a === 3 ? [7] : [1]),
@@ -61,7 +61,7 @@ describe('the search', () => {
   })
 })
 
-test('states that were seen are known again, among many', () => {
+test('visited states are recognised among many others', () => {
   const [visited, known, rng] = [new VisitedStates(), new Set<string>(), new Rng(1)]
   let wrong = 0
   for (let i = 0; i < 100_000; i++) {
@@ -103,7 +103,7 @@ describe('the text of a state', () => {
     expect(serializeCanonically({ age: 3 }, rules)).toBe('{age:7,}')
   })
 
-  test('refuses what it cannot see into', () => {
+  test('refuses a value that it cannot inspect', () => {
     class Closed {
       readonly #state = 1
       get state() {

@@ -20,7 +20,7 @@ const CHAIN: readonly [name: keyof typeof BROKEN_CHAIN_RULE_SCOPES, message: Reg
   ['last-one-dropped', /not linearizable/],
 ]
 
-test.each(CHAIN)('a chain with %s is found out', (name, message) => {
+test.each(CHAIN)('the search finds a violation in a chain with %s', (name, message) => {
   const search = explored(new ChainModel(BROKEN_CHAIN_RULE_SCOPES[name], ALL_BREAKABLE_RULES[name]), {
     statesMax: 2_000_000,
   })
@@ -38,7 +38,7 @@ const RAFT: readonly [name: keyof typeof BROKEN_RAFT_RULE_SCOPES, message: RegEx
   ['counts-too-much', /LogMatching|AckAfterDurable|StateMachineSafety/],
 ]
 
-test.each(RAFT)('an ensemble with %s is found out', (name, message) => {
+test.each(RAFT)('the search finds a violation in an ensemble with %s', (name, message) => {
   const search = explored(new RaftModel(BROKEN_RAFT_RULE_SCOPES[name], ALL_BREAKABLE_RULES[name]), {
     statesMax: 2_000_000,
   })

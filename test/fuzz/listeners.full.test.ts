@@ -28,7 +28,7 @@ test('hostile connections harm neither the Redis listener, the ZooKeeper listene
   }
 }, 60_000)
 
-test('where a proof is asked for, nobody without one gets a payload through', async () => {
+test('a listener that requires authentication passes no payload of an unauthenticated client', async () => {
   target = await startSoloTarget({ secret: 'a secret of thirty-two characters' })
   const { refused, explained } = await fuzz(target, { seed: 8, listeners: 'native', mutated: 300 })
   expect(refused).toBeGreaterThan(100)

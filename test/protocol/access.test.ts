@@ -39,7 +39,7 @@ const put = (key: string) =>
   write({ type: 'put', key: asKey(key), value, expiry: { type: 'keep' }, condition: null })
 
 describe('grants', () => {
-  test('a role holds over the keys that begin with its prefix, and brings the lesser ones', () => {
+  test('a role applies to the keys with its prefix, and includes the lesser roles', () => {
     const writer = ann('write:users/')
     expect(hasRoleOnPrefix(writer, 'read', asKey('users/7'))).toBe(true)
     expect(hasRoleOnPrefix(writer, 'write', asKey('users/'))).toBe(true)
@@ -55,7 +55,7 @@ describe('grants', () => {
     expect(whyAccessDenied(both, put('z'))).toBe('user ann may not write "z"')
   })
 
-  test('nobody without a grant gets at a key, whoever has the secret at all', () => {
+  test('a user without a grant is denied, and a holder of the secret is an admin', () => {
     expect(whyAccessDenied(ann(), get('a'))).toMatch(/may not read/)
     for (const principal of [UNRESTRICTED_PRINCIPAL, CLUSTER_MEMBER_PRINCIPAL]) {
       expect(whyAccessDenied(principal, put('a'))).toBeNull()
@@ -73,8 +73,8 @@ describe('grants', () => {
   })
 })
 
-describe('what a message needs', () => {
-  test('every key of a read; the prefix of a scan and of a watch', () => {
+describe('required grants', () => {
+  test('a read needs a grant for every key, and a scan or watch for its prefix', () => {
     const reader = ann('read:a')
     expect(whyAccessDenied(reader, get('a1', 'a2'))).toBeNull()
     expect(whyAccessDenied(reader, get('a1', 'b'))).toBe('user ann may not read "b"')
@@ -106,7 +106,7 @@ describe('what a message needs', () => {
     expect(whyAccessDenied(both, transaction('r', 'r', 'r'))).toMatch(/may not write "r"/)
   })
 
-  test('a session is for whoever may write something', () => {
+  test('opening a session needs some grant to write', () => {
     const open = write({ type: 'open-session' })
     for (const principal of [
       ann('write:a'),
@@ -119,7 +119,7 @@ describe('what a message needs', () => {
       expect(whyAccessDenied(principal, open)).toMatch(/may not write anything/)
   })
 
-  test('the map and the status are for whoever got in', () => {
+  test('the map and the status need only a login', () => {
     expect(whyAccessDenied(ann(), { type: 'map-request', call: 1 })).toBeNull()
     expect(whyAccessDenied(ann(), { type: 'status-request', call: 1 })).toBeNull()
   })

@@ -61,7 +61,7 @@ function prove({ user = 'user', password = 'pencil', seen, ...more }: Story = {}
 }
 
 describe('SCRAM-SHA-256', () => {
-  test('the exchange of RFC 7677 §3, word for word', () => {
+  test('reproduces the exchange of RFC 7677 §3', () => {
     const client = new ScramClient({ primitives, binding: null, nonce: RFC.clientNonce, user: 'user' })
     const nonce = RFC.serverNonce
     const server = new ScramServer({ primitives, binding: null, nonce, users, unknownUsersKey })
@@ -77,7 +77,7 @@ describe('SCRAM-SHA-256', () => {
     client.onVerdict(RFC.verdict)
   })
 
-  test('with the hellos bound, both sides are proved', () => {
+  test('authenticates both sides when it is bound to their hellos', () => {
     const { client, verdict } = prove()
     const found = verdict()
     if (found.type === 'refused') throw new Error(found.reason)
@@ -91,7 +91,7 @@ describe('SCRAM-SHA-256', () => {
     expect(unknown).toEqual(wrong)
   })
 
-  test('a name that nobody has gets the same salt each time, another than the next name, and as many iterations as a new user', () => {
+  test('an unknown user gets a stable salt of its own, and as many iterations as a new user', () => {
     const ask = (user: string) => {
       const client = new ScramClient({ primitives, user, binding: hellos })
       const server = new ScramServer({ primitives, users, unknownUsersKey, binding: hellos })
@@ -102,7 +102,7 @@ describe('SCRAM-SHA-256', () => {
     expect(ask('nobody').iterations).toBe(DEFAULT_PBKDF2_ITERATIONS)
   })
 
-  test('names that were changed on the way: the proof is worth nothing', () => {
+  test('a proof is refused if the names were changed in transit', () => {
     const other = new Uint8Array(32).fill(2)
     expect(prove({ seen: { client: hellos, server: other } }).verdict()).toEqual({
       type: 'refused',
@@ -125,13 +125,13 @@ describe('SCRAM-SHA-256', () => {
     )
   })
 
-  test('what was said in another exchange proves nothing in this one', () => {
+  test('a proof that is replayed from another exchange is refused', () => {
     const before = prove()
     expect(before.verdict().type).toBe('proved')
     expect(() => prove().server.onFinal(before.proof)).toThrow(/nonce does not match/)
   })
 
-  test('an impostor without the record cannot give a verdict', () => {
+  test('an impostor without the user’s record cannot produce the server’s proof', () => {
     const impostor = prove({ users: directory('user', 'guessed') })
     expect(impostor.verdict().type).toBe('refused')
     const { client } = prove()
@@ -140,7 +140,7 @@ describe('SCRAM-SHA-256', () => {
     expect(() => client.onVerdict('v=')).toThrow(ScramError)
   })
 
-  test('a challenge that asks for too few iterations, or another nonce, is no challenge', () => {
+  test('a challenge with too few iterations or a wrong nonce is refused', () => {
     const client = new ScramClient({ primitives, user: 'user', binding: hellos, nonce: 'mine' })
     for (const text of ['r=mineX,s=AAAA,i=1000', 'r=mineX,s=AAAA,i=9000000', 'r=mine,s=AAAA,i=4096'])
       expect(() => client.onChallenge(text), text).toThrow(ScramError)
@@ -148,12 +148,12 @@ describe('SCRAM-SHA-256', () => {
       expect(() => client.onChallenge(text), text).toThrow(ScramError)
   })
 
-  test('names may hold what separates the attributes', () => {
+  test('names may contain the separators of attributes', () => {
     const odd = 'a=2C,=3Db'
     expect(prove({ user: odd, users: directory(odd, 'pencil') }).verdict().type).toBe('proved')
   })
 
-  test('whatever an unauthenticated client says instead, it is refused as such', () => {
+  test('malformed messages of an unauthenticated client are refused', () => {
     fc.assert(
       fc.property(fc.string(), fc.string(), (first, final) => {
         const { server } = prove()

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import { Rng } from '../../workbench/sim/kernel/rng.ts'
 
-test('it holds what a Map holds, in the same order, over many renewals', () => {
+test('a short-lived map holds what a Map holds, in the same order, over many renewals', () => {
   const rng = new Rng(1)
   const map = new ShortLivedEntryMap<number, string>()
   const model = new Map<number, string>()

@@ -18,6 +18,6 @@ test('a key has the slot that clients of Redis Cluster compute', () => {
   )
 })
 
-test('an empty tag is no tag, and no later one counts', () => {
+test('an empty hash tag is ignored, and so are the tags after it', () => {
   expect(slotOfKey(asKey('foo{}{bar}'))).toBe(8363)
 })

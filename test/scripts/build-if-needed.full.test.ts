@@ -24,14 +24,14 @@ function age(root: string, path: string, seconds: number): void {
   utimesSync(join(root, path), time, time)
 }
 
-test('builds where dist is absent, and then no more', () => {
+test('the script builds if dist is absent, and not a second time', () => {
   const root = packageTree(0)
   expect(run(root)).toEqual({ status: 0, lines: ['building: there is no dist/ yet'] })
   expect(existsSync(join(root, 'dist/.tsbuildinfo'))).toBe(true)
   expect(run(root)).toEqual({ status: 0, lines: [] })
 })
 
-test('builds where a source is newer than the build', () => {
+test('the script builds if a source is newer than the build', () => {
   const root = packageTree(0)
   run(root)
   age(root, 'dist/.tsbuildinfo', 60)
@@ -41,7 +41,7 @@ test('builds where a source is newer than the build', () => {
   expect(run(root).lines).toEqual([])
 })
 
-test('a build that failed fails, and is not taken for one', () => {
+test('a failed build fails the script, and does not count as up to date', () => {
   const root = packageTree(3)
   expect(run(root).status).not.toBe(0)
   expect(statSync(join(root, 'dist/.tsbuildinfo')).mtimeMs).toBe(0)

@@ -39,13 +39,13 @@ test('table, page, code and tests that agree pass', () => {
 })
 
 describe('the table', () => {
-  test('is missing', () => {
+  test('is reported if it is missing', () => {
     expect(offencesOf({}, ['protocol/invariants.ts'])).toEqual([
       expect.stringMatching(/^protocol\/invariants\.ts:1: there is no such file/),
     ])
   })
 
-  test('is not a literal', () => {
+  test('is reported if it is not a literal', () => {
     expect(offencesOf({ 'protocol/invariants.ts': 'export const INVARIANTS = make()' })).toHaveLength(1)
     expect(offencesOf({ 'protocol/invariants.ts': 'export const INVARIANTS = {\n A: b,\n}' })).toEqual([
       'protocol/invariants.ts:2: after A expected a colon and a plain string, the statement',
@@ -56,19 +56,19 @@ describe('the table', () => {
 describe('the page', () => {
   const page = (text: string) => offencesOf({ 'docs/internals/INVARIANTS.md': text })
 
-  test('is missing: names all sections that it needs', () => {
+  test('is reported with all required sections if it is missing', () => {
     expect(offencesOf({}, ['docs/internals/INVARIANTS.md'])).toEqual([
       expect.stringMatching(/^docs\/internals\/INVARIANTS\.md:1: .*NoRust, EvenCount$/),
     ])
   })
 
-  test('lacks a section', () => {
+  test('is reported if it lacks a section', () => {
     expect(page("## NoRust\na link isn't rusty\n")).toEqual([
       'protocol/invariants.ts:4: EvenCount has no section in docs/internals/INVARIANTS.md; add "## EvenCount" that opens with: links come in pairs',
     ])
   })
 
-  test('has another statement, an unknown name, a name twice, a file that is gone', () => {
+  test('is reported for a differing statement, an unknown or repeated name, or a missing file', () => {
     const text = `${WELL['docs/internals/INVARIANTS.md']}\n## NoRust\na link is rusty\n## Shine\n\n\`chain/gone.ts\`\n`
     expect(page(text.replace('in pairs', 'in threes'))).toEqual([
       'docs/internals/INVARIANTS.md:9: EvenCount opens with "links come in threes", but protocol/invariants.ts says "links come in pairs"',

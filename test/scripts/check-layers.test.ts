@@ -218,7 +218,7 @@ describe('pure cores', () => {
   })
 
   test.each(['transport', 'runtime', 'workbench/compare/load', 'cli', 'test/chain'])(
-    '%s is not',
+    '%s is not a core',
     async (folder) => {
       const text =
         "import { open } from 'node:fs/promises'\nimport pino from 'pino'\nexport const f = async () => Date.now()"
@@ -226,7 +226,7 @@ describe('pure cores', () => {
     },
   )
 
-  test('comments, strings, members and keys are no uses', async () => {
+  test('forbidden names in comments, strings, members and keys are ignored', async () => {
     const text = [
       '// Date, Promise and setTimeout are not for us',
       "const words = ['Date', 'await', `process`]",
@@ -297,7 +297,7 @@ describe('shape of files', () => {
   )
 
   test.each(['cli/utils.ts', 'test/chain/util.ts', 'workbench/learn/page/utils.mjs'])(
-    '%s says nothing of its content',
+    '%s is reported as a name that does not describe the file',
     async (path) => {
       expect(await offencesOf({ [path]: '' })).toEqual([
         expect.stringMatching(/is named for the one concept/),

@@ -17,7 +17,7 @@ function summary(report: object | string | null, status: number): Outcome {
   return runScript('test-summary.mjs', '--status', String(status), join(root, 'report.json'))
 }
 
-test('a good run', () => {
+test('a successful run prints its counts, and has status 0', () => {
   expect(summary(GREEN, 0)).toEqual({ status: 0, lines: ['5 passed, 0 failed, 0 skipped'] })
 })
 

@@ -55,7 +55,7 @@ function written(...records: readonly [ChainId, Parameters<ChainWalManager['appe
  * The simulator found this bug with seed 64: the last serving member restarted, and had no record that it had
  * ever been a member.
  */
-test('that a replica is a member stays in the log until its store says so, whatever other chains have stored', () => {
+test('the record of a replica’s membership stays in the log until its own store has it', () => {
   const { wal, log } = written([A, entry(1)], [B, { type: 'member', epoch: asEpoch(4) }], [A, entry(2)])
 
   log.onStoreFlushed(A, 2, 1)

@@ -66,7 +66,7 @@ test('a value in the overlay does not keep its batch in memory while other keys 
 })
 
 describe('reaching the disk', () => {
-  test('flush names a position that covers the call, and onFlushed only goes on', async () => {
+  test('flush returns a position that covers the call, and onFlushed never goes back', async () => {
     const flushed: number[] = []
     const store = start({ batchKeys: 50, onFlushed: ({ seq }) => flushed.push(seq) })
     for (let seq = 1; seq <= 1000; seq++) {
@@ -81,7 +81,7 @@ describe('reaching the disk', () => {
     expect(store.overlayBytes).toBe(0)
   })
 
-  test('what nobody flushes reaches the disk by itself, by time or by size', async () => {
+  test('unflushed writes reach the disk after a time, or at a size', async () => {
     const byTime = await new Promise<number>((resolve) => {
       const store = start({ batchDelayMs: 5, onFlushed: ({ seq }) => resolve(seq) })
       store.apply(entry(1, 'a', new Uint8Array(1)))

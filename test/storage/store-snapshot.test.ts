@@ -28,7 +28,7 @@ const textOf = (snapshot: StoreSnapshot): string[] =>
     item ? `${item.key}=${Buffer.from(item.value)}@${item.version}` : [],
   )
 
-test('a snapshot stays as it was: what was on the disk, on its way there, or still in memory, is changed, deleted and written out meanwhile', async () => {
+test('a snapshot is unchanged while rows on the disk, in a batch or in memory are changed, deleted and flushed', async () => {
   const store = openLmdbStore({ path: join(path, 'store'), batchDelayMs: 1 })
   const long = 'l'.repeat(3000)
   store.apply(entry(1, write('a', 'disk'), write('b', 'disk'), write('c', 'disk'), write(long, 'long')))

@@ -86,7 +86,7 @@ describe('appending and replaying', () => {
 })
 
 describe('durability', () => {
-  test('sync: one fdatasync for an iteration, and one for all that came while it ran', async () => {
+  test('sync: an iteration takes one fdatasync, and all records that arrive meanwhile share the next', async () => {
     const writes = vi.spyOn(fs, 'writevSync')
     const syncs = vi.spyOn(fs, 'fdatasync')
     const durable: number[] = []
@@ -140,7 +140,7 @@ describe('durability', () => {
     expect(durable.at(-1)).toBe(1000)
   })
 
-  test('interval: reported once written, synced by the timer, and flush syncs at once', async () => {
+  test('interval: a record is reported once written and synced by the timer, and flush syncs at once', async () => {
     const syncs = vi.spyOn(fs, 'fdatasync')
     try {
       const { wal } = start({ fsync: 'interval', intervalMs: 3_600_000 })
@@ -158,7 +158,7 @@ describe('durability', () => {
     }
   })
 
-  test('interval: no write waits for a running fdatasync, and who asks while it runs gets one of his own', async () => {
+  test('interval: no write waits for a running fdatasync, and a flush during it gets another one', async () => {
     const { wal } = start({ fsync: 'interval', intervalMs: 3_600_000 })
     const finish: (() => void)[] = []
     const slow = vi.spyOn(fs, 'fdatasync').mockImplementation(((
@@ -208,7 +208,7 @@ describe('durability', () => {
     expect(wal.syncs).toBe(1)
   })
 
-  test('never: reported as soon as it is written', async () => {
+  test('never: a record is reported as soon as it is written', async () => {
     const reported = new Promise<number>((resolve) => {
       start({ fsync: 'never', onDurable: resolve }).wal.append(1, bytes('x'))
     })
@@ -395,7 +395,7 @@ describe('zeros behind the records', () => {
     return { whole, closedBytes: fs.statSync(segment(1)).size }
   }
 
-  test('are room for more: a replay ends at them, and a closed log has none', async () => {
+  test('are preallocated space: a replay ends at them, and a closed log has none', async () => {
     const { whole, closedBytes } = await unclosed([bytes('first')], [bytes('second')])
     expect(whole.length).toBeGreaterThan(closedBytes + 100_000)
     fs.writeFileSync(segment(1), whole)
@@ -425,7 +425,7 @@ describe('zeros behind the records', () => {
     expect([records.map((r) => text(r.payload)), wal.tornTail?.offset]).toEqual([['durable'], secondAt])
   })
 
-  test('do not excuse a record that was synced before the next was written', async () => {
+  test('do not hide the loss of a record that was synced before the next was written', async () => {
     const random = Buffer.alloc(3000, 'x')
     const { whole } = await unclosed([random, random], [random, bytes('last')])
     for (const [from, to] of [
@@ -513,7 +513,7 @@ describe('corruption', () => {
     expect(() => start(options)).toThrow('this segment is missing')
   })
 
-  test('a segment of another owner or of another format', async () => {
+  test('a segment of another owner or of another format is refused', async () => {
     await written('first')
     expect(() => start({ owner: 'n2/c0' })).toThrow(WalForeignError)
     expect(() => start({ owner: 'n2/c0' })).toThrow('belongs to "n1/c0", not to "n2/c0"')
@@ -603,7 +603,7 @@ describe('a failing disk', () => {
     }
   }
 
-  test('full: reported once, nothing durable afterwards, and what was durable comes back', async () => {
+  test('a full disk is reported once, nothing becomes durable afterwards, and durable records survive', async () => {
     const disk = smallDisk()
     const path = disk ?? join(directory, 'limited')
     const failures: WalFailedError[] = []

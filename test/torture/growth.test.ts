@@ -10,11 +10,11 @@ test('a descriptor that leaks in every second round counts as growth', () => {
   expect(growthOf((round) => 70 + round / 2)).toEqual(['server descriptors'])
 })
 
-test('use that comes and goes does not', () => {
+test('use that rises and falls does not count as growth', () => {
   expect(growthOf((round) => (round % 7 === 0 ? 120 : 70 + (round % 5)))).toEqual([])
 })
 
-test('a rise that ends during the warm-up does not, but a later one does', () => {
+test('a rise during the warm-up does not count as growth, but a later one does', () => {
   expect(growthOf((round) => (round < 50 ? 70 : 100))).toEqual([])
   expect(growthOf((round) => (round < 90 ? 70 : 100))).toEqual(['server descriptors'])
 })

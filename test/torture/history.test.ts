@@ -56,7 +56,7 @@ describe('the recorder', () => {
 })
 
 describe('the verdict', () => {
-  test('is good for what is linearizable, each group of keys by itself', async () => {
+  test('accepts a linearizable history, and checks each group of keys separately', async () => {
     const recorder = new HistoryRecorder({ nowUs: 7 })
     recorder.ok(recorder.invoke('a', { f: 'put', key: 'x', value: '1' }), { version: 4 })
     recorder.ok(recorder.invoke('b', { f: 'get', key: 'x' }), { found: { value: '1', version: 4 } })

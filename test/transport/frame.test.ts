@@ -64,14 +64,14 @@ describe('hello', () => {
     versions: SUPPORTED_PROTOCOL_VERSIONS,
   } as const
 
-  test('survives the wire', () => {
+  test('survives encoding and decoding', () => {
     expect(decodeHello(encodeHello(hello))).toEqual(hello)
     expect(encodeHello({ ...hello, from: 'x'.repeat(64), to: 'y'.repeat(64) }).length).toBeLessThan(
       HANDSHAKE_FRAME_BYTES_MAX,
     )
   })
 
-  test('every wrong one is refused as such', () => {
+  test('is refused if it is malformed', () => {
     const good = encodeHello(hello)
     for (let bytes = 0; bytes < good.length - 1; bytes++) {
       expect(() => decodeHello(good.subarray(0, bytes))).toThrow(FrameError)

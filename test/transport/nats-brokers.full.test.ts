@@ -53,7 +53,7 @@ async function talk(
   }
 }
 
-describe('who we are to a broker', () => {
+describe('the login at a broker', () => {
   const secret = 'tell-nobody'
   const nkey = makeNkey()
   const operator = makeOperator()
@@ -72,7 +72,7 @@ describe('who we are to a broker', () => {
     ['a file of credentials', operator.config, () => `creds=${fileOf('user.creds', operator.creds)}`],
   ] as const
 
-  test.each(cases)('%s', async (name, config, query) => {
+  test.each(cases)('works with %s', async (name, config, query) => {
     const server = await broker(name.replaceAll(' ', '-'), config)
     const url = `${server.url}?${query()}`
     await talk(await openNode(url, 'n1'), await openNode(url, 'n2'))
@@ -92,13 +92,13 @@ describe('who we are to a broker', () => {
     expect(error?.message).not.toContain(secret)
   })
 
-  test('a file that is not there, and several identities at once', async () => {
+  test('a missing credentials file is refused, and so are several kinds of login at once', async () => {
     await expect(openNode('nats://127.0.0.1:1?creds=/no/such/file', 'n1')).rejects.toThrow(/ENOENT.*no\/such/)
     await expect(openNode('nats://token@127.0.0.1:1?user=u', 'n1')).rejects.toThrow(/one kind of login/)
   })
 })
 
-test('TLS: the broker’s certificate is checked, ours is shown, and without TLS nothing is said', async () => {
+test('with TLS both certificates are checked, and nothing is sent without TLS', async () => {
   const { folder: made, ca, cert, key } = makeCertificates()
   onTestFinished(() => rmSync(made, { recursive: true, force: true }))
   const tls = `tls { cert_file: "${cert}", key_file: "${key}", ca_file: "${ca}", verify: true }`
@@ -111,7 +111,7 @@ test('TLS: the broker’s certificate is checked, ours is shown, and without TLS
   await expect(openNode(`${open.url}?ca=${ca}`, 'n5')).rejects.toThrow(/TLS is required/)
 })
 
-test('a leaf node and its hub are one fabric', async () => {
+test('nodes at a leaf node and at its hub reach each other', async () => {
   const [leafPort = 0] = await findFreePorts(1)
   const hub = await broker('hub', `leafnodes { listen: "127.0.0.1:${leafPort}" }`)
   const leaf = await broker(
@@ -200,7 +200,7 @@ test('a connection that goes silent is dialled again, also if it only listens or
   }
 })
 
-test('a network that loses and delays: what arrives is in order, once, and every gap is told of first', async () => {
+test('on a lossy network, payloads arrive in order and once, and every gap is reported first', async () => {
   let state = 7
   const draw = () => {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0

@@ -43,7 +43,7 @@ const message = (from: string, incarnation: number, id: number, text: string, pa
   )
 
 describe('NatsInbox', () => {
-  test('a loss is told before what follows it; late and repeated messages are dropped', () => {
+  test('a loss is reported before the next payload, and late and repeated messages are dropped', () => {
     const { accept } = listen()
     expect(accept(...message('a', 7, 0, 'x'), ...message('a', 7, 1, 'y'))).toEqual([
       'a up',
@@ -89,7 +89,7 @@ describe('NatsInbox', () => {
     expect(take()).toEqual(['a down: the rest of a message did not come'])
   })
 
-  test('after a break of our own the first message of any number is no second loss', () => {
+  test('after a local interruption, a gap before the next message is not reported as a second loss', () => {
     const { inbox, accept } = listen()
     accept(...message('a', 1, 0, 'x'))
     expect(inbox.interrupt()).toEqual(['a'])
@@ -113,7 +113,7 @@ describe('NatsInbox', () => {
   })
 })
 
-test('urls', () => {
+test('a NATS URL gives servers and credentials, and a malformed one is refused without showing its password', () => {
   expect(parseNatsUrl('nats://h')).toEqual({ servers: ['h:4222'] })
   expect(parseNatsUrl('nats://u:p%40@h:1,[::1]:2')).toEqual({
     servers: ['h:1', '[::1]:2'],
@@ -217,7 +217,7 @@ test('a broker that has not answered in time gets a second attempt, because it m
   }
 })
 
-test('no broker: a clear refusal', async () => {
+test('an unreachable broker gives a clear error', async () => {
   const events = new Ear()
   const opened = openNatsTransport({ url: 'nats://127.0.0.1:1', self: 'n1', cluster: 'none', events })
   await expect(opened).rejects.toThrow(/no broker .*is it running/)

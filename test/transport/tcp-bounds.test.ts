@@ -69,7 +69,7 @@ test('a frame must end in time, however many bytes of it trickle in', async () =
   expect(reasons(ear)).toEqual(['a frame did not end within 80 ms'])
 })
 
-test('whoever holds most of what all connections may hold has to go; the others stay', async () => {
+test('at the shared memory limit, only the connection that holds the most is closed', async () => {
   const { n1, ear } = await listen({ heldBytesMax: 3 * KIB * KIB })
   const small = dial(n1)
   small.socket.write(Buffer.concat([hello('small'), Uint8Array.of(0, 0, 4, 0), new Uint8Array(100)]))
@@ -105,7 +105,7 @@ test('one address cannot take all connections; those that leave make room', asyn
   expect(isHeard).toBe(true)
 })
 
-test('of those that have not told who they are the oldest makes room', async () => {
+test('at the connection limit, the oldest unidentified connection is closed', async () => {
   const { n1, ear } = await listen({ unauthenticatedMax: 2 })
   const oldest = dial(n1)
   await new Promise<void>((resolve) => oldest.socket.once('connect', () => resolve()))
@@ -115,7 +115,7 @@ test('of those that have not told who they are the oldest makes room', async () 
   expect(reasons(ear)).toEqual(['too many connections have not identified themselves'])
 })
 
-test('nobody speaks to a node in its own name', async () => {
+test('a node refuses a peer that uses the node’s own name', async () => {
   const { n1, ear } = await listen({})
   const { socket, closed } = dial(n1)
   socket.write(hello('n1'))

@@ -44,7 +44,7 @@ test('an address where nobody listens is passed over', async () => {
   expect((await client.put('k', 'v')).applied).toBe(true)
 })
 
-test('values of 8 MiB, several at once', async () => {
+test('several values of 8 MiB can be sent at once', async () => {
   const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
   const [address = ''] = await listening(['n1'], cluster)
   const client = await connect({ servers: [address], timeoutMs: 60_000 })

@@ -134,8 +134,8 @@ function unauthenticated(hello: Partial<Hello>, ...payloads: readonly Uint8Array
 const reasons = () => ear.errors.map(({ reason }) => reason)
 const heard = (from: string) => ear.payloads.some((item) => item.from === from)
 
-describe('who proves who he is comes in', () => {
-  test('as himself; he is heard, and answered over his connection', async () => {
+describe('successful authentication', () => {
+  test('a user’s payloads arrive under that user’s name, and are answered over the same connection', async () => {
     const ann = dial('client-1', ANNS)
     await ear.until('ann is heard', () => heard('client-1'))
     expect(ear.payloads[0]?.principal).toBe(RECORDS.get('ann')?.principal)
@@ -147,7 +147,7 @@ describe('who proves who he is comes in', () => {
     expect(ear.errors).toEqual([])
   })
 
-  test('servers as members, both ways', async () => {
+  test('two servers authenticate each other as members', async () => {
     const other = new Ear()
     const n2 = await listen('n2', other, proofOf())
     n1.setAddress('n2', n2.address)
@@ -188,17 +188,17 @@ test('one user cannot take the connection slots of others', async () => {
   await own.until('bob is heard', () => own.payloads.some(({ from }) => from === 'client-4'))
 })
 
-describe('who does not is refused', () => {
+describe('failed authentication', () => {
   const wrong: Record<string, PasswordCredentials> = {
     'a wrong password': { user: 'ann', password: 'guessed-in-vain' },
     'a user that is not there': { user: 'eve', password: 'guessed-in-vain' },
     'a wrong secret': { ...clusterMemberCredentials(secretOf(2)) },
   }
   for (const [what, credentials] of Object.entries(wrong)) {
-    test(`${what}: late, with one line that names him and not what he said`, async () => {
+    test(`${what} is refused after a delay, with one log line that has the name but not the proof`, async () => {
       const begunMs = performance.now()
       const eve = dial('client-1', credentials)
-      await eve.ear.until('he hears of it', () => eve.ear.refusals.length === 1)
+      await eve.ear.until('the client is refused', () => eve.ear.refusals.length === 1)
       expect(performance.now() - begunMs).toBeGreaterThan(REFUSAL_MS)
       const reason = `as user "${credentials.user}": wrong user name or password`
       expect(eve.ear.refusals).toEqual([{ peer: 'n1', reason }])
@@ -208,18 +208,18 @@ describe('who does not is refused', () => {
     })
   }
 
-  test('no credentials: at once, and both sides say why', async () => {
+  test('a client without credentials is refused at once, and both sides say why', async () => {
     const nobody = dial('client-1', undefined)
-    await nobody.ear.until('he hears of it', () => nobody.ear.refusals.length === 1)
+    await nobody.ear.until('the client is refused', () => nobody.ear.refusals.length === 1)
     expect(nobody.ear.refusals[0]?.reason).toMatch(/"n1" requires a login: give a user and a password/)
     await ear.until('the line', () => ear.errors.length === 1)
     expect(reasons()[0]).toMatch(/did not log in: it needs a user/)
   })
 
-  test('who wants a proof is not satisfied by a server that has no secret', async () => {
+  test('a peer that requires a proof refuses a server that has no secret', async () => {
     const open = await listen('n1', new Ear(), {})
     const ann = dial('client-1', ANNS, open)
-    await ann.ear.until('she hears of it', () => ann.ear.refusals.length === 1)
+    await ann.ear.until('sthe client is refused', () => ann.ear.refusals.length === 1)
     expect(ann.ear.refusals[0]?.reason).toMatch(/"n1" requires no login, so it cannot prove its identity/)
   })
 
@@ -255,7 +255,7 @@ describe('who does not is refused', () => {
     },
   )
 
-  test('while users are still being read, who is not found is told to come again', async () => {
+  test('while users are still being loaded, an unknown user is told to retry', async () => {
     people.knowsAll = false
     const eve = dial('client-1', { user: 'eve', password: 'x' })
     await eve.ear.until('the link breaks', () => eve.ear.downs.length === 1)
@@ -263,7 +263,7 @@ describe('who does not is refused', () => {
     expect(eve.ear.downs[0]?.reason).toMatch(/takes no logins at the moment/)
   })
 
-  test('who was looked up before the users had been read is told to come again, also when they have been meanwhile', async () => {
+  test('a user who was looked up before the users were loaded is told to retry, even if they are loaded by now', async () => {
     people.knowsAll = false
     people.find = () => {
       setImmediate(() => {
@@ -277,7 +277,7 @@ describe('who does not is refused', () => {
     expect(ann.ear.downs[0]?.reason).toMatch(/takes no logins at the moment/)
   })
 
-  test('of one address few wrong proofs wait at a time; servers come in all the same', async () => {
+  test('only a few wrong proofs of one address wait at a time, and servers can still connect', async () => {
     const proof = proofOf()
     const slow = await listen('n1', ear, { ...proof, gate: { ...proof.gate, refusalMs: 60_000 } })
     for (let n = 0; n < 17; n++) dial(`eve-${n}`, { user: 'ann', password: `${n}` }, slow)
@@ -313,7 +313,7 @@ describe('who does not is refused', () => {
     expect(ear.payloads).toEqual([])
   })
 
-  test('a proof that does not come in time', async () => {
+  test('a connection whose proof does not come in time is closed', async () => {
     const late = new Ear()
     n1 = await listen('n1', late, { ...proofOf(), helloTimeoutMs: 80 })
     await unauthenticated({}).closed
@@ -322,7 +322,7 @@ describe('who does not is refused', () => {
 })
 
 describe('names', () => {
-  test('a connection is replaced only by one that is proved to be of the same', async () => {
+  test('a connection is replaced only by one of the same authenticated user', async () => {
     const first = dial('twin', ANNS)
     await ear.until('the first', () => ear.ups.length === 1)
     await unauthenticated({ from: 'twin' }, numbered(9)).closed
@@ -337,7 +337,7 @@ describe('names', () => {
     expect(ear.downs).toEqual([{ peer: 'twin', reason: 'replaced by a newer connection' }])
   })
 
-  test('the name of a server is for servers: who takes it without the secret disturbs nobody', async () => {
+  test('a client that uses a server’s name without the secret does not disturb that server', async () => {
     const other = new Ear()
     const n2 = await listen('n2', other, proofOf())
     n2.setAddress('n1', n1.address)
@@ -352,7 +352,7 @@ describe('names', () => {
     expect([ear.downs, other.downs]).toEqual([[], []])
   })
 
-  test('who is removed loses his connection, and nobody else does', async () => {
+  test('the removal of a user closes only that user’s connection', async () => {
     const ann = dial('client-1', ANNS)
     const bob = dial('client-2', BOBS)
     await ear.until('both', () => ear.ups.length === 2)

@@ -84,7 +84,7 @@ describe('an unauthenticated client at the listener of tcp', () => {
 
   const cases: Record<string, { bytes: Uint8Array; reason: RegExp }> = {
     'http instead of a hello': { bytes: Buffer.from('GET / HTTP/1.1\r\n\r\n'), reason: /frame of \d+ bytes/ },
-    'a short frame that is no hello': { bytes: encodeFrame(numbered(7)), reason: /not a hello/ },
+    'a short frame that is not a hello': { bytes: encodeFrame(numbered(7)), reason: /not a hello/ },
     'another version': {
       bytes: encodeFrame(
         encodeHello({
@@ -109,7 +109,7 @@ describe('an unauthenticated client at the listener of tcp', () => {
     },
   }
   for (const [name, { bytes, reason }] of Object.entries(cases)) {
-    test(`${name}: one report, the connection is closed`, async () => {
+    test(`${name} is reported once, and the connection is closed`, async () => {
       const { socket, ended } = attack(n1)
       socket.resume()
       socket.write(bytes)
@@ -120,7 +120,7 @@ describe('an unauthenticated client at the listener of tcp', () => {
     })
   }
 
-  test('half a hello: cut off after the timeout', async () => {
+  test('is disconnected after the timeout if it sends only half a hello', async () => {
     const { socket, ended } = attack(n1)
     socket.write(helloFrame('x').subarray(0, 7))
     const clock = setInterval(() => vi.advanceTimersByTime(10), 10)
@@ -190,7 +190,7 @@ describe('tcp links', () => {
     expect(numberOf(payloads[1] ?? numbered(0))).toBe(3) // The payload at index 0 is n1's handshake (hello).
   })
 
-  test('an alias reaches whoever listens; an id reaches only its owner', async () => {
+  test('an alias reaches any server at its address, and an id reaches only its owner', async () => {
     const n1 = await listen('n1', new Ear())
     const ear = new Ear()
     const client = dial('client-1', ear)
@@ -268,7 +268,7 @@ describe('tcp links', () => {
     expect(() => dial('n1', new Ear(), 'a>b')).toThrow(/cluster name/)
   })
 
-  test('one iteration, one write', async () => {
+  test('the payloads of one iteration share one write to the socket', async () => {
     const { address, reads } = await countingServer()
     const greeting = helloFrame('client-1').length
     const ear = new Ear()
@@ -285,7 +285,7 @@ describe('tcp links', () => {
   })
 })
 
-test('backoff: none, then 50 ms doubling to 1 s, half of it random', () => {
+test('the backoff is zero at first, and then doubles from 50 ms to 1 s, with half of it random', () => {
   expect([0, 1, 2, 5, 6, 100].map((failures) => reconnectBackoffMs(failures, 0))).toEqual([
     0, 25, 50, 400, 500, 500,
   ])

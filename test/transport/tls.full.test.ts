@@ -136,7 +136,7 @@ describe('links over TLS', () => {
   test.each([
     ['signed by somebody else', FOREIGN, /not signed by a trusted CA/],
     ['for another name', ELSEWHERE, /not valid for the host name/],
-  ])('a server whose certificate is %s hears nothing', async (_, certificate, reason) => {
+  ])('a server whose certificate is %s gets no payload', async (_, certificate, reason) => {
     const n1 = await listen(files({ ...certificate, ca: null }), ear)
     const client = dial(n1, TRUSTING)
     await client.ear.until('a refusal', () => client.ear.refusals.length > 0)
@@ -150,7 +150,7 @@ describe('links over TLS', () => {
     await ear.until('the payload', () => ear.payloads.length === 1)
   })
 
-  test('who speaks no TLS to who does, and the other way round, hear that', async () => {
+  test('if only one side uses TLS, the error says so', async () => {
     const secure = await listen(files(), ear)
     const plain = dial(secure, null)
     await plain.ear.until('a refusal', () => plain.ear.refusals.length > 0)
@@ -174,7 +174,7 @@ describe('links over TLS', () => {
     await ear.until('the payload', () => ear.payloads.length === 1)
   })
 
-  test('who says nothing does not keep a listener from closing for long', async () => {
+  test('a silent client does not keep a listener from closing for long', async () => {
     // The test would time out long before the silent connection does.
     const n1 = await listen(files(), ear, 3_600_000)
     const socket = connect({ ...n1.address })

@@ -52,7 +52,7 @@ const jsonOf = (message: Msg) => JSON.parse(message.string()) as Record<string, 
 const ask = async (name: string, request: unknown, timeout = 60_000) =>
   jsonOf(await plain.request(`catenary.main.kv.${name}`, JSON.stringify(request), { timeout }))
 
-test('get, put, delete, cas and incr', async () => {
+test('the gateway serves get, put, delete, cas and incr', async () => {
   expect(await ask('get', { key: 'a' })).toEqual({ found: false })
   const put = await ask('put', { key: 'a', value: 'one' })
   expect(put).toEqual({ applied: true, version: expect.any(Number) })
@@ -82,7 +82,7 @@ test('get, put, delete, cas and incr', async () => {
   expect(await ask('get', { key: 'a', consistency: 'eventual' })).toEqual({ found: false })
 })
 
-test('what makes no sense is told, as tools of NATS expect it and as JSON', async () => {
+test('a bad request gets an error in the form that NATS tools expect, and as JSON', async () => {
   const cases = [
     ['get', '{', 'BAD_ARGUMENT', /JSON object/],
     ['get', '{}', 'BAD_ARGUMENT', /key is missing/],
@@ -109,7 +109,7 @@ test('what makes no sense is told, as tools of NATS expect it and as JSON', asyn
   expect(await ask('incr', { key: 'text' })).toMatchObject({ error: { code: 'NOT_A_NUMBER' } })
 })
 
-test('it is a micro service that tools can list', async () => {
+test('the gateway is a NATS micro service that tools can list', async () => {
   const found = []
   for await (const info of await plain.services
     .client({ strategy: RequestStrategy.Timer, maxWait: 300 })
@@ -119,7 +119,7 @@ test('it is a micro service that tools can list', async () => {
   expect(found[0]?.endpoints?.map(({ subject }) => subject).sort()).toEqual([...gateway.subjects].sort())
 })
 
-test('changes: page after page from where the last one ended, and published as they happen', async () => {
+test('changes can be read page by page, and are published as they happen', async () => {
   const heard: { id: string; change: unknown }[] = []
   const published = plain.subscribe('catenary.main.feed.>', {
     callback: (_, message) =>
@@ -153,7 +153,7 @@ test('values that the broker does not carry are left out of changes, and refused
   expect(changes).toEqual([{ chain: 'c0', seq: expect.any(Number), key: 'long', valueOmitted: true }])
 })
 
-test('after a restart of the broker it serves again', async () => {
+test('the gateway serves again after a restart of the broker', async () => {
   await broker.restart()
   await expect.poll(() => ask('incr', { key: 'after' }, 300).catch(() => null)).not.toBeNull()
   expect(said).toContain('connected to a broker again')
@@ -181,7 +181,7 @@ test('subscribers of the feed are told of a gap', async () => {
     expect(jsonOf(message)).toMatchObject({ gap: true, positions: { c0: expect.any(Number) } })
 })
 
-test('however many wait for changes, others are answered', async () => {
+test('requests that wait for changes do not block other requests', async () => {
   const request = JSON.stringify({ prefix: 'nothing', waitMs: 30_000 })
   for (let i = 0; i < 1100; i++) plain.publish('catenary.main.kv.changes', request, { reply: 'nobody' })
   expect(await ask('get', { key: 'a' })).toEqual({ found: false })

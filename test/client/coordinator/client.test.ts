@@ -114,7 +114,7 @@ describe('requests', () => {
     expect(client.session.lastZxid).toBe(12)
   })
 
-  test('fail with codes by name', async () => {
+  test('fail with named error codes', async () => {
     const client = open()
     const connection = await first().accept()
     for (const [zk, code] of [
@@ -132,7 +132,7 @@ describe('requests', () => {
     }
   })
 
-  test('multi: results of each step, or the failing step’s code and position', async () => {
+  test('multi returns the result of each step, or the failing step’s code and position', async () => {
     const client = open()
     const connection = await first().accept()
     const good = client.multi([
@@ -184,7 +184,7 @@ describe('requests', () => {
     await expect.poll(() => events).toEqual(['children-changed /'])
   })
 
-  test('bad arguments never leave', async () => {
+  test('are not sent if their arguments are invalid', async () => {
     expect(() => open({ servers: '' })).toThrow(coded('BAD_ARGUMENTS'))
     expect(() => open({ servers: 'a:b' })).toThrow(coded('BAD_ARGUMENTS'))
     expect(() => open({ chroot: 'x' })).toThrow(coded('BAD_ARGUMENTS'))
@@ -271,9 +271,9 @@ describe('a broken connection', () => {
       'a reply out of order',
       (xid: number) => encodeReply({ xid: xid + 1, zxid: 1, err: 0 }, { type: 'delete' }),
     ],
-    ['a reply to nobody', () => encodeReply({ xid: 999, zxid: 1, err: 0 }, null)],
+    ['a reply without a request', () => encodeReply({ xid: 999, zxid: 1, err: 0 }, null)],
     ['a payload that ends early', (xid: number) => encodeReply({ xid, zxid: 1, err: 0 }, { type: 'ping' })],
-    ['a length that cannot be', () => Uint8Array.of(0xff, 0xff, 0xff, 0)],
+    ['an invalid length', () => Uint8Array.of(0xff, 0xff, 0xff, 0)],
   ])('%s ends the connection, and the requests on it are lost', async (_, answer) => {
     const client = open()
     const connection = await first().accept()
@@ -415,7 +415,7 @@ describe('subscriptions', () => {
     await expect.poll(() => seen).toEqual([['a', 'b'], ['c'], []])
   })
 
-  test('what a callback throws is a bug: told to whoever runs the client, not lost', async () => {
+  test('an exception in a callback is reported to the owner of the client', async () => {
     const bugs: unknown[] = []
     const client = openCoordinatorClient(
       { servers: first().address },
@@ -433,7 +433,7 @@ describe('subscriptions', () => {
 })
 
 describe('close', () => {
-  test('of a write that was sent and never answered, nobody knows the outcome', async () => {
+  test('leaves the outcome of a sent but unanswered write unknown', async () => {
     const client = open()
     const connection = await first().accept()
     const written = client.setData('/a', 'x')

@@ -30,7 +30,7 @@ async function add(connection: FakeConnection, path: string, recursive: boolean)
   return added
 }
 
-test('calls back again and again, each callback once for an event', async () => {
+test('a persistent watch calls each callback once for every event', async () => {
   const connection = await member.accept()
   await add(connection, '/p', false)
   await add(connection, '/', true)
@@ -57,7 +57,7 @@ test('calls back again and again, each callback once for an event', async () => 
     ])
 })
 
-test('is set again at the next member, until it is stopped', async () => {
+test('a persistent watch is set again at the next member, until it is stopped', async () => {
   const one = await member.accept()
   const stop = await add(one, '/p', false)
   const stopDeep = await add(one, '/q', true)
@@ -91,14 +91,14 @@ test('is set again at the next member, until it is stopped', async () => {
   expect(events).toHaveLength(1)
 })
 
-test('a server that knows no such watch says so', async () => {
+test('a server without persistent watches causes an error', async () => {
   const connection = await member.accept()
   const added = client.addWatch('/p', tell)
   connection.fail((await connection.next('addWatch')).xid, 9, 'Unimplemented')
   await expect(added).rejects.toThrow(/addWatch \/p/)
 })
 
-test('is removed at the server if its call is aborted before the reply', async () => {
+test('a persistent watch is removed at the server if its call is aborted before the reply', async () => {
   const connection = await member.accept()
   const controller = new AbortController()
   const added = client.addWatch('/p', tell, { signal: controller.signal })

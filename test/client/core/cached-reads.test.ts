@@ -53,7 +53,7 @@ describe('a client that caches', () => {
     expect(driver.takeOne().message).not.toHaveProperty('delegate')
   })
 
-  test('counts the time from when it sent the read, and a tenth and 3 ms less', () => {
+  test('counts a delegation from when it sent the read, and shortens it by a tenth and 3 ms', () => {
     const driver = caching()
     driver.get()
     const sent = driver.takeOne()
@@ -65,7 +65,7 @@ describe('a client that caches', () => {
     expect(isCached(driver)).toBe(false)
   })
 
-  test('keeps a key no longer than it has left, whatever prolongs the delegation', () => {
+  test('keeps no key beyond its expiry, even if the delegation is prolonged', () => {
     const driver = caching()
     driver.get()
     driver.answerRead(driver.takeOne(), { delegation: { keyMs: 200, ...delegation } })
@@ -172,7 +172,7 @@ describe('a client that caches', () => {
     expect(isCached(driver)).toBe(false)
   })
 
-  test('takes nothing back that has ended', () => {
+  test('does not revive an expired delegation when a late renewal arrives', () => {
     const driver = caching()
     fetch(driver)
     fetch(driver, 'other')

@@ -51,8 +51,8 @@ class Writer {
 
 const FAR = { earlyMs: 45, headMs: 65 }
 
-describe('a client listens', () => {
-  test('at the tail after a few slow writes, and goes on while that is sooner', () => {
+describe('a client that wants early answers', () => {
+  test('listens at the tail after a few slow writes, and continues while that is faster', () => {
     const writer = new Writer()
     expect(writer.write(100, FAR)).toBe(97)
     expect([writer.listen?.to, writer.listenCount]).toEqual(['n3', 1])
@@ -62,25 +62,25 @@ describe('a client listens', () => {
     ['n2', 'n2'],
     ['n1', 'n3'],
     ['n9', 'n3'],
-  ])('in the process of %s at %s', (own, expected) => {
+  ])('listens in the process of %s at %s', (own, expected) => {
     const writer = new Writer(mapWithEarlyAnswers(), { ownServer: asServerId(own) })
     writer.write(5, FAR)
     expect(writer.listen?.to).toBe(expected)
   })
 
-  test('nowhere while writes are fast', () => {
+  test('does not listen while writes are fast', () => {
     const writer = new Writer()
     writer.write(100, { earlyMs: 1, headMs: 5 })
     expect(writer.listenCount).toBe(0)
   })
 
-  test('only for a rare trial if a slow disk takes the time', () => {
+  test('listens only for a rare trial if a slow disk causes the delay', () => {
     const writer = new Writer()
     expect(writer.write(2000, { earlyMs: 29, headMs: 30 })).toBeLessThan(20)
     expect(writer.listenCount).toBeGreaterThan(1)
   })
 
-  test('no longer when its member has stopped answering, and later tries again', () => {
+  test('stops listening when its member has stopped answering, and later tries again', () => {
     const writer = new Writer()
     writer.write(50, FAR)
     writer.write(3, { ...FAR, earlyMs: null })
@@ -91,13 +91,13 @@ describe('a client listens', () => {
   test.each([
     ['with another protocol', { ...mapWithEarlyAnswers(), answersEarly: false }],
     ['in a chain of one', mapWithEarlyAnswers(['n1'])],
-  ])('nowhere %s', (_, map) => {
+  ])('does not listen %s', (_, map) => {
     const writer = new Writer(map)
     writer.write(20, FAR)
     expect(writer.listenCount).toBe(0)
   })
 
-  test('at the new tail after a failover, and ignores the old one', () => {
+  test('listens at the new tail after a failover, and ignores the old one', () => {
     const { driver, listen: old } = listeningClient()
     driver.reply('n1', { type: 'map-reply', call: 0, map: mapWithEarlyAnswers(['n1', 'n2'], 2) })
     const id = driver.put('other')

@@ -47,7 +47,7 @@ test('a client that prefers another zone tries the tail, too', () => {
   expect(readsAtTail(driver, { policy: 'nearest' })).toBe(90)
 })
 
-test('its reads spread again when it has cooled', () => {
+test('the reads of a key spread again when it is no longer hot', () => {
   const driver = client()
   readsAtTail(driver)
   readsAtTail(driver, { dirtyEvery: Infinity })

@@ -34,7 +34,7 @@ const alter = (server: string, change: Partial<ChainConfig['members'][number]>):
 })
 
 describe('read policies', () => {
-  test('spread: all replicas in turn', () => {
+  test('spread uses all replicas in rotation', () => {
     const seen = targets(Driver.knowing(map), 'spread', 6)
     expect(seen.slice(0, 3).sort()).toEqual(['n1', 'n2', 'n3'])
     expect(seen.slice(3)).toEqual(seen.slice(0, 3))
@@ -67,7 +67,7 @@ describe('read policies', () => {
     expect(new Set(sent.slice(1).map(({ to }) => to)).size).toBe(replicas)
   })
 
-  test('spread: neither members that do not serve yet nor those that are leaving', () => {
+  test('spread skips members that do not serve yet or are leaving', () => {
     expect(new Set(targets(Driver.knowing(fakeMap([alter('n3', { serving: false })])), 'spread', 6))).toEqual(
       new Set(['n1', 'n2']),
     )
@@ -76,14 +76,14 @@ describe('read policies', () => {
     )
   })
 
-  test('head: the member that takes the writes, and another one while that is suspect', () => {
+  test('head reads at the member that takes the writes, and at another one while that is suspect', () => {
     const driver = Driver.knowing(map)
     expect(targets(driver, 'head', 2)).toEqual(['n1', 'n1'])
     driver.down('n1')
     expect(targets(driver, 'head', 1)).not.toContain('n1')
   })
 
-  test('tail: the last member that serves (plain chain replication)', () => {
+  test('tail reads at the last member that serves (plain chain replication)', () => {
     expect(targets(Driver.knowing(map), 'tail', 3)).toEqual(['n3', 'n3', 'n3'])
     expect(targets(Driver.knowing(fakeMap([alter('n3', { serving: false })])), 'tail', 2)).toEqual([
       'n2',
@@ -91,21 +91,21 @@ describe('read policies', () => {
     ])
   })
 
-  test('no-tail: all but the tail, unless it is alone (CRAQ §2.3)', () => {
+  test('no-tail avoids the tail, unless it is the only member (CRAQ §2.3)', () => {
     expect(new Set(targets(Driver.knowing(map), 'no-tail', 6))).toEqual(new Set(['n1', 'n2']))
     expect(
       targets(Driver.knowing(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })])), 'no-tail', 2),
     ).toEqual(['n1', 'n1'])
   })
 
-  test('nearest: the fastest, once each has been asked', () => {
+  test('nearest reads at the fastest replica, once each has been asked', () => {
     const driver = Driver.knowing(map, { draw: () => 0.99 })
     const seen = targets(driver, 'nearest', 10, { n1: 9, n2: 2, n3: 5 })
     expect(seen.slice(0, 3).sort()).toEqual(['n1', 'n2', 'n3'])
     expect(new Set(seen.slice(3))).toEqual(new Set(['n2']))
   })
 
-  test('nearest: of the own zone, however fast others are', () => {
+  test('nearest prefers the client’s zone, however fast other replicas are', () => {
     const zoned = fakeMap([chain], { n1: 'east', n2: 'west', n3: 'west' })
     const driver = Driver.knowing(zoned, { zone: 'east', draw: () => 0.99 })
     expect(new Set(targets(driver, 'nearest', 5, { n1: 50, n2: 1 }))).toEqual(new Set(['n1']))
@@ -131,7 +131,7 @@ describe('read policies', () => {
 })
 
 describe('retries', () => {
-  test('NOT_SERVING: another replica at once, each once, then a pause', () => {
+  test('after NOT_SERVING, a read tries each other replica at once, and then pauses', () => {
     const driver = Driver.knowing(map)
     const id = driver.get()
     const asked: string[] = []
@@ -148,7 +148,7 @@ describe('retries', () => {
     expect(driver.ending(id)).toBe('open')
   })
 
-  test('a lost connection: another replica at once, and that one is avoided for a while', () => {
+  test('after a lost connection, a read tries another replica at once, and the first is avoided for a while', () => {
     const driver = Driver.knowing(map)
     const id = driver.get()
     const [first] = driver.takeRequests()
@@ -162,7 +162,7 @@ describe('retries', () => {
     expect(targets(driver, 'spread', 6)).toContain(first?.to)
   })
 
-  test('no reply in time: another replica; a late reply still counts', () => {
+  test('without a reply in time, a read tries another replica, but a late reply still counts', () => {
     const driver = Driver.knowing(map)
     const id = driver.get()
     const [first] = driver.takeRequests()
@@ -176,7 +176,7 @@ describe('retries', () => {
     if (second !== undefined) driver.answerRead(second) // this late answer is ignored
   })
 
-  test('the deadline ends it, naming what was tried', () => {
+  test('a read fails at its deadline, and names what was tried', () => {
     const driver = Driver.knowing(map)
     const id = driver.get({ timeoutMs: 500, key: 'user:42' })
     const [sent] = driver.takeRequests()
@@ -187,7 +187,7 @@ describe('retries', () => {
     )
   })
 
-  test('an answer of the wrong kind is none', () => {
+  test('a write reply to a read is ignored', () => {
     const driver = Driver.knowing(map)
     const id = driver.get()
     const [sent] = driver.takeRequests()
@@ -216,7 +216,7 @@ describe('session token', () => {
     expect(atLeast(driver, { consistency: { type: 'bounded-versions', maxVersions: 2 } })).toBe(500)
   })
 
-  test('an uncommitted seq is insisted on until nobody answers for it', () => {
+  test('weak reads demand an uncommitted seq, and fall back to the committed one after a timeout', () => {
     const driver = Driver.inSession(map, 100)
     driver.get({ consistency: weak })
     const [first] = driver.takeRequests()
@@ -244,7 +244,7 @@ describe('the map', () => {
     expect(driver.addresses.sort()).toEqual(['n1', 'n2', 'n3'])
   })
 
-  test('an address that answers late is let go, too', () => {
+  test('the connection to a seed address that answers late is closed, too', () => {
     const driver = new Driver()
     driver.step({ type: 'start' })
     const first = driver.takeOne()
@@ -266,7 +266,7 @@ describe('the map', () => {
     expect(driver.ending(id)).toBe('values')
   })
 
-  test('nobody answers: the request ends with its time, and was never sent', () => {
+  test('if no server sends a map, a request times out without being sent', () => {
     const driver = new Driver()
     driver.step({ type: 'start' })
     const [read, write] = [driver.get({ timeoutMs: 3_000 }), driver.put('k', 3_000)]
@@ -276,7 +276,7 @@ describe('the map', () => {
     expect(new Set(driver.take().map((sent) => sent.to))).toEqual(new Set(['@a', '@b']))
   })
 
-  test('it is taken chain by chain: the higher epoch wins', () => {
+  test('is merged chain by chain, and the higher epoch wins', () => {
     const two = (a: number, b: number, servers: [string, string]) =>
       fakeMap([
         fakeChain({ chain: 'c0', servers: [servers[0]], epoch: a, share: [0, 2] }),

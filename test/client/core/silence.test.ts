@@ -85,7 +85,7 @@ describe('hedged reads', () => {
     }
   })
 
-  test('a pause of the client itself is no silence', () => {
+  test('a pause of the client itself does not count as silence of a replica', () => {
     const driver = Driver.knowing(map)
     driver.get()
     driver.take()

@@ -72,7 +72,7 @@ describe('exactly-once sessions', () => {
     expect(driver.ending(id)).toBe('written')
   })
 
-  test('no reply in time: the map is asked for, and the same head tried again where it has not changed', () => {
+  test('without a reply in time, the client asks for the map, and retries at the head if that is unchanged', () => {
     const driver = Driver.inSession(map)
     const id = driver.put()
     const first = driver.takeOne()
@@ -171,7 +171,7 @@ describe('without sessions', () => {
     expect(driver.ending(id)).toBe('open')
   })
 
-  test('no reply: it waits for its whole time, because it may not be tried again', () => {
+  test('a write without a reply waits until its deadline, because it may not be retried', () => {
     const driver = Driver.knowing(map, { exactlyOnce: false })
     const id = driver.put('k', 5_000)
     driver.take()
@@ -227,7 +227,7 @@ describe('redirects and errors', () => {
     expect(driver.ending(id)).toBe('OVERLOADED definite')
   })
 
-  test('an error that says never is the end, definite where no earlier try is in doubt', () => {
+  test('an error that forbids retries ends the write, as definite unless an earlier try is in doubt', () => {
     const driver = Driver.inSession(map)
     const clean = driver.put()
     driver.fails(driver.takeOne(), 'TOO_LARGE')
@@ -297,7 +297,7 @@ describe('bounds and closing', () => {
     expect([bytes.put(), bytes.put()].map((id) => bytes.ending(id))).toEqual(['open', 'OVERLOADED definite'])
   })
 
-  test('close: what was sent is in doubt, what only waited is not', () => {
+  test('close ends sent writes as indefinite, and waiting writes as definite', () => {
     const driver = Driver.inSession(map, 100, { limits: { sessionWindowMax: 1 } })
     const [sent, queued, read] = [driver.put(), driver.put(), driver.get()]
     driver.step({ type: 'close' })
@@ -339,7 +339,7 @@ describe('slots that move', () => {
     return { driver, id }
   }
 
-  test('WRONG_CHAIN with an earlier try in doubt: the chain that was asked first tells what became of it', () => {
+  test('after WRONG_CHAIN, the client asks the first chain for the outcome of an earlier try', () => {
     const { driver, id } = inDoubt()
     expect(driver.written(60)).toMatchObject({
       to: 'n1',
@@ -358,7 +358,7 @@ describe('slots that move', () => {
     expect(driver.ending(id)).toBe('written')
   })
 
-  test('keys that were moved apart under a try in doubt: it ends only when its chain has told', () => {
+  test('a write in doubt whose keys were moved apart ends only when its first chain reports the outcome', () => {
     const driver = Driver.inSession(before)
     // The keys `k` and `a` belong to the slots 7629 and 15495.
     const writes = ['k', 'a'].map((key) => ({ type: 'delete', key: asKey(key) }) as const)

@@ -63,7 +63,7 @@ describe('ready file (ZooKeeper §2.3)', () => {
     () => writer.create(`${path}/ready`, null),
   ]
 
-  test('the reader sees old or new or nothing, wherever the writer comes between its requests', async () => {
+  test('the reader sees the old configuration, the new one or none, in every interleaving with the writer', async () => {
     const seen = { old: 0, new: 0, nothing: 0 }
     // The reader makes four requests: it checks `ready`, lists the children, reads `a`, and reads `b`. The
     // writer runs `first` of its steps before the reader starts. It continues up to step `last` just before
@@ -93,7 +93,7 @@ describe('ready file (ZooKeeper §2.3)', () => {
 })
 
 describe('one transaction', () => {
-  test('the reader sees old or new, wherever the writer comes between its requests', async () => {
+  test('the reader sees the old configuration or the new one, in every interleaving with the writer', async () => {
     for (let position = 0; position < 5; position++) {
       const path = `/once/${position}`
       await publishAtOnce(writer, path, parts('old'))
@@ -104,7 +104,7 @@ describe('one transaction', () => {
     }
   })
 
-  test('two writers: one after the other, and parts that are named no more are gone', async () => {
+  test('two writers take effect one after the other, and parts that are no longer named are deleted', async () => {
     await publishAtOnce(writer, '/two', { a: '0', b: '0', c: '0' })
     const other = world.client()
     await Promise.all([publishAtOnce(writer, '/two', parts('1')), publishAtOnce(other, '/two', parts('2'))])
@@ -115,7 +115,7 @@ describe('one transaction', () => {
 
 // This test kills the leader, so it must run last. The clients of the tests above know only one coordinator
 // each, and could not move to another.
-test('a reader that waits gets the next whole one; the leader dies in between', async () => {
+test('a waiting reader gets the next whole configuration, although the leader dies', async () => {
   await publishWithReady(writer, '/service', parts('one'))
   const everybody = world.client()
   const seen: string[] = []

@@ -22,7 +22,7 @@ afterAll(() => world.stop())
 const text = (data: Uint8Array | null | undefined) => new TextDecoder().decode(data ?? new Uint8Array(0))
 
 describe('compare-and-set', () => {
-  test('of many who add at the same time while the leader dies, each acknowledged one counts once', async () => {
+  test('each acknowledged addition counts once, while many clients add and the leader dies', async () => {
     const clients = world.clients(4)
     let acknowledged = 0
     let unknown = 0
@@ -49,7 +49,7 @@ describe('compare-and-set', () => {
     expect(new Set(sums).size, 'no two saw the same sum').toBe(sums.length)
   })
 
-  test('the reply to a write is lost: nobody says that it was done, or not, without knowing', async () => {
+  test('if the reply to a write is lost, the recipe reports no outcome that it does not know', async () => {
     const mortal = world.mortal()
     await addTo(mortal.client, '/lost')
     let calls = 0
@@ -83,7 +83,7 @@ test('rendezvous (ZooKeeper §2.4): workers that start before the master find it
   await expect(off).rejects.toMatchObject({ code: 'NO_NODE' })
 })
 
-test('group membership (ZooKeeper §2.4): who dies is out when its session ends', async () => {
+test('group membership (ZooKeeper §2.4): a dead member is removed when its session ends', async () => {
   const mortal = world.mortal({ sessionTimeoutMs: 500 })
   const [steady, watcher] = world.clients(2) as [CoordinatorClient, CoordinatorClient]
   let members: readonly string[] = []
@@ -126,7 +126,7 @@ test('double barrier (ZooKeeper §2.4): all begin together and end together, rou
   expect(entered).toEqual([4, 4, 4])
 })
 
-test('double barrier: the others leave without one who dies inside', async () => {
+test('double barrier: the others can leave if a participant dies inside', async () => {
   const mortal = world.mortal({ sessionTimeoutMs: 500 })
   const [a, b] = world.clients(2) as [CoordinatorClient, CoordinatorClient]
   // The client that will be killed (`doomed`) enters the barrier first. When the other clients leave, they
@@ -145,7 +145,7 @@ test('double barrier: the others leave without one who dies inside', async () =>
   await Promise.all(again.map((inside) => inside.leave()))
 })
 
-test('queue: in order, and what a dead taker had begun is taken again', async () => {
+test('queue: items come in order, and the unfinished item of a dead consumer is taken again', async () => {
   const mortal = world.mortal({ sessionTimeoutMs: 500 })
   const [producer, taker] = world.clients(2) as [CoordinatorClient, CoordinatorClient]
   for (const word of ['one', 'two', 'three']) await enqueue(producer, '/queue', word)
@@ -172,7 +172,7 @@ test('queue: in order, and what a dead taker had begun is taken again', async ()
   expect(text((await dequeue(taker, '/queue')).data)).toBe('three')
 })
 
-test('queue: no item is lost or done twice by those who live, while the leader dies and replies are lost', async () => {
+test('queue: live consumers lose and repeat no item, while the leader dies and replies are lost', async () => {
   const producer = world.mortal()
   const takers = world.clients(3)
   const done: string[] = []

@@ -56,7 +56,7 @@ const WAITING: Readonly<Record<string, Recipe>> = {
 }
 
 test.each(Object.entries(MAKING))(
-  '%s: nothing is left, whenever it is given up, also where a reply is lost',
+  '%s leaves no znode whenever it is aborted, even if a reply is lost',
   async (_, recipe) => {
     const mortal = world.mortal()
     const { client } = mortal
@@ -84,7 +84,7 @@ test.each(Object.entries(MAKING))(
 )
 
 test.each(Object.entries(WAITING))(
-  '%s: who gives up goes on, although no coordinator says a word',
+  '%s returns at an abort, although no coordinator answers',
   async (_, recipe) => {
     const client = openCoordinatorClient(
       { servers: '127.0.0.1:1', sessionTimeoutMs: 3_600_000 },

@@ -60,14 +60,14 @@ async function contend(acquire: Acquire, path: string, count: number) {
 }
 
 describe('locks (ZooKeeper §2.4)', () => {
-  test('without herd: the end of one wakes one, first come first served', async () => {
+  test('the lock without a herd wakes one waiter at each release, in order of arrival', async () => {
     const { wakeUps, order } = await contend(acquireLock, '/locks/fair', 12)
     console.log(`lock without herd: 11 waiters, ${wakeUps} wake-ups`)
     expect(wakeUps).toBe(11)
     expect(order).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11])
   })
 
-  test('simple: the end of one wakes all who wait', async () => {
+  test('the simple lock wakes all waiters at each release', async () => {
     await world.client().ensurePath('/locks')
     const { wakeUps, order } = await contend(acquireSimpleLock, '/locks/simple', 12)
     console.log(`simple lock: 11 waiters, ${wakeUps} wake-ups, of which 11 could go on`)
@@ -112,7 +112,7 @@ describe('locks (ZooKeeper §2.4)', () => {
     await second.release()
   })
 
-  test('a holder dies: the next one has it with a greater token; the dead one hears of it as soon as it can', async () => {
+  test('if a holder dies, the next one gets a greater token, and the old one learns of its loss', async () => {
     const mortal = world.mortal({ sessionTimeoutMs: 500 })
     const first = await acquireLock(mortal.client, '/locks/dead')
     const next = acquireLock(world.client(), '/locks/dead')
@@ -127,7 +127,7 @@ describe('locks (ZooKeeper §2.4)', () => {
     await lock.release()
   })
 
-  test('an operator deletes its znode: the holder is told', async () => {
+  test('a holder is told when an operator deletes its znode', async () => {
     const [client, operator] = world.clients(2)
     if (client === undefined || operator === undefined) throw new Error('nobody')
     const lock = await acquireLock(client, '/locks/deleted')
@@ -136,7 +136,7 @@ describe('locks (ZooKeeper §2.4)', () => {
     await lock.release()
   })
 
-  test('whoever waits no longer leaves the line', async () => {
+  test('a waiter that aborts leaves the queue', async () => {
     const [client, other] = world.clients(2)
     if (client === undefined || other === undefined) throw new Error('nobody')
     const lock = await acquireLock(client, '/locks/impatient')
@@ -149,7 +149,7 @@ describe('locks (ZooKeeper §2.4)', () => {
     await lock.release()
   })
 
-  test('the leader of the ensemble dies while they wait: everybody has it, one after the other', async () => {
+  test('every waiter gets the lock in sequence, although the leader of the ensemble dies', async () => {
     const clients = world.clients(5)
     let inside = 0
     let done = 0

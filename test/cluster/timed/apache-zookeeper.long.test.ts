@@ -30,7 +30,7 @@ const SESSION_TIMEOUT_MS = 3000
 const SECRET = 'of these servers alone'
 
 test(
-  'data servers, a manager and clients with Apache ZooKeeper as the ensemble, of which a member and then its leader dies, and a data server',
+  'a cluster on Apache ZooKeeper survives the deaths of a follower, the leader and a data server',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withApacheZooKeeper({ tickMs: TICK_MS }, (zookeeper) =>
@@ -43,7 +43,7 @@ test(
             return statuses.filter((status) => status?.replicas[0]?.isLeaseValid === true).length
           }
           const load = await ClusterLoad.start(test)
-          await until('every lease lives', async () => (await leased()) === 3)
+          await until('every lease is valid', async () => (await leased()) === 3)
           await load.progress()
           load.cut('undisturbed')
 
@@ -62,7 +62,7 @@ test(
           await zookeeper.kill(await zookeeper.leader())
           cluster.process(tail).start()
           await cluster.untilWhole()
-          await until('every lease lives', async () => (await leased()) === 3)
+          await until('every lease is valid', async () => (await leased()) === 3)
           await load.progress()
           load.cut('the leader of ZooKeeper is dead, the data server is back')
           await fencedWrites(test)

@@ -39,7 +39,7 @@ test(
 
       await Promise.all(cluster.coordinators.map((process) => process.kill()))
       const epoch = (await cluster.chain())?.epoch
-      await until('no lease lives', async () => (await leases(test)) === 0)
+      await until('no lease is valid', async () => (await leases(test)) === 0)
       const before = await barriers(test)
       await load.progress(300)
       expect(await barriers(test)).toBeGreaterThan(before)
@@ -50,7 +50,7 @@ test(
       expect((await cluster.chain())?.epoch).toBe(epoch)
 
       for (const process of cluster.coordinators) process.start()
-      await until('every lease lives', async () => (await leases(test)) === 3)
+      await until('every lease is valid', async () => (await leases(test)) === 3)
       await cluster.untilWhole()
       await load.progress()
       load.cut('coordinators are back')

@@ -13,40 +13,43 @@ async function open(port: number): Promise<RedisWire> {
   return wire
 }
 
-test('pipelines of ZINTERCARD in a set of 100,000', { timeout: STORY_TIMEOUT_MS }, () =>
-  withCluster(CLUSTER, async ({ cluster }) => {
-    const port = cluster.redisPort(await memberAt(cluster, 'head'))
-    const other = await open(port)
-    for (let from = 0; from < MEMBERS; from += 1000)
-      await other.ask('ZADD', 'z', ...numbers(1000).flatMap((i) => [`${from + i}`, `m${from + i}`]))
-    const before = await cluster.chain()
-    for (const [connections, count] of [
-      [1, 400],
-      [40, 10],
-    ] as const) {
-      const wires = await Promise.all(numbers(connections).map(() => open(port)))
-      let [begun, answered] = [0, 0]
-      const all = wires.map(async (wire) => {
-        const limits = numbers(count).map((i) => MEMBERS / 2 + i)
-        const requests = limits.map((limit) => ['ZINTERCARD', '1', 'z', 'LIMIT', `${limit}`])
-        wire.send(Buffer.concat([['PING'], ...requests].map(encodeRequest)))
-        await wire.reply()
-        begun++
-        for (const limit of limits) {
-          expect(await wire.reply()).toBe(`:${limit}\r\n`)
-          answered++
-        }
-      })
-      await expect.poll(() => begun, { timeout: 60_000 }).toBeGreaterThan(0)
-      expect(await other.ask('SET', 'other', 'value')).toBe('+OK\r\n')
-      expect(answered).toBeLessThan((connections * count) / 2)
-      await Promise.all(all)
-    }
-    expect(await cluster.chain()).toMatchObject({ epoch: before?.epoch, members: before?.members })
-  }),
+test(
+  'pipelines of ZINTERCARD on 100,000 members neither block another client nor change the chain',
+  { timeout: STORY_TIMEOUT_MS },
+  () =>
+    withCluster(CLUSTER, async ({ cluster }) => {
+      const port = cluster.redisPort(await memberAt(cluster, 'head'))
+      const other = await open(port)
+      for (let from = 0; from < MEMBERS; from += 1000)
+        await other.ask('ZADD', 'z', ...numbers(1000).flatMap((i) => [`${from + i}`, `m${from + i}`]))
+      const before = await cluster.chain()
+      for (const [connections, count] of [
+        [1, 400],
+        [40, 10],
+      ] as const) {
+        const wires = await Promise.all(numbers(connections).map(() => open(port)))
+        let [begun, answered] = [0, 0]
+        const all = wires.map(async (wire) => {
+          const limits = numbers(count).map((i) => MEMBERS / 2 + i)
+          const requests = limits.map((limit) => ['ZINTERCARD', '1', 'z', 'LIMIT', `${limit}`])
+          wire.send(Buffer.concat([['PING'], ...requests].map(encodeRequest)))
+          await wire.reply()
+          begun++
+          for (const limit of limits) {
+            expect(await wire.reply()).toBe(`:${limit}\r\n`)
+            answered++
+          }
+        })
+        await expect.poll(() => begun, { timeout: 60_000 }).toBeGreaterThan(0)
+        expect(await other.ask('SET', 'other', 'value')).toBe('+OK\r\n')
+        expect(answered).toBeLessThan((connections * count) / 2)
+        await Promise.all(all)
+      }
+      expect(await cluster.chain()).toMatchObject({ epoch: before?.epoch, members: before?.members })
+    }),
 )
 
-test('endless scripts of a native client, 30 at once', { timeout: STORY_TIMEOUT_MS }, () =>
+test('the chain survives 30 endless scripts of a native client at once', { timeout: STORY_TIMEOUT_MS }, () =>
   withCluster(CLUSTER, async ({ cluster, connect }) => {
     await cluster.untilWhole()
     const [client, before] = [await connect({ timeoutMs: 60_000 }), await cluster.chain()]

@@ -3,7 +3,7 @@ import { STORY_TIMEOUT_MS, withCluster } from '../../support/cluster.ts'
 import { startNatsServer } from '../../support/nats-server.ts'
 import { killEachMember, SESSION_TIMEOUT_MS } from './kill-story.ts'
 
-test('over a broker: the same deaths, and the broker’s own, lose nothing', {
+test('over NATS, the deaths of servers and of the broker lose nothing', {
   timeout: STORY_TIMEOUT_MS,
 }, async () => {
   const nats = await startNatsServer()

@@ -83,7 +83,7 @@ describe('one manager', () => {
     expect(zk.text(path)).toBe(foreign)
   })
 
-  test('founds the cluster, creates chains, replaces who dies, empties who is drained', async () => {
+  test('founds the cluster, creates chains, replaces dead servers, and empties drained ones', async () => {
     const manager = manage('m1', 2)
     for (const id of ['n1', 'n2', 'n3']) await serve(id)
     await until(() => chain('c0'), 'n1 n2 n3')

@@ -152,10 +152,10 @@ test('without a spare, heads are spread by themselves, and all members go on ser
 })
 
 test.each([
-  ['two large chains on one server part', { c0: 9e9, c1: 1e9, c2: 9e9 }, 1],
+  ['two large chains on one server are separated', { c0: 9e9, c1: 1e9, c2: 9e9 }, 1],
   ['chains of about one size stay', { c0: 9e9, c1: 8e9, c2: 9e9 }, 0],
   ['small chains stay', { c0: 9e6, c1: 1e6, c2: 9e6 }, 0],
-])('where members are even, bytes count: %s', (_, bytes, moves) => {
+])('if the numbers of members are even, balancing goes by bytes: %s', (_, bytes, moves) => {
   const world = new World({ seed: 7, serverCount: 2, chainCount: 3, replicationFactor: 1 })
   for (const server of world.servers) world.register(server)
   rounds(world, 60)

@@ -122,19 +122,19 @@ describe('ServingNeverEmpty', () => {
 })
 
 describe('evidence that does not count', () => {
-  test('against an earlier incarnation', () => {
+  test('a report against an earlier incarnation is ignored', () => {
     const old = { n3: { state: 'refuses', incarnation: asIncarnation(0) } } as const
     expect(first({ servers: three, chain, health: [health('n1', old)] })).toMatch(/^nothing/)
   })
 
-  test('of a spare alone', () => {
+  test('a report that only a spare makes is ignored', () => {
     const reports = [health('n4', { n1: 'refuses', n2: 'silent' })]
     expect(first({ servers: four, chain, health: reports })).toMatch(/^nothing/)
   })
 })
 
 describe('joiners, newcomers and spares', () => {
-  test('a joiner that is cut off from a member goes, whoever accuses', () => {
+  test('a joiner that is cut off from a member is dropped, whichever of them reports it', () => {
     const sketch = { servers: three, chain: config(5, 'n1 n2', 'n3') }
     expect(first({ ...sketch, health: [health('n3', { n2: 'silent' })] })).toBe('500 ms, cancel-join: n1 n2')
     expect(first({ ...sketch, health: [health('n2', { n3: 'refuses' })] })).toBe('0 ms, cancel-join: n1 n2')

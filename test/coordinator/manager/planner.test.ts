@@ -20,7 +20,7 @@ function laid(sketch: ViewSketch) {
 }
 
 describe('creation', () => {
-  test('waits for further servers where they could make a difference, anew with each that comes', () => {
+  test('waits for further servers if they could matter, and starts the wait again with each new one', () => {
     const inA = ['n1', 'n2', 'n3'].map((id) => server(id, { zone: 'a' }))
     const state = newPlannerState()
     expect(next({ servers: inA }, state)).toMatch(/^nothing: c0 waits a moment for more servers/)
@@ -87,7 +87,7 @@ describe('creation', () => {
     for (const [i, [first]] of slots.entries()) if (i > 0) expect(first).toBe((slots[i - 1]?.[1] ?? 0) + 1)
   })
 
-  test('never over data that somebody holds: the coordinator has lost its tree', () => {
+  test('creates no chain whose data a server holds, as after the coordinators have lost their tree', () => {
     const servers = [...three, server('n4', { holds: { c0: { epoch: 3, last: 9 } } })]
     expect(next({ servers })).toMatch(
       /^nothing: c0 has no configuration, but n4 holds data.*coordinator recover/,
@@ -98,20 +98,20 @@ describe('creation', () => {
 describe('OneCluster: servers with data of another cluster', () => {
   const unknownServer = server('n4', { clusterId: 'y' })
 
-  test('get no chain, whoever else is there', () => {
+  test('get no chain, whichever other servers are there', () => {
     expect(next({ servers: [server('n1'), server('n2'), unknownServer] })).toMatch(
       /^nothing: n4 holds data of cluster "y"/,
     )
     expect(next({ servers: [...three, unknownServer], factor: 4 })).toMatch(/^nothing: n4 holds data/)
   })
 
-  test('are no spares, and no members that live', () => {
+  test('count neither as spares nor as live members', () => {
     const servers = [server('n1'), server('n2'), unknownServer]
     expect(next({ servers, chain: config(4, 'n1 n2') })).toMatch(/^nothing: n4 holds data/)
     expect(next({ servers, chain: config(4, 'n1 n2 n4') })).toBe('leave: n1 n2 n4-')
   })
 
-  test('one whose registration does not say whose it is counts as ours', () => {
+  test('do not include a server whose registration names no cluster', () => {
     const { clusterId: _, ...unnamed } = server('n3')
     expect(next({ servers: [server('n1'), server('n2'), unnamed], chain: config(4, 'n1 n2') })).toBe(
       'join: n1 n2 +n3',
@@ -130,7 +130,7 @@ describe('a tree that is older than what servers have seen: its coordinators wer
       )
   })
 
-  test('whoever was no member of the newer epoch knows of it all the same', () => {
+  test('is also noticed through a spare that has seen the newer epoch', () => {
     const spare = { ...server('n3'), seen: { c0: asEpoch(5) } }
     const back = server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })
     expect(next({ servers: [back, spare], chain: config(4, 'n1 n2') })).toMatch(
@@ -147,7 +147,7 @@ describe('zones that are not used as they could be', () => {
       ({ reason }) => reason,
     )
 
-  test('are told, with what to do, as long as it is so', () => {
+  test('are reported with a remedy for as long as that lasts', () => {
     expect(crowded('n1 n2 n3')).toEqual([
       'c0 has its members in 1 of 3 zones that it could use; catenary rebalance moves some of them',
     ])
@@ -156,7 +156,7 @@ describe('zones that are not used as they could be', () => {
     expect(crowded('n1 n4 n5')).toEqual([])
   })
 
-  test('are nothing to be told where there is no other zone, or the chain is short of members anyway', () => {
+  test('are not reported if there is no other zone, or the chain is short of members anyway', () => {
     expect(crowded('n1 n2 n3', servers.slice(0, 3))).toEqual([])
     expect(crowded('n1 n2 n3', servers, ['n4', 'n5'])).toEqual([])
     expect(crowded('n1 n2')).toEqual([])
@@ -175,7 +175,7 @@ describe('members that are gone', () => {
     expect(next({ ...alone, chain: config(5, 'n1- n2 n3-') })).toBe('drop-gone: n2')
   })
 
-  test('also those that are registered in another incarnation, which may join again at once', () => {
+  test('include those that are registered in another incarnation, which may join again at once', () => {
     const [state, all] = [newPlannerState(), [server('n1', { incarnation: 2 }), ...servers]]
     expect(next({ servers: all, chain }, state)).toBe('leave: n1- n2 n3')
     expect(next({ servers: all, chain: marked }, state)).toBe('drop-gone: n2 n3')
@@ -245,7 +245,7 @@ describe('members that are gone', () => {
     expect(next({ ...stuck, nowMs: 112_000 }, state)).toBe('drop-gone: n2 n3')
   })
 
-  test('make the last one stay, although it was asked to leave', () => {
+  test('make the last live member stay, although it was asked to leave', () => {
     expect(next({ servers: [server('n2')], chain: config(4, 'n1- n2-') })).toBe('stay: n1- n2')
   })
 })
@@ -253,7 +253,7 @@ describe('members that are gone', () => {
 describe('ServingNeverEmpty: all serving members are gone', () => {
   const chain = config(4, 'n1 n2 n3*')
 
-  test('nobody returned: nothing changes', () => {
+  test('nothing changes until a member returns', () => {
     expect(next({ servers: [], chain })).toBe(
       'nothing: c0 is down: it waits for n1 or n2 to return with its data',
     )
@@ -266,7 +266,7 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
     expect(next({ servers: [back], chain, aloneAfterMs: 0 })).toBe('return: n2@2')
   })
 
-  test('the most advanced of several', () => {
+  test('the most advanced of several returning members is chosen', () => {
     const backs = [
       server('n1', { incarnation: 2, holds: { c0: { epoch: 3, last: 99 } } }),
       server('n2', { incarnation: 2, holds: { c0: { epoch: 4, last: 8 } } }),
@@ -274,7 +274,7 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
     expect(next({ servers: backs, chain })).toBe('return: n2@2')
   })
 
-  test('not a wiped directory, nor one that was never a member’s, nor one from the future', () => {
+  test('a server is not chosen if its directory is wiped, was never a member’s, or has a future epoch', () => {
     for (const holds of [{}, { c0: { epoch: 0, last: 5 } }, { c0: { epoch: 9, last: 5 } }]) {
       expect(next({ servers: [server('n1', { incarnation: 2, holds })], chain })).toMatch(
         /^nothing: c0.*n1 (is back, but|has seen a newer epoch)/,
@@ -282,12 +282,12 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
     }
   })
 
-  test('not one that cannot read its log', () => {
+  test('a server that cannot read its log is not chosen', () => {
     const back = server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 8, unreadable: 7 } } })
     expect(next({ servers: [back], chain })).toMatch(/n1 is back, but cannot read entry 7 of its log/)
   })
 
-  test('a new manager waits before it chooses among several, not for the only one', () => {
+  test('a new manager waits before it chooses among several members, but not if there is only one', () => {
     const back = server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 8 } } })
     expect(next({ servers: [back], chain, electedAtMs: 99_000, aloneAfterMs: 0 })).toMatch(
       /^nothing: c0 is down: n1 may return/,
@@ -295,7 +295,7 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
     expect(next({ servers: [back], chain: config(4, 'n1'), electedAtMs: 99_000 })).toBe('return: n1@2')
   })
 
-  test('one that was handed off to is marked first, and carries on', () => {
+  test('a newcomer that has received the handoff is marked first, and continues the chain', () => {
     const state = newPlannerState()
     expect(next({ servers: [server('n3')], chain, reports: [report('n3', 4, 'serving')] }, state)).toBe(
       'serve: n1 n2 n3',
@@ -387,7 +387,7 @@ describe('leaving', () => {
     )
   })
 
-  test('without a spare it stays, unless the operator forces it; a registration that says so counts as a drain', () => {
+  test('without a spare a drained member stays unless it is forced out, and a registration can ask for a drain', () => {
     const chain = config(5, 'n1 n2 n3')
     expect(next({ servers: three, drains: ['n2'], chain })).toMatch(
       /^nothing.*there is no spare server.*until 3 others do/,
@@ -412,14 +412,14 @@ describe('leaving', () => {
     expect(next({ servers, drains, chain, nowMs: 105_000 }, state)).toBe('join: n1 n2 n3 +n4')
   })
 
-  test('the last one that serves stays', () => {
+  test('the last serving member stays', () => {
     expect(next({ servers: [server('n1')], drains: ['n1'], chain: config(5, 'n1') })).toMatch(/^nothing/)
     const chain = config(6, 'n1 n2-')
     const gone = { servers: [server('n2')], chain, electedAtMs: 99_000, reports: [report('n2', 6, 'left')] }
     expect(next(gone)).toBe('stay: n1- n2')
   })
 
-  test('one that serves and fails leaves in two steps, too', () => {
+  test('a serving member that fails also leaves in two steps', () => {
     const chain = config(5, 'n1 n2 n3')
     expect(next({ servers: three, chain, reports: [report('n3', 5, 'failed')] })).toBe('leave: n1 n2 n3-')
     expect(
@@ -483,15 +483,15 @@ describe('at rest: only a change of the tree can change the next plan', () => {
   }
   const whole = { servers: three, chain: config(4, 'n1 n2 n3') }
 
-  test('a whole chain', () => {
+  test('the planner rests if the chain is whole', () => {
     expect(rests(whole)).toBe(true)
   })
 
-  test('not in the grace after an election', () => {
+  test('the planner does not rest in the grace period after an election', () => {
     expect(rests({ ...whole, nowMs: 7_000, electedAtMs: 2_000 })).toBe(false)
   })
 
-  test('not where somebody is suspected, waits to join again, or is waited for', () => {
+  test('the planner does not rest while a server is suspected, waits to join again, or is waited for', () => {
     expect(rests({ ...whole, reports: [report('n1', 4, 'serving', 'n2')] })).toBe(false)
     const state = newPlannerState()
     state.backoffs.set('c0/n4', 100_001)

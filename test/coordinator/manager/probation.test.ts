@@ -27,7 +27,7 @@ function afterSlowness(): PlannerState {
 }
 
 describe('probation', () => {
-  test('a killed server has none', () => {
+  test('does not apply to a killed server', () => {
     const state = newPlannerState()
     next({ ...whole, health: [health('n1', { n3: 'refuses' })] }, state)
     expect(next(short, state)).toBe('join: n1 n2 +n3')
@@ -114,7 +114,7 @@ describe('two slow members', () => {
     health('n4'),
   ]
 
-  test('do not shield each other from a quick spare', () => {
+  test('do not prevent each other from being replaced by a quick spare', () => {
     expect(first({ ...whole, servers: four, health: healthWith(1) })).toBe('2000 ms, demote: n1 n2- n3')
   })
 

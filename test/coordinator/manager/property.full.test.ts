@@ -1,5 +1,5 @@
 import { test } from 'vitest'
 import { checkRandomRuns } from './random-runs.ts'
 
-test('ServingNeverEmpty, TwoServeOn, HandoffBeforeServing, order, epochs, leases; then every chain becomes whole, with its sites in order', () =>
+test('random runs keep ServingNeverEmpty, TwoServeOn, HandoffBeforeServing, order, epochs and leases, and end with whole chains in site order', () =>
   checkRandomRuns(100))

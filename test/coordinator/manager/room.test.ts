@@ -45,7 +45,7 @@ test('a join that replaces a member goes on while the room of that member comes 
   }
 })
 
-test('it returns only with clearly more room than it left with, after it has caught up', () => {
+test('a full member returns only with clearly more room than it left with, after it has caught up', () => {
   const beside = (n3: ServerRegistration) => joins(ample('n1'), ample('n2'), n3)
   expect(beside(withSpace('n3', 'enough', 30, 1000))).toEqual(STAYS_OUT)
   expect(beside(withSpace('n3', 'enough', 60, 1000))).toEqual(JOINS)
@@ -53,7 +53,7 @@ test('it returns only with clearly more room than it left with, after it has cau
   expect(beside(withSpace('n3', 'ample', 900))).toEqual(STAYS_OUT)
 })
 
-test('it returns if the chain has shrunk, although its old copy still fills its disk', () => {
+test('a full member returns if the chain has shrunk, although its old copy still fills its disk', () => {
   expect(joins(ample('n1'), ample('n2'), withSpace('n3', 'full', -5, 1500))).toEqual(STAYS_OUT)
   expect(joins(ample('n1'), ample('n2'), withSpace('n3', 'full', -5, 3000))).toEqual(JOINS)
 })

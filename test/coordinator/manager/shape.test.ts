@@ -28,12 +28,12 @@ describe('more or fewer members', () => {
     expect(next({ servers: five, chain, drains: ['n2'] })).toBe('leave: n1 n2- n3 n4 n5')
   })
 
-  test('those stay that use most zones', () => {
+  test('the members that cover the most zones stay', () => {
     const zones = ['a', 'b', 'b', 'c'].map((zone, i) => server(`n${i + 1}`, { zone }))
     expect(next({ servers: zones, chain: config(9, 'n1 n2 n3 n4') })).toBe('leave: n1 n2 n3- n4')
   })
 
-  test('one that was not needed may come back at once', () => {
+  test('a member that left as surplus may come back at once', () => {
     const state = newPlannerState()
     expect(next({ servers: five, chain: config(9, 'n1 n2 n3 n4') }, state)).toBe('leave: n1 n2 n3 n4-')
     const left = { servers: five, chain: config(10, 'n1 n2 n3 n4-'), reports: [report('n4', 10, 'left')] }

@@ -174,7 +174,7 @@ describe('a lost site', () => {
 })
 
 test.each(['', 'a', 'a:0', 'a:1,a:2', 'a:1,', ':1', 'a b:1', 'a:1.5', 'a:-1'])(
-  '"%s" is no placement',
+  'the malformed placement "%s" is refused',
   (text) => {
     expect(placementFromText(text)).toBeNull()
   },

@@ -109,7 +109,7 @@ describe('moves of slots', () => {
     ])
   })
 
-  test('it ends once every member has all on its disk, as it was given up in this very epoch', () => {
+  test('a move ends once every member has stored the slots as they were given up in the current epoch', () => {
     const configs = [chain(C0, [LOW], under), chain(C1, [HIGH], under)]
     const withReports = (...reports: ReplicaReport[]) => planned(viewOf(configs, { reports }))
     expect(withReports(took('n1', 5))).toEqual([])
@@ -119,7 +119,7 @@ describe('moves of slots', () => {
     ])
   })
 
-  test('it waits for the disks of the old chain, which hold the results of the writes', () => {
+  test('a move waits for the disks of the old chain, which hold the results of the writes', () => {
     const configs = [chain(C0, [LOW], under), chain(C1, [HIGH], under)]
     const reports = [took('n1', 5), took('n2', 5)]
     expect(planned(viewOf(configs, { reports, ofSource: [took('n1', 5)] }))).toEqual([])
@@ -240,7 +240,7 @@ describe('a move that makes no progress', () => {
     return { next, untilProposal }
   }
 
-  test('is told from a long one', () => {
+  test('is distinguished from a move that only takes long', () => {
     const { next } = manager()
     for (let steps = 1; steps < 200; steps++)
       expect(next(copied(steps))).toMatchObject({ proposals: [], waiting: [], move: { copiedBytes: 4096 } })

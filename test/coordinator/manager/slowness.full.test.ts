@@ -14,7 +14,7 @@ describe('a slow member', () => {
     [51, /^80[05]0 ms, demote: n1 n2- n3/],
     [101, /^40[05]0 ms, demote/],
     [5_000, /^20[05]0 ms, demote/],
-  ])('goes the sooner, the worse it is: syncs of %i ms', (syncMs, expected) => {
+  ])('leaves sooner the slower it is: syncs of %i ms', (syncMs, expected) => {
     const reports = [health('n1'), slowDisk('n2', syncMs), health('n3')]
     expect(first({ servers: three, chain, health: reports })).toMatch(expected)
   })
@@ -78,7 +78,7 @@ describe('a slow member', () => {
     expect(first(sketch)).toMatch(/leave: n1- n2$/)
   })
 
-  test('decides who is surplus only once that is proven', () => {
+  test('is chosen as surplus only once its slowness is proven', () => {
     const sketch = { servers: four, chain: config(5, 'n1 n2 n3 n4'), health: [slowDisk('n2', 101)] }
     expect(first(sketch)).toMatch(/^40[05]0 ms, demote: n1 n2- n3 n4$/)
   })
@@ -221,10 +221,13 @@ function demotionsIn(seconds: number, trouble: Trouble, count: number): { who: n
   return demotions
 }
 
-test.each(Object.entries(TROUBLES))('only the guilty are demoted, within 10 s: %s', (_, trouble) => {
-  for (const count of [3, 4]) {
-    const demotions = demotionsIn(trouble.seconds ?? 60, trouble, count)
-    expect(demotions.filter(({ who }) => !trouble.guilty.includes(who))).toEqual([])
-    if (trouble.guilty.length > 0) expect(demotions[0]?.second).toBeLessThan(10)
-  }
-})
+test.each(Object.entries(TROUBLES))(
+  'only the members that cause the delay are demoted, within 10 s: %s',
+  (_, trouble) => {
+    for (const count of [3, 4]) {
+      const demotions = demotionsIn(trouble.seconds ?? 60, trouble, count)
+      expect(demotions.filter(({ who }) => !trouble.guilty.includes(who))).toEqual([])
+      if (trouble.guilty.length > 0) expect(demotions[0]?.second).toBeLessThan(10)
+    }
+  },
+)

@@ -12,12 +12,12 @@ const [N1, N2] = [server('n1', { incarnation: 2 }), server('n2', { incarnation: 
 const next = (chain: ChainConfig, servers = [N1, N2]) =>
   planClusterChanges(view({ chain, servers })).proposals.map((proposal) => show(proposal.config))
 
-test('it begins anew once all of them are back without it', () => {
+test('an unused chain is created again once all its members are back without its data', () => {
   expect(next(ADDED, [N1])).toEqual([])
   expect(next(ADDED)).toEqual(['n1@2'])
 })
 
-test('a member that has it goes first', () => {
+test('a member that has the data of an unused chain is preferred', () => {
   expect(next(ADDED, [N1, server('n2', { incarnation: 2, holds: { c0: { epoch: 1, last: 3 } } })])).toEqual([
     'n2@2',
   ])
@@ -28,6 +28,6 @@ test('a chain that has or had slots waits for the operator', () => {
   expect(next({ ...ADDED, moved: { number: 1, with: C0 }, givenUpTo: 7 })).toEqual([])
 })
 
-test('a move to it that was undone does not count as having had slots', () => {
+test('a cancelled move to a chain does not count as that chain having had slots', () => {
   expect(next({ ...ADDED, moved: { number: 1, with: C0 } })).toEqual(['n1@2'])
 })

@@ -27,7 +27,7 @@ function open(): CoordinatorClient {
 const coded = (code: string) => expect.objectContaining({ code })
 const AUTH = [{ perms: 31, id: { scheme: 'auth', id: '' } }]
 
-test('a znode for one user: at every member, also after a move, and for super', async () => {
+test('an ACL for one user holds at every member and after a reconnect, and admits super', async () => {
   const [ann, bob, admin] = [open(), open(), open()]
   await ann.addAuth('digest', 'ann:secret')
   await bob.addAuth('digest', 'bob:secret')
@@ -65,7 +65,7 @@ test('a znode for one user: at every member, also after a move, and for super', 
   )
 })
 
-test('a watch does not tell of what may not be read', async () => {
+test('a watch does not report a znode that its client may not read', async () => {
   const [ann, bob] = [open(), open()]
   await ann.addAuth('digest', 'ann:secret')
   await ann.create('/hidden', 'x', { acl: AUTH })
@@ -79,7 +79,7 @@ test('a watch does not tell of what may not be read', async () => {
   expect(heard).toEqual(['data-changed /seen'])
 })
 
-test('what is not offered is refused, and ends the connection alone', async () => {
+test('unsupported logins and requests are refused, and the session survives', async () => {
   const client = open()
   await client.create('/before', 'x', { ephemeral: true })
   await expect(client.addAuth('kerberos', 'x')).rejects.toEqual(coded('AUTH_FAILED'))

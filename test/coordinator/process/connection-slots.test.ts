@@ -42,7 +42,7 @@ function member(): CoordinatorClient {
   return client
 }
 
-test('who knows the id of a session, and not its password, does not end its connection', async () => {
+test('a client with the id of a session but not its password cannot end that session’s connection', async () => {
   const client = await ensemble.connect(1, LONG)
   const { id } = client.session
   for (const password of [

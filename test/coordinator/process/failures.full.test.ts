@@ -82,7 +82,7 @@ test('when the leader stops, no acknowledged write is lost, and each client whos
   expect(Number(await again.get('/counter'))).toBeGreaterThanOrEqual(acknowledged)
 })
 
-test('whoever greets a member just after the death of the leader is not turned away', async () => {
+test('a client that connects just after the death of the leader is not refused', async () => {
   // The election must end within 40 ticks, and its votes wait for the disk, which may be busy.
   await start({ tickMs: 100 })
   const leader = await ensemble.leader()

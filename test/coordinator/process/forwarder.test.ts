@@ -68,7 +68,7 @@ test('a new leader closes exactly the connections whose commands went to the old
   ).toEqual([7])
 })
 
-test('what opens a session is repeated where it may have got lost, and counts once', () => {
+test('a command that opens a session is repeated if it may have been lost, and counts once', () => {
   const { subject, take } = forwarder()
   const opening = { ...command(7, 0), session: 0n, op: { type: 'create-session', timeoutMs: 1 } } as const
   subject.onRole(OTHER, asTerm(1))
@@ -90,7 +90,7 @@ test('what opens a session is repeated where it may have got lost, and counts on
   expect(take()).toEqual(['close 7'])
 })
 
-test('the same leader in the same term is no new one', () => {
+test('the same leader in the same term does not count as a change of leader', () => {
   const { subject, take } = forwarder()
   subject.onRole(OTHER, asTerm(1))
   subject.forward(command(7, 1))
@@ -99,7 +99,7 @@ test('the same leader in the same term is no new one', () => {
   expect(take()).toEqual([`send ${OTHER} order=1`])
 })
 
-test('a lost link to the leader closes what was sent to it; one to another member nothing', () => {
+test('a lost link to the leader closes the connections with forwarded commands, and other lost links close none', () => {
   const { subject, take } = forwarder()
   subject.onRole(OTHER, asTerm(1))
   subject.forward(command(7, 1))
@@ -121,7 +121,7 @@ test('the leader stamps and proposes what peers forward, and tells them what it 
   expect(take()).toEqual(['heard 5', 'heard 5', `rejected ${OTHER} 40`, 'close 7'])
 })
 
-test('who does not lead rejects at once; who sends garbage is cut off', () => {
+test('a member that does not lead rejects commands at once, and a peer that sends garbage is cut off', () => {
   const { subject, take } = forwarder()
   subject.onRole(OTHER, asTerm(3))
   subject.onForwarded(OTHER, encodeZnodeCommand(command(40, 1, 2)))

@@ -39,9 +39,9 @@ async function ask(word: string | Uint8Array): Promise<string> {
 const session = () => `0x${BigInt.asUintN(64, client.session.id).toString(16)}`
 const ADDRESS = String.raw`/(?:\d{1,3}\.){3}\d{1,3}:\d+`
 
-describe('as clients parse them', () => {
+describe('four-letter words', () => {
   // The regular expressions come from go-zk's flw.go.
-  test('srvr', async () => {
+  test('srvr has the format that clients parse', async () => {
     const version = String.raw`^Zookeeper version: ([A-Za-z0-9.\-]+), built on (\d\d/\d\d/\d\d\d\d \d\d:\d\d [A-Za-z0-9:+\-]+)`
     const latency = String.raw`^Latency min/avg/max: (\d+)/([0-9.]+)/(\d+)`
     const net = String.raw`^Received: (\d+).*\n^Sent: (\d+).*\n^Connections: (\d+).*\n^Outstanding: (\d+)`
@@ -54,7 +54,7 @@ describe('as clients parse them', () => {
     expect(told.endsWith('\nNode count: 6\n')).toBe(true)
   })
 
-  test('cons', async () => {
+  test('cons has the format that clients parse', async () => {
     const packets = String.raw`\(queued=(\d+),recved=(\d+),sent=(\d+),sid=(0x[A-Za-z0-9]+),lop=(\w+),est=(\d+),to=(\d+),`
     const rest = String.raw`lcxid=(0x[A-Za-z0-9]+),lzxid=(0x[A-Za-z0-9]+),lresp=(\d+),llat=(\d+),minlat=(\d+),avglat=(\d+),maxlat=(\d+)\)`
     const told = await ask('cons')
@@ -67,7 +67,7 @@ describe('as clients parse them', () => {
     expect(told.endsWith(')\n\n')).toBe(true)
   })
 
-  test('stat', async () => {
+  test('stat has the format that clients parse', async () => {
     const told = await ask('stat\n')
     expect(told).toMatch(
       new RegExp(`^Zookeeper version: [^\n]+\nClients:\n(?: ${ADDRESS}\\[[01]\\]\\([^)]+\\)\n){2}\nLatency `),
@@ -75,19 +75,19 @@ describe('as clients parse them', () => {
   })
 
   // kazoo's client.server_version() looks for this line.
-  test('envi', async () => {
+  test('envi has the format that clients parse', async () => {
     expect(await ask('envi')).toMatch(
       /^Environment:\nzookeeper\.version=3\.8\.0-catenary, built on [^\n]+\nhost\.name=/,
     )
   })
 
-  test('those without an end of line', async () => {
+  test('ruok and isro answer without a newline', async () => {
     expect(await ask('ruok')).toBe('imok')
     expect(await ask('isro\n')).toBe('rw')
   })
 })
 
-test('mntr: names, tabs and numbers', async () => {
+test('mntr prints names and numbers, separated by tabs', async () => {
   const told = await ask('mntr')
   for (const line of told.trimEnd().split('\n')) expect(line).toMatch(/^zk_\w+\t.+$/)
   const values = new Map(told.split('\n').map((line) => line.split('\t') as [string, string]))
@@ -103,7 +103,7 @@ test('mntr: names, tabs and numbers', async () => {
   expect(max).toBeGreaterThanOrEqual(open ?? 0)
 })
 
-test('watches, sessions and connections', async () => {
+test('wchs, wchc, wchp and dump list watches, sessions and ephemerals', async () => {
   expect(await ask('wchs')).toBe('1 connections watching 1 paths\nTotal watches:2\n')
   expect(await ask('wchc')).toBe(`${session()}\n\t/a\n`)
   expect(await ask('wchp')).toBe(`/a\n\t${session()}\n`)
@@ -112,7 +112,7 @@ test('watches, sessions and connections', async () => {
   expect(dump).toContain(`${session()}:\n\t/a/mine\nConnections dump:\n`)
 })
 
-test('conf and dirs', async () => {
+test('conf shows the settings, and dirs the sizes of the directories', async () => {
   const { port } = ensemble.addressOf(1)
   const conf = await ask('conf')
   expect(conf).toMatch(new RegExp(`^clientPort=${port}\ndataDir=`))
@@ -127,14 +127,14 @@ test('conf and dirs', async () => {
   expect(await ask('dirs')).toMatch(/^datadir_size: \d+\nlogdir_size: [1-9]\d*\n$/)
 })
 
-test('the trace mask', async () => {
+test('stmk sets the trace mask, and gtmk reads it', async () => {
   expect(await ask('gtmk')).toBe('306')
   expect(await ask(Buffer.from([...Buffer.from('stmk'), 0, 0, 0, 0, 0, 0, 1, 0x32]))).toBe('306')
   expect(await ask(Buffer.from([...Buffer.from('stmk'), 0, 0, 0, 0, 0, 0, 0, 2]))).toBe('2')
   expect(await ask('gtmk')).toBe('2')
 })
 
-test('the counters begin anew', async () => {
+test('the counters can be reset', async () => {
   expect(await ask('srst')).toBe('Server stats reset.\n')
   expect(await ask('crst')).toBe('Connection stats reset.\n')
   await client.ping()
@@ -143,7 +143,7 @@ test('the counters begin anew', async () => {
   expect(await ask('srvr')).toMatch(/\nReceived: [1-5]\n/)
 })
 
-test('the same numbers in the status', async () => {
+test('the status has the same numbers', async () => {
   await client.set('/a', 'again')
   const status = ensemble.at(1).status()
   expect(status).toMatchObject({ znodes: 6, ephemerals: 1, elections: 1, outstanding: 0, connections: 1 })

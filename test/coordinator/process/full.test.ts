@@ -30,7 +30,7 @@ async function start(options: Partial<CoordinatorOptions>) {
   return { ensemble, clientOf }
 }
 
-test('a full tree grows for the cluster alone, until something is deleted', async () => {
+test('a full tree accepts only the cluster’s own znodes, until something is deleted', async () => {
   const { ensemble, clientOf } = await start({ treeBytesMax: 100_000 })
   const [unauthenticated, member] = [clientOf(), clientOf(MEMBER)]
   const refused = { code: 'QUOTA_EXCEEDED' }
@@ -55,7 +55,7 @@ test('a full tree grows for the cluster alone, until something is deleted', asyn
   await unauthenticated.create('/one-more', null)
 })
 
-test('where there are very many sessions, whoever belongs to the cluster still gets one', async () => {
+test('at the limit of sessions, a process of the cluster still gets one', async () => {
   const { ensemble, clientOf } = await start({ sessionsMax: 5 })
   const abandoned: RawClient[] = []
   for (let n = 0; n < 5; n++) abandoned.push(await ensemble.connect(1, { timeoutMs: 40_000 }))

@@ -102,7 +102,7 @@ test('a packet above jute.maxbuffer ends its connection', async () => {
   expect(await client.get('/small')).toBe('fine')
 })
 
-test('a short request for a very long answer gets the part that is reasonable', async () => {
+test('a short request for a very long answer gets only a bounded part of it', async () => {
   const ops = Array.from({ length: 20_000 }, () => ({ type: 'getData', path: '/big', watch: false }) as const)
   const { err, response } = await client.request<'multiRead'>({ type: 'multiRead', ops })
   expect(err).toBe(0)
@@ -147,7 +147,7 @@ test('a packet may arrive byte by byte', async () => {
   socket.destroy()
 })
 
-test('packets that never end have a bound together: whoever holds most of them goes', async () => {
+test('unfinished packets share one memory limit, and the connection that holds the most is closed', async () => {
   const { host, port } = ensemble.addressOf(1)
   const sockets = Array.from({ length: 16 }, () => connect(port, host))
   const closed = sockets.map(

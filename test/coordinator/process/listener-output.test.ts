@@ -6,7 +6,7 @@ import {
 } from '../../../coordinator/zookeeper/service.ts'
 import { encodeConnectRequest } from '../../../protocol/zookeeper/packets.ts'
 
-test('of what a connection is owed beyond 32 MiB nothing is encoded: it ends', () => {
+test('a connection with more than 32 MiB of pending replies is closed, and no further reply is encoded', () => {
   let destroyed = false
   const socket: ClientSocket = {
     remoteAddress: '127.0.0.1',

@@ -20,14 +20,14 @@ beforeAll(async () => {
 })
 afterAll(() => ensemble.stop())
 
-test('they serve', async () => {
+test('members that share a secret form an ensemble that takes writes', async () => {
   const client = await ensemble.connect(2)
   await client.create('/a', 'x')
 })
 
 const reasons = () => ensemble.log.map(({ reason }) => reason ?? '')
 
-test('who takes the name of a member without the secret is not heard, and nobody misses the member', async () => {
+test('a peer that uses a member’s name without the secret is ignored, and does not displace that member', async () => {
   const leader = await ensemble.leader()
   const before = ensemble.log.length
   for (const proof of [{}, { credentials: clusterMemberCredentials(secretOf(2)) }]) {

@@ -79,7 +79,7 @@ describe('the log', () => {
     await wal.close()
   })
 
-  test('what a snapshot stands for is dropped; the hard state that lay there is not lost', async () => {
+  test('entries that a snapshot covers are dropped, but the hard state among them is kept', async () => {
     const { storage, durable, wal } = open()
     const hardState = { term: asTerm(1), votedFor: asRaftMemberId('coordinator-2') }
     storage.persist({ write: asDiskWriteId(1), hardState })
@@ -134,7 +134,7 @@ describe('snapshot files', () => {
     expect(fs.readdirSync(directory).length).toBe(2)
   })
 
-  test('it travels in parts; a part of one that is gone begins the newest instead', async () => {
+  test('a snapshot is read in chunks, and a request for a deleted one starts the newest instead', async () => {
     const [from, to] = ['from', 'to'].map((name) => new SnapshotFiles(join(directory, name)))
     if (from === undefined || to === undefined) throw new Error('unreachable')
     await from.write(metaOf(7, 2), [utf8('x'.repeat(1_000))])

@@ -135,7 +135,7 @@ describe('reconfig', () => {
     expect(ensemble.at(3).memberAddresses).toContainEqual(ensemble.addressOf(4))
   })
 
-  test('of a cluster with an identity only who shows it may ask, also at this machine', async () => {
+  test('needs the cluster’s identity if there is one, even from the same machine', async () => {
     const operator = { scheme: 'digest', auth: 'catenary:secret' }
     const ensemble = await three(3, { trusted: [{ scheme: 'digest', id: aclDigestId(operator.auth) }] })
     const unauthenticated = clientOf(ensemble)
@@ -178,7 +178,7 @@ describe('reconfig', () => {
     expect(ensemble.at(4).status().role).toBe('follower')
   })
 
-  test('what cannot be is refused: a wrong version, nonsense, another one under way, too few left', async () => {
+  test('is refused for a wrong version, bad syntax, another change under way, or too few members', async () => {
     const ensemble = await three(4, { reconfigPatienceMs: 300 })
     const client = clientOf(ensemble)
     await founded(client)
@@ -203,7 +203,7 @@ describe('reconfig', () => {
     expect(await code(client.reconfig({ leaving: String(dead) }))).toBe('done')
   })
 
-  test('where an administrator is named, nobody else may', async () => {
+  test('is allowed only to the administrator, if one is named', async () => {
     const ensemble = await three(3, { superDigest: 'super:D/InIHSb7yEEbrWz8b9l71RjZJU=' })
     const client = clientOf(ensemble)
     await founded(client)

@@ -19,7 +19,7 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
   })
   afterAll(() => ensemble.stop())
 
-  test('create, get, set, exists, children, delete', async () => {
+  test('serves create, get, set, exists, children and delete', async () => {
     expect((await client.create('/a', 'one')).response).toEqual({ type: 'create', path: '/a' })
     expect(await client.get('/a')).toBe('one')
     expect((await client.set('/a', 'two', 0)).err).toBe(0)
@@ -33,7 +33,7 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     expect(await client.stat('/a')).toBeNull()
   })
 
-  test('sequential names count on', async () => {
+  test('sequential names get rising numbers', async () => {
     await client.create('/queue')
     const paths = await Promise.all([0, 1, 2].map(() => client.create('/queue/n-', '', 2)))
     expect(paths.map(({ response }) => response?.path)).toEqual([
@@ -118,7 +118,7 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     await long.close()
   })
 
-  test('what is malformed is refused in order; what is unknown ends the connection', async () => {
+  test('a malformed request is refused in order, and an unknown one ends the connection', async () => {
     const other = await ensemble.connect(1)
     const withoutPath = Uint8Array.of(0xff)
     const answers = await Promise.all([

@@ -96,7 +96,7 @@ test('a wrong password gets no session, and the right one still does', async () 
   await again.close()
 })
 
-test('a session that has seen more than there is has expired', async () => {
+test('a session that has seen a zxid beyond the log counts as expired', async () => {
   const client = await ensemble.connect(1)
   await client.hangUp()
   const lastZxid = client.lastZxid + 1_000_000

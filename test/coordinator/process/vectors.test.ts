@@ -115,7 +115,7 @@ const CONVERSATION: readonly (readonly [what: string, sent: string, expected: re
   ['closeSession', '00000008 00000007 fffffff5', ['00000010 00000007 z6 00000000']],
 ]
 
-test('the conversation of ZooKeeper’s protocol, byte by byte', async () => {
+test('a conversation matches ZooKeeper’s protocol byte by byte', async () => {
   const wire = new Wire(ensemble.members[0]?.clientPort ?? 0)
   let firstZxid: bigint | null = null
   for (const [what, sent, expected] of CONVERSATION) {

@@ -68,7 +68,7 @@ describe('term, vote and log never change unless something is persisted (Raft, F
 })
 
 describe('determinism', () => {
-  test('same state, same events, same effects', () => {
+  test('the same state and events give the same effects', () => {
     const play = () => {
       const member = new Member({ rng: new Rng(7) })
       const effects = [...elect(member).all, ...member.propose('x', 'y').all, ...member.tick(20).all]
@@ -132,7 +132,7 @@ describe('construction', () => {
     expect(() => new Member({ voters: ['a', 'b', 'a'] })).toThrow(RangeError)
   })
 
-  test('who is no voter calls no election', () => {
+  test('a member that is not a voter starts no election', () => {
     const observer = new Member({ self: 'z', voters: [A, B, asRaftMemberId('c')] })
     expect(observer.tick(100).all).toEqual([])
   })

@@ -40,12 +40,12 @@ const upToDate = (candidate: readonly number[], voter: readonly number[]) => {
 }
 
 describe('the election restriction (Raft §5.4.1)', () => {
-  test('the longest log does not win: 5 6 7 against 5 8', () => {
+  test('a log with the terms 5 6 7 loses against the shorter log 5 8', () => {
     expect(upToDate([5, 6, 7], [5, 8])).toBe(false)
     expect(upToDate([5, 8], [5, 6, 7])).toBe(true)
   })
 
-  test('in the same last term, at least the length', () => {
+  test('with the same last term, the candidate’s log must be at least as long', () => {
     expect(upToDate([1, 2], [1, 2])).toBe(true)
     expect(upToDate([1, 2, 2], [1, 2])).toBe(true)
     expect(upToDate([1, 2], [1, 2, 2])).toBe(false)
@@ -62,7 +62,7 @@ describe('the election restriction (Raft §5.4.1)', () => {
 })
 
 describe('votes (Raft §5.2)', () => {
-  test('one vote a term, first come, first served; a repeated request gets the same answer', () => {
+  test('a member votes for the first candidate of a term, and a repeated request gets the same answer', () => {
     const voter = new Member()
     expect(voter.receive(B, voteRequest(1, 0, 0)).sent('vote-reply')[0]?.message.granted).toBe(true)
     expect(voter.receive(C, voteRequest(1, 5, 0)).sent('vote-reply')[0]?.message.granted).toBe(false)
@@ -165,7 +165,7 @@ describe('pre-vote (Raft thesis §9.6)', () => {
     expect([member.raft.role.type, member.raft.term, member.raft.votedFor]).toEqual(['candidate', 1, A])
   })
 
-  test('granted only to a log that could win, in a term not behind, and it changes nothing here', () => {
+  test('is granted only to an up-to-date log in a current term, and changes no state of the voter', () => {
     const voter = new Member({ disk: diskOf(8, [5, 8]) })
     const granted = (request: PreVoteRequest) => {
       const effects = voter.receive(B, request)
@@ -179,7 +179,7 @@ describe('pre-vote (Raft thesis §9.6)', () => {
     expect(voter.raft.term).toBe(8)
   })
 
-  test('refused while a leader lives', () => {
+  test('is refused while a leader is alive', () => {
     const voter = new Member()
     voter.receive(C, heartbeat(1))
     const granted = () => voter.receive(B, preVoteRequest(1, 0, 0)).sent('pre-vote-reply')[0]?.message.granted
@@ -190,7 +190,7 @@ describe('pre-vote (Raft thesis §9.6)', () => {
     expect(granted()).toBe(true)
   })
 
-  test('a grant for an earlier term is late', () => {
+  test('a grant for an earlier term is ignored', () => {
     const member = new Member({ disk: diskOf(4, []) })
     member.tick(electionTicksMin)
     member.receive(B, { type: 'pre-vote-reply', term: asTerm(4), forTerm: asTerm(3), granted: true })
@@ -226,14 +226,14 @@ describe('check-quorum (Raft thesis §6.2, §4.2.3)', () => {
     expect(voter.raft.term).toBe(1)
   })
 
-  test('nor does the leader', () => {
+  test('a leader ignores a vote request, too', () => {
     const leader = new Member()
     elect(leader)
     expect(leader.receive(B, voteRequest(7, 9, 6)).all).toEqual([])
     expect(leader.raft.role.type).toBe('leader')
   })
 
-  test('a transfer overrides it (Raft thesis §3.10)', () => {
+  test('a vote request of a leadership transfer is answered in spite of a live leader (Raft thesis §3.10)', () => {
     const voter = new Member()
     voter.receive(C, heartbeat(1))
     expect(voter.receive(B, voteRequest(2, 9, 1, true)).sent('vote-reply')[0]?.message.granted).toBe(true)
@@ -279,12 +279,12 @@ describe('a leader whose process has ended', () => {
     return steps.flatMap((effects, tick) => (effects.sent('pre-vote-request').length > 0 ? [tick] : []))
   }
 
-  test('the others ask for pre-votes in turns, for one election timeout', () => {
+  test('the others ask for pre-votes in rotation, for one election timeout', () => {
     expect(turnsOf(followerOfA('b'))).toEqual([0, 4, 8])
     expect(turnsOf(followerOfA('c'))).toEqual([2, 6, 10])
   })
 
-  test('a member grants a pre-vote only once it has the news itself', () => {
+  test('a member grants a pre-vote only once it has learned of the death itself', () => {
     const member = followerOfA('c')
     const grants = () => member.receive(B, preVoteRequest(1, 0, 0)).sent('pre-vote-reply')[0]?.message.granted
     member.step({ type: 'member-gone', member: B })
@@ -296,7 +296,7 @@ describe('a leader whose process has ended', () => {
   test.each([
     ['the leader is heard again', A, heartbeat(1)],
     ['an election begins', B, voteRequest(2, 0, 0)],
-  ])('the turns end when %s', (_, from, message) => {
+  ])('the rotation ends when %s', (_, from, message) => {
     const member = followerOfA('c')
     member.step(gone)
     member.receive(from, message)

@@ -21,7 +21,7 @@ function entryAt(index: number, rng: Rng): LogEntry {
 const gist = ({ term, index, command }: LogEntry) =>
   command === null ? [term, index] : [term, index, command.length, command[0], command.at(-1)]
 
-test.each([1, 2, 3, 4])('is what an array would be: seed %i', (seed) => {
+test.each([1, 2, 3, 4])('an entry list behaves like an array: seed %i', (seed) => {
   const rng = new Rng(seed)
   const list = new PackedLogEntryList()
   let model: LogEntry[] = []

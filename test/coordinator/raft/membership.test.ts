@@ -47,7 +47,7 @@ describe('a change of membership (Raft thesis §4.1)', () => {
     expect(matched(leader, D).committed).toEqual([2])
   })
 
-  test('only one voter comes or goes at a time, and one is left', () => {
+  test('adds or removes only one voter at a time, and never the last', () => {
     const leader = settledLeader()
     expect(refused(change(leader, voter(A), voter(B)))).toEqual([])
     const other = settledLeader()
@@ -56,7 +56,7 @@ describe('a change of membership (Raft thesis §4.1)', () => {
     expect(refused(change(other, voter(A), voter(B), learner(C), learner(D)))).toEqual([])
   })
 
-  test('the next one waits until this one is committed', () => {
+  test('waits until the previous change is committed', () => {
     const leader = settledLeader()
     change(leader, voter(A), voter(B), voter(C), voter(D))
     expect(refused(change(leader, voter(A), voter(B), voter(C)))).toEqual(['change-pending'])
@@ -78,7 +78,7 @@ describe('a change of membership (Raft thesis §4.1)', () => {
     expect(refused(change(leader, voter(A), voter(B)))).toEqual([])
   })
 
-  test('the story of that bug (Ongaro, raft-dev, July 2015) ends well', () => {
+  test('avoids the bug of single-server changes across terms (Ongaro, raft-dev, July 2015)', () => {
     const four = ['a', 'b', 'c', 'd']
     const E = asRaftMemberId('e')
     // 1. `a` leads term 1 and appends an entry that adds `e`. The entry reaches no other member.
@@ -178,7 +178,7 @@ describe('removal', () => {
     expect(leader.tick(100).of('send')).toEqual([]) // it never starts an election again
   })
 
-  test('a removed member hears of it, and then of nothing more', () => {
+  test('a removed member gets the entry that removes it, and no later ones', () => {
     const leader = settledLeader()
     matched(leader, C)
     const effects = change(leader, voter(A), voter(B))
@@ -206,7 +206,7 @@ describe('removal', () => {
     expect(follower.raft.term).toBe(1)
   })
 
-  test('who is left out by what may never be committed may still have to lead (thesis §4.2.2)', () => {
+  test('a member whose removal is not committed may still have to lead (thesis §4.2.2)', () => {
     const removal = {
       term: asTerm(1),
       index: asLogIndex(2),
@@ -239,7 +239,7 @@ test('a snapshot brings the configuration that it was taken under', () => {
   expect(joiner.raft.memberships.at(-1)?.members.map(({ address }) => address)).toContain('at d')
 })
 
-test('commands of other kinds are no configurations', () => {
+test('other commands are not taken for configurations', () => {
   expect(decodeMembership(null)).toBeNull()
   expect(decodeMembership(bytesOf('CT'))).toBeNull()
   expect(decodeMembership(encodeMembership([voter(B), learner(A)]))).toEqual([learner(A), voter(B)])

@@ -122,7 +122,7 @@ const anyMessage: fc.Arbitrary<RaftMessage> = fc.oneof(...Object.values(GENERATO
 const packr = new Packr({ useRecords: false, int64AsType: 'number', copyBuffers: true })
 
 describe('the wire form of messages', () => {
-  test('every message comes back as it was', () => {
+  test('every message survives encoding and decoding', () => {
     fc.assert(
       fc.property(anyMessage, (message) => {
         expect(raftMessageFromArray(raftMessageToArray(message))).toEqual(message)
@@ -130,7 +130,7 @@ describe('the wire form of messages', () => {
     )
   })
 
-  test('through msgpack, too', () => {
+  test('every message survives a round trip through msgpack', () => {
     fc.assert(
       fc.property(anyMessage, (message) => {
         const read = raftMessageFromArray(packr.unpack(packr.pack(raftMessageToArray(message))))
@@ -149,7 +149,7 @@ describe('the wire form of messages', () => {
     )
   })
 
-  test('garbage is null, never an exception', () => {
+  test('garbage decodes to null, and never throws', () => {
     fc.assert(
       fc.property(fc.anything(), (garbage) => {
         expect(raftMessageFromArray(garbage)).toBe(null)
@@ -164,7 +164,7 @@ describe('the wire form of messages', () => {
     )
   })
 
-  test('one field replaced by garbage or dropped is null or another well-formed message', () => {
+  test('a message with a corrupt or missing field decodes to null or to a well-formed message', () => {
     const damage = fc.tuple(anyMessage, fc.nat(8), fc.anything())
     fc.assert(
       fc.property(damage, ([message, at, garbage]) => {
@@ -177,7 +177,7 @@ describe('the wire form of messages', () => {
     )
   })
 
-  test('ranges: no negative, fractional or inexact number, no log with a gap or a falling term', () => {
+  test('negative, fractional and inexact numbers are refused, as are logs with a gap or a falling term', () => {
     for (const n of [-1, 0.5, 2 ** 53, Number.NaN, '1', 1n]) expect(raftMessageFromArray([11, n])).toBe(null)
     const append = (prev: readonly number[], ...entries: (number | null)[]) =>
       raftMessageFromArray([5, 4, 1, ...prev, 0, entries])

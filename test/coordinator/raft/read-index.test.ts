@@ -60,7 +60,7 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
     expect(answerRound(leader, B, heartbeat?.message.round ?? 0).of('read-ready')).toHaveLength(1)
   })
 
-  test('not before an entry of the own term is committed (Raft §8)', () => {
+  test('no read is served before an entry of the leader’s term is committed (Raft §8)', () => {
     const leader = new Member()
     elect(leader)
     expect(read(leader, 1).all).toEqual([])
@@ -70,7 +70,7 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
     expect(answerRound(leader, B, 2).of('read-ready')).toHaveLength(1)
   })
 
-  test('alone it is a quorum', () => {
+  test('a single voter confirms its reads by itself', () => {
     const alone = new Member({ voters: ['a'] })
     elect(alone)
     expect(read(alone, 1).of('read-ready')).toEqual([{ type: 'read-ready', id: 1, index: 1 }])
@@ -148,7 +148,7 @@ describe('ReadIndex at a follower', () => {
     expect(member.tick(6).of('read-refused')).toEqual([{ type: 'read-refused', id: 1 }])
   })
 
-  test('refused without a leader, with a new leader, by the leader, and beyond the bound', () => {
+  test('a read is refused without a leader, at a change of leader, at the leader’s refusal, and beyond the limit', () => {
     const member = new Member(pending)
     expect(read(member, 1).of('read-refused')).toHaveLength(1)
     follow(member, 1, 1)
@@ -175,7 +175,7 @@ describe('ReadIndex at a follower', () => {
     expect(reply?.message).toEqual({ type: 'read-index-reply', term: 1, incarnation: 5, batch: 9, index: 1 })
   })
 
-  test('whoever does not lead refuses', () => {
+  test('a member that does not lead refuses a forwarded batch', () => {
     const member = new Member()
     const request = { type: 'read-index-request', term: asTerm(0), incarnation: 5, batch: 9 } as const
     expect(member.receive(C, request).sent('read-index-reply', C)[0]?.message.index).toBe(null)

@@ -93,7 +93,7 @@ describe('fast backup (Raft §5.3, end), with the names XTerm, XIndex and XLen o
 })
 
 describe('followers (Raft §5.3)', () => {
-  test('append what follows, acknowledge it only when durable', () => {
+  test('append new entries, and acknowledge them only when they are durable', () => {
     const follower = new Member()
     const effects = follower.receive(B, append({ term: 1, prev: [0, 0], entries: logOf(1, 1) }))
     const [reply] = effects.sent('append-reply', B)
@@ -124,7 +124,7 @@ describe('followers (Raft §5.3)', () => {
     expect(follower.terms).toEqual([1, 1, 1])
   })
 
-  test('a conflicting entry goes, with all after it, in one record with what replaces it', () => {
+  test('truncate at a conflicting entry, in the same record as the entries that replace it', () => {
     const follower = new Member({ disk: diskOf(2, [1, 2, 2, 2]) })
     const entries = logOf(1, 3).slice(1)
     const effects = follower.receive(B, append({ term: 3, prev: [1, 1], entries }))
@@ -210,7 +210,7 @@ describe('commit (Raft §5.4.2)', () => {
     expect(effects.sent('append-entries', B).at(-1)?.message).toMatchObject({ commit: 1, entries: [] })
   })
 
-  test('matched is true for ever: late and repeated replies move nothing back', () => {
+  test('late and repeated replies never lower the match index', () => {
     const leader = new Member()
     elect(leader)
     leader.propose('x', 'y')
@@ -230,7 +230,7 @@ describe('proposals', () => {
     expect(follower.propose('x').of('rejected')).toMatchObject([{ id: 1, leader: B, reason: 'not-leader' }])
   })
 
-  test('a batch is one record and one message to each', () => {
+  test('a batch becomes one record, and one message to each follower', () => {
     const leader = new Member()
     elect(leader)
     matched(leader, B, 1)
@@ -276,7 +276,7 @@ describe('proposals', () => {
 describe('the pipeline (Raft thesis §10.2.1)', () => {
   const limits = { batchEntriesMax: 2, inflightEntriesMax: 4, uncommittedEntriesMax: 100 }
 
-  test('it sends on before it is answered, in batches, up to a bound', () => {
+  test('the leader sends further batches before it gets a reply, up to a limit', () => {
     const leader = new Member({ limits })
     elect(leader)
     matched(leader, B, 1)
@@ -318,7 +318,7 @@ describe('the pipeline (Raft thesis §10.2.1)', () => {
     expect(resumed.flatMap(({ message }) => indexes(message.entries))).toEqual([4, 5, 6])
   })
 
-  test('a heartbeat finds what was lost last', () => {
+  test('a heartbeat reveals that the last entry was lost, and it is sent again', () => {
     const leader = new Member()
     elect(leader)
     matched(leader, B, 1)

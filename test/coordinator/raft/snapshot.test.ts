@@ -63,7 +63,7 @@ const reply = (serial: number, nextOffset: number, installed = false): SnapshotR
 })
 
 describe('log compaction (Raft §7)', () => {
-  test('the prefix goes, its last term stays', () => {
+  test('drops a prefix of the log, and remembers its last term', () => {
     const { log } = compactedLeader().raft
     expect([log.base, log.snapshot, log.last]).toEqual([metaOf(4, 2), metaOf(4, 2), 5])
     expect([log.termAt(asLogIndex(3)), log.termAt(asLogIndex(4))]).toEqual([null, 2])
@@ -276,7 +276,7 @@ describe('InstallSnapshot, follower (Raft §7)', () => {
 })
 
 describe('restart', () => {
-  test('from snapshot and log: what the snapshot covers is skipped, the rest is not committed yet', () => {
+  test('entries that the snapshot covers are skipped, and the rest of the log starts as uncommitted', () => {
     const snapshot = { meta: metaOf(3, 2), bytes: bytesOf(STATE) }
     const { raft } = new Member({ disk: { ...diskOf(2, [1, 1, 2, 2, 2]), snapshot } })
     expect([raft.log.base.lastIndex, raft.log.last, raft.commit]).toEqual([3, 5, 3])

@@ -12,7 +12,7 @@ const matched = (leader: Member, index: number) =>
   })
 
 describe('leadership transfer (Raft thesis §3.10)', () => {
-  test('the target is told to go once it holds the whole log', () => {
+  test('the target gets timeout-now once it holds the whole log', () => {
     const leader = new Member()
     elect(leader)
     expect(leader.step({ type: 'transfer-leadership', to: B }).sent('timeout-now')).toEqual([])
@@ -43,7 +43,7 @@ describe('leadership transfer (Raft thesis §3.10)', () => {
     expect(leader.propose('x').of('proposed')).toHaveLength(1)
   })
 
-  test('no effect elsewhere, to itself, to an unknown server', () => {
+  test('is ignored by a follower, and if the target is the leader itself or unknown', () => {
     const leader = new Member()
     expect(leader.step({ type: 'transfer-leadership', to: B }).all).toEqual([])
     elect(leader)
@@ -51,7 +51,7 @@ describe('leadership transfer (Raft thesis §3.10)', () => {
     expect(leader.propose('x').of('proposed')).toHaveLength(1)
   })
 
-  test('timeout-now: an election at once, without pre-vote, that live leaders do not hinder', () => {
+  test('timeout-now starts an election at once, without pre-vote, and in spite of a live leader', () => {
     const member = new Member()
     const heartbeat = {
       type: 'append-entries',

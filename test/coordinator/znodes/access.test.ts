@@ -108,7 +108,7 @@ describe('the first check that fails decides', () => {
 })
 
 describe('ACLs', () => {
-  test('whoever has the identity may, whoever has not may not, and nothing stops super', () => {
+  test('admit the named identity and super, and refuse all others', () => {
     const { write } = furnished()
     for (const op of [setData('/locked'), create('/locked/a'), remove('/locked/a'), check('/locked')]) {
       expect(write(op, BOB).err).toBe(ZK_ERRORS.NoAuth)
@@ -119,14 +119,14 @@ describe('ACLs', () => {
     expect(write(setData('/locked'), ANN).err).toBe(ZK_ERRORS.NoAuth)
   })
 
-  test('in a multi, too: it fails as a whole', () => {
+  test('fail a multi as a whole if they refuse one of its operations', () => {
     const { driver, write } = furnished()
     const { response } = write(multi(create('/open/new'), setData('/locked')))
     expect(response).toMatchObject({ results: [{ err: 0 }, { err: ZK_ERRORS.NoAuth }] })
     expect(znodeAt(driver.tree, '/open/new')).toBeUndefined()
   })
 
-  test('a setACL counts aversion and nothing else, and fires nothing', () => {
+  test('setACL raises only aversion, and fires no watch', () => {
     const { driver, write } = furnished()
     const before = driver.stat('/open')
     const { response, changes } = write(setAcl('/open', annMay(ACL_PERMISSION_BITS.all), 0))
@@ -211,7 +211,7 @@ describe('identities', () => {
     ['fe80::1', 'fd00::/8', false],
     ['fd00::1', 'fd00:0:0:0:0:0:0:1', true],
     ['10.1.2.3', '::/0', false],
-  ])('%s in %s: %s', (address, network, expected) => {
+  ])('whether %s is in the network %s is %s', (address, network, expected) => {
     expect(isAddressInCidrNetwork(address, network)).toBe(expected)
   })
 
@@ -226,9 +226,9 @@ describe('identities', () => {
     '1:2',
     'host',
     '1.2.3.4/-1',
-  ])('no network: %s', (text) => expect(parseCidrNetwork(text)).toBeNull())
+  ])('the malformed network %s is refused', (text) => expect(parseCidrNetwork(text)).toBeNull())
 
-  test('an ACL of addresses', () => {
+  test('an ip ACL grants its permissions only to addresses of its network', () => {
     const acl = [{ perms: ACL_PERMISSION_BITS.read, id: { scheme: 'ip', id: '127.0.0.0/8' } }]
     expect(isAllowedByAcl(acl, ACL_PERMISSION_BITS.read, LOCALHOST)).toBe(true)
     expect(isAllowedByAcl(acl, ACL_PERMISSION_BITS.write, LOCALHOST)).toBe(false)
@@ -238,7 +238,7 @@ describe('identities', () => {
 })
 
 describe('what a session and a subtree hold', () => {
-  test('getEphemerals: the session’s own, by prefix', () => {
+  test('getEphemerals lists the session’s own ephemerals under a prefix', () => {
     const { driver, session, write } = openTree()
     const other = driver.open({ member: 2, connection: 5 })
     for (const path of ['/a1', '/a2', '/b']) write(create(path, 1))
@@ -255,7 +255,7 @@ describe('what a session and a subtree hold', () => {
     expect(get).toHaveBeenCalledOnce()
   })
 
-  test('getAllChildrenNumber: all descendants', () => {
+  test('getAllChildrenNumber counts all descendants', () => {
     const { driver } = furnished()
     const total = (path: string) => answerGetAllChildrenNumber(driver.tree, path, ANN).response
     expect(total('/')).toMatchObject({ total: driver.tree.nodes.size - 1 })
@@ -264,7 +264,7 @@ describe('what a session and a subtree hold', () => {
     expect(answerGetAllChildrenNumber(driver.tree, '/none', ANN).err).toBe(ZK_ERRORS.NoNode)
   })
 
-  test('multiRead: each on its own', () => {
+  test('each read of a multiRead succeeds or fails separately', () => {
     const { driver } = furnished()
     const ops = [
       { type: 'getData', path: '/open', watch: false },

@@ -104,7 +104,7 @@ describe('the first check that fails decides', () => {
     ).toBe(0)
   })
 
-  test('valid paths', () => {
+  test('a valid path is absolute, and has no empty or relative part and no forbidden character', () => {
     const valid = ['/', '/a', '/a/b', '/a.b', '/...', '/é', '/ \u00a0', '/\u{d7ff}']
     const invalid = ['', 'a', '/a/', '//', '/a//b', '/.', '/a/..', '/\u007f', '/\u{1f600}', '/\ufffd']
     expect(valid.filter((path) => !isValidPath(path))).toEqual([])
@@ -113,7 +113,7 @@ describe('the first check that fails decides', () => {
 })
 
 describe('Stat', () => {
-  test('create, setData, delete and their parent', () => {
+  test('create, setData and delete update the stat of the znode and of its parent', () => {
     const { driver, write } = openTree() // opening the session has zxid 1
     expect(write(create('/p')).zxid).toBe(2)
     const created = driver.timeWallMs
@@ -153,7 +153,7 @@ describe('Stat', () => {
     expect(answer.response).toMatchObject({ data: null, stat: { dataLength: 0 } })
   })
 
-  test('stored data is no view of the request', () => {
+  test('stored data shares no buffer with the request', () => {
     const { driver, write } = openTree()
     const request = create('/a')
     write(request)
@@ -238,7 +238,7 @@ describe('multi', () => {
     ])
   })
 
-  test('all or nothing: 0 before the failing op, -2 behind it, header err 0', () => {
+  test('fails as a whole, with code 0 before the failing op, -2 after it, and 0 in the header', () => {
     const { driver, write } = openTree()
     write(create('/p'))
     write(create('/p/old'))
@@ -289,7 +289,7 @@ describe('multi', () => {
 describe('sessions', () => {
   const second = { member: 2, connection: 1 }
 
-  test('ids: the server in the upper byte, then the time, then the zxid', () => {
+  test('an id consists of the server in the upper byte, then the time, then the zxid', () => {
     const timeWallMs = 0xab_1234_5678_9a
     expect(buildSessionId({ member: 127, zxid: 0x2_0003, timeWallMs })).toBe(0x7f12_3456_789a_0003n)
     expect(buildSessionId({ member: 1, zxid: 1, timeWallMs: 0 })).toBe(0x0100_0000_0000_0001n)
@@ -328,7 +328,7 @@ describe('sessions', () => {
     },
   )
 
-  test('an ephemeral that its session does not own is our own bug (EphemeralOwner)', () => {
+  test('an ephemeral that its session does not own violates EphemeralOwner', () => {
     const { driver, session, write } = openTree()
     write(create('/e', 1))
     const node = znodeAt(driver.tree, '/e')
@@ -336,7 +336,7 @@ describe('sessions', () => {
     expect(() => driver.expire(session)).toThrow(InvariantViolation)
   })
 
-  test('an ephemeral that was deleted is no longer of the session', () => {
+  test('a deleted ephemeral no longer belongs to its session', () => {
     const { driver, session, write } = openTree()
     write(create('/e', 1))
     write(remove('/e'))
@@ -403,7 +403,7 @@ describe('sessions', () => {
     expect(driver.tree.zxid).toBe(1)
   })
 
-  test('an entry that is not above the last one is our own bug', () => {
+  test('an entry whose zxid is not above the last one violates an invariant', () => {
     const { tree } = openTree().driver
     const noop: ZnodeCommand = {
       timeWallMs: 0,

@@ -15,7 +15,7 @@ const createText = (path: string, text: string) =>
   ({ type: 'create', path, data: utf8(text), acl: OPEN, flags: 0 }) as const
 
 describe('containers', () => {
-  test('go once their last child has gone, and are checked again at commit', () => {
+  test('are deleted after their last child, and are checked again at commit', () => {
     const { driver, write } = openTree()
     expect(write(container('/c'))).toMatchObject({ response: { type: 'createContainer', path: '/c' } })
     const due = (nowMs = driver.timeWallMs) => expiredZnodePaths(driver.tree, nowMs, 10)
@@ -50,7 +50,7 @@ describe('containers', () => {
 })
 
 describe('TTL znodes', () => {
-  test('go when they were not written for so long and have no children', () => {
+  test('are deleted when they have no children and were not written within their TTL', () => {
     const { driver, write } = openTree()
     write(ttl('/t', 1000))
     write(ttl('/t-', 5000, 6))

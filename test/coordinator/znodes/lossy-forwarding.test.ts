@@ -92,7 +92,7 @@ class World {
   }
 }
 
-test('forwards lost, doubled and out of order: every write once, every reply in order, reads see the writes before', () => {
+test('if forwards are lost, repeated or reordered, writes apply once, replies keep their order, and reads see earlier writes', () => {
   fc.assert(
     fc.property(fc.array(stepArbitrary, { maxLength: 80 }), (steps) => {
       const world = new World()

@@ -21,8 +21,8 @@ function fired(
 const steps = (watches: ConnectionWatchRegistry, ...changes: [ZnodeChange['type'], string][]) =>
   changes.map(([type, path]) => fired(watches, { type, path }))
 
-describe('watches that stay', () => {
-  test('a persistent one hears of its node and of its children, again and again', () => {
+describe('persistent watches', () => {
+  test('a persistent watch fires for every change of its znode and of its list of children', () => {
     const watches = new ConnectionWatchRegistry()
     watches.addPersistent('persistent', '/p', 1)
     for (let round = 0; round < 2; round += 1)
@@ -40,7 +40,7 @@ describe('watches that stay', () => {
       ).toEqual([['1 1 /p'], ['1 3 /p'], ['1 4 /p'], [], [], ['1 4 /p'], ['1 2 /p']])
   })
 
-  test('a recursive one hears of every node below, never of children', () => {
+  test('a recursive watch fires for every descendant, but never with a children event', () => {
     const watches = new ConnectionWatchRegistry()
     watches.addPersistent('recursive', '/p', 1)
     expect(
@@ -65,7 +65,7 @@ describe('watches that stay', () => {
     ])
   })
 
-  test('on the root', () => {
+  test('both kinds work on the root', () => {
     const watches = new ConnectionWatchRegistry()
     watches.addPersistent('recursive', '/', 1)
     watches.addPersistent('persistent', '/', 2)
@@ -87,7 +87,7 @@ describe('watches that stay', () => {
     expect(fired(watches, { type: 'created', path: '/p/n' })).toEqual(['1 1 /p/n'])
   })
 
-  test('the bounds hold for them, in bytes, too', () => {
+  test('count towards the limits on the number and the bytes of watches', () => {
     // A persistent watch counts as two watches, one for data and one for children. So it exceeds a limit of
     // one.
     expect(new ConnectionWatchRegistry(1).addPersistent('persistent', '/a', 1)).toBe(false)
@@ -100,7 +100,7 @@ describe('watches that stay', () => {
   })
 })
 
-test('setWatches2 sets them again without a word about what was missed', () => {
+test('setWatches2 sets them again, and does not report missed changes', () => {
   const { driver, write } = openTree()
   write(create('/p'))
   write(create('/p/n'))
@@ -128,7 +128,7 @@ test('setWatches2 sets them again without a word about what was missed', () => {
   expect(fired(watches, { type: 'created', path: '/gone' })).toEqual(['1 1 /gone'])
 })
 
-test('answers of addWatch, removeWatches and checkWatches', () => {
+test('addWatch, removeWatches and checkWatches answer according to the type of watch', () => {
   const member = new MemberDriver([])
   member.open(1)
   member.take()
@@ -176,7 +176,7 @@ function sortedTriggers(events: readonly string[]): string[] {
   return triggers.flatMap((one) => events.filter((event) => trigger(event) === one).sort())
 }
 
-test('random walks: the table tells what the plain list tells', () => {
+test('the registry fires the same events as a plain list in random walks', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (walk) => {
       const watches = new ConnectionWatchRegistry()

@@ -215,7 +215,7 @@ describe('watches', () => {
     ])
   })
 
-  test('only exists watches a node that is not there', () => {
+  test('only `exists` can watch a missing znode', () => {
     const { member } = openMember()
     member.request(1, 1, getData('/a', true))
     member.request(1, 2, getChildren('/a', true))
@@ -278,7 +278,7 @@ describe('watches', () => {
     ])
   })
 
-  test('setWatches: what was missed is told before its reply', () => {
+  test('setWatches reports missed changes before its reply', () => {
     const { member } = openMember()
     member.request(1, 1, create('/a'))
     member.commit()
@@ -318,7 +318,7 @@ describe('watches', () => {
     expect(member.request(1, 3, exists('/d', true))).toEqual(['reply 1 xid=3 zxid=2 NoNode'])
   })
 
-  test('watches go with the connection', () => {
+  test('watches are removed with their connection', () => {
     const { member, session } = openMember()
     member.request(1, 1, exists('/a', true))
     member.connect(2, { session })
@@ -329,7 +329,7 @@ describe('watches', () => {
     expect(member.applyAll()).toEqual(['reply 2 xid=1 zxid=3 create /a'])
   })
 
-  test('an entry whose events were not sent is our own bug (WatchBeforeRead)', () => {
+  test('an entry whose events were not sent violates WatchBeforeRead', () => {
     const { member } = openMember()
     member.tree.zxid += 1
     expect(() => member.request(1, 1, exists('/'))).toThrow(InvariantViolation)
@@ -499,7 +499,7 @@ describe('bounds', () => {
     expect(effects.filter((effect) => !effect.startsWith('reply'))).toEqual(['resume 1'])
   })
 
-  test('so do too many bytes', () => {
+  test('reading pauses while too many bytes wait', () => {
     const { member } = openMember()
     member.request(1, 1, create('/a'), TREE_AND_CONNECTION_LIMITS.pendingBytesPause)
     member.commit()
@@ -507,7 +507,7 @@ describe('bounds', () => {
     expect(member.applyAll()).toEqual(['reply 1 xid=1 zxid=2 create /a', 'resume 1'])
   })
 
-  test('who goes on regardless is closed', () => {
+  test('a connection that keeps sending in spite of the pause is closed', () => {
     const { member } = openMember()
     for (let xid = 0; xid < TREE_AND_CONNECTION_LIMITS.pendingRequestsMax; xid += 1)
       member.request(1, xid, sync)

@@ -64,7 +64,7 @@ test('a resumed session has the timeout negotiated anew', () => {
   expect(activity.expired(11_001)).toEqual([1n])
 })
 
-test('never before timeout after it was last heard, whatever the times of touches and looks', () => {
+test('a session never expires before its timeout, whenever it is touched and checked', () => {
   const gaps = fc.array(fc.record({ gapMs: fc.nat(3_000), heard: fc.boolean() }), { maxLength: 30 })
   fc.assert(
     fc.property(gaps, (events) => {

@@ -76,7 +76,7 @@ function commandOf(tree: ZnodeTree, { op, session: pick, wrongOwner, slip }: Ste
   return { timeWallMs, session: session.id, owner, order: session.order + 1 + slip, identities: null, op }
 }
 
-describe('one log, one tree', () => {
+describe('the same log gives the same tree', () => {
   test('a member that restored a snapshot anywhere on the way gives the same results and ends equal', () => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 60 }), fc.nat(59), (steps, cut) => {
@@ -153,21 +153,21 @@ describe('snapshots are checked', () => {
   write(create('/a/e', 1))
   const bytes = encodeTreeSnapshot(driver.tree)
 
-  test('cut short anywhere, or with something behind', () => {
+  test('a snapshot that is cut short or has trailing bytes is refused', () => {
     for (let length = 0; length < bytes.length; length += 1) {
       expect(() => decodeTreeSnapshot(bytes.subarray(0, length))).toThrow(JuteError)
     }
     expect(() => decodeTreeSnapshot(new Uint8Array([...bytes, 0]))).toThrow(JuteError)
   })
 
-  test('foreign bytes and other formats', () => {
+  test('foreign bytes and other formats are refused', () => {
     expect(() => decodeTreeSnapshot(new Uint8Array(100))).toThrow('not a snapshot')
     const changed = bytes.slice()
     changed[7] = 9
     expect(() => decodeTreeSnapshot(changed)).toThrow('unknown snapshot format: 9')
   })
 
-  test('an ephemeral without its session, a node without its parent', () => {
+  test('an ephemeral without its session and a znode without its parent are refused', () => {
     const withoutSession = decodeTreeSnapshot(bytes)
     withoutSession.sessions.clear()
     expect(() => decodeTreeSnapshot(encodeTreeSnapshot(withoutSession))).toThrow(

@@ -28,7 +28,7 @@ const TRIGGERS: Record<
   'data-changed': { nodeData: ['1:data /p/n'], nodeChild: [], parentChild: [] },
 }
 
-describe('what fires what', () => {
+describe('one-time watches', () => {
   for (const type of ['created', 'deleted', 'data-changed'] as const) {
     test(type, () => {
       const rows = [
@@ -49,7 +49,7 @@ describe('what fires what', () => {
     })
   }
 
-  test('in order: data of the node, child of the node, child of the parent', () => {
+  test('fire in order: the znode’s data watch, its child watch, and the parent’s child watch', () => {
     const watches = new ConnectionWatchRegistry()
     watches.add('child', '/p', 1)
     watches.add('child', '/p/n', 2)
@@ -57,7 +57,7 @@ describe('what fires what', () => {
     expect(fired(watches, 'deleted', '/p/n')).toEqual(['3:deleted /p/n', '2:deleted /p/n', '1:children /p'])
   })
 
-  test('one NodeDeleted for a connection with both watches; both are gone', () => {
+  test('a connection with both kinds of watch gets one NodeDeleted, which removes both', () => {
     const watches = new ConnectionWatchRegistry()
     watches.add('data', '/n', 1)
     watches.add('child', '/n', 1)
@@ -65,19 +65,19 @@ describe('what fires what', () => {
     expect(watches.countOf(1)).toBe(0)
   })
 
-  test('children of the root', () => {
+  test('a child watch on the root fires for a new top-level znode', () => {
     const watches = new ConnectionWatchRegistry()
     watches.add('child', '/', 1)
     expect(fired(watches, 'created', '/n')).toEqual(['1:children /'])
   })
 
-  test('registered twice is one watch; every connection has its own', () => {
+  test('a watch that is set twice counts once for each connection', () => {
     const watches = new ConnectionWatchRegistry()
     for (const connection of [1, 1, 2]) watches.add('data', '/n', connection)
     expect(fired(watches, 'data-changed', '/n')).toEqual(['1:data /n', '2:data /n'])
   })
 
-  test('gone with the connection', () => {
+  test('are removed with their connection', () => {
     const watches = new ConnectionWatchRegistry()
     watches.add('data', '/n', 1)
     watches.add('child', '/', 1)
@@ -86,7 +86,7 @@ describe('what fires what', () => {
     expect(fired(watches, 'deleted', '/n')).toEqual(['2:deleted /n'])
   })
 
-  test('bounded for each connection; what is there already may be set again', () => {
+  test('are limited for each connection, but an existing one may be set again', () => {
     const watches = new ConnectionWatchRegistry(2)
     expect(watches.add('data', '/a', 1)).toBe(true)
     expect(watches.add('child', '/a', 1)).toBe(true)
@@ -99,7 +99,7 @@ describe('what fires what', () => {
 })
 
 describe('setWatches after a reconnect', () => {
-  test('tells what was missed and registers the rest', () => {
+  test('reports missed changes, and registers the other watches', () => {
     const { driver, write } = openTree()
     // `relativeZxid` is the newest zxid that the client has seen. The last of these znodes is created at
     // exactly that zxid, so its creation is not a missed event.
@@ -135,7 +135,7 @@ describe('setWatches after a reconnect', () => {
     expect(watches.countOf(1)).toBe(0)
   })
 
-  test('says so where there are too many', () => {
+  test('reports when there are too many watches', () => {
     const { driver } = openTree()
     const request = {
       type: 'setWatches',

@@ -23,7 +23,7 @@ const batchOf = <T>(item: fc.Arbitrary<T>) => fc.array(item, { maxLength: 6 })
 const runs = { numRuns: 500 }
 
 describe('round trip', () => {
-  test('client messages', () => {
+  test('client messages are decoded as they were encoded', () => {
     fc.assert(
       fc.property(batchOf(clientMessage), (messages) => {
         expect(decodeClientBatch(encodeClientBatch(messages))).toEqual(messages)
@@ -32,7 +32,7 @@ describe('round trip', () => {
     )
   })
 
-  test('server messages', () => {
+  test('server messages are decoded as they were encoded', () => {
     fc.assert(
       fc.property(batchOf(serverMessage), (messages) => {
         expect(decodeServerToClientBatch(encodeServerToClientBatch(messages))).toEqual(messages)
@@ -41,7 +41,7 @@ describe('round trip', () => {
     )
   })
 
-  test('chain messages', () => {
+  test('chain messages are decoded as they were encoded', () => {
     fc.assert(
       fc.property(batchOf(chainItem), (items) => {
         expect(decodePeerBatch(encodePeerBatch(items))).toEqual(items)
@@ -50,7 +50,7 @@ describe('round trip', () => {
     )
   })
 
-  test('entries', () => {
+  test('entries are decoded as they were encoded', () => {
     fc.assert(
       fc.property(batchOf(entry), (written) => {
         expect([...EntryBatch.of(written)]).toEqual(written)
@@ -59,7 +59,7 @@ describe('round trip', () => {
     )
   })
 
-  test('a value of 8 MiB, and small messages around it', () => {
+  test('a value of 8 MiB survives between small messages', () => {
     const value = new Uint8Array(8 * 1024 * 1024).fill(7)
     const request: ClientToServerMessage = { type: 'map-request', call: 3 }
     const [first, put, last] = decodeClientBatch(encodeClientBatch([request, putOf(value), request]))
@@ -72,7 +72,7 @@ describe('round trip', () => {
 })
 
 describe('fields', () => {
-  test('counts, up to the largest that is exact', () => {
+  test('counts survive a round trip up to the largest safe integer', () => {
     const count = fc.oneof(
       fc.maxSafeNat(),
       fc.integer({ min: 0, max: 53 }).map((bits) => 2 ** bits - 1),
@@ -90,11 +90,11 @@ describe('fields', () => {
     )
   })
 
-  test.each([-1, 0.5, 128.5, Number.NaN, 2 ** 53])('%d is no count', (n) => {
+  test.each([-1, 0.5, 128.5, Number.NaN, 2 ** 53])('%d is refused as a count', (n) => {
     expect(() => beginPayload().count(n)).toThrow(RangeError)
   })
 
-  test('a time is written exactly where it can be read', () => {
+  test('the writer accepts exactly the times that the reader accepts', () => {
     const times = [0, 1, 0.5, 8.64e15, MILLIS_MAX - 1, MILLIS_MAX].map(asMillis)
     const to = beginPayload()
     for (const ms of times) to.millis(ms)
@@ -104,7 +104,7 @@ describe('fields', () => {
       expect(() => beginPayload().millis(asMillis(ms))).toThrow(RangeError)
   })
 
-  test('names, whatever was read before them', () => {
+  test('a name is decoded correctly, whichever names came before it', () => {
     const name = fc.oneof(fc.constantFrom('c0', 'c1', 'c10', ''), fc.string({ unit: 'grapheme' }))
     fc.assert(
       fc.property(fc.array(name), (names) => {
@@ -117,7 +117,7 @@ describe('fields', () => {
     )
   })
 
-  test('a key of characters that are no bytes is not written', () => {
+  test('a key with characters beyond one byte is refused', () => {
     expect(() => beginPayload().key(asKey('k\u0100'))).toThrow(RangeError)
   })
 
@@ -183,29 +183,29 @@ describe('garbage', () => {
     'an unknown kind': rawPayload(1, 99, 1, 'c0'),
     'a message cut short': rawPayload(1, 0, 5, 'c0'),
     'a key longer than the payload': rawPayload(1, 0, 5, 'c0', 200, 1, 97),
-    'a call that never ends': rawPayload(1, 5, ENDLESS_COUNT),
-    'a call that is too large': rawPayload(1, 5, HUGE_COUNT),
+    'a call number without a last byte': rawPayload(1, 5, ENDLESS_COUNT),
+    'a call number that is too large': rawPayload(1, 5, HUGE_COUNT),
     'a list longer than the payload': rawPayload(1, 2, 1, 'c0', 0, 0, 0xff, 0xff, 0x7f, 'k'),
-    'a flag that is none': rawPayload(1, 3, 1, 'c0', 0, 0, '', 2, '', 1),
+    'a flag that is neither 0 nor 1': rawPayload(1, 3, 1, 'c0', 0, 0, '', 2, '', 1),
     'a text that is not UTF-8': rawPayload(2, 7, 1, 2, 0xc3, 0x28),
     'a map that is not JSON': rawPayload(2, 6, 1, '{'),
     'a map without chains': rawPayload(2, 6, 1, '{"clusterId":"x","addresses":{}}'),
     'an unknown error code': rawPayload(2, 5, 1, 'WHATEVER', 'text', 0),
-    'a configuration that is none': rawPayload(3, 'c0', 10, 1, '{}'),
+    'a configuration without its fields': rawPayload(3, 'c0', 10, 1, '{}'),
     'a time that is not a number': rawPayload(3, 'c0', 1, 1, 1, 1, 1, 1, rawTime(Number.NaN)),
-    'a time before all times': rawPayload(3, 'c0', 1, 1, 1, 1, 1, 1, rawTime(-1)),
-    'an endless time': rawPayload(3, 'c0', 1, 1, 1, 1, 1, 1, rawTime(Number.POSITIVE_INFINITY)),
+    'a time below the valid range': rawPayload(3, 'c0', 1, 1, 1, 1, 1, 1, rawTime(-1)),
+    'an infinite time': rawPayload(3, 'c0', 1, 1, 1, 1, 1, 1, rawTime(Number.POSITIVE_INFINITY)),
   }
 
-  test.each(Object.entries(refused))('%s', (_, payload) => {
+  test.each(Object.entries(refused))('%s is refused', (_, payload) => {
     expect(() => decodeMessageBatch(payload)).toThrow(CodecError)
   })
 
-  test('an entry with bytes after its end', () => {
+  test('an entry with trailing bytes is refused', () => {
     expect(decodeEntries(rawPayload(1, 1, 0, 0, 0, 0)).unreadable).not.toBeNull()
   })
 
-  test('a message that is cut short anywhere', () => {
+  test('a message that is cut short anywhere is refused', () => {
     /** Without its last added fields, a message is a whole one of an earlier release. */
     const lengthsWithoutAddedFields = ({ chain, message }: PeerMessageWithChainId) => {
       const previous = { ...message, scrub: undefined, withdraws: undefined }

@@ -32,7 +32,7 @@ test('1,030 transactions of 1,024 keys leave in payloads that a server takes, in
   expect(calls).toEqual(Array.from({ length: 1030 }, (_, call) => call))
 })
 
-test('so do their answers', () => {
+test('the answers to many large transactions are split into payloads, too', () => {
   const result = { type: 'read-back', applied: true, version: asSeq(1), reads: keys.map(() => null) } as const
   const replies = Array.from(
     { length: 1030 },

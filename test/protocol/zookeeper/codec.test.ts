@@ -142,7 +142,7 @@ const RESPONSES: { [N in OpName]: Extract<ZkResponse, { type: N }> } = {
 
 const names = Object.keys(ZK_OPERATIONS) as OpName[]
 
-describe('every operation survives the trip', () => {
+describe('every operation survives a round trip', () => {
   test.each(names)('%s', (name) => {
     const request = encodeRequest(9, REQUESTS[name]).subarray(4)
     expect(decodeRequest(request)).toEqual({ type: 'request', xid: 9, request: REQUESTS[name] })

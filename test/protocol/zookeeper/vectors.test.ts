@@ -148,7 +148,7 @@ describe('replies as ZooKeeper 3.8.0 gave them', () => {
     expect(body.remaining).toBe(0)
   })
 
-  test('the notification that precedes the reply of setData', () => {
+  test('the notification that precedes the reply of setData has the recorded bytes', () => {
     const hex = '0000001e ffffffff ffffffffffffffff 00000000 00000003 00000003 00000002 2f61'
     const event = { type: WATCH_EVENT_TYPES.dataChanged, state: SYNC_CONNECTED_STATE, path: '/a' }
     expect(hexOf(encodeWatchNotification(event))).toBe(hexOf(fromHex(hex)))
@@ -157,7 +157,7 @@ describe('replies as ZooKeeper 3.8.0 gave them', () => {
     expect(decodeWatchNotification(body)).toEqual(event)
   })
 
-  test('getData: length 0x5a with 2 bytes of data', () => {
+  test('the reply of getData with 2 bytes of data has the length 0x5a', () => {
     const reply = encodeReply(
       { xid: 3, zxid: 2, err: 0 },
       { type: 'getData', data: utf8('hi'), stat: ROOT_STAT },
@@ -183,7 +183,7 @@ describe('connecting', () => {
     readOnly: false,
   }
 
-  test('a request of 45 bytes, its answer of 37', () => {
+  test('a connect request has 45 bytes, and its answer 37', () => {
     const requestHex = `0000002d 00000000 ${ZERO8} 00002710 ${ZERO8} 00000010 ${ZERO8}${ZERO8} 00`
     expect(hexOf(encodeConnectRequest(request))).toBe(hexOf(fromHex(requestHex)))
     expect(decodeConnectRequest(withoutLength(fromHex(requestHex)))).toEqual(request)
@@ -195,7 +195,7 @@ describe('connecting', () => {
     expect(hexOf(encodeConnectResponse(response))).toBe(hexOf(fromHex(responseHex)))
   })
 
-  test('clients that send no readOnly get none: 44 bytes, 36 back', () => {
+  test('without readOnly, a connect request has 44 bytes, and its answer 36', () => {
     const frame = encodeConnectRequest({ ...request, readOnly: null })
     expect(frame).toHaveLength(4 + 44)
     expect(decodeConnectRequest(withoutLength(frame)).readOnly).toBeNull()

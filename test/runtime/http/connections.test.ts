@@ -36,7 +36,7 @@ function listener() {
   return { open, ask }
 }
 
-test('of many connections that say nothing one makes room, before somebody who comes back to ask', () => {
+test('at the limit, a silent connection is closed before one that sends requests', () => {
   const { open, ask } = listener()
   const monitor = open(1)
   ask(monitor).answered()
@@ -45,7 +45,7 @@ test('of many connections that say nothing one makes room, before somebody who c
   expect(mute.filter(({ destroyed }) => !destroyed)).toEqual(mute.slice(-3))
 })
 
-test('who has asked and stays makes room for who has just come', () => {
+test('an idle keep-alive connection is closed to make room for a new one', () => {
   const { open, ask } = listener()
   const idle = [1, 2, 3, 4].map((port) => open(port))
   for (const socket of idle) ask(socket).answered()
@@ -54,7 +54,7 @@ test('who has asked and stays makes room for who has just come', () => {
   expect([newcomer.destroyed, other.destroyed]).toEqual([false, false])
 })
 
-test('who waits for an answer stays; another network has connection slots of its own', () => {
+test('a connection that waits for an answer stays, and another network has connection slots of its own', () => {
   const { open, ask } = listener()
   const waiting = [1, 2, 3, 4].map((port) => open(port))
   const asked = waiting.map((socket) => ask(socket))

@@ -82,7 +82,7 @@ function get(certificate: Certificate, path: string): Promise<number | undefined
   })
 }
 
-test('a member’s does everything, a user’s what he may, and who is no user does not come in', async () => {
+test('a member’s certificate allows everything, a user’s allows its grants, and any other is refused', async () => {
   const [member, ann] = [await dial(MEMBER), await dial(ANN)]
   await member.put('stock/1', '7')
   await ann.put('users/1', 'ann')
@@ -99,7 +99,7 @@ test('the cluster’s tree opens to members alone', async () => {
   await ann.close()
 })
 
-test('http listeners', async () => {
+test('the http listeners allow each path according to the client’s certificate', async () => {
   const paths = ['/healthz', '/status', '/backup?chain=c0&format=3']
   const codes = (who: Certificate) => Promise.all(paths.map((path) => get(who, path)))
   expect(await codes(MEMBER)).toEqual([200, 200, 200])
@@ -107,7 +107,7 @@ test('http listeners', async () => {
   expect(await codes(EVE)).toEqual([200, 403, 403])
 })
 
-test('the Redis listener; a user who is removed loses his connection', async () => {
+test('the Redis listener accepts a user’s certificate, and disconnects a user who is removed', async () => {
   const redis = async (who: Certificate) => {
     const client = new Redis(cluster.ports.redis, LOOPBACK_ADDRESS, {
       tls: as(who),
@@ -130,7 +130,7 @@ test('the Redis listener; a user who is removed loses his connection', async () 
   await ended
 })
 
-test('who is asked for a member’s certificate and has a user’s hears nothing', async () => {
+test('a client refuses a server that shows a user’s certificate instead of a member’s', async () => {
   const server = createServer({ ...pemOf(ANN) }, (socket) => socket.on('error', () => {}))
   await new Promise<void>((resolve) => server.listen(0, LOOPBACK_ADDRESS, resolve))
   const { port } = server.address() as AddressInfo

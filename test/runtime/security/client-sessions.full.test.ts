@@ -131,7 +131,7 @@ const sessionOf = (reply: Reply) =>
   reply.type === 'write-reply' && reply.result.type === 'written' ? reply.result.version : 0
 const outcomeOf = (reply: Reply) => (reply.type === 'failed' ? reply.failure.code : reply.result.type)
 
-test('the native port: nobody gets, loses or stops what somebody else has written', async () => {
+test('at the native port, a user cannot read or disturb the session of another user', async () => {
   const ann = await connected('ann')
   await ann.put('ann/a', 'first')
   await ann.getAndSet('ann/a', 'second')
@@ -141,7 +141,7 @@ test('the native port: nobody gets, loses or stops what somebody else has writte
   expect((await ann.get('ann/a'))?.text()).toBe('third')
 })
 
-test('a foreign session and one that never was have the same answer, which rests on an entry of its own', async () => {
+test('a foreign session and an unknown session get the same answer, after an entry of its own', async () => {
   const [ann, mallory] = [await Intruder.open('ann'), await Intruder.open('mallory')]
   const foreign = sessionOf(await ann.write(OPEN))
   expect(foreign).toBeGreaterThan(0)
@@ -219,7 +219,7 @@ test('the NATS gateway: its sessions are of no use to a user of the native port'
   expect(await ask('get', { key: 'account' })).toMatchObject({ value: 'changed' })
 })
 
-test('a NATS gateway that acts as a user may what that user may', async () => {
+test('a NATS gateway that acts as a user has that user’s grants', async () => {
   const broker = await startNatsServer()
   closing.push(() => broker.dispose())
   const logger = { info: () => {}, warn: () => {} }
@@ -236,7 +236,7 @@ test('a NATS gateway that acts as a user may what that user may', async () => {
   expect(await put('mallory/1')).toMatchObject({ error: { code: 'FORBIDDEN', outcome: 'definite' } })
 })
 
-test('who may write nothing opens no session, and reads in transactions all the same', async () => {
+test('a read-only user opens no session, but can read in transactions', async () => {
   const intruder = await Intruder.open('reader')
   expect(outcomeOf(await intruder.write(OPEN))).toBe('FORBIDDEN')
   const operator = await connected(null)
@@ -247,7 +247,7 @@ test('who may write nothing opens no session, and reads in transactions all the 
   await expect(reader.put('public', 'hers')).rejects.toMatchObject({ code: 'FORBIDDEN', outcome: 'definite' })
 })
 
-test('who comes after a removed user of the same name does not get that one’s sessions', async () => {
+test('a new user does not get the sessions of a removed user of the same name', async () => {
   welcome('bob', '1', 'write:bob/')
   const first = await Intruder.open('bob')
   const session = sessionOf(await first.write(OPEN))

@@ -37,13 +37,13 @@ const ask = async (path: string, authorization?: string) => {
 }
 const ann = buildBasicAuthHeader({ user: 'ann', password: 'ge:heim ü' })
 
-test('how it is may be asked by everybody', async () => {
+test('the health checks need no login', async () => {
   for (const path of ['/healthz', '/readyz', '/syncedz']) expect((await ask(path)).status).toBe(200)
   expect((await ask('/nothing')).status).toBe(404)
   expect(asked).toEqual([])
 })
 
-test('numbers are for users, whole copies for admins', async () => {
+test('metrics need a user, and backups need an admin', async () => {
   for (const path of ['/metrics', '/status']) {
     expect((await ask(path, ann)).status).toBe(200)
     const refused = await ask(path)
@@ -57,7 +57,7 @@ test('numbers are for users, whole copies for admins', async () => {
   expect(await whole.text()).toBe('all of it')
 })
 
-test('what is no right answer', async () => {
+test('a malformed or wrong login gets 401, and too many logins get 429', async () => {
   for (const said of [
     '',
     'Basic',

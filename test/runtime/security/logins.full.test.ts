@@ -30,8 +30,8 @@ beforeAll(async () => {
   record = await newPasswordRecord('right', 4096)
 })
 
-describe('logins in plain words', () => {
-  test('the right ones are let in; the wrong ones wait, whether there is such a user or not', async () => {
+describe('logins with a plain password', () => {
+  test('a right password is accepted, and a wrong one is delayed whether or not the user exists', async () => {
     const logins = newLogins()
     expect(await logins.check(claim('ann', 'right'))).toBe(ANN)
     for (const wrong of [
@@ -48,11 +48,11 @@ describe('logins in plain words', () => {
     expect(JSON.stringify(warnings)).not.toContain('left')
   })
 
-  test('processes of the cluster say what comes from the secret', async () => {
+  test('a process of the cluster logs in with the password that is derived from the secret', async () => {
     expect(await newLogins().check(claim('member', 'derived'))).toBe(CLUSTER_MEMBER_PRINCIPAL)
   })
 
-  test('who waits keeps nobody waiting, and an address that tries too many is not heard', async () => {
+  test('a delayed login does not delay others, and an address with too many attempts is refused', async () => {
     const logins = newLogins()
     await logins.check(claim('ann', 'right'))
     const guesses = Array.from({ length: 40 }, (_, i) => logins.check(claim('ann', `guess ${i}`)))
@@ -63,7 +63,7 @@ describe('logins in plain words', () => {
     expect(await logins.check(claim('ann', 'right', '10.0.0.2'))).toBe(ANN)
   })
 
-  test('who logs in for the first time does not wait for a thousand other addresses that guess', async () => {
+  test('a first login does not wait for a thousand other addresses that guess', async () => {
     const logins = newLogins()
     const guesses = Array.from({ length: 1500 }, (_, i) =>
       logins.check(claim('ann', `guess ${i}`, `10.1.${Math.floor((i % 1000) / 250)}.${i % 250}`)),
@@ -106,7 +106,7 @@ describe('logins in plain words', () => {
     expect(await logins.check(claim('ann', 'right'))).toBe(ANN)
   })
 
-  test('many connections with the same words are one check', async () => {
+  test('many connections with the same credentials share one check', async () => {
     const logins = newLogins()
     looks = 0
     const results = await Promise.all(Array.from({ length: 50 }, () => logins.check(claim('ann', 'right'))))

@@ -17,7 +17,7 @@ function written(text: string, mode = 0o600) {
   return () => readSecretFile(path)
 }
 
-test('what is derived is the same for all who have the file, and differs by its purpose', () => {
+test('derived keys are the same for the same file, and differ by purpose', () => {
   const one = written('0123456789abcdef\n')()
   const other = written('  0123456789abcdef', 0o400)()
   expect(one).toEqual(other)
@@ -25,14 +25,14 @@ test('what is derived is the same for all who have the file, and differs by its 
   expect(new Set(derived).size).toBe(3)
 })
 
-test('it does not show itself', () => {
+test('a secret is hidden from inspect and from JSON', () => {
   const secret = written('0123456789abcdef')()
   expect(`${inspect({ secret })} ${JSON.stringify({ secret })}`).toBe(
     '{ secret: [secret] } {"secret":"[secret]"}',
   )
 })
 
-test('a file that is no secret is refused, with what to do', () => {
+test('a file without a valid secret is refused with advice', () => {
   expect(written('0123456789abcde\n')).toThrow(/has 15 bytes, but a secret needs at least.*catenary secret/)
   for (const mode of [0o640, 0o604, 0o660]) expect(written('0123456789abcdef', mode)).toThrow(/chmod 600/)
   expect(() => readSecretFile(join(directory, 'none'))).toThrow(/cannot be read/)

@@ -101,7 +101,7 @@ function ask(port: number, path: string, more: object = {}): Promise<string> {
   })
 }
 
-test('the native listener, by a password under TLS', async () => {
+test('the native listener accepts a password over TLS, and refuses a plain connection', async () => {
   const who = { servers: [`${LOOPBACK_ADDRESS}:${ports.native}`], user: 'ann', password: PASSWORD, tls }
   // Retry, because the server may learn of the new user a moment after it was created.
   const client = await vi.waitFor(() => connect(who), { timeout: 60_000 })
@@ -113,7 +113,7 @@ test('the native listener, by a password under TLS', async () => {
   await expect(connect({ ...plain, connectTimeoutMs: 1000 })).rejects.toThrow(/speaks TLS: .* give --tls-ca/)
 })
 
-test('the native listener, by a URL with a password and the files of TLS', async () => {
+test('a client connects by a URL that has a password and names the TLS files', async () => {
   const files = `ca=${authority.cert}&cert=${member.cert}&key=${member.key}`
   const url = `catenarys://ann:${PASSWORD}@${LOOPBACK_ADDRESS}:${ports.native}?${files}`
   await using client = await vi.waitFor(() => connect(url), { timeout: 60_000 })
@@ -124,7 +124,7 @@ test('the native listener, by a URL with a password and the files of TLS', async
   expect(inspect(refusal)).not.toContain(PASSWORD)
 })
 
-test('the Redis listener, for ioredis and redis-cli', async () => {
+test('the Redis listener serves ioredis and redis-cli over TLS', async () => {
   const client = new Redis(ports.redis, LOOPBACK_ADDRESS, {
     tls,
     username: 'ann',
@@ -145,12 +145,12 @@ test('the Redis listener, for ioredis and redis-cli', async () => {
   expect(stdout.trim()).toBe('300000')
 })
 
-test('the ZooKeeper listener', async () => {
+test('the ZooKeeper listener serves an operator over TLS', async () => {
   await operator.create('/greeting', 'hello')
   expect(Buffer.from((await operator.getData('/greeting')).data).toString()).toBe('hello')
 })
 
-test('who has no secret may not change the ensemble, although at the same machine', async () => {
+test('a client without the secret may not change the ensemble, even from the same machine', async () => {
   const unauthenticated = coordinator({ servers: `${LOOPBACK_ADDRESS}:${ports.coordinator}`, tls })
   const row = `server.2=${LOOPBACK_ADDRESS}:1:1:observer;${LOOPBACK_ADDRESS}:1`
   await expect(unauthenticated.reconfig({ joining: row })).rejects.toMatchObject({ code: 'NO_AUTH' })
@@ -179,7 +179,7 @@ test('certificates are loaded again at SIGHUP, once by each process', () => {
   expect(printed.match(/certificates reloaded/g)).toHaveLength(2)
 })
 
-test('http listeners; and nothing that the processes say holds a secret', async () => {
+test('the http listeners need TLS except for health checks, and no process prints a secret', async () => {
   for (const port of cluster.httpPorts.values()) {
     expect(await ask(port, '/healthz', { authorization: null })).toBe('ok\n')
     expect(await ask(port, '/healthz', { tls: null, authorization: null })).toBe('ok\n')

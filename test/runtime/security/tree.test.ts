@@ -53,7 +53,7 @@ const codeOf = (work: Promise<unknown>) =>
   )
 
 describe('the tree of a cluster with a secret', () => {
-  test('what was open is closed, and stays closed', async () => {
+  test('open znodes get the cluster’s ACL, and keep it', async () => {
     const open = startManager({ coordinator: servers, name: 'open', options: OPTIONS, logger: silent })
     const unauthenticated = session()
     await eventually('a cluster', async () => (await unauthenticated.exists('/catenary/cluster')) !== null)
@@ -89,7 +89,7 @@ describe('the tree of a cluster with a secret', () => {
     await expectGuarded(session(), session(deriveZnodeAuthAndAcl(SECRET)))
   })
 
-  test('a quota that somebody has set does not keep the manager from its office', async () => {
+  test('a quota that somebody has set does not prevent the election of a manager', async () => {
     const [unauthenticated, operator] = [session(), session(deriveZnodeAuthAndAcl(SECRET))]
     const [quota, open] = ['/zookeeper/quota/catenary', { acl: OPEN_ACL_UNSAFE }]
     await operator.setAcl(quota, OPEN_ACL_UNSAFE)
@@ -112,7 +112,7 @@ describe('the tree of a cluster with a secret', () => {
     await expectGuarded(unauthenticated, operator)
   })
 
-  test('another secret takes the tree over, with the former at hand', async () => {
+  test('a new secret takes the tree over if the former one is given too', async () => {
     const next = { coordinatorPassword: 'from-the-next' }
     said.length = 0
     const manager = startManager({

@@ -21,7 +21,7 @@ const json = async (password: string, ...grants: string[]) => {
   })
 }
 
-describe('what is kept of a password', () => {
+describe('a stored password', () => {
   test('is a record of SCRAM-SHA-256, as RFC 5802 §3 makes it', async () => {
     const record = await newPasswordRecord('pencil', FEW)
     const salted = pbkdf2Sync('pencil', record.salt, FEW, 32, 'sha256')
@@ -33,14 +33,14 @@ describe('what is kept of a password', () => {
     expect(record.salt).not.toEqual((await newPasswordRecord('pencil', FEW)).salt)
   })
 
-  test('a znode says what was written into it', async () => {
+  test('survives a round trip through the JSON of its znode, with its grants', async () => {
     const text = await json('x', 'write:usérs/', 'read:')
     const znode = userFromJson(text)
     expect(znode?.grants).toHaveLength(2)
     expect(znode && userToJson(znode)).toBe(text)
   })
 
-  test('garbage is no user, and no error', async () => {
+  test('a malformed znode gives no user, and does not throw', async () => {
     const good = JSON.parse(await json('x', 'read:')) as Record<string, unknown>
     for (const wrong of [
       { grants: 'read:' },
@@ -69,8 +69,8 @@ describe('what is kept of a password', () => {
   })
 })
 
-describe('users change in the hands of who holds them', () => {
-  test('grants at once; with another password, or removed, they are nobody', async () => {
+describe('changes of a user who is logged in', () => {
+  test('new grants apply at once, and a new password or a removal ends all rights', async () => {
     const users = new ClusterUserCache(silent)
     const told: string[] = []
     users.onChange((principal, change) => told.push(`${principal.name} ${change}`))
@@ -92,7 +92,7 @@ describe('users change in the hands of who holds them', () => {
     expect(told).toEqual(['ann grants', 'ann gone', 'ann gone'])
   })
 
-  test('their client sessions are theirs at every server, and never those of who comes after them', async () => {
+  test('a user owns the same client sessions at every server, and a later user of that name does not', async () => {
     const first = await json('one', 'read:a/')
     const ownerAfter = (...learnt: string[]) => {
       const users = new ClusterUserCache(silent)

@@ -59,7 +59,7 @@ async function connected(options: Partial<ConnectOptions>): Promise<Client> {
   return client
 }
 
-test('ann does what she may, and what she may not is FORBIDDEN', async () => {
+test('a user can do what the grants allow, and gets FORBIDDEN otherwise', async () => {
   const operator = await connected(clusterMemberCredentials(secret))
   await operator.put('public/a', 'for all')
   await operator.put('orders/1', 'not for her')
@@ -119,7 +119,7 @@ function takeAllRequests(): void {
   } while (scheduler.isBehind)
 }
 
-test('a user who lets very much wait leaves room for others, and all of it when he goes', async () => {
+test('a user with many waiting requests leaves room for others, and frees it all on disconnecting', async () => {
   const chain = asChainId('c0')
   const after = replicaIn(solo.server, chain)?.log.commit ?? null
   const [prefix, waitMs] = [asKey('public/'), asMillis(60_000)]
@@ -138,7 +138,7 @@ test('a user who lets very much wait leaves room for others, and all of it when 
   await expect.poll(() => waiting()).toBe(0)
 })
 
-test('a user who writes as much as he can leaves room for the writes of others', () => {
+test('a user who floods the server with writes leaves room for the writes of others', () => {
   const chain = asChainId('c0')
   const put = (call: number, key: string, bytes: number) => {
     const [value, expiry] = [new Uint8Array(bytes), { type: 'keep' }] as const
@@ -163,9 +163,9 @@ test('a user who writes as much as he can leaves room for the writes of others',
   }
 })
 
-describe('connect() hears at once', () => {
+describe('connect() reports at once', () => {
   const cases: Record<string, { options: Partial<ConnectOptions>; message: RegExp }> = {
-    'that he has to be a user': { options: {}, message: /requires a login: give a user and a password/ },
+    'that a login is required': { options: {}, message: /requires a login: give a user and a password/ },
     'that the password is wrong': {
       options: { user: 'ann', password: 'guessed' },
       message: /^connect: as user "ann": wrong user name or password$/,
@@ -179,14 +179,14 @@ describe('connect() hears at once', () => {
       await expect(refused).rejects.toThrow(message)
     })
 
-  test('that a password alone says nothing', async () => {
+  test('that a password needs a user, and that a login over NATS belongs to the broker', async () => {
     await expect(connected({ password })).rejects.toMatchObject({ code: 'BAD_ARGUMENT' })
     const transport = 'nats://127.0.0.1:1'
     await expect(connected({ user: 'ann', password, transport })).rejects.toThrow(/log in at the broker/)
   })
 })
 
-test('replicas and listeners are heard from members only', () => {
+test('messages between replicas and between listeners are accepted only from members of the cluster', () => {
   const heard: Uint8Array[] = []
   solo.server.peers.onTold = (payload) => void heard.push(payload)
   const tell = (principal: Principal) =>

@@ -43,7 +43,7 @@ async function commitAtTailOnly(name: string, text: string | null): Promise<numb
   return before + 1
 }
 
-test('a backup has the write', async () => {
+test('a backup has a committed write whose ack is held back', async () => {
   const { server } = cluster.node('n1')
   const store = storeAt('n1')
   const page = (after: Key | null) => store.scan({ prefix: asKey(''), after, limit: 100 })

@@ -120,6 +120,6 @@ test('StoredBeforeObeyed: the successor hears of entries before the fdatasync fo
   ])
 })
 
-test('without fdatasync the log is written before anything leaves that says so', async () => {
+test('without fdatasync, the log is written before any message reports it as written', async () => {
   expect((await iterationOf('never')).slice(0, 2)).toEqual(['remember epoch 3', 'write the log'])
 })

@@ -10,7 +10,7 @@ useCountedTime()
  * Regression test. A server sends the cluster map in a step at the end of each event loop iteration. In the
  * past, only replicas scheduled that step, so a server without replicas never sent the map.
  */
-test('a server that has no replica yet tells clients who has', async () => {
+test('a server without a replica tells clients which servers have one', async () => {
   const cluster = 'no-replica'
   const solo = await startSoloServer({ native: { cluster, onProtocolError: () => {} }, chains: 0 })
   const n2 = { server: asServerId('n2'), incarnation: asIncarnation(1), serving: true, leaving: false }

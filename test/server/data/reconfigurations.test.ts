@@ -38,7 +38,7 @@ function watched() {
   return { told, texts, stories, look }
 }
 
-test('the head tells of each configuration once a write has committed in it: who, why, and for how long nothing did', () => {
+test('the head reports each configuration after its first commit, with the servers, the reason and the length of the stall', () => {
   const { told, texts, stories, look } = watched()
   const [before, after] = [config(3, 'n1 n2 n3'), config(4, 'n1 n3 n4')]
   look(1000, before, 10, 9)
@@ -71,7 +71,7 @@ test('the head tells of each configuration once a write has committed in it: who
   expect(stories.count).toBe(2)
 })
 
-test('without a write it is told after a while, or when the next one comes; and by nobody but the head', () => {
+test('without a write, only the head reports a configuration, after a while or at the next one', () => {
   const { told, texts, stories, look } = watched()
   look(0, config(1, 'n1 n2'), 0, 0)
   stories.tick(4999)

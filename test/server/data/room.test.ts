@@ -14,7 +14,7 @@ function roomsOf(freeBytes: number, logBytes: number, ...stores: StoreSpaceUsage
   return stores.map((one) => room.forStore(one))
 }
 
-test('the reserve, and what lives in it, follow the size of the disk', () => {
+test('the reserve and its parts follow the size of the disk', () => {
   expect([200e6, 1024 * MIB, 10e12].map(reserveBytesForDisk)).toEqual([50e6, 80 * MIB, 1024 * MIB])
   expect(reserveShares(1024 * MIB)).toMatchObject({ segmentBytes: 64 * MIB, overlayBytes: 192 * MIB })
   expect(reserveShares(64 * MIB)).toMatchObject({ segmentBytes: 4 * MIB, overlayBytes: 12 * MIB })
@@ -29,7 +29,7 @@ test.for([32, 128, 1024])(
   },
 )
 
-test('the levels', () => {
+test('the level falls from ample to exhausted as the free space shrinks', () => {
   const levels = [3200, 3199, 1999, 1600, 799].map((free) => roomsOf(free, 0, store())[0]?.level)
   expect(levels).toEqual(['ample', 'enough', 'low', 'full', 'exhausted'])
 })

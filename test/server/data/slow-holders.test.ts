@@ -146,7 +146,7 @@ test('short pauses in a large fleet do not add up against its user', async () =>
   expect(warnings).toEqual([])
 })
 
-test('a user who holds up writes with ever new connections is stopped, and that is told', async () => {
+test('a user who holds up writes with ever new connections is stopped and reported', async () => {
   const { gets, holdUp, server, warnings } = await startServer()
   gets('ann', 'honest')
   expect(holdUp(20, (second) => `new ${second}`)).toBeLessThanOrEqual(7)

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { connect } from '../../../client/index.ts'
 import { startSoloServer } from '../../support/solo-server.ts'
 
-test('300 reads at once of a value of 1 MB: all are answered, over one connection', async () => {
+test('300 concurrent reads of a 1 MB value are all answered over one connection', async () => {
   const cluster = 'unread'
   const errors: string[] = []
   const solo = await startSoloServer({

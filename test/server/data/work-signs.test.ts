@@ -46,7 +46,7 @@ function twoServers() {
   return { seen, work }
 }
 
-test('the signs of a server under steady load keep no silent connection open', () => {
+test('the work signs of a server under steady load keep no silent connection open', () => {
   const { seen, work } = twoServers()
   for (; seen.nowMs < 5000; seen.nowMs += 100) {
     work.advance(1000)
@@ -56,7 +56,7 @@ test('the signs of a server under steady load keep no silent connection open', (
   expect(seen).toMatchObject({ signs: 50, excuses: 0 })
 })
 
-test('they do so once its event loop has been held for a second', () => {
+test('work signs keep a silent connection open once the event loop has been blocked for a second', () => {
   const { seen, work } = twoServers()
   for (; seen.nowMs < 5000; seen.nowMs += 100) work.advance(1000)
   expect(seen).toMatchObject({ signs: 50, excuses: 40 })

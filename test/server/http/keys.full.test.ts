@@ -131,7 +131,7 @@ test.each<[string, string, Headers, number]>([
   expect(`${await client.get('kept')}`).toBe('old')
 })
 
-test('a value is never a page, and a name of another site does not lead here', async () => {
+test('a value is never served as a web page, and the host name of another site is refused', async () => {
   await ask('PUT', '/kv/page.html', { 'content-type': 'text/html' }, '<p>hello</p>')
   expect((await ask('GET', '/kv/page.html', { accept: 'text/html' })).headers).toMatchObject({
     'content-type': 'application/octet-stream',
@@ -162,7 +162,7 @@ test('pipelined requests run in their order', async () => {
   expect(await text(socket)).toMatch(/\r\n\r\nfirst$/)
 })
 
-test('conditions and expiry', async () => {
+test('If-Match and If-None-Match guard a request, and a header shows the expiry', async () => {
   const statusOf = async (...call: Parameters<typeof ask>) => (await ask(...call)).status
   expect(await statusOf('PUT', '/kv/c', { 'if-match': '*' }, '')).toBe(412)
   expect(await statusOf('DELETE', '/kv/c', { 'if-match': '*' })).toBe(412)

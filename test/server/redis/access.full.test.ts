@@ -133,8 +133,8 @@ GET users/1
 PING
 `
 
-describe('the words of Redis 7 for who may not', () => {
-  test('request for request', async () => {
+describe('permission errors', () => {
+  test('are the same as those of Redis 7 for each request', async () => {
     const admin = await RedisWire.open(real.port)
     expect(await admin.ask(...ANN.split(/\s+/))).toBe('+OK\r\n')
     expect(await admin.ask('ACL', 'SETUSER', 'default', '>other')).toBe('+OK\r\n')
@@ -154,7 +154,7 @@ describe('the words of Redis 7 for who may not', () => {
     admin.close()
   })
 
-  test('ACL DRYRUN says it for others', async () => {
+  test('ACL DRYRUN gives the same answers as Redis 7', async () => {
     const wire = await openAs('bob')
     const dryRun = (...words: string[]) => wire.ask('ACL', 'DRYRUN', ...words)
     const admin = await RedisWire.open(real.port)
@@ -185,7 +185,7 @@ describe('the words of Redis 7 for who may not', () => {
 })
 
 describe('roles over prefixes', () => {
-  test('KEYS and SCAN show each his own', async () => {
+  test('KEYS and SCAN show only the keys that the user may read', async () => {
     const [admin, eve] = await Promise.all([openAs('bob'), openAs('eve')])
     await admin.ask('MSET', '{k}x', '1', 'public/{k}', '2')
     for (const key of ['public/1', 'eve/1', 'other']) await admin.ask('SET', key, 'v')
@@ -219,7 +219,7 @@ describe('roles over prefixes', () => {
     for (const wire of [admin, eve, elsewhere]) wire.close()
   })
 
-  test('PUBSUB shows each who listens to what he may hear himself', async () => {
+  test('PUBSUB shows only the channels that the user may subscribe to', async () => {
     const [admin, eve, listener] = await Promise.all([openAs('bob'), openAs('eve'), openAs('bob')])
     await listener.ask('SUBSCRIBE', 'merger')
     await listener.ask('SUBSCRIBE', 'eve/news')
@@ -238,7 +238,7 @@ describe('roles over prefixes', () => {
     for (const wire of [admin, eve, listener]) wire.close()
   })
 
-  test('what happens to keys is told to who may read them', async () => {
+  test('keyspace events reach only users who may read the key', async () => {
     const eve = await openAs('eve')
     const refused = /^-NOPERM .*channels/
     for (const pattern of [
@@ -266,7 +266,7 @@ describe('roles over prefixes', () => {
     wire.close()
   })
 
-  test('users as Redis would show them, and changed elsewhere', async () => {
+  test('ACL lists users in the format of Redis, and refuses to change them', async () => {
     const wire = await openAs('bob')
     expect(await wire.ask('ACL', 'USERS')).toBe(
       '*4\r\n$3\r\nann\r\n$3\r\nbob\r\n$7\r\ndefault\r\n$3\r\neve\r\n',
@@ -283,7 +283,7 @@ describe('roles over prefixes', () => {
     wire.close()
   })
 
-  test('whoever logs in as somebody else hears no more than that one may', async () => {
+  test('a connection that logs in as another user gets only the messages that this user may read', async () => {
     const [wire, admin] = await Promise.all([openAs('bob'), openAs('bob')])
     await wire.ask('HELLO', '3')
     await wire.ask('SUBSCRIBE', 'merger')
@@ -294,7 +294,7 @@ describe('roles over prefixes', () => {
     for (const each of [wire, admin]) each.close()
   })
 
-  test('too many at a time are told so', async () => {
+  test('a login beyond the rate limit is told that it was not checked', async () => {
     const wire = await open()
     expect(await wire.ask('AUTH', 'ann', 'many')).toMatch(/^-ERR this login was not checked/)
     expect(await wire.ask('GET', 'x')).toBe('-NOAUTH Authentication required.\r\n')
@@ -303,7 +303,7 @@ describe('roles over prefixes', () => {
 })
 
 describe('changes reach open connections', () => {
-  test('grants', async () => {
+  test('a revoked grant fails an open transaction and later writes', async () => {
     const wire = await openAs('ann')
     expect(await wire.ask('SET', 'users/2', 'x')).toBe('+OK\r\n')
     await wire.ask('MULTI')
@@ -328,7 +328,7 @@ describe('changes reach open connections', () => {
   })
 })
 
-test('CLIENT TRACKING tells of no key that the user may not read, and nobody but himself', async () => {
+test('CLIENT TRACKING reports only keys that the user may read, and only to that user', async () => {
   const [reader, writer] = [await openAs('ann'), await openAs('bob')]
   await reader.ask('HELLO', '3')
   const id = /\d+/.exec(await writer.ask('CLIENT', 'ID'))?.[0] ?? ''
@@ -354,7 +354,7 @@ test('a cache that hears broadcasts is flushed when its rights change', async ()
   reader.close()
 })
 
-test('whoever may read some keys can keep them in a cache with RESP2, too', async () => {
+test('a user who may read only some keys can cache them with RESP2, too', async () => {
   ann = userNamed('ann', 'write:users/')
   const [reader, listener, writer] = [await openAs('ann'), await openAs('ann'), await openAs('bob')]
   const id = (await listener.ask('CLIENT', 'ID')).slice(1, -2)

@@ -40,7 +40,7 @@ function answer(socket: Socket, bytes: number): Promise<string> {
   })
 }
 
-test('of those that do not read what they asked for, whoever has most of it has to go', async () => {
+test('the client with the most unread replies is disconnected first', async () => {
   const solo = await start({ bounds: { unreadBytesMax: 6 * MIB } })
   const good = dial(solo)
   const value = 'v'.repeat(2 * MIB)
@@ -84,7 +84,7 @@ describe('connections that never log in', () => {
     expect(await answer(socket, 7)).toBe('+PONG\r\n')
   }
 
-  test('lose their connection slots in time; who has logged in, or need not, may be silent', async () => {
+  test('are closed after a timeout, while clients that have logged in or need no login may stay silent', async () => {
     const bounds = { unauthenticated: { countMax: 10, timeoutMs: 200 } }
     const open = dial(await start({ bounds }))
     const asking = await start({ bounds, access })
@@ -144,7 +144,7 @@ test('one user cannot take the connections of others', async () => {
 const request = (...args: string[]) =>
   `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join('')}`
 
-test('a transaction whose replies no client may be owed is refused as a whole: 260 times a value of 8 MiB', async () => {
+test('a transaction whose replies are too large is refused as a whole: 260 times a value of 8 MiB', async () => {
   const solo = await start({})
   const { socket } = dial(solo)
   socket.write(request('SET', 'k', 'v'.repeat(8 * MIB)))
@@ -160,7 +160,7 @@ test('a transaction whose replies no client may be owed is refused as a whole: 2
   expect(solo.bugs).toEqual([])
 })
 
-test('what replies hold in all connections together has a bound, which a transaction beyond it is told', async () => {
+test('the replies of all connections share a memory limit, and a transaction beyond it gets an error', async () => {
   const solo = await start({ bounds: { heldRepliesBytesMax: 3 * MIB } })
   const { socket } = dial(solo)
   socket.write(request('SET', 'k', 'v'.repeat(MIB)))

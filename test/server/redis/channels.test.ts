@@ -75,7 +75,7 @@ describe('channels', () => {
     wire.close()
   })
 
-  test('keyspace events of committed changes', async () => {
+  test('committed changes cause keyspace events', async () => {
     const [listener, writer] = await Promise.all([open(), open()])
     await listener.ask('PSUBSCRIBE', '__keyevent@0__:*')
     await writer.ask('SET', 'k', 'v')

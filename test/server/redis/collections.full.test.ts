@@ -195,7 +195,9 @@ async function answers(port: number, requests: readonly string[][], protocol: st
   return replies
 }
 
-test(`${ROUNDS} times ${REQUESTS} random commands`, { timeout: 300_000 + 5_000 * ROUNDS }, async () => {
+test(`${ROUNDS} times ${REQUESTS} random commands get the same replies as from Redis`, {
+  timeout: 300_000 + 5_000 * ROUNDS,
+}, async () => {
   for (let seed = 1; seed <= ROUNDS; seed++) {
     const rng = new Rng(seed)
     const requests = randomRequests(rng)
@@ -211,7 +213,7 @@ test(`${ROUNDS} times ${REQUESTS} random commands`, { timeout: 300_000 + 5_000 *
   }
 })
 
-test('the greatest members of large sorted sets', async () => {
+test('commands on the highest members of large sorted sets get the same replies as from Redis', async () => {
   const rng = new Rng(1)
   const requests: string[][] = []
   /**

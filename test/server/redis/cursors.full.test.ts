@@ -30,7 +30,7 @@ async function page(wire: RedisWire, cursor: string): Promise<{ next: string; ke
 }
 
 test.each([1, 3])(
-  'replicas that answer alternately, and one that knows nothing of it: %i chains',
+  'a scan returns each key once when its cursor moves between replicas: %i chains',
   async (chains) => {
     const replicas = [await replica(chains), await replica(chains), await replica(chains)]
     const seen: string[] = []

@@ -37,7 +37,7 @@ async function scanned(client: Redis): Promise<string[]> {
   return found.sort()
 }
 
-test('each database has its own keys, whatever is asked of them', async () => {
+test('each database has its own keys, for every command', async () => {
   const clients = [connect(0), connect(1), connect(2)]
   const [zero, one, two] = clients as [Redis, Redis, Redis]
   const names = Array.from({ length: 12 }, (_, i) => `k${i}`).sort()
@@ -67,7 +67,7 @@ test('each database has its own keys, whatever is asked of them', async () => {
   expect(await two.dbsize()).toBe(0)
 })
 
-test('what happens to keys is told of their own database', async () => {
+test('keyspace events name the database of their key', async () => {
   const [listener, one] = [connect(0), connect(1)]
   const heard: string[] = []
   listener.on('pmessage', (_, channel, message) => heard.push(`${channel} ${message}`))

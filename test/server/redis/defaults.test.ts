@@ -53,7 +53,7 @@ test.each([
   }
 })
 
-test('a setting opens the questions and channels of the sentinel, and nothing else', async () => {
+test('a setting opens the commands and channels of the sentinel, and nothing else', async () => {
   const wire = await openAs(null)
   const { listener } = solo as SoloServer
   for (const question of [

@@ -222,13 +222,13 @@ describe('payloads', () => {
     })
   }
 
-  test('a listpack as a set, as Redis 7.2 writes it', async () => {
+  test('a set in a listpack, as Redis 7.2 writes it, is restored', async () => {
     const listpack = [11, 0, 0, 0, 2, 0, 0x81, 97, 2, 5, 1, 255]
     await listener.restore('new', 0, sealed([20, ...string(listpack)], 11), 'REPLACE')
     expect(await contentsOf(listener, 'new')).toEqual(['set', '5', 'a'])
   })
 
-  test('what is cut, changed, empty or twice there is refused with the words of Redis', async () => {
+  test('a truncated, changed or empty payload, or one with duplicates, gets the error of Redis', async () => {
     await redis.hset('damaged', { a: '1', b: 'x'.repeat(100) })
     const good = await dumpOf(redis, 'damaged')
     const changed = Buffer.from(good)

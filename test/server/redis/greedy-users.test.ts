@@ -22,7 +22,7 @@ const sessionOf = (name: string) =>
     subscriptions: { channels: new Set(), patterns: new Set(), shardChannels: new Set() },
   }) as unknown as RedisSession
 
-test('a pattern costs no step for each pair of its characters and those of a key', () => {
+test('matching a pattern against a key does not take quadratic time', () => {
   const charCodeAt = vi.spyOn(String.prototype, 'charCodeAt')
   expect(matchesGlob(`*${'a'.repeat(1000)}b`, 'a'.repeat(4000))).toBe(false)
   expect(matchesGlob(`*${'?'.repeat(1000)}b`, 'a'.repeat(4000))).toBe(false)
@@ -71,7 +71,7 @@ describe('subscriptions', () => {
     expect(channels.subscribersOf('patterns').size).toBe(0)
   })
 
-  test('a further one costs no look at all the others', () => {
+  test('can be added without a pass over all existing ones', () => {
     const channels = loneBroker()
     const session = sessionOf('ann')
     const startsWith = vi.spyOn(String.prototype, 'startsWith')

@@ -33,7 +33,7 @@ afterAll(async () => {
   await solo?.close()
 })
 
-test('whoever publishes faster than another server hears does not break the link to it', async () => {
+test('a client that publishes faster than another server reads does not break the link to that server', async () => {
   const onDown = vi.spyOn(solo.server, 'onDown')
   const message = new Uint8Array(8 * 1024 * 1024)
   for (let i = 0; i < MESSAGES; i++) solo.server.peers.tell(message)

@@ -16,7 +16,7 @@ afterAll(async () => {
 
 const COUNT = 20
 
-test('a packet of requests that take long', async () => {
+test('a pipeline of slow requests does not block another client', async () => {
   const [greedy, other] = await Promise.all([
     RedisWire.open(solo.listener.port),
     RedisWire.open(solo.listener.port),

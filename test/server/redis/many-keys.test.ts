@@ -32,7 +32,7 @@ test('each command on several keys takes 1,500', async () => {
   }
 })
 
-test('so does a transaction, which also watches them', async () => {
+test('a transaction can use and watch 1,500 keys', async () => {
   const requests = [['WATCH', ...KEYS], ['MULTI'], ...KEYS.map((key) => ['INCR', key])]
   wire.send(Buffer.concat(requests.map((request) => encodeRequest(request))))
   for (const _ of requests) expect(await wire.reply()).toMatch(/^\+/)

@@ -160,7 +160,7 @@ describe('clients', () => {
 })
 
 describe('scripts', () => {
-  test('one that any server knows runs at all, until SCRIPT FLUSH at any', async () => {
+  test('a script that one server knows runs at every server, until SCRIPT FLUSH at any of them', async () => {
     await a.ask('SCRIPT', 'LOAD', 'return 1')
     await b.ask('EVAL', 'return 2', '0')
     expect(await words(c, 'SCRIPT', 'EXISTS', sha1('return 2'), sha1('return 3'))).toEqual([':1', ':0'])

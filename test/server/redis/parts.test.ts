@@ -39,12 +39,12 @@ describe('requests', () => {
     ...requests.map(encodeRequest),
   ])
 
-  test('are the same in pieces of any size', () => {
+  test('are parsed alike from chunks of any size', () => {
     for (const size of [1, 2, 3, 7, 64, 100_000])
       expect(read(bytes, size)).toEqual([...requests, ['set', 'a b', 'c'], ...requests])
   })
 
-  test('that are kept stay what they are', () => {
+  test('that are kept are not overwritten by later input', () => {
     const reader = new RespRequestReader(LIMITS)
     reader.push(encodeRequest(['SET', 'a', '1']))
     expect(reader.next()).toBe(true)
@@ -54,19 +54,19 @@ describe('requests', () => {
     expect(kept.texts(0)).toEqual(['SET', 'a', '1'])
   })
 
-  test('too long together are refused before they are there', () => {
+  test('that are too long in total are refused before all their bytes arrive', () => {
     const reader = new RespRequestReader(LIMITS)
     reader.push(Buffer.from(`*9\r\n${`$1000\r\n${'x'.repeat(1000)}\r\n`.repeat(4)}$1000\r\n`))
     expect(() => reader.next()).toThrow('too big request')
   })
 
-  test('lines: quotes and escapes', () => {
+  test('inline requests may have quotes and escapes', () => {
     expect(splitInlineCommand(String.raw`a "b\x41\n" 'c\'d' ""`)).toEqual(['a', 'bA\n', "c'd", ''])
     expect(splitInlineCommand('a "b')).toBeNull()
   })
 })
 
-test('patterns', () => {
+test('glob patterns match wildcards, character classes and escapes', () => {
   const cases: [string, string, boolean][] = [
     ['*', '', true],
     ['h?llo', 'hello', true],
@@ -84,7 +84,7 @@ test('patterns', () => {
   for (const [pattern, text, matches] of cases) expect(matchesGlob(pattern, text), pattern).toBe(matches)
 })
 
-test('numbers', () => {
+test('64-bit integers are parsed strictly, and decimals are added exactly', () => {
   expect(parseInt64OrNull('-9223372036854775808')).toBe(-(2n ** 63n))
   for (const text of ['9223372036854775808', '01', '+1', '-0', '', ' 1', '1.0'])
     expect(parseInt64OrNull(text)).toBeNull()
@@ -121,7 +121,7 @@ test('a program travels in a message with others, and is then encoded', () => {
   ])
 })
 
-test('however many connections a user has, his writes leave room for those of others', () => {
+test('the writes of one user leave room for those of others, however many connections that user has', () => {
   // The fake store below never answers a write, so every accepted write stays in flight.
   const routeFor = () => ({ chain: asChainId('c0'), isHead: true })
   const listener = {

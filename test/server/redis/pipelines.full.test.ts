@@ -88,7 +88,7 @@ async function answers(port: number, requests: readonly string[][], rng: Rng): P
 }
 
 describe('pipelines', () => {
-  test('6 of 500 random requests each: in order, and as Redis answers them', async () => {
+  test('6 pipelines of 500 random requests are answered in order, and as Redis answers them', async () => {
     for (let seed = 1; seed <= 6; seed++) {
       const rng = new Rng(seed)
       const requests = Array.from({ length: 500 }, () => randomRequest(rng))
@@ -249,7 +249,7 @@ describe('pipelines', () => {
     'x'.repeat(70_000),
   ]
 
-  test('what is no request: the same error, and the connection closed', async () => {
+  test('a malformed request gets the error of Redis, and its connection is closed', async () => {
     for (const text of BROKEN) {
       const replies = await Promise.all([solo.listener.port, real.port].map((port) => everything(port, text)))
       expect(replies[0], JSON.stringify(text.slice(0, 60))).toBe(replies[1])
@@ -263,7 +263,7 @@ describe('pipelines', () => {
     return wire.reply()
   }
 
-  test('one that asks for much and reads nothing costs little, and nobody else waits', async () => {
+  test('a client that asks for much and reads nothing costs little, and delays no other', async () => {
     const [greedy, other] = await Promise.all([
       RedisWire.open(solo.listener.port),
       RedisWire.open(solo.listener.port),
@@ -278,7 +278,7 @@ describe('pipelines', () => {
     other.close()
   })
 
-  test('a value of 8 MiB in small pieces', async () => {
+  test('a value of 8 MiB may arrive in small chunks', async () => {
     const wire = await RedisWire.open(solo.listener.port)
     const request = encodeRequest(['SET', 'long', 'y'.repeat(8 * 1024 * 1024)])
     for (let at = 0; at < request.length; at += 10_007) wire.send(request.subarray(at, at + 10_007))
@@ -289,7 +289,7 @@ describe('pipelines', () => {
   })
 })
 
-test('CLIENT REPLY leaves out what it was told to', async () => {
+test('CLIENT REPLY suppresses replies', async () => {
   const lines = [
     'SET a 1',
     'CLIENT REPLY SKIP',

@@ -46,7 +46,7 @@ async function answers(port: number, protocol: string): Promise<string[]> {
   return replies
 }
 
-describe('the same words as Redis 7', () => {
+describe('replies equal those of Redis 7', () => {
   for (const protocol of ['2', '3']) {
     test(`${REQUESTS.length} requests over RESP${protocol}, reply for reply`, async () => {
       expect(await answers(solo.listener.port, protocol)).toEqual(await answers(real.port, protocol))

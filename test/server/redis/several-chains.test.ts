@@ -138,7 +138,7 @@ test('a script scans a prefix with a tag in the chain of that tag, and uses no o
   expect(await wire.ask('DBSIZE')).toBe(':0\r\n')
 })
 
-test('such a script deletes 15,000 keys, a refusal is counted, and a setting allows more', async () => {
+test('a script that scans a prefix deletes 15,000 keys, a refusal is counted, and a setting allows more', async () => {
   await fill('{b}wp:1:posts:', 15_000)
   expect(await wire.ask('EVAL', FLUSH, '0', '{b}wp:1:posts:**')).toBe(':15000\r\n')
   await fill('{b}wp:1:posts:', 30_000)

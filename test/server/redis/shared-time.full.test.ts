@@ -118,7 +118,7 @@ test('subscribers are disconnected if messages for them have to be dropped', () 
   expect(gone).toHaveLength(3)
 })
 
-test('of a client that has hung up, the writes are carried out and the reads are not', async () => {
+test('if a client hangs up, its writes are carried out and its reads are not', async () => {
   const { solo } = await start()
   const { local, scheduler } = solo.server
   const [chain, key] = [asChainId('c0'), asKey('k')]

@@ -14,7 +14,7 @@ import { handScheduler } from '../../support/scheduler.ts'
 
 const nothing = () => {}
 
-test('nobody is told of a cluster without chains: the listener opens when all slots are known', async () => {
+test('the Redis listener opens only when the chains of all slots are known', async () => {
   const view = new ClusterView(REPLICATION_PROTOCOLS.craq, '')
   const store: RedisStore = {
     get chains() {

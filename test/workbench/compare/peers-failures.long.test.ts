@@ -87,7 +87,7 @@ test.each([
   },
 )
 
-test('a server that ends at once: its last words, and nothing is left running', async () => {
+test('a server that exits at once is reported with its last output, and nothing is left running', async () => {
   await withFolder(async (directory) => {
     const script =
       'case "$*" in *name=etcd-2*) echo "no space left on this device" >&2; exit 3;; esac\nexec sleep 60'
@@ -112,7 +112,7 @@ test('a server that never gets ready is given up in time', async () => {
   })
 })
 
-test('a taken port is called that', async () => {
+test('the error for a port in use names that port', async () => {
   await mustBeThere(redis)
   const squatter = createServer()
   await new Promise<void>((resolve) => squatter.listen(0, '127.0.0.1', resolve))
@@ -133,7 +133,7 @@ test('a taken port is called that', async () => {
   }
 })
 
-test('what is not installed, or too old, comes with advice', async () => {
+test('the error for a missing or outdated program gives advice', async () => {
   await withFolder(async (directory) => {
     await fake(directory, 'etcd', 'echo "etcd Version: 3.3.25"')
     expect(await etcd.missing()).toBe(

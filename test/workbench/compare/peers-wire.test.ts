@@ -57,7 +57,7 @@ const read = (key: string) => ({ type: 'read', key }) as const
 const update = (key: string, value: string) => ({ type: 'update', key, value: bytes(value) }) as const
 
 describe('redis', () => {
-  test('replies in pieces, in order', () => {
+  test('replies that arrive in chunks are matched in order', () => {
     const it = world((connection) => new RedisDriver(connection, 0))
     it.feed(Buffer.from('+PONG\r\n'))
     expect(it.isReady()).toBe(true)
@@ -95,7 +95,7 @@ describe('redis', () => {
 describe('jetstream', () => {
   const make = () => world((connection) => new JetStreamDriver(connection, { bucket: 'b', inbox: '_B.x' }))
 
-  test('answers go by their subject, whatever their order', () => {
+  test('answers are matched by their subject, whatever their order', () => {
     const it = make()
     it.feed(Buffer.from('INFO {}\r\nPONG\r\n'))
     expect(it.isReady()).toBe(true)
@@ -209,7 +209,7 @@ describe('zookeeper', () => {
   }
   const reply = (xid: number, err = 0) => packet(xid, 0, 9, err)
 
-  test('sync and read are one operation; what is there is written all the same', () => {
+  test('a sync and its read count as one operation, and an insert overwrites an existing znode', () => {
     const it = world((connection) => new ZooKeeperDriver(connection, true))
     it.feed(packet(0, 30_000, 0, 1, 0))
     it.feed(reply(0, -110))
@@ -232,7 +232,7 @@ describe('zookeeper', () => {
 })
 
 describe('a connection', () => {
-  test('what waits fails at once when the server goes; the next operation finds the new one', async () => {
+  test('fails waiting operations at once when the server dies, and reconnects for the next one', async () => {
     const sockets: Socket[] = []
     const heard: string[] = []
     let answers = false
@@ -265,7 +265,7 @@ describe('a connection', () => {
     }
   })
 
-  test('where answers have numbers, an operation that has none is given up alone', async () => {
+  test('gives up only the unanswered operation if answers carry ids', async () => {
     const server = createServer((socket) => {
       socket.on('error', () => {})
       socket.on('data', (chunk) => {

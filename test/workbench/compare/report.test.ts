@@ -127,7 +127,7 @@ describe('the winner', () => {
     expect(winnerOf(rates)).toBe('none: within the noise')
   })
 
-  test('is named with what it pays', () => {
+  test('is named together with its drawbacks', () => {
     const results = changed(
       resultsOf({}, { craq: [100, 100], control: [100, 100], raft: [50, 50] }),
       ({ contender }) =>

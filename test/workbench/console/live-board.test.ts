@@ -42,7 +42,7 @@ function snapshot(atMs: number, grown: number, incarnation = 1): LiveClusterSnap
   }
 }
 
-test('a snapshot as the board draws a run', () => {
+test('a live snapshot becomes a view that the board can draw', () => {
   const seen = snapshot(1, 0)
   const { servers, coordinators, configs } = liveSnapshotToClusterView(seen, null, MOMENT)
   expect(configs[0]?.members.map(({ server }) => server)).toEqual(['n1', 'n2', 'n3'])
@@ -100,7 +100,7 @@ test('a process that is silent has no role', () => {
   expect(missingStatusReason(silent, 'n1')).toBe('refused')
 })
 
-test('what travels on links, of two looks', () => {
+test('the traffic of each link is computed from two snapshots', () => {
   const [before, now] = [snapshot(1000, 0), snapshot(3000, 50)]
   const [chain] = now.chains
   if (chain === undefined) throw new Error('no chain')
@@ -122,7 +122,7 @@ test('what travels on links, of two looks', () => {
   ])
 })
 
-test('numbers where there is little room', () => {
+test('compact numbers are rounded, and use k and M', () => {
   expect([0, 0.44, 9.96, 999.4, 999.6, 1234, 34_000, 5.61e6].map(formatCompactNumber)).toEqual([
     '0',
     '0.4',

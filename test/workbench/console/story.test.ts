@@ -41,7 +41,7 @@ const texts = (before: LiveClusterSnapshot, after: LiveClusterSnapshot) =>
   describeClusterChanges(before, after).map(({ text }) => text)
 
 describe('the story', () => {
-  test('of a demotion is told once, in the words of the manager', () => {
+  test('reports a demotion once, with the reason of the manager', () => {
     const well = coordinator('c-1')
     const demoted = [{ chain: asChainId('c0'), reason: 'n3 was demoted from c0' }]
     const coordinators = well.coordinators.map((one) => ({
@@ -53,7 +53,7 @@ describe('the story', () => {
     expect(texts(ill, ill)).toEqual([])
   })
 
-  test('of slots that move, and of a chain that is removed', () => {
+  test('reports slots that move, and a chain that is removed', () => {
     const slots = [[0, 99]] as const
     const c0 = (more: Partial<LiveChainConfig>): LiveClusterSnapshot => ({
       ...NOTHING,
@@ -66,7 +66,7 @@ describe('the story', () => {
     expect(texts(c0({ slots: [] }), NOTHING)).toEqual(['c0 was removed'])
   })
 
-  test('of a chain from a loss to full strength', () => {
+  test('follows a chain from the loss of a member until it is whole again', () => {
     const full = chain(3, [member('n1'), member('n2')])
     const one = chain(4, [member('n1')])
     const joins = chain(5, [member('n1')], 'n2')
@@ -81,7 +81,7 @@ describe('the story', () => {
     expect(texts(serves, full), 'an older epoch is no news').toEqual([])
   })
 
-  test('of a drain', () => {
+  test('reports a drain', () => {
     const leaving = chain(4, [member('n1'), member('n2', true, true)])
     const { servers } = server({ server: 'n2' })
     expect(texts({ ...leaving, servers }, { ...chain(5, [member('n1')]), servers })).toEqual([
@@ -89,7 +89,7 @@ describe('the story', () => {
     ])
   })
 
-  test('of sessions, incarnations and disks', () => {
+  test('reports changes of sessions, incarnations and disks', () => {
     expect(texts(server({}), server({ hearsCoordinators: false }))).toEqual([
       expect.stringContaining('n1 has lost the coordinators'),
     ])
@@ -98,7 +98,7 @@ describe('the story', () => {
     expect(texts(server({}), server({ storage: 'EIO' }))).toEqual(['the disk of n1 failed: EIO'])
   })
 
-  test('of elections', () => {
+  test('reports elections', () => {
     expect(texts(coordinator('k1', 'leader', 2), coordinator('k1', 'follower', 3))).toEqual([
       'no coordinator leads: membership cannot change until one is elected',
     ])

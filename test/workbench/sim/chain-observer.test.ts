@@ -135,7 +135,7 @@ class World {
   }
 }
 
-describe('one chain, over all replicas and all time', () => {
+describe('the chain observer, which checks all replicas over a whole run', () => {
   test('accepts an ordinary story: committed from tail to head, a death, a rejoin', () => {
     const world = World.whole()
     world.replicas.delete('n3')
@@ -171,7 +171,7 @@ describe('one chain, over all replicas and all time', () => {
     expect(() => world.commit('n2')).toThrow(/CleanMeansCommitted.*n2/)
   })
 
-  test('CleanMeansCommitted: somebody else than the tail commits first', () => {
+  test('CleanMeansCommitted: a member other than the tail commits first', () => {
     const world = World.whole()
     for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(2))
     expect(() => world.commit('n2')).toThrow(/CleanMeansCommitted.*n2.*no serving tail of c0@1/)
@@ -209,14 +209,14 @@ describe('one chain, over all replicas and all time', () => {
     expect(() => world.adopt(next, 'n1', 'n2')).not.toThrow()
   })
 
-  test('AckAfterDurable: a member above has not synced it', () => {
+  test('AckAfterDurable: an upstream member has not synced a committed entry', () => {
     const world = World.whole()
     for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(2))
     world.at('n1').walDurable = asSeq(1)
     expect(() => world.commit('n3')).toThrow(/AckAfterDurable.*n3.*n1 might lose it/)
   })
 
-  test('AckAfterDurable: a member that is down lost it with its cache', () => {
+  test('AckAfterDurable: a crashed member has lost a committed entry with its page cache', () => {
     const world = World.whole()
     for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(2))
     world.at('n2').walDurable = asSeq(1)
@@ -290,7 +290,7 @@ describe('one chain, over all replicas and all time', () => {
     expect(() => world.look('n2')).toThrow(/EpochFence.*n2.*committed is c0@2: n1\/1 -> n2\/1/)
   })
 
-  test('HandoffBeforeServing: who begins to serve lacks what is committed', () => {
+  test('HandoffBeforeServing: a member begins to serve without a committed entry', () => {
     const world = World.whole()
     world.replicas.set('n3', world.newReplica('n3', 2))
     world.publish(config(2, 'n1 n2'))
@@ -327,7 +327,7 @@ describe('leases', () => {
     expect(() => world.look('n3')).toThrow(/ReadUnderLease.*n3.*incarnation 1 answers strong reads.*c0@2/)
   })
 
-  test('ReadUnderLease: so it does with what a tail told it', () => {
+  test('ReadUnderLease: an incarnation that was dropped answers a strong read after a version reply', () => {
     const world = World.whole()
     const read = { request: 1, command: {}, options: {}, since: 0 } as never
     world.at('n2').query = {

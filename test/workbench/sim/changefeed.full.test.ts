@@ -84,7 +84,7 @@ const committedWrites = (cluster: SimCluster, from = 1) =>
     .flatMap(({ seq, writes }) => writes.map(({ key, value }) => text({ seq, key, value })))
 
 test.each([21, 22, 23])(
-  'every committed write once and in order, through the death of each member (seed %i)',
+  'a watch shows every committed write once and in order, through the death of each member (seed %i)',
   async (seed) => {
     const cluster = await begun(seed)
     const all = watcher(cluster, { fromSeq: 1 })
@@ -111,7 +111,7 @@ test.each([21, 22, 23])(
   },
 )
 
-test('a snapshot, then what changes: together they are the state at any time', async () => {
+test('a snapshot and the changes after it give the state at any time', async () => {
   const cluster = await begun(24, { clients: 6 })
   await cluster.seconds(2)
   const { shown, state } = watcher(cluster, { snapshot: true })
@@ -155,7 +155,7 @@ test('a position that nobody keeps is lost, and the error says what to do', asyn
 })
 
 test.each(['meanwhile', 'afterwards, from the disk'])(
-  'slots move to and fro: every write once, and those of a key in their order (watched %s)',
+  'while slots move back and forth, a watch shows every write once, in order for each key (watched %s)',
   async (when) => {
     const onDisk = { retainedBytesMax: 20_000, segmentBytes: 4_096, retainedLogBytesMax: 2 ** 24 }
     const cluster = await begun(26, { chains: 2, clients: 4, ...(when !== 'meanwhile' && onDisk) }, false)

@@ -184,7 +184,7 @@ describe('disks', () => {
   })
 
   test.each(['log', 'snapshot'] as const)(
-    'a rotten %s: the member does not start until it is wiped, and returns when it is removed and added',
+    'with a corrupt %s, a member does not start until it is wiped, and returns when it is removed and added',
     async (where) => {
       const ensemble = new Ensemble(9, { settings: { snapshotEntries: 20 } })
       const rotten = await follower(ensemble)
@@ -218,13 +218,13 @@ describe('chaos', () => {
     expect(ensemble.bugs).toEqual([])
   })
 
-  test('links that lose, double and delay', async () => {
+  test('writes are acknowledged over links that lose, repeat and delay messages', async () => {
     const messageFaults = { lose: 0.05, duplicate: 0.1, late: 0.1, lateUs: 300_000 }
     const { acknowledged } = await chaos({ seed: 11, seconds: 20, messageFaults })
     expect(acknowledged).toBeGreaterThan(100)
   })
 
-  test('the same seed is the same run; another one is another; bytes between peers change nothing', async () => {
+  test('the seed alone decides the run, whether or not messages between peers are encoded', async () => {
     const first = await chaos({ seed: 21, seconds: 10 })
     const again = await chaos({ seed: 21, seconds: 10 })
     const other = await chaos({ seed: 22, seconds: 10 })

@@ -16,7 +16,7 @@ function machine(iterationUs = 0) {
 }
 
 describe('work that takes CPU time', () => {
-  test('a busy processor does one over the service time a second, fractions of microseconds included', () => {
+  test('the rate of a busy CPU is the inverse of the service time, including fractions of microseconds', () => {
     const { scheduler, work } = machine()
     let done = 0
     for (let i = 0; i < 10_000; i++) work(48.66, () => done++)

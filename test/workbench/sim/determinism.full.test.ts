@@ -15,7 +15,7 @@ async function inWords(seed: number): Promise<{ words: string[]; hash: string }>
 
 testSameTraces(12)
 
-test('what ran before in the process changes nothing', async () => {
+test('earlier runs in the same process do not change a run', async () => {
   const first: string[] = []
   for (const seed of TWICE) first.push(await hashOf(seed))
   const second: string[] = []
@@ -23,7 +23,7 @@ test('what ran before in the process changes nothing', async () => {
   expect(second).toEqual(first)
 })
 
-test.for(IN_WORDS)('seed %i: the same words twice, and the hash of a run without words', async (seed) => {
+test.for(IN_WORDS)('seed %i gives the same trace twice, and the same hash without a trace', async (seed) => {
   const { words, hash } = await inWords(seed)
   expect(words.length).toBeGreaterThan(300)
   expect((await inWords(seed)).words).toEqual(words)

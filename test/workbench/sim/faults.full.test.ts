@@ -32,13 +32,13 @@ const draw = (seed: number, options: Partial<FaultGeneratorOptions> = {}) =>
   generateFaultPlan(new Rng(seed).fork('faults'), { ...OPTIONS, seed, ...options })
 const plans = Array.from({ length: 300 }, (_, seed) => draw(seed))
 
-describe('what a seed draws', () => {
-  test('the same, each time', () => {
+describe('the fault plan of a seed', () => {
+  test('is the same each time', () => {
     for (const seed of [0, 1, 77, 2 ** 32 - 1]) expect(draw(seed)).toEqual(draw(seed))
     expect(draw(1)).not.toEqual(draw(2))
   })
 
-  test('about half of the kinds are off, each one sometimes', () => {
+  test('leaves out about half of the kinds of fault, and each kind sometimes', () => {
     for (const kind of DEFAULT_FAULT_KINDS) {
       const on = plans.filter(({ kinds }) => kinds.includes(kind)).length
       // Faults that destroy the coordinators' data must be enabled in fewer runs than other faults, because
@@ -51,7 +51,7 @@ describe('what a seed draws', () => {
     expect(plans.some(({ actions }) => actions.length === 0)).toBe(true)
   })
 
-  test('nothing beyond what is promised, unless it is named', () => {
+  test('has no fault beyond the guarantees, unless that fault is named', () => {
     for (const { kinds, actions } of plans) {
       expect(kinds.filter((kind) => UNTOLERATED_FAULT_KINDS.includes(kind))).toEqual([])
       expect(actions.filter(({ kind }) => UNTOLERATED_FAULT_KINDS.includes(kind))).toEqual([])
@@ -91,7 +91,7 @@ describe('a storm', () => {
     generateElectionStormPlan(new Rng(seed).fork('faults'), { ...OPTIONS, seed, servers: [], chains: [] })
   const storms = Array.from({ length: 40 }, (_, seed) => storm(seed))
 
-  test('is the same each time, comes back from its text, and is in order', () => {
+  test('is deterministic, survives a round trip through text, and is in order', () => {
     for (const plan of storms) {
       expect(storm(plan.seed)).toEqual(plan)
       expect(planFromJson(planToJson(plan))).toEqual(plan)
@@ -114,7 +114,7 @@ describe('a storm', () => {
 })
 
 describe('--faults', () => {
-  test('picks by name, or takes away', () => {
+  test('selects or excludes faults by name', () => {
     expect(parseFaultKinds('pause, crash')).toEqual(['crash', 'pause'])
     expect(parseFaultKinds('none')).toEqual([])
     expect(parseFaultKinds('all')).toEqual(DEFAULT_FAULT_KINDS)
@@ -124,7 +124,7 @@ describe('--faults', () => {
     )
   })
 
-  test('names what it does not know, and what there is', () => {
+  test('refuses an unknown name, and lists the valid ones', () => {
     expect(() => parseFaultKinds('crash,meteor')).toThrow(
       /faults: "meteor" is no kind of fault; known are: crash, crash-pair, .*, or all, or none/,
     )
@@ -133,11 +133,11 @@ describe('--faults', () => {
 })
 
 describe('a plan as text', () => {
-  test('comes back as it was', () => {
+  test('survives a round trip through JSON', () => {
     for (const plan of plans.slice(0, 100)) expect(planFromJson(planToJson(plan))).toEqual(plan)
   })
 
-  test('each action has a line for people', () => {
+  test('has a readable line for each action', () => {
     const lines = plans.flatMap(({ actions }) => actions.map(describeScheduledFault))
     expect(lines.every((line) => line.length > 3 && !line.includes('[object'))).toBe(true)
     const action = {
@@ -187,7 +187,7 @@ describe('shrinking', () => {
     expect([plan.actions, runs]).toEqual([[], 1])
   })
 
-  test('nothing can be left out, and an end after so many runs', async () => {
+  test('keeps a plan that is minimal already, and stops at its limit of runs', async () => {
     const plan = big()
     const same = async (one: FaultPlan) =>
       one.actions.length === plan.actions.length &&
@@ -200,7 +200,7 @@ describe('shrinking', () => {
 })
 
 describe('cuts that overlap', () => {
-  test('a link is whole when the last one has ended', () => {
+  test('a link heals when the last cut has ended', () => {
     const cuts: string[] = []
     const network = {
       cut: (a: string, b: string) => cuts.push(`${a}-${b}`),

@@ -119,7 +119,7 @@ describe('iterations', () => {
     expect(seen).toEqual(['event at 100', 'event at 110', 'end at 120', 'event at 200', 'end at 220'])
   })
 
-  test('where iterations gather nothing, each event is one, and costs no other event', async () => {
+  test('without batching, each event is an iteration of its own, and schedules no further event', async () => {
     const { scheduler, make } = world(0)
     const it = make('it')
     const seen: string[] = []
@@ -187,7 +187,7 @@ describe('processes', () => {
     expect(b.process.nowMs()).toBe(60)
   })
 
-  test('a slow one takes its time for each event', async () => {
+  test('a slow process spends time on each event', async () => {
     const w = world()
     const a = node(w, 'a')
     const b = node(w, 'b')
@@ -200,7 +200,7 @@ describe('processes', () => {
     expect(b.heard).toEqual(['a:0', 'a:1', 'a:2', 'a:3', 'a:4'])
   })
 
-  test('a throw ends the process and is told', async () => {
+  test('an exception ends the process, and is reported', async () => {
     const { scheduler, make, bugs } = world()
     const it = make('it')
     it.start(() =>
@@ -224,7 +224,7 @@ describe('links', () => {
     expect(b.heard).toEqual(Array.from({ length: 100 }, (_, i) => `a:${i}`))
   })
 
-  test('a cut that heals soon delays and loses nothing', async () => {
+  test('a short cut delays messages, but loses none', async () => {
     const w = world()
     const a = node(w, 'a')
     const b = node(w, 'b')
@@ -324,7 +324,7 @@ describe('links', () => {
     expect(heard).toEqual(['answer'])
   })
 
-  test('who dials nobody is refused, who dials into a cut waits in vain', async () => {
+  test('a dial is refused if nobody listens, and gets no answer across a cut', async () => {
     const w = world()
     const a = node(w, 'a')
     w.make('down')
@@ -336,7 +336,7 @@ describe('links', () => {
   })
 })
 
-test('the same seed gives the same trace, another seed another', async () => {
+test('the same seed gives the same trace, and another seed a different one', async () => {
   const run = async (seed: number) => {
     const scheduler = new VirtualTimeScheduler()
     const trace = new HashedEventTrace()

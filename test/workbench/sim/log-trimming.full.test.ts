@@ -59,16 +59,19 @@ async function begin(replication: ReplicationProtocolName) {
 }
 
 // With the other protocols, a replica that serves again writes to its store, and that flush trims the log.
-test.each(['raft', 'abd'] as const)('a chain that is idle after a restart: %s', async (replication) => {
-  const { cluster, expectTrimmed, cutPower } = await begin(replication)
-  await cluster.seconds(6)
-  for (const server of cluster.servers) await cutPower(server)
-  expect(await cluster.until(() => cluster.isWhole)).toBe(true)
-  await expectTrimmed(cluster.server('n1'))
-  await cutPower(cluster.server('n1'))
-  await cluster.seconds(5)
-  expect(cluster.server('n1').hosted(QUIET)?.keyCount).toBe(1)
-})
+test.each(['raft', 'abd'] as const)(
+  'a chain that is idle after a restart does not prevent the trimming of the log: %s',
+  async (replication) => {
+    const { cluster, expectTrimmed, cutPower } = await begin(replication)
+    await cluster.seconds(6)
+    for (const server of cluster.servers) await cutPower(server)
+    expect(await cluster.until(() => cluster.isWhole)).toBe(true)
+    await expectTrimmed(cluster.server('n1'))
+    await cutPower(cluster.server('n1'))
+    await cluster.seconds(5)
+    expect(cluster.server('n1').hosted(QUIET)?.keyCount).toBe(1)
+  },
+)
 
 test.each(['craq', 'primary-backup', 'raft'] as const)(
   'a chain that is stuck keeps its uncommitted entries: %s',
@@ -89,7 +92,7 @@ test.each(['craq', 'primary-backup', 'raft'] as const)(
   },
 )
 
-test('a replica that was dropped with uncommitted entries', async () => {
+test('a replica that was dropped with uncommitted entries does not prevent the trimming of the log', async () => {
   const { cluster, put, expectTrimmed, cutPower, mute } = await begin('craq')
   const [head = cluster.server('n1'), ...others] = cluster.members(QUIET)
   others.forEach(mute)

@@ -58,7 +58,7 @@ const withFaults = (plan: FaultPlan, ...faults: [number, Fault][]): FaultPlan =>
 
 describe('each kind of fault', () => {
   test.each(DEFAULT_FAULT_KINDS)(
-    '%s: strikes, breaks no promise, and is gone after healing',
+    '%s takes effect, violates no guarantee, and is gone after healing',
     async (kind) => {
       const plan = planOf(kind)
       const { cluster, nemesis, faults } = await struck(plan)
@@ -80,7 +80,7 @@ describe('each kind of fault', () => {
 })
 
 describe('faults that overlap', () => {
-  test('a process is up again when the last crash lets it', async () => {
+  test('a process restarts when the last of its crashes has ended', async () => {
     const down = (ms: number): Fault => ({
       type: 'crash',
       targets: [{ role: 'process', name: 'n4' }],
@@ -94,7 +94,7 @@ describe('faults that overlap', () => {
     expect(cluster.process('n4')?.alive).toBe(true)
   })
 
-  test('a symbolic target is found at that moment; where there is none, nothing happens', async () => {
+  test('a symbolic target is resolved when its fault begins, and nothing happens if no process matches', async () => {
     const plan = withFaults(
       planOf('crash'),
       [0, { type: 'crash', targets: [{ role: 'head', chain: 'c9' }], downMs: [50_000] }],

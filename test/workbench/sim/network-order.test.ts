@@ -50,7 +50,7 @@ async function sentThroughCut(options: {
   return heard
 }
 
-test('a cut that heals while messages are still on the way turns no order round', async () => {
+test('a cut that heals while messages are in flight does not reorder them', async () => {
   for (let seed = 1; seed <= 200; seed++) {
     const rng = new Rng(seed)
     const cutAtUs = rng.between(1, 800)

@@ -74,7 +74,7 @@ const commit = (raft: RaftNodeState, index: number) => {
   raft.commit = asLogIndex(index)
 }
 
-describe('Raft’s properties, over all members and all time', () => {
+describe('the Raft observer, which checks all members over a whole run', () => {
   test('accepts an ordinary story: elected, appended, committed, deposed, caught up', () => {
     const { look, at, committed, observer } = world(1, log(1), log(1), log(1))
     lead(at(0))
@@ -123,7 +123,7 @@ describe('Raft’s properties, over all members and all time', () => {
     expect(() => look(2)).toThrow(/LeaderCompleteness.*elected in term 5 without the committed entry 2/)
   })
 
-  test('ElectionSafety: a second leader of a term, however much later', () => {
+  test('ElectionSafety: catches a second leader of a term, however much later', () => {
     const { look, at } = world(3)
     lead(at(0))
     look(0)
@@ -134,7 +134,7 @@ describe('Raft’s properties, over all members and all time', () => {
     expect(() => look(1)).toThrow(/ElectionSafety.*coordinator-2.*coordinator-1 leads term 3/)
   })
 
-  test('ElectionSafety: two votes in one term, and a term that goes back', () => {
+  test('ElectionSafety: catches two votes in one term, and a term that goes back', () => {
     const { look, at } = world(3)
     at(0).votedFor = asRaftMemberId('coordinator-2')
     look(0)
@@ -155,7 +155,7 @@ describe('Raft’s properties, over all members and all time', () => {
     expect(() => look(0)).not.toThrow()
   })
 
-  test('LeaderAppendOnly: a leader that replaces its last entry', () => {
+  test('LeaderAppendOnly: catches a leader that replaces its last entry', () => {
     const { look, at } = world(2, log(1, 1), log(1), log(1))
     lead(at(0))
     look(0)
@@ -164,7 +164,7 @@ describe('Raft’s properties, over all members and all time', () => {
     expect(() => look(0)).toThrow(/LeaderAppendOnly.*coordinator-1/)
   })
 
-  test('LogMatching: one index and term with two commands, or two predecessors', () => {
+  test('LogMatching: catches one index and term with two commands, or two predecessors', () => {
     expect(() => world(2, log(1, 2), [entry(1, 1), entry(2, 2, 'another')])).toThrow(
       /LogMatching.*coordinator-2.*entry 2 of term 2/,
     )
@@ -173,7 +173,7 @@ describe('Raft’s properties, over all members and all time', () => {
     )
   })
 
-  test('StateMachineSafety: two entries committed at one index', () => {
+  test('StateMachineSafety: catches two entries that are committed at one index', () => {
     const { look, at, restart } = world(2, log(1), log(1), log(1))
     commit(at(0), 1)
     look(0)
@@ -182,7 +182,7 @@ describe('Raft’s properties, over all members and all time', () => {
     expect(() => look(1)).toThrow(/StateMachineSafety.*coordinator-2.*term 2.*term 1/)
   })
 
-  test('LeaderCompleteness: elected without what is committed', () => {
+  test('LeaderCompleteness: catches a leader that is elected without a committed entry', () => {
     const { look, at } = world(2, log(1), log(1), [])
     commit(at(0), 1)
     look(0)
@@ -190,7 +190,7 @@ describe('Raft’s properties, over all members and all time', () => {
     expect(() => look(2)).toThrow(/LeaderCompleteness.*coordinator-3.*term 3.*entry 1/)
   })
 
-  test('LeaderCompleteness: committed although a later leader lacks it', () => {
+  test('LeaderCompleteness: catches the commit of an entry that a later leader lacks', () => {
     const { look, at } = world(2, log(1), log(1), [])
     lead(at(2), 3)
     look(2)
@@ -198,7 +198,7 @@ describe('Raft’s properties, over all members and all time', () => {
     expect(() => look(0)).toThrow(/LeaderCompleteness.*coordinator-3/)
   })
 
-  test('AckAfterDurable: committed, and on one disk only', () => {
+  test('AckAfterDurable: catches a committed entry that is on only one disk', () => {
     const { look, at } = world(1, log(1), [], [])
     at(1).log.append(log(1)) // the entry was received, but it is not durable: no write was issued for it
     look(1)
@@ -206,7 +206,7 @@ describe('Raft’s properties, over all members and all time', () => {
     expect(() => look(0)).toThrow(/AckAfterDurable.*coordinator-1.*durable at 1 of 3/)
   })
 
-  test('a member that is down still holds what it held', () => {
+  test('the log of a member that is down still counts', () => {
     const { look, at, restart } = world(1, log(1), log(1), [])
     restart(1, null as never)
     commit(at(0), 1)

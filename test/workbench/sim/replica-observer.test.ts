@@ -65,7 +65,7 @@ test('a tail names a commit point under its lease, and not while it leaves', () 
   expect(() => observer.versionAnswered(replica, 2)).toThrow(/ReadUnderLease.*leaves/)
 })
 
-test('who is dropped has stopped answering before', () => {
+test('a member must stop answering before it is dropped', () => {
   const { replica, leases } = world()
   replica.leaseUntil = asMillis(1_500)
   expect(() => leases.onConfig(config('n1 n2'), config('n1', 2))).toThrow(
@@ -75,7 +75,7 @@ test('who is dropped has stopped answering before', () => {
   expect(() => leases.onConfig(config('n1 n2'), config('n1', 2))).not.toThrow()
 })
 
-test('an heir knows of all that was shown', () => {
+test('a new tail must know of every entry that was committed', () => {
   const { replica, known, look } = world()
   replica.walDurable = asSeq(0)
   known.committed = 1
@@ -84,7 +84,7 @@ test('an heir knows of all that was shown', () => {
   expect(look).not.toThrow()
 })
 
-test('who serves is named by its configuration', () => {
+test('a serving replica must be named by its configuration', () => {
   const { replica, look } = world()
   replica.incarnation = asIncarnation(2)
   expect(look).toThrow(/HandoffBeforeServing.*incarnation 2/)

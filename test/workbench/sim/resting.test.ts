@@ -31,7 +31,7 @@ test('an idle chain sends fewer heartbeats, and keeps its links', async () => {
   expect(await heartbeats(true)).toBeLessThan(0.75 * (await heartbeats(false)))
 })
 
-test('keys expire as punctually as ever', async () => {
+test('keys of an idle chain still expire on time', async () => {
   const { cluster, server, replica } = await idleHead(true)
   for (const ms of [20, 30, 70, 5000, 5070, 5140]) {
     const expiry = { type: 'span', ms: asMillis(ms) } as const

@@ -8,7 +8,7 @@ import { stopClientsAndRunFinalChecks } from '../../../workbench/sim/finish.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
 test.each(['sound', 'damaged'])(
-  'it gets a snapshot only if their retained logs are damaged: %s',
+  'a returning member gets a snapshot only if the retained logs of the others are damaged: %s',
   async (state) => {
     const shape = { servers: 3, chains: 1, clients: 4, retainedBytesMax: 2_000 }
     const cluster = new SimCluster({

@@ -108,7 +108,7 @@ describe('a chain of simulated servers', () => {
     await expectWell(cluster)
   })
 
-  test('drops a server whose disk is full; with a rotten log it is rebuilt', async () => {
+  test('drops a server whose disk is full, and rebuilds one whose log is corrupt', async () => {
     const cluster = await begun(8)
     const n2 = cluster.server('n2')
     n2.disk.full = true

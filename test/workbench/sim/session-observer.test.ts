@@ -101,7 +101,7 @@ class Story {
   }
 }
 
-describe('what a session sees', () => {
+describe('the session observer', () => {
   test('accepts an ordinary story, over two connections', () => {
     const story = new Story().connect()
     story.changes['data /a'] = [5, 9]
@@ -126,7 +126,7 @@ describe('what a session sees', () => {
     expect(() => story.read(3, 8)).toThrow(/WatchBeforeRead/)
   })
 
-  test('ZxidMonotone: a sync that is answered before what was committed when it was sent', () => {
+  test('ZxidMonotone: catches a sync whose answer is older than the commit at its call', () => {
     const sync = { type: 'sync', path: '/' } as const
     const story = new Story().connect()
     story.committed = 7
@@ -137,22 +137,22 @@ describe('what a session sees', () => {
     expect(() => story.answers(2, 8, sync)).toThrow(/ZxidMonotone.*sync is answered at 8, and 9 was/)
   })
 
-  test('ZxidMonotone: a later reply of an earlier state', () => {
+  test('ZxidMonotone: catches a later reply with an earlier state', () => {
     const story = new Story().connect().reads(1, '/a').reads(2, '/a').read(1, 5)
     expect(() => story.read(2, 4)).toThrow(/ZxidMonotone.*shell.*has seen 5.*answered at 4/)
   })
 
-  test('ZxidMonotone: so does a member that is behind, after a move', () => {
+  test('ZxidMonotone: catches an earlier state from a lagging member after a reconnect', () => {
     const story = new Story().connect().reads(1, '/a').read(1, 5).connect(7n, 5).reads(1, '/a')
     expect(() => story.read(1, 3)).toThrow(/ZxidMonotone/)
   })
 
-  test('ZxidMonotone: a client that keeps quiet about what it has seen', () => {
+  test('ZxidMonotone: catches a client that does not report the zxid that it has seen', () => {
     const story = new Story().connect().reads(1, '/a').read(1, 5)
     expect(() => story.connect(7n, 4)).toThrow(/ZxidMonotone.*offers zxid 4.*seen 5/)
   })
 
-  test('ZxidMonotone: one znode goes back, or shows what is yet to come', () => {
+  test('ZxidMonotone: catches a znode that goes back, or shows a future state', () => {
     const story = new Story().connect().reads(1, '/a').reads(2, '/a').read(1, 5, 5)
     expect(() => story.read(2, 6, 4)).toThrow(/ZxidMonotone.*\/a at 6 shows its change 4 after 5/)
     const future = new Story().connect().reads(1, '/a')
@@ -164,13 +164,13 @@ describe('what a session sees', () => {
     expect(() => story.reads(1, '/a').read(1, 3)).not.toThrow()
   })
 
-  test('SessionFifo: replies change places, or answer nothing', () => {
+  test('SessionFifo: catches replies that are out of order, or have no request', () => {
     const story = new Story().connect().reads(1, '/a').reads(2, '/b')
     expect(() => story.read(2, 4)).toThrow(/SessionFifo.*request 2 is answered where 1 is next/)
     expect(() => new Story().connect().read(3, 4)).toThrow(/SessionFifo.*where none is awaited/)
   })
 
-  test('SessionFifo: writes take effect in another order', () => {
+  test('SessionFifo: catches writes that take effect out of order', () => {
     const write = (path: string): ZkRequest => ({ type: 'setData', path, data: null, version: -1 })
     const story = new Story().connect().asks(1, write('/a')).asks(2, write('/b'))
     story.answers(1, 9, { type: 'setData', stat: stat(9) })
@@ -179,7 +179,7 @@ describe('what a session sees', () => {
     )
   })
 
-  test('WatchBeforeRead: a reply of a state in which a watched znode has changed, and no event', () => {
+  test('WatchBeforeRead: catches a reply that shows a watched change before its event', () => {
     const story = new Story().connect().reads(1, '/ready', true).read(1, 4)
     story.changes['data /ready'] = [6]
     story.reads(2, '/b').read(2, 5)
@@ -189,7 +189,7 @@ describe('what a session sees', () => {
     )
   })
 
-  test('WatchBeforeRead: children, and what was not there', () => {
+  test('WatchBeforeRead: also covers watches of children and of missing znodes', () => {
     const children = new Story().connect().asks(1, { type: 'getChildren', path: '/a', watch: true })
     children.answers(1, 4, { type: 'getChildren', children: [] })
     children.changes['child /a'] = [5]
@@ -200,7 +200,7 @@ describe('what a session sees', () => {
     expect(() => absent.reads(2, '/b').read(2, 5)).toThrow(/WatchBeforeRead.*\/a/)
   })
 
-  test('WatchBeforeRead: also where it changed between two connections', () => {
+  test('WatchBeforeRead: also covers a change between two connections', () => {
     const story = new Story().connect().reads(1, '/a', true).read(1, 4).connect(7n, 4)
     story.changes['data /a'] = [5]
     story.asks(-8, { type: 'setWatches', relativeZxid: 4, data: ['/a'], exist: [], child: [] })

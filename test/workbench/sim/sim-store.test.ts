@@ -105,7 +105,7 @@ describe('a simulated store', () => {
     expect(sim.meta.applied.seq).toBe(1)
   })
 
-  test('a full disk is told once, and nothing is synced after it', async () => {
+  test('a full disk is reported once, and nothing is synced after it', async () => {
     const { sim, scheduler, disk, failures, flushed } = store(1)
     disk.full = true
     sim.apply(entry(1))
@@ -136,7 +136,7 @@ describe('the checker of weak reads', () => {
   const read = (result: ReturnType<typeof values>, floor = 0) =>
     checker().check({ chain: C0, keys: [KEY], floor, result })
 
-  test('lets pass what was committed, and what may vanish', () => {
+  test('accepts committed values, and uncommitted ones that may vanish', () => {
     read(values(1, 1))
     read(values(2, 1))
     read(values(3, 3))

@@ -77,7 +77,7 @@ function changesIn(ensemble: Ensemble, leader: string): CommittedChange[] {
 }
 
 test.each([1, 2, 3, 4])(
-  'watches that stay tell everything, once, in order and in time: seed %i',
+  'persistent watches report every change once, in order and in time: seed %i',
   async (seed) => {
     const ensemble = new Ensemble(seed, { settings: { snapshotEntries: 1_000_000 } })
     await ensemble.elected()

@@ -88,8 +88,8 @@ class Log {
   }
 }
 
-describe('the committed tree', () => {
-  test('tells of every configuration, and when what has changed', () => {
+describe('the observer of the committed tree', () => {
+  test('reports every configuration, and when each znode has changed', () => {
     const log = new Log()
     const session = log.begin()
     log.create(session, '/catenary/chains/c0', chainConfigToJson(config(1, 'n1 n2')))
@@ -108,7 +108,7 @@ describe('the committed tree', () => {
     expect(log.observer.firstChange('child', '/catenary/chains', zxid)).toBeNull()
   })
 
-  test('says whose registration an expiry takes along', () => {
+  test('reports which registration an expired session deletes', () => {
     const log = new Log()
     const session = log.begin()
     const registration = {
@@ -126,7 +126,7 @@ describe('the committed tree', () => {
     expect(log.observer.tree.nodes.has('/catenary/servers/n1')).toBe(false)
   })
 
-  test('SessionFifo: a write out of order, a session that is given back', () => {
+  test('SessionFifo: catches a write out of order, and a session that returns to an old connection', () => {
     const log = new Log()
     const session = log.begin()
     const write = (order: number, connection = OWNER.connection) => {
@@ -154,7 +154,7 @@ describe('the committed tree', () => {
     expect(() => resume(OWNER.connection)).toThrow(/SessionFifo.*gets session.*back/)
   })
 
-  test('EphemeralOwner: a znode that its session has left behind', () => {
+  test('EphemeralOwner: catches a znode that outlives its session', () => {
     const log = new Log()
     const session = log.begin()
     log.create(session, '/mine', '', 1)
@@ -164,7 +164,7 @@ describe('the committed tree', () => {
     expect(() => checkEphemeralOwners(tree, 'coordinator-1')).toThrow(/EphemeralOwner.*\/ghost.*4d/)
   })
 
-  test('StateMachineSafety: a member whose tree is another one at the same zxid, or ahead of the log', () => {
+  test('StateMachineSafety: catches a member whose tree differs at the same zxid, or is ahead of the log', () => {
     const machine = new CoordinatorStateMachine()
     let tree: ZnodeTree = machine.tree
     const view: ObservedCoordinator = {
@@ -212,7 +212,7 @@ describe('configurations that follow each other', () => {
     expect(() => checkConfigTransition(before, after)).toThrow(new RegExp(`^${invariant}`))
   })
 
-  test('an operator’s override may jump and seed anew, and nobody else', () => {
+  test('only an operator’s override may skip epochs and seed a chain again', () => {
     expect(() => checkConfigTransition(config(3, 'n1'), config(9, 'n4'), true)).not.toThrow()
     expect(() => checkConfigTransition(config(3, 'n1'), config(9, 'n4*'), true)).toThrow(/ServingNeverEmpty/)
   })

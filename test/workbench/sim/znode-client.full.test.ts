@@ -22,7 +22,7 @@ describe('clients of the znode tree', () => {
     expect(sessions.size).toBeGreaterThan(4)
   })
 
-  test('each story of the ready file is told: a configuration used whole, a reader that was warned in time', async () => {
+  test('both outcomes of the ready file occur: a configuration is read whole, or the reader is warned in time', async () => {
     const total = emptyConfigReadOutcomeCounts()
     for (let seed = 1; seed <= 3; seed++) {
       const result = await simulate({ seed, clients: 1, faults: ['pause'], faultSeconds: 15, shape: FAST })
@@ -34,7 +34,7 @@ describe('clients of the znode tree', () => {
     expect(total.torn).toBeGreaterThan(0)
   })
 
-  test('the checker of their history sees a zxid that is not its own, and a value that was never written', async () => {
+  test('the checker of their history catches a wrong zxid, and a value that was never written', async () => {
     const { znodeHistory } = await simulate({
       seed: 2,
       clients: 1,

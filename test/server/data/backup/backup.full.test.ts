@@ -251,7 +251,7 @@ describe('a backup', () => {
     }
   })
 
-  test('replaces no file, leaves none that is not whole, and finds a name in a directory', async () => {
+  test('overwrites no file, leaves no partial file, and chooses a name if it is given a directory', async () => {
     const file = join(path, 'there.backup')
     writeFileSync(file, 'mine')
     await expect(takeBackup(file, async () => from.metadata)).rejects.toThrow(/exists: name another file/)
@@ -299,7 +299,7 @@ describe('a backup', () => {
     expect(end.items).toBe(2 * ACCOUNTS + 2)
   })
 
-  test('that is damaged anywhere, cut anywhere, or continued, is found out', async () => {
+  test('is refused if it is damaged, cut short or extended', async () => {
     const file = join(path, 'sound.backup')
     await takeBackup(file, async () => from.metadata)
     const sound = readFileSync(file)

@@ -56,19 +56,19 @@ test.each(paths.map(([path, status]) => [path.slice(0, 30), path, status] as con
   },
 )
 
-test('what is no request is answered as such', async () => {
+test('a malformed request gets an error response', async () => {
   expect(await ask('\x16\x03\x01\x02\x00')).toMatch(/^HTTP\/1\.1 400 /)
   expect(await ask('PUT /status HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n')).toMatch(/ 405 /)
   expect(await get(`/${'x'.repeat(100_000)}`)).toMatch(/ 431 /)
 })
 
-test('a reason not to be well is told with 503', async () => {
+test('an unhealthy process answers 503 with the reason', async () => {
   problem = 'the disk is full'
   expect(await get('/healthz')).toMatch(/ 503 /)
   problem = null
 })
 
-test('who keeps all connections open does not keep out who asks and goes', async () => {
+test('a client that holds all connections open does not keep out a short request', async () => {
   const small = await openHttpListener({
     host: '127.0.0.1',
     port: 0,
@@ -95,7 +95,7 @@ test('who keeps all connections open does not keep out who asks and goes', async
   await small.close()
 })
 
-test('who asks again and again without reading is cut off', async () => {
+test('a client that keeps sending requests without reading is disconnected', async () => {
   const socket = connect(listener.port, '127.0.0.1')
   socket.on('error', () => {})
   const closed = new Promise<void>((resolve) => socket.once('close', () => resolve()))

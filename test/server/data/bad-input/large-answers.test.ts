@@ -52,7 +52,7 @@ describe('a page', () => {
   })
 })
 
-test('what an entry carries of its answer counts', () => {
+test('the size of an entry includes the values in its result', () => {
   const current = { value: new Uint8Array(MIB), version: asSeq(1), expiresAtWallMs: NEVER }
   const entry = (result: NonNullable<Entry['origin']>['result']): Entry => ({
     epoch: asEpoch(1),

@@ -42,7 +42,7 @@ describe('a long payload', () => {
     expect(() => decodeMessageBatch(payload)).toThrow(sense)
   })
 
-  test('all its lists together have so many items', () => {
+  test('is refused if all its lists together have too many items', () => {
     const to = beginPayload()
     const half = new Array<number>(PAYLOAD_LIST_ITEMS_MAX / 2).fill(1)
     for (let list = 0; list < 3; list++) to.list(half, (item, n) => item.byte(n))
@@ -53,7 +53,7 @@ describe('a long payload', () => {
   })
 })
 
-test('a client may say only so much in one payload', () => {
+test('a client payload with too many messages is refused', () => {
   const asks = (count: number) => {
     const to = beginPayload()
     to.byte(1)

@@ -9,11 +9,14 @@ import {
 const DEEP = '['.repeat(900_000)
 const GARBAGE = ['', '{', 'null', '7', '[]', '"text"', '{}', DEEP, `{"a":${DEEP}`, '\0\xff']
 
-test.each(GARBAGE.map((text) => [text.slice(0, 10), text]))('garbage is nothing: %s', (_, text) => {
-  expect(serverRegistrationFromJson(text)).toBeNull()
-  expect(clusterOptionsFromJson(text)).toBeNull()
-  expect(chainConfigFromJson(asChainId('c0'), text)).toBeNull()
-})
+test.each(GARBAGE.map((text) => [text.slice(0, 10), text]))(
+  'a malformed znode is parsed as null: %s',
+  (_, text) => {
+    expect(serverRegistrationFromJson(text)).toBeNull()
+    expect(clusterOptionsFromJson(text)).toBeNull()
+    expect(chainConfigFromJson(asChainId('c0'), text)).toBeNull()
+  },
+)
 
 describe('a registration', () => {
   const good = {
@@ -27,7 +30,7 @@ describe('a registration', () => {
   }
   const read = (wrong: object) => serverRegistrationFromJson(JSON.stringify({ ...good, ...wrong }))
 
-  test('names somebody who can be dialled', () => {
+  test('must have a valid name and address', () => {
     expect(read({})).toMatchObject({ ...good, holds: {}, draining: false })
     for (const server of ['', 'a b', 'a/b', '../n1', 'x'.repeat(65), 7, null])
       expect(read({ server })).toBeNull()
@@ -36,7 +39,7 @@ describe('a registration', () => {
     for (const incarnation of [-1, 1e300, '5']) expect(read({ incarnation })).toBeNull()
   })
 
-  test('claims to hold only what makes sense', () => {
+  test('keeps only well-formed claims to hold data', () => {
     const held = { epoch: 3, last: 9, commit: 8 }
     const claims = { c0: held, c1: null, c2: {}, c3: { ...held, epoch: -1 }, c4: { ...held, last: 'nine' } }
     expect(read({ holds: claims })?.holds).toEqual({ c0: held })
@@ -49,7 +52,7 @@ describe('a configuration', () => {
   const good = { chain: 'c0', epoch: 1, members: [member], joining: null, slots: [[0, 16_383]] }
   const read = (wrong: object) => chainConfigFromJson(asChainId('c0'), JSON.stringify({ ...good, ...wrong }))
 
-  test('is of the chain where it was found, and somebody serves it', () => {
+  test('must belong to the chain of its znode, and have a serving member', () => {
     expect(read({})).toEqual(good)
     for (const chain of ['c1', '../c0', '', 7]) expect(read({ chain })).toBeNull()
     for (const epoch of [-1, 1.5, 1e300, '1']) expect(read({ epoch })).toBeNull()
@@ -68,7 +71,7 @@ describe('a configuration', () => {
   })
 })
 
-test('options of a cluster are within reason', () => {
+test('cluster options that are out of range are refused', () => {
   const good = {
     clusterId: 'x',
     chainCount: 4,

@@ -123,7 +123,9 @@ async function firstDifference(wires: readonly RedisWire[], seed: number): Promi
   return all.find((answered) => !areSame(answered)) ?? null
 }
 
-test(`${ROUNDS} rounds of generated requests`, { timeout: 60_000 + 1000 * ROUNDS }, async () => {
+test(`${ROUNDS} rounds of generated requests get the same replies as from Redis`, {
+  timeout: 60_000 + 1000 * ROUNDS,
+}, async () => {
   const wires = await Promise.all([solo.listener.port, real.port].map((port) => RedisWire.open(port)))
   const unknown: string[] = []
   let known = 0
@@ -236,7 +238,9 @@ const isFailedOverflow = ({ request }: Answered): boolean =>
 const isWrite = ([name = '']: readonly string[]): boolean =>
   REDIS_COMMANDS_BY_NAME.get(name.toLowerCase())?.flags.includes('write') === true
 
-test('generated requests on large sorted sets', { timeout: 60_000 + 1000 * ROUNDS }, async () => {
+test('generated requests on large sorted sets get the same replies as from Redis', {
+  timeout: 60_000 + 1000 * ROUNDS,
+}, async () => {
   const wires = await Promise.all([solo.listener.port, real.port].map((port) => RedisWire.open(port)))
   for (let seed = FIRST_SEED; seed < FIRST_SEED + ROUNDS / 25; seed++)
     for (const request of [['FLUSHALL'], ...largeSortedSetRequests(new Rng(seed))]) {

@@ -48,7 +48,7 @@ test.each(REPLIES)('a script sees %j as %s, and can return it', (answer, seen) =
   expect(run("redis.setresp(3) return redis.call('get', 'a')", answer, 3)).toBe(answer)
 })
 
-test('nothing is false in RESP2, and nil in RESP3', () => {
+test('a null reply is false in RESP2, and nil in RESP3', () => {
   expect(run(SHOW, '$-1\r\n', 2)).toContain('boolean:false')
   expect(run(SHOW, '*-1\r\n', 2)).toContain('boolean:false')
   expect(run(SHOW, '_\r\n', 2)).toContain('nil:nil')

@@ -23,7 +23,7 @@ const update = (key: string): SingleRequestLoadOperation => ({
 })
 
 describe('a load on the store', () => {
-  test('is that of its own client: writes have numbers in a session of their chain', async () => {
+  test('uses the real client, so writes are numbered in a session of their chain', async () => {
     const { heard, target } = await startServer(1)
     expect(await ask(target, update('a'), update('b'), read('a'))).toEqual([null, null, null])
     const writes = heard.flatMap((message) => (message.type === 'write' ? [message] : []))
@@ -42,7 +42,7 @@ describe('a load on the store', () => {
     expect(scans[0]?.command).toEqual({ type: 'scan', prefix: '', after: 'user4\xff', limit: 3, lastMove: 0 })
   })
 
-  test('what a server refuses is an error', async () => {
+  test('counts a refused request as an error', async () => {
     const failure = { type: 'failure', code: 'BAD_ARGUMENT', message: 'as told' } as const
     const { target } = await startServer(1, ({ call }) => ({ type: 'failed', call, failure, map: null }))
     expect(await ask(target, read('a'))).toEqual([expect.stringContaining('as told')])

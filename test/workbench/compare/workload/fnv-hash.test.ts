@@ -26,14 +26,14 @@ function slowHash(value: bigint): bigint {
 }
 
 describe('FNV-1a of a number', () => {
-  test('the keys of YCSB’s first records', () => {
+  test('gives the keys of YCSB’s first records', () => {
     // These are the key names that the YCSB benchmark generates when its insert order is `hashed`.
     expect(ycsbKeyName(0)).toBe('user6284781860667377211')
     expect(ycsbKeyName(1)).toBe('user8517097267634966620')
     expect(ycsbKeyName(2)).toBe('user1820151046732198393')
   })
 
-  test('is the definition for any number', () => {
+  test('agrees with the definition for any number', () => {
     fc.assert(
       fc.property(fc.maxSafeNat(), (value) => {
         expect(asBigInt(hashOf(value))).toBe(slowHash(BigInt(value)))

@@ -44,7 +44,7 @@ describe('the operations of a workload', () => {
     expect(new Set(first.value).size).toBeGreaterThan(200)
   })
 
-  test('the same seed draws the same operations, another one others', () => {
+  test('the same seed draws the same operations, and another seed draws different ones', () => {
     const workload = ycsbWorkload('E', { recordCount: 1000, valueBytes: 1 })
     expect(draw(workload, 100, 1)).toEqual(draw(workload, 100, 1))
     expect(draw(workload, 100, 1)).not.toEqual(draw(workload, 100, 2))
@@ -84,7 +84,7 @@ describe('the operations of a workload', () => {
     }
   })
 
-  test('hot keys are the only ones', () => {
+  test('a workload with hot keys draws no other keys', () => {
     const keys = new Set(draw(spec({ keys: { type: 'hot', keys: 3 } })).map(({ key }) => key))
     expect(keys.size).toBe(3)
   })
@@ -93,7 +93,7 @@ describe('the operations of a workload', () => {
     expect(new Set(draw(spec({ keys: { type: 'uniform' } })).map(({ key }) => key)).size).toBe(100)
   })
 
-  test('what is drawn again is the same object', () => {
+  test('a repeated read of a record reuses its operation object', () => {
     const reads = draw(spec({ recordCount: 1 }), 2)
     expect(reads[0]).toBe(reads[1])
   })

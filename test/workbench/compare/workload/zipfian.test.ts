@@ -25,14 +25,14 @@ describe('zeta', () => {
     expect(zipfianZetaSum(3, 2)).toBeCloseTo(1 + 1 / 4 + 1 / 9, 14)
   })
 
-  test('the formula goes on where the terms end', () => {
+  test('the approximation of a large sum agrees with adding all its terms', () => {
     let sum = 0
     for (let i = 1; i <= 2_000_000; i++) sum += 1 / i ** 0.99
     expect(zipfianZetaSum(2_000_000, 0.99)).toBeCloseTo(sum, 8)
     expect(zipfianZetaSum(300_000, 0.99) + zipfianZetaSum(2_000_000, 0.99, 300_000)).toBeCloseTo(sum, 8)
   })
 
-  test('YCSB’s constant of ten billion items', () => {
+  test('matches YCSB’s constant for ten billion items', () => {
     // YCSB's constant is a sum of ten billion rounded terms, so it is only approximately equal.
     expect(zipfianZetaSum(SCRAMBLED_ZIPFIAN_ITEM_COUNT, 0.99)).toBeCloseTo(SCRAMBLED_ZIPFIAN_ZETA, 6)
   })
@@ -68,7 +68,7 @@ describe('zipfian', () => {
     }
   })
 
-  test('grown is as made', () => {
+  test('a generator that has grown draws like one that was created at that size', () => {
     const [grown, made] = [new ZipfianGenerator(10), new ZipfianGenerator(5000)]
     for (const count of [11, 500, 4999, 5000]) grown.grow(count)
     expect(grown.zeta).toBeCloseTo(made.zeta, 10)
@@ -76,14 +76,14 @@ describe('zipfian', () => {
     for (let i = 0; i < 100; i++) expect(grown.next(a)).toBe(made.next(b))
   })
 
-  test('a draw of one item is no number of tricks: refuses what cannot be', () => {
+  test('refuses zero items, and a constant of 1', () => {
     expect(() => new ZipfianGenerator(0)).toThrow('at least 1')
     expect(() => new ZipfianGenerator(10, { constant: 1 })).toThrow('not 1')
   })
 })
 
 describe('scrambled zipfian', () => {
-  test('the popular records are those that the hash tells, as often as ten billion items say', () => {
+  test('the hash decides which records are popular, with the frequencies of ten billion items', () => {
     const rng = new Rng(11)
     const draw = createScrambledZipfianPicker(1000)
     const found = shares(1000, () => draw(rng))

@@ -70,8 +70,8 @@ test('the same code gets the same grade', async () => {
   expect(await grade(solution(3, 'new-tail-silent'))).toEqual(await grade(solution(3, 'new-tail-silent')))
 })
 
-describe('what a student may hand in', () => {
-  test('a file that exports too little', () => {
+describe('faulty submissions', () => {
+  test('a file that lacks an export is told which one', () => {
     expect(() => inProcess({ lab: 5 })).toThrow('which lab')
     expect(() => inProcess({ lab: 1 })).toThrow('createReplica')
     expect(() => inProcess({ lab: 4, onAppendEntries: () => {} })).toThrow('nextIndexAfter')
@@ -107,7 +107,7 @@ describe('what a student may hand in', () => {
     expect(formatGrade(found).split('\n').length).toBeLessThan(250)
   })
 
-  test('lab 4: no result, and a leader that does not go back', async () => {
+  test('lab 4 fails a follower that returns no result, and a leader that backs up to a wrong index', async () => {
     expect(violated(await grade({ ...solution(4, null), onAppendEntries: () => null }))).toEqual(['runs'])
     expect(violated(await grade({ ...solution(4, null), nextIndexAfter: () => 0 }))).toEqual(['goes-back'])
   })

@@ -19,7 +19,7 @@ const trace = {
 }
 
 describe('the trace of a graded run', () => {
-  test('is the same after its way through an address', () => {
+  test('survives a round trip through a URL', () => {
     expect(decodeRunTraceFromUrl(encodeRunTraceForUrl(trace))).toEqual(trace)
     fc.assert(
       fc.property(fc.string({ unit: 'grapheme' }), fc.array(fc.string()), (failure, steps) => {
@@ -40,13 +40,13 @@ describe('the trace of a graded run', () => {
     expect(read.steps.at(-1)).toBe(steps.at(-1))
   })
 
-  test('in a damaged address is a sentence', () => {
+  test('gives an error message if its URL is damaged', () => {
     const link = encodeRunTraceForUrl(trace)
     for (const text of ['', '2.x', 'rubbish', link.slice(0, -9), `1.${'-'.repeat(1000)}`, '1.W10'])
       expect(decodeRunTraceFromUrl(text)).toHaveProperty('error')
   })
 
-  test('is drawn: who spoke to whom, who is down, and the failure at the end', () => {
+  test('is drawn with its messages, its dead servers, and the failure at the end', () => {
     const frames = runTraceToSlideshowFrames(trace)
     expect(frames.map(({ arrows: [arrow] }) => arrow && `${arrow.from} ${arrow.to}`)).toEqual([
       'client-2 n1',

@@ -84,7 +84,7 @@ describe('messages', () => {
     ...more,
   })
 
-  test('at one place of one way are drawn as one, unless the reader has chosen one', () => {
+  test('at the same position of a link are drawn as one, unless the reader has chosen one', () => {
     const chosen = message(3, { control: { label: '', isOn: true, press: () => {} } })
     const back = message(4, { from: 'server-2', to: 'client-1' })
     const placed = placeMessages({ messages: [message(1), message(2), chosen, back], links: [] }, layout)

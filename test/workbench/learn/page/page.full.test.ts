@@ -106,7 +106,7 @@ describe('controls', () => {
     await expect.poll(() => step(page, 20).then(answers)).toMatch(/get \/mine.*: NO_NODE/)
   })
 
-  test('every choice of every menu, and every button of every dialog', async () => {
+  test('every choice of every menu and every button of every dialog can be used', async () => {
     const page = await open({ details: true })
     const clicked = await page.evaluate<number>(CLICK_ALL)
     expect(clicked).toBeGreaterThan(50)
@@ -114,7 +114,7 @@ describe('controls', () => {
     expect(await page.locator('.machine.server').count()).toBeGreaterThan(3)
   })
 
-  test('a new run with a rule left out, and absurd numbers are not taken', async () => {
+  test('a new run can leave a rule out, and refuses absurd numbers', async () => {
     const page = await open({ dark: true, width: 820, details: true })
     await press(page, 'New run')
     await page.locator('input[name=servers]').fill('999')
@@ -194,7 +194,7 @@ describe('a share link', () => {
     expect(await hashOf(again)).toBe(hash)
   })
 
-  test('that is broken gets a kind word, and a run to go on with', async () => {
+  test('that is broken shows a message and a usable run', async () => {
     const page = await goTo('#run=nonsense')
     for (const hash of ['#run=', `#run=${'A'.repeat(5000)}`, '#99', '#7/nothing', '#trace=1.x', null]) {
       await page.getByRole('alert').waitFor()

@@ -45,7 +45,7 @@ test('a race plays to its next stop, and its address follows the sliders and the
   expect(await page.locator('.lane .server').count()).toBe(8)
 })
 
-test('a race fits a hall, with type of 24 px at 1920 x 1080, and the width of a phone', async () => {
+test('a race fits a projector, with type of 24 px at 1920 x 1080, and the width of a phone', async () => {
   const page = await goTo('15/two-sites')
   await shows(page, 'further away')
   await recorded(page)

@@ -29,7 +29,7 @@ describe.each([
   ['reads at the primary', false],
   ['local reads', true],
 ])('%s', (_, localReads) => {
-  test.skipIf(seed !== 0)('random walks: linearizable, exactly once, committed at every member', () => {
+  test.skipIf(seed !== 0)('random walks are linearizable, and commit each write once at every member', () => {
     const sum = walkMany(localReads, { first: 1, count: 400, steps: 120 })
     const more = walkMany(localReads, { first: 10_001, count: 600, steps: 300 })
     expect(sum.strongReads + more.strongReads).toBeGreaterThan(2_000)

@@ -23,7 +23,7 @@ describe('a member of a quorum', () => {
     expect(await put(world, follower, 'k', 'two')).toMatchObject({ code: 'NOT_HEAD' })
   })
 
-  test('under a lease the leader answers without a word; when it ends, it answers nobody', async () => {
+  test('the leader answers reads without a message under its lease, and stops when the lease ends', async () => {
     const world = new QuorumWorld({ lease: true })
     const leader = await world.elected()
     await put(world, leader, 'k', 'one')
@@ -64,7 +64,7 @@ describe('a member of a quorum', () => {
     expect([...world.nodes.values()].map(partsOf)).toEqual([1, 1, 1])
   })
 
-  test('without a lease it asks first', async () => {
+  test('without a lease, the leader confirms its leadership before it answers a read', async () => {
     const world = new QuorumWorld()
     const leader = await world.elected()
     await put(world, leader, 'k', 'one')
@@ -93,7 +93,7 @@ describe('a member of a quorum', () => {
   })
 })
 
-describe('a member that lacks what is gone', () => {
+describe('a member that lacks compacted entries', () => {
   /** Cuts one member off while the other members write and truncate their logs, and then reconnects it. */
   async function leftBehind() {
     const world = new QuorumWorld()
@@ -143,7 +143,7 @@ describe('a member that lacks what is gone', () => {
     expect(snapshots).toBe(0)
   })
 
-  test('a torso of it is forgotten, but no promise', async () => {
+  test('discards a partial snapshot at a restart, but keeps its term', async () => {
     const { world, absent } = await leftBehind()
     await world.pass(600)
     const { name, host } = absent
@@ -155,7 +155,7 @@ describe('a member that lacks what is gone', () => {
     expect(again.host.raft?.log.last).toBe(0)
   })
 
-  test('after a torso, a member promises nothing until its emptied store is on the disk', async () => {
+  test('promises nothing after a partial snapshot until its emptied store is on the disk', async () => {
     const { world, absent } = await leftBehind()
     world.cutOnly(absent)
     absent.host.store.setMeta({ receivingSnapshot: true })
@@ -171,7 +171,7 @@ describe('a member that lacks what is gone', () => {
     expect(host.status.receivingSnapshot).toBe(false)
   })
 
-  test('a restart after a torso does not return to the log that was before it', async () => {
+  test('does not return to its earlier log when it restarts after a partial snapshot', async () => {
     const { world, leader, absent } = await leftBehind()
     world.cutOnly(absent)
     const term = absent.host.raft?.term

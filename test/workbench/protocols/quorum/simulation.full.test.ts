@@ -37,11 +37,11 @@ describe('whole clusters of the other replications under faults', () => {
     ['raft-lease', 3],
     ['raft-lease', 5],
     ['chain', 3],
-  ] as const)('%s, seed %i: all is well', { timeout: TIMEOUT_MS }, async (replication, seed) => {
+  ] as const)('%s passes all checks with seed %i', { timeout: TIMEOUT_MS }, async (replication, seed) => {
     expect(await failureOf({ seed, replication, faultSeconds: 10, clients: 4 })).toBeNull()
   })
 
-  test('a follower that lacks what is gone takes over the leader’s state', {
+  test('a follower that lacks compacted entries takes over the leader’s state', {
     timeout: TIMEOUT_MS,
   }, async () => {
     let taken = 0
@@ -62,14 +62,14 @@ describe('whole clusters of the other replications under faults', () => {
   })
 })
 
-describe('what the checker notices', () => {
-  test('nothing, where a restarted voter waits as long as a lease may last', {
+describe('the checker', () => {
+  test('finds no violation if a restarted voter waits as long as a lease may last', {
     timeout: TIMEOUT_MS,
   }, async () => {
     expect(await noticed(3, (seed) => ({ ...staleLeaderRun(seed), replication: 'raft-lease' }))).toBeNull()
   })
 
-  test('a leader that reads without asking anybody', { timeout: TIMEOUT_MS }, async () => {
+  test('catches a leader that reads without confirming its leadership', { timeout: TIMEOUT_MS }, async () => {
     const makeHost = mutant(Rash, false)
     const kind = await noticed(10, (seed) => ({ ...staleLeaderRun(seed), replication: 'raft', makeHost }))
     expect(kind).toBe('history')

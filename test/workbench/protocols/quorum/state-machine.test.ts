@@ -122,7 +122,7 @@ describe('the state machine of a quorum', () => {
     expect(machine.store.sessionCount).toBe(1)
   })
 
-  test('a key expires by the time that the command brings, and goes with it', () => {
+  test('a key expires by the time in a command, and that command deletes it', () => {
     const machine = new Machine()
     machine.write(put('old', 2_000))
     const add: WriteCommand = { type: 'expire', key: KEY, atWallMs: asMillis(9_000) }
@@ -130,7 +130,7 @@ describe('the state machine of a quorum', () => {
     expect(machine.store.get(KEY)).toBeNull()
   })
 
-  test('what the leader found expired and somebody has written again stays', () => {
+  test('a key stays if it is written again after the leader has found it expired', () => {
     const machine = new Machine()
     machine.write(put('old', 2_000))
     machine.write(put('new', 9_000))

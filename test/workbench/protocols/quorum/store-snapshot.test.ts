@@ -45,7 +45,7 @@ const contentOf = (store: MemoryStore) => [
   store.meta,
 ]
 
-describe('a store as bytes', () => {
+describe('a snapshot of a store', () => {
   test('replaces what another store held', () => {
     const store = filled(2_500)
     const other = filled(7)
@@ -54,7 +54,7 @@ describe('a store as bytes', () => {
     expect(storeSnapshotMeta(other)).toEqual({ lastIndex: 2_501, lastTerm: 2 })
   })
 
-  test('an empty one empties the other', () => {
+  test('empties the receiving store if it is empty', () => {
     const other = filled(7)
     replaceStoreFromSnapshot(other, encodeStoreSnapshot(new MemoryStore()), {
       lastIndex: asLogIndex(9),
@@ -77,7 +77,7 @@ describe('a store as bytes', () => {
     expect(Buffer.concat(parts).equals(whole)).toBe(true)
   })
 
-  test('one that the log does not go on from is made anew, from its start', () => {
+  test('is taken again and sent from its start if the log no longer continues it', () => {
     const store = filled(100)
     let logBegins = 0
     const snapshots = new QuorumSnapshotStore(store, () => logBegins)

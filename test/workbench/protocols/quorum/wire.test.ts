@@ -50,7 +50,7 @@ describe('messages of Raft', () => {
     { type: 'read-index-reply', term: asTerm(1), incarnation: 2 ** 47, batch: 3, index: null },
   ]
 
-  test.each(messages)('$type passes through its bytes', (message) => {
+  test.each(messages)('$type survives encoding and decoding', (message) => {
     const sent = { message, promiseMs: 250, isIdle: true }
     expect(decodeQuorumMessage(encodeQuorumMessage(sent))).toEqual(sent)
   })
@@ -116,7 +116,7 @@ describe('commands', () => {
     { type: 'expire-sessions', sessions: [asSessionId(1), asSessionId(2 ** 40)] },
   ]
 
-  test.each(commands)('$type passes through its bytes', (command) => {
+  test.each(commands)('$type survives encoding and decoding', (command) => {
     expect(decodeQuorumCommand(encodeQuorumCommand(command))).toEqual(command)
   })
 })

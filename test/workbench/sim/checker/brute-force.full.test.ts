@@ -47,11 +47,11 @@ function agreeOn(severalKeys: boolean, isVersioned: boolean): void {
   expect(count['not-linearizable']).toBeGreaterThan(runs / 20)
 }
 
-describe('agrees with trying every order', () => {
-  test('keys without versions', () => agreeOn(false, false))
-  test('keys with versions', () => agreeOn(false, true))
-  test('transactions without versions', () => agreeOn(true, false))
-  test('transactions with versions', () => agreeOn(true, true))
+describe('the checker agrees with a search of every order', () => {
+  test('for keys without versions', () => agreeOn(false, false))
+  test('for keys with versions', () => agreeOn(false, true))
+  test('for transactions without versions', () => agreeOn(true, false))
+  test('for transactions with versions', () => agreeOn(true, true))
 
   test('a transaction is newer than each key that it replaces, also where no answer told its version', () => {
     const writes = [

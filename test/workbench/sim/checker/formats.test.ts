@@ -12,7 +12,7 @@ const withModel = (model: string, ...lines: string[]) =>
 const jepsen = (...lines: string[]) => lines.map((line) => `INFO  jepsen.util - ${line}\n`).join('')
 
 describe('our format', () => {
-  test('answered, failed, open, and without any answer', () => {
+  test('drops failed operations, and keeps indefinite and unanswered ones open', () => {
     const history = parseHistoryInAnyFormat(
       ours(
         PUT,
@@ -37,7 +37,7 @@ describe('our format', () => {
     ])
   })
 
-  test('what is there at first, and where it comes from', () => {
+  test('has the initial value and the origin of the history in its header', () => {
     const header = HEADER.replace('}', ',"initial":"","about":{"seed":7,"command":"catenary sim --seed 7"}}')
     expect(parseHistoryInAnyFormat(header)).toMatchObject({
       initial: '',
@@ -52,15 +52,15 @@ describe('our format', () => {
     expect(history.operations).toMatchObject([{ id: 0, output: null }])
   })
 
-  test('line ends of Windows, a byte order mark, empty lines', () => {
+  test('accepts Windows line ends, a byte order mark and empty lines', () => {
     const text = `\uFEFF${ours(PUT, '', DONE).replaceAll('\n', '\r\n')}`
     expect(parseHistoryInAnyFormat(text).operations).toMatchObject([{ id: 0, output: { version: 1 } }])
   })
 
   test.each([
-    ['not even JSON', ours('{"type":"inv', DONE), 'line 2: no JSON: "{\\"type\\":\\"inv"'],
+    ['text that is not JSON', ours('{"type":"inv', DONE), 'line 2: no JSON: "{\\"type\\":\\"inv"'],
     ['no header', `${PUT}\n${DONE}\n`, 'line 1, format: is missing'],
-    ['a header of something else', '{"format":"x"}', 'line 1, format: "x" is not catenary-history'],
+    ['the header of another format', '{"format":"x"}', 'line 1, format: "x" is not catenary-history'],
     [
       'a newer version',
       HEADER.replace('"version":1', '"version":2'),
@@ -88,8 +88,12 @@ describe('our format', () => {
       ours(PUT, DONE.replace('"time":2', '"time":0')),
       'line 3, time: 0 is before its invoke at 1',
     ],
-    ['no time', ours(PUT.replace('"time":1,', '')), 'line 2, time: is missing'],
-    ['a time that is none', ours(PUT.replace('"time":1', '"time":"1"')), 'line 2, time: "1" is not a number'],
+    ['an event without a time', ours(PUT.replace('"time":1,', '')), 'line 2, time: is missing'],
+    [
+      'a time that is a string',
+      ours(PUT.replace('"time":1', '"time":"1"')),
+      'line 2, time: "1" is not a number',
+    ],
     [
       'an unknown type',
       ours(PUT.replace('invoke', 'call')),
@@ -100,25 +104,25 @@ describe('our format', () => {
       ours(PUT.replace('"put"', '"push"')),
       'line 2, input.f: "push" is not one of get, put, append, delete, increment, cas, multi-get, txn',
     ],
-    ['a key that is no string', ours(PUT.replace('"k"', '7')), 'line 2, input.key: 7 is not a string'],
+    ['a key that is not a string', ours(PUT.replace('"k"', '7')), 'line 2, input.key: 7 is not a string'],
     [
-      'an output that is none',
+      'an output that is not an object',
       ours(PUT, DONE.replace('{"version":1}', '5')),
       'line 3, output: 5 is not an object',
     ],
     [
-      'a version that is none',
+      'a fractional version',
       ours(PUT, DONE.replace('{"version":1}', '{"version":1.5}')),
       'line 3, output.version: 1.5 is not a whole number from 0 on',
     ],
-    ['no object', ours('[]'), 'line 2: [] is not an object'],
+    ['a line that is not an object', ours('[]'), 'line 2: [] is not an object'],
     [
-      'several keys where keys are alone',
+      'several keys in a model of single keys',
       ours('{"type":"invoke","op":0,"process":"a","time":1,"input":{"f":"multi-get","keys":["a"]}}'),
       'line 2, input.f: multi-get joins several keys: the model of such a history is "transactions"',
     ],
     [
-      'a list with something wrong in it',
+      'a list with an invalid item',
       withModel(
         'transactions',
         '{"type":"invoke","op":0,"process":"a","time":1,"input":{"f":"txn","compares":[{"key":"a","expect":{"version":"1"}}],"reads":[],"writes":[]}}',
@@ -135,11 +139,11 @@ describe('our format', () => {
       'line 3, output.values: 1 values for 2 keys',
     ],
     [
-      'a znode path that is none',
+      'an invalid znode path',
       withModel('znodes', '{"type":"invoke","op":0,"process":"a","time":1,"input":{"f":"read","path":"a"}}'),
       'line 2, input.path: "a" is not a path: it begins with /',
     ],
-  ])('%s', (_, text, message) => {
+  ])('refuses %s', (_, text, message) => {
     expect(() => parseHistoryInAnyFormat(text)).toThrow(
       new HistoryError({ line: 0 }, '').constructor as never,
     )
@@ -148,7 +152,7 @@ describe('our format', () => {
 })
 
 describe('Jepsen’s logs', () => {
-  test('reads that timed out and a cas that failed say nothing', () => {
+  test('reads that timed out and a failed cas do not constrain the history', () => {
     const text = jepsen(
       '0\t:invoke\t:read\tnil',
       '1\t:invoke\t:cas\t[1 2]',
@@ -188,7 +192,7 @@ describe('Jepsen’s logs', () => {
   ])('%s', (_, text, message) => expect(() => parseHistoryInAnyFormat(text)).toThrow(message))
 })
 
-describe('whatever Jepsen calls its file', () => {
+describe('the variants of Jepsen’s files', () => {
   const events = [
     '0 :invoke :write 3',
     ':nemesis :info :start nil',
@@ -252,7 +256,7 @@ describe('whatever Jepsen calls its file', () => {
 describe('EDN', () => {
   const call = '{:process 0, :type :invoke, :f :get, :key "a", :value nil}\n'
 
-  test('strings with marks in them', () => {
+  test('strings may contain quotes, commas, colons and backslashes', () => {
     const text = `{:process 0, :type :invoke, :f :put, :key "a b", :value "say \\"x, :y\\" \\\\"}\n`
     expect(parseHistoryInAnyFormat(text)).toMatchObject({
       format: 'edn',
@@ -261,7 +265,7 @@ describe('EDN', () => {
     })
   })
 
-  test('a cut last line', () => {
+  test('a last line that is cut off marks the history as truncated', () => {
     expect(parseHistoryInAnyFormat(`${call}{:process 0, :ty`)).toMatchObject({
       isTruncated: true,
       operations: [{ output: null }],
@@ -270,7 +274,7 @@ describe('EDN', () => {
 
   test.each([
     ['no process', call.replace(':process 0, ', ''), 'line 1, process: is missing'],
-    ['a process that is none', call.replace('0', '"0"'), 'line 1, process: "0" is not a number'],
+    ['a process that is a string', call.replace('0', '"0"'), 'line 1, process: "0" is not a number'],
     [
       'another key',
       `${call}{:process 0, :type :ok, :f :get, :key "b", :value ""}\n`,
@@ -289,4 +293,6 @@ describe('EDN', () => {
 test.each([
   ['nothing', '', 'line 1: nothing is there'],
   ['a poem', 'Roses are red\n', 'line 1: no format that is known begins like this: "Roses are red"'],
-])('%s is no history', (_, text, message) => expect(() => parseHistoryInAnyFormat(text)).toThrow(message))
+])('%s is refused as a history', (_, text, message) =>
+  expect(() => parseHistoryInAnyFormat(text)).toThrow(message),
+)

@@ -13,14 +13,14 @@ function examine(name: string) {
 }
 
 describe('the histories of the MIT lecture on Raft', () => {
-  test('1: the order is Wx1 Rx1 Wx2 Rx2', () => {
+  test('history 1 is linearizable in the order Wx1 Rx1 Wx2 Rx2', () => {
     const { conclusion, longestPrefix, stateAfter } = examine('lecture-1-linearizable')
     expect(conclusion).toBe('linearizable')
     expect(longestPrefix).toEqual([0, 3, 1, 2])
     expect(stateAfter).toBe('value "2"')
   })
 
-  test('2: a cycle', () => {
+  test('history 2 is not linearizable, because its constraints form a cycle', () => {
     const { conclusion, reason, smallest } = examine('lecture-2-cycle')
     expect(conclusion).toBe('not-linearizable')
     expect(reason).toBe(
@@ -29,18 +29,18 @@ describe('the histories of the MIT lecture on Raft', () => {
     expect(smallest).toHaveLength(4)
   })
 
-  test('3: a read of 2 and then of 1, because the two writes overlap', () => {
+  test('history 3 may read 2 and then 1, because the two writes overlap', () => {
     expect(examine('lecture-3-linearizable').conclusion).toBe('linearizable')
   })
 
-  test('4: two clients that see the two writes in different orders', () => {
+  test('history 4 is not linearizable, because two clients see the writes in different orders', () => {
     const { conclusion, reason } = examine('lecture-4-two-orders')
     expect(conclusion).toBe('not-linearizable')
     expect(reason).toContain('the other way round')
   })
 })
 
-test('text in a register is told as it is, without the marks of JSON', () => {
+test('text in a register is shown without JSON quotes', () => {
   const text = '0\t:invoke\t:write\tabc\n0\t:ok\t:write\tabc\n1\t:invoke\t:read\tnil\n1\t:ok\t:read\tdef\n'
   const { operations, model } = parseHistoryInAnyFormat(text)
   const [part] = checkLinearizability(operations, { model, initial: null }).parts

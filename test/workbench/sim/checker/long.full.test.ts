@@ -48,7 +48,7 @@ function longHistory(count: number, wrongAt: number | null) {
 test.each([
   ['right', null, 'linearizable'],
   ['wrong at the end', 4900, 'not-linearizable'],
-] as const)('5,000 operations of ten clients on one key: %s', (_, wrongAt, expected) => {
+] as const)('the checker decides 5,000 operations of ten clients on one key: %s', (_, wrongAt, expected) => {
   const { conclusion, parts } = checkLinearizability(longHistory(5000, wrongAt), { model: 'key-value' })
   expect(conclusion).toBe(expected)
   if (wrongAt !== null) expect(parts[0]?.smallest?.length).toBeLessThan(10)

@@ -172,7 +172,7 @@ const position = fc.record({ at: fc.nat(20), stretch: fc.constantFrom(0.5, 1, 3)
 describe.each([
   ['with versions', VERSIONED, true],
   ['without versions', PLAIN, false],
-] as const)('wrong stores, %s', (_, tell, isVersioned) => {
+] as const)('the checker catches faulty stores, %s', (_, tell, isVersioned) => {
   test.each(WRONG)('$mistake', ({ story, says }) => {
     const alone = checkLinearizability(historyOf(story(tell)), { model: 'transactions' })
     expect(alone.conclusion).toBe('not-linearizable')
@@ -194,8 +194,8 @@ describe.each([
   })
 })
 
-describe('right stores with operations that stay open for long', () => {
-  test('whatever became of them', () => {
+describe('correct stores with operations that stay open for long', () => {
+  test('are accepted, whether or not those operations took effect', () => {
     fc.assert(
       fc.property(callsOf({ severalKeys: true, maxLength: 60 }), fc.boolean(), (calls, isVersioned) => {
         const usable = calls.filter(
@@ -219,14 +219,14 @@ describe('right stores with operations that stay open for long', () => {
     expect(checkLinearizability(historyOf(late), { model: 'key-value' }).conclusion).toBe('linearizable')
   })
 
-  test('the first read that shows its version fixes it', () => {
+  test('the first read that shows the version of an open write fixes that version', () => {
     const again = op('d', 95, 96, get('k'), { found: { value: 'two', version: 8 } })
     expect(checkLinearizability(historyOf([...late, again]), { model: 'key-value' }).conclusion).toBe(
       'not-linearizable',
     )
   })
 
-  test('its version is newer than that of any write before it', () => {
+  test('the version of an open write is newer than that of any write before it', () => {
     const story = [...late.slice(0, 3), op('c', 90, 91, get('k'), { found: { value: 'two', version: 1 } })]
     expect(checkLinearizability(historyOf(story), { model: 'key-value' }).conclusion).toBe('not-linearizable')
   })
@@ -272,7 +272,7 @@ describe('limits', () => {
     ['configurations', { configurationsMax: 1000 }, /limit of 1000 configurations/],
     ['memory', { cacheBytesMax: 100_000 }, /what is remembered/],
     ['time', { expired: () => true }, /time was over/],
-  ] as const)('%s: unknown, and why', (_, limits, reason) => {
+  ] as const)('%s makes the verdict unknown, with the reason', (_, limits, reason) => {
     const { conclusion, parts } = checkLinearizability(operations, { model: 'key-value', limits })
     expect(conclusion).toBe('unknown')
     expect(parts[0]?.reason).toMatch(reason)

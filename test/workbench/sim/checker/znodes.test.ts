@@ -30,7 +30,7 @@ const examine = (story: readonly Draft[], partition = true) =>
 const A1 = op('s1', 0, 1, create('/a', 'one'), done(5, { path: '/a' }))
 const A2 = op('s1', 2, 3, set('/a', 'two'), done(7, { version: 1 }))
 
-describe('right', () => {
+describe('the znode checker accepts', () => {
   test.each<[string, readonly Draft[]]>([
     ['a stale read in another session', [A1, A2, op('s2', 10, 11, read('/a'), data(5, 'one', 0))]],
     ['a read before anything', [op('s2', 0, 9, read('/a'), failed(3, 'NO_NODE')), A1, A2]],
@@ -89,7 +89,7 @@ describe('right', () => {
   })
 })
 
-describe('wrong', () => {
+describe('the znode checker rejects', () => {
   test.each<[string, RegExp, readonly Draft[]]>([
     [
       'a session goes back in time',
@@ -212,7 +212,7 @@ const calls = fc.array(
   { maxLength: 40 },
 )
 
-test('whatever a right ensemble does, with replicas that lag and answers that get lost', () => {
+test('the histories of a correct ensemble are accepted, with lagging replicas and lost answers', () => {
   fc.assert(
     fc.property(calls, fc.boolean(), (made, partition) => {
       const trees: ModelZnodeTree[] = [INITIAL_MODEL_ZNODE_TREE]
@@ -243,7 +243,7 @@ test('whatever a right ensemble does, with replicas that lag and answers that ge
   )
 })
 
-test('an unknown error is believed', () => {
+test('the model accepts an error that it does not simulate, such as NO_AUTH', () => {
   expect(
     modelOutcomeMatchesResponse(
       applyToZnodeModel(INITIAL_MODEL_ZNODE_TREE, create('/a')),

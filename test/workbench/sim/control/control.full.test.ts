@@ -10,7 +10,7 @@ async function elected(): Promise<ControlWorld> {
 }
 
 describe('a session', () => {
-  test('opens, asks, hears of changes', async () => {
+  test('opens, gets answers, and is notified of changes', async () => {
     const world = await elected()
     const session = world.session('client-1', { timeoutMs: SESSION_TIMEOUT_MS })
     const { client } = session
@@ -45,7 +45,7 @@ describe('a session', () => {
     expect(await session.ask((client) => client.exists('/here'))).not.toBe(null)
   })
 
-  test('expires behind a cut that lasts; hears of it once it is healed', async () => {
+  test('expires during a long partition, and its client learns that afterwards', async () => {
     const world = await elected()
     const session = world.session('client-1', { timeoutMs: SESSION_TIMEOUT_MS })
     const { client } = session
@@ -102,7 +102,7 @@ describe('the manager', () => {
     return world
   }
 
-  test('makes a chain, replaces who dies, and is itself replaced', async () => {
+  test('creates a chain, replaces a dead member, and is itself replaced', async () => {
     const world = new ControlWorld()
     const first = world.startManager('manager-1')
     await world.seconds(5)
@@ -121,7 +121,7 @@ describe('the manager', () => {
     expect(world.bugs).toEqual([])
   })
 
-  test('gives its office up when it is told to stop', async () => {
+  test('gives up its leadership when it is told to stop', async () => {
     const world = new ControlWorld()
     const first = world.startManager('manager-1')
     await world.seconds(5)
@@ -149,7 +149,7 @@ describe('the manager', () => {
     expect(world.bugs).toEqual([])
   })
 
-  test('the same seed makes the same run, another seed another', async () => {
+  test('the same seed gives the same run, and another seed a different one', async () => {
     const [one, again, other] = [await fullChain(7), await fullChain(7), await fullChain(8)]
     expect(again.lines).toEqual(one.lines)
     expect(again.trace.hash).toBe(one.trace.hash)

@@ -19,7 +19,7 @@ function visitor(world: ControlWorld, name: string) {
 
 const leading = (...all: ManagerProcess[]) => all.map(({ manager }) => manager.status().leads)
 
-test('the recipe gives an office up by the clock of its platform, unless it is to keep it', async () => {
+test('the recipe gives up leadership by the clock of its platform, unless it is told to keep it', async () => {
   const world = new ControlWorld()
   const ask = visitor(world, 'candidate')
   await world.seconds(1)

@@ -14,7 +14,7 @@ const incarnationIn = (world: ControlWorld): number => {
 describe('a write of a registration that arrives late', () => {
   // A coordinator with a slow link to the leader delays a server's write. The server is killed,
   // restarts, and connects to another coordinator.
-  test('names no incarnation that is over', async () => {
+  test('does not bring back an incarnation that has ended', async () => {
     for (let seed = 1; seed <= SEEDS; seed++) {
       const world = new ControlWorld(seed, { size: 3 })
       world.startManager('manager-1')

@@ -4,7 +4,7 @@ import { ControlWorld } from './control-world.ts'
 
 const SEEDS = 30
 
-test('a server that loses its connection while it looks at a new one learns its address all the same', async () => {
+test('a server learns the address of a new server, although its connection breaks during the lookup', async () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const world = new ControlWorld(seed)
     world.startManager('manager-1')
@@ -20,7 +20,7 @@ test('a server that loses its connection while it looks at a new one learns its 
   }
 })
 
-test('a server of which nobody told is looked up once it speaks', async () => {
+test('a server that was never announced is looked up when it sends a message', async () => {
   const world = new ControlWorld(1)
   world.startManager('manager-1')
   const server = world.startServer('n1')

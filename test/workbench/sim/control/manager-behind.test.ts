@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { ControlWorld } from './control-world.ts'
 
 describe('a manager whose session survives an outage', () => {
-  test('hears of what it missed before it plans: no chain is made of lives that are over', async () => {
+  test('catches up before it plans, so that no chain gets incarnations that have ended', async () => {
     const world = new ControlWorld()
     const { manager } = world.startManager('manager-1')
     await world.seconds(1)

@@ -46,7 +46,7 @@ test('where states cannot be followed, all operations that contradict each other
   expect(steps.map(({ isCulprit }) => isCulprit)).toEqual([false, true, true])
 })
 
-test('a search that was ended calls nothing wrong', () => {
+test('a search that was stopped marks no operation as wrong', () => {
   const { operations } = partIn(lectureCycle())
   const page = pageOf(
     verdictOf('key-value', [partOf({ operations, conclusion: 'unknown', longestPrefix: [0, 2] })]),
@@ -81,7 +81,7 @@ test('of sixty keys, the page shows the one that failed', () => {
   expect(pageOf(long(1200, 60, 17)).match(/<h2>.*?<\/h2>/g)).toEqual(['<h2>user:17</h2>'])
 })
 
-test('whatever a history holds is text', () => {
+test('markup in a history is shown as text', () => {
   const page = renderVerdictPage(hostile(), { title: HOSTILE[0], source: HOSTILE[1] })
   expect(page.match(/<h2>/g)).toHaveLength(HOSTILE.length)
   expect(page).not.toMatch(/<script|<img|<svg onload|<!--/)

@@ -8,7 +8,7 @@ import {
 } from '../../../../workbench/sim/checker/explain/text.ts'
 import { found, get, put } from './verdicts.ts'
 
-test('what stands in a bar', () => {
+test('the label of a bar shows the operation and its result', () => {
   const rows: [unknown, unknown, string][] = [
     [put('x', '1'), {}, 'put x=1'],
     [get('x'), found('1', 7), 'get x → 1 (v7)'],
@@ -42,7 +42,7 @@ test('what stands in a bar', () => {
 })
 
 describe('texts', () => {
-  test('bytes are shown as text where they are, else spelled out', () => {
+  test('bytes are shown as text if they are text, and are escaped otherwise', () => {
     expect(escapeUnprintable('gr\xc3\xbcn')).toBe('grün')
     expect(escapeUnprintable('\xff\n\0')).toBe('\\xff\\n\\x00')
     expect(escapeUnprintable('\u202e')).toBe('\\u{202e}')
@@ -50,7 +50,7 @@ describe('texts', () => {
     expect(formatLabelValue('x'.repeat(99), 9)).toBe('xxxxxxxx…')
   })
 
-  test('nothing gets out of its quotes', () => {
+  test('special characters are escaped, so that a text cannot end its quotes', () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 0x20ff }), { maxLength: 40 }), (codes) => {
         const text = String.fromCharCode(...codes)

@@ -42,7 +42,7 @@ async function story(): Promise<Board> {
 }
 
 describe('a run', () => {
-  test('shows who is what, and what a write does', async () => {
+  test('shows the role of each server, and the effects of a write', async () => {
     const board = await Board.open({ seed: 1 })
     expect(board.view.servers.map(({ replicas }) => replicas[0]?.role)).toEqual(['head', 'middle', 'tail'])
     expect(board.view.coordinators.map(({ raft }) => raft?.role).sort()).toEqual([
@@ -90,7 +90,7 @@ describe('a run', () => {
     expect(missed(expected, seen)).toEqual(['broken promises: none, not ReadUnderLease'])
   })
 
-  test('goes on from the past as it went on then', async () => {
+  test('repeats the same events after a rewind', async () => {
     const board = await story()
     const { spanMs, marks } = board.history
     expect(marks.map(({ kind }) => kind)).toEqual(
@@ -116,7 +116,7 @@ describe('a run', () => {
     expect(board.isLive).toBe(true)
   })
 
-  test('with clients that do things by themselves is checked as it goes', async () => {
+  test('with automatic clients is checked while it runs', async () => {
     const board = await Board.open({ seed: 3, workload: true, clients: 3 })
     await board.runFor(4000)
     expect(board.view.clients.every(({ operations }) => operations.length > 2)).toBe(true)
@@ -126,7 +126,7 @@ describe('a run', () => {
 })
 
 describe('what a visitor does', () => {
-  test('each thing is done, or refused with a reason', async () => {
+  test('each action is carried out, or refused with a reason', async () => {
     const board = await Board.open({ seed: 2, servers: 4 })
     const all: VisitorAction[] = [
       put('x', '1'),
@@ -187,7 +187,7 @@ describe('what a visitor does', () => {
     expect(board.verdict.violations).toEqual([])
   })
 
-  test('a message is held, delayed, dropped, delivered', async () => {
+  test('a message can be held, delayed, dropped and delivered', async () => {
     const board = await Board.open({ seed: 5 })
     const append = (to: string) =>
       board.view.messages.find((one) => one.to === to && one.kind === 'append' && !one.routine)
@@ -221,7 +221,7 @@ describe('what a visitor does', () => {
   })
 })
 
-test('every caption names a function that is there', () => {
+test('every caption names a function that exists', () => {
   const all = [
     ...Object.values(MESSAGE_HANDLER_CAPTIONS).flatMap((kinds) => Object.values(kinds)),
     ...Object.values(TIMER_AND_DISK_HANDLER_CAPTIONS),

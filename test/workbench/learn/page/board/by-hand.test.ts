@@ -74,7 +74,7 @@ const step = fc.oneof(
   fc.record({ what: fc.constant('fault' as const), which: fc.nat(20), fault }),
 )
 
-test('by hand or not: nothing overtakes, nothing is doubled, and only what was dropped is lost', async () => {
+test('with manual or automatic delivery, messages keep their order, arrive once, and are lost only if dropped', async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.nat(1_000),

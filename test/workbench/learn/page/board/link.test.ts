@@ -42,7 +42,7 @@ const seen = { verdict: { conclusion: 'linearizable', violations: [] }, hash: 'a
 const verdict = { operations: 0, reason: null, culprits: [], ...seen.verdict }
 
 describe('links and scenarios', () => {
-  test('hold a run, whole', () => {
+  test('encode a whole run', () => {
     fc.assert(
       fc.property(fc.nat(2 ** 32 - 1), steps, (seed, rows) => {
         const actions = timed(rows)
@@ -59,7 +59,7 @@ describe('links and scenarios', () => {
     )
   })
 
-  test('garbage is told, and nothing is thrown', () => {
+  test('report malformed input without throwing', () => {
     const link = encodeRunRecordingForUrl({ options: DEFAULT_BOARD_OPTIONS, actions: [], untilMs: 0 })
     fc.assert(
       fc.property(fc.string({ maxLength: 40 }), fc.nat(60), (text, at) => {

@@ -242,7 +242,7 @@ async function shown(
 
 describe('a rule that is left out', () => {
   for (const name of DEMONSTRATED_MUTANT_NAMES)
-    test(`${name}: it shows`, async () => {
+    test(`${name} causes a visible failure`, async () => {
       const { seed, board } = await shown(name)
       const { options, shows, run } = STORIES[name]
       if (shows === 'not-linearizable') {

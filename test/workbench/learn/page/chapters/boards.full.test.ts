@@ -85,15 +85,15 @@ test.each(boards)('$name: the checker and the observer say what the chapter says
   expect(board.actions).toHaveLength(scenario.actions.length)
 })
 
-describe('what the chapters say that will be seen', () => {
-  test('3: both writes are answered, and both readers find the last one', async () => {
+describe('the boards show what their chapters say', () => {
+  test('chapter 3: both writes are answered, and both readers find the last one', async () => {
     const { operations } = await run(scenarioOf(3, 'chain'))
     expect(operations.map(({ state }) => state)).toEqual(['ok', 'ok', 'ok', 'ok'])
     const [first, second] = operations.slice(2).map(({ answer }) => answer)
     expect(second).toBe(first)
   })
 
-  test('4: nobody decides, and the write stays open', async () => {
+  test('chapter 4: if nobody reconfigures the chain, the write stays open', async () => {
     const { said, epochs } = await run(scenarioOf(4, 'nobody-decides'))
     expect(said('put x=A')[0]).toMatch(/^version/)
     expect(said('put x=B')).toEqual(['open'])
@@ -105,7 +105,7 @@ describe('what the chapters say that will be seen', () => {
     ['middle', [2, 2, 1], 'n1 > n3'],
     ['tail', [2, 2, 2], 'n1 > n2'],
   ] as const)(
-    '4: the %s dies with the write on its way; it is marked and dropped, and nothing is lost',
+    'chapter 4: the %s dies during a write, is marked and dropped, and nothing is lost',
     async (which, held, members) => {
       const scenario = scenarioOf(4, which)
       const { board, said, tookMs, epochs } = await run(scenario)
@@ -128,7 +128,7 @@ describe('what the chapters say that will be seen', () => {
     },
   )
 
-  test('5: B at the head, uncommitted, and then A at the tail; with the rule the head refuses', async () => {
+  test('chapter 5: a read of uncommitted B at the head precedes A at the tail, unless the head refuses reads', async () => {
     const wrong = await run(scenarioOf(5, 'newest'))
     expect(wrong.said('get x at n1')[0]).toMatch(/^B .*uncommitted/)
     expect(wrong.said('get x at n3')[0]).toMatch(/^A /)
@@ -137,7 +137,7 @@ describe('what the chapters say that will be seen', () => {
     expect(right.said('get x at n3')[0]).toMatch(/^A /)
   })
 
-  test('6: the middle refuses in chain replication; with CRAQ only the dirty read asks', async () => {
+  test('chapter 6: the middle refuses reads in chain replication, and with CRAQ only a dirty read asks the tail', async () => {
     const chain = await run(scenarioOf(6, 'refused'))
     expect(chain.said('get y at n2')).toEqual(['failed'])
     const craq = await run(scenarioOf(6, 'craq'))
@@ -149,7 +149,7 @@ describe('what the chapters say that will be seen', () => {
     expect(craq.board.history.marks.filter(({ kind }) => kind === 'dirty-read')).toHaveLength(1)
   })
 
-  test('7: B at the tail, and then A at the head; asked, both are B', async () => {
+  test('chapter 7: reads return B at the tail and then A at the head, but both return B with a version query', async () => {
     const wrong = await run(scenarioOf(7, 'old-clean'))
     expect(wrong.said('get x at n3')[0]).toMatch(/^B /)
     expect(wrong.said('get x at n1')[0]).toMatch(/^A /)
@@ -159,14 +159,14 @@ describe('what the chapters say that will be seen', () => {
     expect(right.said('get x at n1')[0]).toMatch(/^B /)
   })
 
-  test('8: a broken link puts out somebody who is alive, and the write goes through', async () => {
+  test('chapter 8: a broken link removes a live member, and the write completes', async () => {
     const { said, view, epochs } = await run(scenarioOf(8, 'broken-link'))
     expect(said('put x=B')[0]).toMatch(/^version/)
     expect(view.servers.every(({ state }) => state === 'up')).toBe(true)
     expect(epochs.at(-1)).toMatch(/: n\d > n\d$/)
   })
 
-  test('8: two heads of two epochs; the message of the old one is refused, and the write is done by the new one', async () => {
+  test('chapter 8: the message of the old epoch’s head is refused, and the new head completes the write', async () => {
     const seen = await run(scenarioOf(8, 'old-head'))
     const before = seen.at(5900)
     expect(seen.replica('n1', before)).toMatchObject({ epoch: 1, role: 'head' })
@@ -177,7 +177,7 @@ describe('what the chapters say that will be seen', () => {
     expect(seen.tookMs('put x=B')[0]).toBeLessThan(3000)
   })
 
-  test('9: A after B was acknowledged; with a lease no answer, and the lease ends before the epoch begins', async () => {
+  test('chapter 9: a read returns A after B was acknowledged, unless a lease ends before the new epoch', async () => {
     const wrong = await run(scenarioOf(9, 'no-lease'))
     expect(wrong.said('put x=B')[0]).toMatch(/^version/)
     expect(wrong.said('get x at n2')[0]).toMatch(/^A /)
@@ -190,7 +190,7 @@ describe('what the chapters say that will be seen', () => {
     expect(ends).toBeLessThan(begins)
   })
 
-  test('10: B after C was acknowledged; with the handoff a refusal, and then C', async () => {
+  test('chapter 10: a read returns B after C was acknowledged, but with the handoff it is refused and then gets C', async () => {
     const wrong = await run(scenarioOf(10, 'no-handoff'))
     expect(wrong.said('put x=C')[0]).toMatch(/^version/)
     expect(wrong.said('get x at n3')[0]).toMatch(/^B /)
@@ -202,7 +202,7 @@ describe('what the chapters say that will be seen', () => {
     expect(steps).toEqual(['n1 > n2, n3 joins', 'n1 > n2 > n3 (not yet serving)', 'n1 > n2 > n3'])
   })
 
-  test('11: acknowledged in memory and gone; on disks nothing that was acknowledged is lost', async () => {
+  test('chapter 11: a write that is acknowledged in memory is lost, and one that is on the disks is not', async () => {
     const memory = await run(scenarioOf(11, 'memory'))
     expect(memory.said('put x=B')[0]).toMatch(/^version/)
     expect(memory.said('get x')[0]).toMatch(/^A /)
@@ -214,7 +214,7 @@ describe('what the chapters say that will be seen', () => {
     expect(disk.said('get x')[0]).toMatch(/^[AB] /)
   })
 
-  test('15: a slow member slows every write; more members, more hops', async () => {
+  test('chapter 15: a slow member slows every write, and more members add hops', async () => {
     const [slow = 0] = (await run(scenarioOf(15, 'slow-member'))).tookMs('put x=B')
     const [three = 0] = (await run(scenarioOf(15, 'three'))).tookMs('put x=B')
     const [five = 0] = (await run(scenarioOf(15, 'five'))).tookMs('put x=B')

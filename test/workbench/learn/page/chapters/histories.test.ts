@@ -65,7 +65,7 @@ function isRightAfter(number: 1 | 2, { by }: { by: number }) {
   ).isLinearizable
 }
 
-test('what the chapter suggests to try', () => {
+test('dragging the bars as the chapter suggests changes the verdict', () => {
   expect([-1.5, -2.5].map((by) => isRightAfter(2, { by }))).toEqual([false, true])
   expect([7.5, 8.5].map((by) => isRightAfter(1, { by }))).toEqual([true, false])
 })

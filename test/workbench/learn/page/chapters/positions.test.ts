@@ -28,11 +28,11 @@ test.each([
   ['7/old-clean/-3', '7/old-clean'],
   ['7/old-clean/x', '7/old-clean'],
   ['07-old-clean-value/', '7'],
-])('#%s is #%s', (typed, meant) => {
+])('the address #%s resolves to #%s', (typed, meant) => {
   expect(formatGuideUrlFragment(at(typed))).toBe(meant)
 })
 
-test('a wrong address is told what there is', () => {
+test('the error for a wrong address lists the valid ones', () => {
   expect(() => at('7/nothing')).toThrow('question, old-clean, answer, ask')
   expect(() => at('%')).toThrow('no such chapter')
 })

@@ -50,7 +50,7 @@ describe.each(stages)('$name', ({ frames, expect: expected }) => {
     expect(checkSceneLinearizable(frames())?.conclusion ?? null).toBe(expected)
   })
 
-  test('every frame has the same nodes, a caption, and arrows between them; twice the same', () => {
+  test('every frame has the same nodes, a caption and arrows between nodes, and a second run is equal', () => {
     const all = frames()
     const ids = all[0]?.nodes.map(({ id }) => id) ?? []
     expect(ids.length).toBeGreaterThan(1)
@@ -103,13 +103,16 @@ describe('Raft on the board', () => {
     ['leader-lacks-term', ['5', '5']],
     ['leader-has-term', ['4', '4']],
     ['log-too-short', []],
-  ] as const)('fast backup, %s: one refusal, then all from 2 on', (which, dropped) => {
-    const frames = fastLogBacktrackingScene(which)
-    const refusals = frames.flatMap(({ arrows }) => arrows.filter(({ outcome }) => outcome === 'refused'))
-    expect(refusals).toHaveLength(1)
-    expect(frames.flatMap((frame) => nodeOf(frame, 'S1').dropped.map(({ text }) => text))).toEqual(dropped)
-    expect(logOf(last(frames), 'S1')).toBe('4 6 6 7')
-  })
+  ] as const)(
+    'fast backup, %s: after one refusal, the leader sends all entries from index 2',
+    (which, dropped) => {
+      const frames = fastLogBacktrackingScene(which)
+      const refusals = frames.flatMap(({ arrows }) => arrows.filter(({ outcome }) => outcome === 'refused'))
+      expect(refusals).toHaveLength(1)
+      expect(frames.flatMap((frame) => nodeOf(frame, 'S1').dropped.map(({ text }) => text))).toEqual(dropped)
+      expect(logOf(last(frames), 'S1')).toBe('4 6 6 7')
+    },
+  )
 
   test('a forgotten vote makes two leaders of one term', () => {
     const frames = forgottenVoteScene({ forgetful: true })
@@ -121,7 +124,7 @@ describe('Raft on the board', () => {
     expect(nodeOf(last(frames), 'S1').notes).toContain('stopped: ElectionSafety')
   })
 
-  test('with the vote on the disk no term has two', () => {
+  test('with the vote on the disk, no term has two leaders', () => {
     for (const frame of forgottenVoteScene({ forgetful: false })) {
       const terms = frame.nodes.filter(({ role }) => role === 'leader').map(({ term }) => term)
       expect(new Set(terms).size).toBe(terms.length)
@@ -130,7 +133,7 @@ describe('Raft on the board', () => {
     expect(nodeOf(end, 'S3')).toMatchObject({ role: 'leader', term: 2 })
   })
 
-  test('a late snapshot: taken once, and of no effect when it comes again', () => {
+  test('a late snapshot is installed once, and ignored when it comes again', () => {
     const frames = lateSnapshotScene()
     const chunks = frames.flatMap(({ arrows }, i) =>
       arrows.some(({ label }) => label.startsWith('snapshot up to')) ? [i] : [],
@@ -144,7 +147,7 @@ describe('Raft on the board', () => {
     expect(logOf(last(frames), 'S3')).toBe(logOf(last(frames), 'S1'))
   })
 
-  test('who can win, by the logs that the reader writes', () => {
+  test('the logs that the reader enters decide which servers can win', () => {
     const winners = (logs: Record<string, string>) => last(simulateElectionPerCandidate(logs)).caption
     expect(winners({ S1: '5 6 7', S2: '5 8', S3: '5 8' })).toContain('logs, S2 and S3 can be')
     expect(winners({ S1: '3', S2: '3 3 4', S3: '3 3 5' })).toContain('logs, S2 and S3 can be')
@@ -157,7 +160,7 @@ describe('Raft on the board', () => {
     [{ S1: '5 6 8', S2: '5 8 8', S3: '5' }, 'that cannot happen'],
     [{ S1: '1 '.repeat(13), S2: '1', S3: '1' }, '13 entries'],
     [{ S1: '1' }, '1 servers'],
-  ])('logs that cannot be: %o', (logs, reason) => {
+  ])('impossible logs are refused: %o', (logs, reason) => {
     expect(() => simulateElectionPerCandidate(logs as Record<string, string>)).toThrow(reason)
   })
 })
@@ -165,7 +168,7 @@ describe('Raft on the board', () => {
 describe('znodes', () => {
   const reader = (frames: readonly SlideshowFrame[]) => nodeOf(last(frames), 'reader').notes
 
-  test('the ready file: mixed without a watch, whole with one, in both interleavings', () => {
+  test('the reader of the ready file sees a mixed configuration without a watch, and a whole one with it', () => {
     expect(reader(readyZnodeUnwatchedScene())).toEqual(['a = old', 'b = new'])
     expect(last(readyZnodeUnwatchedScene()).tone).toBe('bad')
     expect(reader(readyZnodeWatchedScene())).toEqual(['a = new', 'b = new'])
@@ -184,7 +187,7 @@ describe('znodes', () => {
     expect(sawNew).toBeGreaterThan(told)
   })
 
-  test('a stale read, a member that is behind, and sync', () => {
+  test('a member that is behind gives a stale read, which sync prevents', () => {
     const frames = staleReadsScene()
     const read = frames.flatMap(({ arrows }) =>
       arrows.filter(({ to, label }) => to === 'Bob' && /^[A-Z]$/.test(label)).map(({ label }) => label),
@@ -193,7 +196,7 @@ describe('znodes', () => {
     expect(captions(frames)).toContain('Z2 serves her only when it has applied that change')
   })
 
-  test('locks: six wake-ups with a herd, three without', () => {
+  test('a lock causes six wake-ups with a herd, and three without', () => {
     expect(lockWithHerdEffectScene().wakeUps).toBe(6)
     expect(lockWithoutHerdEffectScene().wakeUps).toBe(3)
   })

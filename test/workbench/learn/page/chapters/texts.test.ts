@@ -6,7 +6,7 @@ import { CHAPTERS } from '../../../../../workbench/learn/page/chapters/chapters.
 const GUIDE = join(import.meta.dirname, '../../../../../docs/learning/guide')
 const textOf = (file: string) => readFileSync(join(GUIDE, file), 'utf8')
 
-test('sixteen chapters, numbered, each with its text', () => {
+test('there are sixteen numbered chapters, each with its text', () => {
   expect(CHAPTERS.map(({ number }) => number)).toEqual(Array.from({ length: 16 }, (_, i) => i + 1))
   for (const { id, number } of CHAPTERS) {
     expect(id.startsWith(String(number).padStart(2, '0'))).toBe(true)
@@ -59,7 +59,7 @@ describe.each(CHAPTERS)('$id', (chapter) => {
     expect(asked.endsWith('?')).toBe(true)
   })
 
-  test('scenarios have names of their own, and what to watch', () => {
+  test('scenarios have unique names, and say what to watch', () => {
     expect(chapter.scenarios.length).toBeGreaterThan(0)
     expect(new Set(chapter.scenarios.map(({ id }) => id)).size).toBe(chapter.scenarios.length)
     for (const scenario of chapter.scenarios) {
@@ -81,7 +81,7 @@ test('every link of the guide leads somewhere', () => {
       if (!target.includes('://')) expect(existsSync(join(GUIDE, target)), `${file}: ${target}`).toBe(true)
 })
 
-test('the index lists every chapter, and the lecturer is told to run what is there', () => {
+test('the index lists every chapter, and the notes for lecturers name only things that exist', () => {
   const index = textOf('README.md')
   for (const { id } of CHAPTERS) expect(index).toContain(`](${id}.md)`)
   const titles = CHAPTERS.flatMap(({ scenarios }) => scenarios.map(({ title }) => title))

@@ -31,7 +31,7 @@ beforeAll(async () => {
 })
 afterAll(() => browser?.close())
 
-test('the page shows a cluster live, a death, the story of it, and kills by its buttons', async () => {
+test('the page shows a live cluster, reports a death, and kills a process by its button', async () => {
   const [n1, n2, n3, coordinator] = await Promise.all([
     fakeProcess(serverStatus('n1')),
     fakeProcess(serverStatus('n2')),

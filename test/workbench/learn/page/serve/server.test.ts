@@ -88,19 +88,19 @@ describe('the page', () => {
     expect((await fetch(url, { method: 'DELETE' })).status).toBe(405)
   })
 
-  test('is not served to a site that has taken a name for this machine', async () => {
+  test('is not served under a foreign host name that resolves to this machine', async () => {
     const { port } = await lab({})
     expect(await statusWithHost(port, 'evil.example')).toBe(403)
     expect(await statusWithHost(port, `localhost:${port}`)).toBe(200)
   })
 
-  test('which is not built: says how', async () => {
+  test('says how to build it if it is not built', async () => {
     const { url } = await lab({ pageDirectory: join(tmpdir(), 'there-is-no-such-page') })
     const response = await fetch(url)
     expect([response.status, await response.text()]).toEqual([503, expect.stringContaining('npm run build')])
   })
 
-  test('goes on after garbage', async () => {
+  test('is still served after a malformed request', async () => {
     const { port, url } = await lab({})
     await new Promise<void>((resolve) => {
       const socket = connectTcp(port, '127.0.0.1', () => socket.end('\0\xff garbage \r\n\r\n'))
@@ -129,7 +129,7 @@ describe('a cluster', () => {
     expect(controls).toBeNull()
   })
 
-  test('of which a server dies: it is shown as silent, and the story tells what came of it', async () => {
+  test('shows a dead server as silent, and the story reports the consequences', async () => {
     const { addresses, n1, n2, n3 } = await cluster()
     const opened = await lab({ watch: { addresses } })
     await until(opened, () => true)
@@ -146,7 +146,7 @@ describe('a cluster', () => {
     ])
   })
 
-  test('of which a process answers late: it is no failure at once, but one after some time', async () => {
+  test('shows a process that answers late as failed only after some time', async () => {
     const { 'coordinator-1': coordinator } = await cluster()
     const watch = new ClusterStatusPoller({ addresses: [coordinator.address] })
     await expect.poll(async () => (await watch.poll()).snapshot.coordinators).toHaveLength(1)
@@ -159,7 +159,7 @@ describe('a cluster', () => {
     expect(silent.story.map(({ text }) => text)).toContain('coordinator-1 no longer answers')
   })
 
-  test('whose processes talk nonsense, or never were there', async () => {
+  test('shows processes that are absent or send a malformed status as unidentified', async () => {
     const odd = await fakeProcess({ server: 7, replicas: 'many' })
     const wild = await fakeProcess({ server: 'n9', replicas: [null, 5, { chain: {}, members: [1] }] })
     const gone = await fakeProcess({})
@@ -193,7 +193,7 @@ describe('buttons', () => {
       body: typeof body === 'string' ? body : JSON.stringify(body),
     })
 
-  test('kill and restart what was started here, with the token alone', async () => {
+  test('kill and restart the processes that were started here, and need the token', async () => {
     const { addresses } = await cluster()
     const opened = await lab({ watch: { addresses }, controls })
     const token = (await until(opened, () => true)).controls?.token
@@ -215,7 +215,7 @@ describe('buttons', () => {
     expect((await fetch(`http://127.0.0.1:${opened.port}/live/act`)).status).toBe(405)
   })
 
-  test('other clusters have none', async () => {
+  test('are absent for a cluster that was started elsewhere', async () => {
     const opened = await lab({})
     expect((await post(opened, { token: '', process: 'n1', do: 'kill' })).status).toBe(403)
   })
