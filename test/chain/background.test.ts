@@ -45,7 +45,8 @@ describe.each([
     seedDeadSet(head, prefix, COUNT, value)
     expectSmallSteps(head, () => !head.store.hasParts)
     const deleted = head.entries.flatMap(({ writes }) => writes.map(({ key }) => key))
-    expect([deleted.length, deleted.at(-1)]).toEqual([COUNT + 1, tombstoneKey(asKey(prefix), asSeq(1))])
+    expect(deleted.length).toEqual(COUNT + 1)
+    expect(deleted.at(-1)).toEqual(tombstoneKey(asKey(prefix), asSeq(1)))
   })
 
   test('of slots that have moved are deleted in small steps', () => {
@@ -71,7 +72,8 @@ test('a key expires while the entries that delete a large collection wait', () =
   head.setClock(2000)
   head.run({ type: 'tick' })
   head.commit()
-  expect([head.has('lock'), head.store.hasParts]).toEqual([false, true])
+  expect(head.has('lock')).toBe(false)
+  expect(head.store.hasParts).toBe(true)
 })
 
 test('a dead collection is deleted behind many that are being copied from another chain', () => {

@@ -133,7 +133,8 @@ export const BROADCAST_STORIES = {
     world.configure('abc', 'abc')
     world.configure('c', 'cd')
     world.run(/a|b/)
-    assert.deepEqual([world.heard['c'], world.heard['d']], [['gap'], ['gap']])
+    assert.deepEqual(world.heard['c'], ['gap'])
+    assert.deepEqual(world.heard['d'], ['gap'])
   }),
 
   'a server outside the chain gets what it has missed, unless the tail has forgotten it': story((world) => {

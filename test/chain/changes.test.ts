@@ -218,7 +218,8 @@ test('tells a watch that times out its new position, and forgets a watch whose c
   one.clock(500)
   one.tick()
   expect(one.shown(waiting)).toBe('next 1')
-  expect([one.replies.has(gone), one.replica.changefeed.waiting.count]).toEqual([false, 0])
+  expect(one.replies.has(gone)).toBe(false)
+  expect(one.replica.changefeed.waiting.count).toBe(0)
 })
 
 test('fails a watch if its position is trimmed, too many watches wait, or the replica loses its session', () => {
@@ -305,7 +306,8 @@ test('a replica without a lease does not say that nothing has changed', () => {
     one.tick()
     return one.shown(request)
   }
-  expect([answerAt(1000), answerAt(2000)]).toEqual(['next 0', 'NOT_SERVING'])
+  expect(answerAt(1000)).toBe('next 0')
+  expect(answerAt(2000)).toBe('NOT_SERVING')
 })
 
 const silent: ReplicaOutbox = {

@@ -50,5 +50,6 @@ test('an entry that gives up slots waits for the delegations of those slots: ano
     { epoch: asEpoch(1), seq: asSeq(1), origin: null, writes: [write], sessions: null },
     out,
   )
-  expect([asked, replica.delegations.freeUpTo]).toEqual([['a'], 0])
+  expect(asked).toEqual(['a'])
+  expect(replica.delegations.freeUpTo).toBe(0)
 })

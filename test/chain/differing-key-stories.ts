@@ -112,7 +112,9 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
     const right = rowsAt('n1')
     for (const [i, { key }] of right.entries()) chain.store(i < 260 ? 'n2' : 'n1').tamperWithRow(key, 'stale')
     chain.scrub()
-    assert.deepEqual([rowsAt('n1'), rowsAt('n2'), chain.damaged.size], [right, right, 0])
+    assert.deepEqual(rowsAt('n1'), right)
+    assert.deepEqual(rowsAt('n2'), right)
+    assert.equal(chain.damaged.size, 0)
     for (const name of ['n1', 'n2']) assert.equal(chain.read(name, scanOf('k')), 'page')
   },
 
@@ -121,14 +123,16 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
     chain.store('n1').tamperWithRow(keyAt(1), 'missing')
     chain.store('n2').tamperWithRow(KEY, 'stale')
     chain.scrub()
-    assert.deepEqual([[...chain.damaged.keys()], chain.store('n2').get(KEY)?.version], [['n1'], 7])
+    assert.deepEqual([...chain.damaged.keys()], ['n1'])
+    assert.equal(chain.store('n2').get(KEY)?.version, 7)
   },
 
   async 'a member with a stale row is not rebuilt while it may be right in a tied key'() {
     const chain = tiedChain()
     chain.store('n2').tamperWithRow(keyAt(9), 'stale')
     chain.scrub()
-    assert.deepEqual([chain.damaged.size, chain.store('n2').get(keyAt(9))?.version], [0, 11])
+    assert.equal(chain.damaged.size, 0)
+    assert.equal(chain.store('n2').get(keyAt(9))?.version, 11)
   },
 
   async 'a tied key is refused by every member and to writes that read it, until it is overwritten'() {
@@ -143,10 +147,9 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
     assert.equal(chain.tryWrite({ type: 'increment', key: KEY, by: 1 }), 'DAMAGED')
     assert.equal(chain.tryWrite({ type: 'delete', key: KEY, condition: { type: 'present' } }), 'DAMAGED')
     assert.equal(chain.tryWrite({ type: 'delete', key: KEY, condition: null }), 'written')
-    assert.deepEqual(
-      [chain.read('n1'), chain.read('n2'), chain.progress?.differences],
-      ['values', 'values', []],
-    )
+    assert.equal(chain.read('n1'), 'values')
+    assert.equal(chain.read('n2'), 'values')
+    assert.deepEqual(chain.progress?.differences, [])
   },
 
   async 'a list that arrives after the deletion of its key does not refuse that key again'() {
@@ -184,7 +187,8 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
 
   async 'StaleRowRefused: a stale member refuses its row, also when it is left alone'() {
     const chain = unrepairedChain()
-    assert.deepEqual([chain.read('n1'), chain.read('n2')], ['NOT_SERVING', 'values'])
+    assert.equal(chain.read('n1'), 'NOT_SERVING')
+    assert.equal(chain.read('n2'), 'values')
     chain.configure(['n1'])
     chain.scrub()
     assert.equal(chain.read('n1'), 'DAMAGED')
@@ -196,7 +200,8 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
     chain.configure(['n1'])
     chain.configure(['n1'], 'n2')
     chain.tick()
-    assert.deepEqual([chain.read('n1'), chain.store('n1').get(KEY)?.version], ['values', 7])
+    assert.equal(chain.read('n1'), 'values')
+    assert.equal(chain.store('n1').get(KEY)?.version, 7)
   },
 
   async 'a server that was away refuses a tied key from its first read on'() {
@@ -228,6 +233,7 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
     const before = commit()
     chain.store('n2').tamperWithRow(KEY, 'stale')
     chain.scrub()
-    assert.deepEqual([follow(before), follow(commit())], ['POSITION_LOST', 'changes'])
+    assert.equal(follow(before), 'POSITION_LOST')
+    assert.equal(follow(commit()), 'changes')
   },
 }

@@ -40,7 +40,8 @@ function givenUp(seed: (source: LoneHead) => void): readonly [LoneHead, LoneHead
     source.hear(target)
     target.hear(source)
   }
-  expect([source.has(SLOT_HANDOVER_KEY), target.replica.slots.kept !== null]).toEqual([true, true])
+  expect(source.has(SLOT_HANDOVER_KEY)).toBe(true)
+  expect(target.replica.slots.kept).not.toBeNull()
   return [source, target]
 }
 
@@ -50,7 +51,8 @@ describe('a key that stays expires behind many expired keys', () => {
     source.seed('stays', 2001)
     source.setClock(3000)
     source.tick()
-    expect([source.has('stays'), source.store.keyCount]).toEqual([false, MANY])
+    expect(source.has('stays')).toBe(false)
+    expect(source.store.keyCount).toEqual(MANY)
   })
 
   test('that the chain copies', () => {
@@ -59,7 +61,8 @@ describe('a key that stays expires behind many expired keys', () => {
     seedMany(target, '{go}', 500)
     target.seed('stays', 501)
     target.tick()
-    expect([target.has('stays'), target.store.keyCount]).toEqual([false, MANY])
+    expect(target.has('stays')).toBe(false)
+    expect(target.store.keyCount).toEqual(MANY)
     // The chain that receives the slot does not own it yet. Until it does, it must not scan the copied keys
     // for expiry again at each tick.
     target.run({ type: 'tick' })
@@ -93,7 +96,8 @@ test('a key that expires while it is copied is deleted in both chains', () => {
   source.tick()
   source.hear(target)
   target.hear(source)
-  expect([source.has('{go}a'), target.has('{go}a')]).toEqual([false, false])
+  expect(source.has('{go}a')).toBe(false)
+  expect(target.has('{go}a')).toBe(false)
 })
 
 test('ExpiryByHead: an expired key of a slot that was given up is not shown, and its next owner deletes it', () => {
@@ -104,7 +108,8 @@ test('ExpiryByHead: an expired key of a slot that was given up is not shown, and
     target.hear(source)
     source.hear(target)
   }
-  expect([source.replies, source.has('{go}a')]).toEqual([[], true])
+  expect(source.replies).toEqual([])
+  expect(source.has('{go}a')).toBe(true)
   source.configure({ moved: MOVED, slots: OTHER_SLOTS })
   expect(source.replies).toMatchObject([{ code: 'WRONG_CHAIN' }])
   target.configure({ moved: MOVED, slots: MOVE.slots })
@@ -128,7 +133,8 @@ test('a key expires even if its time was over before its write committed', () =>
   head.write({ type: 'put', key: asKey('a'), value: new Uint8Array(1), expiry, condition: null })
   head.setClock(2000)
   head.tick(2)
-  expect([head.replies.length, head.has('a')]).toEqual([1, false])
+  expect(head.replies).toHaveLength(1)
+  expect(head.has('a')).toBe(false)
 })
 
 describe('while very many keys have expired', () => {

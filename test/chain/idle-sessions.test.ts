@@ -90,7 +90,8 @@ test('sessions that are left behind every minute do not pile up, and nothing rem
   head.suffer(() => head.minutes === 270)
   const entries = head.entries.length
   head.suffer(() => head.minutes === 280)
-  expect([head.store.sessionCount, head.entries.length]).toEqual([0, entries])
+  expect(head.store.sessionCount).toBe(0)
+  expect(head.entries.length).toEqual(entries)
 })
 
 test('a clock that jumps ahead does not end the session of a client that retries', () => {
@@ -105,5 +106,6 @@ test('a clock that jumps ahead does not end the session of a client that retries
     head.setClock(1000 + head.minutes * MINUTE + 30_000)
     head.put(retrying, 1)
   }
-  expect([head.hasEnded(retrying), head.hasEnded(gone)]).toEqual([false, true])
+  expect(head.hasEnded(retrying)).toBe(false)
+  expect(head.hasEnded(gone)).toBe(true)
 })

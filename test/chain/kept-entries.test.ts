@@ -50,7 +50,8 @@ describe('a long log', () => {
       expect(log.positionAt(asSeq(seq))).toEqual({ epoch: 1 + Math.floor(seq / 1000), seq })
     }
     expect(log.positionAt(asSeq(0))).toEqual(log.base)
-    expect([log.entryAt(asSeq(0)), log.entryAt(asSeq(3001))]).toEqual([null, null])
+    expect(log.entryAt(asSeq(0))).toBeNull()
+    expect(log.entryAt(asSeq(3001))).toBeNull()
     expect(log.has({ epoch: asEpoch(1), seq: asSeq(400) })).toBe(true)
     expect(log.has({ epoch: asEpoch(2), seq: asSeq(400) })).toBe(false)
   })
@@ -69,7 +70,8 @@ describe('a long log', () => {
     }
     expect(log.retainedBytes).toBe(bytes)
     log.trim(0)
-    expect([log.base, log.last]).toEqual([log.commit, 5000])
+    expect(log.base).toEqual(log.commit)
+    expect(log.last).toBe(5000)
     expect(log.retainedBytes).toBe(log.dirtyBytes)
   })
 
@@ -81,12 +83,10 @@ describe('a long log', () => {
     expect(log.entryAt(asSeq(2051))).toEqual(entryOf(2051))
     expect(log.entryAt(asSeq(30))).toEqual(entryOf(30))
     log.reset({ epoch: asEpoch(9), seq: asSeq(70) })
-    expect([log.last, log.retainedBytes, log.entryAt(asSeq(70)), log.entryAt(asSeq(30))]).toEqual([
-      70,
-      0,
-      null,
-      null,
-    ])
+    expect(log.last).toBe(70)
+    expect(log.retainedBytes).toBe(0)
+    expect(log.entryAt(asSeq(70))).toBeNull()
+    expect(log.entryAt(asSeq(30))).toBeNull()
   })
 })
 
@@ -94,18 +94,15 @@ test('a large entry that the log has forgotten no longer takes memory', async ()
   const log = new InMemoryChainLog()
   const buffers = [1, 2, 3].map((seq) => {
     log.push(entryOf(seq, 1_000_000), asMillis(0))
-    expect([log.isDirty(asKey(`k${seq}`)), log.entryAt(asSeq(seq))?.seq]).toEqual([true, seq])
+    expect(log.isDirty(asKey(`k${seq}`))).toBe(true)
+    expect(log.entryAt(asSeq(seq))?.seq).toEqual(seq)
     return new WeakRef(log.commitNext(seq).bytes.buffer)
   })
   log.trim(1_500_000)
   await setImmediate()
   collectGarbage()
-  expect([log.last, ...buffers.map((buffer) => buffer.deref() !== undefined)]).toEqual([
-    3,
-    false,
-    false,
-    true,
-  ])
+  expect(log.last).toBe(3)
+  expect(buffers.map((buffer) => (buffer.deref() ? 'kept' : 'freed'))).toEqual(['freed', 'freed', 'kept'])
 })
 
 test('the log agrees with a plain list of entries after random operations', () => {
@@ -150,12 +147,10 @@ test('the log agrees with a plain list of entries after random operations', () =
             while (base < commit && sizeAfter(base) > next.trim) base++
             log.trim(next.trim)
           }
-          expect([log.base.seq, log.last, log.retainedBytes, log.dirtyBytes]).toEqual([
-            base,
-            list.length,
-            sizeAfter(base),
-            sizeAfter(commit),
-          ])
+          expect(log.base.seq).toEqual(base)
+          expect(log.last).toEqual(list.length)
+          expect(log.retainedBytes).toEqual(sizeAfter(base))
+          expect(log.dirtyBytes).toEqual(sizeAfter(commit))
           // The lookups are lazy, so some steps pass without one.
           if (!looks.next().value) return
           const kept = list.slice(base).map(({ entry }) => entry)

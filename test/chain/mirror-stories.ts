@@ -173,7 +173,8 @@ export const MIRROR_STORIES = {
     const run = mirrorBeforeOutage()
     run.connectTo(headAfterOutage(3000, ['f:k', 'other']))
     run.settle()
-    assert.deepEqual([run.local('k'), run.local('later')], [2, null])
+    assert.equal(run.local('k'), 2)
+    assert.equal(run.local('later'), null)
   },
 
   async 'a snapshot from another history is read again'() {
@@ -181,7 +182,8 @@ export const MIRROR_STORIES = {
     run.send()
     run.connectTo(headAfterOutage(3000, ['f:k', 'other']))
     run.settle()
-    assert.deepEqual([run.local('k'), run.local('later')], [2, null])
+    assert.equal(run.local('k'), 2)
+    assert.equal(run.local('later'), null)
   },
 
   async 'a listing shows no copy from another history'() {
@@ -201,7 +203,11 @@ export const MIRROR_STORIES = {
     head.commit()
     run.connectTo(head)
     run.settle()
-    assert.deepEqual([run.local('k'), head.replies.some(({ type }) => type === 'page')], [3, false])
+    assert.equal(run.local('k'), 3)
+    assert.equal(
+      head.replies.some(({ type }) => type === 'page'),
+      false,
+    )
   },
 
   async 'a client follows a later history, although its epoch is lower'() {
@@ -227,14 +233,16 @@ export const MIRROR_STORIES = {
     assert.equal(head.entries.length, 1, 'the write is not held')
     run.exchange()
     assert.equal(head.entries.length, 2)
-    assert.deepEqual([run.local('k'), run.local('absent')], ['asks', null])
+    assert.equal(run.local('k'), 'asks')
+    assert.equal(run.local('absent'), null)
     assert.equal(run.mirror.items.byName.get('k')?.value[0], 1, 'the mirror has an uncommitted value')
     const read = run.read({ type: 'get', keys: [asKey('f:k')] })
     run.client.take() // the chain's answer does not come
     head.commit()
     assert.equal(run.local('k'), 'asks')
     run.receive()
-    assert.deepEqual([run.local('k'), read()], [2, [2]])
+    assert.equal(run.local('k'), 2)
+    assert.deepEqual(read(), [2])
   },
 
   async 'a page for a mirror has no uncommitted change'() {
@@ -254,15 +262,19 @@ export const MIRROR_STORIES = {
     put(head, 'f:k', 2)
     put(head, 'other', 1)
     head.commit()
-    assert.deepEqual([committed(head, 'f:k'), committed(head, 'other')], [1, 1])
+    assert.equal(committed(head, 'f:k'), 1)
+    assert.equal(committed(head, 'other'), 1)
     run.pass(1000)
     put(head, 'f:new', 3)
     head.commit()
-    assert.deepEqual([committed(head, 'f:k'), committed(head, 'f:new')], [2, 3])
+    assert.equal(committed(head, 'f:k'), 2)
+    assert.equal(committed(head, 'f:new'), 3)
     run.receive() // this delegation has waited in the socket
-    assert.deepEqual([run.local('k'), run.local('new')], ['asks', 'asks'])
+    assert.equal(run.local('k'), 'asks')
+    assert.equal(run.local('new'), 'asks')
     run.exchange()
-    assert.deepEqual([run.local('k'), run.local('new')], [2, 3])
+    assert.equal(run.local('k'), 2)
+    assert.equal(run.local('new'), 3)
   },
 
   async 'a new mirror is told of the writes that are under way'() {
@@ -282,7 +294,8 @@ export const MIRROR_STORIES = {
     const run = new Mirroring(head)
     const listed = run.list()
     run.exchange()
-    assert.deepEqual([listed(), run.local('k')], [[1], 'asks'])
+    assert.deepEqual(listed(), [1])
+    assert.equal(run.local('k'), 'asks')
   },
 
   async 'a mirror that is behind gets no delegation'() {
@@ -336,7 +349,8 @@ export const MIRROR_STORIES = {
     assert.equal(run.local('k'), 1)
     run.pass(100)
     run.head.tick()
-    assert.deepEqual([committed(run.head, 'f:k'), run.local('k')], [null, 'asks'])
+    assert.equal(committed(run.head, 'f:k'), null)
+    assert.equal(run.local('k'), 'asks')
   },
 
   async 'after a jump of the wall clock, that deletion commits only when the mirror has heard of it'() {
@@ -344,9 +358,12 @@ export const MIRROR_STORIES = {
     const { head } = run
     head.run({ type: 'clock', nowMs: head.replica.nowMs, wallMs: asMillis(70_000) })
     head.tick()
-    assert.deepEqual([head.entries.length, committed(head, 'f:k'), run.local('k')], [2, 1, 1])
+    assert.equal(head.entries.length, 2)
+    assert.equal(committed(head, 'f:k'), 1)
+    assert.equal(run.local('k'), 1)
     run.exchange()
-    assert.deepEqual([committed(head, 'f:k'), run.local('k')], [null, null])
+    assert.equal(committed(head, 'f:k'), null)
+    assert.equal(run.local('k'), null)
   },
 
   async 'a listing waits for the commit point, and not for a write that is held'() {
@@ -381,7 +398,8 @@ export const MIRROR_STORIES = {
     }
     assert.deepEqual(listed(), [])
     head.commit()
-    assert.deepEqual([committed(head, 'f:k'), run.local('k')], [2, 'asks'])
+    assert.equal(committed(head, 'f:k'), 2)
+    assert.equal(run.local('k'), 'asks')
   },
 
   async 'a mirror returns its delegation before slots are handed over, and gets none for its old slots'() {
@@ -389,7 +407,8 @@ export const MIRROR_STORIES = {
     run.head.configure({ moving: { ...MOVE, handover: true } })
     run.pass(300)
     run.exchange()
-    assert.deepEqual([run.local('k'), run.head.replica.delegations.count], ['asks', 0])
+    assert.equal(run.local('k'), 'asks')
+    assert.equal(run.head.replica.delegations.count, 0)
     run.head.configure({ slots: [[100, 16_383]], moved: { number: 1, with: MOVE.to } })
     run.pass(100)
     run.exchange()
@@ -405,7 +424,8 @@ export const MIRROR_STORIES = {
     )
     run.head.write({ type: 'transaction', compares: [], reads: [], writes })
     run.exchange()
-    assert.deepEqual([run.head.replica.delegations.count, run.local('k')], [0, 'asks'])
+    assert.equal(run.head.replica.delegations.count, 0)
+    assert.equal(run.local('k'), 'asks')
     run.head.commit()
     run.exchange()
     assert.equal(run.local('4999'), 2)
@@ -436,7 +456,8 @@ export const MIRROR_STORIES = {
     head.commit()
     run.pass(100)
     run.exchange()
-    assert.deepEqual([head.entries.length, run.local(`${runs - 1}`)], [1, 1])
+    assert.equal(head.entries.length, 1)
+    assert.equal(run.local(`${runs - 1}`), 1)
   },
 
   async 'a mirror whose position is lost reads its keys again'() {
@@ -447,6 +468,7 @@ export const MIRROR_STORIES = {
     for (let value = 1; value <= 50; value++) put(run.head, 'f:new', value)
     run.head.commit()
     run.settle()
-    assert.deepEqual([run.local('k'), run.local('new')], [null, 50])
+    assert.equal(run.local('k'), null)
+    assert.equal(run.local('new'), 50)
   },
 }

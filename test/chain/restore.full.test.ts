@@ -49,7 +49,8 @@ describe('recovery', () => {
       const { replica } = server
       if (replica === null || replica.incoming !== null || ++compared % 7 !== 0) return
       const { log } = restored(server.log.records, server.store.copyOf(server.store.stateCount - 1)).replica
-      expect([server.id, log.last, log.commit]).toEqual([server.id, replica.log.last, replica.log.commit])
+      expect(log.last, server.id).toEqual(replica.log.last)
+      expect(log.commit, server.id).toEqual(replica.log.commit)
       for (let seq = Math.max(log.base.seq, replica.log.base.seq) + 1; seq <= log.last; seq++)
         expect(log.entryAt(asSeq(seq))).toEqual(replica.log.entryAt(asSeq(seq)))
     }
@@ -89,7 +90,9 @@ describe('recovery', () => {
     const store = new MemoryStore()
     store.setMeta({ applied: { epoch: asEpoch(1), seq: asSeq(2) } })
     const { replica } = restored(entries, store)
-    expect([replica.log.base.seq, replica.log.commit.seq, replica.log.last]).toEqual([2, 2, 5])
+    expect(replica.log.base.seq).toBe(2)
+    expect(replica.log.commit.seq).toBe(2)
+    expect(replica.log.last).toBe(5)
   })
 
   test('a replica with a gap between store and log restarts empty, and may not seed a chain (trap 11)', () => {
@@ -105,7 +108,9 @@ describe('recovery', () => {
     const records: WriteAheadLogRecord[] = [1, 2, 3].map(entryRecord)
     const commit: WriteAheadLogRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(1) } }
     const { replica } = restored([...records.slice(0, 2), commit, ...records.slice(2)], new MemoryStore())
-    expect([replica.log.commit.seq, replica.log.last, replica.walDurable]).toEqual([1, 3, 3])
+    expect(replica.log.commit.seq).toBe(1)
+    expect(replica.log.last).toBe(3)
+    expect(replica.walDurable).toBe(3)
   })
 })
 
@@ -123,7 +128,9 @@ describe('an entry that cannot be read', () => {
     // the reader cannot find where it begins.
     const records = [member, entryRecord(1), unreadable(2), entryRecord(4), entryRecord(5), commit]
     const { replica, added } = restored(records, store)
-    expect([replica.log.commit.seq, replica.log.last, store.meta.applied.seq]).toEqual([1, 5, 1])
+    expect(replica.log.commit.seq).toBe(1)
+    expect(replica.log.last).toBe(5)
+    expect(store.meta.applied.seq).toBe(1)
     expect(added).toEqual([])
     expect(describeStoredData(replica)).toEqual({ epoch: 1, last: 5, lastEpoch: 1, commit: 1, unreadable: 2 })
     expect(describeDecodeFailure(replica)).toBe('cannot read entry 2 of its own log: expected a time')
@@ -145,14 +152,17 @@ describe('an entry that cannot be read', () => {
       { type: 'config', config: { ...config, epoch: asEpoch(3), members: [alone], joining: null } },
       out,
     )
-    expect([replica.serving, describeDecodeFailure(replica), replica.log.commit.seq]).toEqual([true, null, 3])
+    expect(replica.serving).toBe(true)
+    expect(describeDecodeFailure(replica)).toBeNull()
+    expect(replica.log.commit.seq).toBe(3)
   })
 
   test('does not matter if the store has applied it, or the log was rewritten since', () => {
     const store = new MemoryStore()
     store.setMeta({ applied: { epoch: asEpoch(1), seq: asSeq(2) } })
     const { replica } = restored([entryRecord(1), unreadable(2), entryRecord(3)], store)
-    expect([describeDecodeFailure(replica), replica.log.last]).toEqual([null, 3])
+    expect(describeDecodeFailure(replica)).toBeNull()
+    expect(replica.log.last).toBe(3)
     const truncate: WriteAheadLogRecord = { type: 'truncate', to: { epoch: asEpoch(1), seq: asSeq(1) } }
     const rewritten = [entryRecord(1), unreadable(2), truncate, entryRecord(2)]
     expect(describeDecodeFailure(restored(rewritten, new MemoryStore()).replica)).toBeNull()
@@ -162,7 +172,8 @@ describe('an entry that cannot be read', () => {
     const store = new MemoryStore()
     store.setMeta({ applied: { epoch: asEpoch(2), seq: asSeq(2) }, memberEpoch: asEpoch(2) })
     const { replica, added } = restored([entryRecord(1), unreadable(2), entryRecord(3)], store)
-    expect([store.meta.applied.seq, added.length]).toEqual([2, 0])
+    expect(store.meta.applied.seq).toBe(2)
+    expect(added).toHaveLength(0)
     expect(describeStoredData(replica)?.unreadable).toBe(2)
   })
 })

@@ -67,7 +67,9 @@ test('ranges hold exactly what a map of single results holds', () => {
       }
       const kept = [...map.values()]
       const bytes = kept.reduce((sum, { origin }) => sum + bytesOfWriteResult(origin.result), 0)
-      expect([ranges.list(), ranges.count, ranges.bytes]).toEqual([kept, kept.length, bytes])
+      expect(ranges.list()).toEqual(kept)
+      expect(ranges.count).toEqual(kept.length)
+      expect(ranges.bytes).toEqual(bytes)
       const numbers = Array.from({ length: REQUESTS + 2 }, (_, i) => i)
       expect(numbers.map((one) => [ranges.seqOf(one), ranges.resultOf(one)])).toEqual(
         numbers.map((one) => [map.get(one)?.seq ?? null, map.get(one)?.origin.result ?? null]),

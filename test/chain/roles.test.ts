@@ -676,7 +676,7 @@ test('EpochFence: a message of an older epoch changes nothing, and is answered w
       const effects: string[] = []
       world.onEffect = (_, effect) => effects.push(summary(effect))
       server.iterate([{ ...event, message: { ...event.message, epoch: asEpoch(0) } as ChainMessage }])
-      expect([role, type, effects]).toEqual([role, type, [`config:${event.from}`]])
+      expect(effects, `${role}, ${type}`).toEqual([`config:${event.from}`])
       expect(stateOf(server)).toEqual(before)
     }
   }

@@ -29,7 +29,8 @@ describe.each([
       if (rng.chance(0.5)) chain.put(rng.below(2 * KEYS))
       else chain.write({ type: 'delete', key: keyAt(rng.below(2 * KEYS)), condition: null })
     })
-    expect([chain.damaged, differenceTexts(chain)]).toEqual([new Map(), []])
+    expect(chain.damaged).toEqual(new Map())
+    expect(differenceTexts(chain)).toEqual([])
   })
 
   test('a scrub reads all tables, writes no entry, and tells every member of its end', () => {
@@ -128,7 +129,8 @@ test('a scrub begins by itself, goes on at a new head, and rests for a day', () 
   chain.tick(23 * 3_600_000)
   expect(chain.requestCount).toBe(requestCount)
   chain.tick(3_600_000)
-  expect([chain.progress?.isRunning, chain.damaged.size]).toEqual([true, 0])
+  expect(chain.progress?.isRunning).toBe(true)
+  expect(chain.damaged.size).toBe(0)
 })
 
 /**
@@ -243,5 +245,6 @@ test('a stale row with another expiry time is replaced only after all keys are c
   chain.scrub(() => {
     if (chain.progress?.cursor?.table === 'items') expect(store.get(keyAt(5))?.version).toBe(1)
   })
-  expect([store.get(keyAt(5))?.version, [...chain.damaged.keys()]]).toEqual([7, ['n2']])
+  expect(store.get(keyAt(5))?.version).toBe(7)
+  expect([...chain.damaged.keys()]).toEqual(['n2'])
 })

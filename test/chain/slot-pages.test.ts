@@ -170,10 +170,8 @@ test('HandoverOnOrder: without a manager, the copy follows the writes at the pac
   for (let ms = 50; ms <= 1000; ms += 50) talk(ms)
   expect(target.replica.log.last - last).toBe(4)
   expect(target.replica.store.get(key)).toEqual(source.replica.store.get(key))
-  expect([source.replica.store.get(SLOT_HANDOVER_KEY), source.replica.lastReport?.caughtUp]).toEqual([
-    null,
-    1,
-  ])
+  expect(source.replica.store.get(SLOT_HANDOVER_KEY)).toBeNull()
+  expect(source.replica.lastReport?.caughtUp).toBe(1)
   source.iterate({ type: 'clock', nowMs: asMillis(5000), wallMs: asMillis(0) })
   source.iterate({ type: 'tick' })
   expect(source.replica.lastReport?.caughtUp).toBeUndefined() // the other head has fallen silent
@@ -245,7 +243,8 @@ test('a head that yields deletes no moved keys, because it must have no dirty en
   iterate({ type: 'tick' })
   configure(3, { ...moved, yielding: true })
   iterate({ type: 'tick' })
-  expect([replica.store.keyCount, replica.lastReport?.state]).toEqual([2000 - 1024, 'yielded'])
+  expect(replica.store.keyCount).toEqual(2000 - 1024)
+  expect(replica.lastReport?.state).toBe('yielded')
 })
 
 test('without sync, both chains report a move only when their stores are on the disk', () => {
@@ -415,7 +414,8 @@ test('a move waits at a damaged row, and goes on when that is overwritten', () =
   expect(target.store.keyCount).toBe(0)
   source.store.mend()
   exchange(source, target)
-  expect([target.store.keyCount, target.replica.slots.kept?.move]).toEqual([3, 1])
+  expect(target.store.keyCount).toBe(3)
+  expect(target.replica.slots.kept?.move).toBe(1)
 })
 
 test('a target that meets a damaged row asks for the page again after a while, and not at once', () => {
@@ -453,7 +453,8 @@ test('a copy begins again if an earlier head of the source has skipped a row', (
   source.store.mend()
   source.replica.recounts.clear()
   exchange(source, target, 30)
-  expect([target.store.keyCount, target.replica.slots.kept?.move]).toEqual([1200, 1])
+  expect(target.store.keyCount).toBe(1200)
+  expect(target.replica.slots.kept?.move).toBe(1)
   expect([...source.damage, ...target.damage]).toEqual([])
 })
 
@@ -490,5 +491,6 @@ test('a move begins again if a key that it has copied differs, and does not pass
     target.hear(source)
     target.iterate({ type: 'tick' })
   }
-  expect([target.store.get(key), source.store.get(SLOT_HANDOVER_KEY)]).toEqual([null, null])
+  expect(target.store.get(key)).toBeNull()
+  expect(source.store.get(SLOT_HANDOVER_KEY)).toBeNull()
 })

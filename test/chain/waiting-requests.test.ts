@@ -23,7 +23,8 @@ test('writes that wait for the next configuration do not use up the limit of wai
   expect(queuedWriteCount(head.replica)).toBe(1)
 
   head.configure({})
-  expect([queuedWriteCount(head.replica), waitingRequestCount(head.replica)]).toEqual([0, 1])
+  expect(queuedWriteCount(head.replica)).toBe(0)
+  expect(waitingRequestCount(head.replica)).toBe(1)
   head.commit()
   expect(waitingRequestCount(head.replica)).toBe(0)
 })

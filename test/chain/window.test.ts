@@ -170,7 +170,8 @@ test('entries and snapshot pages together stay below the limit of a link, and co
     step(replica, { type: 'message', from: n2, message: ack }, out)
     step(replica, { type: 'flush' }, out)
   }
-  expect([keys.size, received]).toEqual([20, replica.log.last])
+  expect(keys.size).toBe(20)
+  expect(received).toEqual(replica.log.last)
 })
 
 test.each([

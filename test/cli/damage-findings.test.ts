@@ -106,7 +106,8 @@ describe('catenary scrub', () => {
       /^n4 is out of c0, and has checked only.*\nn5 does not answer/,
     )
     silent.look(withOthers({}), 1000)
-    expect([silent.findings, silent.skipped[0]]).toEqual([[], expect.stringMatching(/^n4 .* was skipped/)])
+    expect(silent.findings).toEqual([])
+    expect(silent.skipped[0]).toMatch(/^n4 .* was skipped/)
   })
 
   test('gives up only if the scrub makes no progress', () => {

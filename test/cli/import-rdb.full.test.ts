@@ -159,7 +159,8 @@ describe('import', () => {
     'reads a member of a cluster of %s from standard input',
     async (name) => {
       expect(await runOn(readFileSync(fixture(`${name}-cluster.rdb`)))).toMatchObject({ status: 0 })
-      expect([await ours.get('a'), await ours.get('b')]).toEqual(['1', '2'])
+      expect(await ours.get('a')).toBe('1')
+      expect(await ours.get('b')).toBe('2')
     },
   )
 
@@ -178,7 +179,8 @@ describe('import', () => {
     })
     const state = await stateAt(solo.listener.port)
     expect(Object.keys(state).sort()).toEqual(['0 string', '1 ', '1 redis-db-2/list', '1 string'])
-    expect([state['0 string']?.contents, state['1 string']?.contents]).toEqual([['stays'], ['of database 1']])
+    expect(state['0 string']?.contents).toEqual(['stays'])
+    expect(state['1 string']?.contents).toEqual(['of database 1'])
   })
 
   test('stores each key that is just within a limit, and no part of one that is beyond it', async () => {

@@ -10,7 +10,8 @@ test('catenary lab grade fails a skeleton with a hint, and treats bad arguments 
     '--timeout',
     '120s',
   ])
-  expect([skeleton.status, skeleton.stdout]).toEqual([1, expect.stringContaining('your turn')])
+  expect(skeleton.status).toBe(1)
+  expect(skeleton.stdout).toContain('your turn')
   const other = await catenary([
     'lab',
     'grade',
@@ -21,7 +22,8 @@ test('catenary lab grade fails a skeleton with a hint, and treats bad arguments 
   ])
   expect(JSON.parse(other.stdout)).toMatchObject({ points: 0, error: expect.stringContaining('is lab 1') })
   const none = await catenary(['lab', 'grade', 'no-such-file.ts'])
-  expect([none.status, none.stderr]).toEqual([2, expect.stringContaining('there is no file')])
+  expect(none.status).toBe(2)
+  expect(none.stderr).toContain('there is no file')
 })
 
 test('catenary lab grade --json prints properties, points, and the output of each step', async () => {
@@ -39,7 +41,10 @@ test('catenary lab grade --json prints properties, points, and the output of eac
     catenary(['lab', 'grade', handIn('a.mjs', text), '--json', '--timeout', '120s'])
   const { status, stdout } = await grade(code)
   const { points, pointsMax, properties } = JSON.parse(stdout)
-  expect([status, points, pointsMax, properties.length]).toEqual([1, 0, 100, 8])
+  expect(status).toBe(1)
+  expect(points).toBe(0)
+  expect(pointsMax).toBe(100)
+  expect(properties).toHaveLength(8)
   expect(properties[0].steps).toMatchObject([
     { printed: [] },
     { move: { type: 'logs' }, printed: [] },
@@ -47,15 +52,18 @@ test('catenary lab grade --json prints properties, points, and the output of eac
     { printed: ['leader prints: I give up'] },
   ])
   const broken = await grade('export const lab = ')
-  expect([broken.status, JSON.parse(broken.stdout)]).toEqual([
-    2,
-    { passed: false, points: 0, error: expect.stringContaining('SyntaxError') },
-  ])
+  expect(broken.status).toBe(2)
+  expect(JSON.parse(broken.stdout)).toEqual({
+    passed: false,
+    points: 0,
+    error: expect.stringContaining('SyntaxError'),
+  })
 })
 
 test('catenary lab treats a malformed address as a usage error', async () => {
   const wrong = await catenary(['lab', '--connect', 'nobody'])
-  expect([wrong.status, wrong.stderr]).toEqual([2, expect.stringContaining('host:port')])
+  expect(wrong.status).toBe(2)
+  expect(wrong.stderr).toContain('host:port')
   const port = await catenary(['lab', '--port', '70000'])
   expect(port.status).toBe(2)
 })

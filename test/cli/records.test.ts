@@ -129,7 +129,8 @@ describe('the importer', () => {
     expect(importer.storedBelow).toBe(3)
     store.waiting[2]?.end()
     await importer.drain()
-    expect([importer.stored, importer.storedBelow]).toEqual([3, 4])
+    expect(importer.stored).toBe(3)
+    expect(importer.storedBelow).toBe(4)
   })
 
   test('limits the outstanding bytes, but always lets one record through', async () => {
@@ -216,7 +217,8 @@ describe('the importer', () => {
     const members = [...'abcde'].map((item) => [Buffer.alloc(0), Buffer.from(item)] as const)
     await importer.put(1, { key: Buffer.from('list'), type: 'list', members, expiresAt: null, more: false })
     await importer.drain()
-    expect([importer.error, written]).toEqual([null, ['replace ab', 'add c', 'add de']])
+    expect(importer.error).toBeNull()
+    expect(written).toEqual(['replace ab', 'add c', 'add de'])
   })
 
   test('at OVERLOADED and at timeouts it repeats the write, and does not give up', async () => {
@@ -239,7 +241,8 @@ describe('the importer', () => {
     for (const [i, key] of ['a1', 'a2', 'b1'].entries()) await importer.put(i + 1, record(key))
     await importer.put(4, { key: Buffer.from('h'), type: 'hash', members: [], expiresAt: null, more: true })
     await importer.drain()
-    expect([importer.error, importer.stored]).toEqual([null, 4])
+    expect(importer.error).toBeNull()
+    expect(importer.stored).toBe(4)
     expect(tries).toEqual({ put: 4, transaction: 4, putMembers: 4 })
   })
 

@@ -44,14 +44,16 @@ const scale = (chains: number) =>
 
 test('the names of removed chains count against the limit', async () => {
   const { status, stderr } = await scale(16_384)
-  expect([status, stderr]).toEqual([1, expect.stringMatching(/at most 16383 chains: nothing was changed\n$/)])
+  expect(status).toBe(1)
+  expect(stderr).toMatch(/at most 16383 chains: nothing was changed\n$/)
 })
 
 test('an order that is too long is refused with the number of chains that fit, and those do fit', async () => {
   const { status, stderr } = await scale(16_383)
   const refusal =
     /^catenary: the order for 16382 new chains is too long .* 1048575 bytes .*: add at most (\d+) chains at a time\n$/
-  expect([status, stderr]).toEqual([1, expect.stringMatching(refusal)])
+  expect(status).toBe(1)
+  expect(stderr).toMatch(refusal)
   expect(await client.getChildren(CLUSTER_ZNODE_PATHS.slotOrders)).toEqual([])
 
   const added = Number(refusal.exec(stderr)?.[1])

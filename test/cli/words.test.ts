@@ -20,11 +20,9 @@ describe('parsing of arguments', () => {
   })
 
   test('a whole number may have a sign, but no fraction or exponent', () => {
-    expect([
-      parseWholeNumber('-5', 'by'),
-      parseWholeNumber('+5', 'by'),
-      parseWholeNumber('007', 'by'),
-    ]).toEqual([-5, 5, 7])
+    expect(parseWholeNumber('-5', 'by')).toBe(-5)
+    expect(parseWholeNumber('+5', 'by')).toBe(5)
+    expect(parseWholeNumber('007', 'by')).toBe(7)
     for (const text of ['1e3', '1.0', '', 'x', '9007199254740992'])
       expect(() => parseWholeNumber(text, 'by')).toThrow(UsageError)
     expect(() => parseWholeNumber('0', '--limit', 1)).toThrow(/from 1 on/)

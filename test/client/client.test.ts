@@ -74,7 +74,9 @@ describe('operations', () => {
     const put = await client.put('k', 'grüß', { expiresAt: at })
     const got = await client.get('k')
     expect(put.applied && put.version).toBe(got?.version)
-    expect([got?.text(), got?.expiresAt, got?.committed]).toEqual(['grüß', at, true])
+    expect(got?.text()).toBe('grüß')
+    expect(got?.expiresAt).toEqual(at)
+    expect(got?.committed).toBe(true)
     expect(got?.value).toEqual(new Uint8Array(Buffer.from('grüß')))
     await client.put(Uint8Array.of(0, 255), Uint8Array.of(7))
     expect((await client.get(Uint8Array.of(0, 255)))?.value).toEqual(Uint8Array.of(7))
@@ -163,10 +165,8 @@ describe('operations', () => {
         { key: '{a}2', value: '100' },
       ],
     })
-    expect([outcome.applied, outcome.reads.map((read) => read?.text() ?? null)]).toEqual([
-      true,
-      ['100', null],
-    ])
+    expect(outcome.applied).toBe(true)
+    expect(outcome.reads.map((read) => read?.text() ?? null)).toEqual(['100', null])
     expect(await client.get('{a}1')).toBeNull()
     expect((await client.transaction({ compare: [{ key: '{a}1', ifPresent: true }] })).applied).toBe(false)
   })
@@ -237,7 +237,8 @@ describe('arguments', () => {
     expect(await codeOf(client.scan({ pageSize: 0 }).next())).toBe('BAD_ARGUMENT')
     const [a, b] = keysOfTwoChains()
     const across = await rejection(client.transaction({ read: [a, b] }))
-    expect([across.code, across.outcome]).toEqual(['CROSS_CHAIN', 'definite'])
+    expect(across.code).toBe('CROSS_CHAIN')
+    expect(across.outcome).toBe('definite')
     expect(cluster.received.length).toBe(before)
   })
 
@@ -366,7 +367,8 @@ describe('failures', () => {
     isMoved = false
     const other = await connect()
     const error = await rejection(other.transaction({ read: keys }))
-    expect([error.code, error.outcome]).toEqual(['CROSS_CHAIN', 'definite'])
+    expect(error.code).toBe('CROSS_CHAIN')
+    expect(error.outcome).toBe('definite')
     expect(error.message).toMatch(`slots ${keys.map((key) => slotOfKey(asKey(key))).join(' and ')}`)
   })
 

@@ -34,7 +34,9 @@ describe('a hash', () => {
     expect(await user.set(new Map([[Buffer.from([0xff, 0]), Buffer.from([0, 1])]]))).toBe(1)
     expect(String(await user.get('name'))).toBe('Ada L.')
     expect(await user.get(Buffer.from([0xff, 0]))).toEqual(Buffer.from([0, 1]))
-    expect([await user.has('born'), await user.has('died'), await user.size()]).toEqual([true, false, 3])
+    expect(await user.has('born')).toBe(true)
+    expect(await user.has('died')).toBe(false)
+    expect(await user.size()).toBe(3)
     expect(await user.increment('visits', 5)).toBe(5)
     expect(await user.increment('visits', -7)).toBe(-2)
     expect(await user.delete(['visits', 'died', Buffer.from([0xff, 0])])).toBe(2)
@@ -44,7 +46,8 @@ describe('a hash', () => {
     ])
     expect(await user.delete('name')).toBe(1)
     await client.delete('user:1')
-    expect([await user.size(), (await user.getAll()).size]).toEqual([0, 0])
+    expect(await user.size()).toBe(0)
+    expect((await user.getAll()).size).toBe(0)
   })
 
   test('can replace any earlier value of its key', async () => {

@@ -97,14 +97,17 @@ test('a collection answers WRONG_TYPE until a plain value replaces it', async ()
   await expect(mirror.get('h')).rejects.toMatchObject({ code: 'WRONG_TYPE' })
   await expect(mirror.entries()).rejects.toMatchObject({ code: 'WRONG_TYPE' })
   await writer.put('mixed:h', '2')
-  expect([await mirror.get('h'), await mirror.entries()]).toEqual([2, [['h', 2]]])
+  expect(await mirror.get('h')).toBe(2)
+  expect(await mirror.entries()).toEqual([['h', 2]])
 })
 
 test('a key expires in the mirror as in the store', async () => {
   const mirror = await mirrorOf('brief:')
   await writer.put('brief:a', '1', { expiresInMs: 50 })
   await expect.poll(() => writer.get('brief:a')).toBeNull()
-  expect([await mirror.get('a'), await mirror.entries(), mirror.peek('a')]).toEqual([null, [], null])
+  expect(await mirror.get('a')).toBeNull()
+  expect(await mirror.entries()).toEqual([])
+  expect(mirror.peek('a')).toBeNull()
 })
 
 test('a mirror that does not fit into its limit ends with a clear error', async () => {

@@ -51,7 +51,8 @@ describe('values', () => {
     ]
     expect(values).toHaveLength(9)
     for (const value of values) {
-      expect([value?.json(), `${value}`]).toEqual([{ a: 'é' }, text])
+      expect(value?.json()).toEqual({ a: 'é' })
+      expect(`${value}`).toEqual(text)
       expect(inspect(value)).toContain(text)
       expect(JSON.stringify(value)).toContain(JSON.stringify(text))
     }

@@ -46,9 +46,14 @@ test('a watch shows later writes in order, and the writes of a transaction toget
     ],
   })
   const [first, second, third] = await take(watch, 3)
-  expect([first?.key, first?.text(), first?.deleted]).toEqual(['a:1', 'x', false])
-  expect([second?.key, second?.text()]).toEqual(['a:2', 'both'])
-  expect([third?.key, third?.deleted, third?.seq]).toEqual(['a:1', true, second?.seq])
+  expect(first?.key).toBe('a:1')
+  expect(first?.text()).toBe('x')
+  expect(first?.deleted).toBe(false)
+  expect(second?.key).toBe('a:2')
+  expect(second?.text()).toBe('both')
+  expect(third?.key).toBe('a:1')
+  expect(third?.deleted).toBe(true)
+  expect(third?.seq).toEqual(second?.seq)
   expect((await watch.next()).done).toBe(true)
   // The first watch was closed before it marked its last change as processed. So a watch that resumes from
   // the first watch's position repeats the log entry of that change. The entry has two changes.

@@ -109,9 +109,9 @@ test('without TLS, the http ports answer only the checks, also beside unfinished
   for (const port of [portOf('http-port'), portOf('coordinator-http-port')]) {
     const statusOf = async (path: string) => (await fetch(`http://127.0.0.1:${port}${path}`)).status
     expect(await statusOf('/readyz')).toBe(200)
-    expect([await statusOf('/healthz'), await statusOf('/status'), await statusOf('/backup')]).toEqual([
-      200, 403, 403,
-    ])
+    expect(await statusOf('/healthz')).toBe(200)
+    expect(await statusOf('/status')).toBe(403)
+    expect(await statusOf('/backup')).toBe(403)
   }
 })
 

@@ -90,7 +90,8 @@ test('a first start that was killed before the chain was on a disk goes on', asy
 test('a folder with other files is refused, and left as it is', async () => {
   writeFileSync(join(directory, 'notes.txt'), '')
   const { status, errors } = await (await dev('--data', '.')).end('SIGINT')
-  expect([status, readdirSync(directory)]).toEqual([1, ['notes.txt']])
+  expect(status).toBe(1)
+  expect(readdirSync(directory)).toEqual(['notes.txt'])
   expect(errors).toContain('is not empty')
 })
 

@@ -206,7 +206,8 @@ test('a learned CA serves only the login that learned it', async () => {
 
   for (const login of [`--secret-file=${bare}`, `--secret-file=${directory('a').secretFile}`])
     expect(await new Run(['znode', 'ls', '/', '--timeout=3s', login]).status).toBe(1)
-  expect([seen.connections > 0, seen.text]).toEqual([true, ''])
+  expect(seen.connections).toBeGreaterThan(0)
+  expect(seen.text).toBe('')
   await new Run(['znode', 'ls', '/', '--timeout=3s']).status
   expect(seen.text).not.toBe('')
   const unknown = `coordinator list --url ${urlOf('admin')} --coordinator ${host}:${ports['coordinator-port']}`

@@ -65,7 +65,8 @@ test('a node replaces a coordinator that is damaged while it runs or is stopped,
     await expect.poll(() => probe(name)).toBe('ok\n')
     await untilVoters(name, 1, 2, 3)
     await untilHealthy(name)
-    expect([directory(name).state.number, idOf(serverPath)]).toEqual([state.number, before.server])
+    expect(directory(name).state.number).toEqual(state.number)
+    expect(idOf(serverPath)).toEqual(before.server)
     return {
       before,
       aside: () => readdirSync(join(path, 'aside')).map((one) => idOf(join(path, 'aside', one))),

@@ -63,7 +63,8 @@ test('each of three machines is replaced in turn beside a writer, dead or alive,
   await joined('d', 'a', '127.0.0.4')
   expect((await command('node list', ['a'])).output).toMatch(/n4 .* 127.0.0.4 .* spare .* none/)
   expect(await command('node remove n1', ['a'])).toMatchObject({ status: 0 })
-  expect([await a.status, a.output]).toEqual([0, expect.stringContaining('n1 was removed')])
+  expect(await a.status).toBe(0)
+  expect(a.output).toContain('n1 was removed')
   await refused(node('a'), 'n1 was removed')
   await untilHealthy('d')
 
@@ -76,7 +77,8 @@ test('each of three machines is replaced in turn beside a writer, dead or alive,
   await joined('e', 'd', '127.0.0.5')
   await untilHealthy('e')
   const returned = node('b', { host: '127.0.0.2' })
-  expect([await returned.status, returned.output]).toEqual([0, expect.stringContaining('n2 was removed')])
+  expect(await returned.status).toBe(0)
+  expect(returned.output).toContain('n2 was removed')
 
   expect(await command('node remove n3', ['c'])).toMatchObject({ status: 0 })
   await joined('f', 'e', '127.0.0.6')

@@ -39,7 +39,8 @@ async function threeNodes(): Promise<[Run, Run, Run]> {
 
 async function moved(name: string, options: Parameters<typeof move>[1]): Promise<void> {
   const run = move(name, options)
-  expect([await run.status, run.output]).toEqual([0, expect.stringContaining('now has the address')])
+  expect(await run.status).toBe(0)
+  expect(run.output).toContain('now has the address')
 }
 
 /** Copies a directory as it would be on another machine, where its locks mean nothing. */

@@ -130,7 +130,8 @@ test('of two commands at once, one founds the cluster, and none does after that'
   rmSync(join(root, 'a'), { recursive: true })
   cpSync(join(root, 'old'), join(root, 'a'), { recursive: true })
   const old = start('a')
-  expect([await old.status, old.output]).toEqual([0, expect.stringContaining('n1 was removed')])
+  expect(await old.status).toBe(0)
+  expect(old.output).toContain('n1 was removed')
   await refused(start('a'), 'n1 was removed')
 
   await others[0]?.end('SIGTERM')
@@ -179,10 +180,8 @@ test('pods stay ready while two coordinators hang, but a restarted pod waits for
   await start('c').says('is ready')
   freezeCoordinator('b')
   await untilCoordinatorsAreLostAt('c')
-  expect([await probe('c', '/readyz'), await probe('c')]).toEqual([
-    'ok\n',
-    'its coordinator: it is starting\n',
-  ])
+  expect(await probe('c', '/readyz')).toBe('ok\n')
+  expect(await probe('c')).toBe('its coordinator: it is starting\n')
   lock.release()
   await expect.poll(() => probe('c')).toBe('ok\n')
 })

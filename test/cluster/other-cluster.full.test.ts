@@ -39,7 +39,8 @@ test(
         expect(otherCluster).toBe((await cluster.serverStatus(fresh))?.clusterId)
       }
       const ready = await fetch(`http://127.0.0.1:${cluster.httpPort(members[0] ?? '')}/syncedz`)
-      expect([ready.status, await ready.text()]).toEqual([503, expect.stringContaining('another cluster')])
+      expect(ready.status).toBe(503)
+      expect(await ready.text()).toContain('another cluster')
       expect((await cluster.serverStatus(fresh))?.replicas[0]?.members).toHaveLength(1)
     }),
 )

@@ -61,7 +61,8 @@ test('a pin keeps every login from an impostor, and a weak secret is refused, re
     await refused(ran, 'This may be an impostor')
   await refused(run(login.replace('catenarys', 'catenary')), 'the profile pins a CA')
   await expect(connect(url)).rejects.toThrow('not signed by the pinned CA')
-  expect([impostor.seen.connections > 0, impostor.seen.text]).toEqual([true, ''])
+  expect(impostor.seen.connections).toBeGreaterThan(0)
+  expect(impostor.seen.text).toBe('')
   impostor.close()
 
   const former = join(root, 'a', 'former.secret')
@@ -90,7 +91,9 @@ test('a removed node deletes its secret when it learns of that, and `node remove
   expect(await outputOf('node remove n2 --yes')).toContain('n2 has deleted the secret')
   expect(await b.status).toBe(0)
   const { secretFile, serverPath } = directory('b')
-  expect([secretFile, tokenFile, serverPath].map(existsSync)).toEqual([false, false, true])
+  expect(existsSync(secretFile)).toBe(false)
+  expect(existsSync(tokenFile)).toBe(false)
+  expect(existsSync(serverPath)).toBe(true)
 
   const c = node('c', { join: await tokenOf('a') })
   await c.says('2 of 3 copies')

@@ -21,7 +21,8 @@ test('both URLs survive the death of the head, which returns with its ports', as
   onTestFinished(() => redis.disconnect())
   await redis.set('count', 1)
   const [head, tail] = await store.members()
-  expect([head?.role, tail?.role]).toEqual(['head', 'tail'])
+  expect(head?.role).toBe('head')
+  expect(tail?.role).toBe('tail')
   await expect(store.kill('middle')).rejects.toThrow('the chain has no middle')
   await expect(store.kill('n3')).rejects.toThrow('there is no member "n3"')
 

@@ -99,7 +99,7 @@ describe('the torture test', () => {
     await eachOf(wrong, async ([words, complaint]) => {
       const { status, stdout, stderr } = await torture(words)
       expect(stderr).toContain(complaint)
-      expect([status, stdout]).toEqual([2, ''])
+      expect({ status, stdout }).toEqual({ status: 2, stdout: '' })
     })
   })
 })

@@ -116,10 +116,8 @@ describe('a cluster with a secret', () => {
       const url = `http://127.0.0.1:${cluster.httpPort(name)}`
       expect((await fetch(`${url}/readyz`)).status).toBe(200)
       const refused = await fetch(`${url}/metrics`)
-      expect([refused.status, refused.headers.get('www-authenticate')]).toEqual([
-        401,
-        'Basic realm="catenary", charset="UTF-8"',
-      ])
+      expect(refused.status).toBe(401)
+      expect(refused.headers.get('www-authenticate')).toBe('Basic realm="catenary", charset="UTF-8"')
     }
   })
 

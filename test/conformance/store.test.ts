@@ -131,7 +131,9 @@ describe.each([
   test('a fresh store is empty', async () => {
     await everywhere(begin(), (store) => {
       expect(store.meta).toEqual({ applied: { epoch: 0, seq: 0 }, memberEpoch: 0, receivingSnapshot: false })
-      expect([store.keyCount, store.sessionCount, all(store).length]).toEqual([0, 0, 0])
+      expect(store.keyCount).toBe(0)
+      expect(store.sessionCount).toBe(0)
+      expect(all(store)).toHaveLength(0)
       expect(store.get(key('a'))).toBeNull()
     })
   })
@@ -206,7 +208,10 @@ describe.each([
       expect(names(found)).toEqual(sorted.filter((name) => name.startsWith(prefix)))
     })
     for (const [i, name] of unique.entries()) subject.store.apply(entry(1000 + i, del(name)))
-    await everywhere(subject, (store) => expect([store.keyCount, all(store).length]).toEqual([0, 0]))
+    await everywhere(subject, (store) => {
+      expect(store.keyCount).toBe(0)
+      expect(all(store)).toHaveLength(0)
+    })
   })
 
   test('a value that was read stays what it was, whatever is read or written later', async () => {
@@ -323,12 +328,12 @@ describe.each([
     subject.store.clear()
     const cleared = (store: CleanStore) => {
       expect(store.meta).toEqual({ applied: { epoch: 0, seq: 0 }, memberEpoch: 3, receivingSnapshot: false })
-      expect([store.keyCount, store.sessionCount, all(store).length]).toEqual([0, 0, 0])
-      expect([store.get(key('a')), store.expired(asMillis(9), 9), store.session(asSessionId(1))]).toEqual([
-        null,
-        [],
-        null,
-      ])
+      expect(store.keyCount).toBe(0)
+      expect(store.sessionCount).toBe(0)
+      expect(all(store)).toHaveLength(0)
+      expect(store.get(key('a'))).toBeNull()
+      expect(store.expired(asMillis(9), 9)).toEqual([])
+      expect(store.session(asSessionId(1))).toBeNull()
     }
     await everywhere(subject, cleared)
     subject.store.apply(entry(1, put('a', 'again')))
@@ -366,16 +371,15 @@ describe.each([
       const origins = [{ seq: 4, origin: origin(1, 3, 3) }]
       const expected = { session, owner: 'ann/1', lastSeq: 4, origins }
       expect(store.session(session)).toEqual(expected)
-      expect([store.sessionCount, store.sessionUse('ann/1').count]).toEqual([1, 1])
+      expect(store.sessionCount).toBe(1)
+      expect(store.sessionUse('ann/1').count).toBe(1)
     })
     subject.store.apply({ ...entry(5), sessions: { expired: [session] } })
-    await everywhere(subject, (store) =>
-      expect([store.session(session), store.sessionCount, store.sessionUse('ann/1').count]).toEqual([
-        null,
-        0,
-        0,
-      ]),
-    )
+    await everywhere(subject, (store) => {
+      expect(store.session(session)).toBeNull()
+      expect(store.sessionCount).toBe(0)
+      expect(store.sessionUse('ann/1').count).toBe(0)
+    })
   })
 
   test('session records of a snapshot: the newer copy wins; pages ascend', async () => {

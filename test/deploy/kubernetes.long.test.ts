@@ -152,7 +152,8 @@ test.runIf(canRun)(
     await expect.poll(() => kubelet.pod('catenary-0').pid, PATIENCE).not.toBeNull()
     await refusesToFound('catenary-0', /no cluster was founded|no node waits/)
     await settle(since, 'catenary-0')
-    expect([await nodeIn('catenary-0'), await clusterId()]).toEqual(['n4', founded])
+    expect(await nodeIn('catenary-0')).toBe('n4')
+    expect(await clusterId()).toEqual(founded)
 
     await runAll('**Grow.**')
     await settle(0, 'catenary-3', 'catenary-4')

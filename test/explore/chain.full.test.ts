@@ -81,10 +81,8 @@ describe('the merging of equivalent states', () => {
 
   test('is the same in every run', () => {
     const [a, b] = [0, 0].map(() => explored(new ChainModel({ ...NOTHING, writes: 1, crashes: 1 })))
-    expect([a?.states, a?.transitions, a?.completeDepth]).toEqual([
-      b?.states,
-      b?.transitions,
-      b?.completeDepth,
-    ])
+    expect(a?.states).toEqual(b?.states)
+    expect(a?.transitions).toEqual(b?.transitions)
+    expect(a?.completeDepth).toEqual(b?.completeDepth)
   })
 })

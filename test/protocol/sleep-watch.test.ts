@@ -38,7 +38,9 @@ test('short suspensions add up, and are noticed before they exceed what leases a
 
 test('a suspension is noticed once, also after the wall clock was set back', () => {
   const { notices } = machine()
-  expect([notices(-60_000), notices(20), notices(0)]).toEqual([false, true, false])
+  expect(notices(-60_000)).toBe(false)
+  expect(notices(20)).toBe(true)
+  expect(notices(0)).toBe(false)
 })
 
 test('a wall clock that is set forward does not shorten any wait', () => {

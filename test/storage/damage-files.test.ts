@@ -56,7 +56,8 @@ test('an open store goes on empty in a new file, and the old one has everything 
   store.apply(entry(1, 'new'))
   expect(keysOf(store)).toEqual(['new'])
   await store.close()
-  expect([await keysIn(storePath), await keysIn(aside)]).toEqual([['new'], ['old', 'unflushed']])
+  expect(await keysIn(storePath)).toEqual(['new'])
+  expect(await keysIn(aside)).toEqual(['old', 'unflushed'])
   expect(JSON.parse(fs.readFileSync(join(aside ?? '', 'entries.ndjson'), 'utf8'))).toMatchObject({ seq: 2 })
 })
 
@@ -77,7 +78,8 @@ test('a store that is set aside reports the damage of its new file, and not that
 test('the next start sets the store aside if the process has died before it could', async () => {
   const { storePath, files } = await directory({ isOpen: false })
   const aside = files.setAside(C0, 'damaged', [])
-  expect([await keysIn(storePath), await keysIn(aside)]).toEqual([[], ['old']])
+  expect(await keysIn(storePath)).toEqual([])
+  expect(await keysIn(aside)).toEqual(['old'])
 })
 
 test('without room, a damaged store is deleted, an unopenable one is kept, and a diverged one stays', async () => {
@@ -101,7 +103,8 @@ test('a rebuild that begins again keeps the first store aside, and no part of a 
   files.setAside(C0, 'damaged', [])
   await store.flush()
   expect(files.listAside().map(({ path }) => path)).toEqual([aside])
-  expect([keysOf(store), await keysIn(aside)]).toEqual([[], ['old']])
+  expect(keysOf(store)).toEqual([])
+  expect(await keysIn(aside)).toEqual(['old'])
 })
 
 test('clearing a mark deletes its store, the last one also the log, and none a diverged store', async () => {
@@ -114,7 +117,9 @@ test('clearing a mark deletes its store, the last one also the log, and none a d
       .map(({ cause }) => cause)
       .sort()
   files.clear(C0)
-  expect([[...files.marks()], causes()]).toEqual([[[C1, 'c1 is damaged']], ['diverged', 'log']])
+  expect([...files.marks()]).toEqual([[C1, 'c1 is damaged']])
+  expect(causes()).toEqual(['diverged', 'log'])
   files.clear(C1)
-  expect([[...files.marks()], causes()]).toEqual([[], ['diverged']])
+  expect([...files.marks()]).toEqual([])
+  expect(causes()).toEqual(['diverged'])
 })

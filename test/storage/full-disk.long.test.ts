@@ -86,7 +86,7 @@ test('a store is not created on a disk that is full: LMDB would end the process 
   expect(() => writeFileSync(join(path, 'filler'), Buffer.alloc(2 * 1024 * 1024))).toThrow('ENOSPC')
   const script = `import { openLmdbStore } from '${store}'; openLmdbStore({ path: '${path}/c0' })`
   const { status, signal, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', script])
-  expect([status, signal]).toEqual([1, null])
+  expect({ status, signal }).toEqual({ status: 1, signal: null })
   expect(String(stderr)).toContain('cannot be created: ENOSPC')
 })
 
@@ -129,7 +129,8 @@ test('without free inodes, a process neither starts nor says that the disk has r
   })
   for (const starts of [0, 1]) {
     await sleep(1500)
-    expect([failures.length, lines.splice(0)]).toEqual([starts, [expect.stringContaining('inodes')]])
+    expect(failures.length).toEqual(starts)
+    expect(lines.splice(0)).toEqual([expect.stringContaining('inodes')])
     for (const file of fillers) rmSync(file, { force: true })
     await vi.waitUntil(() => failures.length > starts, 20_000)
     lines.length = 0
@@ -152,6 +153,7 @@ test('a snapshot ends before the disk is full, gives its space back, and the sto
   const snapshot = store.snapshot()
   await writeAll(2001)
   expect(() => [...snapshot.items()]).toThrow('the disk has no room for the old values')
-  expect([store.failure, readdirSync(path).sort()]).toEqual([null, ['data.mdb', 'lock.mdb']])
+  expect(store.failure).toBeNull()
+  expect(readdirSync(path).sort()).toEqual(['data.mdb', 'lock.mdb'])
   await store.close()
 })

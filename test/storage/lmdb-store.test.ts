@@ -45,7 +45,9 @@ test('a value that was read from the file shares no buffer with the values of re
   await store.flush()
   const requested = () => new FieldReader(Uint8Array.of(1, 7)).bytes().buffer
   const [before, cached, after] = [requested(), store.get(asKey('k'))?.value.buffer, requested()]
-  expect([cached?.byteLength, cached === before, cached === after]).toEqual([8192, false, false])
+  expect(cached?.byteLength).toBe(8192)
+  expect(cached).not.toBe(before)
+  expect(cached).not.toBe(after)
 })
 
 test('a value in the overlay does not keep its batch in memory while other keys are rewritten', async () => {
@@ -115,7 +117,8 @@ describe('reaching the disk', () => {
     fs.mkdirSync(join(path, 'copy'))
     fs.copyFileSync(join(path, 'store', 'data.mdb'), join(path, 'copy', 'data.mdb'))
     const copy = start({ path: join(path, 'copy') })
-    expect([copy.meta.applied.seq, copy.keyCount]).toEqual([5000, 700])
+    expect(copy.meta.applied.seq).toBe(5000)
+    expect(copy.keyCount).toBe(700)
     const everything = { prefix: asKey(''), after: null, limit: 1000 }
     expect(copy.scan(everything)).toEqual(store.scan(everything))
   })
@@ -124,14 +127,18 @@ describe('reaching the disk', () => {
     const store = start()
     store.apply(entry(1, 'a', new Uint8Array(1)))
     const everything = { prefix: asKey(''), after: null, limit: 10 }
-    const seen = () => [store.get(asKey('b')), store.scan(everything).length, store.expired(asMillis(1), 1)]
-    expect(seen()).toEqual([null, 1, []])
+    const seen = () => ({
+      absentKey: store.get(asKey('b')),
+      scannedCount: store.scan(everything).length,
+      expired: store.expired(asMillis(1), 1),
+    })
+    expect(seen()).toEqual({ absentKey: null, scannedCount: 1, expired: [] })
     expect(fs.readdirSync(join(path, 'store'))).not.toContain('data.mdb')
     const snapshot = store.snapshot()
     await store.flush()
     expect([...snapshot.items()]).toHaveLength(1)
     expect(fs.readdirSync(join(path, 'store'))).toContain('data.mdb')
-    expect(seen()).toEqual([null, 1, []])
+    expect(seen()).toEqual({ absentKey: null, scannedCount: 1, expired: [] })
   })
 
   test('a file whose keys are written again and again reuses its pages', async () => {

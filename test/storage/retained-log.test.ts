@@ -136,7 +136,8 @@ test('a reset keeps the earlier entries only if they lead to its position', asyn
     await server.append(chain, entries(5, 31, 32))
   }
   expect(await server.readAll(C0)).toEqual([...named(1, 1, 30), ...named(5, 31, 32)])
-  expect([server.log.indexOf(C1).start, await server.readAll(C1)]).toEqual([to, named(5, 31, 32)])
+  expect(server.log.indexOf(C1).start).toEqual(to)
+  expect(await server.readAll(C1)).toEqual(named(5, 31, 32))
   await server.wal.close()
 })
 
@@ -191,7 +192,9 @@ test('the oldest segments yield to a lower limit', async () => {
 test('the limit follows the stores, and leaves two reserves and half of the rest free', () => {
   const limit = (freeBytes: number, storedBytes: number) =>
     retainedLogBytesMax({ freeBytes, reserveBytes: 10 }, storedBytes)
-  expect([limit(1000, 0), limit(1000, 70), limit(1000, 500), limit(60, 500), limit(19, 500)]).toEqual([
-    10, 70, 160, 20, 0,
-  ])
+  expect(limit(1000, 0)).toBe(10)
+  expect(limit(1000, 70)).toBe(70)
+  expect(limit(1000, 500)).toBe(160)
+  expect(limit(60, 500)).toBe(20)
+  expect(limit(19, 500)).toBe(0)
 })

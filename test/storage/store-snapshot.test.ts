@@ -61,7 +61,8 @@ test('a snapshot is unchanged while rows on the disk, in a batch or in memory ar
   snapshot.close()
   expect(() => textOf(snapshot)).toThrow(/was closed/)
 
-  expect([later.get(asKey('a')), later.get(asKey('d'))?.version]).toEqual([null, 2])
+  expect(later.get(asKey('a'))).toBeNull()
+  expect(later.get(asKey('d'))?.version).toBe(2)
   store.clear()
   await store.flush()
   expect(() => textOf(later)).toThrow('the store was emptied')

@@ -146,7 +146,8 @@ describe('durability', () => {
       const { wal } = start({ fsync: 'interval', intervalMs: 3_600_000 })
       wal.append(1, bytes('x'))
       wal.write()
-      expect([wal.durablePosition, syncs.mock.calls.length]).toEqual([1, 0])
+      expect(wal.durablePosition).toBe(1)
+      expect(syncs.mock.calls).toHaveLength(0)
       await wal.flush()
       expect(syncs).toHaveBeenCalledTimes(1)
       await wal.close()
@@ -234,14 +235,16 @@ describe('durability', () => {
     expect(wal.syncs).toBe(1)
     wal.append(1, bytes('entry'))
     wal.write()
-    expect([wal.durablePosition, wal.syncs]).toEqual([2, 1])
+    expect(wal.durablePosition).toBe(2)
+    expect(wal.syncs).toBe(1)
   })
 
   test('another policy applies once everything before it is synced', async () => {
     const { wal } = start({ fsync: 'never' })
     wal.append(1, bytes('a'))
     wal.write()
-    expect([wal.durablePosition, wal.syncs]).toEqual([1, 0])
+    expect(wal.durablePosition).toBe(1)
+    expect(wal.syncs).toBe(0)
     wal.usePolicy('sync')
     wal.append(1, bytes('b'))
     await expect.poll(() => wal.policy).toBe('sync')
@@ -295,13 +298,17 @@ describe('durability', () => {
       expect(writes).toHaveBeenCalledTimes(0)
       wal.append(1, bytes('record'))
       await wal.flush()
-      expect([writes.mock.calls.length, syncs.mock.calls.length, wal.durablePosition]).toEqual([1, 1, 2])
+      expect(writes.mock.calls).toHaveLength(1)
+      expect(syncs.mock.calls).toHaveLength(1)
+      expect(wal.durablePosition).toBe(2)
       await new Promise((resolve) => setImmediate(resolve))
       wal.appendHint(2, bytes('written alone'))
       wal.writeHints()
       // Expect a second write but no second sync, because a hint record needs no sync. Poll, because the
       // write may have to wait until a background thread has extended the file with zeros.
-      await expect.poll(() => [writes.mock.calls.length, syncs.mock.calls.length]).toEqual([2, 1])
+      await expect
+        .poll(() => ({ writes: writes.mock.calls.length, syncs: syncs.mock.calls.length }))
+        .toEqual({ writes: 2, syncs: 1 })
       await wal.close()
       expect(start().records.map(({ payload }) => text(payload))).toEqual([
         'prefix payload',
@@ -321,7 +328,10 @@ describe('durability', () => {
     try {
       const { wal, replay } = openWal({ environment: nodeStorage, directory, owner: 'n1/c0' })
       open.push(wal)
-      for (const _ of replay()) expect([wal.durablePosition, synced]).toEqual([0, []])
+      for (const _ of replay()) {
+        expect(wal.durablePosition).toBe(0)
+        expect(synced).toEqual([])
+      }
       expect(wal.durablePosition).toBe(1)
       expect(synced.slice(0, 2)).toEqual([fs.statSync(segment(1)).ino, fs.statSync(directory).ino])
     } finally {
@@ -400,7 +410,8 @@ describe('zeros behind the records', () => {
     expect(whole.length).toBeGreaterThan(closedBytes + 100_000)
     fs.writeFileSync(segment(1), whole)
     const { wal, records } = start()
-    expect([records.map((r) => text(r.payload)), wal.tornTail]).toEqual([['first', 'second'], null])
+    expect(records.map((r) => text(r.payload))).toEqual(['first', 'second'])
+    expect(wal.tornTail).toBeNull()
   })
 
   test('are cut from a full segment before the next one begins', async () => {
@@ -410,7 +421,8 @@ describe('zeros behind the records', () => {
       await wal.flush()
     }
     const first = fs.readFileSync(segment(1))
-    expect([first.length < 1300, first.at(-1)]).toEqual([true, 1])
+    expect(first.length).toBeLessThan(1300)
+    expect(first.at(-1)).toBe(1)
     await untilReserved(2, 250) // a quarter of a segment
   })
 
@@ -422,7 +434,8 @@ describe('zeros behind the records', () => {
     missing.fill(0, 512, 1024)
     fs.writeFileSync(segment(1), missing)
     const { wal, records } = start()
-    expect([records.map((r) => text(r.payload)), wal.tornTail?.offset]).toEqual([['durable'], secondAt])
+    expect(records.map((r) => text(r.payload))).toEqual(['durable'])
+    expect(wal.tornTail?.offset).toEqual(secondAt)
   })
 
   test('do not hide the loss of a record that was synced before the next was written', async () => {
@@ -660,7 +673,8 @@ describe('a failing disk', () => {
       await expect(wal.flush()).rejects.toThrow('EIO')
       await wal.close()
       expect(sync).toHaveBeenCalledTimes(1)
-      expect([failures.length, durable]).toEqual([1, [1]])
+      expect(failures).toHaveLength(1)
+      expect(durable).toEqual([1])
     } finally {
       sync.mockRestore()
     }

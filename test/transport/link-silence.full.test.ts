@@ -64,7 +64,8 @@ test.concurrent('a connection stays while the listener does not read', async ({ 
   await sleep(1000)
   ends.dialler.send('n1', numbered(1))
   await sleep(WAIT_MS)
-  expect([ends.near.downs, ends.far.payloads.length]).toEqual([[], 1])
+  expect(ends.near.downs).toEqual([])
+  expect(ends.far.payloads).toHaveLength(1)
 })
 
 test.concurrent('a connection stays while a large payload trickles through', async ({ expect }) => {
@@ -75,5 +76,6 @@ test.concurrent('a connection stays while a large payload trickles through', asy
   ends.dialler.send('n1', new Uint8Array(1_000_000))
   await sleep(WAIT_MS)
   clearInterval(trickle)
-  expect([ends.near.downs, ends.far.payloads.length]).toEqual([[], 1])
+  expect(ends.near.downs).toEqual([])
+  expect(ends.far.payloads).toHaveLength(1)
 })

@@ -156,10 +156,8 @@ describe('successful authentication', () => {
     n2.send('n1', numbered(2))
     await ear.until('n2 is heard', () => heard('n2'))
     await other.until('n1 is heard', () => other.payloads.length === 1)
-    expect([ear.payloads[0]?.principal, other.payloads[0]?.principal]).toEqual([
-      CLUSTER_MEMBER_PRINCIPAL,
-      CLUSTER_MEMBER_PRINCIPAL,
-    ])
+    expect(ear.payloads[0]?.principal).toEqual(CLUSTER_MEMBER_PRINCIPAL)
+    expect(other.payloads[0]?.principal).toEqual(CLUSTER_MEMBER_PRINCIPAL)
   })
 })
 
@@ -204,7 +202,8 @@ describe('failed authentication', () => {
       expect(eve.ear.refusals).toEqual([{ peer: 'n1', reason }])
       expect(reasons()).toEqual([`user "${credentials.user}" failed to log in: wrong user name or password`])
       expect(JSON.stringify(ear.errors)).not.toContain(credentials.password)
-      expect([ear.ups, ear.payloads]).toEqual([[], []])
+      expect(ear.ups).toEqual([])
+      expect(ear.payloads).toEqual([])
     })
   }
 
@@ -330,7 +329,8 @@ describe('names', () => {
     await ear.until('bob is refused', () =>
       reasons().some((reason) => /uses the client id of another/.test(reason)),
     )
-    expect([ear.downs, first.ear.downs]).toEqual([[], []])
+    expect(ear.downs).toEqual([])
+    expect(first.ear.downs).toEqual([])
     await bob.transport.close()
     dial('twin', ANNS)
     await ear.until('the second', () => ear.ups.length === 2)
@@ -349,7 +349,8 @@ describe('names', () => {
     await ear.until('ann is refused', () => reasons().some((reason) => /connects as a server/.test(reason)))
     n2.send('n1', numbered(2))
     await ear.until('n2 is still heard', () => ear.payloads.length === 2)
-    expect([ear.downs, other.downs]).toEqual([[], []])
+    expect(ear.downs).toEqual([])
+    expect(other.downs).toEqual([])
   })
 
   test('the removal of a user closes only that user’s connection', async () => {

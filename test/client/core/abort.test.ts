@@ -22,7 +22,8 @@ test('an aborted write that waits for its session is definite, and is never sent
   const id = driver.put()
   driver.abort(id)
   driver.written(100)
-  expect([driver.ending(id), driver.takeRequests()]).toEqual(['ABORTED definite', []])
+  expect(driver.ending(id)).toBe('ABORTED definite')
+  expect(driver.takeRequests()).toEqual([])
 })
 
 test('the abort of a write sends the write behind it, unless that is aborted too', () => {
@@ -55,5 +56,6 @@ test('a late answer and a second abort change nothing', () => {
   driver.abort(id)
   driver.answerRead(driver.takeOne())
   driver.abort(id)
-  expect([driver.ending(id), driver.state.outstandingCount]).toEqual(['ABORTED definite', 0])
+  expect(driver.ending(id)).toBe('ABORTED definite')
+  expect(driver.state.outstandingCount).toBe(0)
 })

@@ -69,7 +69,9 @@ test('a refused write goes to another member at once', () => {
   const id = driver.put()
   const first = driver.takeOne()
   driver.fails(first, 'NOT_SERVING')
-  expect(serve(driver).map(({ to }) => to === first.to)).toEqual([false])
+  const retries = serve(driver)
+  expect(retries).toHaveLength(1)
+  expect(retries[0]?.to).not.toBe(first.to)
   expect(driver.ending(id)).toBe('written')
 })
 
@@ -93,7 +95,8 @@ test('if no member answers, a write fails as definite', () => {
   const driver = Driver.knowing(map)
   const id = driver.put('k', 1000)
   for (let ms = 0; ms < 1000; ms += 20) driver.after(20)
-  expect([serve(driver, []), driver.ending(id)]).toEqual([[], 'TIMEOUT definite'])
+  expect(serve(driver, [])).toEqual([])
+  expect(driver.ending(id)).toBe('TIMEOUT definite')
 })
 
 test.each(['head', 'tail'] as const)(
@@ -103,6 +106,8 @@ test.each(['head', 'tail'] as const)(
     driver.get({ policy })
     const { to } = driver.takeOne()
     driver.down(to)
-    expect(driver.takeRequests().map((sent) => sent.to === to)).toEqual([false])
+    const retries = driver.takeRequests()
+    expect(retries).toHaveLength(1)
+    expect(retries[0]?.to).not.toBe(to)
   },
 )

@@ -73,7 +73,8 @@ describe('a client that caches', () => {
     fetch(driver, 'other')
     expect(isCached(driver)).toBe(true)
     driver.nowMs += 1
-    expect([isCached(driver), isCached(driver, 'other')]).toEqual([false, true])
+    expect(isCached(driver)).toBe(false)
+    expect(isCached(driver, 'other')).toBe(true)
   })
 
   test('keeps no answer to an earlier try, because it does not know when that was sent', () => {
@@ -143,12 +144,14 @@ describe('a client that caches', () => {
       driver.answerRead(driver.takeOne(), { delegation })
     }
     driver.nowMs += 296
-    expect([isCached(driver, 'a'), driver.take()]).toEqual([true, []])
+    expect(isCached(driver, 'a')).toBe(true)
+    expect(driver.take()).toEqual([])
     driver.nowMs += 2
     expect(isCached(driver, 'a')).toBe(true)
     const refresh = driver.takeOne()
     expect(refresh).toMatchObject({ to: 'n1', message: { type: 'read', delegate: true } })
-    expect([isCached(driver, 'a'), driver.take()]).toEqual([true, []])
+    expect(isCached(driver, 'a')).toBe(true)
+    expect(driver.take()).toEqual([])
     driver.nowMs += 100
     driver.answerRead(refresh, { delegation })
     driver.nowMs += 796
@@ -192,7 +195,8 @@ describe('a client that caches', () => {
     isCached(driver, 'other')
     driver.answerRead(driver.takeOne(), { delegation: { ms: 1_000, recalls: 1 } })
     driver.nowMs += 396
-    expect([isCached(driver), driver.take()]).toEqual([true, []])
+    expect(isCached(driver)).toBe(true)
+    expect(driver.take()).toEqual([])
     driver.nowMs += 1
     expect(isCached(driver)).toBe(false)
     driver.answerRead(driver.takeOne(), { delegation: { ms: 1_000, recalls: 1 } })

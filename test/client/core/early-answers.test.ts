@@ -55,7 +55,8 @@ describe('a client that wants early answers', () => {
   test('listens at the tail after a few slow writes, and continues while that is faster', () => {
     const writer = new Writer()
     expect(writer.write(100, FAR)).toBe(97)
-    expect([writer.listen?.to, writer.listenCount]).toEqual(['n3', 1])
+    expect(writer.listen?.to).toBe('n3')
+    expect(writer.listenCount).toBe(1)
   })
 
   test.each([
@@ -131,5 +132,6 @@ test('a failure from the head does not change a write that has ended early', () 
   const { driver, id, write, listen } = listeningClient()
   answerEarly(driver, listen, write)
   driver.fails(write, 'CONNECTION_LOST')
-  expect([driver.ending(id), driver.takeRequests()]).toEqual(['written', []])
+  expect(driver.ending(id)).toBe('written')
+  expect(driver.takeRequests()).toEqual([])
 })

@@ -25,13 +25,15 @@ test('connect takes the newest generation that has answered, in either order', (
 test('a client that has seen the newer generation ignores the older one, however high its epochs are', () => {
   const driver = Driver.knowing(moved)
   announce(driver, left)
-  expect([driver.state.routing.servers, epochOf(driver)]).toEqual([['n3'], 5])
+  expect(driver.state.routing.servers).toEqual(['n3'])
+  expect(epochOf(driver)).toBe(5)
 })
 
 test('a client of the older generation changes over, and does not return', () => {
   const driver = Driver.knowing(left)
   for (const map of [moved, left]) announce(driver, map)
-  expect([driver.state.routing.servers, epochOf(driver)]).toEqual([['n3'], 5])
+  expect(driver.state.routing.servers).toEqual(['n3'])
+  expect(epochOf(driver)).toBe(5)
 })
 
 test('a session of the older generation is not used in the newer one, where its id may be another’s', () => {

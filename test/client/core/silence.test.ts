@@ -29,7 +29,9 @@ function hedged(driver: Driver): { id: number; first: Sent; second: Sent } {
   const id = driver.get({ policy: 'head' })
   const first = driver.takeOne()
   const [second, ...more] = pass(driver, 40)
-  expect([first.to, second?.message.type, more]).toEqual(['n1', 'read', []])
+  expect(first.to).toBe('n1')
+  expect(second?.message.type).toBe('read')
+  expect(more).toEqual([])
   return { id, first, second: second ?? first }
 }
 
@@ -73,7 +75,8 @@ describe('hedged reads', () => {
     reads(driver, 6, 80)
     driver.get()
     driver.take()
-    expect([pass(driver, 240).length, pass(driver, 20).length]).toEqual([0, 1])
+    expect(pass(driver, 240)).toHaveLength(0)
+    expect(pass(driver, 20)).toHaveLength(1)
   })
 
   test('a replica that answers other reads is not silent, however long its queue is', () => {
@@ -168,7 +171,8 @@ describe('writes during a failover', () => {
     driver.put()
     driver.take()
     driver.reply('n3', { ...next, map: mapOf(2, 'n1', 'n2') })
-    expect([once.take(), driver.take()]).toEqual([[], []])
+    expect(once.take()).toEqual([])
+    expect(driver.take()).toEqual([])
   })
 })
 

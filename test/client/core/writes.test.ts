@@ -188,7 +188,8 @@ describe('redirects and errors', () => {
     const id = driver.put()
     driver.fails(driver.takeOne(), 'NOT_HEAD', newer)
     const retry = driver.takeOne()
-    expect([retry.to, identityOf(retry)]).toEqual(['n2', [100, 2, 2]])
+    expect(retry.to).toBe('n2')
+    expect(identityOf(retry)).toEqual([100, 2, 2])
     expect(driver.ending(id)).toBe('open')
   })
 
@@ -270,9 +271,9 @@ describe('redirects and errors', () => {
     expect(driver.ending(id)).toBe('TIMEOUT indefinite')
     for (let i = 0; i < 20; i++) driver.after(100)
     expect(driver.takeRequests()).toEqual([])
-    expect([driver.state.outstandingCount, driver.state.calls.size, driver.state.waiting.size]).toEqual([
-      0, 0, 0,
-    ])
+    expect(driver.state.outstandingCount).toBe(0)
+    expect(driver.state.calls.size).toBe(0)
+    expect(driver.state.waiting.size).toBe(0)
   })
 
   test('a number that was given up counts as answered', () => {
@@ -372,7 +373,7 @@ describe('slots that move', () => {
     ])
     driver.fails(driver.takeRequests()[0] as never, 'WRONG_CHAIN', apart)
     const { to, message } = driver.takeOne()
-    expect([to, message]).toMatchObject(['n1', { chain: 'c0', command: { type: 'settle' } }])
+    expect({ to, message }).toMatchObject({ to: 'n1', message: { chain: 'c0', command: { type: 'settle' } } })
     const never = { type: 'refused', code: 'WRONG_CHAIN', message: 'never' } as const
     driver.reply(to, { type: 'write-reply', call: message.call, result: never })
     expect(driver.ending(id)).toBe('CROSS_CHAIN definite')

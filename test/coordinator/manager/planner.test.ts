@@ -83,7 +83,8 @@ describe('creation', () => {
     expect(count((c) => [c.members.at(-1)?.server])).toEqual([2, 2, 2, 2, 2, 2])
     expect(count((c) => c.members.map((m) => m.server))).toEqual([6, 6, 6, 6, 6, 6])
     const slots = proposals.flatMap(({ config: c }) => c.slots)
-    expect([slots[0]?.[0], slots.at(-1)?.[1]]).toEqual([0, SLOT_COUNT - 1])
+    expect(slots[0]?.[0]).toBe(0)
+    expect(slots.at(-1)?.[1]).toEqual(SLOT_COUNT - 1)
     for (const [i, [first]] of slots.entries()) if (i > 0) expect(first).toBe((slots[i - 1]?.[1] ?? 0) + 1)
   })
 

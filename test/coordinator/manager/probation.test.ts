@@ -136,5 +136,6 @@ test('a probation for a full disk doubles only after another one for a full disk
     beginRejoinProbation(now, state, { ...demotion, cause: 'full' })
     return [...state.probations.values()].map(({ record }) => record.lengthMs)
   }
-  expect([lengthAfter('unreachable'), lengthAfter('full')]).toEqual([[1000], [512_000]])
+  expect(lengthAfter('unreachable')).toEqual([1000])
+  expect(lengthAfter('full')).toEqual([512_000])
 })

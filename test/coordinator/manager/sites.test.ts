@@ -136,7 +136,8 @@ describe('the order of sites', () => {
     expect(membersOf(world)).toBe('n2 n1 n3')
     world.heads.set(C0, asServerId('n3'))
     settle(world)
-    expect([membersOf(world), world.heads.size]).toEqual(['n2 n1 n3', 0])
+    expect(membersOf(world)).toBe('n2 n1 n3')
+    expect(world.heads.size).toBe(0)
   })
 
   test('survives balancing', () => {

@@ -43,10 +43,10 @@ test('a client whose requests take long lets others have their turn, and then go
   const packets = (from: number) =>
     Buffer.concat([0, 1, 2, 3, 4].map((n) => encodeFrame(Uint8Array.of(from + n))))
   connection.onData(packets(0))
-  expect([taken, isPaused]).toEqual([[0, 1, 2], true])
+  expect({ taken, isPaused }).toEqual({ taken: [0, 1, 2], isPaused: true })
   // More packets arrive although the socket is paused, because they had been read from it before.
   connection.onData(packets(5))
   expect(taken).toEqual([0, 1, 2])
   while (later.length > 0) later.shift()?.()
-  expect([taken, isPaused]).toEqual([[0, 1, 2, 3, 4, 5, 6, 7, 8, 9], false])
+  expect({ taken, isPaused }).toEqual({ taken: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9], isPaused: false })
 })

@@ -130,7 +130,8 @@ describe('snapshot files', () => {
     fs.writeFileSync(join(directory, 'half.tmp'), 'half')
     const again = new SnapshotFiles(directory)
     const loaded = again.load()
-    expect([loaded?.meta, text(loaded?.payload)]).toEqual([metaOf(30), 'state at 30'])
+    expect(loaded?.meta).toEqual(metaOf(30))
+    expect(text(loaded?.payload)).toBe('state at 30')
     expect(fs.readdirSync(directory).length).toBe(2)
   })
 

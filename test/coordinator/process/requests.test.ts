@@ -60,7 +60,8 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
       type: 'multi',
       ops: [create, { type: 'setData', path: '/m', data: utf8('z'), version: 0 }],
     })
-    expect([await client.get('/m'), await client.get('/m/n')]).toEqual(['z', 'y'])
+    expect(await client.get('/m')).toBe('z')
+    expect(await client.get('/m/n')).toBe('y')
   })
 
   test('a watch event arrives before the reply of the write that caused it, and once', async () => {
@@ -103,7 +104,8 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     for (let n = 0; n < 20; n += 1) {
       await other.create(`/synced-${n}`)
       const [synced, there] = await Promise.all([client.sync('/'), client.stat(`/synced-${n}`)])
-      expect([synced.err, there === null]).toEqual([0, false])
+      expect(synced.err).toBe(0)
+      expect(there).not.toBeNull()
     }
     await other.close()
   })
@@ -112,7 +114,8 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     const address = ensemble.addressOf(1)
     const short = await RawClient.connect(address, { timeoutMs: 1, readOnly: null })
     const long = await RawClient.connect(address, { timeoutMs: 999_999, readOnly: false })
-    expect([short.timeoutMs, long.timeoutMs]).toEqual([1_000, 40_000])
+    expect(short.timeoutMs).toBe(1_000)
+    expect(long.timeoutMs).toBe(40_000)
     expect(short.session.id).not.toBe(long.session.id)
     await short.close()
     await long.close()

@@ -162,7 +162,9 @@ describe('pre-vote (Raft thesis §9.6)', () => {
     expect(member.raft.term).toBe(0)
     expect(member.raft.role.type).toBe('pre-candidate')
     member.receive(B, { type: 'pre-vote-reply', term: asTerm(0), forTerm: asTerm(0), granted: true })
-    expect([member.raft.role.type, member.raft.term, member.raft.votedFor]).toEqual(['candidate', 1, A])
+    expect(member.raft.role.type).toBe('candidate')
+    expect(member.raft.term).toBe(1)
+    expect(member.raft.votedFor).toEqual(A)
   })
 
   test('is granted only to an up-to-date log in a current term, and changes no state of the voter', () => {
@@ -245,7 +247,9 @@ describe('terms (Raft §5.1)', () => {
     const leader = new Member()
     elect(leader)
     const effects = leader.receive(B, { type: 'vote-reply', term: asTerm(5), granted: false })
-    expect([leader.raft.role.type, leader.raft.term, leader.raft.votedFor]).toEqual(['follower', 5, null])
+    expect(leader.raft.role.type).toBe('follower')
+    expect(leader.raft.term).toBe(5)
+    expect(leader.raft.votedFor).toBeNull()
     expect(effects.of('persist')[0]?.record).toEqual({
       write: asDiskWriteId(3),
       hardState: { term: 5, votedFor: null },

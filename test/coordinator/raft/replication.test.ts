@@ -152,7 +152,8 @@ describe('followers (Raft §5.3)', () => {
     member.tick(10)
     member.receive(B, { type: 'pre-vote-reply', term: asTerm(0), forTerm: asTerm(0), granted: true })
     member.receive(C, append({ term: 1, prev: [0, 0] }))
-    expect([member.raft.role.type, member.raft.leader]).toEqual(['follower', C])
+    expect(member.raft.role.type).toBe('follower')
+    expect(member.raft.leader).toEqual(C)
   })
 })
 

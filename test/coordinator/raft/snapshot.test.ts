@@ -65,8 +65,11 @@ const reply = (serial: number, nextOffset: number, installed = false): SnapshotR
 describe('log compaction (Raft §7)', () => {
   test('drops a prefix of the log, and remembers its last term', () => {
     const { log } = compactedLeader().raft
-    expect([log.base, log.snapshot, log.last]).toEqual([metaOf(4, 2), metaOf(4, 2), 5])
-    expect([log.termAt(asLogIndex(3)), log.termAt(asLogIndex(4))]).toEqual([null, 2])
+    expect(log.base).toEqual(metaOf(4, 2))
+    expect(log.snapshot).toEqual(metaOf(4, 2))
+    expect(log.last).toBe(5)
+    expect(log.termAt(asLogIndex(3))).toBeNull()
+    expect(log.termAt(asLogIndex(4))).toBe(2)
   })
 
   test('a few entries are retained, within both bounds', () => {
@@ -217,7 +220,9 @@ describe('InstallSnapshot, follower (Raft §7)', () => {
     const [answer] = effects.sent('snapshot-reply', B)
     expect(answer).toMatchObject({ after: install?.write, message: { installed: true, lastIndex: 4 } })
     expect(textOf(follower.written.snapshot.bytes)).toBe(STATE)
-    expect([follower.raft.commit, follower.raft.log.last, follower.raft.log.lastTerm]).toEqual([4, 4, 2])
+    expect(follower.raft.commit).toBe(4)
+    expect(follower.raft.log.last).toBe(4)
+    expect(follower.raft.log.lastTerm).toBe(2)
   })
 
   test('late, repeated and ancient chunks change nothing', () => {
@@ -279,7 +284,9 @@ describe('restart', () => {
   test('entries that the snapshot covers are skipped, and the rest of the log starts as uncommitted', () => {
     const snapshot = { meta: metaOf(3, 2), bytes: bytesOf(STATE) }
     const { raft } = new Member({ disk: { ...diskOf(2, [1, 1, 2, 2, 2]), snapshot } })
-    expect([raft.log.base.lastIndex, raft.log.last, raft.commit]).toEqual([3, 5, 3])
+    expect(raft.log.base.lastIndex).toBe(3)
+    expect(raft.log.last).toBe(5)
+    expect(raft.commit).toBe(3)
   })
 
   for (const [name, terms] of [
@@ -289,7 +296,8 @@ describe('restart', () => {
     test(`a crash after "snapshot stored", before "log dropped": a log that ${name} goes, with the next entry written`, () => {
       const snapshot = { meta: metaOf(3, 2), bytes: bytesOf(STATE) }
       const member = new Member({ disk: { ...diskOf(2, terms), snapshot } })
-      expect([member.raft.log.last, member.raft.log.lastTerm]).toEqual([3, 2])
+      expect(member.raft.log.last).toBe(3)
+      expect(member.raft.log.lastTerm).toBe(2)
       const effects = member.receive(asRaftMemberId('b'), {
         type: 'append-entries',
         term: asTerm(2),

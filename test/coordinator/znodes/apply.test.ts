@@ -257,7 +257,10 @@ describe('multi', () => {
     )
     expect(result).toMatchObject({ err: 0, changes: [] })
     expect(result.response).toMatchObject({
-      results: [0, 0, 0, 0, -103, -2].map((err) => ({ type: 'error', err })),
+      results: [0, 0, 0, 0, ZK_ERRORS.BadVersion, ZK_ERRORS.RuntimeInconsistency].map((err) => ({
+        type: 'error',
+        err,
+      })),
     })
     expect(stats()).toEqual(before)
     expect(write(create('/p/s', 2)).response).toMatchObject({ path: '/p/s0000000002' })
@@ -274,7 +277,7 @@ describe('multi', () => {
     const before = ['/', '/a', '/a/b', '/a/b/c'].map((path) => driver.stat(path))
     const failing = multi(remove('/a/b/c'), remove('/a/b'), remove('/a'), check('/a'))
     expect(write(failing).response).toMatchObject({
-      results: [{ err: 0 }, { err: 0 }, { err: 0 }, { err: -101 }],
+      results: [{ err: 0 }, { err: 0 }, { err: 0 }, { err: ZK_ERRORS.NoNode }],
     })
     expect(['/', '/a', '/a/b', '/a/b/c'].map((path) => driver.stat(path))).toEqual(before)
     write(multi(remove('/a/b/c'), remove('/a/b'), remove('/a')))
@@ -322,7 +325,10 @@ describe('sessions', () => {
 
       // A later request of the closed session is refused, and closing it again has no effect.
       expect(driver.write(session, owner, create('/late')).err).toBe(ZK_ERRORS.SessionExpired)
-      expect(driver.move(session, { member: 1, connection: 9 })).toMatchObject({ err: -112, opened: 0n })
+      expect(driver.move(session, { member: 1, connection: 9 })).toMatchObject({
+        err: ZK_ERRORS.SessionExpired,
+        opened: 0n,
+      })
       expect(driver.expire(session)).toMatchObject({ err: ZK_ERRORS.SessionExpired, closed: [] })
       expect(driver.stat('/late')).toBeUndefined()
     },
@@ -385,7 +391,9 @@ describe('sessions', () => {
 
   test('a write that fails also counts', () => {
     const { driver, session, owner } = openTree()
-    expect(driver.entry({ session, owner, order: 1, identities: null, op: remove('/none') }).err).toBe(-101)
+    expect(driver.entry({ session, owner, order: 1, identities: null, op: remove('/none') }).err).toBe(
+      ZK_ERRORS.NoNode,
+    )
     expect(driver.entry({ session, owner, order: 2, identities: null, op: create('/a') }).err).toBe(0)
   })
 

@@ -63,7 +63,7 @@ describe('round trip', () => {
     const value = new Uint8Array(8 * 1024 * 1024).fill(7)
     const request: ClientToServerMessage = { type: 'map-request', call: 3 }
     const [first, put, last] = decodeClientBatch(encodeClientBatch([request, putOf(value), request]))
-    expect([first, last]).toEqual([request, request])
+    expect({ first, last }).toEqual({ first: request, last: request })
     expect(
       put?.type === 'write' && put.command.type === 'put' && Buffer.compare(put.command.value, value),
     ).toBe(0)

@@ -51,7 +51,8 @@ test('an idle keep-alive connection is closed to make room for a new one', () =>
   for (const socket of idle) ask(socket).answered()
   const [newcomer, other] = [open(5), open(6)]
   expect(idle.map(({ destroyed }) => destroyed)).toEqual([true, true, false, false])
-  expect([newcomer.destroyed, other.destroyed]).toEqual([false, false])
+  expect(newcomer.destroyed).toBe(false)
+  expect(other.destroyed).toBe(false)
 })
 
 test('a connection that waits for an answer stays, and another network has connection slots of its own', () => {

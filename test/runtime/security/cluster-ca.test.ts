@@ -15,7 +15,8 @@ test('the secret alone decides about the key, and a certificate that came with i
   expect(caOf('one', ca.pem).pem).toBe(ca.pem)
   for (const wrong of [caOf('other').pem, ca.pem.slice(0, 200)]) {
     const { pem } = caOf('one', wrong)
-    expect([isSignedBy(pem, ca), pem === wrong]).toEqual([true, false])
+    expect(isSignedBy(pem, ca)).toBe(true)
+    expect(pem).not.toBe(wrong)
   }
 })
 

@@ -68,5 +68,6 @@ test('a malformed or wrong login gets 401, and too many logins get 429', async (
   ])
     expect((await ask('/status', said)).status, said).toBe(401)
   const busy = await ask('/status', buildBasicAuthHeader({ user: 'ann', password: 'many' }))
-  expect([busy.status, busy.headers.get('retry-after')]).toEqual([429, '1'])
+  expect(busy.status).toBe(429)
+  expect(busy.headers.get('retry-after')).toBe('1')
 })

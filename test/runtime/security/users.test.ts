@@ -78,7 +78,8 @@ describe('changes of a user who is logged in', () => {
     users.learn('ann', first)
     const ann = users.find('ann')?.principal as Principal
     const may = (role: 'read' | 'write') => hasRoleOnPrefix(ann, role, asKey('a/1'))
-    expect([may('read'), may('write')]).toEqual([true, false])
+    expect(may('read')).toBe(true)
+    expect(may('write')).toBe(false)
     users.learn('ann', JSON.stringify({ ...JSON.parse(first), grants: ['write:a/'] }))
     expect(users.find('ann')?.principal).toBe(ann)
     expect(may('write')).toBe(true)

@@ -30,10 +30,12 @@ function start(errorMs = 0) {
 test('a majority outvotes the oldest clock, and a minority does not', () => {
   const wrong = start(YEAR)
   wrong.hear([0, 100], [0, 200])
-  expect([wrong.usedError(), wrong.sensor.isProvenWrong]).toEqual([0, true])
+  expect(wrong.usedError()).toBe(0)
+  expect(wrong.sensor.isProvenWrong).toBe(true)
   const right = start()
   right.hear([YEAR, -5_000], [0, 200])
-  expect([right.usedError(), right.sensor.isProvenWrong]).toEqual([0, false])
+  expect(right.usedError()).toBe(0)
+  expect(right.sensor.isProvenWrong).toBe(false)
 })
 
 test('of two clocks the older one is right, unless it was outvoted', () => {
@@ -48,7 +50,8 @@ test('a jump is ignored at once, and reported when a newer sample confirms it', 
   const server = start()
   server.hear([0, 100])
   server.set(YEAR)
-  expect([server.usedError(), server.sensor.isProvenWrong]).toEqual([0, false])
+  expect(server.usedError()).toBe(0)
+  expect(server.sensor.isProvenWrong).toBe(false)
   server.hear([0, 100])
   expect(server.sensor.isProvenWrong).toBe(true)
 })
@@ -73,9 +76,13 @@ test('a server that wakes up alone does not keep the time from before', () => {
 
 test('a clock near the limit does not change sides', () => {
   const server = start()
-  const verdicts = [29_000, 31_000, 29_000, 31_000, 14_000].map((ms) => {
+  const isWrongAtOffset = (ms: number) => {
     server.hear([ms, -100], [ms, -100])
     return server.sensor.isProvenWrong
-  })
-  expect(verdicts).toEqual([false, true, true, true, false])
+  }
+  expect(isWrongAtOffset(29_000)).toBe(false)
+  expect(isWrongAtOffset(31_000)).toBe(true)
+  expect(isWrongAtOffset(29_000)).toBe(true)
+  expect(isWrongAtOffset(31_000)).toBe(true)
+  expect(isWrongAtOffset(14_000)).toBe(false)
 })

@@ -54,7 +54,7 @@ test('commands, transactions and scripts that need a damaged row fail as a whole
     ['EVAL', guarded, '2', 'other', 'balance'],
     ['EVAL_RO', `pcall(redis.pcall, 'GET', 'balance'); return 'went on'`, '1', 'balance'],
   ])
-    expect([words[0], await redis.ask(...words)]).toEqual([words[0], expect.stringMatching(DAMAGED)])
+    expect(await redis.ask(...words), words[0]).toMatch(DAMAGED)
   for (const words of [['MULTI'], ['SET', 'other', 'x'], ['INCR', 'balance']]) await redis.ask(...words)
   expect(await redis.ask('EXEC')).toContain('is damaged on n1')
   expect(await redis.ask('SCAN', '0')).toContain('is damaged on n1')

@@ -147,19 +147,24 @@ describe('a disk', () => {
   test('ignores a spike, shows lasting slowness, and is probed until it is quick', () => {
     const disk = new DiskHealthSensor()
     disk.onSync()(900)
-    expect([probesIn(100, disk, 1), disk.syncMs]).toEqual([1, 0])
+    expect(probesIn(100, disk, 1)).toBe(1)
+    expect(disk.syncMs).toBe(0)
     disk.onSync()(200)
     probesIn(100, disk, 200)
     expect(disk.syncMs).toBe(200)
-    expect([probesIn(100, disk, 1), disk.syncMs]).toEqual([4, 1])
+    expect(probesIn(100, disk, 1)).toBe(4)
+    expect(disk.syncMs).toBe(1)
   })
 
   test('shows the age of a running sync, and begins no second one', () => {
     const disk = new DiskHealthSensor()
     const onEnded = disk.onSync()
-    expect([probesIn(21, disk, 1, true), disk.runningMs, disk.syncMs]).toEqual([0, 2000, 2000])
+    expect(probesIn(21, disk, 1, true)).toBe(0)
+    expect(disk.runningMs).toBe(2000)
+    expect(disk.syncMs).toBe(2000)
     onEnded(2000)
-    expect([disk.runningMs, disk.syncMs]).toEqual([0, 0])
+    expect(disk.runningMs).toBe(0)
+    expect(disk.syncMs).toBe(0)
   })
 })
 

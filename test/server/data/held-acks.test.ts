@@ -209,5 +209,6 @@ test('a Redis node whose writes are slow begins to listen at its own replica', a
   await vi.waitUntil(isAnsweredEarly, PATIENCE)
   const listeners = (id: string) =>
     getChainReplica(cluster.node(id).server.hosted(C0))?.listeners.bySession.size
-  expect([listeners('n2'), listeners('n3')]).toEqual([1, 0])
+  expect(listeners('n2')).toBe(1)
+  expect(listeners('n3')).toBe(0)
 })

@@ -15,13 +15,15 @@ test('clients that have asked for the map get it once more after a new server, s
   )
   const clients = Array.from({ length: 300 }, (_, i) => `client-${i}`)
   for (const client of clients) holders.answer(client, 1)
-  expect([sent.splice(0), holders.sendNews()]).toEqual([clients, false])
+  expect(sent.splice(0)).toEqual(clients)
+  expect(holders.sendNews()).toBe(false)
   holders.onAddressesChanged()
   holders.forget('client-0')
   holders.sendNews()
   expect(sent.length).toBe(200)
   holders.sendNews()
-  expect([sent, holders.sendNews()]).toEqual([clients.slice(1), false])
+  expect(holders.sendNews()).toBe(false)
+  expect(sent).toEqual(clients.slice(1))
 })
 
 test('a client that has asked lately gets the map when a chain has another head', () => {
@@ -38,7 +40,9 @@ test('a client that has asked lately gets the map when a chain has another head'
   holders.answer('idle', 1)
   nowMs = 5_000
   holders.answer('waiting', 1)
-  expect([toldOf(1, 'n1', 'n2', 'n3'), toldOf(2, 'n1', 'n3'), toldOf(3, 'n3')]).toEqual([[], [], ['waiting']])
+  expect(toldOf(1, 'n1', 'n2', 'n3')).toEqual([])
+  expect(toldOf(2, 'n1', 'n3')).toEqual([])
+  expect(toldOf(3, 'n3')).toEqual(['waiting'])
 })
 
 test('the map leaves a server out once another one has registered at its address', () => {

@@ -10,7 +10,8 @@ describe('requests on their way', () => {
     for (const request of shuffled) {
       expect(pending.get(request)).toMatchObject({ request, client: 'client', call: request - 1 })
       expect(pending.take(request)?.request).toBe(request)
-      expect([pending.take(request), pending.get(request)]).toEqual([null, null])
+      expect(pending.take(request)).toBeNull()
+      expect(pending.get(request)).toBeNull()
     }
     expect(pending.count).toBe(0)
   })

@@ -89,7 +89,8 @@ async function startServer() {
 
 test('a reader without the grant read+cache is told why it may not cache', async () => {
   const { gets } = await startServer()
-  expect([gets('reader', 'first'), gets('ann', 'second')]).toEqual(['no-grant', 'granted'])
+  expect(gets('reader', 'first')).toBe('no-grant')
+  expect(gets('ann', 'second')).toBe('granted')
 })
 
 test('a server that is about to stop grants no more delegations', async () => {
@@ -117,7 +118,9 @@ test('a client that was paused once keeps its cache', async () => {
 test('a connection that never returns holds up writes for a tenth of the time, and only it is punished', async () => {
   const { gets, holdUp, warnings } = await startServer()
   expect(holdUp(100, () => 'deaf')).toBeLessThanOrEqual(12)
-  expect([gets('ann', 'deaf'), gets('ann', 'other'), warnings]).toEqual(['late-connection', 'granted', []])
+  expect(gets('ann', 'deaf')).toBe('late-connection')
+  expect(gets('ann', 'other')).toBe('granted')
+  expect(warnings).toEqual([])
 })
 
 test('many clients that die at once, or one after the other in a deployment, cost no other its cache', async () => {
@@ -150,12 +153,11 @@ test('a user who holds up writes with ever new connections is stopped and report
   const { gets, holdUp, server, warnings } = await startServer()
   gets('ann', 'honest')
   expect(holdUp(20, (second) => `new ${second}`)).toBeLessThanOrEqual(7)
-  expect([gets('ann', 'honest'), gets('ann', 'next'), gets('bob', 'next')]).toEqual([
-    'granted',
-    'late-user',
-    'granted',
-  ])
-  expect([server.status().usersWithoutCache, warnings]).toEqual([['ann'], [{ user: 'ann' }]])
+  expect(gets('ann', 'honest')).toBe('granted')
+  expect(gets('ann', 'next')).toBe('late-user')
+  expect(gets('bob', 'next')).toBe('granted')
+  expect(server.status().usersWithoutCache).toEqual(['ann'])
+  expect(warnings).toEqual([{ user: 'ann' }])
   expect(holdUp(600, (second) => `newer ${second}`)).toBeLessThanOrEqual(70)
 })
 

@@ -126,7 +126,8 @@ test.each<[string, string, Headers, number]>([
 ])('%s %.40s %o is refused with %i, and changes nothing', async (method, path, headers, status) => {
   await client.put('kept', 'old')
   const answer = await ask(method, path, headers, method === 'PUT' ? 'new' : undefined)
-  expect([answer.status, answer.json().error.outcome]).toEqual([status, 'definite'])
+  expect(answer.status).toEqual(status)
+  expect(answer.json().error.outcome).toBe('definite')
   expect(Object.keys(answer.headers).join()).not.toContain('access-control')
   expect(`${await client.get('kept')}`).toBe('old')
 })
@@ -172,7 +173,8 @@ test('If-Match and If-None-Match guard a request, and a header shows the expiry'
   expect(await statusOf('GET', '/kv/c', { 'if-match': etag })).toBe(412)
   expect(await statusOf('DELETE', '/kv/c', { 'if-match': etag })).toBe(412)
   const { headers, bytes } = await ask('GET', '/kv/c', { 'if-none-match': etag })
-  expect([String(bytes), headers['catenary-expires-at']]).toEqual(['two', expect.stringMatching(/Z$/)])
+  expect(String(bytes)).toBe('two')
+  expect(headers['catenary-expires-at']).toMatch(/Z$/)
   expect(await statusOf('DELETE', '/kv/c', { 'if-match': headers.etag ?? '' })).toBe(200)
 })
 
@@ -217,9 +219,14 @@ test('the pages of a listing have each key and each group once', async () => {
   }
   expect(await namesAt('/kv?prefix=tree/&limit=7&after=a')).toEqual(keys.slice(1, -1).sort())
   for (const limit of [1, 2, 100])
-    expect((await namesAt(`/kv?prefix=tree/&separators=:/&limit=${limit}`)).join()).toBe(
-      'tree/,tree/a,group tree/a/,tree/a0,group tree/big:,tree/z &',
-    )
+    expect(await namesAt(`/kv?prefix=tree/&separators=:/&limit=${limit}`)).toEqual([
+      'tree/',
+      'tree/a',
+      'group tree/a/',
+      'tree/a0',
+      'group tree/big:',
+      'tree/z &',
+    ])
 })
 
 test('a stream resumes after any event, and repeats only an unfinished transaction', async () => {
@@ -251,7 +258,8 @@ test('the id of a quiet stream moves on with the other writes', async () => {
 test('a stream that cannot resume says so, and its last id is refused', async () => {
   const beyond = (await follow('')).ready['id']?.replace(/:\d+$/, ':99999999')
   const { event, data, id = '' } = await (await follow('', beyond)).nextWithData()
-  expect([event, JSON.parse(data ?? '').error.code]).toEqual(['failure', 'POSITION_LOST'])
+  expect(event).toBe('failure')
+  expect(JSON.parse(data ?? '').error.code).toBe('POSITION_LOST')
   expect((await ask('GET', '/changes', { 'last-event-id': id })).status).toBe(410)
 })
 

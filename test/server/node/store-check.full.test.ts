@@ -55,13 +55,15 @@ test('stores are checked only after two deaths in a row, and sound ones stay', a
   recordCleanStop()
   await dieTwice()
   expect(await start()).toEqual(CHAINS)
-  expect([namesIn('damaged'), await rowCounts()]).toEqual([[], [1, 1, 1]])
+  expect(namesIn('damaged')).toEqual([])
+  expect(await rowCounts()).toEqual([1, 1, 1])
 })
 
 test('only the store at which the child dies is set aside', async () => {
   await dieTwice()
   expect(await start('SIGKILL')).toEqual(CHAINS)
-  expect([namesIn('damaged'), await rowCounts()]).toEqual([['c1'], [1, 0, 1]])
+  expect(namesIn('damaged')).toEqual(['c1'])
+  expect(await rowCounts()).toEqual([1, 0, 1])
   expect(namesIn('aside').map((name) => namesIn(join('aside', name)))).toEqual([['data.mdb']])
 })
 
@@ -69,13 +71,15 @@ test('a file that is cut short goes to the child at the first start', async () =
   const file = join(storePath('c1'), 'data.mdb')
   fs.truncateSync(file, fs.statSync(file).size - 1)
   expect(await start('SIGKILL')).toEqual(['c1'])
-  expect([namesIn('damaged'), await rowCounts()]).toEqual([['c1'], [1, 0, 1]])
+  expect(namesIn('damaged')).toEqual(['c1'])
+  expect(await rowCounts()).toEqual([1, 0, 1])
 })
 
 test('a protocol that cannot rebuild a member keeps the store', async () => {
   await dieTwice()
   await start('SIGKILL', false)
-  expect([namesIn('damaged'), await rowCounts()]).toEqual([['c1'], [1, 1, 1]])
+  expect(namesIn('damaged')).toEqual(['c1'])
+  expect(await rowCounts()).toEqual([1, 1, 1])
 })
 
 const keyOf = (i: number) => asKey(`key ${String(i).padStart(5, '0')}`)
@@ -118,7 +122,8 @@ test.each<[string, (store: LmdbStore, i: number) => unknown]>([
   expect(namesIn('damaged')).toEqual([])
   await useStore((store) => use(store, 3900))
   await start('SIGTERM') // a stopped child blames no store
-  expect([namesIn('damaged'), await rowCounts()]).toEqual([['c2'], [1, 1, 5001]])
+  expect(namesIn('damaged')).toEqual(['c2'])
+  expect(await rowCounts()).toEqual([1, 1, 5001])
   recordCleanStop()
   await start()
   expect(namesIn('chains/c2')).not.toContain('last-keys')

@@ -150,5 +150,6 @@ test('the tree shrinks with its members', () => {
   expect(stored.nodes.size).toBeLessThan(30)
   for (const member of members) if (member.score % 50 === 0 && member.score > 0) stored.tree.remove(member)
   stored.commit()
-  expect([stored.checked(), stored.nodes.size]).toEqual([[members[0]], 0])
+  expect(stored.checked()).toEqual([members[0]])
+  expect(stored.nodes.size).toBe(0)
 })

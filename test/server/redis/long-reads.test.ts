@@ -104,7 +104,8 @@ test('a request does not join a read that began before it', async () => {
     later = await other.ask('SMEMBERS', '{k}set')
   }
   const earlier = await wire.ask('SMEMBERS', '{k}set')
-  expect([earlier.includes('later'), later.includes('later')]).toEqual([false, true])
+  expect(earlier.includes('later')).toBe(false)
+  expect(later.includes('later')).toBe(true)
 })
 
 test('a read gets TRYAGAIN if its old values need too much memory, and the next one works', async () => {
@@ -129,5 +130,6 @@ test('a read in a transaction runs in one piece', async () => {
   cutIntoPieces()
   await wire.ask('MULTI')
   await wire.ask('SMEMBERS', '{k}set')
-  expect([(await wire.ask('EXEC')).slice(0, 9), pieces]).toEqual(['*1\r\n*4000', 0])
+  expect((await wire.ask('EXEC')).slice(0, 9)).toBe('*1\r\n*4000')
+  expect(pieces).toBe(0)
 })

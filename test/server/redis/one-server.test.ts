@@ -139,7 +139,8 @@ describe('clients', () => {
     expect((await a.ask('CLIENT', 'LIST')).match(/(?<=\bid=)\d+/g)?.sort()).toEqual([...new Set(ids)].sort())
     expect(await a.ask('CLIENT', 'KILL', 'ID', ids[1] ?? '')).toBe(':1\r\n')
     await b.untilClosed()
-    expect([await a.ask('PING'), await c.ask('PING')]).toEqual(['+PONG\r\n', '+PONG\r\n'])
+    expect(await a.ask('PING')).toBe('+PONG\r\n')
+    expect(await c.ask('PING')).toBe('+PONG\r\n')
   })
 
   test('a request that another server repeats is carried out once', async () => {
@@ -149,7 +150,8 @@ describe('clients', () => {
     const later = await cluster.connect('n2')
     await later.ask('PING')
     for (const call of [...onRequest.mock.calls]) peerRequests.onRequest(...call)
-    expect([await later.ask('GET', 'k'), await later.ask('PING')]).toEqual(['$-1\r\n', '+PONG\r\n'])
+    expect(await later.ask('GET', 'k')).toBe('$-1\r\n')
+    expect(await later.ask('PING')).toBe('+PONG\r\n')
   })
 
   test('invalidations cannot be redirected to another server', async () => {
@@ -212,7 +214,7 @@ describe('sentinels', () => {
   test('the patterns of node-redis match only their events', async () => {
     await a.ask('PSUBSCRIBE', '[-+]sdown')
     expect(cluster.node('n1').listeners.proxy.channels.eventsWanted).toBe(false)
-    expect(['[-+]sdown', '[+-]sdown', '*'].map(isSentinelPattern)).toEqual([true, false, false])
+    expect(['[-+]sdown', '[+-]sdown', '*'].filter(isSentinelPattern)).toEqual(['[-+]sdown'])
   })
 
   test('they list each other, and every ready server at a port that says it is a replica', async () => {

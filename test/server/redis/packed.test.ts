@@ -115,7 +115,8 @@ test('both forms take the same longest name, and the largest value', () => {
   }
   head.send(words('HSET h c LARGE'))
   expect(longest()).toBe(whilePacked)
-  expect([largest(VALUE_BYTES_MAX), largest(VALUE_BYTES_MAX + 1)]).toEqual([[VALUE_BYTES_MAX], [0]])
+  expect(largest(VALUE_BYTES_MAX)).toEqual([VALUE_BYTES_MAX])
+  expect(largest(VALUE_BYTES_MAX + 1)).toEqual([0])
 })
 
 test.each(['HSET k NAME 1', 'SADD k NAME', 'RPUSH k NAME', 'ZADD k 1 NAME'])(

@@ -116,10 +116,8 @@ test('each master counts its own keys at once after a move', async () => {
   const [first, second] = [await cluster.connect('n1', 'cluster'), await cluster.connect('n2', 'cluster')]
   await cluster.move('c1', 'c0', [[8192, 12_000]])
   const left = KEYS.filter((key) => slotOfKey(asKey(key)) > 12_000).length
-  expect([await second.ask('DBSIZE'), await first.ask('DBSIZE')]).toEqual([
-    `:${left}\r\n`,
-    `:${200 - left}\r\n`,
-  ])
+  expect(await second.ask('DBSIZE')).toEqual(`:${left}\r\n`)
+  expect(await first.ask('DBSIZE')).toEqual(`:${200 - left}\r\n`)
   expect(await second.ask('INFO', 'keyspace')).toContain(`db0:keys=${left},`)
   const moved = KEYS.find((key) => slotOfKey(asKey(key)) >= 8192 && slotOfKey(asKey(key)) <= 12_000) ?? ''
   const slot = String(slotOfKey(asKey(moved)))

@@ -130,5 +130,7 @@ test('if a client hangs up, its writes are carried out and its reads are not', a
   queue.isAbandoned = true
   queue.wake()
   await expect.poll(() => results).toHaveLength(2)
-  expect(results.map((type) => type === 'failure')).toEqual([true, false])
+  const [read, write] = results
+  expect(read).toBe('failure')
+  expect(write).not.toBe('failure')
 })

@@ -126,7 +126,8 @@ export const SHORT_READ_STORIES = {
           wire.send(Buffer.concat([bytes, bytes.subarray(0, cut)]))
           const first = await wire.reply()
           wire.send(bytes.subarray(cut))
-          assert.deepEqual([first.split('\r\n')[1], await wire.reply()], [`${key.length}`, first])
+          assert.equal(first.split('\r\n')[1], `${key.length}`)
+          assert.equal(await wire.reply(), first)
           count += 2
         }
       }

@@ -64,7 +64,8 @@ describe.each(['n1', 'n2', 'n3'])('the proxy of %s', (id) => {
     const change = async (key: string) => {
       await cache.ask('GET', key)
       expect(await writer.ask('SET', key, 'v')).toBe('+OK\r\n')
-      expect([await nextKey(events), await nextKey(cache)]).toEqual([key, key])
+      expect(await nextKey(events)).toEqual(key)
+      expect(await nextKey(cache)).toEqual(key)
     }
     for (const key of [LOW, HIGH]) await change(key)
     await cluster.move('c0', 'c1', [[0, 4000]])

@@ -165,7 +165,9 @@ test('a large trim is a small entry, and keeps the members that are added again'
   ])
   head.settle()
   head.watch()
-  expect([head.mirror.size, head.mirror.get('m10000'), head.mirror.get('m15000')]).toEqual([12, 10_000, 1])
+  expect(head.mirror.size).toBe(12)
+  expect(head.mirror.get('m10000')).toBe(10_000)
+  expect(head.mirror.get('m15000')).toBe(1)
   head.expectNoLeak()
 })
 
@@ -226,7 +228,9 @@ test('a transaction writes each node once, and a command that fails in it loses 
     ['RESTORE', 'z', 2n ** 63n - 1n, payload, 'REPLACE'].map(String),
     ['ZREM', 'z', 'm1500'],
   )
-  expect(replies.map((reply) => reply[0]).join('')).toBe(':-:-:')
+  const integer = expect.stringMatching(/^:/)
+  const error = expect.stringMatching(/^-/)
+  expect(replies).toEqual([integer, error, integer, error, integer])
   expect(replies[3]).toContain('expire time')
   expect(head.ask(['ZMSCORE', 'z', 'a', 'b', 'm1500'], ['ZCOUNT', 'z', 0, 2000])).toEqual([
     '1000',

@@ -151,7 +151,8 @@ describe('every way to read is tracked, as by Redis 7', () => {
 test('a key that a script reads without declaring it is tracked, and so are its KEYS', async () => {
   const told = (...keys: string[]) =>
     toldAfter(solo.listener.port, 'OPTOUT', [['EVAL', 'return redis.call("GET", "a")', ...keys]], ['a', 'b'])
-  expect([await told('0'), await told('1', 'b')]).toEqual([['a'], ['a', 'b']])
+  expect(await told('0')).toEqual(['a'])
+  expect(await told('1', 'b')).toEqual(['a', 'b'])
 })
 
 test('what clients have read takes a bounded memory', async () => {

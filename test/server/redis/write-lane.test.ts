@@ -47,7 +47,8 @@ describe('WriteOrder: the lane of a Redis connection', () => {
   test('a write may follow one that is in the same log, and not one that is parked', () => {
     const rig = new Rig()
     rig.write('a')
-    expect([rig.lane.mayFollow(C0), rig.lane.mayFollow(asChainId('c1'))]).toEqual([true, false])
+    expect(rig.lane.mayFollow(C0)).toBe(true)
+    expect(rig.lane.mayFollow(asChainId('c1'))).toBe(false)
     rig.logs = false
     rig.write('b')
     expect(rig.lane.mayFollow(C0)).toBe(false)
@@ -58,7 +59,8 @@ describe('WriteOrder: the lane of a Redis connection', () => {
     for (const key of ['a', 'b', 'c']) rig.write(key)
     rig.local.get('c')?.(MOVED)
     rig.local.get('b')?.(MOVED)
-    expect([rig.forwarded.size, rig.lane.mayFollow(C0)]).toEqual([0, false])
+    expect(rig.forwarded.size).toBe(0)
+    expect(rig.lane.mayFollow(C0)).toBe(false)
     rig.local.get('a')?.(WRITTEN)
     expect(rig.lane.mayFollow(C0)).toBe(true)
     rig.write('d')
@@ -74,7 +76,8 @@ describe('WriteOrder: the lane of a Redis connection', () => {
     expect(rig.lane.mayFollow(C0)).toBe(false)
     rig.forwarded.get('a')?.(WRITTEN)
     rig.write('b')
-    expect([[...rig.forwarded.keys()], [...rig.local.keys()]]).toEqual([['a'], ['b']])
+    expect([...rig.forwarded.keys()]).toEqual(['a'])
+    expect([...rig.local.keys()]).toEqual(['b'])
   })
 
   test('while the client of the proxy is nearly full, a connection has one write on its way', () => {

@@ -39,11 +39,9 @@ test('a machine that is busy, or has too few cores, gets a warning', () => {
   expect(warningsOfBusyMachine({ name: 'm1', cores: 16, busyCores: 1 })).toEqual([])
   const count = (description: ExperimentDescription, cores: number) =>
     warningsOfSharedCores(buildExperiment(description), cores).length
-  expect([
-    count({}, 2),
-    count({}, 4),
-    count({ cpu: 30 }, 2),
-    count({ cpu: 40 }, 2),
-    count({ bandwidth: 8 }, 2),
-  ]).toEqual([1, 0, 0, 1, 0])
+  expect(count({}, 2)).toBe(1)
+  expect(count({}, 4)).toBe(0)
+  expect(count({ cpu: 30 }, 2)).toBe(0)
+  expect(count({ cpu: 40 }, 2)).toBe(1)
+  expect(count({ bandwidth: 8 }, 2)).toBe(0)
 })

@@ -201,7 +201,8 @@ describe('a report', () => {
     )
     const lines = (file: string) => files[file]?.match(/L[^"]*" fill="none" stroke="#\w+" stroke-width="2"/g)
     // Each line is also in the legend.
-    expect([lines('x.svg')?.length, lines('x-2.svg')?.length]).toEqual([12, 4])
+    expect(lines('x.svg')?.length).toBe(12)
+    expect(lines('x-2.svg')?.length).toBe(4)
     expect(files['x.svg']).toContain('SIMULATED')
     expect(files['x.svg']).not.toMatch(/<style|class=|NaN|Infinity|a < b/)
   })
@@ -247,9 +248,9 @@ describe('the formulas, for CRAQ, Raft with a lease, primary/backup, Hermes and 
       { replicas: 5, chains: '2,5', reads: 0, values: 1000, bandwidth: 8 },
       'relative-throughput',
     )
-    expect(found.map((share) => share?.toFixed(2)).join(' ')).toBe(
-      '1.00 0.50 0.50 1.00 1.00 1.00 1.00 1.00 1.00 1.00',
-    )
+    const shares = found.map((share) => share?.toFixed(2))
+    expect(shares.slice(0, 5), 'two chains').toEqual(['1.00', '0.50', '0.50', '1.00', '1.00'])
+    expect(shares.slice(5), 'five chains').toEqual(['1.00', '1.00', '1.00', '1.00', '1.00'])
   })
 
   test('let a leader send each value to all others', () => {

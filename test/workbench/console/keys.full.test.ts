@@ -64,7 +64,8 @@ test('an edit is conditional on the version that was shown, and another client�
   await press('Save')
   await card.getByText('11 bytes').waitFor()
   const saved = await client.get('app:greeting')
-  expect([`${saved}`, saved?.expiresAt]).toEqual(['grüß dich', expect.any(Date)])
+  expect(`${saved}`).toBe('grüß dich')
+  expect(saved?.expiresAt).toEqual(expect.any(Date))
 
   await press('Edit')
   await card.getByLabel('value').fill('mine')

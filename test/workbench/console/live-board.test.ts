@@ -60,10 +60,8 @@ test('a live snapshot becomes a view that the board can draw', () => {
     manages: true,
     raft: { role: 'leader', log: [{ index: 7, term: 2 }] },
   })
-  expect([missingStatusReason(seen, 'n1'), missingStatusReason(seen, 'n3')]).toEqual([
-    null,
-    expect.stringContaining('asked'),
-  ])
+  expect(missingStatusReason(seen, 'n1')).toBeNull()
+  expect(missingStatusReason(seen, 'n3')).toContain('asked')
 })
 
 test('servers that are only in other chains are left out', () => {
@@ -116,10 +114,8 @@ test('the traffic of each link is computed from two snapshots', () => {
       { server: 'n1', chain },
       ({ versionQueries }) => versionQueries,
     )
-  expect([queries(now), queries(snapshot(3000, 50, 2))], 'another incarnation counts anew').toEqual([
-    50,
-    null,
-  ])
+  expect(queries(now), 'another incarnation counts anew').toBe(50)
+  expect(queries(snapshot(3000, 50, 2)), 'another incarnation counts anew').toBeNull()
 })
 
 test('compact numbers are rounded, and use k and M', () => {

@@ -35,7 +35,9 @@ const row = (name: string, role = 'participant') => `server.${name.at(-1)}=${nam
 
 function assertAbstains(ensemble: Ensemble, name: string, admission: 'waiting' | 'refused'): void {
   const status = memberOf(ensemble, name).status()
-  assert.deepEqual([status.admission, status.votedFor, status.lastIndex], [admission, null, 0])
+  assert.deepEqual(status.admission, admission)
+  assert.equal(status.votedFor, null)
+  assert.equal(status.lastIndex, 0)
   assert.deepEqual(ensemble.bugs, [])
 }
 
@@ -95,7 +97,10 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
     ensemble.empty(follower)
     await ensemble.seconds(5)
     const { lastIndex, votedFor } = memberOf(ensemble, follower).status()
-    assert.deepEqual([lastIndex, votedFor, ensemble.leader(), ensemble.bugs], [0, null, null, []])
+    assert.equal(lastIndex, 0)
+    assert.equal(votedFor, null)
+    assert.equal(ensemble.leader(), null)
+    assert.deepEqual(ensemble.bugs, [])
   },
 
   'a late first start is admitted, gets a snapshot, and then votes': async () => {
@@ -228,7 +233,8 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
       await ensemble.must('it has a part of the log', () => raft.log.last > 5)
       ensemble.isolate(TWO)
       await ensemble.seconds(3)
-      assert.deepEqual([raft.voters.includes(raft.self), raft.role.type], [true, 'follower'])
+      assert.equal(raft.voters.includes(raft.self), true)
+      assert.equal(raft.role.type, 'follower')
       ensemble.heal()
       await ensemble.must('it has its vote', () => memberOf(ensemble, ONE).raft.voters.length === 3)
       await ensemble.seconds(1)

@@ -76,7 +76,8 @@ describe('a simulated file system', () => {
     disk.keeps = 'none'
     process.crash()
     const after = start().environment.files
-    expect([after.size('/lost'), [...after.read('/kept')]]).toEqual([null, [1]])
+    expect(after.size('/lost')).toBeNull()
+    expect([...after.read('/kept')]).toEqual([1])
   })
 
   test('a process that has ended changes nothing, and gets no result', async () => {
@@ -96,7 +97,8 @@ describe('a simulated file system', () => {
     file.write([filled(1, 1)], 0)
     files.remove('/file')
     await world.seconds(1)
-    expect([hasEnded, after.size('/file')]).toEqual([false, 0])
+    expect(hasEnded).toBe(false)
+    expect(after.size('/file')).toBe(0)
   })
 })
 
@@ -165,7 +167,8 @@ describe('the real log on a simulated disk', () => {
       wal.append(1, filled(1, 1))
       await world.seconds(1)
     }
-    expect([failures, wal.durablePosition]).toEqual([[expect.stringContaining('ENOSPC')], 0])
+    expect(failures).toEqual([expect.stringContaining('ENOSPC')])
+    expect(wal.durablePosition).toBe(0)
   })
 
   test('a violation in `onDurable` ends the process, and is no failure of the disk', async () => {
@@ -178,7 +181,8 @@ describe('the real log on a simulated disk', () => {
     })
     wal.append(1, filled(1, 1))
     await world.seconds(1)
-    expect([world.bugs, wal.failure]).toEqual([[{ process: 'n1', error }], null])
+    expect(world.bugs).toEqual([{ process: 'n1', error }])
+    expect(wal.failure).toBeNull()
   })
 })
 
@@ -192,9 +196,11 @@ test('the index of durable entries believes the disk, and not the log', async ()
   }
   writer.append(C0, { type: 'entries', entries: EntryBatch.of([1, 2, 3].map((seq) => entry(seq))) })
   await world.seconds(1)
-  expect([wal.durablePosition, index.holds(C0, entry(1))]).toEqual([1, null])
+  expect(wal.durablePosition).toBe(1)
+  expect(index.holds(C0, entry(1))).toBeNull()
   await sync()
-  expect([index.holds(C0, entry(3)), index.holds(C0, entry(3, 2))]).toEqual(['entry', null])
+  expect(index.holds(C0, entry(3))).toBe('entry')
+  expect(index.holds(C0, entry(3, 2))).toBeNull()
   writer.append(C0, { type: 'truncate', to: entry(1) })
   writer.append(C0, { type: 'entries', entries: EntryBatch.of([entry(2, 2)]) })
   await sync()

@@ -108,7 +108,8 @@ describe('a storm', () => {
 
   test('has no data servers, also where its plan is repeated', async () => {
     const { plan, failure, traceHash } = await simulate({ seed: 3, faults: ['elections'] })
-    expect([failure, plan.storm]).toEqual([null, true])
+    expect(failure).toBeNull()
+    expect(plan.storm).toBe(true)
     expect((await simulate({ seed: 3, plan: planFromJson(planToJson(plan)) })).traceHash).toBe(traceHash)
   })
 })
@@ -184,7 +185,8 @@ describe('shrinking', () => {
 
   test('a failure that needs no fault at all is found by one run', async () => {
     const { plan, runs } = await shrinkFaultPlan(big(), async () => true)
-    expect([plan.actions, runs]).toEqual([[], 1])
+    expect(plan.actions).toEqual([])
+    expect(runs).toBe(1)
   })
 
   test('keeps a plan that is minimal already, and stops at its limit of runs', async () => {
@@ -195,7 +197,7 @@ describe('shrinking', () => {
       one.clients === plan.clients
     expect((await shrinkFaultPlan(plan, same)).plan).toBe(plan)
     const { runs, smallest } = await shrinkFaultPlan(plan, same, { runsMax: 5 })
-    expect([runs, smallest]).toEqual([5, false])
+    expect({ runs, smallest }).toEqual({ runs: 5, smallest: false })
   })
 })
 

@@ -68,12 +68,10 @@ describe('each kind of fault', () => {
       nemesis.heal()
       expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
       cluster.observer.check()
-      for (const name of [...COORDINATORS, ...SERVERS, 'client-1'])
-        expect([name, cluster.process(name)?.alive, cluster.process(name)?.paused]).toEqual([
-          name,
-          true,
-          false,
-        ])
+      for (const name of [...COORDINATORS, ...SERVERS, 'client-1']) {
+        expect(cluster.process(name)?.alive, name).toBe(true)
+        expect(cluster.process(name)?.paused, name).toBe(false)
+      }
       expect(cluster.observer.chains.committed('c0').last).toBeGreaterThan(0)
     },
   )

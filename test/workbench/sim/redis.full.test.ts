@@ -78,7 +78,8 @@ test('a run with Redis clients is the same, whatever ran before it', async () =>
   const again = await simulate({ seed: 1, ...SHORT })
   expect(first.failure).toBe(null)
   expect(first.redis?.operations.ok).toBeGreaterThan(50)
-  expect([again.traceHash, again.redis]).toEqual([first.traceHash, first.redis])
+  expect(again.traceHash).toEqual(first.traceHash)
+  expect(again.redis).toEqual(first.redis)
 })
 
 test('Redis clients are refused where their checks do not apply', async () => {

@@ -43,7 +43,7 @@ test('keys of an idle chain still expire on time', async () => {
       () => {},
     )
     await cluster.seconds((ms + 55) / 1000)
-    expect([ms, replica.log.last]).toEqual([ms, last + 2])
+    expect(replica.log.last, `${ms} ms`).toEqual(last + 2)
     await cluster.seconds(1.03)
   }
 })

@@ -120,7 +120,8 @@ describe('a chain of simulated servers', () => {
     n2.boot()
     expect(n2.damage.listAside().map(({ cause }) => cause)).toEqual(['log'])
     await expectWhole(cluster)
-    expect([n2.server?.damage.status.repairs, n2.damage.listAside()]).toEqual([1, []])
+    expect(n2.server?.damage.status.repairs).toBe(1)
+    expect(n2.damage.listAside()).toEqual([])
     await expectWell(cluster)
   })
 

@@ -62,7 +62,8 @@ test('HandoverOnOrder: if the coordinators die during the copy, the old chain go
   expect(committed() - before).toBeLessThan(200) // the heads do not copy in a tight loop
   cluster.start('coordinator-1')
   await examine()
-  expect([hasMoved(), cluster.config('c0')?.moved?.number]).toEqual([true, 1])
+  expect(hasMoved()).toBe(true)
+  expect(cluster.config('c0')?.moved?.number).toBe(1)
 })
 
 test.each(['the copy begins', 'the handover is ordered'] as const)(
@@ -77,7 +78,8 @@ test.each(['the copy begins', 'the handover is ordered'] as const)(
     expect(isGivenUp()).toBe(stage === 'the handover is ordered')
     expect(await cluster.until(() => cluster.config('c0')?.moving === undefined, 6)).toBe(true)
     await cluster.seconds(0.5)
-    expect([isGivenUp(), hasMoved()]).toEqual([false, false])
+    expect(isGivenUp()).toBe(false)
+    expect(hasMoved()).toBe(false)
     expect(manager()?.waiting).toMatchObject([{ reason: expect.stringContaining('was undone') }])
     cluster.heal()
     await examine()
@@ -134,7 +136,8 @@ describe.each([
     await cluster.seconds(0.2)
     cluster.heal()
     await examine()
-    expect([hasMoved(), isGivenUp()]).toEqual([false, false])
+    expect(hasMoved()).toBe(false)
+    expect(isGivenUp()).toBe(false)
   })
 })
 

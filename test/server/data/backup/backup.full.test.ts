@@ -323,7 +323,8 @@ describe('a backup', () => {
 
   test('is refused to an earlier build, which would misread it', async () => {
     const response = await fetch(`http://127.0.0.1:${from.http.port}/backup?chain=c0`)
-    expect([response.status, await response.text()]).toEqual([400, expect.stringContaining('of format 3')])
+    expect(response.status).toBe(400)
+    expect(await response.text()).toContain('of format 3')
   })
 
   test('comes from a server without a lease where the whole chain answers it, and else is refused', async () => {
@@ -599,22 +600,23 @@ describe('a stale backup', () => {
       expect((await Promise.all(found)).map(String)).toEqual(['old', 'new', 'new'])
       const { head, chains } = await readAndVerifyBackup(await openBackup(file))
       expect(head.isStale).toBe(true)
-      return chains.map(({ isStale = false }) => isStale)
+      return chains.map(({ isStale }) => (isStale ? 'stale' : 'current'))
     }
     // This spares the test the timeouts of the strong reads.
     last.server.replicas.stepChain(C0, { type: 'session-lost' })
-    expect(await check(last, 'from-running')).toEqual([true, false])
+    expect(await check(last, 'from-running')).toEqual(['stale', 'current'])
     await last.close()
     const restarted = await start('last', 'cluster-10', 2, SILENT, { isAdmitted: false })
     onTestFinished(restarted.close)
-    expect(await check(restarted, 'from-restarted')).toEqual([true, true])
+    expect(await check(restarted, 'from-restarted')).toEqual(['stale', 'stale'])
   })
 
   test('is not taken while a member confirms, or is only busy', async () => {
     const sound = await start('sound', 'cluster-11', 1)
     onTestFinished(sound.close)
     const { head } = await takeBackup(join(path, 'confirmed'), withVersion(sound, 11), allowStale(sound))
-    expect([head.format, head.isStale]).toEqual([3, undefined])
+    expect(head.format).toBe(3)
+    expect(head.isStale).toBeUndefined()
 
     const busy = createServer((_, response) => response.writeHead(BACKUP_BUSY_STATUS).end('busy'))
     await new Promise<void>((resolve) => void busy.listen(0, '127.0.0.1', resolve))

@@ -140,7 +140,9 @@ describe('a closed loop', () => {
     }
     const result = run({ workload, loop: { type: 'closed', outstanding: 1 } }, answering(5))
     const [read, update] = result.seen[0]?.sent ?? []
-    expect([read?.type, update?.type, update?.key]).toEqual(['read', 'update', read?.key])
+    expect(read?.type).toBe('read')
+    expect(update?.type).toBe('update')
+    expect(update?.key).toEqual(read?.key)
     expect(result).toMatchObject({ perSecond: 100, reads: null, writes: { p50Us: 10_000 } })
   })
 
@@ -157,7 +159,8 @@ describe('a closed loop', () => {
 describe('an open loop', () => {
   test('holds its rate and its shares, and ends with its last answer', () => {
     const result = run({ loop: open(2000), workload: halfWrites }, answering(1))
-    expect([result.reads?.count, result.writes?.count]).toEqual([200, 200])
+    expect(result.reads?.count).toBe(200)
+    expect(result.writes?.count).toBe(200)
     expect(result.perSecond).toBeCloseTo(2000, -2)
     expect(result.endedMs).toBeLessThan(252)
   })
@@ -182,12 +185,13 @@ describe('an open loop', () => {
     const { timeline } = run(load, ({ type }, nowMs) =>
       type === 'read' || nowMs < 550 ? { atMs: nowMs + 1 } : null,
     )
-    const p99s = (kind: 'reads' | 'writes') => timeline?.map((one) => (one[kind]?.p99Us ?? 0) > 2000)
+    const slowIntervalsMs = (kind: 'reads' | 'writes') =>
+      timeline?.filter((one) => (one[kind]?.p99Us ?? 0) > 2000).map(({ atMs }) => atMs)
     expect(timeline?.map(({ atMs, all }) => [atMs, all?.count])).toEqual(
       [0, 250, 500, 750].map((ms) => [ms, 500]),
     )
-    expect(p99s('reads')).toEqual([false, false, false, false])
-    expect(p99s('writes')).toEqual([false, false, true, true])
+    expect(slowIntervalsMs('reads')).toEqual([])
+    expect(slowIntervalsMs('writes')).toEqual([500, 750])
   })
 
   test('counts a failed request as an error and in the latencies', () => {

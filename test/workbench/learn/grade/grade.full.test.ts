@@ -55,7 +55,8 @@ test.each(LABS.flatMap(({ MUTANTS }, i) => MUTANTS.map((name) => [name, i + 1] a
   async (name, lab) => {
     const [ids, points, seeds] = EXPECTED[name] ?? []
     const found = await grade(solution(lab, name), seeds)
-    expect([violated(found), found.points]).toEqual([ids, points])
+    expect(violated(found)).toEqual(ids)
+    expect(found.points).toEqual(points)
     const board = new LabPageBackend(async () => inProcess(solution(lab, name)))
     for (const { text, detail, steps } of violatedProperties(found)) {
       expect(steps.length).toBeLessThan(40)

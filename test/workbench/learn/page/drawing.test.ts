@@ -113,5 +113,7 @@ test('the timers of Raft’s followers run down while their leader is dead', () 
   if (silence === undefined) throw new Error('the story has changed')
   const ticksLeft = (played?: number) =>
     Math.round(15 * (framePicture(silence, played).machines[0]?.timer ?? 0))
-  expect([ticksLeft(0), ticksLeft(0.5), ticksLeft()]).toEqual([15, 8, 1])
+  expect(ticksLeft(0)).toBe(15)
+  expect(ticksLeft(0.5)).toBe(8)
+  expect(ticksLeft()).toBe(1)
 })

@@ -63,7 +63,10 @@ function walk(seed: number, { writesBack }: { readonly writesBack: boolean }): v
   group.assertLinearizable()
   for (const member of members) {
     const { refusal, waiting, waitingBytes, rounds, ownAcks } = group.core(member)
-    expect([waiting, waitingBytes, rounds.size, ownAcks.size], `seed ${seed}`).toEqual([0, 0, 0, 0])
+    expect(waiting, `seed ${seed}`).toBe(0)
+    expect(waitingBytes, `seed ${seed}`).toBe(0)
+    expect(rounds.size, `seed ${seed}`).toBe(0)
+    expect(ownAcks.size, `seed ${seed}`).toBe(0)
     for (const request of owed[member] ?? [])
       expect(group.resultOf(request)?.type === 'failure', `seed ${seed}`).toBe(refusal !== null)
   }

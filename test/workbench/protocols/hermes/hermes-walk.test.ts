@@ -104,7 +104,8 @@ function walk(seed: number): void {
     const { keys, rounds, updateBytes, waitingReads, inFlightBytes, phase } = group.core(name)
     return keys.size + rounds.size + updateBytes + waitingReads + inFlightBytes + Number(phase === 'copying')
   })
-  expect([unanswered, left], `seed ${seed}`).toEqual([[], names.map(() => 0)])
+  expect(unanswered, `seed ${seed}`).toEqual([])
+  expect(left, `seed ${seed}`).toEqual(names.map(() => 0))
 }
 
 test('random walks are linearizable, and every request ends', () => {

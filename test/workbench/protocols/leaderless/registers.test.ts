@@ -50,19 +50,21 @@ test('the store tells an empty value from a tombstone, and keeps large numbers',
 
 test('the writes of an iteration share one record, and count as synced only when it is', () => {
   const registers = new RegisterStore(new MemoryStore())
-  expect([2, 3, 3, 1].map((counter) => registers.put(KEY, registerOf(counter, 1)))).toEqual([
-    true,
-    true,
-    false,
-    false,
-  ])
+  const acceptsCounter = (counter: number) => registers.put(KEY, registerOf(counter, 1))
+  expect(acceptsCounter(2)).toBe(true)
+  expect(acceptsCounter(3)).toBe(true)
+  expect(acceptsCounter(3)).toBe(false)
+  expect(acceptsCounter(1)).toBe(false)
   registers.put(asKey('other'), registerOf(1, 1))
   expect(registers.takeRecords().map(({ number }) => number)).toEqual([1])
-  expect([registers.synced(KEY), registers.syncPointOf(KEY)]).toEqual([UNWRITTEN_REGISTER, 1])
+  expect(registers.synced(KEY)).toEqual(UNWRITTEN_REGISTER)
+  expect(registers.syncPointOf(KEY)).toBe(1)
   registers.put(KEY, registerOf(4, 2))
   registers.onDurable(1)
-  expect([registers.synced(KEY), registers.newest(KEY)]).toEqual([registerOf(3, 1), registerOf(4, 2)])
-  expect([registers.durable, registers.syncPointOf(KEY)]).toEqual([1, 2])
+  expect(registers.synced(KEY)).toEqual(registerOf(3, 1))
+  expect(registers.newest(KEY)).toEqual(registerOf(4, 2))
+  expect(registers.durable).toBe(1)
+  expect(registers.syncPointOf(KEY)).toBe(2)
 })
 
 interface Content {
@@ -94,10 +96,12 @@ test('a trimmed log without its store is forgotten, but not what is written afte
   write(first, 1)
   write(first, 2)
   const second = restartWithoutStore()
-  expect([second.memberEpoch, second.newest(KEY)]).toEqual([0, UNWRITTEN_REGISTER])
+  expect(second.memberEpoch).toBe(0)
+  expect(second.newest(KEY)).toEqual(UNWRITTEN_REGISTER)
   write(second, 3)
   const third = restartWithoutStore()
-  expect([third.memberEpoch, third.synced(KEY)]).toEqual([3, registerOf(3, 3)])
+  expect(third.memberEpoch).toBe(3)
+  expect(third.synced(KEY)).toEqual(registerOf(3, 3))
 })
 
 test.each([1, 2, 3, 4, 5])(

@@ -57,7 +57,10 @@ describe('a quorum notices a failure when a chain does', () => {
     const { world, leader } = await groupWithKey()
     const term = leader.host.raft?.term
     await world.pass(10_000)
-    for (const { host } of world.nodes.values()) expect([host.isIdle, host.raft?.term]).toEqual([true, term])
+    for (const { host } of world.nodes.values()) {
+      expect(host.isIdle).toBe(true)
+      expect(host.raft?.term).toEqual(term)
+    }
     world.cutOnly(leader)
     expect(await electionMs(world, leader)).toBeLessThan(2_400)
   })

@@ -164,7 +164,8 @@ describe('a member that lacks compacted entries', () => {
     // older log records are invalid.
     expect(flushes).toHaveLength(0)
     await world.pass(200)
-    expect([flushes.length, host.status.receivingSnapshot]).toEqual([1, true])
+    expect(flushes).toHaveLength(1)
+    expect(host.status.receivingSnapshot).toBe(true)
     flushes.pop()?.()
     await world.scheduler.runPromises()
     await world.pass(200)

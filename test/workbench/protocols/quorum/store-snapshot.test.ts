@@ -86,6 +86,8 @@ describe('a snapshot of a store', () => {
     const other = { lastIndex: asLogIndex(5), lastTerm: asTerm(2) }
     logBegins = 102
     const newer = snapshots.read({ meta: other, offset: 3_000, bytesMax: 1_000 })
-    expect([meta.lastIndex, newer.meta.lastIndex, newer.offset]).toEqual([101, 102, 0])
+    expect(meta.lastIndex).toBe(101)
+    expect(newer.meta.lastIndex).toBe(102)
+    expect(newer.offset).toBe(0)
   })
 })

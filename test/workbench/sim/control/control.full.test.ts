@@ -110,7 +110,8 @@ describe('the manager', () => {
     const servers = names.map((name) => world.startServer(name))
     await world.seconds(20)
     expect(world.chain().split(' ').sort()).toEqual(names)
-    expect([first, second].map(({ manager }) => manager.status().leads)).toEqual([true, false])
+    expect(first.manager.status().leads).toBe(true)
+    expect(second.manager.status().leads).toBe(false)
 
     first.process.crash()
     servers[0]?.process.crash()

@@ -17,7 +17,8 @@ function visitor(world: ControlWorld, name: string) {
   }
 }
 
-const leading = (...all: ManagerProcess[]) => all.map(({ manager }) => manager.status().leads)
+const rolesOf = (...all: ManagerProcess[]) =>
+  all.map(({ manager }) => (manager.status().leads ? 'leads' : 'waits'))
 
 test('the recipe gives up leadership by the clock of its platform, unless it is told to keep it', async () => {
   const world = new ControlWorld()
@@ -28,7 +29,8 @@ test('the recipe gives up leadership by the clock of its platform, unless it is 
   world.network.cut('candidate', 'coordinator-1')
   world.network.cut('coordinator-1', 'candidate')
   await world.seconds(5)
-  expect([usual.signal.aborted, kept.signal.aborted]).toEqual([true, false])
+  expect(usual.signal.aborted).toBe(true)
+  expect(kept.signal.aborted).toBe(false)
   world.heal()
   await world.seconds(5)
   expect(kept.signal.reason).toMatchObject({ code: 'SESSION_EXPIRED' })
@@ -44,7 +46,7 @@ test('a manager keeps its place while the coordinators are away and its session 
   await world.seconds(5)
   world.at('coordinator-1').start()
   await world.seconds(5)
-  expect(leading(first, second)).toEqual([true, false])
+  expect(rolesOf(first, second)).toEqual(['leads', 'waits'])
 })
 
 test.each([
@@ -59,10 +61,10 @@ test.each([
   const second = world.startManager('manager-2')
   await world.seconds(1)
   await ask<unknown>((client) => meddle(client, `${CLUSTER_ZNODE_PATHS.manager}/${own}`))
-  expect(leading(first, second)).toEqual([false, true])
+  expect(rolesOf(first, second)).toEqual(['waits', 'leads'])
   second.process.crash()
   await world.seconds(5)
-  expect(leading(first)).toEqual([true])
+  expect(rolesOf(first)).toEqual(['leads'])
   expect(world.bugs).toEqual([])
 })
 
@@ -81,8 +83,8 @@ test('a waiting manager that an access list has kept out for a while does not bl
   await allow(ADMIN_ONLY)
   first.process.crash()
   await world.seconds(5)
-  expect(leading(second)).toEqual([false])
+  expect(rolesOf(second)).toEqual(['waits'])
   await allow(ALL)
   await world.seconds(5)
-  expect(leading(second)).toEqual([true])
+  expect(rolesOf(second)).toEqual(['leads'])
 })

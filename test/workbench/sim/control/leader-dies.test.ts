@@ -52,5 +52,6 @@ test('connections that are only reset depose nobody', async () => {
     for (const name of cluster.coordinatorNames) if (name !== first) cluster.network.break(first, name)
     await cluster.seconds(0.13)
   }
-  expect([terms(), managers()]).toEqual([before, [first]])
+  expect(terms()).toEqual(before)
+  expect(managers()).toEqual([first])
 })

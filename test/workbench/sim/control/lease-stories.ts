@@ -114,7 +114,9 @@ export const LEASE_STORIES = {
     await story.pass(2_500)
     const zxid = world.trees[0]?.zxid
     await world.seconds(10)
-    assert.deepEqual([n1.hasLease, story.statedMs, world.trees[0]?.zxid], [false, 0, zxid])
+    assert.equal(n1.hasLease, false)
+    assert.equal(story.statedMs, 0)
+    assert.equal(world.trees[0]?.zxid, zxid)
     n1.readers = 'plain'
     assert.ok((await story.msUntil(() => n1.hasLease)) < 150)
   },
@@ -135,7 +137,8 @@ export const LEASE_STORIES = {
     await story.pass(200)
     await story.setFence(true)
     await story.pass(2_000)
-    assert.deepEqual([n1.hasLease, story.statedMs], [false, 0])
+    assert.equal(n1.hasLease, false)
+    assert.equal(story.statedMs, 0)
     manager.start()
     await story.msUntil(() => n1.hasLease)
   },
@@ -162,7 +165,8 @@ export const LEASE_STORIES = {
     await story.pass(500)
     story.restart()
     await story.pass(2_000)
-    assert.deepEqual([story.n1.hasLease, story.statedMs], [true, BASE_LEASE_MS])
+    assert.equal(story.n1.hasLease, true)
+    assert.equal(story.statedMs, BASE_LEASE_MS)
   },
 
   async 'a late renewal of an earlier incarnation does not shorten the lease of the next one'() {
@@ -233,7 +237,9 @@ export const LEASE_STORIES = {
     await story.pass(1_500, () => !isDropped())
     await story.msUntil(() => isDropped() && !isFenced())
     await story.pass(500)
-    assert.deepEqual([n1.isMember, n1.hasLease, n1.lostSessions], [true, false, 0])
+    assert.equal(n1.isMember, true)
+    assert.equal(n1.hasLease, false)
+    assert.equal(n1.lostSessions, 0)
     n1.process.run(() => n1.takeConfigurations())
     await story.msUntil(() => n1.hasLease)
   },

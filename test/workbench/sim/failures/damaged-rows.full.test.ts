@@ -30,7 +30,8 @@ async function damage(bench: Bench, position: Position): Promise<SimDataServer> 
 
 async function expectWhole({ cluster }: Bench, victim: SimDataServer): Promise<void> {
   expect(await cluster.until(() => victim.damage.marks().size === 0 && cluster.isWhole, 20)).toBe(true)
-  expect([victim.damage.listAside(), victim.stores.get(C0)?.damage ?? null]).toEqual([[], null])
+  expect(victim.damage.listAside()).toEqual([])
+  expect(victim.stores.get(C0)?.damage ?? null).toBeNull()
 }
 
 describe.each([
@@ -43,7 +44,8 @@ describe.each([
     await untilSeen(bench, () => victim.damage.listAside().some(({ cause }) => cause === 'damaged'))
     await expectWhole(bench, victim)
     await bench.seconds(1)
-    expect([bench.dropped, victim.server?.damage.status.repairs]).toEqual([[victim.name], 1])
+    expect(bench.dropped).toEqual([victim.name])
+    expect(victim.server?.damage.status.repairs).toBe(1)
     expect(bench.latenciesMs('read', 0).at(-1)).toBeLessThan(1_000)
     expect(bench.longestStallMs).toBeLessThan(1_000)
     await bench.check()
@@ -107,8 +109,11 @@ test('three members that know of three different damaged values restore their ch
   cluster.heal()
   for (const server of servers) server.boot()
   await story.mustServe(...servers)
-  for (const { stores, damage } of servers)
-    expect([stores.get(C0)?.damage, damage.marks().size, damage.listAside()]).toEqual([null, 0, []])
+  for (const { stores, damage } of servers) {
+    expect(stores.get(C0)?.damage).toBeNull()
+    expect(damage.marks().size).toBe(0)
+    expect(damage.listAside()).toEqual([])
+  }
 })
 
 test('a restorer whose damaged value holds up a copy gets that row when a sound member returns', async () => {
@@ -123,7 +128,8 @@ test('a restorer whose damaged value holds up a copy gets that row when a sound 
   await story.must('the copy meets the row', () => head.hosted(C0)?.status.damagedRows === 1)
   tail.boot()
   await story.mustServe(head, middle, tail)
-  expect([head.stores.get(C0)?.damage, head.damage.marks().size]).toEqual([null, 0])
+  expect(head.stores.get(C0)?.damage).toBeNull()
+  expect(head.damage.marks().size).toBe(0)
 })
 
 test.each(Object.entries(SCRUB_STORIES))('%s', (_, story) => story())
@@ -134,10 +140,8 @@ test('a spare deletes its damaged log by itself', async () => {
   spare.crash()
   spare.damageLog((log) => log.deleteLog('kept'))
   spare.boot()
-  expect([spare.damage.listAside().map(({ cause }) => cause), spare.damage.marks().size]).toEqual([
-    ['log'],
-    0,
-  ])
+  expect(spare.damage.listAside().map(({ cause }) => cause)).toEqual(['log'])
+  expect(spare.damage.marks().size).toBe(0)
   expect(await cluster.until(() => spare.damage.listAside().length === 0, 5)).toBe(true)
 })
 

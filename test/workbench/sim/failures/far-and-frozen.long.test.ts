@@ -112,5 +112,6 @@ test('jitter that all links share evicts nobody in 30 minutes', { timeout: 600_0
   })
   expect(await cluster.begin()).toBe(true)
   await cluster.seconds(30 * 60)
-  expect([cluster.failure, cluster.config('c0')?.epoch]).toEqual([null, 1])
+  expect(cluster.failure).toBeNull()
+  expect(cluster.config('c0')?.epoch).toBe(1)
 })

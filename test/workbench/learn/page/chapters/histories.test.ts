@@ -66,8 +66,10 @@ function isRightAfter(number: 1 | 2, { by }: { by: number }) {
 }
 
 test('dragging the bars as the chapter suggests changes the verdict', () => {
-  expect([-1.5, -2.5].map((by) => isRightAfter(2, { by }))).toEqual([false, true])
-  expect([7.5, 8.5].map((by) => isRightAfter(1, { by }))).toEqual([true, false])
+  expect(isRightAfter(2, { by: -1.5 })).toBe(false)
+  expect(isRightAfter(2, { by: -2.5 })).toBe(true)
+  expect(isRightAfter(1, { by: 7.5 })).toBe(true)
+  expect(isRightAfter(1, { by: 8.5 })).toBe(false)
 })
 
 test.each([

@@ -97,7 +97,8 @@ describe('the page', () => {
   test('says how to build it if it is not built', async () => {
     const { url } = await lab({ pageDirectory: join(tmpdir(), 'there-is-no-such-page') })
     const response = await fetch(url)
-    expect([response.status, await response.text()]).toEqual([503, expect.stringContaining('npm run build')])
+    expect(response.status).toBe(503)
+    expect(await response.text()).toContain('npm run build')
   })
 
   test('is still served after a malformed request', async () => {
