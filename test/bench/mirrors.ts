@@ -28,7 +28,7 @@ const nameOf = (n: number) => NAMES[n % KEYS] as string
 const VALUE = JSON.stringify({ isOn: true, share: 0.5 })
 const SLICE_MS = 500
 
-/** What the second process holds. Each mirror has a client of its own, and each client 1,000 watches. */
+/** The mirrors and watches of the second process. Each mirror has a client of its own, and each client 1,000 watches. */
 interface Holding {
   readonly store: ConnectOptions
   readonly prefix: string

@@ -46,13 +46,13 @@ export const DAMAGE_STORIES: Readonly<Record<string, () => Promise<void>>> = {
     const write = ['write n1 put a 2', 'sync n1', 'deliver n1 n2', 'sync n2', 'deliver n2 n3', 'sync n3']
     // n1 asks n2, which does not answer in time, and then the tail, which has committed the new value.
     const asking = ['damage-row n1 item a', 'meet-row n1 a', 'tick 300 n1', 'deliver n1 n3', 'deliver n3 n1']
-    const said = repair(...write, ...asking)
-    assert.match(said, /row-reply epoch=2 row=a at=2 2@2/)
-    assert.doesNotMatch(said, /repaired/)
+    const transcript = repair(...write, ...asking)
+    assert.match(transcript, /row-reply epoch=2 row=a at=2 2@2/)
+    assert.doesNotMatch(transcript, /repaired/)
   },
   'a join that lacks a row does not end, and its sender is found damaged': async () => {
-    const said = joinFromDamagedTail('skipped')
-    assert.ok(!said.includes('n3 reports synced'), 'n3 has caught up without the row')
-    assert.ok(said.includes('n2 is damaged') && !said.includes('n3 is damaged'), said)
+    const transcript = joinFromDamagedTail('skipped')
+    assert.ok(!transcript.includes('n3 reports synced'), 'n3 has caught up without the row')
+    assert.ok(transcript.includes('n2 is damaged') && !transcript.includes('n3 is damaged'), transcript)
   },
 }

@@ -106,19 +106,19 @@ test('a scrub has the rows of all members repaired, and passes a row that is dam
   const world = upgraded('cluster n1 n2 n3')
   run(world, 'damage-row n1 item a', 'damage-row n2 item c', 'order-scrub')
   run(world, ...['n1', 'n2', 'n3'].map((member) => `damage-row ${member} item b`))
-  const said = run(world, ...Array.from({ length: 12 }, () => ['tick 300', 'settle']).flat())
-  expect(said.match(/n\d has a repaired row: \w/g)).toEqual([
+  const transcript = run(world, ...Array.from({ length: 12 }, () => ['tick 300', 'settle']).flat())
+  expect(transcript.match(/n\d has a repaired row: \w/g)).toEqual([
     'n1 has a repaired row: a',
     'n2 has a repaired row: c',
   ])
-  expect(said).toMatch(/scrub-ended epoch=2 \[\]/)
-  expect(said).not.toContain('is damaged')
+  expect(transcript).toMatch(/scrub-ended epoch=2 \[\]/)
+  expect(transcript).not.toContain('is damaged')
 })
 
 test('a join goes on when its sender has repaired the row that it has met', () => {
   const world = upgraded('cluster n1 n2 + n3 retainedBytesMax=1')
-  const said = run(world, 'damage-row n2 item b', 'config n1 n2 joining n3', 'tell', 'settle')
-  expect(said).toMatch(/n2 has a repaired row: b[\s\S]*n3 reports synced/)
+  const transcript = run(world, 'damage-row n2 item b', 'config n1 n2 joining n3', 'tell', 'settle')
+  expect(transcript).toMatch(/n2 has a repaired row: b[\s\S]*n3 reports synced/)
 })
 
 // The store asserts DamageStaysLocal and RepairMatchesLog while these stories run.

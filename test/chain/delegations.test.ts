@@ -26,7 +26,7 @@ test('an entry that replaces a dropped entry waits for the same caching clients'
   expect(delegations.freeUpTo).toBe(Number.MAX_SAFE_INTEGER)
 })
 
-test('an entry that gives up slots waits for the delegations of those slots: another chain writes their keys then', () => {
+test('an entry that gives up slots waits for their delegations, because another chain will write their keys', () => {
   const replica = createReplica({
     chain: asChainId('c0'),
     self: asServerId('n1'),

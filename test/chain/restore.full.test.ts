@@ -193,7 +193,7 @@ describe('a store that ends before its log begins', () => {
     expect(damageAfter(reset, member)).toEqual(found)
   })
 
-  test('is no damage if a snapshot had just begun', () => {
+  test('does not count as damaged if a snapshot had just begun', () => {
     expect(damageAfter(member, reset)).toEqual([])
   })
 })

@@ -134,7 +134,7 @@ test('a head asks for more keys when the last ones have committed, and for more 
   expect(queriesAfterPage()).toBe(1)
 })
 
-test('what a head keeps for a chain that has stopped asking has a bound, and ends with the move', () => {
+test('the entries that a head keeps for a silent target chain are bounded, and freed when the move ends', () => {
   const source = headOf(MOVE.from, { retainedBytesMax: 1, uncopiedBytesMax: 1000 })
   source.hear(headOf(MOVE.to))
   source.increment(300)
@@ -349,7 +349,7 @@ test('a client that knows the new map before the new chain does is served once i
   expect(target.replies).toMatchObject([{ values: [{ version: 1 }] }, { type: 'written', number: 2 }])
 })
 
-test('what a successor has dropped before it heard of a move is repeated without a tick', () => {
+test('entries that a successor dropped before it heard of a move are resent without a tick', () => {
   const { replica, sent, iterate, configure, increment } = headOf(MOVE.from)
   const [from, epoch, last] = [asServerId('n2'), asEpoch(2), replica.log.commit]
   const members = [self, from].map((server) => ({ server, incarnation, serving: true, leaving: false }))

@@ -18,7 +18,7 @@ afterAll(() => rmSync(root, { recursive: true, force: true }))
 describe('flags', () => {
   const server = ['server', '--id', 'n1', '--data', join(root, 'untouched'), '--coordinator', '127.0.0.1:1']
   const member = ['coordinator', '--id', 'coordinator-1', '--data', join(root, 'untouched')]
-  const cases: readonly (readonly [args: readonly string[], status: number, sense: RegExp])[] = [
+  const cases: readonly (readonly [args: readonly string[], status: number, expectedError: RegExp])[] = [
     [['serve'], 2, /Did you mean server|Unknown/],
     [['server', '--id', 'n1'], 2, /data/],
     [[...server, '--speed', '9'], 2, /speed/],
@@ -54,9 +54,9 @@ describe('flags', () => {
   ]
 
   test('a bad value is refused with the name of its flag and the valid values', () =>
-    eachOf(cases, async ([args, status, sense]) => {
+    eachOf(cases, async ([args, status, expectedError]) => {
       const ended = await catenary(args)
-      expect(ended.stderr, args.join(' ')).toMatch(sense)
+      expect(ended.stderr, args.join(' ')).toMatch(expectedError)
       expect(ended.stderr, args.join(' ')).not.toMatch(/^ +at /m)
       expect(ended.status, args.join(' ')).toBe(status)
       expect(existsSync(join(root, 'untouched')), args.join(' ')).toBe(false)
@@ -70,7 +70,7 @@ describe('flags', () => {
         ['one', 'one=127.0.0.1:1:2', /"one": its id must end in a number/],
         ['coordinator-1', `${COORDINATOR},x-1=127.0.0.1:3:4`, /same number/],
       ] as const,
-      async ([id, members, sense]) => {
+      async ([id, members, expectedError]) => {
         const ended = await catenary([
           'coordinator',
           '--id',
@@ -80,7 +80,7 @@ describe('flags', () => {
           '--members',
           members,
         ])
-        expect(ended.stderr).toMatch(sense)
+        expect(ended.stderr).toMatch(expectedError)
         expect(ended.status).toBe(1)
       },
     ))

@@ -101,7 +101,7 @@ describe('status', () => {
     ])
   })
 
-  test('without the coordinators it says what waits for them', () => {
+  test('says which operations wait if the coordinators are down', () => {
     const running = (leaseMs: number): ServerStatus => ({
       server: 'n2',
       status: statusOfServer('n2', { leaseMs, hearsCoordinators: leaseMs > 0, replicas: [replica({})] }),
@@ -355,7 +355,7 @@ describe('reset', () => {
     registration(server, { [chain]: { epoch: asEpoch(epoch), last, commit: last - 1 } }, incarnation)
   const lost = tree([member('n1')], [registration('n4'), holding('n2', 4, 90), holding('n3', 5, 80)])
 
-  test('shows who holds what, the newest first, and who cannot be asked', () => {
+  test('lists the copies of the servers, newest first, and the servers that do not answer', () => {
     const [znode] = lost.chains
     if (znode === undefined) throw new Error('no chain')
     const text = formatChainResetCandidates(lost, znode)

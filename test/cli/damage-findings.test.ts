@@ -37,7 +37,7 @@ const clusterOf = (servers: ServerStatus[]) => ({ servers, chains: collectReport
 const problemsOf = (servers: ServerStatus[]) => describeDamageProblems(clusterOf(servers), NOW_MS)
 
 describe('health', () => {
-  test('tells of a repair and of the last scrub, which are no problems', () => {
+  test('reports a repair and the last scrub, but not as problems', () => {
     const servers = serversWith({}, { n2: REPAIRED })
     expect(problemsOf(servers)).toEqual([])
     expect(describeRepairsAndScrubs(clusterOf(servers))).toEqual([

@@ -75,7 +75,7 @@ test('export writes hashes, and import takes them back', async () => {
   expect((await run(['export', '-', '--prefix', 'x:'])).stdout).toBe(exported.stdout)
 })
 
-test('scan, get and watch tell that a key holds a hash', async () => {
+test('scan, get and watch show that a key holds a hash', async () => {
   const watched = run(['watch', 'y:', '--from-seq', '1', '--limit', '5'])
   const json = run(['watch', 'y:', '--from-seq', '1', '--limit', '5', '--json'])
   await client.hash('y:h').set({ a: '1' })

@@ -58,7 +58,7 @@ describe.each(['redis-8.8', 'valkey-9.1'])('a file of %s', (name) => {
   })
 })
 
-test('the header decides what a number means', () => {
+test('the header of an RDB file decides what a type number means', () => {
   const hash = [22, 1, 104, 1, 1, 97, 1, 98, ...Array(8).fill(0xff)]
   expect(read(fileOf('VALKEY080', hash))).toEqual(['hash'])
   expect(() => read(fileOf('REDIS0014', hash))).toThrow('type 22 is unknown')

@@ -221,7 +221,7 @@ describe('the importer', () => {
     expect(written).toEqual(['replace ab', 'add c', 'add de'])
   })
 
-  test('at OVERLOADED and at timeouts it repeats the write, and does not give up', async () => {
+  test('repeats a write after OVERLOADED or a timeout, and does not give up', async () => {
     const failures = (['OVERLOADED', 'TIMEOUT', 'CONNECTION_LOST'] as const).map(
       (code) => new StoreError(code, 'not now'),
     )
@@ -246,7 +246,7 @@ describe('the importer', () => {
     expect(tries).toEqual({ put: 4, transaction: 4, putMembers: 4 })
   })
 
-  test('it sends less at a time after slow answers, and stops waiting when it is told to', async () => {
+  test('sends less at a time after slow answers, and stops waiting when it is told to', async () => {
     vi.useFakeTimers({ toFake: ['performance', 'setTimeout', 'clearTimeout'] })
     onTestFinished(() => void vi.useRealTimers())
     const store = new HeldStore()

@@ -56,7 +56,7 @@ describe('parsing of arguments', () => {
 describe('printing of bytes', () => {
   const bytes = Buffer.from([0x61, 0x00, 0xff, 0x5c, 0x0a])
 
-  test('text stays as it is, but cannot steer a terminal', () => {
+  test('text is printed unchanged, but cannot control a terminal', () => {
     expect(escapeForTerminal(Buffer.from('ä\\n\tb\n'))).toBe('ä\\n\tb\n')
     expect(escapeToOneLine(Buffer.from('ä\tb\n'))).toBe('ä\\tb\\n')
     expect(escapeForTerminal(Buffer.from('\x1b[2J\x9b'))).toBe('\\x1b[2J\\x9b')

@@ -111,9 +111,9 @@ describe('against an ensemble', () => {
     await client.create('/shell/a/deep', null)
     await client.create('/shell/a/deep/er', 'd')
     await client.delete('/shell/a/deep/er')
-    const told = () => events().filter(({ path }) => path.startsWith('/shell/a/deep'))
-    await eventually('all is told', () => told().length === 3)
-    expect(told().map(({ type, path }) => `${type} ${path}`)).toEqual([
+    const deepEvents = () => events().filter(({ path }) => path.startsWith('/shell/a/deep'))
+    await eventually('all is told', () => deepEvents().length === 3)
+    expect(deepEvents().map(({ type, path }) => `${type} ${path}`)).toEqual([
       'created /shell/a/deep',
       'created /shell/a/deep/er',
       'deleted /shell/a/deep/er',

@@ -140,7 +140,7 @@ describe('a script', () => {
 })
 
 describe('a watch', () => {
-  const told = ({ key, field, deleted, type, value, expiresAt }: Change) =>
+  const describeChange = ({ key, field, deleted, type, value, expiresAt }: Change) =>
     [
       deleted ? 'delete' : 'put',
       key,
@@ -151,7 +151,7 @@ describe('a watch', () => {
 
   async function take(watch: Watch, count: number): Promise<string[]> {
     const changes: string[] = []
-    while (changes.length < count) changes.push(...(await watch.nextPage()).map(told))
+    while (changes.length < count) changes.push(...(await watch.nextPage()).map(describeChange))
     return changes
   }
 

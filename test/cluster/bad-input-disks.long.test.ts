@@ -99,13 +99,13 @@ describe('logs', () => {
       const server = cluster.process('n2')
       await server[how]()
       const segment = lastSegment(cluster, 'n2')
-      const said = server.output.split('incomplete record, which was removed').length
+      const countBefore = server.output.split('incomplete record, which was removed').length
       shorten(segment, bytes)
       await client.put('meanwhile', `${how} ${bytes}`)
       server.start()
       await cluster.untilWhole()
       // If the file was cut exactly between two records, the server finds no incomplete record.
-      const cut = server.output.split('incomplete record, which was removed').length - said
+      const cut = server.output.split('incomplete record, which was removed').length - countBefore
       if (cut > 0)
         expect(server.output.split('\n').findLast((line) => line.includes('which was removed'))).toContain(
           segment,

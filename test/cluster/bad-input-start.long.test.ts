@@ -116,9 +116,9 @@ describe('ports and directories', () => {
       [{ data: '' }, /data directory "" cannot be used/],
       [{ data: damaged }, /identity\.json is damaged.*Keep the directory/],
     ]
-    for (const [args, sense] of attempts) {
+    for (const [args, expectedError] of attempts) {
       const { status, stderr } = await start(serverArgs(args))
-      expect(stderr).toMatch(sense)
+      expect(stderr).toMatch(expectedError)
       expect(stderr.trimEnd().split('\n')).toHaveLength(1)
       expect(status).toBe(1)
     }

@@ -113,10 +113,12 @@ test('if the configuration of a chain is malformed, the previous one applies unt
     next({ slots: 'all' }),
   ]
   for (const attempt of attempts) {
-    const said = cluster.servers.map(({ output }) => output.split(`${path} is not a configuration`).length)
+    const countBefore = cluster.servers.map(
+      ({ output }) => output.split(`${path} is not a configuration`).length,
+    )
     await zk.setData(path, attempt)
     for (const [i, server] of cluster.servers.entries())
-      await saysSo(server, `${path} is not a configuration`, said[i])
+      await saysSo(server, `${path} is not a configuration`, countBefore[i])
     await client.put('meanwhile', attempt.slice(0, 100))
     expect((await client.get('meanwhile'))?.text()).toBe(attempt.slice(0, 100))
   }
@@ -134,10 +136,10 @@ test('if the options of the cluster are malformed, a starting process says so, a
   const n3 = cluster.process('n3')
   expect(await n3.stop()).toBe(0)
   for (const bad of [DEEP, JSON.stringify({ ...JSON.parse(good), chainCount: 1e9 })]) {
-    const said = n3.output.split(`${path} has no valid cluster options`).length
+    const countBefore = n3.output.split(`${path} has no valid cluster options`).length
     await zk.setData(path, bad)
     n3.start()
-    await saysSo(n3, `${path} has no valid cluster options`, said)
+    await saysSo(n3, `${path} has no valid cluster options`, countBefore)
     expect(await n3.stop()).toBe(0) // it also stops cleanly while it waits
   }
   n3.start()

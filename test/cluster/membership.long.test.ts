@@ -179,7 +179,7 @@ async function waiting({ cluster }: TestCluster): Promise<string> {
 }
 
 test(
-  'the last serving member is the only one who may return; a wiped one may not; an operator may choose',
+  'only the last serving member may restore its chain, not if it was wiped, and an operator may choose another',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ sessionTimeoutMs: SESSION_TIMEOUT_MS }, async (test) => {

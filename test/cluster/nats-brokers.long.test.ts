@@ -88,8 +88,8 @@ test('nothing is lost when the first of three brokers dies under load and return
     await until('the watcher has seen it all', () => acknowledged.every((change) => seen.has(change)))
     const order = [...seen].map((change) => Number.parseInt(change, 10))
     expect(order).toEqual([...order].sort((a, b) => a - b))
-    const told = cluster.cluster.processes.some(({ output }) => output.includes('of-the-cluster'))
-    expect(told, 'a log shows the password').toBe(false)
+    const isSecretLogged = cluster.cluster.processes.some(({ output }) => output.includes('of-the-cluster'))
+    expect(isSecretLogged, 'a log shows the password').toBe(false)
   })
 })
 

@@ -98,7 +98,7 @@ function recoverAt(name: string): Run {
   return new Run(['coordinator', 'recover', '--force-new-cluster', '--force', ...place])
 }
 
-test('of two commands at once, one founds the cluster, and none does after that', async () => {
+test('only one of two simultaneous commands founds the cluster, and no later one does', async () => {
   const { start, initAt, secretFile } = await peerOptions()
   await refused(initAt('a'), 'no node waits')
   const runs = ['a', 'b'].map(start)

@@ -1,4 +1,4 @@
-/** What we ship: real nodes with TLS and logins. */
+/** Tests the default deployment: real nodes with TLS and logins. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -24,9 +24,9 @@ test('a returning member and a watch catch up from the disk of a node that has r
 
   const runs = ['a', 'b', 'c'].map((name) => node(name, { 'log-level': 'info' }))
   await runs[2]?.says(REDUNDANT)
-  const said = runs.map(({ output }) => output).join('\n')
-  expect(said).toMatch(/links n3 .*from its disk/)
-  expect(said).not.toMatch(/sends a snapshot|compares the stores/)
+  const logs = runs.map(({ output }) => output).join('\n')
+  expect(logs).toMatch(/links n3 .*from its disk/)
+  expect(logs).not.toMatch(/sends a snapshot|compares the stores/)
   expect(await command('scrub', ['a'])).toMatchObject({ status: 0 })
 
   const keys: string[] = []

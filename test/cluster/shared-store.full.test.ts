@@ -43,7 +43,7 @@ describe('sizes', () => {
     expect((await client.get(LONGEST))?.text()).toBe('longest')
     const tooLong = /^TOO_LARGE: .*4097 bytes.*limit is 4096/
     const empty = /^BAD_ARGUMENT: .*key is empty/
-    for (const [key, sense] of [
+    for (const [key, expectedError] of [
       [`${LONGEST}k`, tooLong],
       ['', empty],
     ] as const) {
@@ -53,11 +53,11 @@ describe('sizes', () => {
         client.delete(key),
         client.increment(key),
       ])
-        expect(await errorOf(attempt)).toMatch(sense)
-      expect(await rawClient.refusalOf(write(put(key, 1)))).toMatch(sense)
-      expect(await rawClient.refusalOf(read({ type: 'get', keys: [asKey(key)] }))).toMatch(sense)
+        expect(await errorOf(attempt)).toMatch(expectedError)
+      expect(await rawClient.refusalOf(write(put(key, 1)))).toMatch(expectedError)
+      expect(await rawClient.refusalOf(read({ type: 'get', keys: [asKey(key)] }))).toMatch(expectedError)
       const transaction = { type: 'transaction', compares: [], reads: [asKey(key)], writes: [] } as const
-      expect(await rawClient.refusalOf(write(transaction))).toMatch(sense)
+      expect(await rawClient.refusalOf(write(transaction))).toMatch(expectedError)
     }
     rawClient.end()
   })
@@ -178,10 +178,10 @@ describe('invalid numbers', () => {
       ['a page size of 0', (c) => c.scan({ pageSize: 0 }).next(), /pageSize 0: .*1 to 10000/],
       ['a page size above the limit', (c) => c.scan({ pageSize: 1e9 }).next(), /pageSize 1000000000/],
     ]
-    for (const [, attempt, sense] of attempts) {
+    for (const [, attempt, expectedError] of attempts) {
       const error = await errorOf(attempt(client))
       expect(error).toMatch(/^BAD_ARGUMENT: /)
-      expect(error).toMatch(sense)
+      expect(error).toMatch(expectedError)
     }
     expect(await client.get('n')).toBeNull()
   })

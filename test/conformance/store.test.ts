@@ -382,7 +382,7 @@ describe.each([
     })
   })
 
-  test('session records of a snapshot: the newer copy wins; pages ascend', async () => {
+  test('of two copies of a session from a snapshot the newer wins, and pages of sessions ascend', async () => {
     const subject = begin()
     const record = (session: number, lastSeq: number): ClientSessionRecord => ({
       session: asSessionId(session),

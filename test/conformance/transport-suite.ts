@@ -80,7 +80,7 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
       expect(ears[0].downs).toEqual([])
     })
 
-    test('a payload that its handler calls malformed breaks the link for a moment, and no more', async () => {
+    test('a payload that its handler rejects as malformed breaks the link only briefly', async () => {
       const ear = new Ear()
       const sender = await fabric.openServer('n1', new Ear())
       await fabric.openServer('n2', {
@@ -100,7 +100,7 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
       await sendUntilHeard(sender, 'n2', ear, 14)
     })
 
-    test('a full queue refuses, says that the link is down, and later carries again', async () => {
+    test('a full queue refuses payloads and reports the link as down, and the link recovers later', async () => {
       const [ears, nodes] = await openPair(fabric, { queueBytesMax: 100_000 })
       let accepted = 0
       while (accepted < 1000 && nodes[0].send('n2', new Uint8Array(1000))) accepted++

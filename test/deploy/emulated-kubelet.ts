@@ -34,7 +34,7 @@ export class EmulatedKubelet {
   readonly #folder: string
   readonly #network: NamespaceNetwork
   /** The pods that exist, by their uid. Each promise resolves when its pod is gone. */
-  readonly #lives = new Map<string, Promise<void>>()
+  readonly #podRuns = new Map<string, Promise<void>>()
   readonly #deleted = new Set<string>()
   readonly #ready = new Set<EmulatedPod>()
   readonly #named = new Map<string, EmulatedPod>()
@@ -75,7 +75,7 @@ export class EmulatedKubelet {
     this.#isStopped = true
     await this.#following.catch(() => {})
     for (const pod of this.pods) pod.signal('SIGKILL')
-    await Promise.all(this.#lives.values())
+    await Promise.all(this.#podRuns.values())
     this.#nameServer?.close()
     this.#network.close()
   }
@@ -90,8 +90,8 @@ export class EmulatedKubelet {
       for (const pod of (await this.#call<{ items: Pod[] }>('GET', 'pods')).items) {
         const { uid, deletionTimestamp } = pod.metadata
         if (deletionTimestamp !== undefined) this.#deleted.add(uid)
-        const volumes = this.#lives.has(uid) ? null : await this.#mountVolumes(pod)
-        if (volumes !== null) this.#lives.set(uid, this.#live(pod, volumes))
+        const volumes = this.#podRuns.has(uid) ? null : await this.#mountVolumes(pod)
+        if (volumes !== null) this.#podRuns.set(uid, this.#runPod(pod, volumes))
       }
     }
   }
@@ -123,7 +123,7 @@ export class EmulatedKubelet {
     return folders
   }
 
-  async #live(pod: Pod, volumes: ReadonlyMap<string, string>): Promise<void> {
+  async #runPod(pod: Pod, volumes: ReadonlyMap<string, string>): Promise<void> {
     const { name, uid } = pod.metadata
     const emulated = new EmulatedPod(pod, {
       folder: mkdtempSync(join(this.#folder, 'pod-')),

@@ -53,7 +53,7 @@ test.each(FIRST)('with %s, the verdict is the same', (name) => {
   expect(reduced.violation?.message).toBe(full.violation?.message)
 })
 
-/** For a correct chain, the reduction must give the same verdict, and must really skip states. */
+/** The reduction must give the same verdict for a correct chain, and must really skip states. */
 test.each<[what: string, scope: Partial<ChainScope>]>([
   ['reads and a join, in order', { members: 2, writes: 0, reads: 2, crashes: 0, joins: 1, holds: 0 }],
   ['a join, one thing held up', { members: 2, writes: 1, reads: 0, crashes: 0, joins: 1, holds: 1 }],

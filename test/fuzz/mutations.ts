@@ -8,7 +8,7 @@ export interface Requests {
   readonly mutated: number
 }
 
-/** What a mutation needs to know about the format of the bytes. */
+/** Describes the format of the bytes, as far as a mutation needs it. */
 interface Matter {
   /**
    * The header's length. The header is rarely mutated, because after a wrong header the server does not parse

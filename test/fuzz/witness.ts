@@ -106,7 +106,7 @@ export class NativeWitness extends Witness {
       )
   }
 
-  /** With authentication, also check that no hostile client has written anything. */
+  /** Also checks that no hostile client has written anything, if there is authentication. */
   override async checkAll(): Promise<void> {
     let count = 0
     for await (const { key } of this.#client.scan())

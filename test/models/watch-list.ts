@@ -10,7 +10,7 @@ interface Watch {
   readonly connection: number
 }
 
-/** For each watcher type of removeWatches and checkWatches, the watches that it selects. */
+/** The watches that each watcher type of removeWatches and checkWatches selects. */
 const NAMED: Readonly<Record<number, (watch: Watch) => boolean>> = {
   1: ({ table, mode }) => table === 'child' && mode === 'standard',
   2: ({ table, mode }) => table === 'data' && mode === 'standard',

@@ -5,7 +5,7 @@ import type { Mutant } from './mutants.ts'
 
 /** The failure that exposed a mutant (a build with one deliberate bug). */
 export interface Kill {
-  /** What found the failure: the simulator's seed, or the number of states that the model checker visited. */
+  /** The simulator's seed that found the failure, or the number of states that the model checker visited. */
   readonly by: string
   /** The simulation that failed, if a profile has killed the mutant. */
   readonly run?: { readonly profile: ProfileName; readonly seed: number }

@@ -116,7 +116,7 @@ describe('SCRAM-SHA-256', () => {
     expect(server.onFinal(proof.replace(/^c=[^,]+/, right)).type).toBe('refused')
   })
 
-  test('to begin without a binding is refused by a server that has one, and the other way round', () => {
+  test('an exchange is refused if only one side uses channel binding', () => {
     expect(() => prove({ seen: { client: null, server: hellos } })).toThrow(
       /first SCRAM message is malformed/,
     )

@@ -28,7 +28,7 @@ const catenary = (...words) => execFileSync(process.execPath, [entry, ...words])
 const contents = { strings: {}, hashes: {}, collections: {}, znodes: {} }
 const bytes = (text) => Buffer.from(text, 'latin1')
 
-/** For each type: the command that adds members, and its arguments for the member with a number. */
+/** Maps each type to the command that adds members, and its arguments for the member with a number. */
 const ADDITIONS = {
   set: ['SADD', (i) => [`m${i}`]],
   zset: ['ZADD', (i) => [String(i / 4 - 2), `m${i}`]],

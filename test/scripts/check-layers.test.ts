@@ -193,7 +193,7 @@ describe('pure cores', () => {
     expect(await offencesOf({ [`${core}/a.ts`]: 'export const now = () => Date.now()' })).toHaveLength(1)
   })
 
-  test('what runs in virtual time may promise, but has no clock of its own; nor has what it imports', async () => {
+  test('code that runs in virtual time may use promises, but neither it nor its imports may read a clock', async () => {
     const text = "import '../../../runtime/a.ts'\nexport const f = async (process: P) => process.start()"
     expect(
       await offencesOf({

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { runScript, tree } from './tree.ts'
 
-test('a page that links a name to a file of code is told when that file no longer defines it', () => {
+test('a link from a name to a source file is reported if that file no longer defines the name', () => {
   const code = [
     'export function onWrite(a: number) {\n  gone(a)\n}',
     'class Listener {\n  #take(args: Args): boolean {\n    return false\n  }\n  readonly end = () => {}\n}',

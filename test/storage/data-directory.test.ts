@@ -154,7 +154,7 @@ describe('identity', () => {
 })
 
 describe('lock', () => {
-  test('a second user is refused, by name, until the first closes', () => {
+  test('a second process is refused with the name of the holder, until the holder closes', () => {
     const first = n1()
     expect(() => n1()).toThrow(`in use by process ${process.pid}`)
     first.close()
@@ -182,7 +182,7 @@ describe('lock', () => {
     }
   })
 
-  test('a file that names a running process is no lock', () => {
+  test('a lock file alone does not lock the directory, even if it names a running process', () => {
     fs.writeFileSync(join(path, 'lock'), JSON.stringify({ pid: process.ppid, host: os.hostname() }))
     n1().close()
   })

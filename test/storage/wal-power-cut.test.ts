@@ -26,7 +26,7 @@ beforeEach(() => {
 
 afterEach(() => fs.rmSync(root, { recursive: true, force: true }))
 
-/** What a power cut has left, and what the log had promised by then. */
+/** The state that a power cut has left, and what the log had promised by then. */
 interface Cut {
   readonly image: DirectoryImage
   /** The payloads of all records, from position 1 on. */

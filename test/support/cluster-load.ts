@@ -9,7 +9,7 @@ import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
 import { membersOf, ms, type TestCluster } from './cluster.ts'
 import { DirectServer } from './direct-server.ts'
 
-/** For each kind of operation, the longest time in which none completed. */
+/** Maps each kind of operation to the longest time in which none completed. */
 interface Stalls {
   readonly reads: number
   readonly cleanReads: number

@@ -1,6 +1,6 @@
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 
-/** What `/catenary/cluster` holds, for tests that write it themselves. */
+/** The content of `/catenary/cluster`, for tests that write it themselves. */
 export const CLUSTER: ClusterOptions = {
   clusterId: 'simulated',
   chainCount: 1,

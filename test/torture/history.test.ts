@@ -28,7 +28,7 @@ describe('the recorder', () => {
     expect(times).toEqual([...times].sort((a, b) => a - b))
   })
 
-  test('leaves out what failed, and keeps open what has no answer', () => {
+  test('leaves out failed operations, and keeps unanswered ones open', () => {
     const recorder = new HistoryRecorder({ nowUs: 7 })
     const [a, b] = ['a', 'b', 'c'].map((name, i) =>
       recorder.invoke(name, { f: 'put', key: 'x', value: `${i}` }),

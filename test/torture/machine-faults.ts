@@ -44,7 +44,7 @@ export interface MachineFault {
   readonly harms: 'nothing' | 'processes' | 'files'
   /** Whether the fault hits one machine, sometimes all of them, or no particular one. */
   readonly hits: 'one' | 'one-or-all' | 'none'
-  /** What the testbed must have. */
+  /** The capability that the testbed must have. */
   readonly needs?: 'network' | 'disks'
   run(context: FaultContext): Promise<void>
 }

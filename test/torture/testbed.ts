@@ -19,7 +19,7 @@ const LABELS = ['a', 'b', 'c', 'd']
 
 export interface Testbed {
   readonly machines: readonly Machine[]
-  /** What this machine does not allow, with the reasons. */
+  /** The capabilities that this machine does not allow, with the reasons. */
   readonly refused: ReadonlyMap<'network' | 'disks', string>
   readonly network: NamespaceNetwork | null
   /** The addresses that the name server knows, by machine. */

@@ -44,7 +44,7 @@ test('a break loses what is in flight both ways, also in the middle of a pump', 
   expect(ears.b.payloads.map(({ payload }) => numberOf(payload))).toEqual([1, 5])
 })
 
-test('what the receiver holds does not change with the sender’s buffer', () => {
+test('a received payload does not change with the sender’s buffer', () => {
   const { network, ears, a } = pair()
   const payload = numbered(1)
   a.send('b', payload)

@@ -101,7 +101,7 @@ describe('NatsInbox', () => {
     ).toEqual(['a down: it has left'])
   })
 
-  test('noise is reported and harms nobody', () => {
+  test('garbage is reported, and does not disturb other messages', () => {
     const { accept } = listen()
     const [good = new Uint8Array()] = message('a', 1, 0, 'x')
     for (let bytes = 0; bytes < 29; bytes++) {

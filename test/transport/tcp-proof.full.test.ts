@@ -304,7 +304,7 @@ describe('failed authentication', () => {
     await ear.until('the application is heard', () => heard('client-7'))
   })
 
-  test('payloads before the proof are not even read, and long ones not waited for', async () => {
+  test('payloads before the proof are not read, and long ones are not awaited', async () => {
     await unauthenticated({}, numbered(1)).closed
     await unauthenticated({}, new Uint8Array(2000)).closed
     expect(reasons()[0]).toMatch(/^invalid login message: the first SCRAM message is malformed/)

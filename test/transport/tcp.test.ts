@@ -235,7 +235,7 @@ describe('tcp links', () => {
     expect(ear.absent).toEqual([])
   })
 
-  test('nobody listens: each failed dial is reported, and none is tried without something to send', async () => {
+  test('each failed dial is reported, and none is tried without something to send', async () => {
     const closed = await silentServer()
     await open.pop()?.close()
     const ear = new Ear()

@@ -16,7 +16,7 @@ let cluster: FakeCluster
 let client: Client
 let gateway: NatsGateway
 let plain: NatsConnection
-const said: string[] = []
+const logLines: string[] = []
 
 beforeAll(async () => {
   broker = await startNatsServer()
@@ -26,8 +26,8 @@ beforeAll(async () => {
   const options = { servers: ['n1'], transport: 'nats://test', timeoutMs: 2_000 }
   client = await connectOverTransport(options, (events) => network.open('client-1', events))
   const logger = {
-    info: (_: object, text: string) => said.push(text),
-    warn: (_: object, text: string) => said.push(text),
+    info: (_: object, text: string) => logLines.push(text),
+    warn: (_: object, text: string) => logLines.push(text),
   }
   gateway = await openNatsGateway({
     client,
@@ -156,7 +156,7 @@ test('values that the broker does not carry are left out of changes, and refused
 test('the gateway serves again after a restart of the broker', async () => {
   await broker.restart()
   await expect.poll(() => ask('incr', { key: 'after' }, 300).catch(() => null)).not.toBeNull()
-  expect(said).toContain('connected to a broker again')
+  expect(logLines).toContain('connected to a broker again')
 })
 
 test('a gateway that reaches no server does not answer that nothing has changed', async () => {

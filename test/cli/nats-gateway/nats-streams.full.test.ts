@@ -17,7 +17,7 @@ import { type NatsServer, startNatsServer } from '../../support/nats-server.ts'
 interface Served {
   readonly client: Client
   readonly gateway: NatsGateway
-  readonly said: readonly string[]
+  readonly logLines: readonly string[]
 }
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-streams-'))
@@ -49,10 +49,10 @@ async function serve(cluster: string): Promise<Served> {
   await new FakeCluster(map).listen('n1', (events) => network.open('n1', events))
   const options = { servers: ['n1'], transport: 'nats://test', timeoutMs: 2_000 }
   const client = await connectOverTransport(options, (events) => network.open('client-1', events))
-  const said: string[] = []
+  const logLines: string[] = []
   const logger = {
-    info: (_: object, text: string) => said.push(text),
-    warn: (facts: object, text: string) => said.push(`${text} ${JSON.stringify(facts)}`),
+    info: (_: object, text: string) => logLines.push(text),
+    warn: (facts: object, text: string) => logLines.push(`${text} ${JSON.stringify(facts)}`),
   }
   const gateway = await openNatsGateway({
     client,
@@ -62,18 +62,18 @@ async function serve(cluster: string): Promise<Served> {
     feed: true,
     logger,
   })
-  const one = { client, gateway, said }
+  const one = { client, gateway, logLines }
   served.push(one)
-  await expect.poll(() => said.join()).toContain('publishing changes from this position')
+  await expect.poll(() => logLines.join()).toContain('publishing changes from this position')
   return one
 }
 
 test('clusters that share a stream lose nothing, and the stream answers no requests', async () => {
   await streams.streams.add({ name: 'changes', subjects: ['catenary.*.feed.>'] })
   for (const cluster of ['main', 'other']) {
-    const { client, said } = await serve(cluster)
+    const { client, logLines } = await serve(cluster)
     await client.put('a', cluster) // the same chain, epoch and seq in both clusters
-    expect(said.join()).not.toContain('a stream')
+    expect(logLines.join()).not.toContain('a stream')
   }
   const kept = async () => (await streams.streams.info('changes')).state.messages
   await expect.poll(kept).toBe(2)
@@ -83,6 +83,6 @@ test('clusters that share a stream lose nothing, and the stream answers no reque
 
 test('streams that answer in place of the gateway are named', async () => {
   await streams.streams.add({ name: 'greedy', subjects: ['catenary.third.kv.get', 'catenary.third.kv.put'] })
-  const { said } = await serve('third')
-  await expect.poll(() => said.join('\n')).toMatch(/answers requests in place of the gateway.*greedy/)
+  const { logLines } = await serve('third')
+  await expect.poll(() => logLines.join('\n')).toMatch(/answers requests in place of the gateway.*greedy/)
 })

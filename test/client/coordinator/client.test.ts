@@ -165,7 +165,7 @@ describe('requests', () => {
     await expect(bad).rejects.toEqual(coded('BAD_VERSION', { index: 1 }))
   })
 
-  test('a chroot is added to what goes out and taken from what comes in', async () => {
+  test('get the chroot added to their paths, and removed from the paths in replies', async () => {
     const client = coordinator({ servers: `${first().address}/app/` })
     clients.push(client)
     const events: string[] = []
@@ -195,7 +195,7 @@ describe('requests', () => {
 })
 
 describe('a broken connection', () => {
-  test('makes what was sent indefinite, keeps the session, and tells where the client stands (ZxidMonotone)', async () => {
+  test('makes sent requests indefinite, keeps the session, and reconnects with the last zxid (ZxidMonotone)', async () => {
     const client = open()
     const one = await first().accept({ sessionId: 77n })
     const reading = client.getData('/a')
@@ -287,7 +287,7 @@ describe('a broken connection', () => {
     await reached(client, 'connected')
   })
 
-  test('the next member is tried at once; when all are down, what waits fails and did not happen', async () => {
+  test('is followed by a dial of the next member, and waiting requests fail as definite if all are down', async () => {
     members.push(await FakeMember.listen())
     const dead = first().address
     await first().close()
@@ -310,7 +310,7 @@ describe('liveness', () => {
     await expect.poll(() => connection.pings).toBeGreaterThan(3)
   })
 
-  test('gives up on a silent one in time to find another with the same session', async () => {
+  test('leaves a silent member in time to resume its session at another', async () => {
     const client = open({ sessionTimeoutMs: 300 })
     first().answersPings = false
     const one = await first().accept({ sessionId: 5n })
@@ -324,7 +324,7 @@ describe('liveness', () => {
     await reached(client, 'connected')
   })
 
-  test('gives up on one that never answers the first packet', async () => {
+  test('leaves a member that never answers the first packet', async () => {
     open({ sessionTimeoutMs: 300 })
     await (await first().connections.next()).closed
     await first().accept()
@@ -332,7 +332,7 @@ describe('liveness', () => {
 })
 
 describe('an expired session', () => {
-  test('ends everything; a new one is opened on demand', async () => {
+  test('fails all requests, and a new session is opened on demand', async () => {
     const client = open()
     const events: string[] = []
     const one = await first().accept({ sessionId: 8n })
@@ -444,7 +444,7 @@ describe('close', () => {
     await expect(client.setData('/a', 'y')).rejects.toEqual(coded('CLOSED', { outcome: 'definite' }))
   })
 
-  test('ends the session and refuses what comes after', async () => {
+  test('ends the session, and refuses later requests', async () => {
     const client = open()
     const connection = await first().accept()
     await reached(client, 'connected')

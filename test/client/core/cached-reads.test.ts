@@ -263,7 +263,7 @@ describe('a client that caches', () => {
     },
   )
 
-  test('spreads its misses again while the cache earns nothing, and comes back when it does', () => {
+  test('spreads its misses over the replicas while the cache does not pay off, and returns to the head when it does', () => {
     const driver = caching()
     const asksOf = (keys: readonly string[]) =>
       keys.filter((key) => {

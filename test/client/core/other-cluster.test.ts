@@ -11,7 +11,7 @@ const others = {
 }
 
 describe('OneCluster: a client stays with the cluster with which it began', () => {
-  test('a server that has joined another one is passed over', () => {
+  test('a server that has joined another cluster is skipped', () => {
     const driver = Driver.knowing(map)
     const id = driver.get()
     const [first] = driver.takeRequests()
@@ -24,7 +24,7 @@ describe('OneCluster: a client stays with the cluster with which it began', () =
     expect(driver.results.get(id)).toMatchObject({ type: 'values' })
   })
 
-  test('where all servers belong to another one, a request fails at once and says so', () => {
+  test('if all servers belong to another cluster, a request fails at once and says so', () => {
     const driver = Driver.knowing(map)
     const id = driver.get()
     for (let i = 0; i < servers.length; i++)

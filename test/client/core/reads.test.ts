@@ -229,7 +229,7 @@ describe('session token', () => {
 })
 
 describe('the map', () => {
-  test('at first, servers are known by address only: each is asked in turn until one answers, and then let go', () => {
+  test('is requested from each seed address until one answers, and that connection is then closed', () => {
     const driver = new Driver()
     driver.step({ type: 'start' })
     const first = driver.takeOne()

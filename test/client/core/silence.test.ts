@@ -134,7 +134,7 @@ describe('hedged reads', () => {
 describe('writes during a failover', () => {
   const next = { type: 'map-reply', call: 0, map: mapOf(2, 'n2', 'n3') } as const
 
-  test('a frozen head: the other members are asked once, and their next map moves the writes, in order', () => {
+  test('if the head freezes, the other members are asked once, and their next map moves the writes in order', () => {
     const driver = Driver.inSession(map)
     for (let i = 0; i < 3; i++) driver.put()
     const first = driver.take()
@@ -148,7 +148,7 @@ describe('writes during a failover', () => {
     expect(again.map(identityOf)).toEqual(first.map(identityOf))
   })
 
-  test('a dead head: a new head that is not ready yet costs only the shortest pause', () => {
+  test('if the head dies, a new head that is not ready yet costs only the shortest pause', () => {
     const driver = Driver.inSession(map)
     driver.put()
     for (let i = 0; i < 15; i++) {

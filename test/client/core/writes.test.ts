@@ -94,7 +94,7 @@ describe('exactly-once sessions', () => {
     expect(driver.state.calls.size).toBe(0)
   })
 
-  test('an expired session: a write that was never tried goes on in a new one', () => {
+  test('if its session has expired, a write that was never sent continues in a new one', () => {
     const driver = Driver.inSession(map)
     const id = driver.put()
     driver.fails(driver.takeOne(), 'SESSION_EXPIRED')
@@ -105,7 +105,7 @@ describe('exactly-once sessions', () => {
     expect(driver.ending(id)).toBe('written')
   })
 
-  test('an expired session: a write that was tried before ends as indefinite', () => {
+  test('if its session has expired, a write that was sent before ends as indefinite', () => {
     const driver = Driver.inSession(map)
     const id = driver.put()
     driver.take()
@@ -193,7 +193,7 @@ describe('redirects and errors', () => {
     expect(driver.ending(id)).toBe('open')
   })
 
-  test('NOT_HEAD with a map that is no newer: asks for one, and waits', () => {
+  test('after NOT_HEAD without a newer map, the client asks for a map and waits', () => {
     const driver = Driver.inSession(map)
     driver.nowMs += 1_000
     driver.put()
@@ -211,7 +211,7 @@ describe('redirects and errors', () => {
     expect(driver.takeRequests().map((sent) => sent.to)).toEqual(['n2'])
   })
 
-  test('OVERLOADED: waits longer each time, with jitter, and ends as definite', () => {
+  test('after OVERLOADED, a write backs off with jitter, and ends as definite', () => {
     const driver = Driver.inSession(map, 100, { draw: () => 0.5 })
     const id = driver.put('k', 300)
     const waits: number[] = []

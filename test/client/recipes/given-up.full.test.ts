@@ -43,7 +43,7 @@ const MAKING: Readonly<Record<string, Recipe>> = {
   acquireWriteLock: (client, signal) =>
     acquireWriteLock(client, '/up/shared', { signal }).then((lock) => lock.release()),
   becomeLeader: (client, signal) =>
-    becomeLeader(client, '/up/office', { signal }).then((office) => office.release()),
+    becomeLeader(client, '/up/office', { signal }).then((leadership) => leadership.release()),
   joinGroup: (client, signal) =>
     joinGroup(client, '/up/group', { signal }).then((membership) => membership.release()),
   dequeue: (client, signal) => dequeue(client, '/up/queue', { signal }).then((item) => item.giveBack()),

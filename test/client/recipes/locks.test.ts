@@ -77,7 +77,7 @@ describe('locks (ZooKeeper §2.4)', () => {
     expect(wakeUps).toBeGreaterThan(22)
   })
 
-  test('the reply to the create is lost: the client finds itself in the line, and does not wait for itself', async () => {
+  test('if the reply to its create is lost, a client finds its znode in the queue, and does not wait for itself', async () => {
     const mortal = world.mortal()
     await mortal.client.ensurePath('/locks/lost-reply')
     mortal.loseNextReply()
@@ -104,10 +104,10 @@ describe('locks (ZooKeeper §2.4)', () => {
     await other.sync()
     expect((await other.exists('/locks/lost-release'))?.czxid).toBe(second.token)
     // A second acquire on the same session must wait, too.
-    const impatience = new AbortController()
-    const third = acquireSimpleLock(other, '/locks/lost-release', { signal: impatience.signal })
+    const controller = new AbortController()
+    const third = acquireSimpleLock(other, '/locks/lost-release', { signal: controller.signal })
     await other.sync()
-    impatience.abort(new Error('enough'))
+    controller.abort(new Error('enough'))
     await expect(third).rejects.toThrow('enough')
     await second.release()
   })
@@ -140,10 +140,10 @@ describe('locks (ZooKeeper §2.4)', () => {
     const [client, other] = world.clients(2)
     if (client === undefined || other === undefined) throw new Error('nobody')
     const lock = await acquireLock(client, '/locks/impatient')
-    const impatience = new AbortController()
-    const waiting = acquireLock(other, '/locks/impatient', { signal: impatience.signal })
+    const controller = new AbortController()
+    const waiting = acquireLock(other, '/locks/impatient', { signal: controller.signal })
     await eventually('it waits', async () => (await client.getChildren('/locks/impatient')).length === 2)
-    impatience.abort(new Error('enough'))
+    controller.abort(new Error('enough'))
     await expect(waiting).rejects.toThrow('enough')
     await eventually('it has left', async () => (await client.getChildren('/locks/impatient')).length === 1)
     await lock.release()
@@ -171,7 +171,7 @@ describe('locks (ZooKeeper §2.4)', () => {
   })
 })
 
-test('read/write lock (ZooKeeper §2.4, as the FAQ corrects it): readers together, writers alone, none overtakes', async () => {
+test('read/write lock (ZooKeeper §2.4, as the FAQ corrects it): readers share it, writers hold it alone, and none overtakes', async () => {
   const path = '/locks/shared'
   const clients = world.clients(6)
   const [a, b, c, d, e, f] = clients as [
@@ -236,12 +236,12 @@ test('election: the next in line leads when the leader dies, with a greater toke
   await watcher.sync(path)
   expect(new TextDecoder().decode((await leaderOf(watcher, path))?.data)).toBe('one')
   mortal.die()
-  const office = await second
-  expect(office.token).toBeGreaterThan(first.token)
+  const leadership = await second
+  expect(leadership.token).toBeGreaterThan(first.token)
   await watcher.sync(path)
   const leader = await leaderOf(watcher, path)
-  expect(leader?.token).toBe(office.token)
-  await office.release()
+  expect(leader?.token).toBe(leadership.token)
+  await leadership.release()
   await watcher.sync(path)
   expect(await leaderOf(watcher, path)).toBeNull()
 })

@@ -116,7 +116,7 @@ async function pauseMember(test: TestCluster, position: Position): Promise<void>
 }
 
 test(
-  'a server that slept longer than its session wakes up: it serves nothing old (trap 2)',
+  'a server that wakes after its session has expired serves no stale value (trap 2)',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ sessionTimeoutMs: SESSION_TIMEOUT_MS }, async (test) => {

@@ -68,7 +68,7 @@ function chain(id = 'c0'): string {
 }
 const until = (read: () => unknown, value: unknown) => expect.poll(read, { interval: 10 }).toEqual(value)
 
-const told = (line: string) => expect.poll(() => lines).toContain(line)
+const untilLogged = (line: string) => expect.poll(() => lines).toContain(line)
 
 describe('one manager', () => {
   test('leaves a chain of another cluster alone, and manages its own', async () => {
@@ -97,8 +97,8 @@ describe('one manager', () => {
     zk.expire(servers[0]?.client.session.sessionId ?? 0n)
     await until(() => chain('c0'), 'n2 n3 n4')
     await until(() => chain('c1'), 'n2 n3 n4')
-    await told('n1 has lost its session: dropped from c0; n2 -> n3 remain')
-    await told('n4 got the handoff and now serves c0')
+    await untilLogged('n1 has lost its session: dropped from c0; n2 -> n3 remain')
+    await untilLogged('n4 got the handoff and now serves c0')
 
     const operator = coordinator({ servers: zk.address })
     await serve('n5')
@@ -174,7 +174,7 @@ describe('one manager', () => {
     const operator = coordinator({ servers: zk.address })
     await operator.create('/catenary/chains/c0/reset', JSON.stringify({ server: 'n1' }))
     await until(() => zk.tree.nodes.has('/catenary/chains/c0/reset'), false)
-    await told('refused: reset of c0: member n1 is alive; stop or drain it instead')
+    await untilLogged('refused: reset of c0: member n1 is alive; stop or drain it instead')
     for (const { client } of servers) zk.expire(client.session.sessionId)
     await serve('n7')
     await operator.create('/catenary/chains/c0/reset', JSON.stringify({ server: 'n7' }))

@@ -3,7 +3,7 @@ import { type ChainConfig, parseChainConfigJson } from '../../../protocol/chain-
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../../protocol/versions.ts'
 
-let lives = 0
+let lastIncarnation = 0
 
 /**
  * A fake data server. It registers like a real one, and at once sends the report that each configuration
@@ -17,8 +17,8 @@ export class PretendServer {
 
   constructor(id: string, address: string, holds: PretendServer['holds'] = {}) {
     this.id = id
-    lives += 1
-    this.incarnation = lives
+    lastIncarnation += 1
+    this.incarnation = lastIncarnation
     this.#holds = holds
     this.client = coordinator({ servers: address, sessionTimeoutMs: 30_000 })
   }

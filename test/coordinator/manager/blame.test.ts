@@ -83,7 +83,7 @@ describe('a cut between two members', () => {
     expect(next({ servers: three, chain, health: reports })).toBe(marked('n1'))
   })
 
-  test('an accusation that is withdrawn starts a new hearing', () => {
+  test('a withdrawn accusation restarts the wait for evidence', () => {
     const state = newPlannerState()
     const sketch = { servers: three, chain, health: cut('n1', 'n2') }
     next(sketch, state)
@@ -105,7 +105,7 @@ describe('ServingNeverEmpty', () => {
     expect(next(later)).toBe('leave: n1- n2 n3-')
   })
 
-  test('a member that accuses all others is believed only after a long hearing', () => {
+  test('a member that accuses all others is believed only after a long wait', () => {
     const reports = [health('n1', { n2: 'silent', n3: 'silent' })]
     expect(first({ servers: three, chain, health: reports })).toBe('3000 ms, leave: n1 n2 n3-')
   })
@@ -140,7 +140,7 @@ describe('joiners, newcomers and spares', () => {
     expect(first({ ...sketch, health: [health('n2', { n3: 'refuses' })] })).toBe('0 ms, cancel-join: n1 n2')
   })
 
-  test('a newcomer that holds the chain up goes, even if only one member is left', () => {
+  test('a newcomer that stalls the chain is dropped, even if only one member is left', () => {
     const reports = [health('n1', { n2: 'silent' }), health('n2', { n1: 'silent' })]
     const sketch = { servers: three.slice(0, 2), chain: config(5, 'n1 n2*'), health: reports }
     expect(next(sketch)).toBe('leave: n1 n2*-')

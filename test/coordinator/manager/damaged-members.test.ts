@@ -19,7 +19,7 @@ describe('a member that reports damage', () => {
     )
   })
 
-  test('is not left alone by a whole member that was to leave', () => {
+  test('makes an undamaged member stay that was about to leave', () => {
     const sketch = { servers: three, chain: config(4, 'n1 n2-'), reports: [damaged('n1')] }
     expect(next(sketch)).toBe('stay: n1- n2')
   })

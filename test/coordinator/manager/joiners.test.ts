@@ -33,7 +33,7 @@ describe('a returning member', () => {
     expect(next({ ...copying, servers: [n1, returned, whole('n3', { missed: 5_100 })] })).toMatch(/^nothing/)
   })
 
-  test('goes before an empty spare in a better zone', () => {
+  test('is preferred to an empty spare in a better zone', () => {
     const servers = [n1, whole('n2', { zone: 'n1' }), server('n3')]
     expect(next({ servers, chain: config(5, 'n1') })).toBe('join: n1 +n2')
   })

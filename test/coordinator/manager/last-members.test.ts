@@ -1,4 +1,7 @@
-/** Who may restore a chain that was down. test/workbench/sim/failures/restore-stories.ts has the same rules with replicas. */
+/**
+ * Tests which members may restore a chain that was down.
+ * test/workbench/sim/failures/restore-stories.ts has the same rules with replicas.
+ */
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { recoverChainConfigs } from '../../../coordinator/manager/restore/recovery.ts'
@@ -69,7 +72,7 @@ describe('SecondCopyFirst: a chain that is down', () => {
     expect(next({ servers: [back('n2'), back('n3')], chain: restored() })).toBe('return: n2@2')
   })
 
-  test('lets a whole last member join first', () => {
+  test('lets an undamaged last member join first', () => {
     const servers = [back('n1'), back('n2', null), back('n3'), back('n0')]
     expect(next({ servers, chain: restored() })).toBe('join: n1@2 +n3')
   })

@@ -30,7 +30,7 @@ export interface Layout {
   readonly servers: number
   /** The site of each server, as one letter. The placement is that of the first chain. */
   readonly sites?: string
-  /** What some servers outside the chains have on their disks. The others have nothing. */
+  /** The data that some servers outside the chains have on their disks. The others have nothing. */
   readonly oldCopies?: Readonly<Record<string, OldCopy>>
 }
 

@@ -123,7 +123,7 @@ describe('OneCluster: servers with data of another cluster', () => {
 describe('a tree that is older than what servers have seen: its coordinators were restored from an old copy', () => {
   const ahead = server('n3', { incarnation: 2, holds: { c0: { epoch: 7, last: 9 } } })
 
-  test('nobody joins, returns or is dropped, because each of them might overwrite the newest copy', () => {
+  test('lets no server join, return or be dropped, because that might overwrite the newest copy', () => {
     const behind = server('n1', { incarnation: 2, holds: { c0: { epoch: 3, last: 5 } } })
     for (const chain of [config(4, 'n1 n2'), config(4, 'n1@2 n2'), config(4, 'n2 n3')])
       expect(next({ servers: [behind, server('n2'), ahead], chain })).toMatch(
@@ -352,7 +352,7 @@ describe('joining', () => {
     )
   })
 
-  test('a joiner that is gone, drained, or no longer needed is let go', () => {
+  test('a joiner that is gone, drained, or no longer needed is dropped', () => {
     expect(next({ servers: three, chain: config(5, 'n1 n2', 'n4') })).toBe('cancel-join: n1 n2')
     expect(next({ servers, chain: config(5, 'n1 n2', 'n4'), drains: ['n4'] })).toBe('cancel-join: n1 n2')
     expect(first({ servers, chain: config(5, 'n1 n2 n3', 'n4') })).toBe('10000 ms, cancel-join: n1 n2 n3')

@@ -37,10 +37,10 @@ function checkWrite(world: World, chain: Chain, proposal: ChainConfigProposal): 
     expect(after.epoch, `epochs grow by one: ${where}`).toBe(before.epoch + 1)
   }
   const incarnation = (m: { server: string; incarnation: number }) => `${m.server}/${m.incarnation}`
-  const lives = after.members.map(incarnation)
-  const kept = before.members.map(incarnation).filter((one) => lives.includes(one))
+  const incarnations = after.members.map(incarnation)
+  const kept = before.members.map(incarnation).filter((one) => incarnations.includes(one))
   expect(
-    lives.filter((one) => kept.includes(one)),
+    incarnations.filter((one) => kept.includes(one)),
     `order: ${where}`,
   ).toEqual(step === 'rotate' && before.yielding ? [...kept.slice(1), kept[0]] : kept)
   for (const member of serving) {

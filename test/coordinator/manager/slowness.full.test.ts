@@ -119,11 +119,11 @@ describe('a tail that is 400 ms away', () => {
   }
   const at = (sites: string) => [...sites].map((site, i) => ({ ...server(`n${i + 1}`), site }))
 
-  test('stays if it is in another site, even if that site has been nearer', () => {
+  test('stays if it is in another site, even if that site used to be nearer', () => {
     expect(first({ servers: at('aab'), chain, health: away(1) })).toMatch(/^nothing/)
   })
 
-  test('goes if it is in the same site, or if its neighbour is much nearer', () => {
+  test('is demoted if it is in the same site, or if its neighbour is much nearer', () => {
     expect(first({ servers: at('aaa'), chain, health: away(400) })).toMatch(/demote: n1 n2 n3-/)
     const neighbour = health('n4', { n2: { roundTripMs: 80 } })
     expect(first({ servers: at('aabb'), chain, health: [...away(80), neighbour] })).toMatch(/n3-/)
@@ -147,7 +147,7 @@ describe('a tail that is 400 ms away', () => {
   })
 })
 
-/** What is wrong in a cluster. Servers are numbered from 0, delays are in milliseconds, time in seconds. */
+/** The faults of a cluster. Servers are numbered from 0, delays are in milliseconds, time in seconds. */
 interface Trouble {
   readonly guilty: readonly number[]
   readonly disk?: (server: number, second: number) => number

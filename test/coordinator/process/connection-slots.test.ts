@@ -83,7 +83,7 @@ test('unauthenticated clients that take all connection slots of an address do no
   await (await ensemble.connect(1)).close()
 })
 
-test('a process of the cluster gets what an unauthenticated client has locked', async () => {
+test('a process of the cluster can use a znode that an unauthenticated client has locked', async () => {
   const unauthenticated = coordinator({
     servers: ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`),
     auth: [{ scheme: 'digest', auth: 'eve:x' }],

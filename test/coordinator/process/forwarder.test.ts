@@ -40,7 +40,7 @@ const command = (connection: number, order: number, member = 1): ZnodeCommand =>
   op: { type: 'delete', path: '/x', version: -1 },
 })
 
-test('without a leader commands wait; none of them was sent, so none is lost', () => {
+test('commands wait while there is no leader, and none is lost', () => {
   const { subject, take } = forwarder()
   subject.forward(command(7, 1))
   subject.onRole(null, asTerm(1))

@@ -24,11 +24,11 @@ afterAll(() => ensemble.stop())
 async function ask(word: string | Uint8Array): Promise<string> {
   const { host, port } = ensemble.addressOf(1)
   const answer = await new Promise<string>((resolve) => {
-    const said: Buffer[] = []
+    const chunks: Buffer[] = []
     const socket = connect(port, host, () => socket.write(word))
-    socket.on('data', (chunk) => said.push(chunk))
+    socket.on('data', (chunk) => chunks.push(chunk))
     socket.on('error', () => {})
-    socket.on('close', () => resolve(Buffer.concat(said).toString('latin1')))
+    socket.on('close', () => resolve(Buffer.concat(chunks).toString('latin1')))
   })
   // Wait until the member notices that this connection has closed, because the next answer counts
   // connections.

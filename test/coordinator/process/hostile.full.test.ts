@@ -29,18 +29,18 @@ afterAll(() => ensemble.stop())
 /** Sends bytes and waits until the server closes the connection. Returns the server's answer. */
 function ask({ host, port }: Address, bytes: Uint8Array | string): Promise<string> {
   return new Promise((resolve) => {
-    const said: Buffer[] = []
+    const chunks: Buffer[] = []
     const socket = connect(port, host, () => socket.write(bytes))
-    socket.on('data', (chunk) => said.push(chunk))
+    socket.on('data', (chunk) => chunks.push(chunk))
     socket.on('error', () => {})
-    socket.on('close', () => resolve(Buffer.concat(said).toString('latin1')))
+    socket.on('close', () => resolve(Buffer.concat(chunks).toString('latin1')))
   })
 }
 
 const noise = (bytes: number, seed: number) =>
   Uint8Array.from({ length: bytes }, (_, n) => (Math.imul(n + seed, 2654435761) >>> 13) & 0xff)
 
-test('noise at the client port ends that connection and harms nobody', async () => {
+test('garbage at the client port closes only that connection', async () => {
   const before = ensemble.log.length
   const negative = Uint8Array.of(0x80, 0, 0, 0, 1, 2, 3)
   const tooLong = Uint8Array.of(0x7f, 0xff, 0xff, 0xff)
@@ -57,7 +57,7 @@ test('noise at the client port ends that connection and harms nobody', async () 
   expect(await client.get('/small')).toBe('fine')
 })
 
-test('noise at the peer port ends that connection and harms nobody', async () => {
+test('garbage at the peer port closes only that connection', async () => {
   const peer = ensemble.at(1).peerAddress
   expect(peer).not.toBeNull()
   for (let seed = 0; peer !== null && seed < 3; seed += 1)

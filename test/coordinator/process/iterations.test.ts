@@ -3,7 +3,7 @@ import { ClientConnection, type ClientSocket } from '../../../coordinator/zookee
 import { encodeFrame } from '../../../protocol/frame.ts'
 import { BufferMemoryLimit } from '../../../transport/buffer-memory-limit.ts'
 
-test('a client whose requests take long lets others have their turn, and then goes on in order', () => {
+test('a client with slow requests yields to others, and then continues in order', () => {
   let [nowMs, isPaused] = [0, false]
   const taken: number[] = []
   const later: (() => void)[] = []

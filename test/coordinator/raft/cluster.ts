@@ -104,7 +104,7 @@ export class Cluster {
   /** The digest of the state machine after each committed entry. */
   #digests: number[] = [0]
   #leaders = new Map<number, string>()
-  /** For each read, the highest index that was committed on any member when the read began. */
+  /** Maps each read to the highest index that was committed on any member when the read began. */
   #reads = new Map<string, number>()
   #serial = 0
   /** How much time passes between deliveries. More time causes more elections. */

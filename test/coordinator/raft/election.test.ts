@@ -86,7 +86,7 @@ describe('votes (Raft §5.2)', () => {
     expect(restarted.receive(C, voteRequest(1, 0, 0)).sent('vote-reply')[0]?.message.granted).toBe(false)
   })
 
-  test('a candidate counts its own vote only once it is durable: alone it leads after `durable`', () => {
+  test('a candidate counts its own vote only once it is durable, even as the only voter', () => {
     const alone = new Member({ voters: ['a'] })
     alone.tick(electionTicksMin)
     expect(alone.raft.role.type).toBe('candidate')

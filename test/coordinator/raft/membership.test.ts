@@ -114,7 +114,7 @@ describe('a change of membership (Raft thesis §4.1)', () => {
     expect(d.receive(A, request).sent('vote-reply')[0]?.message.granted).toBe(false)
   })
 
-  test('an entry that is overwritten takes its configuration with it', () => {
+  test('is undone if its entry is overwritten', () => {
     const dropped: LogEntry = {
       term: asTerm(1),
       index: asLogIndex(2),

@@ -84,7 +84,7 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
     expect(effects.of('read-refused').map(({ id }) => id)).toEqual([1, 2])
   })
 
-  test('a reply of a lower term that returns when we lead the higher one confirms nothing', () => {
+  test('a late reply from an earlier term confirms no read of the current term', () => {
     const follower = new Member({ self: 'b' })
     follow(follower, 5)
     const stale = {
@@ -125,7 +125,7 @@ describe('ReadIndex at a follower', () => {
     expect(member.receive(B, reply).of('read-ready')).toEqual([]) // a duplicate reply
   })
 
-  test('an ancient reply to an earlier incarnation of this process answers nothing', () => {
+  test('a reply to an earlier incarnation of this process is ignored', () => {
     const member = new Member(pending)
     follow(member, 1, 1)
     const [request] = read(member, 1).sent('read-index-request')

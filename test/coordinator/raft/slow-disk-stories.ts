@@ -46,7 +46,7 @@ export const SLOW_DISK_STORIES = {
     assert.equal(leader.raft.commit, 0)
   },
 
-  async 'a hung follower keeps no leader in office'() {
+  async 'a hung follower keeps no leader from stepping down'() {
     const { leader, pass } = begin(['a', 'b'], 'b')
     pass(7 * TIMEOUT_TICKS)
     assert.notEqual(leader.raft.role.type, 'leader')

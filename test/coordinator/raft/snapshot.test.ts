@@ -312,7 +312,7 @@ describe('restart', () => {
     })
   }
 
-  test('a gap between snapshot and log is a broken disk, not a short log', () => {
+  test('a gap between snapshot and log counts as corruption', () => {
     const disk = diskOf(2, [1, 1, 2, 2, 2])
     const gap = { ...disk, entries: disk.entries.slice(2) }
     expect(() => new Member({ disk: gap })).toThrow('LogMatching')

@@ -284,7 +284,7 @@ describe('multi', () => {
     expect(driver.stat('/a')).toBeUndefined()
   })
 
-  test('an empty one succeeds', () => {
+  test('succeeds if it is empty', () => {
     expect(openTree().write(multi())).toMatchObject({ err: 0, response: { type: 'multi', results: [] } })
   })
 })
@@ -389,7 +389,7 @@ describe('sessions', () => {
     expect(driver.stat('/')?.numChildren).toBe(4)
   })
 
-  test('a write that fails also counts', () => {
+  test('a failed write also uses up its order number', () => {
     const { driver, session, owner } = openTree()
     expect(driver.entry({ session, owner, order: 1, identities: null, op: remove('/none') }).err).toBe(
       ZK_ERRORS.NoNode,

@@ -41,7 +41,7 @@ describe('containers', () => {
     expect(expiredZnodePaths(driver.tree, born + UNUSED_CONTAINER_TTL_MS + 1, 10)).toEqual(['/c'])
   })
 
-  test('nobody reaps an ordinary znode', () => {
+  test('an ordinary znode is never deleted as an empty container', () => {
     const { driver, write } = openTree()
     write(create('/a'))
     expect(reap(driver, '/a').changes).toEqual([])

@@ -157,7 +157,7 @@ describe('order within a session (SessionFifo)', () => {
     ])
   })
 
-  test('what is behind a sync waits for it; a write is not even sent', () => {
+  test('requests behind a sync wait for it, and a write is not even sent', () => {
     const { member } = openMember()
     member.request(1, 1, sync)
     expect(member.request(1, 2, create('/a'))).toEqual([])
@@ -347,7 +347,7 @@ describe('the end of a session', () => {
       op: { type: 'expire-session' },
     }) as const
 
-  test('closeSession is answered, then the connection closed; what came behind it is not answered', () => {
+  test('closeSession is answered and closes the connection, and later requests get no answer', () => {
     const { member } = openMember()
     member.request(1, 1, create('/e', 1))
     member.request(1, 2, closeSession)

@@ -44,7 +44,7 @@ test('a new leader gives every session its full length', () => {
   expect(activity.expired(54_001)).toEqual([2n])
 })
 
-test('time that the leader stood still is not counted, and no session starts anew because of it', () => {
+test('a stall of the leader neither counts against sessions nor restarts their timeouts', () => {
   const activity = new SessionActivityTracker()
   activity.open(1n, 40_000, 0)
   activity.open(2n, 40_000, 29_000)

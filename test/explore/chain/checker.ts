@@ -25,7 +25,7 @@ export interface ClientHistoryState {
   /** The committed entries, in commit order. */
   readonly order: readonly Committed[]
   readonly writes: readonly WriteState[]
-  /** For each read, the lowest commit point that it may return, or -1 once the read has completed. */
+  /** The lowest commit point that each read may return, or -1 once the read has completed. */
   readonly reads: readonly number[]
   /**
    * The highest commit point that any client may have seen. A read that begins later must not return an older

@@ -150,7 +150,7 @@ describe('ownership', () => {
 })
 
 describe('families', () => {
-  test('decodeMessageBatch tells whose messages a payload holds', () => {
+  test('decodeMessageBatch reports which family of messages a payload holds', () => {
     const ack = {
       type: 'ack',
       epoch: 1,

@@ -211,7 +211,7 @@ describe('malformed packets', () => {
     expect(() => decodeRequest(packet.subarray(0, 7))).toThrow(JuteError)
   })
 
-  test('a kind that a multi may not hold spoils the whole request', () => {
+  test('an operation that is not allowed in a multi makes the whole request malformed', () => {
     const packet = encodeRequest(5, REQUESTS.multi)
     const changed = packet.slice(4)
     new DataView(changed.buffer).setInt32(8, 4) // the op code of getData

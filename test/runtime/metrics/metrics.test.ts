@@ -139,8 +139,8 @@ describe('/metrics', () => {
     const explained = readFileSync(join(DOCS, 'operating/METRICS.md'), 'utf8')
     const own = [...names].filter((name) => /^catenary_/.test(name) && !/_(bucket|sum|count)$/.test(name))
     expect(own.filter((name) => !explained.includes(`\`${name}\``))).toEqual([])
-    const told = explained.match(/`catenary_[a-z0-9_]+`/g) ?? []
-    expect(told.map((name) => name.slice(1, -1)).filter((name) => !names.has(name))).toEqual([])
+    const documented = explained.match(/`catenary_[a-z0-9_]+`/g) ?? []
+    expect(documented.map((name) => name.slice(1, -1)).filter((name) => !names.has(name))).toEqual([])
   })
 
   test('counts requests by operation and consistency, from their arrival to the end of the iteration that answered them', async () => {

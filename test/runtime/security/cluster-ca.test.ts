@@ -8,7 +8,7 @@ const caOf = (word: string, ca: string | null = null) =>
 const isSignedBy = (cert: unknown, { pem }: ClusterCa) =>
   new X509Certificate(String(cert)).verify(new X509Certificate(pem).publicKey)
 
-test('the secret alone decides about the key, and a certificate that came with it is kept if it is right', () => {
+test('the key of the CA depends only on the secret, and a matching certificate that came with it is kept', () => {
   const ca = caOf('one')
   expect(isSignedBy(caOf('one').issue('n1').cert, ca)).toBe(true)
   expect(isSignedBy(caOf('other').issue('n1').cert, ca)).toBe(false)

@@ -53,7 +53,7 @@ test('one wrong password counts once, however often it comes', async () => {
   await Promise.all(stale)
 })
 
-test('members and generated passwords pass an address that guesses', async () => {
+test('members and generated passwords can log in from an address that is limited for guessing', async () => {
   const check = await newLogins()
   await check('app', PASSWORDS.app)
   const guesses = Array.from({ length: 20 }, (_, i) => check('ann', `summer${i}`))

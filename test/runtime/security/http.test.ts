@@ -58,7 +58,7 @@ test('metrics need a user, and backups need an admin', async () => {
 })
 
 test('a malformed or wrong login gets 401, and too many logins get 429', async () => {
-  for (const said of [
+  for (const header of [
     '',
     'Basic',
     'Basic !',
@@ -66,7 +66,7 @@ test('a malformed or wrong login gets 401, and too many logins get 429', async (
     'Bearer x',
     buildBasicAuthHeader({ user: 'ann', password: '' }),
   ])
-    expect((await ask('/status', said)).status, said).toBe(401)
+    expect((await ask('/status', header)).status, header).toBe(401)
   const busy = await ask('/status', buildBasicAuthHeader({ user: 'ann', password: 'many' }))
   expect(busy.status).toBe(429)
   expect(busy.headers.get('retry-after')).toBe('1')

@@ -24,8 +24,8 @@ const OPTIONS = {
 
 let ensemble: Ensemble
 let servers: string[]
-const said: string[] = []
-const note = (...words: unknown[]) => void said.push(String(words.at(-1)))
+const logLines: string[] = []
+const note = (...words: unknown[]) => void logLines.push(String(words.at(-1)))
 const logger: Logger = { debug: () => {}, info: () => {}, warn: note, error: note }
 const silent: Logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
 const sessions: CoordinatorClient[] = []
@@ -63,7 +63,7 @@ describe('the tree of a cluster with a secret', () => {
 
     const access = deriveZnodeAuthAndAcl(SECRET)
     const manager = startManager({ coordinator: servers, name: 'closed', options: OPTIONS, logger, access })
-    await eventually('a word about it', () => said.some((line) => /were open to others/.test(line)))
+    await eventually('a word about it', () => logLines.some((line) => /were open to others/.test(line)))
     for (const path of ['/catenary', '/catenary/cluster', '/catenary/chains/c0/synced']) {
       expect(await codeOf(unauthenticated.getData(path)), path).toBe('NO_AUTH')
       expect(await codeOf(unauthenticated.setData(path, 'x')), path).toBe('NO_AUTH')
@@ -100,11 +100,11 @@ describe('the tree of a cluster with a secret', () => {
     for (const path of ['/', '/zookeeper/quota']) await unauthenticated.setAcl(path, READ_ONLY)
     expect(await codeOf(operator.create('/catenary/more', null))).toBe('QUOTA_EXCEEDED')
 
-    said.length = 0
+    logLines.length = 0
     const access = deriveZnodeAuthAndAcl(SECRET)
     const manager = startManager({ coordinator: servers, name: 'limited', options: OPTIONS, logger, access })
     await eventually('it leads', () => manager.status().leads)
-    expect(said.some((line) => /had set a quota on \/catenary/.test(line))).toBe(true)
+    expect(logLines.some((line) => /had set a quota on \/catenary/.test(line))).toBe(true)
     await manager.stop()
     const administrator = session({ auth: [{ scheme: 'digest', auth: 'super:test' }] })
     for (const [i, path] of ['/', '/zookeeper/quota'].entries())
@@ -114,7 +114,7 @@ describe('the tree of a cluster with a secret', () => {
 
   test('a new secret takes the tree over if the former one is given too', async () => {
     const next = { coordinatorPassword: 'from-the-next' }
-    said.length = 0
+    logLines.length = 0
     const manager = startManager({
       coordinator: servers,
       name: 'next',
@@ -122,9 +122,12 @@ describe('the tree of a cluster with a secret', () => {
       logger,
       access: deriveZnodeAuthAndAcl(next, SECRET),
     })
-    await eventually('a word about it', () => said.some((line) => /were open to others/.test(line)))
+    await eventually('a word about it', () => logLines.some((line) => /were open to others/.test(line)))
     await manager.stop()
-    const [old, heir] = [session(deriveZnodeAuthAndAcl(SECRET)), session(deriveZnodeAuthAndAcl(next, SECRET))]
+    const [old, withNewSecret] = [
+      session(deriveZnodeAuthAndAcl(SECRET)),
+      session(deriveZnodeAuthAndAcl(next, SECRET)),
+    ]
     expect(await codeOf(old.getData('/catenary/cluster'))).toBe('NO_AUTH')
     const back = startManager({
       coordinator: servers,
@@ -137,18 +140,18 @@ describe('the tree of a cluster with a secret', () => {
       'the tree is back',
       async () => (await codeOf(old.getData('/catenary/users'))) === 'done',
     )
-    expect((await heir.getAcl('/catenary')).acl).toHaveLength(1)
+    expect((await withNewSecret.getAcl('/catenary')).acl).toHaveLength(1)
     await back.stop()
   })
 
   test('a manager without the secret, or with another, says so', async () => {
-    said.length = 0
+    logLines.length = 0
     const manager = startManager({ coordinator: servers, name: 'late', options: OPTIONS, logger })
-    await eventually('a word about it', () => said.some((line) => /start this manager with/.test(line)))
+    await eventually('a word about it', () => logLines.some((line) => /start this manager with/.test(line)))
     await manager.stop()
   })
 
-  test('users are followed, from one session to the next', async () => {
+  test('changes of users are still seen after a new session', async () => {
     const znode = { grants: [], record: await newPasswordRecord('x', 4096) }
     const operator = session(deriveZnodeAuthAndAcl(SECRET))
     const users = new ClusterUserCache(logger)
@@ -161,7 +164,7 @@ describe('the tree of a cluster with a secret', () => {
     await eventually('ann', () => users.find('ann'))
     await operator.create('/catenary/users/bob', 'garbage')
     await eventually('a word about bob', () =>
-      said.some((line) => /users\/bob is not a valid user record/.test(line)),
+      logLines.some((line) => /users\/bob is not a valid user record/.test(line)),
     )
     await first.close()
     expect(users.find('ann')).not.toBe(null) // without a session, the last known users remain

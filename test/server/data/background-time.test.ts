@@ -22,7 +22,7 @@ const unexpected = (error: unknown) => {
 test('chains whose steps are slow make one in an iteration, one chain after another', async () => {
   const environment = environmentWithoutDisk(unexpected)
   let nowMs = 1000
-  /** For each iteration of the event loop, the chains that did a step of background work in it. */
+  /** The chains that did a step of background work, in each iteration of the event loop. */
   const steps: string[][] = [[]]
   const server = new DataServer(
     {

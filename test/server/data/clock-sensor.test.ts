@@ -74,7 +74,7 @@ test('a server that wakes up alone does not keep the time from before', () => {
   expect(server.usedError()).toBe(3_600_000)
 })
 
-test('a clock near the limit does not change sides', () => {
+test('the verdict on a clock near the limit does not flap', () => {
   const server = start()
   const isWrongAtOffset = (ms: number) => {
     server.hear([ms, -100], [ms, -100])

@@ -70,7 +70,7 @@ test('a configuration with a changed digit is not remembered', async () => {
   expect(new SavedClusterState(nodeStorage, directory).configurations).toEqual([])
 })
 
-test('what cannot be read is not remembered, and is learnt anew', async () => {
+test('unreadable saved state is ignored, and is learned again', async () => {
   await new Promise<void>((stored) =>
     new SavedClusterState(nodeStorage, directory).learn(config('c0', 4), stored),
   )

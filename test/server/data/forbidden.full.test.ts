@@ -93,7 +93,7 @@ test('a hash or a script needs the role over its keys', async () => {
   await expect(undeclared('HLEN', 'orders/h')).rejects.toThrow("can't access")
 })
 
-test('a watch that waits tells nothing more once its grant has been taken away', async () => {
+test('a waiting watch shows no more changes once its grant is revoked', async () => {
   const operator = await connected(clusterMemberCredentials(secret))
   const bob = await connected({ user: 'bob', password })
   const changes = bob.watch('orders/')[Symbol.asyncIterator]()

@@ -13,7 +13,7 @@ import { CRAQ } from '../../support/protocols.ts'
 
 const MIB = 1024 * 1024
 
-test('a server without room refuses a chain, says so, and is no spare; with room it takes the next one', async () => {
+test('a server without disk space refuses a chain and is not a spare, and takes the next chain once it has space', async () => {
   const path = mkdtempSync(join(tmpdir(), 'catenary-full-'))
   const data = openDataDirectory({ path, kind: 'server', id: 'n4' })
   const incarnation = data.nextIncarnation()

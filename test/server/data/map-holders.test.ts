@@ -31,7 +31,7 @@ test('a client that has asked lately gets the map when a chain has another head'
   let nowMs = 0
   const view = new ClusterView(REPLICATION_PROTOCOLS.craq, '')
   const holders = new ClusterMapSubscribers(view, { toClient: (client) => sent.push(client) }, () => nowMs)
-  const toldOf = (epoch: number, ...servers: string[]) => {
+  const notifiedAfter = (epoch: number, ...servers: string[]) => {
     sent.length = 0
     view.learnConfig(fakeChain({ chain: 'c0', servers, epoch }))
     holders.sendNews()
@@ -40,9 +40,9 @@ test('a client that has asked lately gets the map when a chain has another head'
   holders.answer('idle', 1)
   nowMs = 5_000
   holders.answer('waiting', 1)
-  expect(toldOf(1, 'n1', 'n2', 'n3')).toEqual([])
-  expect(toldOf(2, 'n1', 'n3')).toEqual([])
-  expect(toldOf(3, 'n3')).toEqual(['waiting'])
+  expect(notifiedAfter(1, 'n1', 'n2', 'n3')).toEqual([])
+  expect(notifiedAfter(2, 'n1', 'n3')).toEqual([])
+  expect(notifiedAfter(3, 'n3')).toEqual(['waiting'])
 })
 
 test('the map leaves a server out once another one has registered at its address', () => {

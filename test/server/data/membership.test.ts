@@ -21,9 +21,9 @@ useCountedTime()
  * the server is fake.
  */
 function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
-  const said: string[] = []
+  const logLines: string[] = []
   const bugs: unknown[] = []
-  const note = (...words: unknown[]) => void said.push(String(words.at(-1)))
+  const note = (...words: unknown[]) => void logLines.push(String(words.at(-1)))
   const logger: Logger = { debug: () => {}, info: () => {}, warn: note, error: note }
   let leases = 0
   const savedState: { options: ClusterOptions | null; learnOptions(options: ClusterOptions): void } = {
@@ -71,7 +71,7 @@ function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
     membership.noteReader(false)
     return leases
   }
-  return { membership, said, bugs, savedState, leases: leasesOfReader }
+  return { membership, logLines, bugs, savedState, leases: leasesOfReader }
 }
 
 test('a server whose registration the coordinators refuse says so, and registers once they take it', async () => {
@@ -85,9 +85,12 @@ test('a server whose registration the coordinators refuse says so, and registers
   await client.create(`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;countHardLimit=4')
   await client.create(`${quota}/zookeeper_stats`, null)
 
-  const { membership, said, bugs, leases } = memberOf(servers, 2000)
+  const { membership, logLines, bugs, leases } = memberOf(servers, 2000)
   membership.start(asIncarnation(1))
-  await eventually('it says why', () => bugs.length > 0 || said.some((line) => /QuotaExceeded/.test(line)))
+  await eventually(
+    'it says why',
+    () => bugs.length > 0 || logLines.some((line) => /QuotaExceeded/.test(line)),
+  )
   expect(bugs).toEqual([])
   await client.delete(`${quota}/zookeeper_limits`)
   await eventually('it has registered', async () => (await client.exists('/catenary/servers/n1')) !== null)

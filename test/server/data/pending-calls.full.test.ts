@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { PendingReplicaRequests } from '../../../server/data/clients/pending-calls.ts'
 
-describe('requests on their way', () => {
+describe('pending requests', () => {
   test('each is taken once, in any order, also when very many wait', () => {
     const pending = new PendingReplicaRequests()
     const requests = Array.from({ length: 20_000 }, (_, call) => pending.add('client', call))

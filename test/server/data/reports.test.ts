@@ -9,7 +9,7 @@ import { Ensemble } from '../../coordinator/process/ensemble.ts'
 const [chain, server] = [asChainId('c0'), asServerId('n1')]
 const PATH = replicaReportPath(chain, server)
 
-test('a report takes one request, and ends in a znode of its own session whatever was there', async () => {
+test('a report takes one request, and replaces a znode that is missing or belongs to another session', async () => {
   const ensemble = await Ensemble.start(1)
   const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
   const [client, other] = [coordinator({ servers }), coordinator({ servers })]

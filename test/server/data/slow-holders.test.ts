@@ -115,7 +115,7 @@ test('a client that was paused once keeps its cache', async () => {
   expect(gets('ann', 'paused')).toBe('granted')
 })
 
-test('a connection that never returns holds up writes for a tenth of the time, and only it is punished', async () => {
+test('a connection that never returns its delegations delays writes for a tenth of the time, and only it loses its cache', async () => {
   const { gets, holdUp, warnings } = await startServer()
   expect(holdUp(100, () => 'deaf')).toBeLessThanOrEqual(12)
   expect(gets('ann', 'deaf')).toBe('late-connection')
@@ -161,7 +161,7 @@ test('a user who holds up writes with ever new connections is stopped and report
   expect(holdUp(600, (second) => `newer ${second}`)).toBeLessThanOrEqual(70)
 })
 
-test('connections that were opened in advance do not help that user', async () => {
+test('a user who holds up writes gains nothing from connections that were opened in advance', async () => {
   const { gets, holdUp } = await startServer()
   for (let n = 0; n < 1000; n++) gets('ann', `spare ${n}`)
   const clientOf = (second: number) => {

@@ -61,7 +61,7 @@ test('a server that cannot read its predecessor says of which chain and which en
   expect(server.status().replicas[0]?.unreadable?.text).toMatch(/of n0/)
 })
 
-test('the log gives back all that can be read, and says what cannot', () => {
+test('the log returns all readable entries, and reports the others', () => {
   const payload = Buffer.concat([
     Buffer.from([2]),
     Buffer.from('c0'),

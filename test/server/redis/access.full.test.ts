@@ -199,7 +199,7 @@ describe('roles over prefixes', () => {
     eve.close()
   })
 
-  test('cursors of SCAN tell neither how many other keys there are, nor where others are', async () => {
+  test('cursors of SCAN reveal neither the number of other keys, nor the positions of other scans', async () => {
     const [admin, eve] = await Promise.all([openAs('bob'), openAs('eve')])
     for (const key of ['a', 'eve/1', 'eve/2', 'f', 'o', 'public/1', 'z']) await admin.ask('SET', key, 'v')
     const own = (await eve.ask('KEYS', '*')).match(/\r\n[^$*]/g)?.length ?? 0

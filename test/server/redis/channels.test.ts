@@ -123,21 +123,21 @@ describe('messages of scripts', () => {
   test('leave when the script has committed', async () => {
     const [listener, driver] = await Promise.all([open(), open()])
     await listener.ask('PSUBSCRIBE', 'to*')
-    const told = async () => words(await listener.reply()).at(-1)
+    const nextMessage = async () => words(await listener.reply()).at(-1)
     expect(await driver.ask('EVAL', TELL, '1', 'k', 'with a key')).toBe(':0\r\n')
-    expect(await told()).toBe('with a key')
+    expect(await nextMessage()).toBe('with a key')
     expect(await driver.ask('EVAL', "redis.call('PUBLISH', 'told', 'without') return 1", '0')).toBe(':1\r\n')
-    expect(await told()).toBe('without')
+    expect(await nextMessage()).toBe('without')
     // The effects of a script before an error are kept, as in Redis.
     expect(await driver.ask('EVAL', `${TELL.replace('return', '')} error('x')`, '1', 'k', 'first')).toMatch(
       /^-/,
     )
-    expect(await told()).toBe('first')
+    expect(await nextMessage()).toBe('first')
     await driver.ask('MULTI')
     await driver.ask('EVAL', TELL, '1', 'k', 'one')
     await driver.ask('EVAL', TELL, '1', 'k', 'two')
     expect(await driver.ask('EXEC')).toBe('*2\r\n:0\r\n:0\r\n')
-    expect([await told(), await told()]).toEqual(['one', 'two'])
+    expect([await nextMessage(), await nextMessage()]).toEqual(['one', 'two'])
     for (const wire of [listener, driver]) wire.close()
   })
 

@@ -272,7 +272,7 @@ describe('payloads', () => {
     await expect(listener.restore('bomb', 0, sealed(empty))).rejects.toThrow('ERR Bad data format')
   })
 
-  test('what cannot be stored here is named', async () => {
+  test('a payload that cannot be stored here is refused with the reason', async () => {
     await redis.xadd('stream', '*', 'a', 'b')
     const restored = listener.restore('stream', 0, await dumpOf(redis, 'stream'))
     await expect(restored).rejects.toThrow('ERR this store has no streams')

@@ -8,7 +8,7 @@ const LIMITS = { evaluatedBytesMax: 10_000, loadedBytesMax: 10_000 }
 const script = (number: number) => `return ${number}`.padEnd(744)
 const hashOf = (source: string) => sha1(Buffer.from(source))
 
-test('EVAL evicts what came with EVAL, and never what was loaded', () => {
+test('EVAL evicts only scripts that came with EVAL, and never loaded ones', () => {
   const scripts = new ScriptCacheAndInterpreter(LIMITS)
   scripts.remember(script(0))
   const hashes = [scripts.keep(script(0), 'ann'), scripts.keep(script(1), 'ann')]

@@ -151,7 +151,7 @@ describe('pipelines', () => {
     })
   })
 
-  test('MOVED comes in its place, and does not keep the writes behind it waiting', async () => {
+  test('MOVED keeps its position among the replies, and does not delay later writes', async () => {
     const { routeFor } = RedisListenerCore.prototype
     const listener = vi.spyOn(RedisListenerCore.prototype, 'routeFor')
     listener.mockImplementation(function (this: RedisListenerCore, connection, command, keys) {

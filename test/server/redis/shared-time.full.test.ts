@@ -81,7 +81,7 @@ test('a refused SUBSCRIBE subscribes to nothing', async () => {
 function subscribers(count: number) {
   const { scheduler, clock, iterate } = handScheduler()
   const channels = loneBroker(scheduler)
-  const [told, gone]: [string[], string[]] = [[], []]
+  const [delivered, gone]: [string[], string[]] = [[], []]
   for (const _ of numbers(count)) {
     const client: Partial<RedisClientState> = {
       subscriptions: { channels: new Set(), patterns: new Set(), shardChannels: new Set() },
@@ -89,7 +89,7 @@ function subscribers(count: number) {
       say: (write) => {
         const reply = new ReplyWriter(256)
         write(reply)
-        told.push(Buffer.from(reply.written).toString().slice(-5, -2))
+        delivered.push(Buffer.from(reply.written).toString().slice(-5, -2))
         clock.ms++
       },
     }
@@ -97,16 +97,16 @@ function subscribers(count: number) {
   }
   const hear = (payload: Uint8Array) =>
     channels.onMessage(encodePubSubMessageForServers('channels', 'news', payload))
-  return { channels, hear, iterate, told, gone }
+  return { channels, hear, iterate, delivered, gone }
 }
 
 test('messages of other servers reach many subscribers in several iterations, in their order', () => {
-  const { hear, iterate, told } = subscribers(100)
+  const { hear, iterate, delivered } = subscribers(100)
   for (const word of ['one', 'two']) hear(Buffer.from(word))
   iterate()
-  expect(told).toHaveLength(15)
+  expect(delivered).toHaveLength(15)
   for (const _ of numbers(20)) iterate()
-  expect(told).toEqual([...Array(100).fill('one'), ...Array(100).fill('two')])
+  expect(delivered).toEqual([...Array(100).fill('one'), ...Array(100).fill('two')])
 })
 
 test('subscribers are disconnected if messages for them have to be dropped', () => {

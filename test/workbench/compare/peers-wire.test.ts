@@ -58,37 +58,39 @@ const update = (key: string, value: string) => ({ type: 'update', key, value: by
 
 describe('redis', () => {
   test('replies that arrive in chunks are matched in order', () => {
-    const it = world((connection) => new RedisDriver(connection, 0))
-    it.feed(Buffer.from('+PONG\r\n'))
-    expect(it.isReady()).toBe(true)
-    it.submit(read('a'))
-    it.submit(update('b', 'x\r\ny'))
-    it.submit(read('c'))
-    it.submit(read('d'))
-    expect(it.written().toString()).toBe(
+    const harness = world((connection) => new RedisDriver(connection, 0))
+    harness.feed(Buffer.from('+PONG\r\n'))
+    expect(harness.isReady()).toBe(true)
+    harness.submit(read('a'))
+    harness.submit(update('b', 'x\r\ny'))
+    harness.submit(read('c'))
+    harness.submit(read('d'))
+    expect(harness.written().toString()).toBe(
       '*2\r\n$3\r\nGET\r\n$1\r\na\r\n*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$4\r\nx\r\ny\r\n*2\r\n$3\r\nGET\r\n$1\r\nc\r\n*2\r\n$3\r\nGET\r\n$1\r\nd\r\n',
     )
-    it.feed(Buffer.from('$5\r\n1\r\n23\r\n+OK\r\n$-1\r\n-LOADING the data\r\n'))
-    expect(it.answers).toEqual(['0: done', '1: done', '2: done', '3: LOADING the data'])
+    harness.feed(Buffer.from('$5\r\n1\r\n23\r\n+OK\r\n$-1\r\n-LOADING the data\r\n'))
+    expect(harness.answers).toEqual(['0: done', '1: done', '2: done', '3: LOADING the data'])
   })
 
   test('the writes of one iteration count once their WAITAOF has told of every server', () => {
-    const it = world((connection) => new RedisDriver(connection, 2))
-    it.feed(Buffer.from('+PONG\r\n'))
+    const harness = world((connection) => new RedisDriver(connection, 2))
+    harness.feed(Buffer.from('+PONG\r\n'))
     for (const values of [['1', '2'], ['3'], ['4'], []]) {
-      for (const value of values) it.submit(update('a', value))
-      it.driver.onFlush?.()
+      for (const value of values) harness.submit(update('a', value))
+      harness.driver.onFlush?.()
     }
-    const commands = it
+    const commands = harness
       .written()
       .toString()
       .match(/[A-Z]+/g)
     expect(commands?.join(' ')).toBe('SET SET WAIT WAITAOF SET WAIT WAITAOF SET WAIT WAITAOF')
-    it.feed(Buffer.from('+OK\r\n+OK\r\n:2\r\n'))
-    expect(it.answers).toEqual([])
-    it.feed(Buffer.from('*2\r\n:1\r\n:2\r\n+OK\r\n:2\r\n*2\r\n:1\r\n:1\r\n+OK\r\n:2\r\n*2\r\n:0\r\n:2\r\n'))
+    harness.feed(Buffer.from('+OK\r\n+OK\r\n:2\r\n'))
+    expect(harness.answers).toEqual([])
+    harness.feed(
+      Buffer.from('*2\r\n:1\r\n:2\r\n+OK\r\n:2\r\n*2\r\n:1\r\n:1\r\n+OK\r\n:2\r\n*2\r\n:0\r\n:2\r\n'),
+    )
     const failed = 'WAITAOF: 2 of 3 servers have synced'
-    expect(it.answers).toEqual(['0: done', '1: done', `2: ${failed}`, `3: ${failed}`])
+    expect(harness.answers).toEqual(['0: done', '1: done', `2: ${failed}`, `3: ${failed}`])
   })
 })
 
@@ -96,23 +98,23 @@ describe('jetstream', () => {
   const make = () => world((connection) => new JetStreamDriver(connection, { bucket: 'b', inbox: '_B.x' }))
 
   test('answers are matched by their subject, whatever their order', () => {
-    const it = make()
-    it.feed(Buffer.from('INFO {}\r\nPONG\r\n'))
-    expect(it.isReady()).toBe(true)
-    it.submit(read('a'))
-    it.submit(update('a', 'v'))
-    it.submit(read('none'))
-    it.submit(update('a', 'w'))
-    expect(it.written().toString()).toContain(
+    const harness = make()
+    harness.feed(Buffer.from('INFO {}\r\nPONG\r\n'))
+    expect(harness.isReady()).toBe(true)
+    harness.submit(read('a'))
+    harness.submit(update('a', 'v'))
+    harness.submit(read('none'))
+    harness.submit(update('a', 'w'))
+    expect(harness.written().toString()).toContain(
       'PUB $JS.API.DIRECT.GET.KV_b.$KV.b.a _B.x.0 0\r\n\r\nPUB $KV.b.a _B.x.1 1\r\nv\r\n',
     )
-    it.feed(Buffer.from('MSG _B.x.1 1 24\r\n{"stream":"KV_b","seq":1\r\n'))
-    it.feed(Buffer.from('HMSG _B.x.0 1 20 25\r\nNATS/1.0\r\nNats-A\r\n\r\nh\r\nlo\r\n'))
-    it.feed(Buffer.from('HMSG _B.x.2 1 32 32\r\nNATS/1.0 404 Message Not Found\r\n\r\n\r\n'))
-    it.feed(Buffer.from('MSG _B.x.3 1 15\r\n{"error":"full"\r\n'))
-    expect(it.answers).toEqual(['1: done', '0: done', '2: done', '3: {"error":"full"'])
-    it.feed(Buffer.from('PING\r\n'))
-    expect(it.written().toString()).toBe('PONG\r\n')
+    harness.feed(Buffer.from('MSG _B.x.1 1 24\r\n{"stream":"KV_b","seq":1\r\n'))
+    harness.feed(Buffer.from('HMSG _B.x.0 1 20 25\r\nNATS/1.0\r\nNats-A\r\n\r\nh\r\nlo\r\n'))
+    harness.feed(Buffer.from('HMSG _B.x.2 1 32 32\r\nNATS/1.0 404 Message Not Found\r\n\r\n\r\n'))
+    harness.feed(Buffer.from('MSG _B.x.3 1 15\r\n{"error":"full"\r\n'))
+    expect(harness.answers).toEqual(['1: done', '0: done', '2: done', '3: {"error":"full"'])
+    harness.feed(Buffer.from('PING\r\n'))
+    expect(harness.written().toString()).toBe('PONG\r\n')
   })
 })
 
@@ -170,15 +172,15 @@ describe('etcd', () => {
     return found
   }
 
-  test('an answer is a stream that ends after data; one without is an error', () => {
-    const it = make()
-    it.feed(settings())
-    expect(it.isReady()).toBe(true)
-    it.submit(read('a'))
-    it.submit(read('a'))
-    it.submit(read('a'))
-    it.feed(Buffer.concat([...answer(3), frame(1, 5, 1, [0x88]), frame(3, 0, 5, [0, 0, 0, 7])]))
-    expect(it.answers).toEqual([
+  test('a stream that ends after data is an answer, and one that ends without data is an error', () => {
+    const harness = make()
+    harness.feed(settings())
+    expect(harness.isReady()).toBe(true)
+    harness.submit(read('a'))
+    harness.submit(read('a'))
+    harness.submit(read('a'))
+    harness.feed(Buffer.concat([...answer(3), frame(1, 5, 1, [0x88]), frame(3, 0, 5, [0, 0, 0, 7])]))
+    expect(harness.answers).toEqual([
       '1: done',
       '0: h:1 refused: see its log',
       '2: h:1 reset the stream with code 7',
@@ -186,15 +188,15 @@ describe('etcd', () => {
   })
 
   test('a value beyond the window waits for it, in frames of the allowed size', () => {
-    const it = make()
-    it.feed(settings([4, 20_000]))
-    it.written()
-    it.submit(update('a', 'x'.repeat(30_000)))
-    const first = frames(it.written())
+    const harness = make()
+    harness.feed(settings([4, 20_000]))
+    harness.written()
+    harness.submit(update('a', 'x'.repeat(30_000)))
+    const first = frames(harness.written())
     expect(first.map(([type]) => type)).toEqual([1, 0, 0])
     expect(first.slice(1).map(([, , length]) => length)).toEqual([16_384, 20_000 - 16_384])
-    it.feed(frame(8, 0, 1, [0, 1, 0, 0]))
-    const rest = frames(it.written())
+    harness.feed(frame(8, 0, 1, [0, 1, 0, 0]))
+    const rest = frames(harness.written())
     expect(rest.map(([type, stream]) => [type, stream])).toEqual([[0, 1]])
     expect(rest[0]?.[2]).toBe(5 + 3 + 4 + 30_000 - 20_000)
   })
@@ -210,24 +212,24 @@ describe('zookeeper', () => {
   const reply = (xid: number, err = 0) => packet(xid, 0, 9, err)
 
   test('a sync and its read count as one operation, and an insert overwrites an existing znode', () => {
-    const it = world((connection) => new ZooKeeperDriver(connection, true))
-    it.feed(packet(0, 30_000, 0, 1, 0))
-    it.feed(reply(0, -110))
-    expect(it.isReady()).toBe(true)
-    it.submit(read('a'))
-    it.submit({ type: 'insert', key: 'b', value: bytes('v') })
-    it.feed(reply(0)) // this answers the sync
-    expect(it.answers).toEqual([])
-    it.feed(packet(1, 0, 9, 0, 1, 0x61000000)) // the reply to the read, with the one-byte value "a"
-    expect(it.answers).toEqual(['0: done'])
-    it.written()
-    it.feed(reply(2, -110))
-    expect(it.answers).toEqual(['0: done'])
-    expect(it.written().readInt32BE(8)).toBe(5) // the op code of setData
-    it.feed(reply(-2))
-    it.feed(reply(2))
-    expect(it.answers).toEqual(['0: done', '1: done'])
-    expect(() => it.feed(reply(0, -4))).toThrow('sync: error -4')
+    const harness = world((connection) => new ZooKeeperDriver(connection, true))
+    harness.feed(packet(0, 30_000, 0, 1, 0))
+    harness.feed(reply(0, -110))
+    expect(harness.isReady()).toBe(true)
+    harness.submit(read('a'))
+    harness.submit({ type: 'insert', key: 'b', value: bytes('v') })
+    harness.feed(reply(0)) // this answers the sync
+    expect(harness.answers).toEqual([])
+    harness.feed(packet(1, 0, 9, 0, 1, 0x61000000)) // the reply to the read, with the one-byte value "a"
+    expect(harness.answers).toEqual(['0: done'])
+    harness.written()
+    harness.feed(reply(2, -110))
+    expect(harness.answers).toEqual(['0: done'])
+    expect(harness.written().readInt32BE(8)).toBe(5) // the op code of setData
+    harness.feed(reply(-2))
+    harness.feed(reply(2))
+    expect(harness.answers).toEqual(['0: done', '1: done'])
+    expect(() => harness.feed(reply(0, -4))).toThrow('sync: error -4')
   })
 })
 

@@ -56,7 +56,7 @@ function node(w: ReturnType<typeof world>, name: string) {
 }
 
 describe('time', () => {
-  test('events happen in the order of time, those of one moment in the order of planning', async () => {
+  test('events run in order of time, and simultaneous ones in the order in which they were scheduled', async () => {
     const { scheduler } = world()
     const seen: string[] = []
     scheduler.at(20, () => seen.push('c'))
@@ -104,15 +104,15 @@ describe('time', () => {
 describe('iterations', () => {
   test('an iteration gathers what arrives at about the same moment', async () => {
     const { scheduler, make } = world(20)
-    const it = make('it')
+    const subject = make('it')
     const seen: string[] = []
     const end = () => seen.push(`end at ${scheduler.nowUs}`)
-    it.start(() => {})
+    subject.start(() => {})
     for (const atUs of [100, 110, 200])
       scheduler.at(atUs, () =>
-        it.run(() => {
+        subject.run(() => {
           seen.push(`event at ${scheduler.nowUs}`)
-          it.atIterationEnd(end)
+          subject.atIterationEnd(end)
         }),
       )
     await scheduler.runUntil(1_000)
@@ -121,20 +121,20 @@ describe('iterations', () => {
 
   test('without batching, each event is an iteration of its own, and schedules no further event', async () => {
     const { scheduler, make } = world(0)
-    const it = make('it')
+    const subject = make('it')
     const seen: string[] = []
     const second = () => seen.push('second end')
     const first = () => {
       seen.push('first end')
-      it.atIterationEnd(second)
-      it.atIterationEnd(second)
+      subject.atIterationEnd(second)
+      subject.atIterationEnd(second)
     }
-    it.start(() => {})
+    subject.start(() => {})
     const before = scheduler.count
     scheduler.at(100, () =>
-      it.run(() => {
-        it.atIterationEnd(first)
-        it.atIterationEnd(first)
+      subject.run(() => {
+        subject.atIterationEnd(first)
+        subject.atIterationEnd(first)
         seen.push('event')
       }),
     )
@@ -145,16 +145,16 @@ describe('iterations', () => {
 
   test('no iteration outlives its process, and none goes on for ever', async () => {
     const { scheduler, make, bugs } = world(0)
-    const it = make('it')
+    const subject = make('it')
     const seen: string[] = []
-    it.start(() => {
-      it.atIterationEnd(() => it.crash())
-      it.atIterationEnd(() => seen.push('after the end'))
+    subject.start(() => {
+      subject.atIterationEnd(() => subject.crash())
+      subject.atIterationEnd(() => seen.push('after the end'))
     })
-    expect(it.alive).toBe(false)
+    expect(subject.alive).toBe(false)
     expect(seen).toEqual([])
-    const again = () => it.atIterationEnd(again)
-    it.start(again)
+    const again = () => subject.atIterationEnd(again)
+    subject.start(again)
     await scheduler.runUntil(1_000)
     expect(bugs.map(String)).toEqual(['Error: it: 20000 iterations, and no end to them'])
   })
@@ -163,14 +163,14 @@ describe('iterations', () => {
 describe('processes', () => {
   test('a crash ends what the incarnation had planned', async () => {
     const { scheduler, make } = world()
-    const it = make('it')
+    const subject = make('it')
     const seen: string[] = []
-    it.start(() => it.timers.every(1, () => seen.push('tick')))
-    scheduler.at(3_500, () => it.crash())
+    subject.start(() => subject.timers.every(1, () => seen.push('tick')))
+    scheduler.at(3_500, () => subject.crash())
     await scheduler.runUntil(10_000)
     expect(seen).toHaveLength(3)
-    it.start(() => seen.push('again'))
-    expect(it.incarnation).toBe(2)
+    subject.start(() => seen.push('again'))
+    expect(subject.incarnation).toBe(2)
   })
 
   test('a pause holds everything back while the clock runs on', async () => {
@@ -202,14 +202,14 @@ describe('processes', () => {
 
   test('an exception ends the process, and is reported', async () => {
     const { scheduler, make, bugs } = world()
-    const it = make('it')
-    it.start(() =>
-      it.timers.after(1, () => {
+    const subject = make('it')
+    subject.start(() =>
+      subject.timers.after(1, () => {
         throw new Error('broken')
       }),
     )
     await scheduler.runUntil(2_000)
-    expect(it.alive).toBe(false)
+    expect(subject.alive).toBe(false)
     expect(bugs).toEqual([new Error('broken')])
   })
 })

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { Ensemble } from './ensemble.ts'
 
 export const LEADER_STORIES: Readonly<Record<string, () => Promise<void>>> = {
-  'a leader with too little CPU time hands its office over': async () => {
+  'a leader with too little CPU time transfers its leadership': async () => {
     const ensemble = new Ensemble(1)
     const leader = await ensemble.elected()
     // Its heartbeats are just frequent enough to prevent an election.

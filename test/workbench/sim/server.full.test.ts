@@ -71,7 +71,7 @@ describe('a chain of simulated servers', () => {
     await crashes(4, { codec: true })
   })
 
-  test('a client that crashes leaves its operations open, and comes back as another', async () => {
+  test('a client that crashes leaves its operations open, and restarts under a new identity', async () => {
     const cluster = await begun(5, { clients: 2, thinkMs: [0, 1] })
     for (let i = 0; i < 20; i++) {
       await cluster.seconds(0.2)
@@ -125,7 +125,7 @@ describe('a chain of simulated servers', () => {
     await expectWell(cluster)
   })
 
-  test('lets a server that is stopped in good order leave at once', async () => {
+  test('lets a server that is stopped cleanly leave at once', async () => {
     const cluster = await begun(9)
     cluster.server('n1').stop()
     expect(await cluster.until(() => cluster.members().length === 2, 1)).toBe(true)

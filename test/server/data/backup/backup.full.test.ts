@@ -156,7 +156,7 @@ afterAll(async () => {
   rmSync(path, { recursive: true, force: true })
 })
 
-/** For each chain, a Redis hash tag that places a key on that chain. */
+/** Maps each chain to a Redis hash tag that places a key on that chain. */
 const TAGS = [0, 1].map((chain) => {
   for (let n = 0; ; n++) if (Math.floor(slotOfKey(`t${n}` as never) / 8192) === chain) return `t${n}`
 })
@@ -327,7 +327,7 @@ describe('a backup', () => {
     expect(await response.text()).toContain('of format 3')
   })
 
-  test('comes from a server without a lease where the whole chain answers it, and else is refused', async () => {
+  test('is taken from a server without a lease only if the whole chain answers that server', async () => {
     const { server, http, metadata } = from
     server.renewLease(0)
     const ask = async () => {
@@ -346,7 +346,7 @@ describe('a backup', () => {
   })
 })
 
-/** For each key type, the script code that reads a key's whole content. */
+/** Maps each key type to the script code that reads a key's whole content. */
 const READ_ALL: Readonly<Record<string, string>> = {
   list: "return redis.call('LRANGE', KEYS[1], 0, -1)",
   set: "local all = redis.call('SMEMBERS', KEYS[1]) table.sort(all) return all",

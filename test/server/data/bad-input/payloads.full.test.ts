@@ -37,9 +37,9 @@ describe('a long payload', () => {
     ['of a count that never ends', withHeader(1, 5, ENDLESS_COUNT), /a count/],
     ['of nothing', withHeader(), /unknown batch kind 0/],
     ['of replies without end', new Uint8Array(4 * MIB).fill(1).fill(2, 0, 1), /more than 262144 messages/],
-  ])('%s', (_, payload, sense) => {
+  ])('%s', (_, payload, expectedError) => {
     expect(() => decodeMessageBatch(payload)).toThrow(CodecError)
-    expect(() => decodeMessageBatch(payload)).toThrow(sense)
+    expect(() => decodeMessageBatch(payload)).toThrow(expectedError)
   })
 
   test('is refused if all its lists together have too many items', () => {
@@ -73,7 +73,7 @@ test('a client payload with too many messages is refused', () => {
 test.each([
   ['many keys', Array(32_768).fill(asKey('k')), /more than 65536 items/],
   ['long keys', Array(1000).fill(asKey('k'.repeat(4096))), /bytes of keys/],
-])('the largest commands with %s pass, but not many in one payload', (_, keys, sense) => {
+])('the largest commands with %s pass, but not many in one payload', (_, keys, expectedError) => {
   const command = { type: 'get', keys } as const
   const messages = Array(3).fill({
     type: 'read',
@@ -82,7 +82,7 @@ test.each([
     command,
     options: STRONG_READ_OPTIONS,
   })
-  expect(() => decodeMessageBatch(encodeClientBatch(messages))).toThrow(sense)
+  expect(() => decodeMessageBatch(encodeClientBatch(messages))).toThrow(expectedError)
   expect(encodeClientPayloads(messages).map((payload) => decodeMessageBatch(payload).type)).toEqual([
     'client',
     'client',

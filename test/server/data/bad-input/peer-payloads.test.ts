@@ -28,9 +28,9 @@ describe('a payload of a peer that is refused before it is unpacked', () => {
     ['half a number', bytes(0x91, 0xcf, 0, 0, 0), /cut short/],
     ['nothing', bytes(), /cut short/],
     ['two payloads', bytes(0x91, 0xa0, 0x91, 0xa0), /after its end/],
-  ])('%s', (_, payload, sense) => {
+  ])('%s', (_, payload, expectedError) => {
     expect(() => decodeCoordinatorMessageBatch(payload)).toThrow(FrameError)
-    expect(() => decodeCoordinatorMessageBatch(payload)).toThrow(sense)
+    expect(() => decodeCoordinatorMessageBatch(payload)).toThrow(expectedError)
   })
 })
 

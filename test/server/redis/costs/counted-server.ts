@@ -40,7 +40,7 @@ export interface CountedServer {
 
 class CountingStore extends VolatileStore {
   cost = { items: 0, bytes: 0 }
-  /** What each changed key held before. Null while changes are kept. */
+  /** The earlier value of each changed key. Null while changes are kept. */
   #before: Map<Key, VersionedValue | null> | null = null
 
   #count(key: Key, value: Uint8Array | null | undefined): void {

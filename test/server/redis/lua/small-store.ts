@@ -123,7 +123,7 @@ const sortedRemoveByScore: Command = (store, [key = '', least = '', greatest = '
 const remove: Command = (store, [key = '', member = ''], reply) =>
   reply.integer(store.map(key).delete(member) ? 1 : 0)
 
-/** For each command: the minimum and maximum number of arguments, and the implementation. */
+/** Maps each command to its minimum and maximum number of arguments, and its implementation. */
 const COMMANDS: Readonly<Record<string, readonly [number, number, Command]>> = {
   get: [
     1,

@@ -11,7 +11,7 @@ const hasProc = existsSync('/proc/self/stat')
 const spin = () => spawn(process.execPath, ['-e', 'for (;;);'], { stdio: 'ignore' })
 
 describe('CPU time of a process', () => {
-  test.runIf(hasProc)('grows while it works, and is unknown of a process that is not there', async () => {
+  test.runIf(hasProc)('grows while the process works, and is unknown if it does not exist', async () => {
     const child = spin()
     try {
       const pid = child.pid ?? 0

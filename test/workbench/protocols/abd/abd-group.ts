@@ -20,7 +20,7 @@ type GroupOptions = Partial<Pick<AbdOptions, 'memberCount' | 'writesBack' | 'lim
 
 export class AbdGroup extends Stage<number, AbdMessage> {
   nowMs = 0
-  /** What every link claims to have in its queue. */
+  /** The bytes that every link claims to have in its queue. */
   queuedBytes = 0
   readonly #options: Pick<AbdOptions, 'memberCount' | 'writesBack' | 'limits'>
   /** A store holds exactly what is synced, so it stands for the disk. */

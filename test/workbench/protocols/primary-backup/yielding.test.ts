@@ -6,7 +6,7 @@ import { createPrimaryBackupState } from '../../../../workbench/protocols/primar
 import { step } from '../../../../workbench/protocols/primary-backup/step.ts'
 import { C0, config } from '../../../coordinator/manager/sketch.ts'
 
-test('a primary that has yielded in vain carries out the writes that it held, before a newer one', () => {
+test('a primary whose handover has failed carries out its held writes before a newer one', () => {
   const self = { self: asServerId('n1'), incarnation: asIncarnation(1) }
   const state = createPrimaryBackupState({ chain: C0, ...self, store: new MemoryStore() })
   const written: string[] = []

@@ -72,7 +72,7 @@ describe('a member of a quorum', () => {
     expect(await get(world, leader, 'k')).toBeUndefined()
   })
 
-  test('a leader that resigns does not know what becomes of its writes', async () => {
+  test('a leader that resigns ends its open writes with an unknown outcome', async () => {
     const world = new QuorumWorld()
     const leader = await world.elected()
     world.cutOnly(leader)

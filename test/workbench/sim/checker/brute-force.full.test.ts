@@ -90,7 +90,7 @@ describe('the checker agrees with a search of every order', () => {
 })
 
 describe('explanations', () => {
-  test('to leave out a write with all that may have seen it never makes a right history wrong', () => {
+  test('removing a write and all operations that may have seen it keeps a history linearizable', () => {
     fc.assert(
       fc.property(
         callsOf({ severalKeys: true, maxLength: 9 }),
@@ -108,7 +108,7 @@ describe('explanations', () => {
     )
   })
 
-  test('the small history is wrong, part of the whole, and no larger than needed', () => {
+  test('the shrunk history is not linearizable, is part of the whole, and is minimal', () => {
     let seen = 0
     fc.assert(
       fc.property(callsOf({ severalKeys: false, maxLength: 12 }), fc.nat(20), (calls, changed) => {

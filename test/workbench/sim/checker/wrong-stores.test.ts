@@ -243,7 +243,7 @@ describe('limits', () => {
     op('r', 101, 102, get('k'), { found: { value: 'nothing of these' } }),
   ])
 
-  test('a key that is wrong is found beside one that would take for ever', () => {
+  test('a violation at one key is found, although the search at another would never end', () => {
     const [key, wrong] = ['z', { found: { value: 'never written' } }]
     const both = historyOf([...operations, op('s', 0, 1, get(key), wrong)])
     const { conclusion, parts } = checkLinearizability(both, {

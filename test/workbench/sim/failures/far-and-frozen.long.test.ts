@@ -1,4 +1,4 @@
-/** What a client notices of distances (CRAQ §3) and of a frozen member. All times are virtual. */
+/** Tests what a client notices of distances (CRAQ §3) and of a frozen member. All times are virtual. */
 import { expect, test } from 'vitest'
 import type { ReadPolicy } from '../../../../client/core/read-policy.ts'
 import { asKey, asMillis } from '../../../../protocol/ids.ts'

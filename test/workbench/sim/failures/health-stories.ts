@@ -120,7 +120,7 @@ export const PROBATION_STORIES = {
 }
 
 export const HEALTH_STORIES = {
-  async 'two slow members do not shield each other from an idle spare'() {
+  async 'two slow members do not prevent each other from being replaced by an idle spare'() {
     const { cluster, inject, mustBecome } = await begin({ servers: 4 })
     const slow = [
       { target: named('n2'), extraMs: 150 },

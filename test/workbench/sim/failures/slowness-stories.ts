@@ -13,7 +13,7 @@ type Shape = Partial<SimClusterShape>
 
 const VALUE_BYTES = 50_000
 const WRITERS = 4
-/** With this pause between their writes, the writers together write about 1 MB a second. */
+/** The pause between writes at which the writers together write about 1 MB a second. */
 const PAUSE_MS = 200
 
 async function begin(shape: Shape) {

@@ -14,7 +14,7 @@ test('there are sixteen numbered chapters, each with its text', () => {
   expect(new Set(CHAPTERS.map(({ id }) => id)).size).toBe(16)
 })
 
-test('neither the place nor the length of a choice tells that it is right', () => {
+test('neither the position nor the length of a choice reveals the right answer', () => {
   const questions = CHAPTERS.map(({ question }) => question)
   for (const place of [0, 1, 2]) {
     const count = questions.filter(({ answer }) => answer === place).length
