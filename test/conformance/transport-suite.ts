@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { FrameError } from '../../protocol/frame.ts'
 import type { Transport } from '../../protocol/transport.ts'
-import { Ear, type Fabric, numbered, numberOf } from '../transport/fabrics.ts'
+import { EventRecorder, type Fabric, numbered, numberOf } from '../transport/fabrics.ts'
 
 const KIBIBYTE = 1024
 const MEBIBYTE = 1024 * KIBIBYTE
@@ -16,7 +16,7 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
     afterEach(() => fabric.stop())
 
     test('delivers 10,000 frames in order, both ways at once', async () => {
-      const [ears, nodes] = await openPair(fabric)
+      const [recorders, nodes] = await openPair(fabric)
       const count = 10_000
       for (let n = 0; n < count; n++) {
         expect(nodes[0].send('n2', numbered(n))).toBe(true)
@@ -24,33 +24,33 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
         if (n % 500 === 0) await nextIteration()
       }
       const inOrder = Array.from({ length: count }, (_, n) => n)
-      for (const [ear, peer] of [
-        [ears[0], 'n2'],
-        [ears[1], 'n1'],
+      for (const [recorder, peer] of [
+        [recorders[0], 'n2'],
+        [recorders[1], 'n1'],
       ] as const) {
-        await ear.until(`${count} payloads`, () => ear.payloads.length >= count)
-        expect(ear.payloads.map(({ payload }) => numberOf(payload))).toEqual(inOrder)
-        expect(new Set(ear.payloads.map(({ from }) => from))).toEqual(new Set([peer]))
-        expect(ear.downs).toEqual([])
+        await recorder.until(`${count} payloads`, () => recorder.payloads.length >= count)
+        expect(recorder.payloads.map(({ payload }) => numberOf(payload))).toEqual(inOrder)
+        expect(new Set(recorder.payloads.map(({ from }) => from))).toEqual(new Set([peer]))
+        expect(recorder.downs).toEqual([])
       }
     })
 
     test('carries payloads of 0 bytes, 1 byte, 64 KiB and 9 MiB between small ones', async () => {
-      const [ears, nodes] = await openPair(fabric)
+      const [recorders, nodes] = await openPair(fabric)
       const sizes = [0, 1, 64 * KIBIBYTE, 0, 9 * MEBIBYTE, 1, 9 * MEBIBYTE, 64 * KIBIBYTE + 1]
       for (const [index, size] of sizes.entries())
         expect(nodes[0].send('n2', patterned(size, index))).toBe(true)
-      await ears[1].until('all payloads', () => ears[1].payloads.length === sizes.length)
+      await recorders[1].until('all payloads', () => recorders[1].payloads.length === sizes.length)
       for (const [index, size] of sizes.entries()) {
-        const payload = ears[1].payloads[index]?.payload ?? new Uint8Array()
+        const payload = recorders[1].payloads[index]?.payload ?? new Uint8Array()
         expect(payload.length).toBe(size)
         expect(Buffer.compare(payload, patterned(size, index))).toBe(0)
       }
     })
 
     test('answers a client that cannot be dialled', async () => {
-      const server = new Ear()
-      const client = new Ear()
+      const server = new EventRecorder()
+      const client = new EventRecorder()
       const n1 = await fabric.openServer('n1', server)
       const c1 = await fabric.openClient('client-1', client)
       for (let n = 0; n < 100; n++) c1.send('n1', numbered(n))
@@ -64,58 +64,60 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
     })
 
     test('ignores a payload for an unknown peer', async () => {
-      const [ears, nodes] = await openPair(fabric)
+      const [recorders, nodes] = await openPair(fabric)
       nodes[0].send('nobody', numbered(0))
       nodes[0].send('n2', numbered(1))
-      await ears[1].until('the other payload', () => ears[1].payloads.length === 1)
-      expect(ears[1].payloads.map(({ payload }) => numberOf(payload))).toEqual([1])
+      await recorders[1].until('the other payload', () => recorders[1].payloads.length === 1)
+      expect(recorders[1].payloads.map(({ payload }) => numberOf(payload))).toEqual([1])
     })
 
     test('a payload above the limit is refused, and the link goes on', async () => {
-      const [ears, nodes] = await openPair(fabric, { frameBytesMax: 1000 })
+      const [recorders, nodes] = await openPair(fabric, { frameBytesMax: 1000 })
       expect(nodes[0].send('n2', new Uint8Array(1001))).toBe(false)
       expect(nodes[0].send('n2', new Uint8Array(1000))).toBe(true)
-      await ears[1].until('the legal payload', () => ears[1].payloads.length === 1)
-      expect(ears[1].payloads[0]?.payload.length).toBe(1000)
-      expect(ears[0].downs).toEqual([])
+      await recorders[1].until('the legal payload', () => recorders[1].payloads.length === 1)
+      expect(recorders[1].payloads[0]?.payload.length).toBe(1000)
+      expect(recorders[0].downs).toEqual([])
     })
 
     test('a payload that its handler rejects as malformed breaks the link only briefly', async () => {
-      const ear = new Ear()
-      const sender = await fabric.openServer('n1', new Ear())
+      const recorder = new EventRecorder()
+      const sender = await fabric.openServer('n1', new EventRecorder())
       await fabric.openServer('n2', {
         onPayload: (from, payload) => {
           if (numberOf(payload) === 13) throw new FrameError('thirteen')
-          ear.onPayload(from, payload)
+          recorder.onPayload(from, payload)
         },
-        onDown: (peer, reason) => ear.onDown(peer, reason),
-        onProtocolError: (remote, reason) => ear.onProtocolError(remote, reason),
+        onDown: (peer, reason) => recorder.onDown(peer, reason),
+        onProtocolError: (remote, reason) => recorder.onProtocolError(remote, reason),
       })
-      for (let n = 0; n < 6000 && ear.errors.length === 0; n++) {
+      for (let n = 0; n < 6000 && recorder.errors.length === 0; n++) {
         sender.send('n2', numbered(13))
         await pause(10)
       }
-      expect(ear.errors[0]?.reason).toMatch(/thirteen/)
-      await ear.until('n2 hears of the break', () => ear.downs.some(({ peer }) => peer === 'n1'))
-      await sendUntilHeard(sender, 'n2', ear, 14)
+      expect(recorder.errors[0]?.reason).toMatch(/thirteen/)
+      await recorder.until('n2 hears of the break', () => recorder.downs.some(({ peer }) => peer === 'n1'))
+      await sendUntilHeard(sender, 'n2', recorder, 14)
     })
 
     test('a full queue refuses payloads and reports the link as down, and the link recovers later', async () => {
-      const [ears, nodes] = await openPair(fabric, { queueBytesMax: 100_000 })
+      const [recorders, nodes] = await openPair(fabric, { queueBytesMax: 100_000 })
       let accepted = 0
       while (accepted < 1000 && nodes[0].send('n2', new Uint8Array(1000))) accepted++
       expect(accepted).toBeGreaterThan(50)
       expect(accepted).toBeLessThanOrEqual(100)
-      await ears[0].until('the sender hears of it', () => ears[0].downs.some(({ peer }) => peer === 'n2'))
-      await sendUntilHeard(nodes[0], 'n2', ears[1])
+      await recorders[0].until('the sender hears of it', () =>
+        recorders[0].downs.some(({ peer }) => peer === 'n2'),
+      )
+      await sendUntilHeard(nodes[0], 'n2', recorders[1])
     })
 
     test('a restarted peer: frames may be lost, but none is reordered or repeated', async () => {
       const heard: number[] = []
-      const ear = new Ear()
-      const sender = await fabric.openServer('n1', ear)
+      const recorder = new EventRecorder()
+      const sender = await fabric.openServer('n1', recorder)
       const listen = () => {
-        const receiver = new Ear()
+        const receiver = new EventRecorder()
         return {
           receiver,
           events: {
@@ -138,25 +140,25 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
           if (receiver.payloads.length === 0) await pause(2) // the sender may still be waiting to connect
         }
         expect(receiver.payloads.length).toBeGreaterThanOrEqual(300)
-        const downs = ear.downs.length
+        const downs = recorder.downs.length
         for (let n = 0; n < 1000; n++) sender.send('n2', numbered(next++))
         await peer.close()
         // The transport notices a lost link at the latest when it sends on that link.
-        for (let n = 0; n < 6000 && ear.downs.length === downs; n++) {
+        for (let n = 0; n < 6000 && recorder.downs.length === downs; n++) {
           sender.send('n2', numbered(next++))
           await pause(10)
         }
-        expect(ear.downs.length).toBeGreaterThan(downs)
+        expect(recorder.downs.length).toBeGreaterThan(downs)
         incarnation = listen()
       }
       expect(heard.every((n, index) => index === 0 || n > (heard[index - 1] ?? 0))).toBe(true)
-      expect(ear.downs.every(({ peer }) => peer === 'n2')).toBe(true)
+      expect(recorder.downs.every(({ peer }) => peer === 'n2')).toBe(true)
     })
 
     test('a broken fabric: both ends hear of it, nothing is reordered or repeated, and frames flow again', async () => {
-      const [ears, nodes] = await openPair(fabric)
-      await sendUntilHeard(nodes[0], 'n2', ears[1])
-      await sendUntilHeard(nodes[1], 'n1', ears[0])
+      const [recorders, nodes] = await openPair(fabric)
+      await sendUntilHeard(nodes[0], 'n2', recorders[1])
+      await sendUntilHeard(nodes[1], 'n1', recorders[0])
       const start = 1_000_000
       let next = start
       const burst = () => {
@@ -169,40 +171,44 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
         await pause(5)
       }
       await broken
-      await ears[0].until('n1 hears of the break', () => ears[0].downs.some(({ peer }) => peer === 'n2'))
-      await ears[1].until('n2 hears of the break', () => ears[1].downs.some(({ peer }) => peer === 'n1'))
-      const last = () => numberOf(ears[1].payloads.at(-1)?.payload ?? numbered(0))
+      await recorders[0].until('n1 hears of the break', () =>
+        recorders[0].downs.some(({ peer }) => peer === 'n2'),
+      )
+      await recorders[1].until('n2 hears of the break', () =>
+        recorders[1].downs.some(({ peer }) => peer === 'n1'),
+      )
+      const last = () => numberOf(recorders[1].payloads.at(-1)?.payload ?? numbered(0))
       const healed = next
       for (let n = 0; n < 6000 && last() < healed; n++) {
         nodes[0].send('n2', numbered(next++))
         await pause(10)
       }
       expect(last()).toBeGreaterThanOrEqual(healed)
-      const heard = ears[1].payloads.map(({ payload }) => numberOf(payload)).filter((n) => n >= start)
+      const heard = recorders[1].payloads.map(({ payload }) => numberOf(payload)).filter((n) => n >= start)
       expect(heard.every((n, index) => index === 0 || n > (heard[index - 1] ?? 0))).toBe(true)
     })
 
     test('close leaves no handle open', async () => {
       const before = handles()
-      const [ears, nodes] = await openPair(fabric)
-      await sendUntilHeard(nodes[0], 'n2', ears[1])
-      await sendUntilHeard(nodes[1], 'n1', ears[0])
+      const [recorders, nodes] = await openPair(fabric)
+      await sendUntilHeard(nodes[0], 'n2', recorders[1])
+      await sendUntilHeard(nodes[1], 'n1', recorders[0])
       await Promise.all(nodes.map((node) => node.close()))
       for (let n = 0; n < 1000 && handles() > before; n++) await nextIteration()
       expect(handles()).toBeLessThanOrEqual(before)
     })
 
     test('nothing is heard after close, and send refuses', async () => {
-      const [ears, nodes] = await openPair(fabric)
-      await sendUntilHeard(nodes[0], 'n2', ears[1])
+      const [recorders, nodes] = await openPair(fabric)
+      await sendUntilHeard(nodes[0], 'n2', recorders[1])
       await nodes[1].close()
-      const heard = ears[1].payloads.length
+      const heard = recorders[1].payloads.length
       expect(nodes[1].send('n1', numbered(0))).toBe(false)
       nodes[0].send('n2', numbered(1))
       await nextIteration()
       await pause(20)
-      expect(ears[1].payloads.length).toBe(heard)
-      expect(ears[1].downs).toEqual([])
+      expect(recorders[1].payloads.length).toBe(heard)
+      expect(recorders[1].downs).toEqual([])
     })
   })
 }
@@ -210,21 +216,26 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
 async function openPair(
   fabric: Fabric,
   limits: { frameBytesMax?: number; queueBytesMax?: number } = {},
-): Promise<[[Ear, Ear], [Transport, Transport]]> {
-  const ears: [Ear, Ear] = [new Ear(), new Ear()]
-  const n1 = await fabric.openServer('n1', ears[0], limits)
-  const n2 = await fabric.openServer('n2', ears[1], limits)
-  return [ears, [n1, n2]]
+): Promise<[[EventRecorder, EventRecorder], [Transport, Transport]]> {
+  const recorders: [EventRecorder, EventRecorder] = [new EventRecorder(), new EventRecorder()]
+  const n1 = await fabric.openServer('n1', recorders[0], limits)
+  const n2 = await fabric.openServer('n2', recorders[1], limits)
+  return [recorders, [n1, n2]]
 }
 
 /** Sends until a payload arrives, because the first payloads after a broken link may be lost. */
-async function sendUntilHeard(transport: Transport, to: string, ear: Ear, number = 0): Promise<void> {
-  const before = ear.payloads.length
-  for (let n = 0; n < 6000 && ear.payloads.length === before; n++) {
+async function sendUntilHeard(
+  transport: Transport,
+  to: string,
+  recorder: EventRecorder,
+  number = 0,
+): Promise<void> {
+  const before = recorder.payloads.length
+  for (let n = 0; n < 6000 && recorder.payloads.length === before; n++) {
     transport.send(to, numbered(number))
     await pause(10)
   }
-  expect(ear.payloads.length).toBeGreaterThan(before)
+  expect(recorder.payloads.length).toBeGreaterThan(before)
 }
 
 /** Sockets, listeners and timers of this process that keep it alive. */

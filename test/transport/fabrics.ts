@@ -30,7 +30,7 @@ export interface Fabric {
 export const PATIENT_HANDSHAKE = { helloTimeoutMs: 60_000, connectTimeoutMs: 60_000 }
 
 /** Records what a node has received, and lets a test wait for more. */
-export class Ear implements TransportEvents {
+export class EventRecorder implements TransportEvents {
   readonly payloads: { from: string; payload: Uint8Array; principal: Principal }[] = []
   readonly refusals: { peer: string; reason: string }[] = []
   readonly downs: { peer: string; reason: string }[] = []

@@ -4,14 +4,14 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'vitest'
 import { openTcpServerTransport } from '../../transport/tcp.ts'
 import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
-import { Ear, numbered, PATIENT_HANDSHAKE } from './fabrics.ts'
+import { EventRecorder, numbered, PATIENT_HANDSHAKE } from './fabrics.ts'
 
 /** Longer than a connection on loopback may stay silent. */
 const WAIT_MS = 5000
 
 /** Connects a dialler to a server that never sends a payload, through a firewall. */
 async function link(isServer: boolean) {
-  const [near, far] = [new Ear(), new Ear()]
+  const [near, far] = [new EventRecorder(), new EventRecorder()]
   const options = { cluster: 'test', host: '127.0.0.1', port: 0, ...PATIENT_HANDSHAKE }
   const server = await openTcpServerTransport({ self: 'n1', events: far, ...options })
   const open = isServer ? openTcpServerTransport : openTcpClientTransport

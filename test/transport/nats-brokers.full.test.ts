@@ -13,7 +13,7 @@ import { openNatsTransport } from '../../transport/nats.ts'
 import { makeCertificates, makeNkey, makeOperator } from '../support/nats-credentials.ts'
 import { startNatsProxy } from '../support/nats-proxy.ts'
 import { startNatsServer } from '../support/nats-server.ts'
-import { Ear, numbered, numberOf } from './fabrics.ts'
+import { EventRecorder, numbered, numberOf } from './fabrics.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'catenary-nats-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
@@ -30,10 +30,10 @@ async function broker(name: string, config: string, args: readonly string[] = []
   return server
 }
 
-async function openNode(url: string, self: string, events = new Ear()) {
+async function openNode(url: string, self: string, events = new EventRecorder()) {
   const transport = await openNatsTransport({ url, self, cluster: 'test', events })
   onTestFinished(() => transport.close() as Promise<void>)
-  return { transport, ear: events, url }
+  return { transport, recorder: events, url }
 }
 
 /** Sends one payload from one node to the other, and one back. */
@@ -45,11 +45,13 @@ async function talk(
     [one, other],
     [other, one],
   ] as const) {
-    const had = to.ear.payloads.length
+    const had = to.recorder.payloads.length
     // Retry, because a subscription takes a moment to reach the other brokers. Until then the transport
     // reports that there is no listener.
     const again = setInterval(() => from.transport.send(to.transport.self, numbered(1)), 50)
-    await to.ear.until('a payload', () => to.ear.payloads.length > had).finally(() => clearInterval(again))
+    await to.recorder
+      .until('a payload', () => to.recorder.payloads.length > had)
+      .finally(() => clearInterval(again))
   }
 }
 
@@ -120,9 +122,9 @@ test('nodes at a leaf node and at its hub reach each other', async () => {
   )
   const [here, there] = [await openNode(hub.url, 'n1'), await openNode(leaf.url, 'n2')]
   await talk(here, there)
-  const nobody = here.ear.downs.length
+  const nobody = here.recorder.downs.length
   here.transport.send('n9', numbered(1))
-  await here.ear.until('nobody is there', () => here.ear.downs.length > nobody)
+  await here.recorder.until('nobody is there', () => here.recorder.downs.length > nobody)
   await hub.restart()
   await talk(here, there)
 })
@@ -148,7 +150,7 @@ test('a cluster of three brokers: the one that a node uses dies, and the node go
   const [one, other] = [await openNode(first.url, 'n1'), await openNode(second.url, 'n2')]
   await talk(one, other)
   await first.stop()
-  await one.ear.until('the broker is missed', () => one.ear.downs.length > 0)
+  await one.recorder.until('the broker is missed', () => one.recorder.downs.length > 0)
   await talk(one, other)
 })
 
@@ -158,7 +160,7 @@ test('a slow consumer is cut off by the broker, hears of the gap before what fol
   onTestFinished(() => proxy.close())
   const [fast, slow] = [await openNode(server.url, 'n1'), await openNode(proxy.url, 'n2')]
   await talk(fast, slow)
-  const had = slow.ear.payloads.length
+  const had = slow.recorder.payloads.length
   proxy.deaf = true
   const payload = new Uint8Array(512 * 1024)
   for (let n = 0; n < 64; n++) {
@@ -170,14 +172,14 @@ test('a slow consumer is cut off by the broker, hears of the gap before what fol
   }
   // The broker has dropped the slow node, and tells every sender that there is no listener.
   const again = setInterval(() => fast.transport.send('n2', numbered(1)), 50)
-  await fast.ear
-    .until('the broker has had enough', () => fast.ear.downs.length > 0)
+  await fast.recorder
+    .until('the broker has had enough', () => fast.recorder.downs.length > 0)
     .finally(() => clearInterval(again))
-  expect(slow.ear.downs).toEqual([])
+  expect(slow.recorder.downs).toEqual([])
   proxy.deaf = false
-  await slow.ear.until('the gap is told of', () => slow.ear.downs.length > 0)
+  await slow.recorder.until('the gap is told of', () => slow.recorder.downs.length > 0)
   await talk(fast, slow)
-  const heard = slow.ear.payloads.slice(had).filter(({ payload }) => payload.length > 4)
+  const heard = slow.recorder.payloads.slice(had).filter(({ payload }) => payload.length > 4)
   const numbers = heard.map((item) => numberOf(item.payload))
   expect(numbers).toEqual([...numbers].sort((a, b) => a - b))
   expect(new Set(numbers).size).toBe(numbers.length)
@@ -195,7 +197,7 @@ test('a connection that goes silent is dialled again, also if it only listens or
   await sleep(1500) // a ping is in flight before the buffer fills
   for (let n = 0; n < 32; n++) busy.transport.send('n1', new Uint8Array(512 * 1024))
   for (const node of [idle, busy]) {
-    await node.ear.until('the link is reported as broken', () => node.ear.downs.length > 0)
+    await node.recorder.until('the link is reported as broken', () => node.recorder.downs.length > 0)
     await talk(direct, node)
   }
 })
@@ -210,15 +212,15 @@ test('on a lossy network, payloads arrive in order and once, and every gap is re
   const proxy = await startNatsProxy(server.url, draw)
   onTestFinished(() => proxy.close())
   const story: (number | 'gap')[] = []
-  const ear = new Ear()
+  const recorder = new EventRecorder()
   const events = {
     onPayload: (from: string, payload: Uint8Array) => {
       story.push(numberOf(payload))
-      ear.onPayload(from, payload)
+      recorder.onPayload(from, payload)
     },
     onDown: (peer: string, reason: string) => {
       story.push('gap')
-      ear.onDown(peer, reason)
+      recorder.onDown(peer, reason)
     },
   }
   const { transport } = await openNode(server.url, 'n1')
@@ -232,7 +234,7 @@ test('on a lossy network, payloads arrive in order and once, and every gap is re
     if (n % 10 === 0) await new Promise((resolve) => setTimeout(resolve, 1))
   }
   const flush = setInterval(() => transport.send('n2', numbered(500)), 20)
-  await ear.until('the end', () => story.includes(500)).finally(() => clearInterval(flush))
+  await recorder.until('the end', () => story.includes(500)).finally(() => clearInterval(flush))
   const numbers = story.filter((item) => item !== 'gap')
   expect(proxy.lost).toBeGreaterThan(5)
   expect(numbers.length).toBeGreaterThan(300)

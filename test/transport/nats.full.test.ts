@@ -12,7 +12,7 @@ import { encodeGoodbyeEnvelope, splitIntoEnvelopes } from '../../transport/nats-
 import { NatsInbox } from '../../transport/nats-inbox.ts'
 import { parseNatsUrl } from '../../transport/nats-url.ts'
 import { type NatsServer, startNatsServer } from '../support/nats-server.ts'
-import { Ear, numbered } from './fabrics.ts'
+import { EventRecorder, numbered } from './fabrics.ts'
 
 /**
  * Creates the receiving side of the NATS transport (`NatsInbox`), and records each of its callbacks as a line
@@ -147,52 +147,52 @@ describe('with a broker of small payloads', () => {
     await broker?.dispose()
     await rm(folder, { recursive: true, force: true })
   })
-  const openNode = (self: string, ear: Ear, cluster: string) =>
-    openNatsTransport({ url: broker.url, self, cluster, events: ear })
+  const openNode = (self: string, recorder: EventRecorder, cluster: string) =>
+    openNatsTransport({ url: broker.url, self, cluster, events: recorder })
 
   test('long payloads are cut to what the broker carries', async () => {
-    const ear = new Ear()
-    const nodes = [await openNode('n1', new Ear(), 'cut'), await openNode('n2', ear, 'cut')]
+    const recorder = new EventRecorder()
+    const nodes = [await openNode('n1', new EventRecorder(), 'cut'), await openNode('n2', recorder, 'cut')]
     const payload = new Uint8Array(1_000_000).map((_, n) => n * 13)
     nodes[0]?.send('n2', payload)
-    await ear.until('the payload', () => ear.payloads.length === 1)
-    expect(Buffer.compare(ear.payloads[0]?.payload ?? new Uint8Array(), payload)).toBe(0)
+    await recorder.until('the payload', () => recorder.payloads.length === 1)
+    expect(Buffer.compare(recorder.payloads[0]?.payload ?? new Uint8Array(), payload)).toBe(0)
     await Promise.all(nodes.map((node) => node.close()))
   })
 
   test('a peer that is not there is reported, because the broker says so', async () => {
-    const ear = new Ear()
-    const n1 = await openNode('n1', ear, 'alone')
+    const recorder = new EventRecorder()
+    const n1 = await openNode('n1', recorder, 'alone')
     expect(n1.send('n2', numbered(1))).toBe(true)
-    await ear.until('the report', () => ear.downs.length > 0)
-    expect(ear.downs).toEqual([{ peer: 'n2', reason: 'nobody listens on its subject' }])
-    expect(ear.absent).toEqual(['n2'])
+    await recorder.until('the report', () => recorder.downs.length > 0)
+    expect(recorder.downs).toEqual([{ peer: 'n2', reason: 'nobody listens on its subject' }])
+    expect(recorder.absent).toEqual(['n2'])
     expect(n1.send('not.a.name', numbered(1))).toBe(false)
     await n1.close()
   })
 
   test('noise on our subject is reported once, and the next payload arrives', async () => {
-    const ear = new Ear()
-    const n1 = await openNode('n1', ear, 'noise')
-    const n2 = await openNode('n2', new Ear(), 'noise')
+    const recorder = new EventRecorder()
+    const n1 = await openNode('n1', recorder, 'noise')
+    const n2 = await openNode('n2', new EventRecorder(), 'noise')
     const outsider = await connect({ servers: broker.url })
     for (let n = 0; n < 100; n++) outsider.publish('catenary.noise.node.n1', numbered(n))
     await outsider.flush()
     n2.send('n1', numbered(1))
-    await ear.until('the payload', () => ear.payloads.length === 1)
-    expect(ear.errors.length).toBe(1)
+    await recorder.until('the payload', () => recorder.payloads.length === 1)
+    expect(recorder.errors.length).toBe(1)
     await Promise.all([outsider.close(), n1.close(), n2.close()])
   })
 
   test('while the broker is away, each peer is reported down, and close does not hang', async () => {
-    const ear = new Ear()
-    const n1 = await openNode('n1', ear, 'away')
-    const n2 = await openNode('n2', new Ear(), 'away')
+    const recorder = new EventRecorder()
+    const n1 = await openNode('n1', recorder, 'away')
+    const n2 = await openNode('n2', new EventRecorder(), 'away')
     n1.send('n2', numbered(0))
     await broker.stop()
-    await ear.until('the broker is missed', () => ear.downs.length === 1)
+    await recorder.until('the broker is missed', () => recorder.downs.length === 1)
     n1.send('n2', numbered(1))
-    await ear.until('what is sent is reported lost', () => ear.downs.length === 2)
+    await recorder.until('what is sent is reported lost', () => recorder.downs.length === 2)
     await Promise.all([n1.close(), n2.close()])
     await broker.start()
   })
@@ -218,7 +218,7 @@ test('a broker that has not answered in time gets a second attempt, because it m
 })
 
 test('an unreachable broker gives a clear error', async () => {
-  const events = new Ear()
+  const events = new EventRecorder()
   const opened = openNatsTransport({ url: 'nats://127.0.0.1:1', self: 'n1', cluster: 'none', events })
   await expect(opened).rejects.toThrow(/no broker .*is it running/)
 })

@@ -12,7 +12,7 @@ import {
   openTcpServerTransport,
   type TcpServerTransportOptions,
 } from '../../transport/tcp.ts'
-import { Ear } from './fabrics.ts'
+import { EventRecorder } from './fabrics.ts'
 
 const open: { close(): unknown }[] = []
 afterEach(async () => {
@@ -21,21 +21,21 @@ afterEach(async () => {
 
 async function listen(
   more: Partial<TcpServerTransportOptions>,
-): Promise<{ n1: ListeningTransport; ear: Ear }> {
-  const ear = new Ear()
+): Promise<{ n1: ListeningTransport; recorder: EventRecorder }> {
+  const recorder = new EventRecorder()
   const n1 = await openTcpServerTransport({
     self: 'n1',
     cluster: 'test',
     host: '127.0.0.1',
     port: 0,
-    events: ear,
+    events: recorder,
     ...more,
   })
   open.push(n1)
-  return { n1, ear }
+  return { n1, recorder }
 }
 
-const reasons = (ear: Ear): string[] => ear.errors.map(({ reason }) => reason)
+const reasons = (recorder: EventRecorder): string[] => recorder.errors.map(({ reason }) => reason)
 
 function dial(to: ListeningTransport): { socket: Socket; closed: Promise<void> } {
   const socket = connect({ ...to.address })
@@ -59,18 +59,18 @@ const hello = (from: string) =>
 const KIB = 1024
 
 test('a frame must end in time, however many bytes of it trickle in', async () => {
-  const { n1, ear } = await listen({ frameTimeoutMs: 80 })
+  const { n1, recorder } = await listen({ frameTimeoutMs: 80 })
   const { socket, closed } = dial(n1)
   socket.write(hello('slow'))
   socket.write(Uint8Array.of(0, 0, 1, 0))
   const drip = setInterval(() => socket.write(Uint8Array.of(1)), 10)
   await closed
   clearInterval(drip)
-  expect(reasons(ear)).toEqual(['a frame did not end within 80 ms'])
+  expect(reasons(recorder)).toEqual(['a frame did not end within 80 ms'])
 })
 
 test('at the shared memory limit, only the connection that holds the most is closed', async () => {
-  const { n1, ear } = await listen({ heldBytesMax: 3 * KIB * KIB })
+  const { n1, recorder } = await listen({ heldBytesMax: 3 * KIB * KIB })
   const small = dial(n1)
   small.socket.write(Buffer.concat([hello('small'), Uint8Array.of(0, 0, 4, 0), new Uint8Array(100)]))
   const large = dial(n1)
@@ -78,20 +78,20 @@ test('at the shared memory limit, only the connection that holds the most is clo
     Buffer.concat([hello('large'), Uint8Array.of(0, 0x40, 0, 0), new Uint8Array(3 * KIB * KIB)]),
   )
   await large.closed
-  expect(reasons(ear)).toEqual([
+  expect(reasons(recorder)).toEqual([
     'has the largest buffer, and all connections together may buffer only 3145728 bytes',
   ])
   small.socket.write(new Uint8Array(1024 - 100))
-  await ear.until('the small one is heard', () => ear.payloads.length === 1)
+  await recorder.until('the small one is heard', () => recorder.payloads.length === 1)
 })
 
 test('one address cannot take all connections; those that leave make room', async () => {
-  const { n1, ear } = await listen({ connectionsPerAddressMax: 2 })
+  const { n1, recorder } = await listen({ connectionsPerAddressMax: 2 })
   const first = dial(n1)
   dial(n1)
   const third = dial(n1)
   await third.closed
-  expect(reasons(ear)).toEqual(['its address has too many connections'])
+  expect(reasons(recorder)).toEqual(['its address has too many connections'])
   first.socket.destroy()
   const heard = async (): Promise<boolean> => {
     const { socket, closed } = dial(n1)
@@ -106,19 +106,19 @@ test('one address cannot take all connections; those that leave make room', asyn
 })
 
 test('at the connection limit, the oldest unidentified connection is closed', async () => {
-  const { n1, ear } = await listen({ unauthenticatedMax: 2 })
+  const { n1, recorder } = await listen({ unauthenticatedMax: 2 })
   const oldest = dial(n1)
   await new Promise<void>((resolve) => oldest.socket.once('connect', () => resolve()))
   dial(n1)
   dial(n1)
   await oldest.closed
-  expect(reasons(ear)).toEqual(['too many connections have not identified themselves'])
+  expect(reasons(recorder)).toEqual(['too many connections have not identified themselves'])
 })
 
 test('a node refuses a peer that uses the node’s own name', async () => {
-  const { n1, ear } = await listen({})
+  const { n1, recorder } = await listen({})
   const { socket, closed } = dial(n1)
   socket.write(hello('n1'))
   await closed
-  expect(reasons(ear)).toEqual(['uses the same id as this process'])
+  expect(reasons(recorder)).toEqual(['uses the same id as this process'])
 })

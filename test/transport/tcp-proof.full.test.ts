@@ -25,7 +25,7 @@ import {
   type TcpServerTransportOptions,
 } from '../../transport/tcp.ts'
 import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
-import { Ear, numbered, numberOf, PATIENT_HANDSHAKE } from './fabrics.ts'
+import { EventRecorder, numbered, numberOf, PATIENT_HANDSHAKE } from './fabrics.ts'
 
 const open: { close(): unknown }[] = []
 afterEach(async () => {
@@ -71,7 +71,7 @@ class People implements UserDirectory {
 }
 
 let people: People
-let ear: Ear
+let recorder: EventRecorder
 let n1: ListeningTransport
 
 function proofOf(secret = SECRET): LinkAuthentication {
@@ -81,7 +81,7 @@ function proofOf(secret = SECRET): LinkAuthentication {
 
 async function listen(
   self: string,
-  to: Ear,
+  to: EventRecorder,
   more: Partial<TcpServerTransportOptions>,
 ): Promise<ListeningTransport> {
   const options = { self, cluster: 'test', host: '127.0.0.1', port: 0, events: to, ...PATIENT_HANDSHAKE }
@@ -92,24 +92,24 @@ async function listen(
 
 beforeEach(async () => {
   people = new People()
-  ear = new Ear()
-  n1 = await listen('n1', ear, proofOf())
+  recorder = new EventRecorder()
+  n1 = await listen('n1', recorder, proofOf())
 })
 
 interface Client {
   readonly transport: Transport
-  readonly ear: Ear
+  readonly recorder: EventRecorder
 }
 
 /** Opens a client, which immediately sends a payload to n1. */
 function dial(self: string, credentials: PasswordCredentials | undefined, to = n1): Client {
-  const own = new Ear()
+  const own = new EventRecorder()
   const options = { self, cluster: 'test', events: own, ...PATIENT_HANDSHAKE }
   const transport = openTcpClientTransport({ ...options, ...(credentials !== undefined && { credentials }) })
   open.push(transport)
   transport.setAddress('n1', to.address)
   transport.send('n1', numbered(1))
-  return { transport, ear: own }
+  return { transport, recorder: own }
 }
 
 /** Opens a raw connection, and sends exactly this hello and these payloads. */
@@ -131,38 +131,38 @@ function unauthenticated(hello: Partial<Hello>, ...payloads: readonly Uint8Array
   return { socket, closed: new Promise<void>((resolve) => socket.once('close', () => resolve())) }
 }
 
-const reasons = () => ear.errors.map(({ reason }) => reason)
-const heard = (from: string) => ear.payloads.some((item) => item.from === from)
+const reasons = () => recorder.errors.map(({ reason }) => reason)
+const heard = (from: string) => recorder.payloads.some((item) => item.from === from)
 
 describe('successful authentication', () => {
   test('a user’s payloads arrive under that user’s name, and are answered over the same connection', async () => {
     const ann = dial('client-1', ANNS)
-    await ear.until('ann is heard', () => heard('client-1'))
-    expect(ear.payloads[0]?.principal).toBe(RECORDS.get('ann')?.principal)
+    await recorder.until('ann is heard', () => heard('client-1'))
+    expect(recorder.payloads[0]?.principal).toBe(RECORDS.get('ann')?.principal)
     n1.send('client-1', numbered(2))
-    await ann.ear.until('the answer', () => ann.ear.payloads.length === 1)
-    expect(ann.ear.payloads.map(({ payload, principal }) => [numberOf(payload), principal])).toEqual([
+    await ann.recorder.until('the answer', () => ann.recorder.payloads.length === 1)
+    expect(ann.recorder.payloads.map(({ payload, principal }) => [numberOf(payload), principal])).toEqual([
       [2, CLUSTER_MEMBER_PRINCIPAL],
     ])
-    expect(ear.errors).toEqual([])
+    expect(recorder.errors).toEqual([])
   })
 
   test('two servers authenticate each other as members', async () => {
-    const other = new Ear()
+    const other = new EventRecorder()
     const n2 = await listen('n2', other, proofOf())
     n1.setAddress('n2', n2.address)
     n2.setAddress('n1', n1.address)
     n1.send('n2', numbered(1))
     n2.send('n1', numbered(2))
-    await ear.until('n2 is heard', () => heard('n2'))
+    await recorder.until('n2 is heard', () => heard('n2'))
     await other.until('n1 is heard', () => other.payloads.length === 1)
-    expect(ear.payloads[0]?.principal).toEqual(CLUSTER_MEMBER_PRINCIPAL)
+    expect(recorder.payloads[0]?.principal).toEqual(CLUSTER_MEMBER_PRINCIPAL)
     expect(other.payloads[0]?.principal).toEqual(CLUSTER_MEMBER_PRINCIPAL)
   })
 })
 
 test('users cannot take the connection slots of members, from whatever address', async () => {
-  const own = new Ear()
+  const own = new EventRecorder()
   const small = await listen('n1', own, { ...proofOf(), connectionsMax: 2, connectionsPerAddressMax: 2 })
   dial('client-1', ANNS, small)
   dial('client-2', BOBS, small)
@@ -177,7 +177,7 @@ test('users cannot take the connection slots of members, from whatever address',
 })
 
 test('one user cannot take the connection slots of others', async () => {
-  const own = new Ear()
+  const own = new EventRecorder()
   const small = await listen('n1', own, { ...proofOf(), connectionsMax: 4, connectionsPerAddressMax: 4 })
   for (const name of ['client-1', 'client-2', 'client-3', 'client-5']) dial(name, ANNS, small)
   await own.until('one is refused', () => own.errors.length > 0)
@@ -196,30 +196,32 @@ describe('failed authentication', () => {
     test(`${what} is refused after a delay, with one log line that has the name but not the proof`, async () => {
       const begunMs = performance.now()
       const eve = dial('client-1', credentials)
-      await eve.ear.until('the client is refused', () => eve.ear.refusals.length === 1)
+      await eve.recorder.until('the client is refused', () => eve.recorder.refusals.length === 1)
       expect(performance.now() - begunMs).toBeGreaterThan(REFUSAL_MS)
       const reason = `as user "${credentials.user}": wrong user name or password`
-      expect(eve.ear.refusals).toEqual([{ peer: 'n1', reason }])
+      expect(eve.recorder.refusals).toEqual([{ peer: 'n1', reason }])
       expect(reasons()).toEqual([`user "${credentials.user}" failed to log in: wrong user name or password`])
-      expect(JSON.stringify(ear.errors)).not.toContain(credentials.password)
-      expect(ear.ups).toEqual([])
-      expect(ear.payloads).toEqual([])
+      expect(JSON.stringify(recorder.errors)).not.toContain(credentials.password)
+      expect(recorder.ups).toEqual([])
+      expect(recorder.payloads).toEqual([])
     })
   }
 
   test('a client without credentials is refused at once, and both sides say why', async () => {
     const nobody = dial('client-1', undefined)
-    await nobody.ear.until('the client is refused', () => nobody.ear.refusals.length === 1)
-    expect(nobody.ear.refusals[0]?.reason).toMatch(/"n1" requires a login: give a user and a password/)
-    await ear.until('the line', () => ear.errors.length === 1)
+    await nobody.recorder.until('the client is refused', () => nobody.recorder.refusals.length === 1)
+    expect(nobody.recorder.refusals[0]?.reason).toMatch(/"n1" requires a login: give a user and a password/)
+    await recorder.until('the line', () => recorder.errors.length === 1)
     expect(reasons()[0]).toMatch(/did not log in: it needs a user/)
   })
 
   test('a peer that requires a proof refuses a server that has no secret', async () => {
-    const open = await listen('n1', new Ear(), {})
+    const open = await listen('n1', new EventRecorder(), {})
     const ann = dial('client-1', ANNS, open)
-    await ann.ear.until('sthe client is refused', () => ann.ear.refusals.length === 1)
-    expect(ann.ear.refusals[0]?.reason).toMatch(/"n1" requires no login, so it cannot prove its identity/)
+    await ann.recorder.until('sthe client is refused', () => ann.recorder.refusals.length === 1)
+    expect(ann.recorder.refusals[0]?.reason).toMatch(
+      /"n1" requires no login, so it cannot prove its identity/,
+    )
   })
 
   test.each([4096, 99_999, 2_000_001, 1_000_000_000])(
@@ -231,35 +233,35 @@ describe('failed authentication', () => {
         principal: CLUSTER_MEMBER_PRINCIPAL,
       }
       const gate = { ...proofOf().gate, users: { find: () => kept } }
-      const ears = { false: new Ear(), client: new Ear() }
-      const impostor = await listen('n1', ears.false, { gate })
+      const recorders = { false: new EventRecorder(), client: new EventRecorder() }
+      const impostor = await listen('n1', recorders.false, { gate })
       const transport = openTcpClientTransport({
         self: 'client-1',
         cluster: 'test',
-        events: ears.client,
+        events: recorders.client,
         credentials: ANNS,
         ...PATIENT_HANDSHAKE,
       })
       open.push(transport)
       transport.setAddress('n1', impostor.address)
       transport.send('n1', numbered(1))
-      await ears.client.until('the link breaks', () => ears.client.downs.length === 1)
-      expect(ears.client.downs[0]?.reason).toContain(`asks for ${iterations} SCRAM iterations`)
+      await recorders.client.until('the link breaks', () => recorders.client.downs.length === 1)
+      expect(recorders.client.downs[0]?.reason).toContain(`asks for ${iterations} SCRAM iterations`)
       // The client has sent no proof of its password: the fake server would log an error for any proof, right
       // or wrong.
-      expect(ears.false.errors).toEqual([])
+      expect(recorders.false.errors).toEqual([])
       transport.setAddress('n1', n1.address)
       transport.send('n1', numbered(2))
-      await ear.until('ann is heard at the right server', () => heard('client-1'))
+      await recorder.until('ann is heard at the right server', () => heard('client-1'))
     },
   )
 
   test('while users are still being loaded, an unknown user is told to retry', async () => {
     people.knowsAll = false
     const eve = dial('client-1', { user: 'eve', password: 'x' })
-    await eve.ear.until('the link breaks', () => eve.ear.downs.length === 1)
-    expect(eve.ear.refusals).toEqual([])
-    expect(eve.ear.downs[0]?.reason).toMatch(/takes no logins at the moment/)
+    await eve.recorder.until('the link breaks', () => eve.recorder.downs.length === 1)
+    expect(eve.recorder.refusals).toEqual([])
+    expect(eve.recorder.downs[0]?.reason).toMatch(/takes no logins at the moment/)
   })
 
   test('a user who was looked up before the users were loaded is told to retry, even if they are loaded by now', async () => {
@@ -271,19 +273,21 @@ describe('failed authentication', () => {
       return null
     }
     const ann = dial('client-1', ANNS)
-    await ann.ear.until('the link breaks', () => ann.ear.downs.length === 1)
-    expect(ann.ear.refusals).toEqual([])
-    expect(ann.ear.downs[0]?.reason).toMatch(/takes no logins at the moment/)
+    await ann.recorder.until('the link breaks', () => ann.recorder.downs.length === 1)
+    expect(ann.recorder.refusals).toEqual([])
+    expect(ann.recorder.downs[0]?.reason).toMatch(/takes no logins at the moment/)
   })
 
   test('only a few wrong proofs of one address wait at a time, and servers can still connect', async () => {
     const proof = proofOf()
-    const slow = await listen('n1', ear, { ...proof, gate: { ...proof.gate, refusalMs: 60_000 } })
+    const slow = await listen('n1', recorder, { ...proof, gate: { ...proof.gate, refusalMs: 60_000 } })
     for (let n = 0; n < 17; n++) dial(`eve-${n}`, { user: 'ann', password: `${n}` }, slow)
-    await ear.until('one too many', () => reasons().some((reason) => /too many wrong logins/.test(reason)))
+    await recorder.until('one too many', () =>
+      reasons().some((reason) => /too many wrong logins/.test(reason)),
+    )
     expect(reasons().filter((reason) => /failed to log in/.test(reason))).toHaveLength(16)
     dial('n7', MEMBERS, slow)
-    await ear.until('a server is heard', () => heard('n7'))
+    await recorder.until('a server is heard', () => heard('n7'))
   })
 
   test('over the limit, only the right proof of a generated password gets another answer', async () => {
@@ -292,16 +296,16 @@ describe('failed authentication', () => {
     const found = stored && { ...stored.record, principal: { name: 'app', member: false, grants: [] } }
     people.find = (name) => (name === 'app' ? found : (RECORDS.get(name) ?? null))
     const proof = proofOf()
-    const slow = await listen('n1', ear, { ...proof, gate: { ...proof.gate, refusalMs: 60_000 } })
+    const slow = await listen('n1', recorder, { ...proof, gate: { ...proof.gate, refusalMs: 60_000 } })
     for (let n = 0; n < 16; n++) dial(`eve-${n}`, { user: 'member', password: `${n}` }, slow)
-    await ear.until('the limit is reached', () => reasons().length === 16)
+    await recorder.until('the limit is reached', () => reasons().length === 16)
     for (const [n, login] of [ANNS, { ...app, password: 'wrong' }].entries()) {
       const client = dial(`client-${n}`, login, slow)
-      await client.ear.until('the link breaks', () => client.ear.downs.length === 1)
-      expect(client.ear.downs[0]?.reason).toMatch(/takes no logins at the moment/)
+      await client.recorder.until('the link breaks', () => client.recorder.downs.length === 1)
+      expect(client.recorder.downs[0]?.reason).toMatch(/takes no logins at the moment/)
     }
     dial('client-7', app, slow)
-    await ear.until('the application is heard', () => heard('client-7'))
+    await recorder.until('the application is heard', () => heard('client-7'))
   })
 
   test('payloads before the proof are not read, and long ones are not awaited', async () => {
@@ -309,11 +313,11 @@ describe('failed authentication', () => {
     await unauthenticated({}, new Uint8Array(2000)).closed
     expect(reasons()[0]).toMatch(/^invalid login message: the first SCRAM message is malformed/)
     expect(reasons()[1]).toMatch(/^frame of 2000 bytes/)
-    expect(ear.payloads).toEqual([])
+    expect(recorder.payloads).toEqual([])
   })
 
   test('a connection whose proof does not come in time is closed', async () => {
-    const late = new Ear()
+    const late = new EventRecorder()
     n1 = await listen('n1', late, { ...proofOf(), helloTimeoutMs: 80 })
     await unauthenticated({}).closed
     expect(late.ups).toEqual([])
@@ -323,44 +327,49 @@ describe('failed authentication', () => {
 describe('names', () => {
   test('a connection is replaced only by one of the same authenticated user', async () => {
     const first = dial('twin', ANNS)
-    await ear.until('the first', () => ear.ups.length === 1)
+    await recorder.until('the first', () => recorder.ups.length === 1)
     await unauthenticated({ from: 'twin' }, numbered(9)).closed
     const bob = dial('twin', BOBS)
-    await ear.until('bob is refused', () =>
+    await recorder.until('bob is refused', () =>
       reasons().some((reason) => /uses the client id of another/.test(reason)),
     )
-    expect(ear.downs).toEqual([])
-    expect(first.ear.downs).toEqual([])
+    expect(recorder.downs).toEqual([])
+    expect(first.recorder.downs).toEqual([])
     await bob.transport.close()
     dial('twin', ANNS)
-    await ear.until('the second', () => ear.ups.length === 2)
-    expect(ear.downs).toEqual([{ peer: 'twin', reason: 'replaced by a newer connection' }])
+    await recorder.until('the second', () => recorder.ups.length === 2)
+    expect(recorder.downs).toEqual([{ peer: 'twin', reason: 'replaced by a newer connection' }])
   })
 
   test('a client that uses a server’s name without the secret does not disturb that server', async () => {
-    const other = new Ear()
+    const other = new EventRecorder()
     const n2 = await listen('n2', other, proofOf())
     n2.setAddress('n1', n1.address)
     n1.setAddress('n2', n2.address)
     n2.send('n1', numbered(1))
-    await ear.until('n2 is heard', () => heard('n2'))
+    await recorder.until('n2 is heard', () => heard('n2'))
     await unauthenticated({ from: 'n2', listens: true }, numbered(9)).closed
     dial('n2', ANNS)
-    await ear.until('ann is refused', () => reasons().some((reason) => /connects as a server/.test(reason)))
+    await recorder.until('ann is refused', () =>
+      reasons().some((reason) => /connects as a server/.test(reason)),
+    )
     n2.send('n1', numbered(2))
-    await ear.until('n2 is still heard', () => ear.payloads.length === 2)
-    expect(ear.downs).toEqual([])
+    await recorder.until('n2 is still heard', () => recorder.payloads.length === 2)
+    expect(recorder.downs).toEqual([])
     expect(other.downs).toEqual([])
   })
 
   test('the removal of a user closes only that user’s connection', async () => {
     const ann = dial('client-1', ANNS)
     const bob = dial('client-2', BOBS)
-    await ear.until('both', () => ear.ups.length === 2)
+    await recorder.until('both', () => recorder.ups.length === 2)
     people.remove('ann')
-    await ann.ear.until('ann is out', () => ann.ear.downs.length === 1)
-    expect(ear.downs.map(({ peer }) => peer)).toEqual(['client-1'])
+    await ann.recorder.until('ann is out', () => ann.recorder.downs.length === 1)
+    expect(recorder.downs.map(({ peer }) => peer)).toEqual(['client-1'])
     bob.transport.send('n1', numbered(2))
-    await ear.until('bob is heard', () => ear.payloads.filter(({ from }) => from === 'client-2').length === 2)
+    await recorder.until(
+      'bob is heard',
+      () => recorder.payloads.filter(({ from }) => from === 'client-2').length === 2,
+    )
   })
 })

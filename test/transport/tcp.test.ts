@@ -11,7 +11,7 @@ import {
 } from '../../transport/tcp.ts'
 import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
 import { TUNNEL_ID_PREFIX } from '../../transport/tunnel.ts'
-import { Ear, numbered, numberOf, PATIENT_HANDSHAKE } from './fabrics.ts'
+import { EventRecorder, numbered, numberOf, PATIENT_HANDSHAKE } from './fabrics.ts'
 
 const open: (Transport | { close(): unknown })[] = []
 afterEach(async () => {
@@ -20,7 +20,7 @@ afterEach(async () => {
 
 async function listen(
   self: string,
-  ear: Ear,
+  recorder: EventRecorder,
   more: Partial<TcpServerTransportOptions> = {},
 ): Promise<ListeningTransport> {
   const options = {
@@ -28,7 +28,7 @@ async function listen(
     cluster: 'test',
     host: '127.0.0.1',
     port: 0,
-    events: ear,
+    events: recorder,
     ...PATIENT_HANDSHAKE,
     ...more,
   }
@@ -37,8 +37,13 @@ async function listen(
   return transport
 }
 
-function dial(self: string, ear: Ear, cluster = 'test', handshake = PATIENT_HANDSHAKE): Transport {
-  const transport = openTcpClientTransport({ self, cluster, events: ear, ...handshake })
+function dial(
+  self: string,
+  recorder: EventRecorder,
+  cluster = 'test',
+  handshake = PATIENT_HANDSHAKE,
+): Transport {
+  const transport = openTcpClientTransport({ self, cluster, events: recorder, ...handshake })
   open.push(transport)
   return transport
 }
@@ -58,28 +63,28 @@ const helloFrame = (from: string, to = 'n1', cluster = 'test') =>
   )
 
 describe('an unauthenticated client at the listener of tcp', () => {
-  let ear: Ear
+  let recorder: EventRecorder
   let n1: ListeningTransport
   let client: Transport
-  let clientEar: Ear
+  let clientRecorder: EventRecorder
   beforeEach(async () => {
     // The short timeout of the hello runs only where a test advances the clock.
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
-    ear = new Ear()
-    clientEar = new Ear()
-    n1 = await listen('n1', ear, { helloTimeoutMs: 150, limits: { frameBytesMax: 1000 } })
-    client = dial('client-1', clientEar)
+    recorder = new EventRecorder()
+    clientRecorder = new EventRecorder()
+    n1 = await listen('n1', recorder, { helloTimeoutMs: 150, limits: { frameBytesMax: 1000 } })
+    client = dial('client-1', clientRecorder)
     client.setAddress('n1', n1.address)
     client.send('n1', numbered(1))
-    await ear.until('the good client is heard', () => ear.payloads.length === 1)
+    await recorder.until('the good client is heard', () => recorder.payloads.length === 1)
   })
   /** Check that other clients are still served. */
   afterEach(async () => {
     vi.useRealTimers()
-    const heard = ear.payloads.length
+    const heard = recorder.payloads.length
     client.send('n1', numbered(2))
-    await ear.until('the good client is still heard', () => ear.payloads.length > heard)
-    expect(clientEar.downs).toEqual([])
+    await recorder.until('the good client is still heard', () => recorder.payloads.length > heard)
+    expect(clientRecorder.downs).toEqual([])
   })
 
   const cases: Record<string, { bytes: Uint8Array; reason: RegExp }> = {
@@ -114,9 +119,9 @@ describe('an unauthenticated client at the listener of tcp', () => {
       socket.resume()
       socket.write(bytes)
       await ended
-      expect(ear.errors.length).toBe(1)
-      expect(ear.errors[0]?.reason).toMatch(reason)
-      expect(ear.payloads.length).toBe(1)
+      expect(recorder.errors.length).toBe(1)
+      expect(recorder.errors[0]?.reason).toMatch(reason)
+      expect(recorder.payloads.length).toBe(1)
     })
   }
 
@@ -126,8 +131,8 @@ describe('an unauthenticated client at the listener of tcp', () => {
     const clock = setInterval(() => vi.advanceTimersByTime(10), 10)
     await ended
     clearInterval(clock)
-    expect(ear.payloads.length).toBe(1)
-    expect(ear.downs).toEqual([])
+    expect(recorder.payloads.length).toBe(1)
+    expect(recorder.downs).toEqual([])
   })
 
   test('a hello byte by byte, and a payload cut in its header, are understood', async () => {
@@ -138,18 +143,18 @@ describe('an unauthenticated client at the listener of tcp', () => {
       socket.write(Uint8Array.of(byte))
       await new Promise((resolve) => setImmediate(resolve))
     }
-    await ear.until('its payload', () => ear.payloads.some(({ from }) => from === 'slow'))
-    expect(numberOf(ear.payloads.at(-1)?.payload ?? numbered(0))).toBe(5)
+    await recorder.until('its payload', () => recorder.payloads.some(({ from }) => from === 'slow'))
+    expect(numberOf(recorder.payloads.at(-1)?.payload ?? numbered(0))).toBe(5)
   })
 })
 
 describe('tcp links', () => {
   test('a client that does not read its replies is cut off at the bound', async () => {
-    const ear = new Ear()
-    const n1 = await listen('n1', ear, { limits: { queueBytesMax: 1_000_000 } })
+    const recorder = new EventRecorder()
+    const n1 = await listen('n1', recorder, { limits: { queueBytesMax: 1_000_000 } })
     const { socket } = attack(n1)
     socket.write(helloFrame('lazy'))
-    await ear.until('it is there', () => ear.ups.includes('lazy'))
+    await recorder.until('it is there', () => recorder.ups.includes('lazy'))
     socket.pause()
     let sentBytes = 0
     const payload = new Uint8Array(100_000)
@@ -158,23 +163,23 @@ describe('tcp links', () => {
       n1.flush()
     }
     expect(sentBytes).toBeLessThan(100_000_000) // the link breaks once the kernel's buffers and ours are full
-    await ear.until('it is cut off', () => ear.downs.some(({ peer }) => peer === 'lazy'))
-    expect(ear.downs[0]?.reason).toMatch(/reads too slowly/)
+    await recorder.until('it is cut off', () => recorder.downs.some(({ peer }) => peer === 'lazy'))
+    expect(recorder.downs[0]?.reason).toMatch(/reads too slowly/)
     expect(n1.send('lazy', payload)).toBe(false)
   })
 
   test('a new connection of the same client replaces the older', async () => {
-    const ear = new Ear()
-    const n1 = await listen('n1', ear)
+    const recorder = new EventRecorder()
+    const n1 = await listen('n1', recorder)
     const first = attack(n1)
     first.socket.resume()
     first.socket.write(helloFrame('twin'))
-    await ear.until('the first', () => ear.ups.length === 1)
+    await recorder.until('the first', () => recorder.ups.length === 1)
     const second = attack(n1)
     second.socket.write(helloFrame('twin'))
     await first.ended
-    await ear.until('the second', () => ear.ups.length === 2)
-    expect(ear.downs).toEqual([{ peer: 'twin', reason: 'replaced by a newer connection' }])
+    await recorder.until('the second', () => recorder.ups.length === 2)
+    expect(recorder.downs).toEqual([{ peer: 'twin', reason: 'replaced by a newer connection' }])
     const splitter = new FrameSplitter(1024)
     const payloads: Uint8Array[] = []
     const answered = new Promise<void>((resolve) => {
@@ -191,20 +196,20 @@ describe('tcp links', () => {
   })
 
   test('an alias reaches any server at its address, and an id reaches only its owner', async () => {
-    const n1 = await listen('n1', new Ear())
-    const ear = new Ear()
-    const client = dial('client-1', ear)
+    const n1 = await listen('n1', new EventRecorder())
+    const recorder = new EventRecorder()
+    const client = dial('client-1', recorder)
     client.setAddress('@seed', n1.address)
     client.send('@seed', numbered(0))
-    await ear.until('the alias answers', () => ear.ups.includes('@seed'))
+    await recorder.until('the alias answers', () => recorder.ups.includes('@seed'))
     client.setAddress('n2', n1.address)
     client.send('n2', numbered(0))
-    await ear.until('n2 is not there', () => ear.downs.some(({ peer }) => peer === 'n2'))
-    expect(ear.errors.some(({ reason }) => reason === 'is "n1", not "n2"')).toBe(true)
+    await recorder.until('n2 is not there', () => recorder.downs.some(({ peer }) => peer === 'n2'))
+    expect(recorder.errors.some(({ reason }) => reason === 'is "n1", not "n2"')).toBe(true)
   })
 
   test('a connection to an alias does not replace the one to the same server under its id', async () => {
-    const [atServer, atClient] = [new Ear(), new Ear()]
+    const [atServer, atClient] = [new EventRecorder(), new EventRecorder()]
     const n1 = await listen('n1', atServer)
     const client = dial('client-1', atClient)
     for (const [index, peer] of ['n1', '@seed', '@other-name'].entries()) {
@@ -216,9 +221,9 @@ describe('tcp links', () => {
   })
 
   test('a connection to an alias keeps the prefix of the client’s id, even of the longest', async () => {
-    const atServer = new Ear()
+    const atServer = new EventRecorder()
     const n1 = await listen('n1', atServer)
-    const client = dial(TUNNEL_ID_PREFIX.padEnd(64, 'x'), new Ear())
+    const client = dial(TUNNEL_ID_PREFIX.padEnd(64, 'x'), new EventRecorder())
     client.setAddress('@seed', n1.address)
     client.send('@seed', numbered(0))
     await atServer.until('the client is connected', () => atServer.ups.length > 0)
@@ -227,52 +232,54 @@ describe('tcp links', () => {
 
   test('a server that does not answer: the dial times out, and what was queued is reported lost', async () => {
     const silent = await silentServer()
-    const ear = new Ear()
-    const client = dial('client-1', ear, 'test', { ...PATIENT_HANDSHAKE, connectTimeoutMs: 500 })
+    const recorder = new EventRecorder()
+    const client = dial('client-1', recorder, 'test', { ...PATIENT_HANDSHAKE, connectTimeoutMs: 500 })
     client.setAddress('n1', silent)
     expect(client.send('n1', numbered(0))).toBe(true)
-    await ear.until('a timeout', () => ear.downs.some(({ reason }) => /no hello within 500 ms/.test(reason)))
-    expect(ear.absent).toEqual([])
+    await recorder.until('a timeout', () =>
+      recorder.downs.some(({ reason }) => /no hello within 500 ms/.test(reason)),
+    )
+    expect(recorder.absent).toEqual([])
   })
 
   test('each failed dial is reported, and none is tried without something to send', async () => {
     const closed = await silentServer()
     await open.pop()?.close()
-    const ear = new Ear()
-    const client = dial('client-1', ear)
+    const recorder = new EventRecorder()
+    const client = dial('client-1', recorder)
     client.setAddress('n1', closed)
     client.send('n1', numbered(0))
-    await ear.until('the first failure', () => ear.downs.length === 1)
+    await recorder.until('the first failure', () => recorder.downs.length === 1)
     client.send('n1', numbered(1))
-    await ear.until('the second failure, after a pause', () => ear.downs.length === 2)
-    expect(ear.downs.every(({ reason }) => /ECONNREFUSED/.test(reason))).toBe(true)
-    expect(ear.absent).toEqual(['n1', 'n1'])
+    await recorder.until('the second failure, after a pause', () => recorder.downs.length === 2)
+    expect(recorder.downs.every(({ reason }) => /ECONNREFUSED/.test(reason))).toBe(true)
+    expect(recorder.absent).toEqual(['n1', 'n1'])
   })
 
   test('forgetting an address closes the link and refuses what follows', async () => {
-    const serverEar = new Ear()
-    const n1 = await listen('n1', serverEar)
-    const ear = new Ear()
-    const client = dial('client-1', ear)
+    const serverRecorder = new EventRecorder()
+    const n1 = await listen('n1', serverRecorder)
+    const recorder = new EventRecorder()
+    const client = dial('client-1', recorder)
     client.setAddress('n1', n1.address)
     client.send('n1', numbered(0))
-    await ear.until('the link', () => ear.ups.length === 1)
+    await recorder.until('the link', () => recorder.ups.length === 1)
     client.setAddress('n1', null)
     expect(client.send('n1', numbered(1))).toBe(false)
-    await ear.until('the loss is reported', () => ear.downs.length === 1)
-    await serverEar.until('the other end, too', () => serverEar.downs.length === 1)
+    await recorder.until('the loss is reported', () => recorder.downs.length === 1)
+    await serverRecorder.until('the other end, too', () => serverRecorder.downs.length === 1)
   })
 
   test('names that some transport could not carry are refused at once', async () => {
-    expect(() => dial('a.b', new Ear())).toThrow(/node name "a.b"/)
-    expect(() => dial('n1', new Ear(), 'a>b')).toThrow(/cluster name/)
+    expect(() => dial('a.b', new EventRecorder())).toThrow(/node name "a.b"/)
+    expect(() => dial('n1', new EventRecorder(), 'a>b')).toThrow(/cluster name/)
   })
 
   test('the payloads of one iteration share one write to the socket', async () => {
     const { address, reads } = await countingServer()
     const greeting = helloFrame('client-1').length
-    const ear = new Ear()
-    const client = dial('client-1', ear)
+    const recorder = new EventRecorder()
+    const client = dial('client-1', recorder)
     client.setAddress('n1', address)
     const received = async (frames: number) => {
       for (let n = 0; n < 12_000 && sum(reads) < greeting + 8 * frames; n++) await pause(5)

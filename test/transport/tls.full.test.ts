@@ -17,7 +17,7 @@ import { type ListeningTransport, openTcpServerTransport } from '../../transport
 import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { CertificateAuthority, pemOf } from '../support/certificates.ts'
-import { Ear, numbered, PATIENT_HANDSHAKE } from './fabrics.ts'
+import { EventRecorder, numbered, PATIENT_HANDSHAKE } from './fabrics.ts'
 
 const [ours, theirs] = [new CertificateAuthority(), new CertificateAuthority()]
 const MEMBER = ours.sign('/OU=member/CN=n1')
@@ -49,7 +49,7 @@ const files = (more: Partial<TlsFilePaths> = {}): TlsFilePaths => ({
 
 async function listen(
   tls: TlsFilePaths | null,
-  ear: Ear,
+  recorder: EventRecorder,
   helloTimeoutMs = PATIENT_HANDSHAKE.helloTimeoutMs,
 ): Promise<ListeningTransport & { tls: ProcessTlsCertificates | null }> {
   const secure = tls === null ? null : new ProcessTlsCertificates(tls, log)
@@ -59,7 +59,7 @@ async function listen(
     cluster: 'test',
     host: '127.0.0.1',
     port: 0,
-    events: ear,
+    events: recorder,
     secure,
     ...PATIENT_HANDSHAKE,
     helloTimeoutMs,
@@ -69,19 +69,22 @@ async function listen(
 }
 
 /** Opens a client, which immediately sends a payload to n1. */
-function dial(to: ListeningTransport, tls: TlsSource | null): { transport: Transport; ear: Ear } {
-  const ear = new Ear()
-  const options = { self: 'client-1', cluster: 'test', events: ear, ...PATIENT_HANDSHAKE }
+function dial(
+  to: ListeningTransport,
+  tls: TlsSource | null,
+): { transport: Transport; recorder: EventRecorder } {
+  const recorder = new EventRecorder()
+  const options = { self: 'client-1', cluster: 'test', events: recorder, ...PATIENT_HANDSHAKE }
   const transport = openTcpClientTransport({ ...options, ...(tls !== null && { tls }) })
   open.push(transport)
   transport.setAddress('n1', to.address)
   transport.send('n1', numbered(1))
-  return { transport, ear }
+  return { transport, recorder }
 }
 
-let ear: Ear
+let recorder: EventRecorder
 beforeEach(() => {
-  ear = new Ear()
+  recorder = new EventRecorder()
   said.length = 0
 })
 
@@ -90,9 +93,9 @@ const logged = () => said.map(({ text }) => text).join('\n')
 
 describe('links over TLS', () => {
   test('carry payloads of many sizes as they are, also to somebody who reads slowly', async () => {
-    const n1 = await listen(files(), ear)
+    const n1 = await listen(files(), recorder)
     const client = dial(n1, TRUSTING)
-    await ear.until('the first payload', () => ear.payloads.length === 1)
+    await recorder.until('the first payload', () => recorder.payloads.length === 1)
     const digest = createHash('sha256')
     const expected = createHash('sha256')
     const PAYLOADS = 600
@@ -104,20 +107,20 @@ describe('links over TLS', () => {
       if (i % 7 === 0) n1.flush()
       if (i % 50 === 0) await new Promise(setImmediate)
     }
-    await client.ear.until('all of them', () => client.ear.payloads.length === PAYLOADS)
-    for (const { payload } of client.ear.payloads) digest.update(payload)
+    await client.recorder.until('all of them', () => client.recorder.payloads.length === PAYLOADS)
+    for (const { payload } of client.recorder.payloads) digest.update(payload)
     expect(digest.digest('hex')).toBe(expected.digest('hex'))
-    expect(client.ear.downs).toEqual([])
+    expect(client.recorder.downs).toEqual([])
   })
 
   test('two servers prove inside TLS that they are of the cluster', async () => {
     const proof = createLinkAuthentication(new ClusterSecret(Buffer.from('a secret of sixteen bytes')), null)
-    const ears = { n1: new Ear(), n2: new Ear() }
+    const recorders = { n1: new EventRecorder(), n2: new EventRecorder() }
     const [n1, n2] = await Promise.all(
       (['n1', 'n2'] as const).map(async (self) => {
         const secure = new ProcessTlsCertificates(files({ mutual: true }), log)
         const at = { self, cluster: 'test', host: '127.0.0.1', port: 0 }
-        const transport = await openTcpServerTransport({ ...at, events: ears[self], secure, ...proof })
+        const transport = await openTcpServerTransport({ ...at, events: recorders[self], secure, ...proof })
         open.push(secure, transport)
         return transport
       }),
@@ -127,56 +130,58 @@ describe('links over TLS', () => {
     n2.setAddress('n1', n1.address)
     n1.send('n2', numbered(1))
     n2.send('n1', numbered(2))
-    await ears.n1.until('a payload', () => ears.n1.payloads.length === 1)
-    await ears.n2.until('a payload', () => ears.n2.payloads.length === 1)
-    expect(ears.n1.payloads[0]).toMatchObject({ from: 'n2', principal: CLUSTER_MEMBER_PRINCIPAL })
-    expect(ears.n2.payloads[0]).toMatchObject({ from: 'n1', principal: CLUSTER_MEMBER_PRINCIPAL })
+    await recorders.n1.until('a payload', () => recorders.n1.payloads.length === 1)
+    await recorders.n2.until('a payload', () => recorders.n2.payloads.length === 1)
+    expect(recorders.n1.payloads[0]).toMatchObject({ from: 'n2', principal: CLUSTER_MEMBER_PRINCIPAL })
+    expect(recorders.n2.payloads[0]).toMatchObject({ from: 'n1', principal: CLUSTER_MEMBER_PRINCIPAL })
   })
 
   test.each([
     ['signed by somebody else', FOREIGN, /not signed by a trusted CA/],
     ['for another name', ELSEWHERE, /not valid for the host name/],
   ])('a server whose certificate is %s gets no payload', async (_, certificate, reason) => {
-    const n1 = await listen(files({ ...certificate, ca: null }), ear)
+    const n1 = await listen(files({ ...certificate, ca: null }), recorder)
     const client = dial(n1, TRUSTING)
-    await client.ear.until('a refusal', () => client.ear.refusals.length > 0)
-    expect(client.ear.refusals[0]?.reason).toMatch(reason)
-    expect(ear.payloads).toEqual([])
+    await client.recorder.until('a refusal', () => client.recorder.refusals.length > 0)
+    expect(client.recorder.refusals[0]?.reason).toMatch(reason)
+    expect(recorder.payloads).toEqual([])
   })
 
   test('`servername` says which name counts', async () => {
-    const n1 = await listen(files(ELSEWHERE), ear)
+    const n1 = await listen(files(ELSEWHERE), recorder)
     dial(n1, { ...TRUSTING, servername: 'n1.example' })
-    await ear.until('the payload', () => ear.payloads.length === 1)
+    await recorder.until('the payload', () => recorder.payloads.length === 1)
   })
 
   test('if only one side uses TLS, the error says so', async () => {
-    const secure = await listen(files(), ear)
+    const secure = await listen(files(), recorder)
     const plain = dial(secure, null)
-    await plain.ear.until('a refusal', () => plain.ear.refusals.length > 0)
-    expect(plain.ear.refusals[0]?.reason).toMatch(/the server speaks TLS: .* give --tls-ca/)
+    await plain.recorder.until('a refusal', () => plain.recorder.refusals.length > 0)
+    expect(plain.recorder.refusals[0]?.reason).toMatch(/the server speaks TLS: .* give --tls-ca/)
     await expect.poll(logged).toMatch(/it does not speak TLS, but this port does/)
-    const open = await listen(null, ear)
+    const open = await listen(null, recorder)
     const client = dial(open, TRUSTING)
-    await client.ear.until('an end', () => client.ear.downs.length > 0)
-    expect(client.ear.downs[0]?.reason).toMatch(/does not speak TLS/)
-    await ear.until('a line about it', () => ear.errors.some(({ reason }) => /uses TLS/.test(reason)))
+    await client.recorder.until('an end', () => client.recorder.downs.length > 0)
+    expect(client.recorder.downs[0]?.reason).toMatch(/does not speak TLS/)
+    await recorder.until('a line about it', () =>
+      recorder.errors.some(({ reason }) => /uses TLS/.test(reason)),
+    )
   })
 
   test('with --tls-mutual nobody comes in without a certificate of the CA', async () => {
-    const n1 = await listen(files({ mutual: true }), ear)
+    const n1 = await listen(files({ mutual: true }), recorder)
     const [none, foreign] = [dial(n1, TRUSTING), dial(n1, { ...TRUSTING, ...pemOf(FOREIGN) })]
-    await none.ear.until('an end', () => none.ear.downs.length > 0)
-    await foreign.ear.until('an end', () => foreign.ear.downs.length > 0)
-    expect(none.ear.downs[0]?.reason).toMatch(/asks for a certificate/)
-    expect(ear.payloads).toEqual([])
+    await none.recorder.until('an end', () => none.recorder.downs.length > 0)
+    await foreign.recorder.until('an end', () => foreign.recorder.downs.length > 0)
+    expect(none.recorder.downs[0]?.reason).toMatch(/asks for a certificate/)
+    expect(recorder.payloads).toEqual([])
     dial(n1, { ...TRUSTING, ...pemOf(MEMBER) })
-    await ear.until('the payload', () => ear.payloads.length === 1)
+    await recorder.until('the payload', () => recorder.payloads.length === 1)
   })
 
   test('a silent client does not keep a listener from closing for long', async () => {
     // The test would time out long before the silent connection does.
-    const n1 = await listen(files(), ear, 3_600_000)
+    const n1 = await listen(files(), recorder, 3_600_000)
     const socket = connect({ ...n1.address })
     open.push({ close: () => socket.destroy() })
     await new Promise((resolve) => socket.once('connect', resolve))
@@ -201,9 +206,9 @@ describe('certificates', () => {
       copyFileSync(from.key, key)
     }
     install(MEMBER)
-    const n1 = await listen(files({ cert, key }), ear)
+    const n1 = await listen(files({ cert, key }), recorder)
     const client = dial(n1, TRUSTING)
-    await ear.until('the payload', () => ear.payloads.length === 1)
+    await recorder.until('the payload', () => recorder.payloads.length === 1)
     expect(await nameAt(n1)).toBe('n1')
     install(NEWER)
     n1.tls?.reload()
@@ -212,7 +217,7 @@ describe('certificates', () => {
     n1.tls?.reload()
     expect(logged()).toMatch(/certificates could not be reloaded.*does not belong to/)
     expect(await nameAt(n1)).toBe('n1-newer')
-    expect(client.ear.downs).toEqual([])
+    expect(client.recorder.downs).toEqual([])
   })
 })
 

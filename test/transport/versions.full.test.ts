@@ -6,7 +6,7 @@ import { type ProtocolVersionRange, SUPPORTED_PROTOCOL_VERSIONS } from '../../pr
 import { openClientTransport } from '../../transport/open-client.ts'
 import { openServerTransport } from '../../transport/open-server.ts'
 import { type NatsServer, startNatsServer } from '../support/nats-server.ts'
-import { Ear, numbered } from './fabrics.ts'
+import { EventRecorder, numbered } from './fabrics.ts'
 
 let broker: NatsServer
 beforeAll(async () => {
@@ -25,21 +25,21 @@ describe.each(['tcp', 'nats'])('over %s', (kind) => {
     self,
     cluster: 'catenary',
     versions,
-    events: new Ear(),
+    events: new EventRecorder(),
   })
 
   async function server(self: string, versions: ProtocolVersionRange) {
     const options = optionsOf(self, versions)
     const opened = await openServerTransport({ ...options, listen: { host: '127.0.0.1', port: 0 } })
     open.push(opened.transport)
-    return { ...opened, ear: options.events }
+    return { ...opened, recorder: options.events }
   }
 
   async function client(self: string, versions: ProtocolVersionRange) {
     const options = optionsOf(self, versions)
     const transport = await openClientTransport(options)
     open.push(transport)
-    return { transport, address: null, ear: options.events }
+    return { transport, address: null, recorder: options.events }
   }
 
   test.each([
@@ -53,9 +53,9 @@ describe.each(['tcp', 'nats'])('over %s', (kind) => {
     const agreed = () => [a.transport.versionOf('b'), b.transport.versionOf('a')]
     expect(agreed(), 'before they have heard each other').toEqual([7, 6])
     a.transport.send('b', numbered(1))
-    await b.ear.until('the request', () => b.ear.payloads.length === 1)
+    await b.recorder.until('the request', () => b.recorder.payloads.length === 1)
     b.transport.send('a', numbered(2))
-    await a.ear.until('the reply', () => a.ear.payloads.length === 1)
+    await a.recorder.until('the reply', () => a.recorder.payloads.length === 1)
     expect(agreed()).toEqual([8, 8])
   })
 
@@ -64,15 +64,15 @@ describe.each(['tcp', 'nats'])('over %s', (kind) => {
     const b = await server('b', { oldest: 7, newest: 7 })
     a.transport.setAddress('b', b.address)
     a.transport.send('b', numbered(1))
-    await a.ear.until('the link is down', () => a.ear.downs.length > 0)
-    await b.ear.until('the report', () => b.ear.errors.length > 0)
-    expect(a.ear.refusals.map(({ reason }) => reason)).toEqual([
+    await a.recorder.until('the link is down', () => a.recorder.downs.length > 0)
+    await b.recorder.until('the report', () => b.recorder.errors.length > 0)
+    expect(a.recorder.refusals.map(({ reason }) => reason)).toEqual([
       'no common protocol version: "b" speaks version 7, and this process speaks versions 8 to 9. Upgrade "b", as "Upgrading" in docs/operating/OPERATIONS.md says',
     ])
-    expect(b.ear.errors.map(({ reason }) => reason)).toEqual([
+    expect(b.recorder.errors.map(({ reason }) => reason)).toEqual([
       'no common protocol version: "a" speaks versions 8 to 9, and this process speaks version 7. Upgrade this process, as "Upgrading" in docs/operating/OPERATIONS.md says',
     ])
-    expect(b.ear.payloads).toEqual([])
+    expect(b.recorder.payloads).toEqual([])
   })
 
   test('a native client without a common version fails at once', async () => {

@@ -9,7 +9,7 @@ import {
 } from '../../../runtime/security/link-authentication.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
 import { openTcpClientTransport } from '../../../transport/tcp-dial.ts'
-import { Ear } from '../../transport/fabrics.ts'
+import { EventRecorder } from '../../transport/fabrics.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 
 const secretOf = (fill: number) => new ClusterSecret(new Uint8Array(32).fill(fill))
@@ -31,12 +31,17 @@ test('a peer that uses a member’s name without the secret is ignored, and does
   const leader = await ensemble.leader()
   const before = ensemble.log.length
   for (const proof of [{}, { credentials: clusterMemberCredentials(secretOf(2)) }]) {
-    const ear = new Ear()
-    const peer = openTcpClientTransport({ self: 'coordinator-3', cluster: 'test', events: ear, ...proof })
+    const recorder = new EventRecorder()
+    const peer = openTcpClientTransport({
+      self: 'coordinator-3',
+      cluster: 'test',
+      events: recorder,
+      ...proof,
+    })
     const [first] = ensemble.members
     peer.setAddress('coordinator-1', { host: '127.0.0.1', port: first?.peerPort ?? 0 })
     peer.send('coordinator-1', Uint8Array.of(1, 2, 3))
-    await ear.until('it is refused', () => ear.refusals.length === 1)
+    await recorder.until('it is refused', () => recorder.refusals.length === 1)
     await peer.close()
   }
   await eventually('both lines', () => reasons().length >= before + 2)
