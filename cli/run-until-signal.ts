@@ -31,15 +31,18 @@ export async function runServerUntilSignal(
     if (process.connected === false) resolve('the parent process has ended')
     process.channel?.unref() // the IPC channel must not keep a stopped process alive
   })
-  const running = await Promise.race([start(logger), asked])
-  if (typeof running === 'string') {
-    logger.info({ signal: running }, 'stopped before it was up')
+  const first = await Promise.race([
+    start(logger).then((server) => ({ type: 'started', server }) as const),
+    asked.then((signal) => ({ type: 'stop-requested', signal }) as const),
+  ])
+  if (first.type === 'stop-requested') {
+    logger.info({ signal: first.signal }, 'stopped before it was up')
     process.exit(0) // do not wait for the start, which may never finish
   }
   const signal = await asked
   for (const again of ['SIGTERM', 'SIGINT'] as const) process.once(again, () => process.exit(1))
   logger.info({ signal }, 'stopping')
-  await running.stop()
+  await first.server.stop()
   exitDespiteWaitingOutput()
 }
 

@@ -39,6 +39,10 @@ export function isClusterMemberSocket(socket: Socket): boolean {
 export const isClusterMemberCertificate = (pem: string | Uint8Array): boolean =>
   isMembers((new X509Certificate(pem).toLegacyObject() as PeerCertificate).subject)
 
+type CertificateLogin =
+  | { readonly type: 'accepted'; readonly principal: Principal }
+  | { readonly type: 'refused'; readonly reason: string }
+
 export class CertificateAuthenticator {
   /** The users of the cluster. If null, only the cluster's own processes may connect. */
   readonly users: UserDirectory | null
@@ -47,18 +51,19 @@ export class CertificateAuthenticator {
     this.users = users
   }
 
-  /**
-   * @returns the identity and rights of the user or server that the peer's certificate names, or a text that
-   * says why the peer is refused.
-   */
-  principalOf(socket: Socket): Principal | string {
+  /** Finds the user or server that the peer's certificate names. */
+  authenticate(socket: Socket): CertificateLogin {
     const subject = subjectShown(socket)
-    if (subject === null) return 'sent no certificate'
-    if (isMembers(subject)) return CLUSTER_MEMBER_PRINCIPAL
+    if (subject === null) return { type: 'refused', reason: 'sent no certificate' }
+    if (isMembers(subject)) return { type: 'accepted', principal: CLUSTER_MEMBER_PRINCIPAL }
     const { CN } = subject
-    if (typeof CN !== 'string') return 'its certificate has neither OU=member nor exactly one CN'
+    if (typeof CN !== 'string')
+      return { type: 'refused', reason: 'its certificate has neither OU=member nor exactly one CN' }
     const found = this.users?.find(CN) ?? null
-    if (found !== null) return found.principal
-    return `its certificate names the unknown user "${CN}": add that user with \`catenary user add\``
+    if (found !== null) return { type: 'accepted', principal: found.principal }
+    return {
+      type: 'refused',
+      reason: `its certificate names the unknown user "${CN}": add that user with \`catenary user add\``,
+    }
   }
 }

@@ -11,7 +11,7 @@ import {
 import type { Address } from '../protocol/transport.ts'
 import { signingClusterCaOf } from './ca-fingerprint.ts'
 import { lookupForSocket as lookup } from './name-lookup.ts'
-import { WRONG_CA_FINGERPRINT } from './tls-mistakes.ts'
+import { WrongCaError } from './tls-mistakes.ts'
 import type { TlsOptions, TlsSource } from './tls-options.ts'
 
 /**
@@ -77,8 +77,7 @@ export function dialSocket(
   // This listener is the first. It runs in the same call as Node's own check, before buffered data is sent.
   if (fingerprint !== undefined)
     socket.once('secureConnect', () => {
-      if (signingClusterCaOf(socket) !== fingerprint.toLowerCase())
-        socket.destroy(new Error(WRONG_CA_FINGERPRINT))
+      if (signingClusterCaOf(socket) !== fingerprint.toLowerCase()) socket.destroy(new WrongCaError())
     })
   return socket.setNoDelay(true)
 }

@@ -132,9 +132,10 @@ export class InboundConnection {
 
   #enterUnasked(): void {
     const { certificates, socket } = this.#options
-    const who = certificates === null ? UNRESTRICTED_PRINCIPAL : certificates.principalOf(socket)
-    if (typeof who === 'string') this.connection.refuse(who)
-    else this.#enter(who)
+    if (certificates === null) return this.#enter(UNRESTRICTED_PRINCIPAL)
+    const login = certificates.authenticate(socket)
+    if (login.type === 'refused') this.connection.refuse(login.reason)
+    else this.#enter(login.principal)
   }
 
   #enter(principal: Principal, welcome: () => void = () => {}): void {

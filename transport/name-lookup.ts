@@ -99,8 +99,10 @@ const lookUpHere = (host: string, hints: number): Promise<Addresses> =>
     dns.lookup(host, { all: true, hints }, (error, found) => (error ? reject(error) : resolve(found))),
   )
 
+type ChildAnswer = { readonly found: Addresses } | { readonly code: string }
+
 const CHILD_SCRIPT = `const [host, hints] = JSON.parse(process.argv[1])
-dns.lookup(host, { all: true, hints }, (error, found) => console.log(JSON.stringify(error?.code ?? found)))`
+dns.lookup(host, { all: true, hints }, (error, found) => console.log(JSON.stringify(error ? { code: error.code } : { found })))`
 
 /** Returns null if no child can do it, for example in a program that embeds Node.js. */
 async function lookUpInChild(host: string, hints: number): Promise<Addresses | null> {
@@ -112,8 +114,9 @@ async function lookUpInChild(host: string, hints: number): Promise<Addresses | n
       resolve(text),
     )
   })
-    .then((text) => JSON.parse(text) as Addresses | string)
+    .then((text) => JSON.parse(text) as ChildAnswer)
     .catch(() => null)
-  if (typeof answer !== 'string') return answer
-  throw Object.assign(new Error(`getaddrinfo ${answer} ${host}`), { code: answer, hostname: host })
+  if (answer === null) return null
+  if ('found' in answer) return answer.found
+  throw Object.assign(new Error(`getaddrinfo ${answer.code} ${host}`), { code: answer.code, hostname: host })
 }

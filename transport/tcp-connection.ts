@@ -120,10 +120,10 @@ export class TcpConnection {
   #activity: LinkActivityObserver | null = null
   #over = false
   /**
-   * Why this side has destroyed the socket, or '' if it has not. It is reported when the socket emits
+   * Why this side has destroyed the socket, or null if it has not. It is reported when the socket emits
    * `close`.
    */
-  #failure = ''
+  #failure: string | null = null
   #queue: Uint8Array[] = []
   #queueBytes = 0
 
@@ -189,7 +189,7 @@ export class TcpConnection {
 
   /** Sends a sign of life, unless other bytes still wait for the peer. */
   sendSignOfLife(): void {
-    if (this.#failure === '' && this.waitingBytes === 0) this.#socket.write(SIGN_OF_LIFE)
+    if (this.#failure === null && this.waitingBytes === 0) this.#socket.write(SIGN_OF_LIFE)
   }
 
   excuseSilence(): void {
@@ -224,7 +224,7 @@ export class TcpConnection {
    * the connection is closed. @returns false if the payload was dropped.
    */
   send(payload: Uint8Array): boolean {
-    if (this.#over || this.#failure !== '') return false
+    if (this.#over || this.#failure !== null) return false
     const waiting = this.waitingBytes
     // An empty queue accepts a payload of any size. Otherwise a large payload could never be sent.
     if (waiting > 0 && waiting + payload.length > this.#limits.queueBytesMax) {
@@ -235,7 +235,7 @@ export class TcpConnection {
     this.#queue.push(payload)
     this.#queueBytes += payload.length + FRAME_HEADER_BYTES
     this.#memoryLimit?.look(this)
-    return this.#failure === ''
+    return this.#failure === null
   }
 
   /** Bytes that the kernel has not taken yet. */
@@ -255,7 +255,7 @@ export class TcpConnection {
    * call.
    */
   giveUp(reason: string): void {
-    if (this.#over || this.#failure !== '') return
+    if (this.#over || this.#failure !== null) return
     this.#failLater(reason)
     runInMicrotask(() => {
       if (!this.#over) this.#events.onProtocolError(reason)
@@ -344,7 +344,7 @@ export class TcpConnection {
   }
 
   #onData(chunk: Uint8Array): void {
-    if (this.#over || this.#failure !== '') return
+    if (this.#over || this.#failure !== null) return
     const beganMs = performance.now()
     const { partialBytes } = this.#splitter
     this.#activity?.onReceived()
@@ -441,7 +441,7 @@ export class TcpConnection {
     if (this.#over) return
     this.#finish()
     this.#socket.destroy()
-    this.#events.onClosed(this.#failure || reason)
+    this.#events.onClosed(this.#failure ?? reason)
   }
 
   /**

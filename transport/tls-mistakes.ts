@@ -24,6 +24,18 @@ export function adviceIfPeerUsesTls(firstChunk: Uint8Array): string | null {
 
 export const WRONG_CA_FINGERPRINT = 'the server’s certificate is not signed by the pinned CA'
 
+export class WrongCaError extends Error {
+  constructor() {
+    super(WRONG_CA_FINGERPRINT)
+  }
+}
+
+/** A configuration error, which is recognised by the code or the message that OpenSSL or Node.js reports. */
+interface TlsMistake {
+  readonly pattern: RegExp
+  readonly advice: string
+}
+
 interface SocketError {
   readonly code?: string
   readonly message: string
@@ -34,8 +46,8 @@ export const outboundTlsFailureText = (error: SocketError): string => withAdvice
 
 /** Whether a retry would fail too, because the cause is the TLS configuration and not the network. */
 export const isPermanentTlsError = (error: SocketError): boolean =>
-  error.message === WRONG_CA_FINGERPRINT ||
-  DIALLED.some(([pattern, , lasts]) => lasts && pattern.test(wordsOf(error)))
+  error instanceof WrongCaError ||
+  DIALLED.some(({ pattern, isPermanent }) => isPermanent && pattern.test(wordsOf(error)))
 
 /**
  * Explains the handshake error of an incoming connection. @param untrusted - what is wrong with the peer's
@@ -51,49 +63,60 @@ export function inboundTlsFailureText(
 
 const wordsOf = ({ code = '', message }: SocketError) => `${code} ${message}`
 
-function withAdvice(error: SocketError, table: readonly (readonly [RegExp, string, boolean?])[]): string {
-  const found = table.find(([pattern]) => pattern.test(wordsOf(error)))
-  return found === undefined ? error.message : `${found[1]} (${error.code ?? error.message})`
+function withAdvice(error: SocketError, table: readonly TlsMistake[]): string {
+  const found = table.find(({ pattern }) => pattern.test(wordsOf(error)))
+  return found === undefined ? error.message : `${found.advice} (${error.code ?? error.message})`
 }
 
-const DIALLED: readonly (readonly [pattern: RegExp, advice: string, lasts: boolean])[] = [
-  [
-    /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/,
-    'the server does not speak TLS: begin the URL with catenary://, and leave --tls-ca out',
-    true,
-  ],
-  [
-    /before secure TLS connection/,
-    'the server closed the connection during the handshake: perhaps it does not speak TLS',
-    false,
-  ],
-  [/CERT_HAS_EXPIRED/, 'the server’s certificate has expired', true],
-  [
-    /UNABLE_TO_|SELF_SIGNED|CERT_SIGNATURE/,
-    'the server’s certificate is not signed by a trusted CA: check --tls-ca',
-    true,
-  ],
-  [
-    /ALTNAME_INVALID/,
-    'the server’s certificate is not valid for the host name or address that was used',
-    true,
-  ],
-  [/has no OU=/, 'the server’s certificate is not that of a process of the cluster', true],
-  [
-    /CERTIFICATE_REQUIRED|HANDSHAKE_FAILURE/,
-    'the server asks for a certificate: give --tls-cert and --tls-key',
-    true,
-  ],
-  [/ALERT_UNKNOWN_CA/, 'the server does not trust the CA of our certificate', true],
-  [/ALERT_CERTIFICATE_EXPIRED/, 'our certificate has expired', true],
+const DIALLED: readonly (TlsMistake & { readonly isPermanent: boolean })[] = [
+  {
+    pattern: /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/,
+    advice: 'the server does not speak TLS: begin the URL with catenary://, and leave --tls-ca out',
+    isPermanent: true,
+  },
+  {
+    pattern: /before secure TLS connection/,
+    advice: 'the server closed the connection during the handshake: perhaps it does not speak TLS',
+    isPermanent: false,
+  },
+  { pattern: /CERT_HAS_EXPIRED/, advice: 'the server’s certificate has expired', isPermanent: true },
+  {
+    pattern: /UNABLE_TO_|SELF_SIGNED|CERT_SIGNATURE/,
+    advice: 'the server’s certificate is not signed by a trusted CA: check --tls-ca',
+    isPermanent: true,
+  },
+  {
+    pattern: /ALTNAME_INVALID/,
+    advice: 'the server’s certificate is not valid for the host name or address that was used',
+    isPermanent: true,
+  },
+  {
+    pattern: /has no OU=/,
+    advice: 'the server’s certificate is not that of a process of the cluster',
+    isPermanent: true,
+  },
+  {
+    pattern: /CERTIFICATE_REQUIRED|HANDSHAKE_FAILURE/,
+    advice: 'the server asks for a certificate: give --tls-cert and --tls-key',
+    isPermanent: true,
+  },
+  {
+    pattern: /ALERT_UNKNOWN_CA/,
+    advice: 'the server does not trust the CA of our certificate',
+    isPermanent: true,
+  },
+  { pattern: /ALERT_CERTIFICATE_EXPIRED/, advice: 'our certificate has expired', isPermanent: true },
 ]
 
-const LISTENED: readonly (readonly [pattern: RegExp, advice: string])[] = [
-  [
-    /WRONG_VERSION_NUMBER|HTTP_REQUEST|PACKET_LENGTH_TOO_LONG|UNSUPPORTED_PROTOCOL/,
-    'it does not speak TLS, but this port does: the client needs catenarys:// or --tls-ca',
-  ],
-  [/DID_NOT_RETURN_A_CERTIFICATE/, 'it has no certificate: the client needs --tls-cert and --tls-key'],
-  [/ALERT_UNKNOWN_CA/, 'it does not trust the CA of our certificate'],
-  [/ALERT_(BAD_CERTIFICATE|CERTIFICATE_)/, 'it does not accept our certificate'],
+const LISTENED: readonly TlsMistake[] = [
+  {
+    pattern: /WRONG_VERSION_NUMBER|HTTP_REQUEST|PACKET_LENGTH_TOO_LONG|UNSUPPORTED_PROTOCOL/,
+    advice: 'it does not speak TLS, but this port does: the client needs catenarys:// or --tls-ca',
+  },
+  {
+    pattern: /DID_NOT_RETURN_A_CERTIFICATE/,
+    advice: 'it has no certificate: the client needs --tls-cert and --tls-key',
+  },
+  { pattern: /ALERT_UNKNOWN_CA/, advice: 'it does not trust the CA of our certificate' },
+  { pattern: /ALERT_(BAD_CERTIFICATE|CERTIFICATE_)/, advice: 'it does not accept our certificate' },
 ]

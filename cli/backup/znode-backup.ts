@@ -40,9 +40,10 @@ export async function readZnodesForBackup(client: CoordinatorClient): Promise<Zn
   let count = 0
   for (let i = 0; i < paths.length; i += READ_AT_ONCE) {
     const found = await Promise.all(paths.slice(i, i + READ_AT_ONCE).map((path) => readZnode(client, path)))
-    for (const znode of found) {
-      if (typeof znode === 'string') refused.push(znode)
-      if (znode === null || typeof znode === 'string') continue
+    for (const read of found) {
+      if (read.type === 'refused') refused.push(read.path)
+      if (read.type !== 'found') continue
+      const { znode } = read
       // A znode cannot be restored without its parent.
       if (!saved.has(parentPath(znode.path))) continue
       saved.add(znode.path)
@@ -73,22 +74,27 @@ async function listPaths(client: CoordinatorClient, path: string, paths: string[
   return paths
 }
 
-/** Reads one znode. Returns null if it is ephemeral or deleted, and its path if we may not read it. */
-async function readZnode(client: CoordinatorClient, path: string): Promise<SavedZnode | string | null> {
+type ZnodeRead =
+  | { readonly type: 'found'; readonly znode: SavedZnode }
+  | { readonly type: 'refused'; readonly path: string }
+  | { readonly type: 'ephemeral' | 'deleted' }
+
+async function readZnode(client: CoordinatorClient, path: string): Promise<ZnodeRead> {
   try {
     const [{ data, stat }, { acl }] = await Promise.all([client.getData(path), client.getAcl(path)])
-    if (aclHasRedactedDigests(acl)) return path
-    if (stat.ephemeralOwner !== 0n) return null
-    return {
+    if (aclHasRedactedDigests(acl)) return { type: 'refused', path }
+    if (stat.ephemeralOwner !== 0n) return { type: 'ephemeral' }
+    const znode = {
       path,
       acl,
       version: stat.version,
       creates: countChildrenEverCreated(stat),
       data: Buffer.from(data).toString('base64'),
     }
+    return { type: 'found', znode }
   } catch (error) {
-    if (isCoordinatorError(error, 'NO_AUTH')) return path
-    if (isCoordinatorError(error, 'NO_NODE')) return null
+    if (isCoordinatorError(error, 'NO_AUTH')) return { type: 'refused', path }
+    if (isCoordinatorError(error, 'NO_NODE')) return { type: 'deleted' }
     throw error
   }
 }

@@ -31,7 +31,7 @@ import {
   printJson,
   printToStderr,
   printToStdout,
-  waitForInterrupt,
+  runUntilInterrupt,
 } from '../output/print.ts'
 
 /** The store of one chain at one server. */
@@ -69,19 +69,16 @@ export const compactCommand = defineCommand({
     withDiscoveredCoordinatorSession({ ...args, endless: true }, async (client) => {
       const patienceMs = Math.max(parseDurationMs(args.timeout, '--timeout'), ANSWER_MS_MIN)
       const stores = storesOf(await readClusterMetadata(client), args)
-      const ended = await Promise.race([
-        waitForInterrupt(),
-        compactAll(client, stores, patienceMs, args.json),
-      ])
-      if (typeof ended !== 'string')
-        return args.json ? printJson({ stores: ended }) : printToStdout(summaryOf(ended))
+      const outcome = await runUntilInterrupt(() => compactAll(client, stores, patienceMs, args.json))
+      if (outcome.type === 'finished')
+        return args.json ? printJson({ stores: outcome.result }) : printToStdout(summaryOf(outcome.result))
       printToStderr('cancelled: a store that was not finished keeps its file')
       await client.close()
-      exitWithSignalStatus(ended)
+      exitWithSignalStatus(outcome.signal)
     }),
 })
 
-/** Compacts the stores one after another. It tells each failure, and each success unless `isQuiet`. */
+/** Compacts the stores one after another. It prints each failure, and each success unless `isQuiet`. */
 async function compactAll(client: CoordinatorClient, stores: Store[], patienceMs: number, isQuiet: boolean) {
   await client.ensurePath(CLUSTER_ZNODE_PATHS.compactionOrders)
   const results: (Store & Outcome)[] = []

@@ -18,7 +18,12 @@ import { createImportDestination, RecordImporter } from '../records/importer.ts'
 import { type ImportInputStream, openImportInput } from '../records/input.ts'
 import { type NumberedLine, readNumberedLines } from '../records/ndjson.ts'
 import { ProgressIndicator } from '../records/progress.ts'
-import { type ImportExportRecord, parseImportRecord, RECORD_BYTES_MAX } from '../records/record.ts'
+import {
+  type ImportExportRecord,
+  InvalidRecordError,
+  parseImportRecord,
+  RECORD_BYTES_MAX,
+} from '../records/record.ts'
 import { spoolToTempFile } from '../records/temp-file.ts'
 
 export const importCommand = defineCommand({
@@ -148,20 +153,24 @@ async function importLines(
   )) {
     importer.reach(line.number)
     if (importer.error !== null) break
-    const record = line.number < fromLine ? null : recordOf(line)
-    if (typeof record === 'string') {
-      const complaint = `${source.name}:${line.number}: ${record}`
+    let record: ImportExportRecord | null = null
+    try {
+      if (line.number >= fromLine) record = parseLine(line)
+    } catch (error) {
+      if (!(error instanceof InvalidRecordError)) throw error
+      const complaint = `${source.name}:${line.number}: ${error.message}`
       if (!skipBad) throw new Error(complaint)
       printToStderr(`catenary: skipped ${complaint}`)
       bad++
-    } else if (record !== null) await importer.put(line.number, record)
+    }
+    if (record !== null) await importer.put(line.number, record)
     progress.records(importer.stored)
   }
   return bad
 }
 
-/** Parses a line. Returns the record, null for an empty line, or an error message. */
-function recordOf({ bytes }: NumberedLine): ImportExportRecord | string | null {
-  if (bytes === null) return `longer than ${RECORD_BYTES_MAX} bytes`
+/** Returns the record of a line, or null for an empty line. @throws {InvalidRecordError} it is invalid. */
+function parseLine({ bytes }: NumberedLine): ImportExportRecord | null {
+  if (bytes === null) throw new InvalidRecordError(`longer than ${RECORD_BYTES_MAX} bytes`)
   return bytes.length === 0 ? null : parseImportRecord(bytes)
 }

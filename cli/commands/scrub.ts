@@ -22,7 +22,7 @@ import {
   printJson,
   printToStderr,
   printToStdout,
-  waitForInterrupt,
+  runUntilInterrupt,
 } from '../output/print.ts'
 
 const LOOK_EVERY_MS = 250
@@ -47,17 +47,17 @@ export const scrubCommand = defineCommand({
       const patienceMs = Math.max(parseDurationMs(args.timeout, '--timeout'), PATIENCE_MS_MIN)
       const chains = (await readClusterMetadata(session)).chains.map(({ chain }) => chain)
       const target = await completeTargetWithDataServers(resolveClusterTarget(args))
-      const ended = await withStoreClientForTarget(target, (client) =>
-        Promise.race([waitForInterrupt(), scrubNow(session, client, chains, patienceMs)]),
+      const outcome = await withStoreClientForTarget(target, (client) =>
+        runUntilInterrupt(() => scrubNow(session, client, chains, patienceMs)),
       )
-      if (typeof ended === 'string') {
+      if (outcome.type === 'interrupted') {
         printToStderr('the scrub continues slowly in the background; `catenary health` shows its result')
         await session.close()
-        return exitWithSignalStatus(ended)
+        return exitWithSignalStatus(outcome.signal)
       }
-      const { findings, skipped, rows, tookMs } = ended
+      const { findings, skipped, rows, tookMs } = outcome.result
       if (findings.length > 0) process.exitCode = 1
-      if (args.json) return printJson({ clean: findings.length === 0, ...ended })
+      if (args.json) return printJson({ clean: findings.length === 0, ...outcome.result })
       for (const finding of findings) printToStdout(`! ${finding}`)
       for (const sentence of skipped) printToStdout(sentence)
       const result = findings.length === 0 ? 'no damage was found' : `${findings.length} to look at`

@@ -126,6 +126,20 @@ export function waitForInterrupt(): Promise<NodeJS.Signals> {
   })
 }
 
+type InterruptibleOutcome<Result> =
+  | { readonly type: 'finished'; readonly result: Result }
+  | { readonly type: 'interrupted'; readonly signal: NodeJS.Signals }
+
+/** Waits until `work` has finished, or until Ctrl-C or SIGTERM. The work is not cancelled. */
+export function runUntilInterrupt<Result>(
+  work: () => Promise<Result>,
+): Promise<InterruptibleOutcome<Result>> {
+  return Promise.race([
+    waitForInterrupt().then((signal) => ({ type: 'interrupted', signal }) as const),
+    work().then((result) => ({ type: 'finished', result }) as const),
+  ])
+}
+
 /** Exits with the status of a program that this signal has ended: 130 after Ctrl-C. */
 export const exitWithSignalStatus = (signal: NodeJS.Signals): never =>
   process.exit(128 + constants.signals[signal])

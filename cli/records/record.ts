@@ -51,38 +51,44 @@ const MEMBERS = {
   list: { name: 'values', example: '["value"]' },
 } as const satisfies Record<CollectionType, { readonly name: string; readonly example: string }>
 
-/** Parses a record. Returns an error message if it is invalid. */
-export function parseImportRecord(bytes: Buffer): ImportExportRecord | string {
-  if (!isUtf8(bytes)) return 'not UTF-8; give such keys and values as keyBase64 and valueBase64'
+/** The input is not a record. The message says what is wrong with it. */
+export class InvalidRecordError extends Error {}
+
+/** @throws {InvalidRecordError} the bytes are not a valid record. */
+export function parseImportRecord(bytes: Buffer): ImportExportRecord {
+  if (!isUtf8(bytes))
+    throw new InvalidRecordError('not UTF-8; give such keys and values as keyBase64 and valueBase64')
   const data = parseObject(bytes.toString('utf8'))
-  if (typeof data === 'string') return data
   const unknown = Object.keys(data).find((name) => !NAMES.has(name))
-  if (unknown !== undefined) return `unknown field "${unknown}"; the fields are ${[...NAMES].join(', ')}`
+  if (unknown !== undefined)
+    throw new InvalidRecordError(`unknown field "${unknown}"; the fields are ${[...NAMES].join(', ')}`)
   const key = bytesOf(data, 'key', KEY_BYTES_MAX)
-  if (typeof key === 'string') return key
-  if (key.length === 0) return 'the key is empty'
+  if (key.length === 0) throw new InvalidRecordError('the key is empty')
   const expiresAt = expiryOf(data['expiresAt'])
-  if (typeof expiresAt === 'string') return expiresAt
   if (data['type'] !== undefined) return collectionOf(data, { key, expiresAt })
   const unused = Object.keys(data).find((name) => name === 'more' || MEMBER_NAMES.includes(name))
-  if (unused !== undefined) return `"${unused}" needs a "type"`
+  if (unused !== undefined) throw new InvalidRecordError(`"${unused}" needs a "type"`)
   const value = bytesOf(data, 'value', VALUE_BYTES_MAX)
-  return typeof value === 'string' ? value : { key, value, expiresAt }
+  return { key, value, expiresAt }
 }
 
-function collectionOf(data: Record<string, unknown>, of: KeyRecord): CollectionRecord | string {
+function collectionOf(data: Record<string, unknown>, keyRecord: KeyRecord): CollectionRecord {
   const type = COLLECTION_TYPES.find((each) => each === data['type'])
   if (type === undefined)
-    return `"type" must be one of ${COLLECTION_TYPES.join(', ')}, or left out for a plain value`
+    throw new InvalidRecordError(
+      `"type" must be one of ${COLLECTION_TYPES.join(', ')}, or left out for a plain value`,
+    )
   const { more = false } = data
-  if (typeof more !== 'boolean') return '"more" must be true or false'
+  if (typeof more !== 'boolean') throw new InvalidRecordError('"more" must be true or false')
   const { name, example } = MEMBERS[type]
   const base64 = data[`${name}Base64`]
   const members = membersOf(type, base64 ?? data[name], base64 === undefined ? 'utf8' : 'base64')
-  if (members === null || members.length === 0) return `a ${type} has "${name}", such as ${example}`
+  if (members === null || members.length === 0)
+    throw new InvalidRecordError(`a ${type} has "${name}", such as ${example}`)
   const used = base64 === undefined ? name : `${name}Base64`
   const unused = ['value', 'valueBase64', ...MEMBER_NAMES].find((each) => each !== used && each in data)
-  return unused === undefined ? { ...of, type, members, more } : `has both "${used}" and "${unused}"`
+  if (unused !== undefined) throw new InvalidRecordError(`has both "${used}" and "${unused}"`)
+  return { ...keyRecord, type, members, more }
 }
 
 /** Parses the members of a collection. Returns null if they do not have the form of this type. */
@@ -123,39 +129,46 @@ const NAMES = new Set([
   ...MEMBER_NAMES,
 ])
 
-function parseObject(text: string): Record<string, unknown> | string {
+function parseObject(text: string): Record<string, unknown> {
+  let data: unknown
   try {
-    const data: unknown = JSON.parse(text)
-    if (typeof data === 'object' && data !== null && !Array.isArray(data))
-      return data as Record<string, unknown>
-    return 'not a JSON object such as {"key": "a", "value": "b"}'
+    data = JSON.parse(text)
   } catch (error) {
-    return `not JSON: ${(error as Error).message}`
+    throw new InvalidRecordError(`not JSON: ${(error as Error).message}`)
   }
+  if (typeof data === 'object' && data !== null && !Array.isArray(data))
+    return data as Record<string, unknown>
+  throw new InvalidRecordError('not a JSON object such as {"key": "a", "value": "b"}')
 }
 
-function bytesOf(data: Record<string, unknown>, name: 'key' | 'value', bytesMax: number): Buffer | string {
+function bytesOf(data: Record<string, unknown>, name: 'key' | 'value', bytesMax: number): Buffer {
   const text = data[name]
   const base64 = data[`${name}Base64`]
-  if (text !== undefined && base64 !== undefined) return `has both "${name}" and "${name}Base64"`
-  if (text === undefined && base64 === undefined) return `has neither "${name}" nor "${name}Base64"`
+  if (text !== undefined && base64 !== undefined)
+    throw new InvalidRecordError(`has both "${name}" and "${name}Base64"`)
+  if (text === undefined && base64 === undefined)
+    throw new InvalidRecordError(`has neither "${name}" nor "${name}Base64"`)
   const given = text === undefined ? base64 : text
   if (typeof given !== 'string') {
-    return `"${text === undefined ? `${name}Base64` : name}" must be a string, not ${kindOf(given)}`
+    throw new InvalidRecordError(
+      `"${text === undefined ? `${name}Base64` : name}" must be a string, not ${kindOf(given)}`,
+    )
   }
   const bytes = text === undefined ? fromBase64(given) : Buffer.from(given, 'utf8')
-  if (bytes === null) return `"${name}Base64" is not base64`
-  if (bytes.length > bytesMax) return `the ${name} has ${bytes.length} bytes; the limit is ${bytesMax}`
+  if (bytes === null) throw new InvalidRecordError(`"${name}Base64" is not base64`)
+  if (bytes.length > bytesMax)
+    throw new InvalidRecordError(`the ${name} has ${bytes.length} bytes; the limit is ${bytesMax}`)
   return bytes
 }
 
 const kindOf = (value: unknown) =>
   value === null ? 'null' : Array.isArray(value) ? 'an array' : `a ${typeof value}`
 
-function expiryOf(moment: unknown): Date | null | string {
+function expiryOf(moment: unknown): Date | null {
   if (moment === undefined || moment === null) return null
   const date = new Date(typeof moment === 'string' ? moment : Number.NaN)
-  return date.getTime() > 0 ? date : '"expiresAt" must be a time such as "2030-01-31T12:00:00Z"'
+  if (date.getTime() > 0) return date
+  throw new InvalidRecordError('"expiresAt" must be a time such as "2030-01-31T12:00:00Z"')
 }
 
 /** Writes a record as a line of JSON. */

@@ -190,10 +190,10 @@ function planRemovals(view: ManagerClusterView, state: PlannerState, draft: Draf
     if (isInManagerElectionGracePeriod(view, state)) continue
     if (next === null || draft.proposals.some((one) => one.chain === chain || one.pair?.chain === chain))
       continue
-    if (typeof next === 'string') draft.waiting.push({ chain, reason: next })
+    if (next.type === 'wait') draft.waiting.push({ chain, reason: next.reason })
     else {
-      checkConfigProposalSafety(view, next)
-      draft.proposals.push(next)
+      checkConfigProposalSafety(view, next.proposal)
+      draft.proposals.push(next.proposal)
     }
   }
 }

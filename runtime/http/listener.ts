@@ -151,9 +151,9 @@ async function logIn(
   { logins, certificates }: HttpListenerOptions,
 ): Promise<Principal | null> {
   if (certificates) {
-    const principal = certificates.principalOf(request.socket)
-    if (typeof principal === 'string') throw new StoreError('FORBIDDEN', principal)
-    return principal
+    const login = certificates.authenticate(request.socket)
+    if (login.type === 'refused') throw new StoreError('FORBIDDEN', login.reason)
+    return login.principal
   }
   if (!logins) return null
   const said = credentialsIn(request.headers.authorization ?? '')

@@ -52,7 +52,7 @@ export function joinRequestRoute(options: {
       response.writeHead(403, { connection: 'close' }).end(refusal)
     }
     const join = authenticateJoinRequest((await readHttpBody(request, JOIN_REQUEST_BYTES_MAX)) ?? '', keys)
-    if (typeof join === 'string') return refuse(join)
+    if (join.type === 'refused') return refuse(join.reason)
     if (running.has(join.id) || running.size >= JOINS_MAX) return refuse('busy')
     running.add(join.id)
     const late = sleep(COORDINATORS_MS, null, { ref: false })

@@ -2,14 +2,18 @@
 import { request as httpRequest } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { formatAddress } from '../../protocol/address.ts'
+import { unreachable } from '../../protocol/invariants.ts'
+import { asError } from '../../runtime/as-error.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
-import { outboundTlsFailureText, WRONG_CA_FINGERPRINT } from '../../transport/tls-mistakes.ts'
+import { outboundTlsFailureText, WrongCaError } from '../../transport/tls-mistakes.ts'
 import {
   buildJoinRequest,
   JOIN_HTTP_PATH,
+  JOIN_REFUSAL_REASONS,
   JOIN_REPLY_BYTES_MAX,
   type JoinDecision,
+  type JoinRefusal,
   type JoinRefusalReason,
   type JoinRequestPayload,
   readHttpBody,
@@ -18,7 +22,14 @@ import { hasExpired, type JoinToken } from './token.ts'
 
 const ANSWER_MS = 20_000
 const BUSY_ATTEMPTS = 10
+const BUSY_PAUSE_MS = 1000
 const NEW_TOKEN = '`catenary node token --data DIR` prints a new one on any running node'
+
+type JoinReply =
+  /** The sender has proved that it knows the token's key. */
+  | { readonly type: 'decided'; readonly decision: JoinDecision }
+  | JoinRefusal
+  | { readonly type: 'not-our-cluster' }
 
 /** The node that the token names could not be reached. It may not have started yet. */
 export class JoinTargetUnreachableError extends Error {}
@@ -30,6 +41,29 @@ export async function askToJoinCluster(
   tls: ProcessTlsCertificates | null,
 ): Promise<Extract<JoinDecision, { secret: string }>> {
   const where = formatAddress(token.address)
+  checkTlsMatchesToken(token, tls)
+  for (let attempt = 1; attempt <= BUSY_ATTEMPTS; attempt++) {
+    if (attempt > 1) await sleep(BUSY_PAUSE_MS)
+    const reply = await askOnce(token, application, tls)
+    switch (reply.type) {
+      case 'decided': {
+        const { decision } = reply
+        if ('secret' in decision) return decision
+        throw new Error('problem' in decision ? decision.problem : `${where} has no cluster`)
+      }
+      case 'refused':
+        if (reply.reason === 'busy') continue
+        throw new Error(describeRefusal(reply.reason, token))
+      case 'not-our-cluster':
+        throw new Error(`the program at ${where} is not a node of the token's cluster. ${NEW_TOKEN}`)
+      default:
+        return unreachable(reply)
+    }
+  }
+  throw new JoinTargetUnreachableError(describeRefusal('busy', token))
+}
+
+function checkTlsMatchesToken(token: JoinToken, tls: ProcessTlsCertificates | null): void {
   const needsFiles = token.usesTls && token.caPin === null
   if (needsFiles !== (tls !== null))
     throw new Error(
@@ -37,51 +71,52 @@ export async function askToJoinCluster(
         ? 'the cluster uses TLS with certificates of its operator: give this node --tls-cert, --tls-key and --tls-ca'
         : `the cluster ${token.usesTls ? 'makes its own certificates' : 'does not use TLS'}: leave out --tls-cert, or restart all its nodes with it`,
     )
-  const expired = `the token has expired at ${new Date(token.expires * 1000).toISOString()}`
+}
+
+/** @throws if the node cannot be reached. */
+async function askOnce(
+  token: JoinToken,
+  application: JoinRequestPayload,
+  tls: ProcessTlsCertificates | null,
+): Promise<JoinReply> {
+  try {
+    return await exchangeJoinMessages(token, application, { tls, timeoutMs: ANSWER_MS })
+  } catch (cause) {
+    if (cause instanceof WrongCaError) return { type: 'not-our-cluster' }
+    const reason = outboundTlsFailureText(asError(cause))
+    const failure = `cannot reach the node at ${formatAddress(token.address)}, which the token names (${reason})`
+    if (hasExpired(token)) throw new Error(`${failure}, and ${describeExpiry(token)}. ${NEW_TOKEN}`)
+    const advice = 'Is it running? A token from another node works, too'
+    throw new JoinTargetUnreachableError(`${failure}. ${advice}`, { cause })
+  }
+}
+
+const describeExpiry = ({ expires }: JoinToken): string =>
+  `the token has expired at ${new Date(expires * 1000).toISOString()}`
+
+function describeRefusal(reason: JoinRefusalReason, token: JoinToken): string {
+  const where = formatAddress(token.address)
   const refusals: Readonly<Record<JoinRefusalReason, string>> = {
     'no-request': `the node at ${where} does not understand this one: do they run the same version?`,
     'other-cluster': `the node at ${where} belongs to another cluster than the token. ${NEW_TOKEN}`,
     'wrong-token': `the node at ${where} does not accept the token. ${NEW_TOKEN}`,
-    expired: `${expired}, by the clock of the node at ${where}. ${NEW_TOKEN}`,
+    expired: `${describeExpiry(token)}, by the clock of the node at ${where}. ${NEW_TOKEN}`,
     revoked: `the token was revoked. ${NEW_TOKEN}`,
     busy: `the node at ${where} does not reach the coordinators, or is busy with other new nodes: try again`,
   }
-  for (let attempt = 1; ; attempt++) {
-    const reply = await exchangeJoinMessages(token, application, { tls, timeoutMs: ANSWER_MS }).catch(
-      (cause: Error) => {
-        if (cause.message === WRONG_CA_FINGERPRINT) return ''
-        const failure = `cannot reach the node at ${where}, which the token names (${outboundTlsFailureText(cause)})`
-        if (hasExpired(token)) throw new Error(`${failure}, and ${expired}. ${NEW_TOKEN}`)
-        throw new JoinTargetUnreachableError(
-          `${failure}. Is it running? A token from another node works, too`,
-          {
-            cause,
-          },
-        )
-      },
-    )
-    if (typeof reply !== 'string' && 'secret' in reply) return reply
-    if (typeof reply !== 'string')
-      throw new Error('problem' in reply ? reply.problem : `${where} has no cluster`)
-    if (reply !== 'busy')
-      throw new Error(
-        new Map(Object.entries(refusals)).get(reply) ??
-          `the program at ${where} is not a node of the token's cluster. ${NEW_TOKEN}`,
-      )
-    if (attempt === BUSY_ATTEMPTS) throw new JoinTargetUnreachableError(refusals.busy)
-    await sleep(1000)
-  }
+  return refusals[reason]
 }
 
 /**
- * Sends one request. Returns the verdict, or else the text that came instead. Nothing is sent to a port that
- * does not have the CA that the token pins.
+ * Sends one request.
+ *
+ * @throws {WrongCaError} the port does not have the CA that the token pins. Nothing was sent to it.
  */
 export async function exchangeJoinMessages(
   token: JoinToken,
   application: JoinRequestPayload,
   { tls, timeoutMs }: { readonly tls: ProcessTlsCertificates | null; readonly timeoutMs: number },
-): Promise<JoinDecision | string> {
+): Promise<JoinReply> {
   const { address, caPin, servername } = token
   const request = buildJoinRequest(token, application)
   const trust =
@@ -96,7 +131,10 @@ export async function exchangeJoinMessages(
         .on('error', reject)
         .end(request.text)
     })
-    return request.readReply(text ?? '') ?? text ?? ''
+    const decision = text === null ? null : request.readReply(text)
+    if (decision !== null) return { type: 'decided', decision }
+    const reason = JOIN_REFUSAL_REASONS.find((known) => known === text)
+    return reason === undefined ? { type: 'not-our-cluster' } : { type: 'refused', reason }
   } finally {
     clearTimeout(timer)
     socket.destroy()

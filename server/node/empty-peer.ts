@@ -150,7 +150,7 @@ export class EmptyPeer {
       secret: this.#parts.peers.secret,
       cluster: PEER_TOKEN.cluster,
     })
-    if (typeof join === 'string') return void response.writeHead(403, { connection: 'close' }).end(join)
+    if (join.type === 'refused') return void response.writeHead(403, { connection: 'close' }).end(join.reason)
     response.end(join.reply(await this.#decide(join).catch((error) => ({ problem: asError(error).message }))))
   }
 

@@ -50,13 +50,20 @@ const verdictSchema = v.union([
 ])
 
 /** The reasons for which a request is refused before it is trusted. They are sent in plain text. */
-export type JoinRefusalReason =
-  | 'no-request'
-  | 'other-cluster'
-  | 'wrong-token'
-  | 'expired'
-  | 'revoked'
-  | 'busy'
+export const JOIN_REFUSAL_REASONS = [
+  'no-request',
+  'other-cluster',
+  'wrong-token',
+  'expired',
+  'revoked',
+  'busy',
+] as const
+export type JoinRefusalReason = (typeof JOIN_REFUSAL_REASONS)[number]
+
+export interface JoinRefusal {
+  readonly type: 'refused'
+  readonly reason: JoinRefusalReason
+}
 
 const publicKey = v.pipe(v.string(), v.maxLength(100))
 const requestSchema = v.object({
@@ -88,6 +95,7 @@ export function buildJoinRequest({ cluster, id, expires, key }: JoinToken, appli
 
 /** A request whose sender has a valid token, or a copy of such a request. */
 export interface AuthenticatedJoinRequest {
+  readonly type: 'authenticated'
   /** The sender's public key, which is new in every request. */
   readonly id: string
   /** Null if the sender has proved that it has the secret. */
@@ -100,22 +108,23 @@ export interface AuthenticatedJoinRequest {
 export function authenticateJoinRequest(
   text: string,
   { secret, cluster }: { readonly secret: ClusterSecret; readonly cluster: string },
-): AuthenticatedJoinRequest | JoinRefusalReason {
+): AuthenticatedJoinRequest | JoinRefusal {
   const request = parseJsonWithSchema(requestSchema, text)
-  if (request === null) return 'no-request'
+  if (request === null) return { type: 'refused', reason: 'no-request' }
   const isPeer = request.cluster === PEER_TOKEN.cluster
-  if (request.cluster !== cluster && !isPeer) return 'other-cluster'
+  if (request.cluster !== cluster && !isPeer) return { type: 'refused', reason: 'other-cluster' }
   const key = deriveTokenKey(secret, request)
   const opened = decryptText(requestKey(key, request.publicKey), request.sealed)
-  if (opened === null) return 'wrong-token'
-  if (hasExpired(request)) return 'expired'
+  if (opened === null) return { type: 'refused', reason: 'wrong-token' }
+  if (hasExpired(request)) return { type: 'refused', reason: 'expired' }
   const application = parseJsonWithSchema(applicationSchema, opened)
   const exchange = new KeyExchange()
   const shared = exchange.sharedWith(request.publicKey)
-  if (application === null || shared === null) return 'no-request'
+  if (application === null || shared === null) return { type: 'refused', reason: 'no-request' }
   const { publicKey } = exchange
   const sealingKey = replyKey(key, shared, { asker: request.publicKey, answerer: publicKey })
   return {
+    type: 'authenticated',
     id: request.publicKey,
     token: isPeer ? null : { id: request.id, expires: request.expires },
     application,

@@ -103,10 +103,10 @@ async function ask(
   }
   try {
     const reply = await exchangeJoinMessages(token, application, { tls, timeoutMs })
-    if (typeof reply !== 'string') return reply
+    if (reply.type === 'decided') return reply.decision
     return {
       problem:
-        reply === 'busy'
+        reply.type === 'refused' && reply.reason === 'busy'
           ? 'it belongs to a cluster, and does not reach the coordinators'
           : 'it is not a node with this secret',
     }

@@ -71,17 +71,17 @@ describe('records', () => {
     ['{"key":"a","value":"b","expiresAt":"soon"}', /must be a time/],
     [`{"key":"${'k'.repeat(4097)}","value":"b"}`, /4097 bytes; the limit is 4096/],
   ])('%s', (text, says) => {
-    expect(parse(text)).toMatch(says)
+    expect(() => parse(text)).toThrow(says)
   })
 
   test('may hold the largest value in base64', () => {
     const value = Buffer.alloc(VALUE_BYTES_MAX, 0xff)
     const record = parse(`{"key":"a","valueBase64":"${value.toString('base64')}"}`)
-    expect(typeof record === 'object' && 'value' in record && record.value.equals(value)).toBe(true)
+    expect('value' in record && record.value.equals(value)).toBe(true)
   })
 
   test('are refused if they are not UTF-8', () => {
-    expect(parseImportRecord(Buffer.from([0x22, 0xff, 0x22]))).toMatch(/not UTF-8/)
+    expect(() => parseImportRecord(Buffer.from([0x22, 0xff, 0x22]))).toThrow(/not UTF-8/)
   })
 })
 

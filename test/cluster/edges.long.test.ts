@@ -43,7 +43,7 @@ async function contents(client: Client): Promise<string[]> {
 async function throughTexts(client: Client, count: number): Promise<void> {
   for await (const { keyBytes, value, expiresAt } of client.scan({ pageSize: 16 })) {
     const record = { key: Buffer.from(keyBytes), value: Buffer.from(value), expiresAt }
-    expect(typeof parseImportRecord(Buffer.from(recordToJsonLine(record)))).toBe('object')
+    expect(() => parseImportRecord(Buffer.from(recordToJsonLine(record)))).not.toThrow()
   }
   const watch = client.watch('', { snapshot: true })
   for (let shown = 0; shown < count; ) {

@@ -9,15 +9,16 @@ import {
   type PlannerState,
 } from '../view.ts'
 
-/**
- * Returns the proposal that removes a chain, or a message that says what the removal waits for. Returns null
- * if the chain is not to be removed.
- */
+type RemovalStep =
+  | { readonly type: 'propose'; readonly proposal: ChainConfigProposal }
+  | { readonly type: 'wait'; readonly reason: string }
+
+/** Returns the next step in the removal of a chain, or null if the chain is not to be removed. */
 export function planChainRemoval(
   view: ManagerClusterView,
   { emptySinceMs, limits }: PlannerState,
   { config, dataVersion }: ChainView,
-): ChainConfigProposal | string | null {
+): RemovalStep | null {
   if (config === null) return null
   const { chain, epoch, slots, moved } = config
   if (
@@ -32,19 +33,27 @@ export function planChainRemoval(
   const sinceMs = emptySinceMs.get(chain) ?? view.nowMs
   emptySinceMs.set(chain, sinceMs)
   if (view.nowMs - sinceMs < limits.lingerMs)
-    return `${chain} has no slots, and will be removed when clients have had ${limits.lingerMs / 1000} s for their last requests`
+    return {
+      type: 'wait',
+      reason: `${chain} has no slots, and will be removed when clients have had ${limits.lingerMs / 1000} s for their last requests`,
+    }
   // Wait until all members of the chain that received the hash slots know that the move has ended. Otherwise
   // a recovery from the servers' configurations could give the slots back to the removed chain.
   const { config: heir = null, reports = [] } = (moved && view.chains.get(moved.with)) ?? {}
   const late = heir?.members.find((member) => currentReplicaReport(reports, heir, member) === null)
-  if (late !== undefined) return `${chain} will be removed when ${late.server} has heard where its slots are`
-  return {
+  if (late !== undefined)
+    return {
+      type: 'wait',
+      reason: `${chain} will be removed when ${late.server} has heard where its slots are`,
+    }
+  const proposal: ChainConfigProposal = {
     chain,
     config: { ...config, epoch: asEpoch(epoch + 1), members: [], joining: null, removed: true },
     expectedVersion: dataVersion,
     step: 'remove',
     reason: `${chain} is removed: it has no slots, and its servers delete what is left of it`,
   }
+  return { type: 'propose', proposal }
 }
 
 const isMoving = ({ chains }: ManagerClusterView, chain: ChainId): boolean =>

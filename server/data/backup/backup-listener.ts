@@ -3,7 +3,7 @@
  * It begins with a strong read, so that state has every write that was acknowledged before the request.
  *
  * A request with `&stale-slots=[[0,16383]]` gets a stale backup of these slots instead: whatever this server has
- * in its store and its log, even if it is no member. The caller names the slots, because this server's
+ * in its store and its log, even if it is not a member. The caller names the slots, because this server's
  * configuration may be old.
  */
 import { once } from 'node:events'
@@ -35,6 +35,13 @@ import { itemsToBackUp } from './saved-items.ts'
 import { withLogEntries } from './with-log-entries.ts'
 
 type HeaderWithSlots = BackupChainHeader & { readonly slots: readonly SlotRange[] }
+
+interface ChainBackup {
+  readonly head: HeaderWithSlots
+  readonly snapshot: UncountedSnapshot
+  /** Whether the store's count of keys may differ from the number of keys that the backup gets. */
+  readonly mustCountKeys: boolean
+}
 
 /**
  * Most backups that may run at the same time. Each keeps the old values of the keys that change meanwhile.
@@ -73,13 +80,14 @@ export function backupRoute(options: {
       return refuse(400, 'stale-slots must list ranges of slots, such as [[0,16383]]')
     if (running >= BACKUPS_MAX)
       return refuse(BACKUP_BUSY_STATUS, `${running} backups are being taken here; try again later`)
-    if (staleSlots === null) {
-      const unsure = await catchUp(server, asChainId(name)).catch((error: Error) => error.message)
-      if (unsure !== null) return refuse(503, unsure)
+    let backup: ChainBackup
+    try {
+      if (staleSlots === null) await catchUp(server, asChainId(name))
+      backup = beginBackup(server, options.clusterId, name, staleSlots && mergeRanges(staleSlots))
+    } catch (error) {
+      return refuse(503, asError(error).message)
     }
-    const found = tryBegin(server, options.clusterId, name, staleSlots && mergeRanges(staleSlots))
-    if (typeof found === 'string') return refuse(503, found)
-    const { head, snapshot, mustCountKeys } = found
+    const { head, snapshot, mustCountKeys } = backup
     const begunMs = performance.now()
     const lastFinding = () => server.hosted(asChainId(name))?.store.scrubProgress?.copiesFrom
     const findingAtStart = lastFinding()
@@ -129,12 +137,11 @@ export function backupRoute(options: {
  * Makes sure that this member's store has every acknowledged write. The store may lag although the member has
  * its lease, because a client may have its answer from the tail while the ack is still on its way here. A
  * strong scan of all keys is answered only when those commits have arrived.
- * @returns null, or the reason why this server cannot be sure.
+ * @throws if this server cannot be sure.
  */
-async function catchUp(server: DataServer, chain: ChainId): Promise<string | null> {
-  // Some of these reasons would make the read wait, and would then be hidden by its timeout.
-  const source = findSource(server, chain)
-  if (typeof source === 'string') return source
+async function catchUp(server: DataServer, chain: ChainId): Promise<void> {
+  // Check the replica first. Some of its problems would make the read wait, and the timeout would hide them.
+  requireSource(server, chain)
   const answered = new Promise<string | null>((resolve) => {
     server.tellTime()
     const command = { type: 'scan', prefix: asKey(''), after: GREATEST_KEY, limit: 1 } as const
@@ -142,57 +149,52 @@ async function catchUp(server: DataServer, chain: ChainId): Promise<string | nul
   })
   const late = sleep(CATCH_UP_MS, 'the chain does not answer', { ref: false })
   const problem = await Promise.race([answered, late])
-  if (problem === null || server.damage.reasonFor(chain) !== null) return problem
-  return `${server.id} cannot make sure that it has all writes of ${chain}: ${problem}`
+  if (problem === null) return
+  if (server.damage.reasonFor(chain) !== null) throw new Error(problem)
+  throw new Error(`${server.id} cannot make sure that it has all writes of ${chain}: ${problem}`)
 }
 
-/** Returns this server's replica of a chain, or the reason why it may not be copied now. */
-function findSource(server: DataServer, chain: ChainId): ReplicaHost | string {
+/** Returns this server's replica of a chain. @throws if it may not be copied now. */
+function requireSource(server: DataServer, chain: ChainId): ReplicaHost {
   const hosted = server.hosted(chain)
-  if (hosted === null) return `${server.id} has no replica of the chain "${chain}"`
+  if (hosted === null) throw new Error(`${server.id} has no replica of the chain "${chain}"`)
   const { serving, leaving, receivingSnapshot, members } = hosted.status
   if (!serving || leaving || receivingSnapshot)
-    return `${server.id} does not serve ${chain}; ask another member`
+    throw new Error(`${server.id} does not serve ${chain}; ask another member`)
   const isOnlyCopy = !members.some((member) => member.serving && member.server !== server.id)
   if (server.damage.reasonFor(chain) !== null && !isOnlyCopy)
-    return `the data of ${chain} on ${server.id} is damaged; ask another member`
+    throw new Error(`the data of ${chain} on ${server.id} is damaged; ask another member`)
   if (hosted.status.refusedKeys)
-    return `the members of ${chain} differ in a key, and ${server.id} is not known to be right. See "Damaged data" in docs/operating/OPERATIONS.md`
+    throw new Error(
+      `the members of ${chain} differ in a key, and ${server.id} is not known to be right. See "Damaged data" in docs/operating/OPERATIONS.md`,
+    )
   // Slots are moving from this chain to another one. That chain may already own them and have acknowledged
   // writes to them, which this backup would lack.
-  return hosted.isHandingOver ? `${chain} is handing slots over; try again` : hosted
+  if (hosted.isHandingOver) throw new Error(`${chain} is handing slots over; try again`)
+  return hosted
 }
 
-/** Returns this server's replica of a chain if it is a complete copy of any age, or the reason why it is not. */
-function findStaleSource(server: DataServer, chain: ChainId): ReplicaHost | string {
+/** Returns this server's replica of a chain, however old it is. @throws if it is not a complete copy. */
+function requireStaleSource(server: DataServer, chain: ChainId): ReplicaHost {
   const hosted = server.hosted(chain)
   const isComplete = hosted !== null && hosted.held !== null && !hosted.store.isReceivingSnapshot
-  return isComplete ? hosted : `${server.id} has no complete copy of the chain "${chain}"`
+  if (isComplete) return hosted
+  throw new Error(`${server.id} has no complete copy of the chain "${chain}"`)
 }
 
-/** Like `begin`, but also refuses if the server is stopping and has closed its stores. */
-function tryBegin(...of: Parameters<typeof begin>): ReturnType<typeof begin> {
-  try {
-    return begin(...of)
-  } catch (error) {
-    return (error as Error).message
-  }
-}
-
-/** Opens a snapshot of a chain. @returns the snapshot, or the reason why there is none. */
-function begin(
+/** Opens a snapshot of a chain. @throws if the replica may not be copied, or the server has closed its stores. */
+function beginBackup(
   server: DataServer,
   clusterId: string,
   name: string,
   staleSlots: readonly SlotRange[] | null,
-): { head: HeaderWithSlots; snapshot: UncountedSnapshot; mustCountKeys: boolean } | string {
+): ChainBackup {
   const isStale = staleSlots !== null
-  const hosted = (isStale ? findStaleSource : findSource)(server, asChainId(name))
-  if (typeof hosted === 'string') return hosted
+  const hosted = (isStale ? requireStaleSource : requireSource)(server, asChainId(name))
   const { holdsForeign = false } = hosted.status
   const entries = isStale ? [...(hosted.uncommittedEntries?.() ?? [])] : []
   const stored = hosted.store.openSnapshot()
-  if (stored === null) return `the store of ${server.id} cannot be copied while it serves`
+  if (stored === null) throw new Error(`the store of ${server.id} cannot be copied while it serves`)
   const snapshot = isStale ? withLogEntries(stored, entries) : stored
   const { epoch, seq } = snapshot.applied
   const slots = staleSlots ?? hosted.config?.slots ?? []

@@ -14,27 +14,33 @@ import { CodecError, FieldReader, UndecodableMessageError } from '../../../proto
 import { PAYLOAD_KIND, readPayloadKind } from '../../../protocol/codec/payloads.ts'
 import { FrameError } from '../../../protocol/frame.ts'
 import { asServerId, type ServerId } from '../../../protocol/ids.ts'
-import { type BufferingConnection, BufferMemoryLimit } from '../../../transport/buffer-memory-limit.ts'
+import { BufferMemoryLimit } from '../../../transport/buffer-memory-limit.ts'
 import type { NativeProtocolListener } from '../clients/native-listener.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { ServerContext } from '../context.ts'
 import type { CurrentIteration } from '../current-iteration.ts'
 import type { HealthMonitor } from '../health/health-monitor.ts'
 import type { WorkSigns } from '../health/work-signs.ts'
-import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
-import { logIfEntryUndecodable } from '../hosting/hosted-replicas.ts'
+import { type HostedReplicas, logIfEntryUndecodable } from '../hosting/hosted-replicas.ts'
 import type { ClientWorkScheduler, WorkQueue } from '../scheduler.ts'
+import { ClientInput, type Payload } from './client-input.ts'
 import type { OutgoingMessageBatcher } from './outgoing.ts'
 import type { PeerRouter } from './peers.ts'
 
 /** An unauthenticated client may send a cluster id of any length. This much of it is repeated in errors. */
-const NAME_SHOWN = 64
+const QUOTED_CLUSTER_ID_LENGTH_MAX = 64
 /**
  * Most bytes of queued requests of all native clients together. Above it, the client with the most bytes is
  * disconnected.
  */
 const WAITING_BYTES_MAX = 256 * 1024 * 1024
+/** Decoding this many bytes counts as one unit of work (`WorkSigns`). */
 const DECODED_BYTES_PER_UNIT = 128
+
+type ClusterCheck =
+  | { readonly type: 'this-cluster' }
+  | { readonly type: 'other-cluster'; readonly clusterId: string }
+const THIS_CLUSTER: ClusterCheck = { type: 'this-cluster' }
 
 export interface DataServerForIncoming extends ServerContext {
   readonly view: ClusterView
@@ -67,14 +73,8 @@ export class IncomingMessageDispatcher {
    */
   readonly onPayload = (from: string, payload: Uint8Array, principal: Principal): void => {
     this.#server.work.advance(payload.length / DECODED_BYTES_PER_UNIT)
-    if (!principal.member || !isOfServer(payload)) return this.#inputOf(from).push(payload, principal)
-    try {
-      this.onBatch(from, batchOf(payload), principal)
-    } catch (error) {
-      if (!(error instanceof UndecodableMessageError)) throw error
-      this.#onUnreadable(asServerId(from), error)
-      throw new FrameError(error.message)
-    }
+    if (!principal.member || !isServerPayload(payload)) return this.#inputOf(from).push(payload, principal)
+    this.onBatch(from, this.#decodeFromServer(asServerId(from), payload), principal)
   }
 
   /**
@@ -127,45 +127,54 @@ export class IncomingMessageDispatcher {
   }
 
   /**
-   * Returns the cluster id of a batch that is meant for another cluster, or null. This happens when the
-   * sender has a wrong address, or an address that used to belong to another cluster's server.
+   * Checks whether a batch is meant for this cluster. It is not if the sender has a wrong address, or an
+   * address that used to belong to another cluster's server.
    */
-  #otherClusterOf({ cluster }: ClientOrPeerBatch): string | null {
-    return cluster === undefined || cluster === this.#server.options.clusterId
-      ? null
-      : cluster.slice(0, NAME_SHOWN)
+  #checkCluster({ cluster }: ClientOrPeerBatch): ClusterCheck {
+    if (cluster === undefined || cluster === this.#server.options.clusterId) return THIS_CLUSTER
+    return { type: 'other-cluster', clusterId: cluster.slice(0, QUOTED_CLUSTER_ID_LENGTH_MAX) }
   }
 
   /** @throws {FrameError} the sender is not a server of this cluster. */
   #checkServer(batch: ClientOrPeerBatch, principal: Principal): void {
-    const other = this.#otherClusterOf(batch)
-    if (other !== null)
+    const check = this.#checkCluster(batch)
+    if (check.type === 'other-cluster')
       throw new FrameError(
-        `it connects to cluster "${other}"; this server belongs to "${this.#server.options.clusterId}"`,
+        `it connects to cluster "${check.clusterId}"; this server belongs to "${this.#server.options.clusterId}"`,
       )
-    if (!principal.member) throw noMember(principal)
+    if (!principal.member) throw notAMemberError(principal)
   }
 
   /**
    * Returns the requests of a payload. @throws {FrameError} it is malformed, or this sender may not send it.
    */
-  requestsIn(client: string, payload: Payload, principal: Principal): readonly ClientToServerMessage[] {
+  decodeRequests(client: string, payload: Payload, principal: Principal): readonly ClientToServerMessage[] {
     // Refuse server messages from a user without decoding them, because they have higher size limits.
-    if (payload instanceof Uint8Array && isOfServer(payload)) throw noMember(principal)
-    const batch = payload instanceof Uint8Array ? clientsBatchOf(payload) : payload
+    if (payload instanceof Uint8Array && isServerPayload(payload)) throw notAMemberError(principal)
+    const batch = payload instanceof Uint8Array ? decodeFromClient(payload) : payload
     if (batch.type === 'chain') this.#checkServer(batch, principal)
     if (batch.type !== 'client') return []
-    const other = this.#otherClusterOf(batch)
-    if (other === null) return batch.messages
-    this.#server.native.refuseCluster(client, batch.messages, other)
+    const check = this.#checkCluster(batch)
+    if (check.type === 'this-cluster') return batch.messages
+    this.#server.native.refuseCluster(client, batch.messages, check.clusterId)
     return []
+  }
+
+  /** @throws {FrameError} the payload is malformed. */
+  #decodeFromServer(server: ServerId, payload: Uint8Array): ClientOrPeerBatch {
+    try {
+      return decodeClientOrPeerBatch(payload)
+    } catch (error) {
+      if (error instanceof UndecodableMessageError) this.#onUndecodable(server, error)
+      throw asFrameError(error)
+    }
   }
 
   /**
    * Tells a replica that a neighbour has sent a message that cannot be decoded. The transport then closes
    * that connection.
    */
-  #onUnreadable(server: ServerId, { chain, seq, message }: UndecodableMessageError): void {
+  #onUndecodable(server: ServerId, { chain, seq, message }: UndecodableMessageError): void {
     const { replicas, view, environment } = this.#server
     const hosted = replicas.get(chain)
     if (hosted === undefined || !view.knows(server)) return
@@ -174,11 +183,11 @@ export class IncomingMessageDispatcher {
   }
 }
 
-const noMember = ({ name }: Principal): FrameError =>
+const notAMemberError = ({ name }: Principal): FrameError =>
   new FrameError(`user "${name}" sent a message that only servers of the cluster may send`)
 
 /** Whether a payload has messages between servers, as its first bytes say. */
-function isOfServer(payload: Uint8Array): boolean {
+function isServerPayload(payload: Uint8Array): boolean {
   // This runs for every payload, so it avoids creating a `FieldReader` in the usual case. In that case the
   // payload has the cluster id near its start, and the length of the id fits into one byte.
   const length = payload[1] ?? 0
@@ -192,141 +201,14 @@ function isOfServer(payload: Uint8Array): boolean {
   }
 }
 
-function clientsBatchOf(payload: Uint8Array): ClientOrPeerBatch {
+function decodeFromClient(payload: Uint8Array): ClientOrPeerBatch {
   try {
     return decodeClientOrPeerBatch(payload)
   } catch (error) {
-    throw error instanceof CodecError ? new FrameError(error.message) : error
+    throw asFrameError(error)
   }
 }
 
-function batchOf(payload: Uint8Array): ClientOrPeerBatch {
-  try {
-    return decodeClientOrPeerBatch(payload)
-  } catch (error) {
-    const isOther = error instanceof UndecodableMessageError || !(error instanceof CodecError)
-    throw isOther ? error : new FrameError(error.message)
-  }
-}
-
-/** Reading from a connection is paused while more than this many bytes of its requests are queued. */
-const PAUSE_BYTES = 256 * 1024
-/** Memory for a payload besides its bytes; an estimate. */
-const PAYLOAD_OVERHEAD_BYTES = 256
-/**
- * Up to this many gets and puts of one key run in a row before the server checks whether the client's time
- * slice is over. Reading the clock after each one would slow them down.
- */
-const SHORT_REQUESTS_MAX = 16
-/** A put counts among them if its value has at most this many bytes. */
-const SHORT_BYTES = 4096
-
-/** A payload as it has arrived, or its messages if it is decoded already. */
-type Payload = Uint8Array | MessageBatch
-
-interface Waiting {
-  readonly payload: Payload
-  readonly principal: Principal
-  readonly bytes: number
-  /** Null until the payload is decoded. */
-  messages: readonly ClientToServerMessage[] | null
-  handled: number
-}
-
-/** The requests of one native client, queued in order until the scheduler runs them. */
-class ClientInput implements BufferingConnection {
-  readonly queue: WorkQueue
-  heldBytes = 0
-  readonly #client: string
-  readonly #server: DataServerForIncoming
-  readonly #dispatcher: IncomingMessageDispatcher
-  #waiting: Waiting[] = []
-  /** The index of the first payload that has not been handled completely. */
-  #first = 0
-  #isPaused = false
-
-  constructor(client: string, server: DataServerForIncoming, dispatcher: IncomingMessageDispatcher) {
-    this.#client = client
-    this.#dispatcher = dispatcher
-    this.#server = server
-    this.queue = server.scheduler.queue(() => this.#work())
-  }
-
-  push(payload: Payload, principal: Principal): void {
-    const bytes = PAYLOAD_OVERHEAD_BYTES + (payload instanceof Uint8Array ? payload.length : 0)
-    this.#waiting.push({ payload, principal, bytes, messages: null, handled: 0 })
-    this.heldBytes += bytes
-    this.queue.run()
-    if (this.heldBytes > 0) this.#balance()
-  }
-
-  /**
-   * Drops the queued requests. The client treats them like requests that were in flight when the link broke.
-   */
-  clear(): void {
-    this.#waiting = []
-    this.#first = 0
-    this.heldBytes = 0
-    this.#dispatcher.memoryLimit.forget(this)
-  }
-
-  giveUp(reason: string): void {
-    this.clear()
-    this.#server.outgoing.sender.refuse?.(this.#client, reason)
-  }
-
-  #work(): void {
-    try {
-      this.#handlePayloads()
-    } catch (error) {
-      if (!(error instanceof FrameError)) throw error
-      return this.giveUp(error.message)
-    }
-    if (2 * this.#first >= this.#waiting.length) {
-      if (this.#waiting.length === 1)
-        this.#waiting.pop() // the usual case, which allocates nothing
-      else this.#waiting = this.#waiting.slice(this.#first)
-      this.#first = 0
-    }
-    if (this.#waiting.length > 0) this.queue.wake()
-    this.#balance()
-  }
-
-  #handlePayloads(): void {
-    for (let next = this.#waiting[this.#first]; next !== undefined; next = this.#waiting[this.#first]) {
-      if (!this.#handleMessages(next)) return
-      this.#first++
-      this.heldBytes -= next.bytes
-      if (this.heldBytes === 0 || this.queue.isOver) return
-    }
-  }
-
-  /** Handles the messages of one payload. @returns false if the time slice ended before the last message. */
-  #handleMessages(waiting: Waiting): boolean {
-    const { payload, principal } = waiting
-    waiting.messages ??= this.#dispatcher.requestsIn(this.#client, payload, principal)
-    const { messages } = waiting
-    for (let shortCount = 0; waiting.handled < messages.length; ) {
-      const message = messages[waiting.handled++] as ClientToServerMessage
-      this.#server.native.onMessage(this.#client, message, principal)
-      if (isShort(message) && ++shortCount % SHORT_REQUESTS_MAX !== 0) continue
-      if (waiting.handled < messages.length && this.queue.isOver) return false
-    }
-    return true
-  }
-
-  #balance(): void {
-    const { outgoing } = this.#server
-    this.#dispatcher.memoryLimit.look(this)
-    const isFull = this.heldBytes > PAUSE_BYTES
-    if (isFull !== this.#isPaused) outgoing.sender.setPaused?.(this.#client, isFull)
-    this.#isPaused = isFull
-  }
-}
-
-const isShort = (message: ClientToServerMessage): boolean =>
-  message.type === 'read'
-    ? message.command.type === 'get' && message.command.keys.length === 1
-    : message.type === 'write' &&
-      message.command.type === 'put' &&
-      message.command.value.length <= SHORT_BYTES
+/** A `FrameError` closes the sender's connection. An error that is not the codec's is a bug, and stays as it is. */
+const asFrameError = (error: unknown): unknown =>
+  error instanceof CodecError ? new FrameError(error.message) : error

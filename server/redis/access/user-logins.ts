@@ -14,8 +14,8 @@ export function createRedisAuthenticator({
     ...(certificates !== null && {
       identify: (socket) => {
         if (!(socket instanceof Socket)) return null
-        const who = certificates.principalOf(socket)
-        return typeof who === 'string' ? null : who
+        const login = certificates.authenticate(socket)
+        return login.type === 'accepted' ? login.principal : null
       },
     }),
     login: async (given, password, remote) => {

@@ -19,7 +19,7 @@ import type { UnauthenticatedClientLimiter } from '../listener/unauthenticated-c
 import { fetchScript, mayFindScriptElsewhere } from '../peers/shared-scripts.ts'
 import { ARGUMENTS_PER_UNIT, BYTES_PER_UNIT } from '../programs/work-meter.ts'
 import { lookUpCommand } from '../registry.ts'
-import { ReplyError, RespProtocolError } from '../resp/reply-error.ts'
+import { hasErrorCode, ReplyError, RespProtocolError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
 import { isHttpRequest, type RespRequestArguments, RespRequestReader } from '../resp/request-reader.ts'
 import { RedisClientState } from './client-state.ts'
@@ -436,7 +436,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       if (!(error instanceof ReplyError)) throw error
       const { message } = error
       if (!this.#isIdle)
-        return message.startsWith('MOVED ') && this.pipeline.refuseNext(message) && this.#taken(false)
+        return hasErrorCode(message, 'MOVED') && this.pipeline.refuseNext(message) && this.#taken(false)
       if (isHttpRequest(args)) {
         this.listener.onProtocolError(
           this.remote,

@@ -381,7 +381,7 @@ export class CommandPipeline {
       return this.#start(batchOf(work, chain, write !== undefined, transaction))
     }
     const outcome = runKeylessBatch(work, this.#session)
-    if (typeof outcome === 'string') return this.#startAlone({ ...work, keys: [outcome] }, transaction)
+    if (outcome.type === 'needs-key') return this.#startAlone({ ...work, keys: [outcome.key] }, transaction)
     const batch = batchOf(work, null, false, transaction)
     this.#batches.push(batch)
     this.#end(batch, outcome)

@@ -10,7 +10,7 @@
  */
 import type { Key } from '../../../protocol/ids.ts'
 import { slotOfKey } from '../../../protocol/slots.ts'
-import { ReplyError } from '../resp/reply-error.ts'
+import { hasErrorCode, ReplyError } from '../resp/reply-error.ts'
 
 /** Positions in the bytes that a connection has received. */
 export interface ConnectionInputOffsets {
@@ -51,7 +51,7 @@ export class PipelinedWriteOrderGuard {
    * requests that have already arrived must not overtake the retry (see `check`).
    */
   note(text: string, key: Key): void {
-    const isForSlot = text.startsWith('MOVED ') || text.startsWith('CLUSTERDOWN ')
+    const isForSlot = hasErrorCode(text, 'MOVED') || hasErrorCode(text, 'CLUSTERDOWN')
     if (!isForSlot && !text.startsWith('TRYAGAIN ')) return
     this.#untilByte = this.#input.receivedBytes
     this.#bySlot.set(isForSlot ? slotOfKey(key) : ALL_SLOTS, { text, untilByte: this.#untilByte })

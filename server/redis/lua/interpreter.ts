@@ -103,13 +103,13 @@ export class LuaScriptInterpreter {
       return known
     }
     parseScriptFlags(source)
-    const compiled = environment.compile(source)
-    if (typeof compiled === 'string')
-      throw new ScriptRefusedError(`ERR Error compiling script (new function): ${compiled}`)
-    this.#touch(source, compiled)
+    const result = environment.compile(source)
+    if (result.type === 'failed')
+      throw new ScriptRefusedError(`ERR Error compiling script (new function): ${result.message}`)
+    this.#touch(source, result.script)
     this.#sourceBytes += source.length + BYTES_PER_SCRIPT
     this.#forgetOldest(environment)
-    return compiled
+    return result.script
   }
 
   #touch(source: string, compiled: number): void {

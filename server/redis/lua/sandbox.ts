@@ -34,6 +34,11 @@ const ownLibraries = (lua: LuaVm): Readonly<Record<string, LuaLibrary>> => ({
   cmsgpack: createLuaCmsgpackLibrary(lua),
 })
 
+type CompileResult =
+  /** `script` is a reference into Lua's registry. */
+  | { readonly type: 'compiled'; readonly script: number }
+  | { readonly type: 'failed'; readonly message: string }
+
 export class LuaSandbox {
   readonly lua: LuaVm
   readonly #redis: LuaRedisLibrary
@@ -62,17 +67,13 @@ export class LuaSandbox {
     api.lua_pushvalue(main, LUA_GLOBALS_INDEX)
   }
 
-  /**
-   * Compiles a script.
-   * @returns a reference to the compiled script in Lua's registry, or the error message.
-   */
-  compile(source: string): number | string {
+  compile(source: string): CompileResult {
     const { api, main } = this.lua
     if (this.lua.compile(main, withoutShebang(source), '@user_script') === 0)
-      return api.luaL_ref(main, LUA_REGISTRY_INDEX)
-    const error = this.lua.line(main, -1)
+      return { type: 'compiled', script: api.luaL_ref(main, LUA_REGISTRY_INDEX) }
+    const message = this.lua.line(main, -1)
     api.lua_settop(main, KEPT)
-    return error
+    return { type: 'failed', message }
   }
 
   forget(script: number): void {

@@ -115,7 +115,10 @@ function programOf(
  * @returns the outcome, or the first key that a script tried to use. In that case the run was stopped, and
  * must be repeated at the chain of that key.
  */
-export function runKeylessBatch(work: AtomicRequestBatch, session: RedisSession): BatchOutcome | Key {
+export function runKeylessBatch(
+  work: AtomicRequestBatch,
+  session: RedisSession,
+): BatchOutcome | { readonly type: 'needs-key'; readonly key: Key } {
   const { listener } = session
   const wanted: Key[] = []
   const use = (key: Key) => {
@@ -132,7 +135,9 @@ export function runKeylessBatch(work: AtomicRequestBatch, session: RedisSession)
     undeclared,
   }
   const { reply } = runProgram(programOf(work, work.requests, session), state, listener.programServices)
-  return wanted[0] ?? outcomeOfProgram(reply, NO_SEQ)
+  const [key] = wanted
+  if (key !== undefined) return { type: 'needs-key', key }
+  return outcomeOfProgram(reply, NO_SEQ)
 }
 
 export function storeResultToBatchOutcome(

@@ -26,6 +26,10 @@ export const ERR_SLOT_NOT_SERVED = 'CLUSTERDOWN Hash slot not served'
 export const ERR_WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong kind of value'
 export const ERR_NO_SUCH_KEY = 'ERR no such key'
 
+/** In RESP, the first word of an error is its code. */
+export const hasErrorCode = (error: string, code: 'MOVED' | 'CLUSTERDOWN' | 'OOM'): boolean =>
+  error.startsWith(`${code} `)
+
 export const wrongArityMessage = (name: string) => `ERR wrong number of arguments for '${name}' command`
 
 /** Refuses an option that is unknown, repeated, or excluded by another one. @throws {ReplyError} always. */

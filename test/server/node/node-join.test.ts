@@ -22,7 +22,7 @@ const verdict = { clusterId: 'id', secret: 'the secret of this cluster', coordin
 
 function accepted(request: string) {
   const join = authenticateJoinRequest(request, { secret, cluster })
-  if (typeof join === 'string') throw new Error(join)
+  if (join.type === 'refused') throw new Error(join.reason)
   return join
 }
 
@@ -64,24 +64,33 @@ describe('the exchange of a token', () => {
   test('refuses another cluster, another secret, a changed expiry and an expired token', () => {
     const ask = (change: object, at = { secret, cluster }) =>
       authenticateJoinRequest(buildJoinRequest({ ...token, ...change }, application).text, at)
-    expect(ask({ cluster: 'ff'.repeat(8) })).toBe('other-cluster')
-    expect(ask({}, { secret: new ClusterSecret(Buffer.from('another')), cluster })).toBe('wrong-token')
-    expect(ask({ expires: token.expires + 1 })).toBe('wrong-token')
-    expect(ask({ id: newTokenRecord().id })).toBe('wrong-token')
+    expect(ask({ cluster: 'ff'.repeat(8) })).toEqual({ type: 'refused', reason: 'other-cluster' })
+    expect(ask({}, { secret: new ClusterSecret(Buffer.from('another')), cluster })).toEqual({
+      type: 'refused',
+      reason: 'wrong-token',
+    })
+    expect(ask({ expires: token.expires + 1 })).toEqual({ type: 'refused', reason: 'wrong-token' })
+    expect(ask({ id: newTokenRecord().id })).toEqual({ type: 'refused', reason: 'wrong-token' })
     vi.useFakeTimers({ now: token.expires * 1000 + 1 })
-    expect(ask({})).toBe('expired')
+    expect(ask({})).toEqual({ type: 'refused', reason: 'expired' })
   })
 
   test('refuses a request whose public key was replaced', () => {
     const [one, other] = [1, 2].map(() => JSON.parse(buildJoinRequest(token, application).text))
     const forged = JSON.stringify({ ...one, publicKey: other.publicKey })
-    expect(authenticateJoinRequest(forged, { secret, cluster })).toBe('wrong-token')
+    expect(authenticateJoinRequest(forged, { secret, cluster })).toEqual({
+      type: 'refused',
+      reason: 'wrong-token',
+    })
   })
 
   test('refuses requests and replies that are not ours', () => {
     const empty = JSON.stringify({ cluster, id: token.id, expires: token.expires, publicKey: '', sealed: '' })
     for (const junk of ['', 'null', '{}', empty]) {
-      expect(authenticateJoinRequest(junk, { secret, cluster })).toMatch(/no-request|wrong-token/)
+      expect(authenticateJoinRequest(junk, { secret, cluster })).toEqual({
+        type: 'refused',
+        reason: expect.stringMatching(/no-request|wrong-token/),
+      })
       expect(buildJoinRequest(token, application).readReply(junk)).toBeNull()
     }
   })

@@ -1,0 +1,143 @@
+import type { Principal } from '../../../protocol/access.ts'
+import type { ClientToServerMessage } from '../../../protocol/client-messages.ts'
+import type { MessageBatch } from '../../../protocol/codec/batch.ts'
+import { FrameError } from '../../../protocol/frame.ts'
+import type { BufferingConnection, BufferMemoryLimit } from '../../../transport/buffer-memory-limit.ts'
+import type { NativeProtocolListener } from '../clients/native-listener.ts'
+import type { ClientWorkScheduler, WorkQueue } from '../scheduler.ts'
+import type { OutgoingMessageBatcher } from './outgoing.ts'
+
+/** Reading from a connection is paused while more than this many bytes of its requests are queued. */
+const PAUSE_BYTES = 256 * 1024
+/** Memory for a payload besides its bytes; an estimate. */
+const PAYLOAD_OVERHEAD_BYTES = 256
+/**
+ * Up to this many gets and puts of one key run in a row before the server checks whether the client's time
+ * slice is over. Reading the clock after each one would slow them down.
+ */
+const SHORT_REQUESTS_MAX = 16
+/** A put is a short request if its value has at most this many bytes. */
+const SHORT_BYTES = 4096
+
+/** A payload as it has arrived, or its messages if it is decoded already. */
+export type Payload = Uint8Array | MessageBatch
+
+interface DataServerForClientInput {
+  readonly scheduler: ClientWorkScheduler
+  readonly outgoing: Pick<OutgoingMessageBatcher, 'sender'>
+  readonly native: Pick<NativeProtocolListener, 'onMessage'>
+}
+
+interface Dispatcher {
+  readonly memoryLimit: BufferMemoryLimit
+  /** @throws {FrameError} the payload is malformed, or this client may not send it. */
+  decodeRequests(client: string, payload: Payload, principal: Principal): readonly ClientToServerMessage[]
+}
+
+interface QueuedPayload {
+  readonly payload: Payload
+  readonly principal: Principal
+  readonly bytes: number
+  /** Null until the payload is decoded. */
+  messages: readonly ClientToServerMessage[] | null
+  handledCount: number
+}
+
+/** The requests of one native client, queued in order until the scheduler runs them. */
+export class ClientInput implements BufferingConnection {
+  readonly queue: WorkQueue
+  heldBytes = 0
+  readonly #client: string
+  readonly #server: DataServerForClientInput
+  readonly #dispatcher: Dispatcher
+  #waiting: QueuedPayload[] = []
+  /** The index of the first payload that has not been handled completely. */
+  #first = 0
+  #isPaused = false
+
+  constructor(client: string, server: DataServerForClientInput, dispatcher: Dispatcher) {
+    this.#client = client
+    this.#dispatcher = dispatcher
+    this.#server = server
+    this.queue = server.scheduler.queue(() => this.#work())
+  }
+
+  push(payload: Payload, principal: Principal): void {
+    const bytes = PAYLOAD_OVERHEAD_BYTES + (payload instanceof Uint8Array ? payload.length : 0)
+    this.#waiting.push({ payload, principal, bytes, messages: null, handledCount: 0 })
+    this.heldBytes += bytes
+    this.queue.run()
+    if (this.heldBytes > 0) this.#applyBackpressure()
+  }
+
+  /**
+   * Drops the queued requests. The client treats them like requests that were in flight when the link broke.
+   */
+  clear(): void {
+    this.#waiting = []
+    this.#first = 0
+    this.heldBytes = 0
+    this.#dispatcher.memoryLimit.forget(this)
+  }
+
+  giveUp(reason: string): void {
+    this.clear()
+    this.#server.outgoing.sender.refuse?.(this.#client, reason)
+  }
+
+  #work(): void {
+    try {
+      this.#handlePayloads()
+    } catch (error) {
+      if (!(error instanceof FrameError)) throw error
+      return this.giveUp(error.message)
+    }
+    // Drop the handled payloads once they are half of the array, so that the copying stays linear.
+    if (2 * this.#first >= this.#waiting.length) {
+      if (this.#waiting.length === 1)
+        this.#waiting.pop() // the usual case, which allocates nothing
+      else this.#waiting = this.#waiting.slice(this.#first)
+      this.#first = 0
+    }
+    if (this.#waiting.length > 0) this.queue.wake()
+    this.#applyBackpressure()
+  }
+
+  #handlePayloads(): void {
+    for (let next = this.#waiting[this.#first]; next !== undefined; next = this.#waiting[this.#first]) {
+      if (!this.#handleMessages(next)) return
+      this.#first++
+      this.heldBytes -= next.bytes
+      if (this.heldBytes === 0 || this.queue.isOver) return
+    }
+  }
+
+  /** Handles the messages of one payload. @returns false if the time slice ended before the last message. */
+  #handleMessages(waiting: QueuedPayload): boolean {
+    const { payload, principal } = waiting
+    waiting.messages ??= this.#dispatcher.decodeRequests(this.#client, payload, principal)
+    const { messages } = waiting
+    for (let shortCount = 0; waiting.handledCount < messages.length; ) {
+      const message = messages[waiting.handledCount++] as ClientToServerMessage
+      this.#server.native.onMessage(this.#client, message, principal)
+      if (isShort(message) && ++shortCount % SHORT_REQUESTS_MAX !== 0) continue
+      if (waiting.handledCount < messages.length && this.queue.isOver) return false
+    }
+    return true
+  }
+
+  #applyBackpressure(): void {
+    const { outgoing } = this.#server
+    this.#dispatcher.memoryLimit.look(this)
+    const isFull = this.heldBytes > PAUSE_BYTES
+    if (isFull !== this.#isPaused) outgoing.sender.setPaused?.(this.#client, isFull)
+    this.#isPaused = isFull
+  }
+}
+
+const isShort = (message: ClientToServerMessage): boolean =>
+  message.type === 'read'
+    ? message.command.type === 'get' && message.command.keys.length === 1
+    : message.type === 'write' &&
+      message.command.type === 'put' &&
+      message.command.value.length <= SHORT_BYTES
