@@ -24,7 +24,7 @@ export async function runServerUntilSignal(
   }
   process.on('uncaughtException', die)
   process.on('unhandledRejection', die)
-  const asked = new Promise<string>((resolve) => {
+  const stopRequest = new Promise<string>((resolve) => {
     for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, () => resolve(signal))
     // If the demo or a test has started this process, stop when that parent process exits.
     process.once('disconnect', () => resolve('the parent process has ended'))
@@ -33,13 +33,13 @@ export async function runServerUntilSignal(
   })
   const first = await Promise.race([
     start(logger).then((server) => ({ type: 'started', server }) as const),
-    asked.then((signal) => ({ type: 'stop-requested', signal }) as const),
+    stopRequest.then((signal) => ({ type: 'stop-requested', signal }) as const),
   ])
   if (first.type === 'stop-requested') {
     logger.info({ signal: first.signal }, 'stopped before it was up')
     process.exit(0) // do not wait for the start, which may never finish
   }
-  const signal = await asked
+  const signal = await stopRequest
   for (const again of ['SIGTERM', 'SIGINT'] as const) process.once(again, () => process.exit(1))
   logger.info({ signal }, 'stopping')
   await first.server.stop()

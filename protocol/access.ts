@@ -123,7 +123,7 @@ export function whyAccessDenied(principal: Principal, message: ClientToServerMes
 function refusalOfChanges(principal: Principal, { prefix, mirror }: ChangefeedCommand): string | null {
   if (mirror === undefined || mayCachePrefix(principal, prefix))
     return whyRoleMissing(principal, 'read', [prefix])
-  const grant = `read+cache:${prefix.slice(0, KEY_SHOWN)}`
+  const grant = `read+cache:${prefix.slice(0, QUOTED_KEY_BYTES_MAX)}`
   return `user ${principal.name} may not mirror these keys; that needs the grant ${JSON.stringify(grant)}, or the right to write them`
 }
 
@@ -152,7 +152,7 @@ function refusalOfWrite(principal: Principal, command: WriteCommand): string | n
 }
 
 /** At most this many bytes of a key are quoted in an error message. */
-const KEY_SHOWN = 64
+const QUOTED_KEY_BYTES_MAX = 64
 
 /** Returns why `principal` lacks `role` on one of these keys or prefixes, or null if it has it on all. */
 export function whyRoleMissing(principal: Principal, role: Role, areas: readonly Key[]): string | null {
@@ -160,7 +160,7 @@ export function whyRoleMissing(principal: Principal, role: Role, areas: readonly
   if (principal.grants.length === 1 && only?.role === 'admin' && only.prefix === '') return null
   const area = areas.find((prefix) => !hasRoleOnPrefix(principal, role, prefix))
   if (area === undefined) return null
-  return `user ${principal.name} may not ${role} ${area === '' ? 'all keys' : JSON.stringify(area.slice(0, KEY_SHOWN))}`
+  return `user ${principal.name} may not ${role} ${area === '' ? 'all keys' : JSON.stringify(area.slice(0, QUOTED_KEY_BYTES_MAX))}`
 }
 
 const GRANT = /^(read|read\+cache|write|admin):(.*)$/s

@@ -15,7 +15,7 @@ const SIGN_OF_LIFE_LENGTH = readU32(SIGN_OF_LIFE, 0)
  * If a frame announces a payload of at most this size, the whole buffer is allocated immediately. For a
  * longer payload, the buffer grows as the bytes arrive.
  */
-const TRUSTED_BYTES = 1024 * 1024
+const PREALLOCATED_BYTES_MAX = 1024 * 1024
 
 /** The remote does not speak our protocol, or not our version of it. Its connection is closed. */
 export class FrameError extends Error {
@@ -66,7 +66,7 @@ export class FrameSplitter {
   }
 
   /** Whether an incomplete frame is buffered. Valid only after `next` has returned null. */
-  get isInside(): boolean {
+  get hasPartialFrame(): boolean {
     return this.#length >= 0 || this.#headerCount > 0
   }
 
@@ -137,7 +137,7 @@ export class FrameSplitter {
   #roomFor(bytes: number, length: number): Uint8Array {
     const old = this.#partial
     if (old !== null && old.length >= bytes) return old
-    const size = Math.min(length, Math.max(TRUSTED_BYTES, bytes, 2 * (old?.length ?? 0)))
+    const size = Math.min(length, Math.max(PREALLOCATED_BYTES_MAX, bytes, 2 * (old?.length ?? 0)))
     const partial = new Uint8Array(size)
     if (old !== null) partial.set(old.subarray(0, this.#partialCount))
     this.#partial = partial

@@ -87,10 +87,13 @@ function expectationOf({ type, expected }: v.GenericIssue): string {
 
 function problemOf(issue: v.GenericIssue): SchemaMismatch {
   const where = v.getDotPath(issue) ?? ''
-  return { where, what: issue.input === undefined ? 'is missing' : `${shown(issue)} is not ${issue.message}` }
+  return {
+    where,
+    what: issue.input === undefined ? 'is missing' : `${formatInput(issue)} is not ${issue.message}`,
+  }
 }
 
-function shown({ input, received }: v.GenericIssue): string {
+function formatInput({ input, received }: v.GenericIssue): string {
   try {
     const text = JSON.stringify(input)
     return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX - 3)}...` : text

@@ -239,7 +239,7 @@ const NONE = [] as const
  * Splits the answer to a batch of Redis commands into its optional prefixes (published messages, and keys
  * read and changed) and the rest, which holds the replies.
  */
-function divided(answer: Uint8Array): ProgramSideEffects & { readonly rest: Uint8Array } {
+function splitAnswer(answer: Uint8Array): ProgramSideEffects & { readonly rest: Uint8Array } {
   const kind = answer[0]
   if (kind !== KIND.messages && kind !== KIND.keys)
     return { messages: NONE, read: NONE, changed: NONE, rest: answer }
@@ -249,11 +249,11 @@ function divided(answer: Uint8Array): ProgramSideEffects & { readonly rest: Uint
     return { messages: NONE, read, changed, rest: reader.bytes() }
   }
   const messages = reader.list((from) => from.bytes())
-  const { read, changed, rest } = divided(reader.bytes())
+  const { read, changed, rest } = splitAnswer(reader.bytes())
   return { messages, read, changed, rest }
 }
 
-export const decodeProgramSideEffects = (answer: Uint8Array): ProgramSideEffects => divided(answer)
+export const decodeProgramSideEffects = (answer: Uint8Array): ProgramSideEffects => splitAnswer(answer)
 
 /**
  * Decodes the answer to a program (a batch of Redis commands) from the result of the read or write that ran
@@ -286,7 +286,7 @@ export function decodeProgramAnswer(made: Uint8Array): ProgramAnswer {
 export function decodeAnswerWithJoinedReplies(
   made: Uint8Array,
 ): Exclude<ProgramAnswer, { type: 'replies' }> | JoinedReplies {
-  const answer = divided(made).rest
+  const answer = splitAnswer(made).rest
   if (answer[0] === KIND.changed) return { type: 'changed' }
   if (answer[0] === KIND.reply) return { type: 'replies', joined: answer, bounds: [1, answer.length] }
   if (answer[0] !== KIND.replies) return { type: 'refused', reason: answer.subarray(1) }

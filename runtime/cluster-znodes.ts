@@ -121,7 +121,7 @@ export const isClusterOwnedZnodePath = (path: string): boolean =>
  * The manager's explanation of a configuration change is cut to this many characters, because it appears in
  * log lines.
  */
-const REASON_SHOWN = 500
+const REASON_LENGTH_MAX = 500
 
 /** Schemas for ids that are only compared with other ids, so that any string is acceptable. */
 const anyServer = v.pipe(v.string(), v.transform(asServerId))
@@ -151,7 +151,7 @@ export const clusterIdFromConfigJson = (json: string): string | null =>
 
 /** Returns the reason that the manager stored with a configuration, or null if there is none. */
 export const changeReasonFromConfigJson = (json: string): string | null =>
-  parseJsonWithSchema(annotationsSchema, json)?.reason?.slice(0, REASON_SHOWN) ?? null
+  parseJsonWithSchema(annotationsSchema, json)?.reason?.slice(0, REASON_LENGTH_MAX) ?? null
 
 const damageSchema = v.fallback(v.string(), 'unknown')
 const openPort = v.pipe(portSchema, v.minValue(1))

@@ -14,10 +14,10 @@ import {
   ScramServer,
   type UserDirectory,
 } from '../protocol/scram.ts'
-import { connectionLimitKeyOfAddress } from './address-counts.ts'
 import type { ConnectionTls } from './dial-socket.ts'
-import { computeScramChannelBinding, type HandshakeHelloFrames } from './dialler-login.ts'
 import { NODE_SCRAM_CRYPTO } from './node-scram.ts'
+import { computeScramChannelBinding, type HandshakeHelloFrames } from './outbound-login.ts'
+import { connectionLimitKeyOfAddress } from './per-address-limiter.ts'
 import type { TcpConnection } from './tcp-connection.ts'
 
 export interface ScramAuthenticatorOptions {
@@ -39,9 +39,9 @@ const REFUSAL_MS = 1000
  */
 const WRONG_PER_ADDRESS_MAX = 16
 /** Longest user name that we repeat in the log. */
-const NAME_SHOWN = 64
+const QUOTED_NAME_LENGTH_MAX = 64
 
-interface GateCall {
+interface LoginContext {
   readonly connection: TcpConnection
   readonly hellos: HandshakeHelloFrames
   readonly tls: ConnectionTls
@@ -63,11 +63,11 @@ export class ScramAuthenticator {
   }
 
   /** Starts to authenticate a peer that has sent its first frame, the hello. */
-  ask(call: GateCall): InboundConnectionLogin {
-    return new InboundConnectionLogin(this, call)
+  ask(context: LoginContext): InboundConnectionLogin {
+    return new InboundConnectionLogin(this, context)
   }
 
-  server({ hellos, tls }: GateCall): ScramServer {
+  server({ hellos, tls }: LoginContext): ScramServer {
     const { users, unknownUsersKey } = this.#options
     return new ScramServer({
       primitives: NODE_SCRAM_CRYPTO,
@@ -107,8 +107,8 @@ export class ScramAuthenticator {
 
 /** The authentication of one connection. */
 export class InboundConnectionLogin {
-  readonly #gate: ScramAuthenticator
-  readonly #call: GateCall
+  readonly #authenticator: ScramAuthenticator
+  readonly #context: LoginContext
   readonly #network: string
   readonly #scram: ScramServer
   #waitsFor: 'first' | 'final' | 'nothing' = 'first'
@@ -118,11 +118,11 @@ export class InboundConnectionLogin {
    */
   #wasComplete = false
 
-  constructor(gate: ScramAuthenticator, call: GateCall) {
-    this.#gate = gate
-    this.#call = call
-    this.#network = connectionLimitKeyOfAddress(call.address)
-    this.#scram = gate.server(call)
+  constructor(authenticator: ScramAuthenticator, context: LoginContext) {
+    this.#authenticator = authenticator
+    this.#context = context
+    this.#network = connectionLimitKeyOfAddress(context.address)
+    this.#scram = authenticator.server(context)
   }
 
   /**
@@ -139,16 +139,16 @@ export class InboundConnectionLogin {
   }
 
   #onText(text: string): ReturnType<InboundConnectionLogin['onFrame']> {
-    const { connection } = this.#call
+    const { connection } = this.#context
     if (this.#waitsFor === 'nothing') return null // the login has failed, and the refusal is being delayed
     if (this.#waitsFor === 'first') {
       this.#waitsFor = 'final'
-      this.#wasComplete = this.#gate.isComplete
+      this.#wasComplete = this.#authenticator.isComplete
       connection.sendProof(this.#scram.onFirst(text))
       return null
     }
     this.#waitsFor = 'nothing'
-    const isBusy = this.#gate.isBusyWith(this.#network)
+    const isBusy = this.#authenticator.isBusyWith(this.#network)
     const isExempt = this.#scram.isPasswordGenerated || this.#scram.user === CLUSTER_MEMBER_PRINCIPAL.name
     const verdict = isBusy && !isExempt ? null : this.#scram.onFinal(text)
     // A wrong proof for an exempt user gets the same answer, or it would show that the user exists.
@@ -165,10 +165,10 @@ export class InboundConnectionLogin {
   }
 
   #refuse(why: string, code: ScramRefusalCode): void {
-    const { connection, onWrong } = this.#call
-    const reason = `user ${JSON.stringify(this.#scram.user.slice(0, NAME_SHOWN))} ${why}`
+    const { connection, onWrong } = this.#context
+    const reason = `user ${JSON.stringify(this.#scram.user.slice(0, QUOTED_NAME_LENGTH_MAX))} ${why}`
     onWrong(reason)
-    this.#gate.delay(this.#network, () => {
+    this.#authenticator.delay(this.#network, () => {
       connection.sendProof(loginRefusalMessage(this.#wasComplete ? code : 'other-error'))
       connection.part(reason)
     })

@@ -14,7 +14,7 @@ export interface BufferingConnection {
 export class BufferMemoryLimit {
   readonly #bytesMax: number
   /** The bytes that each connection buffered when it was last measured. Some may have been sent since. */
-  readonly #holders = new Map<BufferingConnection, number>()
+  readonly #bytesByConnection = new Map<BufferingConnection, number>()
   #total = 0
 
   constructor(bytesMax: number) {
@@ -30,30 +30,30 @@ export class BufferMemoryLimit {
    * Measures one connection again. If the total exceeds the limit, closes the connections that buffer the
    * most.
    */
-  look(holder: BufferingConnection): void {
-    this.#note(holder)
-    if (this.#total > this.#bytesMax) this.#relieve()
+  measure(connection: BufferingConnection): void {
+    this.#note(connection)
+    if (this.#total > this.#bytesMax) this.#closeLargest()
   }
 
-  forget(holder: BufferingConnection): void {
-    this.#total -= this.#holders.get(holder) ?? 0
-    this.#holders.delete(holder)
+  forget(connection: BufferingConnection): void {
+    this.#total -= this.#bytesByConnection.get(connection) ?? 0
+    this.#bytesByConnection.delete(connection)
   }
 
-  #note(holder: BufferingConnection): void {
-    const [before, now] = [this.#holders.get(holder) ?? 0, holder.heldBytes]
+  #note(connection: BufferingConnection): void {
+    const [before, now] = [this.#bytesByConnection.get(connection) ?? 0, connection.heldBytes]
     if (now === before) return
     this.#total += now - before
-    if (now === 0) this.#holders.delete(holder)
-    else this.#holders.set(holder, now)
+    if (now === 0) this.#bytesByConnection.delete(connection)
+    else this.#bytesByConnection.set(connection, now)
   }
 
-  #relieve(): void {
-    for (const holder of [...this.#holders.keys()]) this.#note(holder)
+  #closeLargest(): void {
+    for (const connection of [...this.#bytesByConnection.keys()]) this.#note(connection)
     while (this.#total > this.#bytesMax) {
-      const [most] = [...this.#holders].reduce((a, b) => (b[1] > a[1] ? b : a))
-      this.forget(most)
-      most.giveUp(
+      const [largest] = [...this.#bytesByConnection].reduce((a, b) => (b[1] > a[1] ? b : a))
+      this.forget(largest)
+      largest.giveUp(
         `has the largest buffer, and all connections together may buffer only ${this.#bytesMax} bytes`,
       )
     }

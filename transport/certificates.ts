@@ -15,12 +15,13 @@ export const MEMBER_CERTIFICATE_OU = 'member'
 
 type Subject = Partial<Record<'OU' | 'CN', string | readonly string[]>>
 
-const isMembers = (subject: Subject): boolean => organizationalUnits(subject).includes(MEMBER_CERTIFICATE_OU)
+const isMemberSubject = (subject: Subject): boolean =>
+  organizationalUnits(subject).includes(MEMBER_CERTIFICATE_OU)
 
 /**
  * Returns the subject of the peer's certificate, or null if the peer has presented no verified certificate.
  */
-const subjectShown = (socket: Socket): Subject | null =>
+const verifiedSubject = (socket: Socket): Subject | null =>
   socket instanceof TLSSocket && socket.authorized ? (socket.getPeerCertificate().subject ?? null) : null
 
 /**
@@ -28,8 +29,8 @@ const subjectShown = (socket: Socket): Subject | null =>
  * unit (OU) is `member`.
  */
 export function isClusterMemberSocket(socket: Socket): boolean {
-  const subject = subjectShown(socket)
-  return subject !== null && isMembers(subject)
+  const subject = verifiedSubject(socket)
+  return subject !== null && isMemberSubject(subject)
 }
 
 /**
@@ -37,7 +38,7 @@ export function isClusterMemberSocket(socket: Socket): boolean {
  * `member`.
  */
 export const isClusterMemberCertificate = (pem: string | Uint8Array): boolean =>
-  isMembers((new X509Certificate(pem).toLegacyObject() as PeerCertificate).subject)
+  isMemberSubject((new X509Certificate(pem).toLegacyObject() as PeerCertificate).subject)
 
 type CertificateLogin =
   | { readonly type: 'accepted'; readonly principal: Principal }
@@ -53,9 +54,9 @@ export class CertificateAuthenticator {
 
   /** Finds the user or server that the peer's certificate names. */
   authenticate(socket: Socket): CertificateLogin {
-    const subject = subjectShown(socket)
+    const subject = verifiedSubject(socket)
     if (subject === null) return { type: 'refused', reason: 'sent no certificate' }
-    if (isMembers(subject)) return { type: 'accepted', principal: CLUSTER_MEMBER_PRINCIPAL }
+    if (isMemberSubject(subject)) return { type: 'accepted', principal: CLUSTER_MEMBER_PRINCIPAL }
     const { CN } = subject
     if (typeof CN !== 'string')
       return { type: 'refused', reason: 'its certificate has neither OU=member nor exactly one CN' }

@@ -28,7 +28,7 @@ interface InboundEvents {
    */
   refusalOfPrincipal(inbound: InboundConnection): string | null
   /** The connection was accepted, and payloads may follow. */
-  onEntered(inbound: InboundConnection): void
+  onAccepted(inbound: InboundConnection): void
   onProtocolError(reason: string): void
   onClosed(inbound: InboundConnection, reason: string): void
 }
@@ -45,9 +45,9 @@ interface InboundOptions {
   readonly frameTimeoutMs?: number
   readonly memoryLimit: BufferMemoryLimit
   /** Checks the passwords of incoming connections. Null if no password is required. */
-  readonly gate: ScramAuthenticator | null
+  readonly authenticator: ScramAuthenticator | null
   /**
-   * Authenticates clients by their TLS certificates, if no password is required (`gate` is null). If both are
+   * Authenticates clients by their TLS certificates, if no password is required (`authenticator` is null). If both are
    * null, every client is accepted.
    */
   readonly certificates: CertificateAuthenticator | null
@@ -63,7 +63,7 @@ export class InboundConnection {
   readonly connection: TcpConnection
   readonly #options: InboundOptions
   #principal = UNRESTRICTED_PRINCIPAL
-  #visit: InboundConnectionLogin | null = null
+  #login: InboundConnectionLogin | null = null
 
   constructor(options: InboundOptions) {
     const { socket, limits, flusher, helloTimeoutMs, frameTimeoutMs, memoryLimit, events, receiver } = options
@@ -106,17 +106,17 @@ export class InboundConnection {
   }
 
   #onHello(hello: Hello): void {
-    const { self, cluster, versions, gate, socket, events } = this.#options
+    const { self, cluster, versions, authenticator, socket, events } = this.#options
     const to = isValidNodeId(hello.from) ? hello.from : ''
-    const auth = gate === null ? 'none' : 'scram'
+    const auth = authenticator === null ? 'none' : 'scram'
     const own: Hello = { from: self, to, cluster, listens: true, versions, auth }
     // Send our hello (the first frame, with this node's name and protocol versions) even if we then refuse
     // the peer, so that the peer can log them.
     this.connection.sendHello(own)
     const refusal = events.refusalOf(hello) ?? mismatchOf(hello, own)
     if (refusal !== null) return this.connection.refuse(refusal)
-    if (gate === null) return this.#enterUnasked()
-    this.#visit = gate.ask({
+    if (authenticator === null) return this.#acceptWithoutPassword()
+    this.#login = authenticator.ask({
       connection: this.connection,
       hellos: { dialler: hello, listener: own },
       tls: connectionTlsOf(socket),
@@ -126,27 +126,27 @@ export class InboundConnection {
   }
 
   #onProof(payload: Uint8Array): void {
-    const proved = this.#visit?.onFrame(payload) ?? null
-    if (proved !== null) this.#enter(proved.principal, proved.welcome)
+    const proved = this.#login?.onFrame(payload) ?? null
+    if (proved !== null) this.#accept(proved.principal, proved.welcome)
   }
 
-  #enterUnasked(): void {
+  #acceptWithoutPassword(): void {
     const { certificates, socket } = this.#options
-    if (certificates === null) return this.#enter(UNRESTRICTED_PRINCIPAL)
+    if (certificates === null) return this.#accept(UNRESTRICTED_PRINCIPAL)
     const login = certificates.authenticate(socket)
     if (login.type === 'refused') this.connection.refuse(login.reason)
-    else this.#enter(login.principal)
+    else this.#accept(login.principal)
   }
 
-  #enter(principal: Principal, welcome: () => void = () => {}): void {
+  #accept(principal: Principal, welcome: () => void = () => {}): void {
     this.#principal = principal
     const { events } = this.#options
     const refusal = events.refusalOfPrincipal(this)
     if (refusal !== null) return this.connection.refuse(refusal)
-    this.#visit = null
+    this.#login = null
     welcome()
     this.connection.accept(this.peer, principal)
-    events.onEntered(this)
+    events.onAccepted(this)
   }
 }
 

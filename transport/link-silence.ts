@@ -43,7 +43,7 @@ export class SilenceDetector implements LinkActivityObserver {
 
   onSent(): void {
     this.#unansweredSinceMs ??= this.#loop.timers.nowMs()
-    if (this.#timer === null) this.#lookIn(this.#limitMs)
+    if (this.#timer === null) this.#checkAfter(this.#limitMs)
   }
 
   onReceived(): void {
@@ -60,18 +60,18 @@ export class SilenceDetector implements LinkActivityObserver {
     this.#timer?.cancel()
   }
 
-  #lookIn(ms: number): void {
+  #checkAfter(ms: number): void {
     // Let the event loop read the socket first. If this process has stood still, the answer may wait there.
-    this.#timer = this.#loop.timers.after(ms, () => this.#loop.nextIteration(() => this.#look()))
+    this.#timer = this.#loop.timers.after(ms, () => this.#loop.nextIteration(() => this.#check()))
     this.#timer.unref?.()
   }
 
-  #look(): void {
+  #check(): void {
     this.#timer = null
     if (this.#unansweredSinceMs === null) return
     const excusedMs = Math.min(Math.max(0, this.#excusedAtMs - this.#unansweredSinceMs), EXCUSED_MS_MAX)
     const leftMs = this.#unansweredSinceMs + excusedMs + this.#limitMs - this.#loop.timers.nowMs()
-    if (leftMs > 0) return this.#lookIn(leftMs)
+    if (leftMs > 0) return this.#checkAfter(leftMs)
     // Mutant: silence-unnoticed
     this.#onSilent()
   }

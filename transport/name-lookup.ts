@@ -49,7 +49,7 @@ export async function lookUpName(host: string, { hints = 0 }: LookupOptions = {}
 }
 
 function begin(host: string, hints: number): Lookup {
-  const result = lookUpWhereThereIsRoom(host, hints)
+  const result = lookUpHereOrInChild(host, hints)
     .then((addresses) => remember(host, addresses))
     .catch((error: NodeJS.ErrnoException) => {
       // Forget a name that no longer exists, because its address may belong to another machine by now.
@@ -82,7 +82,7 @@ function endsInTime({ result, beganMs }: Lookup): Promise<boolean> {
   })
 }
 
-async function lookUpWhereThereIsRoom(host: string, hints: number): Promise<Addresses> {
+async function lookUpHereOrInChild(host: string, hints: number): Promise<Addresses> {
   for (let other = running; other !== null; other = running) {
     if ((await endsInTime(other)) || running !== other) continue
     return (await lookUpInChild(host, hints)) ?? lookUpHere(host, hints)

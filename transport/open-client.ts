@@ -3,7 +3,7 @@ import type { Transport, TransportEvents, TransportLimits } from '../protocol/tr
 import { withoutUrlLogin } from '../protocol/url-login.ts'
 import type { ProtocolVersionRange } from '../protocol/versions.ts'
 import type { PasswordCredentials } from './node-scram.ts'
-import { openTcpClientTransport } from './tcp-dial.ts'
+import { openTcpClientTransport } from './tcp-outbound.ts'
 import type { TlsSource } from './tls-options.ts'
 
 export interface OpenTransportOptions {

@@ -9,13 +9,13 @@ interface OpenServerTransportOptions extends OpenTransportOptions {
   /** The address on which tcp listens. Port 0 selects a free port. nats does not listen. */
   readonly listen: Address
   /** Requires SCRAM authentication over tcp. Default: every peer is accepted. */
-  readonly gate?: ScramAuthenticatorOptions
+  readonly authenticator?: ScramAuthenticatorOptions
   /**
    * TLS for incoming and outgoing tcp connections. Over nats, the broker's URL configures TLS. Default: none.
    */
   readonly secure?: ListenerTlsCertificates | null
   /**
-   * Authenticates tcp clients by their TLS certificates, if password authentication (`gate`) is off. Default:
+   * Authenticates tcp clients by their TLS certificates, if password authentication (`authenticator`) is off. Default:
    * null, every client is accepted.
    */
   readonly certificates?: CertificateAuthenticator | null

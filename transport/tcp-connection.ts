@@ -234,7 +234,7 @@ export class TcpConnection {
     if (this.#queue.length === 0) this.#flusher.add(this)
     this.#queue.push(payload)
     this.#queueBytes += payload.length + FRAME_HEADER_BYTES
-    this.#memoryLimit?.look(this)
+    this.#memoryLimit?.measure(this)
     return this.#failure === null
   }
 
@@ -360,7 +360,7 @@ export class TcpConnection {
       }
       this.#takeBreak(chunk.length, performance.now() - beganMs)
       this.#timeFrame(payloads > 0)
-      if (this.#splitter.partialBytes !== partialBytes) this.#memoryLimit?.look(this)
+      if (this.#splitter.partialBytes !== partialBytes) this.#memoryLimit?.measure(this)
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
       this.refuse((this.#hello === null ? adviceIfPeerUsesTls(chunk) : null) ?? error.message)
@@ -399,7 +399,7 @@ export class TcpConnection {
    */
   #timeFrame(ended: boolean): void {
     if (this.#peer === null) return // hello and authentication have their own timeout
-    if (!this.#splitter.isInside || this.#isPaused) {
+    if (!this.#splitter.hasPartialFrame || this.#isPaused) {
       if (this.#frameTimer !== null) clearTimeout(this.#frameTimer)
       this.#frameTimer = null
     } else if (this.#frameTimer === null) {

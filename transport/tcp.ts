@@ -4,15 +4,15 @@ import { formatRemoteAddress } from '../protocol/address.ts'
 import type { Hello } from '../protocol/frame.ts'
 import { isValidNodeId } from '../protocol/ids.ts'
 import type { Address, Transport } from '../protocol/transport.ts'
-import { PerAddressConnectionLimiter } from './address-counts.ts'
 import { ScramAuthenticator, type ScramAuthenticatorOptions } from './authenticator.ts'
 import { BufferMemoryLimit } from './buffer-memory-limit.ts'
 import type { CertificateAuthenticator } from './certificates.ts'
 import { takeClientDescriptor, unidentifiedConnectionsMax } from './descriptor-limits.ts'
 import { InboundConnection } from './inbound.ts'
 import { listen } from './listen.ts'
+import { PerAddressConnectionLimiter } from './per-address-limiter.ts'
 import { createSocketServer } from './socket-server.ts'
-import { CLOSE_GRACE_MS, OutboundTcpTransport, type TcpTransportOptions } from './tcp-dial.ts'
+import { CLOSE_GRACE_MS, OutboundTcpTransport, type TcpTransportOptions } from './tcp-outbound.ts'
 import type { ListenerTlsCertificates } from './tls-options.ts'
 import { MAIN_CONNECTION_SHARE, UserQuotas } from './user-quotas.ts'
 
@@ -43,11 +43,11 @@ export interface TcpServerTransportOptions extends TcpTransportOptions {
    */
   readonly heldBytesMax?: number
   /** Requires SCRAM authentication. Default: every peer is accepted. */
-  readonly gate?: ScramAuthenticatorOptions
+  readonly authenticator?: ScramAuthenticatorOptions
   /** TLS for incoming connections, and also for outgoing ones unless `tls` is set. Default: none. */
   readonly secure?: ListenerTlsCertificates | null
   /**
-   * Authenticates clients by their TLS certificates, if password authentication (`gate`) is off. Default:
+   * Authenticates clients by their TLS certificates, if password authentication (`authenticator`) is off. Default:
    * null, every client is accepted.
    */
   readonly certificates?: CertificateAuthenticator | null
@@ -73,7 +73,7 @@ const TOO_MANY = 'its address has too many connections'
 class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
   readonly #options: TcpServerTransportOptions
   readonly #server: Server
-  readonly #gate: ScramAuthenticator | null
+  readonly #authenticator: ScramAuthenticator | null
   readonly #forgetChanges: () => void
   /** The newest accepted connection of each peer. */
   readonly #inbound = new Map<string, InboundConnection>()
@@ -81,29 +81,29 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
   readonly #addresses: PerAddressConnectionLimiter
   readonly #users: UserQuotas
   /** Whether everybody must authenticate. */
-  readonly #asks: boolean
+  readonly #requiresLogin: boolean
   readonly #memoryLimit: BufferMemoryLimit
 
   constructor(options: TcpServerTransportOptions) {
     super({ ...(options.secure && { tls: options.secure.dial }), ...options, listens: true })
     this.#options = options
-    const { connectionsMax = CONNECTIONS_MAX, secure = null, gate, certificates } = options
-    this.#asks = gate !== undefined || (certificates ?? null) !== null
+    const { connectionsMax = CONNECTIONS_MAX, secure = null, authenticator, certificates } = options
+    this.#requiresLogin = authenticator !== undefined || (certificates ?? null) !== null
     this.#server = createSocketServer({
       tls: secure,
       // If authentication is required, do not apply the connection limit yet. Connections that have not
       // logged in have their own limit, and a user's connections are counted after the login. So clients
       // cannot use up the connections that the cluster's servers need.
-      admits: (socket) => this.#asks || this.#admits(socket),
+      admits: (socket) => this.#requiresLogin || this.#admits(socket),
       onSocket: (socket) => this.#onConnection(socket),
     })
     const { connectionsPerAddressMax = Math.ceil(MAIN_CONNECTION_SHARE * connectionsMax) } = options
     this.#addresses = new PerAddressConnectionLimiter(connectionsPerAddressMax, connectionsMax)
     this.#users = new UserQuotas(connectionsMax, MAIN_CONNECTION_SHARE)
     this.#memoryLimit = new BufferMemoryLimit(options.heldBytesMax ?? HELD_BYTES_MAX)
-    this.#gate = gate === undefined ? null : new ScramAuthenticator(gate)
+    this.#authenticator = authenticator === undefined ? null : new ScramAuthenticator(authenticator)
     this.#forgetChanges =
-      (gate?.users ?? certificates?.users)?.onChange?.((principal, change) => {
+      (authenticator?.users ?? certificates?.users)?.onChange?.((principal, change) => {
         if (change === 'gone') this.#sendAway(principal)
       }) ?? (() => {})
   }
@@ -170,13 +170,13 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
       helloTimeoutMs,
       ...(frameTimeoutMs !== undefined && { frameTimeoutMs }),
       memoryLimit: this.#memoryLimit,
-      gate: this.#gate,
+      authenticator: this.#authenticator,
       certificates,
       receiver: events,
       events: {
         refusalOf: (hello) => this.#refusalOf(hello),
         refusalOfPrincipal: (inbound) => this.#refusalOfPrincipal(inbound),
-        onEntered: (inbound) => this.#onEntered(inbound),
+        onAccepted: (inbound) => this.#onAccepted(inbound),
         onProtocolError: (reason) => events.onProtocolError?.(remote, reason),
         onClosed: (inbound, reason) => this.#onClosed(inbound, reason),
       },
@@ -207,7 +207,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
    */
   #refusalOfPrincipal({ peer, listens, principal, socket }: InboundConnection): string | null {
     // Without authentication, everybody has the rights of a member. A server then differs only by listening.
-    const isOfCluster = principal.member && (this.#asks || listens)
+    const isOfCluster = principal.member && (this.#requiresLogin || listens)
     if (!isOfCluster && !takeClientDescriptor(socket))
       return 'no file descriptors are left for clients: raise the limit of open files (ulimit -n)'
     if (principal.member) return null
@@ -216,7 +216,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     const older = this.#inbound.get(peer)
     if (older !== undefined && older.principal.name !== principal.name)
       return `user "${principal.name}" uses the client id of another user's connection`
-    if (!this.#asks) return null
+    if (!this.#requiresLogin) return null
     if (!this.#addresses.admits(socket)) return TOO_MANY
     const owner = sessionOwnerName(principal)
     if (!this.#users.take(owner)) return `user "${principal.name}" has too many connections`
@@ -224,7 +224,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     return null
   }
 
-  #onEntered(inbound: InboundConnection): void {
+  #onAccepted(inbound: InboundConnection): void {
     const { peer } = inbound
     const { events } = this.#options
     this.#unauthenticated.delete(inbound)

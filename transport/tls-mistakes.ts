@@ -8,16 +8,16 @@ const [ALERT, HANDSHAKE] = [0x15, 0x16]
  * Every TLS record begins with its type and the byte 3. Our own protocols never do: they begin with a small
  * length or with the name of a command.
  */
-const begins = (chunk: Uint8Array, type: number) => chunk[0] === type && chunk[1] === 3
+const beginsTlsRecord = (chunk: Uint8Array, type: number) => chunk[0] === type && chunk[1] === 3
 
 /**
  * Checks the first bytes that arrive on a connection without TLS. @returns advice if the peer uses TLS,
  * otherwise null.
  */
 export function adviceIfPeerUsesTls(firstChunk: Uint8Array): string | null {
-  if (begins(firstChunk, HANDSHAKE))
+  if (beginsTlsRecord(firstChunk, HANDSHAKE))
     return 'it uses TLS, but this port does not: --tls-cert and --tls-key turn TLS on'
-  if (begins(firstChunk, ALERT))
+  if (beginsTlsRecord(firstChunk, ALERT))
     return 'the server speaks TLS: begin the URL with catenarys://, or give --tls-ca'
   return null
 }
@@ -42,12 +42,12 @@ interface SocketError {
 }
 
 /** Explains the error of an outgoing connection. */
-export const outboundTlsFailureText = (error: SocketError): string => withAdvice(error, DIALLED)
+export const outboundTlsFailureText = (error: SocketError): string => withAdvice(error, OUTBOUND_MISTAKES)
 
 /** Whether a retry would fail too, because the cause is the TLS configuration and not the network. */
 export const isPermanentTlsError = (error: SocketError): boolean =>
   error instanceof WrongCaError ||
-  DIALLED.some(({ pattern, isPermanent }) => isPermanent && pattern.test(wordsOf(error)))
+  OUTBOUND_MISTAKES.some(({ pattern, isPermanent }) => isPermanent && pattern.test(codeAndMessage(error)))
 
 /**
  * Explains the handshake error of an incoming connection. @param untrusted - what is wrong with the peer's
@@ -58,17 +58,17 @@ export function inboundTlsFailureText(
   untrusted: Error | string | null | undefined,
 ): string {
   if (untrusted) return `its certificate is not accepted: ${String(untrusted)}`
-  return withAdvice(error, LISTENED)
+  return withAdvice(error, INBOUND_MISTAKES)
 }
 
-const wordsOf = ({ code = '', message }: SocketError) => `${code} ${message}`
+const codeAndMessage = ({ code = '', message }: SocketError) => `${code} ${message}`
 
 function withAdvice(error: SocketError, table: readonly TlsMistake[]): string {
-  const found = table.find(({ pattern }) => pattern.test(wordsOf(error)))
+  const found = table.find(({ pattern }) => pattern.test(codeAndMessage(error)))
   return found === undefined ? error.message : `${found.advice} (${error.code ?? error.message})`
 }
 
-const DIALLED: readonly (TlsMistake & { readonly isPermanent: boolean })[] = [
+const OUTBOUND_MISTAKES: readonly (TlsMistake & { readonly isPermanent: boolean })[] = [
   {
     pattern: /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/,
     advice: 'the server does not speak TLS: begin the URL with catenary://, and leave --tls-ca out',
@@ -108,7 +108,7 @@ const DIALLED: readonly (TlsMistake & { readonly isPermanent: boolean })[] = [
   { pattern: /ALERT_CERTIFICATE_EXPIRED/, advice: 'our certificate has expired', isPermanent: true },
 ]
 
-const LISTENED: readonly TlsMistake[] = [
+const INBOUND_MISTAKES: readonly TlsMistake[] = [
   {
     pattern: /WRONG_VERSION_NUMBER|HTTP_REQUEST|PACKET_LENGTH_TOO_LONG|UNSUPPORTED_PROTOCOL/,
     advice: 'it does not speak TLS, but this port does: the client needs catenarys:// or --tls-ca',

@@ -14,7 +14,7 @@ export const TUNNEL_ID_PREFIX = 'tunnel-'
 const TYPES = { data: 0, ack: 1, end: 2 } as const
 const PIECE_BYTES = 64 * 1024
 /** The number of pieces that may be unacknowledged in each direction. */
-const WINDOW = 16
+const UNACKED_PIECES_MAX = 16
 
 export class Tunnel extends Duplex {
   readonly #send: (payload: Uint8Array) => void
@@ -33,7 +33,7 @@ export class Tunnel extends Duplex {
   onPayload(payload: Uint8Array): void {
     const [type, body] = [payload[0], Buffer.from(payload.subarray(1))]
     if (this.#hasEnded && type !== TYPES.ack) return
-    if (type === TYPES.data && body.length <= PIECE_BYTES && this.#held++ < WINDOW) {
+    if (type === TYPES.data && body.length <= PIECE_BYTES && this.#held++ < UNACKED_PIECES_MAX) {
       if (this.push(body)) this._read()
     } else if (type === TYPES.ack && this.#unacked-- > 0) this.#sendPieces()
     else if (type === TYPES.end) {
@@ -55,7 +55,7 @@ export class Tunnel extends Duplex {
   #sendPieces(): void {
     const write = this.#write
     if (write === null) return
-    for (; write.rest.length > 0 && this.#unacked < WINDOW; this.#unacked++) {
+    for (; write.rest.length > 0 && this.#unacked < UNACKED_PIECES_MAX; this.#unacked++) {
       this.#send(Buffer.concat([Uint8Array.of(TYPES.data), write.rest.subarray(0, PIECE_BYTES)]))
       write.rest = write.rest.subarray(PIECE_BYTES)
     }

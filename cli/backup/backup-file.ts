@@ -113,19 +113,19 @@ export async function readAndVerifyBackup(
   input: BackupInput,
   { onBytes, onKeys, onBlock }: BackupVisitor = {},
 ): Promise<BackupSummary> {
-  const order = new Order()
+  const checker = new BlockSequenceChecker()
   const hash = createHash('sha256').update(BACKUP_MAGIC_BYTES)
   let bytes = BACKUP_MAGIC_BYTES.length
   try {
     for await (const block of readBlocks(input.read(), BACKUP_MAGIC_BYTES.length)) {
-      const keys = order.take(block, () => hash.copy().digest('hex'))
+      const keys = checker.take(block, () => hash.copy().digest('hex'))
       if (keys > 0) onKeys?.(keys)
       hash.update(block.bytes)
       bytes += block.bytes.length
       onBytes?.(block.bytes.length)
       await onBlock?.(block)
     }
-    return { ...order.finish(), bytes }
+    return { ...checker.finish(), bytes }
   } catch (error) {
     if (!(error instanceof BackupDamagedError)) throw error
     throw new BackupDamagedError(`${input.name}: ${error.message}`)
@@ -136,26 +136,26 @@ export async function readAndVerifyBackup(
  * Checks that the blocks of a backup file come in a valid order, and that the counts stored in the file match
  * its content.
  */
-class Order {
-  #head: BackupHeader | null = null
+class BlockSequenceChecker {
+  #header: BackupHeader | null = null
   #chain: BackupChainHeader | null = null
   #chains: BackupChainHeader[] = []
   /** Number of items and keys of the current chain that have been read so far. */
-  #came = { items: 0, keys: 0 }
+  #chainCounts = { items: 0, keys: 0 }
   #items = 0
   #znodes = 0
-  #end: BackupTrailer | null = null
+  #trailer: BackupTrailer | null = null
 
   /** @returns the number of keys in the block. */
   take(block: BackupBlock, sha256: () => string): number {
-    if (this.#end !== null) throw new BackupDamagedError('there is data after its end')
-    if ((block.type === 'head') !== (this.#head === null))
+    if (this.#trailer !== null) throw new BackupDamagedError('there is data after its end')
+    if ((block.type === 'head') !== (this.#header === null))
       throw new BackupDamagedError('its header is missing or misplaced')
     if ((block.type === 'items' || block.type === 'chain-end') !== (this.#chain !== null))
       throw new BackupDamagedError(`a block "${block.type}" is misplaced`)
     switch (block.type) {
       case 'head':
-        this.#head = headOf(block)
+        this.#header = parseHeader(block)
         return 0
       case 'znodes':
         if (this.#chains.length > 0) throw new BackupDamagedError('znodes come after the data of a chain')
@@ -164,39 +164,41 @@ class Order {
       case 'chain':
         this.#chain = parseJsonBlock(backupChainHeaderSchema, block)
         this.#chains.push(this.#chain)
-        this.#came = { items: 0, keys: 0 }
+        this.#chainCounts = { items: 0, keys: 0 }
         return 0
       case 'items': {
         const { items, keys } = countItemsAndKeysInBlock(block.payload)
-        this.#came = { items: this.#came.items + items, keys: this.#came.keys + keys }
+        this.#chainCounts = { items: this.#chainCounts.items + items, keys: this.#chainCounts.keys + keys }
         return keys
       }
       case 'chain-end':
         this.#endChain(parseJsonBlock(backupChainTrailerSchema, block))
         return 0
       case 'end':
-        this.#end = parseJsonBlock(backupTrailerSchema, block)
-        if (this.#end.sha256 !== sha256() || this.#end.items !== this.#items)
+        this.#trailer = parseJsonBlock(backupTrailerSchema, block)
+        if (this.#trailer.sha256 !== sha256() || this.#trailer.items !== this.#items)
           throw new BackupDamagedError('its SHA-256 or its number of items is wrong')
         return 0
     }
   }
 
   #endChain({ chain, items }: BackupChainTrailer): void {
-    const came = this.#came
-    if (chain !== this.#chain?.chain || items !== came.items || this.#chain.keys !== came.keys)
-      throw new BackupDamagedError(`${chain} has ${came.items} items; it should have ${items}`)
+    const chainCounts = this.#chainCounts
+    if (chain !== this.#chain?.chain || items !== chainCounts.items || this.#chain.keys !== chainCounts.keys)
+      throw new BackupDamagedError(`${chain} has ${chainCounts.items} items; it should have ${items}`)
     this.#items += items
     this.#chain = null
   }
 
   finish(): Omit<BackupSummary, 'bytes'> {
-    const missing = this.#head?.chains.filter((name) => !this.#chains.some(({ chain }) => chain === name))
-    if (this.#head === null || this.#end === null || missing?.length !== 0)
+    const missing = this.#header?.chains.filter((name) => !this.#chains.some(({ chain }) => chain === name))
+    if (this.#header === null || this.#trailer === null || missing?.length !== 0)
       throw new BackupDamagedError('it has no end: it is incomplete')
-    if (this.#znodes !== (this.#head.znodes ?? 0))
-      throw new BackupDamagedError(`it has ${this.#znodes} znodes; it should have ${this.#head.znodes ?? 0}`)
-    return { head: this.#head, chains: this.#chains, end: this.#end }
+    if (this.#znodes !== (this.#header.znodes ?? 0))
+      throw new BackupDamagedError(
+        `it has ${this.#znodes} znodes; it should have ${this.#header.znodes ?? 0}`,
+      )
+    return { head: this.#header, chains: this.#chains, end: this.#trailer }
   }
 }
 
@@ -204,7 +206,7 @@ class Order {
  * Parses the backup's header. It checks the format number first, because a newer format may have other
  * fields.
  */
-function headOf(block: BackupBlock): BackupHeader {
+function parseHeader(block: BackupBlock): BackupHeader {
   const { format } = parseJsonBlock(v.object({ format: v.number() }), block)
   if (format < 1 || format > BACKUP_FORMAT_WITH_WARNINGS)
     throw new BackupDamagedError(

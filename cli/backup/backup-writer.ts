@@ -60,7 +60,7 @@ interface Destination {
   /** The draft, open for writing at any position. */
   readonly fd: number
   /** Where the draft is, for messages. */
-  readonly place: string
+  readonly location: string
   /** Turns the complete draft into the backup. */
   deliver(): Promise<void>
   /** Removes the draft, unless it is complete. */
@@ -100,11 +100,11 @@ export class BackupWriter {
 
   /** @throws {BackupWriteError} */
   write(bytes: Uint8Array): void {
-    const { fd, place } = this.#destination
+    const { fd, location } = this.#destination
     this.#hash.update(bytes)
     // A disk that fills takes a part of the bytes without an error. Only the next write fails.
     for (let done = 0; done < bytes.length; )
-      done += writing(place, () => writeSync(fd, bytes, done, bytes.length - done, this.#at + done))
+      done += tryWrite(location, () => writeSync(fd, bytes, done, bytes.length - done, this.#at + done))
     this.#at += bytes.length
     this.#size = Math.max(this.#size, this.#at)
   }
@@ -127,11 +127,11 @@ export class BackupWriter {
 
   /** Writes the end of the backup, and delivers it. */
   async finish(): Promise<BackupTrailer> {
-    const { fd, place } = this.#destination
+    const { fd, location } = this.#destination
     const end: BackupTrailer = { items: this.#items, sha256: this.#hash.copy().digest('hex') }
     this.write(encodeJsonBlock('end', end))
     // Mounts of object stores cannot truncate, so do not ask for it without need.
-    if (this.#size > this.#at) writing(place, () => ftruncateSync(fd, this.#at))
+    if (this.#size > this.#at) tryWrite(location, () => ftruncateSync(fd, this.#at))
     await this.#destination.deliver()
     return end
   }
@@ -145,17 +145,17 @@ export class BackupWriter {
 function openFile(path: string): Destination {
   if (existsSync(path)) throw new Error(`${path} already exists: name another file, or move the existing one`)
   const partial = join(dirname(path), `.${basename(path)}.${process.pid}.partial`)
-  const fd = writing(path, () => openSync(partial, 'w'))
+  const fd = tryWrite(path, () => openSync(partial, 'w'))
   const remove = () => rmSync(partial, { force: true })
   process.once('exit', remove)
   let [isOpen, isComplete] = [true, false]
   return {
     fd,
-    place: path,
+    location: path,
     async deliver() {
-      writing(path, () => syncIfPossible(fd))
+      tryWrite(path, () => syncIfPossible(fd))
       isOpen = false
-      writing(path, () => closeSync(fd)) // a network file system may report a full disk only now
+      tryWrite(path, () => closeSync(fd)) // a network file system may report a full disk only now
       isComplete = true
       process.off('exit', remove)
       try {
@@ -163,7 +163,7 @@ function openFile(path: string): Destination {
       } catch (cause) {
         throw new Error(`${(cause as Error).message}; the backup is in ${partial}`, { cause })
       }
-      writing(path, () => syncDirectory(dirname(path)))
+      tryWrite(path, () => syncDirectory(dirname(path)))
     },
     close() {
       process.off('exit', remove)
@@ -187,24 +187,24 @@ function renameWithoutReplacing(from: string, to: string): void {
 }
 
 function openStream(path: string): Destination {
-  const out = isStandardOutput(path) ? STDOUT : writing(path, () => openSync(path, 'w'))
+  const out = isStandardOutput(path) ? STDOUT : tryWrite(path, () => openSync(path, 'w'))
   if (isatty(out)) throw new UsageError('a backup is not text: send it into a file or a pipe')
   const name = out === STDOUT ? 'the standard output' : path
-  const place = `a temporary file in ${tmpdir()} (TMPDIR names another directory)`
-  const fd = writing(place, openTempFile)
+  const location = `a temporary file in ${tmpdir()} (TMPDIR names another directory)`
+  const fd = tryWrite(location, openTempFile)
   // Node.js makes such an output non-blocking, so only its own stream can wait for a slow reader. But for a
   // file, that stream ignores a write that is only partly done.
   const isPipe = out === STDOUT && (fstatSync(out).isFIFO() || fstatSync(out).isSocket())
   return {
     fd,
-    place,
+    location,
     async deliver() {
       for await (const chunk of createReadStream('', { fd, start: 0, autoClose: false })) {
         if (isPipe) await writeToStdout(chunk)
-        else writing(name, () => writeFileSync(out, chunk))
+        else tryWrite(name, () => writeFileSync(out, chunk))
       }
-      writing(name, () => syncIfPossible(out))
-      if (out !== STDOUT) writing(name, () => closeSync(out))
+      tryWrite(name, () => syncIfPossible(out))
+      if (out !== STDOUT) tryWrite(name, () => closeSync(out))
     },
     close: () => ftruncateSync(fd, 0),
   }
@@ -215,11 +215,11 @@ const writeToStdout = (chunk: Buffer): Promise<void> =>
     process.stdout.write(chunk, (error) => (error ? reject(error) : resolve()))
   })
 
-function writing<Result>(place: string, work: () => Result): Result {
+function tryWrite<Result>(location: string, work: () => Result): Result {
   try {
     return work()
   } catch (cause) {
-    throw new BackupWriteError(`the backup cannot be written to ${place}: ${(cause as Error).message}`, {
+    throw new BackupWriteError(`the backup cannot be written to ${location}: ${(cause as Error).message}`, {
       cause,
     })
   }

@@ -1,6 +1,6 @@
 import type { StoredItem } from '../../chain/store/clean-store.ts'
 import { collectionMemberNameOfItem, collectionTypeOfItem } from '../../server/data/backup/format.ts'
-import { CollectionRecordBatcher } from '../records/member-batch.ts'
+import { CollectionRecordBatcher } from '../records/collection-record-batcher.ts'
 import type { ImportExportRecord } from '../records/record.ts'
 
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')

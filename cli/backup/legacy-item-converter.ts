@@ -5,9 +5,9 @@ import {
   TOMBSTONE_KEY_PREFIX,
 } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { CollectionRecordBatcher } from '../records/member-batch.ts'
+import { CollectionRecordBatcher } from '../records/collection-record-batcher.ts'
 import type { CollectionRecord, ImportExportRecord } from '../records/record.ts'
-import { decodeLegacyPartKey, type LegacyCollectionPart, legacyCollectionType } from './old-layout.ts'
+import { decodeLegacyPartKey, type LegacyCollectionPart, legacyCollectionType } from './legacy-layout.ts'
 
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 

@@ -7,7 +7,7 @@ import { type BackupInput, readAndVerifyBackup } from './backup-file.ts'
 import { BackupItemConverter } from './item-converter.ts'
 import { LegacyBackupItemConverter } from './legacy-item-converter.ts'
 
-interface Restored {
+interface RestoreCounts {
   readonly stored: number
   /** Number of keys that have expired according to this machine's clock. */
   readonly expired: number
@@ -29,7 +29,7 @@ export async function restoreBackup(
     readonly outstandingMax: number
     readonly progress?: ProgressIndicator
   },
-): Promise<Restored> {
+): Promise<RestoreCounts> {
   const { overwrite = false, outstandingMax, progress } = options
   const prefix = Buffer.from(options.prefix ?? '')
   const importer = new RecordImporter(createImportDestination(client), { outstandingMax, unit: 'record' })

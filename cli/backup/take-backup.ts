@@ -63,7 +63,7 @@ export interface TakeOptions {
   readonly readRestores?: () => Promise<readonly UnfinishedRestore[]>
   /** Allows a stale backup. It returns the statuses of all data servers that answer. */
   readonly findSurvivors?: () => Promise<readonly DataServerStatus[]>
-  readonly told?: BackupProgressCallbacks
+  readonly callbacks?: BackupProgressCallbacks
 }
 
 export interface BackupProgressCallbacks {
@@ -92,12 +92,12 @@ export interface BackupResult {
 
 /**
  * @param path - a new file, a pipe, or `-` for the standard output.
- * @param look - reads the cluster from the coordinators; called again before each try.
+ * @param readCluster - reads the cluster from the coordinators; called again before each try.
  * @throws if a chain could not be copied. No file is left then.
  */
 export async function takeBackup(
   path: string,
-  look: () => Promise<BackupClusterInfo>,
+  readCluster: () => Promise<BackupClusterInfo>,
   options: TakeOptions = {},
 ): Promise<BackupResult> {
   const writer = new BackupWriter(path)
@@ -105,13 +105,13 @@ export async function takeBackup(
   try {
     for (let tries = 1; ; tries++) {
       try {
-        return { path, ...(await takeOnce(writer, look, options, survivors)) }
+        return { path, ...(await takeOnce(writer, readCluster, options, survivors)) }
       } catch (error) {
         // The first block of the file says whether it is stale, so a stale backup begins anew.
         if (error instanceof UnconfirmedError && options.findSurvivors !== undefined)
           survivors = await options.findSurvivors()
         else if (!(error instanceof ClusterChangedError) || tries >= RESTARTS_MAX) throw error
-        options.told?.onTrouble?.(error.message)
+        options.callbacks?.onTrouble?.(error.message)
       }
     }
   } finally {
@@ -122,11 +122,17 @@ export async function takeBackup(
 /** @param survivors - the servers that a stale backup may copy. Null if the backup must be confirmed. */
 async function takeOnce(
   writer: BackupWriter,
-  look: () => Promise<BackupClusterInfo>,
-  { authorization = null, tls = null, znodes = null, readRestores = async () => [], told = {} }: TakeOptions,
+  readCluster: () => Promise<BackupClusterInfo>,
+  {
+    authorization = null,
+    tls = null,
+    znodes = null,
+    readRestores = async () => [],
+    callbacks = {},
+  }: TakeOptions,
   survivors: readonly DataServerStatus[] | null,
 ): Promise<Omit<BackupResult, 'path'>> {
-  const metadata = await look()
+  const metadata = await readCluster()
   const all = metadata.chains.map(({ chain }) => chain)
   if (all.length === 0) throw new Error('the cluster has no chains yet: there is nothing to back up')
   const chains = all.filter((chain) => survivors === null || listStaleSources(survivors, chain).length > 0)
@@ -149,7 +155,7 @@ async function takeOnce(
   for (const block of znodes?.blocks ?? []) writer.write(encodeJsonBlock('znodes', block))
   const heads: BackupChainHeader[] = []
   for (const chain of chains) {
-    const copy = { chain, clusterId, look, authorization, tls, told }
+    const copy = { chain, clusterId, readCluster, authorization, tls, callbacks }
     writer.beginChain()
     heads.push(
       await (survivors === null ? copyChain(writer, copy, TRIES) : copyWhatIsLeft(writer, copy, survivors)),
@@ -188,10 +194,10 @@ function checkSlots(heads: readonly BackupChainHeader[], leftOut: readonly SlotR
 interface Copy {
   readonly chain: string
   readonly clusterId: string
-  readonly look: () => Promise<BackupClusterInfo>
+  readonly readCluster: () => Promise<BackupClusterInfo>
   readonly authorization: string | null
   readonly tls: TlsOptions | null
-  readonly told: BackupProgressCallbacks
+  readonly callbacks: BackupProgressCallbacks
 }
 
 /**
@@ -203,9 +209,9 @@ async function copyChain(
   copy: Copy,
   unavailableMax: number,
 ): Promise<BackupChainHeader> {
-  const { chain, look } = copy
+  const { chain, readCluster } = copy
   for (let tries = 1; ; tries++) {
-    const metadata = await look()
+    const metadata = await readCluster()
     if (!metadata.chains.some((one) => one.chain === chain))
       throw new ClusterChangedError(`${chain} was removed`)
     const outcome = await copyFromAny(writer, listBackupSourceServers(metadata, chain), copy, null)
@@ -226,7 +232,7 @@ async function copyWhatIsLeft(
     if (error instanceof UnconfirmedError) return null
     throw error
   })
-  const slots = assignSlots((await copy.look()).chains).get(copy.chain) ?? []
+  const slots = assignSlots((await copy.readCluster()).chains).get(copy.chain) ?? []
   // A member that has not heard of the end of a slot move leaves out the keys that it has taken over.
   if (confirmed !== null && isDeepStrictEqual(mergeRanges(confirmed.slots ?? []), slots)) return confirmed
   writer.rewind()
@@ -249,7 +255,7 @@ async function copyFromAny(
   copy: Copy,
   staleSlots: readonly SlotRange[] | null,
 ): Promise<CopyOutcome> {
-  const { chain, told } = copy
+  const { chain, callbacks } = copy
   const stale = staleSlots === null ? '' : `&stale-slots=${JSON.stringify(staleSlots)}`
   const path = `/backup?chain=${encodeURIComponent(chain)}&format=${BACKUP_FORMAT_VERSION}${stale}`
   let type: CopyOutcome['type'] = 'unavailable'
@@ -263,7 +269,7 @@ async function copyFromAny(
       if (error instanceof RefusedError || error instanceof BackupWriteError) throw error
       if (error instanceof BusyError) type = 'failed'
       problem = `${source.name}: ${(error as Error).message.trim()}`
-      told.onTrouble?.(`${chain} from ${problem}`)
+      callbacks.onTrouble?.(`${chain} from ${problem}`)
       writer.rewind()
     }
   }
@@ -292,7 +298,7 @@ async function copyFrom(
   response: IncomingMessage,
   copy: Copy,
 ): Promise<BackupChainHeader> {
-  const { chain, clusterId, told } = copy
+  const { chain, clusterId, callbacks } = copy
   let head: BackupChainHeader | null = null
   let [items, keys] = [0, 0]
   for await (const block of readBlocks(response)) {
@@ -300,13 +306,13 @@ async function copyFrom(
       head = parseJsonBlock(backupChainHeaderSchema, block)
       if (head.chain !== chain || head.clusterId !== clusterId)
         throw new BackupDamagedError(`it sent ${head.chain} of the cluster ${head.clusterId}`)
-      told.onBegun?.(head.keys)
+      callbacks.onBegun?.(head.keys)
     }
     if (block.type === 'items') {
       const count = countItemsAndKeysInBlock(block.payload)
       items += count.items
       keys += count.keys
-      told.onKeys?.(count.keys)
+      callbacks.onKeys?.(count.keys)
     }
     writer.write(block.bytes)
     if (block.type !== 'chain-end') continue

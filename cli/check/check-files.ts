@@ -12,7 +12,7 @@ import type {
 } from '../../workbench/sim/checker/verdict.ts'
 import { renderVerdictPage } from '../../workbench/sim/verdict-page/render.ts'
 import { printJson, printToStderr, printToStdout } from '../output/print.ts'
-import { HistoryCheckProgressIndicator } from './search-progress.ts'
+import { SearchProgress } from './search-progress.ts'
 import { formatVerdictLines, verdictToJson } from './verdict-text.ts'
 
 interface CheckFilesOptions {
@@ -73,7 +73,7 @@ async function checkFile(
 }
 
 function verdictOn(history: ParsedHistory, options: CheckFilesOptions): LinearizabilityVerdict {
-  const progress = new HistoryCheckProgressIndicator()
+  const progress = new SearchProgress()
   const end = options.timeoutMs === null ? null : performance.now() + options.timeoutMs
   try {
     return checkLinearizability(history.operations, {

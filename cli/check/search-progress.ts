@@ -3,7 +3,7 @@ import type { LinearizabilityCheckProgress } from '../../workbench/sim/checker/l
 const SHOW_EVERY_MS = 200
 
 /** Shows the progress of a long search in one line of standard error, if that is a terminal. */
-export class HistoryCheckProgressIndicator {
+export class SearchProgress {
   #shownMs = performance.now()
   #isShown = false
 

@@ -31,14 +31,14 @@ export function formatVerdictLines(
   seconds: number,
 ): readonly string[] {
   const { conclusion, model, operations, parts } = verdict
-  const size = `${model}, ${counted(operations, 'operation')} in ${counted(parts.length, 'part')}, ${seconds.toFixed(2)} s`
+  const size = `${model}, ${formatCount(operations, 'operation')} in ${formatCount(parts.length, 'part')}, ${seconds.toFixed(2)} s`
   const notChecked = parts.filter(({ reason }) => reason === SKIPPED_PARTITION_REASON).length
   const troubled = parts.filter(
     (part) => part.conclusion !== 'linearizable' && part.reason !== SKIPPED_PARTITION_REASON,
   )
   const wrongFirst = [...troubled].sort((a, b) => rank(a) - rank(b))
   const lines = [`${name}: ${CONCLUSIONS[conclusion]} (${size})`]
-  if (nilReads !== null) lines.push(`  ${nilWords(nilReads)}`)
+  if (nilReads !== null) lines.push(`  ${describeNilReads(nilReads)}`)
   for (const part of wrongFirst.slice(0, PARTS_MAX))
     lines.push(
       '',
@@ -46,7 +46,8 @@ export function formatVerdictLines(
       ...partLines(part),
     )
   if (troubled.length > PARTS_MAX) lines.push('', `  and ${troubled.length - PARTS_MAX} more like these`)
-  if (notChecked > 0) lines.push('', `  ${counted(notChecked, 'other part')}: ${SKIPPED_PARTITION_REASON}`)
+  if (notChecked > 0)
+    lines.push('', `  ${formatCount(notChecked, 'other part')}: ${SKIPPED_PARTITION_REASON}`)
   return lines
 }
 
@@ -67,17 +68,17 @@ export function verdictToJson(
   }
 }
 
-function nilWords({ count, taken }: NonNullable<ParsedHistory['nilReads']>): string {
+function describeNilReads({ count, taken }: NonNullable<ParsedHistory['nilReads']>): string {
   const other = taken === 'absent' ? 'unknown' : 'absent'
   const means = taken === 'absent' ? 'the key was absent' : 'the value is unknown'
-  return `${counted(count, 'read')} returned nil, taken to mean that ${means}; see --nil ${other}`
+  return `${formatCount(count, 'read')} returned nil, taken to mean that ${means}; see --nil ${other}`
 }
 
 const rank = ({ conclusion }: HistoryPartitionVerdict) => (conclusion === 'not-linearizable' ? 0 : 1)
 
 function partLines(part: HistoryPartitionVerdict): readonly string[] {
   const lines = []
-  const explained = `the longest order found has ${part.longestPrefix.length} of ${counted(part.operations.length, 'operation')}`
+  const explained = `the longest order found has ${part.longestPrefix.length} of ${formatCount(part.operations.length, 'operation')}`
   const state = truncateLongWords(part.stateAfter)
   const shortened = state.length > STATE_CHARS_MAX ? `${state.slice(0, STATE_CHARS_MAX)}…` : state
   lines.push(`  ${explained}; after it: ${shortened}`)
@@ -85,7 +86,7 @@ function partLines(part: HistoryPartitionVerdict): readonly string[] {
   if (smallest === null) return lines
   const shown = smallest.slice(0, OPERATIONS_MAX)
   lines.push(
-    `  ${counted(smallest.length, 'operation')} alone that cannot be explained:`,
+    `  ${formatCount(smallest.length, 'operation')} alone that cannot be explained:`,
     ...operationLines(shown),
   )
   if (smallest.length > shown.length) lines.push(`    … and ${smallest.length - shown.length} more`)
@@ -118,4 +119,4 @@ function operationLines(operations: readonly HistoryOperation[]): readonly strin
 }
 
 const time = (value: number) => String(Math.round(value * 1000) / 1000)
-const counted = (count: number, what: string) => `${count} ${what}${count === 1 ? '' : 's'}`
+const formatCount = (count: number, what: string) => `${count} ${what}${count === 1 ? '' : 's'}`

@@ -42,11 +42,11 @@ export function collectReportedChains(servers: readonly ServerStatus[]): Reporte
   return names.map((chain) => {
     const wanted = options === null ? null : desiredChainLength(options, chain)
     const own = rows.filter(({ replica }) => replica.chain === chain)
-    return { ...pictureOf(chain, own), wanted }
+    return { ...summarizeChain(chain, own), wanted }
   })
 }
 
-function pictureOf(chain: string, rows: readonly ReplicaRow[]): Omit<ReportedChain, 'wanted'> {
+function summarizeChain(chain: string, rows: readonly ReplicaRow[]): Omit<ReportedChain, 'wanted'> {
   const newest = rows.reduce<ReplicaStatus | null>(
     (best, { replica }) => (best === null || replica.epoch > best.epoch ? replica : best),
     null,
@@ -103,7 +103,7 @@ function progressText(members: ReportedChain['members'], wanted: number | null):
   return wanted === null || serving === wanted ? '' : `; ${serving} of ${wanted} members serve`
 }
 
-const HEAD = [
+const COLUMNS = [
   'chain',
   'server',
   'role',
@@ -131,7 +131,7 @@ export function formatReplicaTable(
   const idle = others.map(({ server, error }) =>
     blankRow('', server, error === null ? 'in no chain' : 'does not answer'),
   )
-  return formatTable(HEAD, [...rows, ...idle])
+  return formatTable(COLUMNS, [...rows, ...idle])
 }
 
 type Row = readonly (string | number)[]
@@ -140,7 +140,7 @@ type Row = readonly (string | number)[]
 const blankRow = (chain: string, server: string, remark: string): Row => [
   chain,
   server,
-  ...HEAD.slice(2, -1).map(() => ''),
+  ...COLUMNS.slice(2, -1).map(() => ''),
   remark,
 ]
 
@@ -225,7 +225,7 @@ export function listClusterAlarms(
   servers: readonly ServerStatus[],
 ): string[] {
   const running = statusesOfAnsweringServers(servers)
-  const alarms = withoutCoordinators(chains, running)
+  const alarms = coordinatorOutageAlarms(chains, running)
   for (const status of running) {
     const { server } = status
     const unready = whyServerNotSynced({ ...status, cluster: null })
@@ -250,7 +250,7 @@ export function listClusterAlarms(
  * Warns if the coordinators are unreachable. Without them, a dead member is not removed from its chain, so
  * writes to that chain are blocked.
  */
-function withoutCoordinators(
+function coordinatorOutageAlarms(
   chains: readonly ReportedChain[],
   running: readonly DataServerStatus[],
 ): string[] {

@@ -47,7 +47,7 @@ export class ScrubFollower {
     )
   }
 
-  look(servers: readonly ServerStatus[], nowMs: number): void {
+  onStatuses(servers: readonly ServerStatus[], nowMs: number): void {
     const reported = collectReportedChains(servers)
     this.#noteDamage(servers, reported)
     const configs = statusesOfAnsweringServers(servers).flatMap(({ configurations }) => configurations)

@@ -4,7 +4,7 @@ import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { type ClusterMetadata, readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
 import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
 
-const LOOK_EVERY_MS = 250
+const POLL_EVERY_MS = 250
 
 type DescribeWait = (metadata: ClusterMetadata) => string | null | Promise<string | null>
 
@@ -21,17 +21,17 @@ export async function waitForClusterState(
     printToStderr(ifInterrupted)
     exitWithSignalStatus(signal)
   })
-  let told: string | null = null
+  let lastPrinted: string | null = null
   for (;;) {
-    const now = await look(client, reason)
+    const now = await readWaitReason(client, reason)
     if (now === null) return
-    if (now !== told) printToStderr(`${new Date().toISOString()}  waiting: ${now}`)
-    told = now
-    await sleep(LOOK_EVERY_MS)
+    if (now !== lastPrinted) printToStderr(`${new Date().toISOString()}  waiting: ${now}`)
+    lastPrinted = now
+    await sleep(POLL_EVERY_MS)
   }
 }
 
-async function look(client: CoordinatorClient, reason: DescribeWait): Promise<string | null> {
+async function readWaitReason(client: CoordinatorClient, reason: DescribeWait): Promise<string | null> {
   try {
     return await reason(await readClusterMetadata(client))
   } catch (error) {

@@ -42,7 +42,7 @@ interface Store {
 
 type Outcome = Extract<CompactionReport, { state: 'done' | 'failed' }>
 
-const LOOK_EVERY_MS = 100
+const POLL_EVERY_MS = 100
 /** A server reports once a second, so a shorter `--timeout` would not be fair to it. */
 const ANSWER_MS_MIN = 3000
 
@@ -68,10 +68,12 @@ export const compactCommand = defineCommand({
   handler: (args) =>
     withDiscoveredCoordinatorSession({ ...args, endless: true }, async (client) => {
       const patienceMs = Math.max(parseDurationMs(args.timeout, '--timeout'), ANSWER_MS_MIN)
-      const stores = storesOf(await readClusterMetadata(client), args)
+      const stores = selectStores(await readClusterMetadata(client), args)
       const outcome = await runUntilInterrupt(() => compactAll(client, stores, patienceMs, args.json))
       if (outcome.type === 'finished')
-        return args.json ? printJson({ stores: outcome.result }) : printToStdout(summaryOf(outcome.result))
+        return args.json
+          ? printJson({ stores: outcome.result })
+          : printToStdout(formatSummary(outcome.result))
       printToStderr('cancelled: a store that was not finished keeps its file')
       await client.close()
       exitWithSignalStatus(outcome.signal)
@@ -88,21 +90,23 @@ async function compactAll(client: CoordinatorClient, stores: Store[], patienceMs
     if (outcome.state === 'failed')
       printErrorAndSetExitCode(`${nameOf(store)} was not compacted: ${outcome.reason}`)
     else if (!isQuiet)
-      printToStdout(`${nameOf(store)}: ${changeText(outcome)} in ${formatShortDuration(outcome.tookMs)}`)
+      printToStdout(
+        `${nameOf(store)}: ${formatSizeChange(outcome)} in ${formatShortDuration(outcome.tookMs)}`,
+      )
   }
   return results
 }
 
 const nameOf = ({ chain, server }: Store): string => `${chain} at ${server}`
 
-const changeText = ({ beforeBytes, afterBytes }: { beforeBytes: number; afterBytes: number }): string =>
+const formatSizeChange = ({ beforeBytes, afterBytes }: { beforeBytes: number; afterBytes: number }): string =>
   `${formatBinaryBytes(beforeBytes)} -> ${formatBinaryBytes(afterBytes)}`
 
-function summaryOf(results: readonly Outcome[]): string {
+function formatSummary(results: readonly Outcome[]): string {
   const done = results.filter((result) => result.state === 'done')
   const beforeBytes = done.reduce((sum, one) => sum + one.beforeBytes, 0)
   const afterBytes = done.reduce((sum, one) => sum + one.afterBytes, 0)
-  const change = done.length === 0 ? '' : `: ${changeText({ beforeBytes, afterBytes })}`
+  const change = done.length === 0 ? '' : `: ${formatSizeChange({ beforeBytes, afterBytes })}`
   return `${done.length} of ${results.length} stores compacted${change}`
 }
 
@@ -110,7 +114,7 @@ function summaryOf(results: readonly Outcome[]): string {
  * Lists the stores of each chain: those of its members, and those that other servers have kept.
  * @throws if the options select none.
  */
-function storesOf(
+function selectStores(
   metadata: ClusterMetadata,
   only: { chain: string | undefined; server: string | undefined },
 ): Store[] {
@@ -136,9 +140,9 @@ async function compactStore(client: CoordinatorClient, store: Store, patienceMs:
     sequential: true,
   })
   const begunMs = performance.now()
-  let [told, heardMs] = ['', begunMs]
-  for (; ; await sleep(LOOK_EVERY_MS)) {
-    const report = await reportOf(client, path, registration)
+  let [lastPrinted, heardMs] = ['', begunMs]
+  for (; ; await sleep(POLL_EVERY_MS)) {
+    const report = await readReport(client, path, registration)
     if (report === null) {
       if (performance.now() - heardMs < patienceMs) continue
       const who = client.state === 'connected' ? store.server : 'a majority of the coordinators'
@@ -150,14 +154,14 @@ async function compactStore(client: CoordinatorClient, store: Store, patienceMs:
       await client.delete(path).catch(() => {}) // the order also ends with our session
       return report
     }
-    const now = report.state === 'waiting' ? `waiting: ${report.reason}` : `${report.percent} % copied`
-    if (now !== told) printToStderr(`${new Date().toISOString()}  ${nameOf(store)}: ${now}`)
-    told = now
+    const progress = report.state === 'waiting' ? `waiting: ${report.reason}` : `${report.percent} % copied`
+    if (progress !== lastPrinted) printToStderr(`${new Date().toISOString()}  ${nameOf(store)}: ${progress}`)
+    lastPrinted = progress
   }
 }
 
 /** Reads how far an order is. Returns null if the server has not answered yet, or no coordinator answers. */
-async function reportOf(
+async function readReport(
   client: CoordinatorClient,
   path: string,
   { server, incarnation }: ServerRegistration,

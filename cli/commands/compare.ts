@@ -16,7 +16,7 @@ import { optionsOnCommandLine, refuseOptionsExcept, refuseOptionsIfGiven } from 
 const DEFAULT_EXPERIMENT = 'chain-or-quorum'
 
 /** An option that may be given several times. */
-const repeated = (describe: string) => ({ ...stringOption(describe), array: true, nargs: 1 }) as const
+const repeatableOption = (describe: string) => ({ ...stringOption(describe), array: true, nargs: 1 }) as const
 
 /** The options that say what is measured. Without any, the default experiment runs. */
 const CONDITIONS = {
@@ -50,11 +50,11 @@ const CONDITIONS = {
   ...inHelpGroup('Network and faults (n1 is the head, leader or primary):', {
     delay: stringOption('Delay of every link, one way, such as 1ms'),
     bandwidth: stringOption('Bandwidth of each replica, such as 100Mbit'),
-    site: repeated('A group of hosts, such as east=n1,n2,client1'),
-    link: repeated('A delayed or narrow link, such as n5=20ms, n1-n2=5ms,10Mbit or east-west=40ms'),
-    disk: repeated('A replica whose syncs take longer, such as n1=20ms'),
-    slow: repeated('A replica that turns slow, such as last=10x@2s'),
-    kill: repeated('A replica that is killed, such as n1@2s'),
+    site: repeatableOption('A group of hosts, such as east=n1,n2,client1'),
+    link: repeatableOption('A delayed or narrow link, such as n5=20ms, n1-n2=5ms,10Mbit or east-west=40ms'),
+    disk: repeatableOption('A replica whose syncs take longer, such as n1=20ms'),
+    slow: repeatableOption('A replica that turns slow, such as last=10x@2s'),
+    kill: repeatableOption('A replica that is killed, such as n1@2s'),
   }),
 }
 
@@ -110,7 +110,7 @@ export const compareCommand = defineCommand({
       redraw: flagOption('Make charts and tables again from .results.json files; measure nothing'),
     }),
     ...inHelpGroup('Other machines:', {
-      host: repeated(
+      host: repeatableOption(
         "A machine for one replica: its address, and how to run a program there, as '10.0.0.1=ssh m1'",
       ),
     }),

@@ -8,7 +8,7 @@ import { defineCommand } from '../command.ts'
 import { loginProfilePath } from '../connection/profile.ts'
 import { serveDevPageOnDemand } from '../dev/lazy-page.ts'
 import { chooseDevPorts, DEFAULT_DEV_PORTS } from '../dev/ports.ts'
-import { StartupMutingLogStream } from '../dev/quiet-log.ts'
+import { QuietLog } from '../dev/quiet-log.ts'
 import { requireIntegerInRange } from '../options/number-ranges.ts'
 import { numberOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
@@ -56,7 +56,7 @@ export const devCommand = defineCommand({
     if (args.replicas !== undefined)
       requireIntegerInRange(args.replicas, '--replicas', 1, LOCAL_STORE_REPLICAS_MAX)
     const ports = await chooseDevPorts(args)
-    const log = new StartupMutingLogStream()
+    const log = new QuietLog()
     const start: Parameters<typeof runServerUntilSignal>[1] = async (logger) => {
       const { startDevStore } = await import('../../server/node/local/dev-store.ts')
       const store = await startDevStore({

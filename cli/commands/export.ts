@@ -84,7 +84,7 @@ function respFormat(): Format {
   }
 }
 
-interface Run {
+interface ExportRun {
   readonly file: string
   readonly prefix: string
   readonly format: Format
@@ -92,7 +92,7 @@ interface Run {
   readonly target: WriteStream | null
 }
 
-async function exportAll(client: Client, { file, prefix, format, target }: Run): Promise<void> {
+async function exportAll(client: Client, { file, prefix, format, target }: ExportRun): Promise<void> {
   const lines = new BufferedLineWriter(target ?? process.stdout, format.encoding)
   const progress = new ProgressIndicator('exporting', null)
   const close = async (last: string) => {

@@ -103,14 +103,14 @@ function refuseLiveImport({ file, follow }: { file: string; follow: boolean | un
     )
 }
 
-interface Run {
+interface ImportRun {
   readonly source: ImportInputStream
   readonly outstandingMax: number
   readonly fromLine: number
   readonly skipBad: boolean
 }
 
-async function importAll(client: Client, run: Run): Promise<void> {
+async function importAll(client: Client, run: ImportRun): Promise<void> {
   const { source, outstandingMax } = run
   const progress = new ProgressIndicator('importing', source.file?.bytes ?? null)
   const importer = new RecordImporter(createImportDestination(client), { outstandingMax })
@@ -143,7 +143,7 @@ async function importAll(client: Client, run: Run): Promise<void> {
 
 /** Starts a put for each line, until a put fails. Returns the number of invalid lines that were skipped. */
 async function importLines(
-  { source, fromLine, skipBad }: Run,
+  { source, fromLine, skipBad }: ImportRun,
   importer: RecordImporter,
   progress: ProgressIndicator,
 ): Promise<number> {

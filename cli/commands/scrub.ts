@@ -25,7 +25,7 @@ import {
   runUntilInterrupt,
 } from '../output/print.ts'
 
-const LOOK_EVERY_MS = 250
+const POLL_EVERY_MS = 250
 /** A failover holds a scrub up for some seconds, so a shorter `--timeout` would give up too early. */
 const PATIENCE_MS_MIN = 30_000
 
@@ -75,8 +75,8 @@ async function scrubNow(session: CoordinatorClient, client: Client, chains: stri
   const progress = showProgress()
   try {
     do {
-      await sleep(LOOK_EVERY_MS)
-      follower.look(await client.status(), performance.now())
+      await sleep(POLL_EVERY_MS)
+      follower.onStatuses(await client.status(), performance.now())
       progress.update(follower.share)
     } while (!follower.isOver)
   } finally {
@@ -96,7 +96,7 @@ async function placeOrder(session: CoordinatorClient, order: string): Promise<vo
       if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
     }
     if (tries === 0) printToStderr('waiting for another `catenary scrub` to end')
-    await sleep(LOOK_EVERY_MS)
+    await sleep(POLL_EVERY_MS)
   }
 }
 

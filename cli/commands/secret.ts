@@ -4,7 +4,7 @@ import { defineCommand } from '../command.ts'
 import { printToStdout } from '../output/print.ts'
 
 /** The file mode that lets only the owner read and write. */
-const PRIVATE = 0o600
+const OWNER_ONLY_MODE = 0o600
 
 export const secretCommand = defineCommand({
   command: 'secret [file]',
@@ -31,14 +31,14 @@ export const secretCommand = defineCommand({
 
 /** Prints the secret. If the shell has redirected the output to a file, that file is made private first. */
 function print(secret: string): void {
-  if (fstatSync(process.stdout.fd).isFile()) fchmodSync(process.stdout.fd, PRIVATE)
+  if (fstatSync(process.stdout.fd).isFile()) fchmodSync(process.stdout.fd, OWNER_ONLY_MODE)
   printToStdout(secret)
 }
 
 function writeNewFile(file: string, secret: string): void {
   let descriptor: number
   try {
-    descriptor = openSync(file, 'wx', PRIVATE)
+    descriptor = openSync(file, 'wx', OWNER_ONLY_MODE)
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     const problem =

@@ -86,7 +86,7 @@ export async function withCoordinatorSession<Result>(
   try {
     await atMost(
       timeoutMs,
-      Promise.race([connected(client), allAreForeign]),
+      Promise.race([untilConnected(client), allAreForeign]),
       () =>
         `none of the coordinators ${addresses} has answered in ${time}${problem}. Is a majority of them running? To use others, give --coordinator` +
         (access.acl === undefined
@@ -98,7 +98,7 @@ export async function withCoordinatorSession<Result>(
 Besides, ${silence}`),
     )
     const working = showTicket(client, ticket)
-      .then(() => introduced(client, auth))
+      .then(() => logIn(client, auth))
       .then(() => (access === CERTIFICATE_AUTH_AND_ACL ? checkTaken(client) : undefined))
       .then(() => work(client, target))
     if (endless) return await working
@@ -109,7 +109,7 @@ Besides, ${silence}`),
         `the coordinators ${addresses} have not answered in ${time}: a write may have happened. Is a majority of them running?`,
     )
   } catch (error) {
-    throw explained(error)
+    throw withAdvice(error)
   } finally {
     await client.close()
   }
@@ -194,7 +194,7 @@ async function checkTaken(client: CoordinatorClient): Promise<void> {
 }
 
 /** Logs in. The coordinator handles requests in order, so the next request already has these rights. */
-async function introduced(client: CoordinatorClient, auth: readonly string[] = []): Promise<void> {
+async function logIn(client: CoordinatorClient, auth: readonly string[] = []): Promise<void> {
   for (const identity of auth) {
     const [scheme = '', ...credentials] = identity.split(':')
     if (credentials.length === 0)
@@ -205,7 +205,7 @@ async function introduced(client: CoordinatorClient, auth: readonly string[] = [
   }
 }
 
-function connected(client: CoordinatorClient): Promise<void> {
+function untilConnected(client: CoordinatorClient): Promise<void> {
   if (client.state === 'connected') return Promise.resolve()
   return new Promise((resolve) => {
     const stop = client.onState((state) => {
@@ -245,7 +245,7 @@ const ADVICE: Partial<Record<CoordinatorErrorCode, string>> = {
   SESSION_EXPIRED: 'the session expired; repeat the command',
 }
 
-function explained(error: unknown): unknown {
+function withAdvice(error: unknown): unknown {
   if (!isCoordinatorError(error)) return error
   const advice = ADVICE[error.code]
   return advice === undefined ? error : new Error(`${error.message}: ${advice}`, { cause: error })

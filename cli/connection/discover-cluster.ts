@@ -82,7 +82,7 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
   const servers = (
     target.transport === 'tcp' ? Object.values(addresses).map(formatAddress) : Object.keys(addresses)
   ).sort()
-  const told = await usableHere(status.coordinators ?? known, address)
+  const reportedCoordinators = await usableHere(status.coordinators ?? known, address)
   const ca = target.learnsCa ? answer?.ca : undefined
   // A server without coordinators may have just started, and know few other servers.
   if (profile !== null && status.hearsCoordinators) {
@@ -91,7 +91,7 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
     updateSavedLoginProfile({
       ...profile,
       servers,
-      coordinators: told,
+      coordinators: reportedCoordinators,
       ticket: own,
       // The server has passed the old pin. So a pin follows an operator's CA through its replacement.
       ...(target.isSavedLogin && pin && { ca: pin }),
@@ -100,7 +100,7 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
   return {
     ...target,
     servers: [...new Set([...target.servers, ...servers])],
-    coordinators: target.coordinators.length > 0 ? target.coordinators : told,
+    coordinators: target.coordinators.length > 0 ? target.coordinators : reportedCoordinators,
     // Coordinators that an option names may serve another cluster on purpose, during a repair.
     ...(target.coordinators.length === 0 && { clusterId: status.clusterId }),
     ...(ca && { tls: { ...target.nativeTls, ca } }),

@@ -11,7 +11,7 @@ import { parseStoreUrl } from '../../client/url.ts'
 import { formatAddress, parseHostPort } from '../../protocol/address.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { dialRoute, dialSocket } from '../../transport/dial-socket.ts'
-import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
+import { openTcpClientTransport } from '../../transport/tcp-outbound.ts'
 import { TUNNEL_ID_PREFIX, Tunnel } from '../../transport/tunnel.ts'
 import { type ClusterTarget, nativePortCredentials, toConnectOptions } from './target.ts'
 

@@ -59,12 +59,12 @@ export function resolveConnectionSettings(args: ClusterTargetArguments): Connect
   if (first === 'url') {
     if (second !== undefined && second !== 'coordinator')
       throw new UsageError(`${origin} and ${originOf(args, second)} both name a store: give one of them`)
-    const settings = combined(args, parseStoreUrl(args.url ?? '', origin), { origin, rank })
+    const settings = combineUrlWithOptions(args, parseStoreUrl(args.url ?? '', origin), { origin, rank })
     return second === undefined ? settings : { ...settings, coordinators }
   }
   const usesIds = overNats && args.servers === undefined && coordinators.length === 0
   return {
-    ...combined(
+    ...combineUrlWithOptions(
       args,
       { servers: usesIds ? DEFAULT_IDS : splitCommaList(args.servers ?? []) },
       { origin, rank },
@@ -77,20 +77,20 @@ export function resolveConnectionSettings(args: ClusterTargetArguments): Connect
 
 /** Returns the settings for a URL that is an argument of the command. */
 export const connectionSettingsFromUrl = (args: ClusterTargetArguments, url: string): ConnectionSettings =>
-  combined(args, parseStoreUrl(url, 'the URL'), { origin: 'the command line', rank: RANKS.flag })
+  combineUrlWithOptions(args, parseStoreUrl(url, 'the URL'), { origin: 'the command line', rank: RANKS.flag })
 
 function unnamedSettings(args: ClusterTargetArguments): ConnectionSettings {
   const profile = readProfile()
   if (profile === null) {
     const source = { origin: DEFAULT_ORIGIN, rank: RANKS.default }
     return {
-      ...combined(args, parseStoreUrl(DEFAULT_STORE_URL), source),
+      ...combineUrlWithOptions(args, parseStoreUrl(DEFAULT_STORE_URL), source),
       likelyCoordinators: DEFAULT_COORDINATORS,
     }
   }
   const origin = `the profile ${loginProfilePath()}`
   const url = parseStoreUrl(profile.url, origin)
-  const settings = combined(args, url, { origin, rank: RANKS.profile })
+  const settings = combineUrlWithOptions(args, url, { origin, rank: RANKS.profile })
   const secretFile = settings.secretFile ?? (args.user === undefined ? profile.secretFile : null)
   return {
     ...settings,
@@ -109,7 +109,11 @@ interface Source {
 }
 
 /** Completes a URL with the other options. Where both say something, the stronger source wins. */
-function combined(args: ClusterTargetArguments, url: StoreUrl, source: Source): ConnectionSettings {
+function combineUrlWithOptions(
+  args: ClusterTargetArguments,
+  url: StoreUrl,
+  source: Source,
+): ConnectionSettings {
   const choose = (name: Name, inUrl: string | undefined) => {
     const rank = rankOf(args, name)
     if (inUrl === undefined || rank > source.rank) return args[name]

@@ -69,7 +69,7 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     await cluster.untilWhole()
     lab = await serveDemoWebPage(cluster, () => busy)
     printToStdout(`Watch it live: ${lab.url}\n`)
-    const verdict = await Promise.race([story(cluster, cities), interrupted.then(() => null)])
+    const verdict = await Promise.race([runScenario(cluster, cities), interrupted.then(() => null)])
     if (verdict === null) {
       printToStdout('\nInterrupted.')
       return EXIT_CODE_INTERRUPTED
@@ -91,7 +91,7 @@ export async function runDemo(options: DemoOptions): Promise<number> {
   }
 }
 
-async function story(cluster: LocalNodes, cities: readonly CityRecord[]): Promise<DemoVerdict> {
+async function runScenario(cluster: LocalNodes, cities: readonly CityRecord[]): Promise<DemoVerdict> {
   const members = (await cluster.members()).map(({ name }) => name)
   printToStdout(`Started 3 nodes with TLS. They form the chain ${members.join(' -> ')}, and repair it.`)
   const open = () => connect({ ...cluster.connectOptions, timeoutMs: 20_000, connectTimeoutMs: 60_000 })

@@ -61,8 +61,11 @@ async function flipBit(cluster: LocalNodes, node: LocalNode, client: Client): Pr
     if (read !== BALANCE) throw new Error(`${BALANCE} was read as ${read}`)
     return (await node.status())?.damage?.repairs === 1
   }
-  const wasFlipped = await becomes(async () => flipBitInStore(store, BALANCE, BALANCE.indexOf('1')), 60_000)
-  if (!wasFlipped || !(await becomes(isRepaired, REPAIRED_WITHIN_MS)))
+  const wasFlipped = await becomesTrue(
+    async () => flipBitInStore(store, BALANCE, BALANCE.indexOf('1')),
+    60_000,
+  )
+  if (!wasFlipped || !(await becomesTrue(isRepaired, REPAIRED_WITHIN_MS)))
     throw new Error(`${node.name} was not repaired; logs are in ${cluster.options.directory}`)
   await cluster.untilWhole()
   return `Its ${BALANCE} became 9000, which nobody read. ${node.name} got that row from another node.`
@@ -105,8 +108,8 @@ async function throttle(
     return chain?.members.every(({ server }) => server !== name) ?? false
   }
   const startedMs = performance.now()
-  const cure = throttleProcess(pid, { times: SLOWER_TIMES, runMs: RUN_MS })
-  const wasRemoved = await becomes(isOut, REMOVED_WITHIN_MS).finally(cure)
+  const stopThrottling = throttleProcess(pid, { times: SLOWER_TIMES, runMs: RUN_MS })
+  const wasRemoved = await becomesTrue(isOut, REMOVED_WITHIN_MS).finally(stopThrottling)
   const seconds = Math.round((performance.now() - startedMs) / 1000)
   await cluster.untilWhole()
   return wasRemoved
@@ -114,7 +117,7 @@ async function throttle(
     : `The coordinators kept ${name} for all ${seconds} s. They do that if the others are slow, too.`
 }
 
-async function becomes(condition: () => Promise<boolean>, timeoutMs: number): Promise<boolean> {
+async function becomesTrue(condition: () => Promise<boolean>, timeoutMs: number): Promise<boolean> {
   for (const endMs = performance.now() + timeoutMs; performance.now() < endMs; await sleep(50))
     if (await condition()) return true
   return false

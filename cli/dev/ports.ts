@@ -17,7 +17,7 @@ export const DEFAULT_DEV_PORTS = {
 type PortOption = keyof typeof DEFAULT_DEV_PORTS
 
 /** How many ports are tried, beginning with the usual one. */
-const TRIES = 20
+const TRIED_PORTS_MAX = 20
 
 /**
  * Returns the port of each option. If an option was not given and its usual port is taken, it gets the next
@@ -50,7 +50,7 @@ export async function chooseDevPorts(
 }
 
 async function firstUnused(usual: number, chosen: ReadonlyMap<number, unknown>): Promise<number> {
-  for (let port = usual; port < usual + TRIES; port++)
+  for (let port = usual; port < usual + TRIED_PORTS_MAX; port++)
     if (!chosen.has(port) && (await isUnused(port))) return port
   return 0
 }

@@ -10,7 +10,7 @@ const SLOW_START_MS = 10_000
  * such as that of a chain whose members have not joined yet. They are no longer true when the store is ready.
  * It also drops those of a stop, when the servers lose their links to each other.
  */
-export class StartupMutingLogStream {
+export class QuietLog {
   readonly #output = serverOutput().stderr
   #held: string[] | null = []
   readonly #slowStart = setTimeout(() => {

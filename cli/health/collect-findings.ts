@@ -40,12 +40,12 @@ export async function collectClusterState(given: ClusterTarget): Promise<Collect
   const target = await discoverCluster(given)
   const { tls } = target
   const [{ servers, silence }, { addresses, config }] = await Promise.all([
-    lookAtServers(target),
+    askServers(target),
     fetchEnsemble(target),
   ])
   const seen = await Promise.all(
     addresses.map(async (address, i) => ({
-      ...(await lookAtCoordinator(address, target)),
+      ...(await probeCoordinatorInDetail(address, target)),
       isLearner: config?.rows[i]?.role === 'observer',
     })),
   )
@@ -103,7 +103,7 @@ async function findForeignAddresses(target: DiscoveredClusterTarget): Promise<st
 }
 
 /** Asks all data servers. If none answers, that is a finding, and the coordinators are still checked. */
-async function lookAtServers(target: DiscoveredClusterTarget) {
+async function askServers(target: DiscoveredClusterTarget) {
   try {
     // Without coordinators, a second try could find no other server.
     if (target.silence !== null && target.coordinators.length === 0) throw new Error(target.silence)
@@ -137,7 +137,7 @@ async function fetchEnsemble(
   return { addresses: config === null ? named : ensembleClientAddresses(config), config }
 }
 
-async function lookAtCoordinator(
+async function probeCoordinatorInDetail(
   address: Address,
   { tls, timeoutMs }: ClusterTarget,
 ): Promise<DetailedCoordinatorProbeResult> {

@@ -332,11 +332,11 @@ function coordinatorProblems(
  * data servers.
  */
 function versionProblems({ coordinators, servers, nodes = [] }: CollectedClusterState): string[] {
-  const told = statusesOfAnsweringServers(servers).flatMap(({ version }) => version ?? [])
-  const ofServers = new Set(told)
-  const [version] = told
+  const reportedVersions = statusesOfAnsweringServers(servers).flatMap(({ version }) => version ?? [])
+  const serverVersions = new Set(reportedVersions)
+  const [version] = reportedVersions
   const others = coordinators.filter((one) => one.version !== null && one.version !== version)
-  if (ofServers.size !== 1 || others.length === 0) return []
+  if (serverVersions.size !== 1 || others.length === 0) return []
   const names = others.map((one) => `${coordinatorText(nodes, one.client)} ${one.version}`).join(', ')
   return [`several versions are running: the data servers have ${version}, ${names}. Upgrade the others`]
 }

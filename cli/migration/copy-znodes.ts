@@ -13,7 +13,7 @@ import {
 import { forEachConcurrently } from './for-each-concurrently.ts'
 
 /** Znodes that are copied at a time. */
-const OUTSTANDING = 32
+const COPIES_IN_FLIGHT_MAX = 32
 /** Subtrees that are not copied, because each ensemble has its own. */
 const OWN: readonly string[] = ['/zookeeper', CLUSTER_ROOT_PATH]
 const REFUSALS = new Set(['NO_AUTH', 'INVALID_ACL', 'QUOTA_EXCEEDED', 'BAD_ARGUMENTS'])
@@ -53,12 +53,12 @@ export class ZnodeCopier {
     await this.#to.ensurePath(path.slice(0, path.lastIndexOf('/')))
     for (let level = [path]; level.length > 0; ) {
       const next: string[] = []
-      await forEachConcurrently(level.values(), OUTSTANDING, async (each) => {
+      await forEachConcurrently(level.values(), COPIES_IN_FLIGHT_MAX, async (each) => {
         next.push(...(await this.#copy(each)))
       })
       level = next
     }
-    await forEachConcurrently(this.#creates.entries(), OUTSTANDING, ([parent, creates]) =>
+    await forEachConcurrently(this.#creates.entries(), COPIES_IN_FLIGHT_MAX, ([parent, creates]) =>
       this.#count(parent, creates),
     )
   }

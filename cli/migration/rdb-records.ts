@@ -5,7 +5,7 @@
 import { type RdbKeyWithValue, readRdbItems } from '../../server/redis/rdb/items.ts'
 import type { RdbMember } from '../../server/redis/rdb/value-reader.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
-import { CollectionRecordBatcher } from '../records/member-batch.ts'
+import { CollectionRecordBatcher } from '../records/collection-record-batcher.ts'
 import type { ImportExportRecord } from '../records/record.ts'
 import { RdbFileReader } from './rdb-file.ts'
 import { rdbKeyToStoreKey, whyKeyCannotBeStored, whyMemberCannotBeStored } from './rdb-limits.ts'

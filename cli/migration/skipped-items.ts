@@ -5,7 +5,7 @@ import { escapeLine } from '../../protocol/escape-text.ts'
 const NAMED_MAX = 100
 
 /** Formats the items that the import could not store, one line for each. */
-function listed(leftOut: readonly string[]): string {
+function formatItems(leftOut: readonly string[]): string {
   const lines = leftOut.slice(0, NAMED_MAX)
   if (leftOut.length > NAMED_MAX) lines.push(`and ${leftOut.length - NAMED_MAX} more`)
   return `this cannot be stored here:\n${lines.map((line) => `  ${escapeLine(line)}`).join('\n')}`
@@ -16,5 +16,5 @@ function listed(leftOut: readonly string[]): string {
  * @throws if any item was left out.
  */
 export function throwIfItemsSkipped(leftOut: readonly string[]): void {
-  if (leftOut.length > 0) throw new Error(`everything else is stored, but ${listed(leftOut)}`)
+  if (leftOut.length > 0) throw new Error(`everything else is stored, but ${formatItems(leftOut)}`)
 }

@@ -249,7 +249,7 @@ class FeedPublisher {
       try {
         await watch.ready()
         sent = watch.positions
-        if (hasGap) await this.#tellGap(sent)
+        if (hasGap) await this.#publishGap(sent)
         hasGap = false
         logger.info({ positions: sent }, 'publishing changes from this position')
         for (;;) {
@@ -280,7 +280,7 @@ class FeedPublisher {
    * Tells the subscribers that the feed has a gap: changes before these log positions (one per chain) were
    * not published.
    */
-  #tellGap(positions: Readonly<Record<string, number>>): Promise<void> {
+  #publishGap(positions: Readonly<Record<string, number>>): Promise<void> {
     const body = Buffer.from(JSON.stringify({ gap: true, positions }))
     this.#connection.publish(`catenary.${this.#options.cluster}.feed.gap`, body)
     return this.#connection.flush()

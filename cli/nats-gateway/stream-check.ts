@@ -17,27 +17,27 @@ interface StreamCheckOptions {
  */
 export class JetStreamSubjectOverlapCheck {
   readonly #options: StreamCheckOptions
-  readonly #told = new Set<string>()
+  readonly #warnedStreams = new Set<string>()
   readonly #timer: NodeJS.Timeout
 
   constructor(options: StreamCheckOptions) {
     this.#options = options
-    this.#timer = setInterval(() => void this.#look(), AGAIN_MS).unref()
-    void this.#look()
+    this.#timer = setInterval(() => void this.#checkStreams(), AGAIN_MS).unref()
+    void this.#checkStreams()
   }
 
   close(): void {
     clearInterval(this.#timer)
   }
 
-  async #look(): Promise<void> {
+  async #checkStreams(): Promise<void> {
     const { cluster } = this.#options
     const base = `catenary.${cluster}`
     try {
       const answering = await this.#streamsOver(`${base}.kv.*`)
       const advice = `limit its subjects to ${base}.feed.>`
       for (const stream of answering)
-        this.#tell(stream, `a stream answers requests in place of the gateway: ${advice}`)
+        this.#warnOnce(stream, `a stream answers requests in place of the gateway: ${advice}`)
     } catch (error) {
       // The request also fails without JetStream, or while the broker is down. Stop checking only if
       // permission is denied.
@@ -45,9 +45,9 @@ export class JetStreamSubjectOverlapCheck {
     }
   }
 
-  #tell(stream: string, text: string): void {
-    if (this.#told.has(stream)) return
-    this.#told.add(stream)
+  #warnOnce(stream: string, text: string): void {
+    if (this.#warnedStreams.has(stream)) return
+    this.#warnedStreams.add(stream)
     this.#options.warn({ stream }, text)
   }
 

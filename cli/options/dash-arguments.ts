@@ -6,25 +6,25 @@
 import type { Arguments } from 'yargs'
 
 /** The mark: a character that no command-line argument can contain. */
-const SHIELD = '\0'
+const MARK = '\0'
 
 export function escapeDashArguments(words: readonly string[]): string[] {
   const end = words.indexOf('--')
   const [before, after] = end < 0 ? [words, []] : [words.slice(0, end), words.slice(end + 1)]
-  const shielded = (word: string) => `${SHIELD}${word}`
+  const withMark = (word: string) => `${MARK}${word}`
   return [
-    ...before.map((word) => (word === '-' || word === 'help' ? shielded(word) : word)),
-    ...after.map((word) => (word.startsWith('-') || word === 'help' ? shielded(word) : word)),
+    ...before.map((word) => (word === '-' || word === 'help' ? withMark(word) : word)),
+    ...after.map((word) => (word.startsWith('-') || word === 'help' ? withMark(word) : word)),
   ]
 }
 
 /** Removes the marks. It runs before yargs validates the arguments. */
 export function unescapeDashArguments(argv: Arguments): void {
   for (const [name, value] of Object.entries(argv)) {
-    if (typeof value === 'string') argv[name] = withoutShield(value)
+    if (typeof value === 'string') argv[name] = withoutMark(value)
     else if (Array.isArray(value))
-      argv[name] = value.map((item) => (typeof item === 'string' ? withoutShield(item) : item))
+      argv[name] = value.map((item) => (typeof item === 'string' ? withoutMark(item) : item))
   }
 }
 
-const withoutShield = (text: string) => (text.startsWith(SHIELD) ? text.slice(SHIELD.length) : text)
+const withoutMark = (text: string) => (text.startsWith(MARK) ? text.slice(MARK.length) : text)

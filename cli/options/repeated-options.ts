@@ -4,13 +4,13 @@ import { UsageError } from './parse-values.ts'
 /** Options that are lists and may be given several times. */
 const LISTS = new Set(['servers', 'coordinator', 'member', 'members'])
 
-interface Declared {
+interface DeclaredOptions {
   readonly array: readonly string[]
   readonly key: Readonly<Record<string, unknown>>
 }
 
 /** Refuses options that are given twice. yargs makes an array of them, which no command expects. */
-export function refuseRepeatedOptions(argv: Arguments, declared: Declared): true {
+export function refuseRepeatedOptions(argv: Arguments, declared: DeclaredOptions): true {
   for (const [name, value] of Object.entries(argv)) {
     const isOne = name in declared.key && !declared.array.includes(name) && !LISTS.has(name)
     if (isOne && Array.isArray(value))

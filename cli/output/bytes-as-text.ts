@@ -11,7 +11,7 @@ const textOf = (bytes: Uint8Array): string | null => (isUtf8(bytes) ? bufferOf(b
 
 const NAMED: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t', '\\': '\\\\' }
 const hex = (code: number) => `\\x${code.toString(16).padStart(2, '0')}`
-const escaped = (char: string) => NAMED[char] ?? hex(char.charCodeAt(0))
+const escapeCharacter = (char: string) => NAMED[char] ?? hex(char.charCodeAt(0))
 
 /**
  * Shows text as it is, and other bytes escaped. Control characters are always escaped, because stored data
@@ -31,12 +31,12 @@ export function escapeToOneLine(bytes: Uint8Array): string {
 const showBinary = (bytes: Uint8Array): string =>
   bufferOf(bytes)
     .toString('latin1')
-    .replace(/[^\x20-\x5b\x5d-\x7e]/g, escaped)
+    .replace(/[^\x20-\x5b\x5d-\x7e]/g, escapeCharacter)
 
-const SHOWN = 60
+const SHOWN_LENGTH_MAX = 60
 
 /** Formats a key or name for a message: quoted, and shortened if it is long. */
 export function quoteForMessage(bytes: Uint8Array | string): string {
   const line = escapeToOneLine(typeof bytes === 'string' ? Buffer.from(bytes) : bytes)
-  return `"${line.length > SHOWN ? `${line.slice(0, SHOWN)}...` : line}"`
+  return `"${line.length > SHOWN_LENGTH_MAX ? `${line.slice(0, SHOWN_LENGTH_MAX)}...` : line}"`
 }

@@ -68,7 +68,7 @@ const GROUP_MAX = 256
  */
 const GROUPED_BYTES_MAX = KEY_BYTES_MAX
 
-interface Taken {
+interface AcceptedRecord {
   readonly line: number
   /**
    * The input line at which an import must resume if this record fails. For a collection that spans several
@@ -87,7 +87,7 @@ export class RecordImporter {
   /** For each key with a write in flight, the `firstLine` of that record. The oldest comes first. */
   readonly #keys = new ShortLivedEntryMap<string, number>()
   /** Records that have not been sent yet, by chain. Records that are sent alone are under the key null. */
-  readonly #growing = new Map<string | null, Taken[]>()
+  readonly #growing = new Map<string | null, AcceptedRecord[]>()
   /**
    * The key and input line of the latest record that began a new value. The following records may add more
    * members to that collection.
@@ -184,8 +184,8 @@ export class RecordImporter {
     )
   }
 
-  #newGroup(chain: string | null): Taken[] {
-    const group: Taken[] = []
+  #newGroup(chain: string | null): AcceptedRecord[] {
+    const group: AcceptedRecord[] = []
     this.#growing.set(chain, group)
     if (chain !== null) setImmediate(() => void this.#send(chain))
     return group
@@ -230,7 +230,7 @@ export class RecordImporter {
    * Stores a group in one transaction. Returns `refused` if nothing was written, for example because slots
    * have moved or one record is invalid.
    */
-  async #storeTogether(group: readonly Taken[]): Promise<'over' | 'refused'> {
+  async #storeTogether(group: readonly AcceptedRecord[]): Promise<'over' | 'refused'> {
     const write = group.flatMap(({ record }) => {
       if (!('value' in record)) return []
       const { key, value, expiresAt } = record
@@ -246,7 +246,7 @@ export class RecordImporter {
     return 'over'
   }
 
-  async #store(taken: Taken): Promise<void> {
+  async #store(taken: AcceptedRecord): Promise<void> {
     const { record } = taken
     const { key, expiresAt } = record
     try {
@@ -279,7 +279,7 @@ export class RecordImporter {
     }
   }
 
-  #fail({ line, firstLine, record }: Taken, cause: unknown): void {
+  #fail({ line, firstLine, record }: AcceptedRecord, cause: unknown): void {
     const { unit = 'line' } = this.#limits
     // Resume at the collection's first line. The failed write may have been applied, and repeating only that
     // write would add its items to a list twice.

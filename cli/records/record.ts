@@ -59,20 +59,20 @@ export function parseImportRecord(bytes: Buffer): ImportExportRecord {
   if (!isUtf8(bytes))
     throw new InvalidRecordError('not UTF-8; give such keys and values as keyBase64 and valueBase64')
   const data = parseObject(bytes.toString('utf8'))
-  const unknown = Object.keys(data).find((name) => !NAMES.has(name))
+  const unknown = Object.keys(data).find((name) => !FIELD_NAMES.has(name))
   if (unknown !== undefined)
-    throw new InvalidRecordError(`unknown field "${unknown}"; the fields are ${[...NAMES].join(', ')}`)
-  const key = bytesOf(data, 'key', KEY_BYTES_MAX)
+    throw new InvalidRecordError(`unknown field "${unknown}"; the fields are ${[...FIELD_NAMES].join(', ')}`)
+  const key = parseBytes(data, 'key', KEY_BYTES_MAX)
   if (key.length === 0) throw new InvalidRecordError('the key is empty')
-  const expiresAt = expiryOf(data['expiresAt'])
-  if (data['type'] !== undefined) return collectionOf(data, { key, expiresAt })
+  const expiresAt = parseExpiry(data['expiresAt'])
+  if (data['type'] !== undefined) return parseCollection(data, { key, expiresAt })
   const unused = Object.keys(data).find((name) => name === 'more' || MEMBER_NAMES.includes(name))
   if (unused !== undefined) throw new InvalidRecordError(`"${unused}" needs a "type"`)
-  const value = bytesOf(data, 'value', VALUE_BYTES_MAX)
+  const value = parseBytes(data, 'value', VALUE_BYTES_MAX)
   return { key, value, expiresAt }
 }
 
-function collectionOf(data: Record<string, unknown>, keyRecord: KeyRecord): CollectionRecord {
+function parseCollection(data: Record<string, unknown>, keyRecord: KeyRecord): CollectionRecord {
   const type = COLLECTION_TYPES.find((each) => each === data['type'])
   if (type === undefined)
     throw new InvalidRecordError(
@@ -82,7 +82,7 @@ function collectionOf(data: Record<string, unknown>, keyRecord: KeyRecord): Coll
   if (typeof more !== 'boolean') throw new InvalidRecordError('"more" must be true or false')
   const { name, example } = MEMBERS[type]
   const base64 = data[`${name}Base64`]
-  const members = membersOf(type, base64 ?? data[name], base64 === undefined ? 'utf8' : 'base64')
+  const members = parseMembers(type, base64 ?? data[name], base64 === undefined ? 'utf8' : 'base64')
   if (members === null || members.length === 0)
     throw new InvalidRecordError(`a ${type} has "${name}", such as ${example}`)
   const used = base64 === undefined ? name : `${name}Base64`
@@ -92,22 +92,22 @@ function collectionOf(data: Record<string, unknown>, keyRecord: KeyRecord): Coll
 }
 
 /** Parses the members of a collection. Returns null if they do not have the form of this type. */
-function membersOf(type: CollectionType, given: unknown, encoding: Encoding): Pair[] | null {
+function parseMembers(type: CollectionType, given: unknown, encoding: Encoding): Pair[] | null {
   if (typeof given !== 'object' || given === null) return null
   const hasNames = type === 'hash' || type === 'zset'
   if (Array.isArray(given) === hasNames) return null
   const members: Pair[] = []
   for (const [name, text] of Object.entries(given)) {
-    const value = typeof text === 'string' ? decoded(text, encoding) : null
-    const field = hasNames ? decoded(name, encoding) : NOTHING
+    const value = typeof text === 'string' ? decodeText(text, encoding) : null
+    const field = hasNames ? decodeText(name, encoding) : NO_BYTES
     if (value === null || field === null) return null
-    members.push(type === 'set' ? [value, NOTHING] : [field, value])
+    members.push(type === 'set' ? [value, NO_BYTES] : [field, value])
   }
   return members
 }
 
-const NOTHING = Buffer.alloc(0)
-const decoded = (text: string, encoding: Encoding): Buffer | null =>
+const NO_BYTES = Buffer.alloc(0)
+const decodeText = (text: string, encoding: Encoding): Buffer | null =>
   encoding === 'utf8' ? Buffer.from(text, 'utf8') : fromBase64(text)
 
 const MEMBER_NAMES = Object.values(MEMBERS).flatMap(({ name }) => [name, `${name}Base64`])
@@ -116,7 +116,7 @@ const MEMBER_NAMES = Object.values(MEMBERS).flatMap(({ name }) => [name, `${name
  * The field names that a record may have. They include the extra fields that `get --json` and `scan --json`
  * print, so that their output can be imported.
  */
-const NAMES = new Set([
+const FIELD_NAMES = new Set([
   'key',
   'keyBase64',
   'value',
@@ -141,7 +141,7 @@ function parseObject(text: string): Record<string, unknown> {
   throw new InvalidRecordError('not a JSON object such as {"key": "a", "value": "b"}')
 }
 
-function bytesOf(data: Record<string, unknown>, name: 'key' | 'value', bytesMax: number): Buffer {
+function parseBytes(data: Record<string, unknown>, name: 'key' | 'value', bytesMax: number): Buffer {
   const text = data[name]
   const base64 = data[`${name}Base64`]
   if (text !== undefined && base64 !== undefined)
@@ -151,7 +151,7 @@ function bytesOf(data: Record<string, unknown>, name: 'key' | 'value', bytesMax:
   const given = text === undefined ? base64 : text
   if (typeof given !== 'string') {
     throw new InvalidRecordError(
-      `"${text === undefined ? `${name}Base64` : name}" must be a string, not ${kindOf(given)}`,
+      `"${text === undefined ? `${name}Base64` : name}" must be a string, not ${describeJsonType(given)}`,
     )
   }
   const bytes = text === undefined ? fromBase64(given) : Buffer.from(given, 'utf8')
@@ -161,10 +161,10 @@ function bytesOf(data: Record<string, unknown>, name: 'key' | 'value', bytesMax:
   return bytes
 }
 
-const kindOf = (value: unknown) =>
+const describeJsonType = (value: unknown) =>
   value === null ? 'null' : Array.isArray(value) ? 'an array' : `a ${typeof value}`
 
-function expiryOf(moment: unknown): Date | null {
+function parseExpiry(moment: unknown): Date | null {
   if (moment === undefined || moment === null) return null
   const date = new Date(typeof moment === 'string' ? moment : Number.NaN)
   if (date.getTime() > 0) return date

@@ -1,5 +1,5 @@
 import { type Client, type ScanItem, StoreError } from '../../client/index.ts'
-import { CollectionRecordBatcher } from './member-batch.ts'
+import { CollectionRecordBatcher } from './collection-record-batcher.ts'
 import type { ImportExportRecord } from './record.ts'
 
 /** Yields one record for a plain value, or as many records as a collection needs. */

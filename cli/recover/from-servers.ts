@@ -92,8 +92,8 @@ function optionsOf(
   kept: RecoveredClusterState | null,
   asked: readonly SurveyedServer[],
 ): ClusterOptions {
-  const told = heard.flatMap(({ cluster }) => (cluster === null ? [] : [cluster]))
-  const known = kept === null ? told : [kept.options, ...told]
+  const reportedOptions = heard.flatMap(({ cluster }) => (cluster === null ? [] : [cluster]))
+  const known = kept === null ? reportedOptions : [kept.options, ...reportedOptions]
   const newest = newestClusterOptions(known)
   if (newest === null) throw new Error(`no server reported its cluster\n${answers(asked)}`)
   if (known.some(({ clusterId }) => clusterId !== newest.clusterId))

@@ -38,7 +38,7 @@ export async function simulateManySeeds(
       tally.add(report)
       if (report.failure === null || choice.json) return
       if (terminal) process.stderr.write('\r\x1b[K')
-      tell(report, choice)
+      printReport(report, choice)
     },
   })
   const ticker = setInterval(show, terminal ? TERMINAL_MS : LOG_MS)
@@ -52,7 +52,7 @@ export async function simulateManySeeds(
   finish(tally, performance.now() - began, choice)
 }
 
-function tell(report: SoakRunReport, { options }: SimCommandOptions): void {
+function printReport(report: SoakRunReport, { options }: SimCommandOptions): void {
   const { failure, seed } = report
   if (failure === null) return
   printToStdout(`seed ${seed} FAILED: ${formatSimulationFailure(failure)}`)

@@ -1,6 +1,6 @@
 import type { TimerHandle, Timers } from '../../protocol/timers.ts'
 import type { Address } from '../../protocol/transport.ts'
-import { PacketSplitter } from '../../protocol/zookeeper/frames.ts'
+import { PacketSplitter } from '../../protocol/zookeeper/packet-splitter.ts'
 import { decodeConnectResponse, encodeConnectRequest } from '../../protocol/zookeeper/packets.ts'
 import type { ConnectRequest, ConnectResponse } from '../../protocol/zookeeper/records.ts'
 import type { CoordinatorSessionEnvironment, CoordinatorSocket } from './platform.ts'

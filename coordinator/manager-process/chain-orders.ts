@@ -59,7 +59,7 @@ export async function submitChainCountOrder(client: CoordinatorClient, count: nu
 }
 
 /** What `cancelSlotMoveOrders` has changed. */
-interface Cancelled {
+interface CancelledOrders {
   /** The names of the orders that were deleted. */
   orders: readonly string[]
   /** The chains that are no longer being removed. */
@@ -73,9 +73,9 @@ interface Cancelled {
  * This is one transaction with a change of the cluster's znode, whose version every write of a manager
  * checks. So no manager with an older view can end the move afterwards.
  */
-export async function cancelSlotMoveOrders(client: CoordinatorClient): Promise<Cancelled> {
+export async function cancelSlotMoveOrders(client: CoordinatorClient): Promise<CancelledOrders> {
   await client.ensurePath(CLUSTER_ZNODE_PATHS.slotOrders)
-  const cancelled: Cancelled = { orders: [], kept: [] }
+  const cancelled: CancelledOrders = { orders: [], kept: [] }
   try {
     await changeClusterOptions(client, async ({ unwantedChains = [] }, steps) => {
       cancelled.orders = [...(await client.getChildren(CLUSTER_ZNODE_PATHS.slotOrders))].sort()

@@ -44,13 +44,13 @@ import {
   readClusterOptions,
   type VersionedClusterOptions,
 } from './cluster-znode.ts'
+import { ClusterZnodeCache, withoutOtherClustersChains } from './cluster-znode-cache.ts'
 import { ManagerElection } from './manager-election.ts'
 import { PlanScheduler } from './plan-scheduler.ts'
 import { buildConfigWriteTransaction, buildLeaseFenceTransaction } from './proposal-steps.ts'
 import { CLUSTER_QUOTA_PATH, protectQuotaZnode } from './quota-guard.ts'
 import { setAclRecursively } from './recursive-acl.ts'
 import type { ManagerStatus } from './status.ts'
-import { ClusterZnodeCache, withoutOtherClustersChains } from './tree-mirror.ts'
 
 export interface ManagerOptions {
   /** Addresses of the coordinators. */
@@ -109,7 +109,7 @@ const OTHER_CLUSTER_MS = 1000
 const REFUSED_SHOWN = 10
 
 /** What the manager waits for before it plans again. */
-type Until = 'time passes' | 'something changes'
+type NextRoundTrigger = 'time passes' | 'something changes'
 
 /**
  * The manager's state that belongs to one session with the coordinators. It is discarded when the session
@@ -117,7 +117,7 @@ type Until = 'time passes' | 'something changes'
  */
 interface Term {
   readonly candidacy: ManagerElection
-  readonly mirror: ClusterZnodeCache
+  readonly cache: ClusterZnodeCache
   /** The cluster's options, as this session has last seen them. */
   cluster: VersionedClusterOptions | null
   isClusterStale: boolean
@@ -142,7 +142,7 @@ export class ManagerLoop implements Manager {
   #term: Term | null = null
   /** The id of the first cluster that this manager saw. It never manages or creates another cluster. */
   #clusterId: string | null = null
-  readonly #pace: PlanScheduler
+  readonly #scheduler: PlanScheduler
   /**
    * True if our copy of the znodes may have missed changes, because the session is new or was disconnected.
    */
@@ -163,7 +163,7 @@ export class ManagerLoop implements Manager {
     this.#options = options
     this.#environment = environment
     this.#logger = environment.logger
-    this.#pace = new PlanScheduler(environment.timers)
+    this.#scheduler = new PlanScheduler(environment.timers)
     this.#client = this.#openSession()
     // An error from the coordinators only ends one pass of the loop. Any other error is a bug, such as a
     // violated invariant.
@@ -202,14 +202,14 @@ export class ManagerLoop implements Manager {
   }
 
   async stop(): Promise<void> {
-    this.#pace.stop()
+    this.#scheduler.stop()
     await this.#client.close()
     await this.#done
   }
 
   onHostLeads(raftTerm: number | null): void {
     this.#hostLeadsIn = raftTerm
-    if (raftTerm !== null) this.#pace.wakeUp()
+    if (raftTerm !== null) this.#scheduler.wakeUp()
   }
 
   #onState(state: CoordinatorState): void {
@@ -224,18 +224,20 @@ export class ManagerLoop implements Manager {
       if (this.#term?.office) this.#logger.warn('the session expired: no longer the manager')
       this.#term = null
     }
-    this.#pace.wakeUp()
+    this.#scheduler.wakeUp()
   }
 
   async #run(): Promise<void> {
     const { roundEveryMs = ROUND_EVERY_MS } = this.#options
-    while (!this.#pace.isStopped) {
+    while (!this.#scheduler.isStopped) {
       const until = await this.#tryRound()
-      await this.#pace.untilNextRound(until === 'time passes' ? roundEveryMs : roundEveryMs * REST_ROUNDS)
+      await this.#scheduler.untilNextRound(
+        until === 'time passes' ? roundEveryMs : roundEveryMs * REST_ROUNDS,
+      )
     }
   }
 
-  async #tryRound(): Promise<Until> {
+  async #tryRound(): Promise<NextRoundTrigger> {
     if (this.#client.state !== 'connected') return 'something changes'
     try {
       return await this.#round()
@@ -268,8 +270,8 @@ export class ManagerLoop implements Manager {
     }
   }
 
-  async #round(): Promise<Until> {
-    this.#pace.isUrgent = false
+  async #round(): Promise<NextRoundTrigger> {
+    this.#scheduler.isUrgent = false
     this.#term ??= this.#newTerm()
     const term = this.#term
     const cluster = term.isClusterStale ? await this.#findCluster(term) : term.cluster
@@ -330,8 +332,8 @@ export class ManagerLoop implements Manager {
   }
 
   #newTerm(): Term {
-    const [client, onChange] = [this.#client, this.#pace.wakeUp]
-    const mirror = new ClusterZnodeCache(client, onChange)
+    const [client, onChange] = [this.#client, this.#scheduler.wakeUp]
+    const cache = new ClusterZnodeCache(client, onChange)
     const candidacy = new ManagerElection({
       client,
       name: this.#options.name,
@@ -340,7 +342,7 @@ export class ManagerLoop implements Manager {
     })
     return {
       candidacy,
-      mirror,
+      cache,
       cluster: null,
       isClusterStale: true,
       isTreeClosed: false,
@@ -360,7 +362,7 @@ export class ManagerLoop implements Manager {
     const found = await readClusterOptions(this.#client, () => {
       hasChanged = true
       term.isClusterStale = true
-      this.#pace.wakeUp()
+      this.#scheduler.wakeUp()
     })
     const known = this.#clusterId
     if (found === null) {
@@ -407,9 +409,9 @@ export class ManagerLoop implements Manager {
       `the coordinators serve cluster "${other}", and this manager has managed cluster "${known}": it does nothing there. To manage that one, restart this manager`,
     )
     await this.#client.close()
-    await this.#pace.pause(OTHER_CLUSTER_MS)
+    await this.#scheduler.pause(OTHER_CLUSTER_MS)
     this.#term = null
-    if (!this.#pace.isStopped) this.#client = this.#openSession()
+    if (!this.#scheduler.isStopped) this.#client = this.#openSession()
     return null
   }
 
@@ -417,9 +419,9 @@ export class ManagerLoop implements Manager {
     term: Term,
     office: NonNullable<Term['office']>,
     cluster: VersionedClusterOptions,
-  ): Promise<Until> {
+  ): Promise<NextRoundTrigger> {
     await this.#catchUp()
-    const tree = withoutOtherClustersChains(await term.mirror.refresh(), cluster.options)
+    const tree = withoutOtherClustersChains(await term.cache.refresh(), cluster.options)
     // The session may have expired while we read the tree. Then another manager leads.
     if (term !== this.#term || this.#client.state !== 'connected') return 'time passes'
     const nowMs = asMillis(this.#environment.timers.nowMs())
@@ -433,14 +435,14 @@ export class ManagerLoop implements Manager {
     }
     const next = planClusterChanges(view, office.state)
     this.#environment.onPlan?.(view, office.state, next)
-    this.#tell(next)
+    this.#logNewNotes(next)
     this.#move = next.move
     const work = next.move?.isStalled === false ? [next.move, ...next.joins] : next.joins
     const progress = work.map((note) => ({ ...note, isProgress: true }))
     const isMoving =
       next.proposals.length === 0 && [...tree.chains.values()].some(({ config }) => config?.moving)
-    this.#pace.isUrgent = isMoving || next.fences.some(({ isRaised }) => isRaised)
-    this.#pace.wakeAtMs = next.wakeAtMs
+    this.#scheduler.isUrgent = isMoving || next.fences.some(({ isRaised }) => isRaised)
+    this.#scheduler.wakeAtMs = next.wakeAtMs
     // Write in parallel: requests are pipelined, and the chains do not depend on each other.
     await Promise.all([
       ...next.fences.map((fence) => this.#writeFence(fence, cluster)),
@@ -455,7 +457,7 @@ export class ManagerLoop implements Manager {
       this.#writeNotes(term, [...next.waiting, ...next.misplaced, ...next.demoted, ...progress]),
       this.#writeProbations(view, next),
     ])
-    return canManagerSleep(view, office.state, next) && !term.mirror.isStale
+    return canManagerSleep(view, office.state, next) && !term.cache.isStale
       ? 'something changes'
       : 'time passes'
   }
@@ -582,10 +584,12 @@ export class ManagerLoop implements Manager {
    * Logs why chains are waiting or are badly placed, and who is on probation. A reason that the previous plan
    * already had is not logged again.
    */
-  #tell({ waiting, misplaced, demoted }: ClusterChangePlan): void {
-    const told = new Set([...this.#waiting, ...this.#misplaced, ...this.#demoted].map(({ reason }) => reason))
+  #logNewNotes({ waiting, misplaced, demoted }: ClusterChangePlan): void {
+    const logged = new Set(
+      [...this.#waiting, ...this.#misplaced, ...this.#demoted].map(({ reason }) => reason),
+    )
     for (const { chain, reason } of [...waiting, ...misplaced, ...demoted])
-      if (!told.has(reason)) this.#logger.warn({ chain }, reason)
+      if (!logged.has(reason)) this.#logger.warn({ chain }, reason)
     this.#waiting = waiting
     this.#misplaced = misplaced
     this.#demoted = demoted

@@ -30,22 +30,30 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
   const after = proposal.config
   if (after.removed) {
     const isEmpty = before?.slots.length === 0 && before.moving === undefined
-    invariant('OneOwner', isEmpty, () => `a chain with slots is removed: ${story(proposal)}`)
+    invariant('OneOwner', isEmpty, () => `a chain with slots is removed: ${describeProposal(proposal)}`)
     return
   }
   const seeds = proposal.step === 'create' || proposal.step === 'reset'
-  invariant('ServingNeverEmpty', servingMembers(after).length > 0, () => story(proposal))
+  invariant('ServingNeverEmpty', servingMembers(after).length > 0, () => describeProposal(proposal))
   const stays = servingMembers(after).some(({ leaving }) => !leaving)
-  invariant('ServingNeverEmpty', stays, () => `all who serve were asked to leave: ${story(proposal)}`)
+  invariant(
+    'ServingNeverEmpty',
+    stays,
+    () => `all who serve were asked to leave: ${describeProposal(proposal)}`,
+  )
   const staying = servingMembers(after).filter((member) => !member.leaving && isMemberAlive(view, member))
-  invariant('TwoServeOn', proposal.step !== 'demote' || staying.length >= 2, () => story(proposal))
+  invariant('TwoServeOn', proposal.step !== 'demote' || staying.length >= 2, () => describeProposal(proposal))
   const rise = after.epoch - (before?.epoch ?? 0)
   const mayJump = after.wentOnAlone?.epoch === after.epoch
-  invariant('EpochFence', seeds || rise === 1 || (mayJump && rise > 1), () => story(proposal))
+  invariant('EpochFence', seeds || rise === 1 || (mayJump && rise > 1), () => describeProposal(proposal))
   for (const { server } of [...after.members, ...(after.joining ? [after.joining] : [])]) {
     const registration = view.servers.get(server)
     const isOurs = registration === undefined || !isServerOfOtherCluster(view, registration)
-    invariant('OneCluster', isOurs, () => `${server} holds data of another cluster: ${story(proposal)}`)
+    invariant(
+      'OneCluster',
+      isOurs,
+      () => `${server} holds data of another cluster: ${describeProposal(proposal)}`,
+    )
   }
   if (!before || seeds) {
     checkSeed(view, proposal, before)
@@ -56,7 +64,9 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
     const was = sameIncarnation(before, member)
     if (!member.serving || was?.serving) continue
     const handedOff = was !== null && currentReplicaReport(reports, before, member)?.state === 'serving'
-    invariant('HandoffBeforeServing', handedOff || isReturn(view, before, member), () => story(proposal))
+    invariant('HandoffBeforeServing', handedOff || isReturn(view, before, member), () =>
+      describeProposal(proposal),
+    )
   }
   checkLastMembers(proposal, before)
   checkDropped(view, proposal, before)
@@ -65,7 +75,11 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
     const isCaughtUp = reports.some(
       ({ epoch, caughtUp }) => epoch === before.epoch && caughtUp === after.moving?.number,
     )
-    invariant('HandoverOnOrder', isCaughtUp, () => `the copy has not caught up: ${story(proposal)}`)
+    invariant(
+      'HandoverOnOrder',
+      isCaughtUp,
+      () => `the copy has not caught up: ${describeProposal(proposal)}`,
+    )
   }
 }
 
@@ -76,7 +90,7 @@ function checkLastMembers(proposal: ChainConfigProposal, before: ChainConfig): v
   const isKept = lastMembersOf(after).join() === lastMembersOf(before).join() && awaitsSecondMember(after)
   const goesAlone = (step === 'go-alone' || step === 'return') && after.lastMembers?.length === 1
   invariant('SecondCopyFirst', isKept || goesAlone || servingMembers(after).length >= 2, () =>
-    story(proposal),
+    describeProposal(proposal),
   )
 }
 
@@ -86,7 +100,11 @@ export function checkDroppedMembersAreFenced(view: ManagerClusterView, proposal:
     const fence = view.fences.get(server)
     const checked = proposal.fenced?.find((one) => one.server === server)
     const isFenced = fence?.isRaised === true && checked?.version === fence.version
-    invariant('ReadUnderLease', isFenced, () => `${server} is dropped without its fence: ${story(proposal)}`)
+    invariant(
+      'ReadUnderLease',
+      isFenced,
+      () => `${server} is dropped without its fence: ${describeProposal(proposal)}`,
+    )
   }
 }
 
@@ -107,16 +125,20 @@ function checkSlots(view: ManagerClusterView, proposal: ChainConfigProposal, bef
   const has = mergeRanges([...config.slots, ...(pair?.config.slots ?? [])])
   const isOnce = countSlots(has) === countSlots(config.slots) + countSlots(pair?.config.slots ?? [])
   const isSame = JSON.stringify(had) === JSON.stringify(has)
-  invariant('OneOwner', isSame && isOnce, () => `slots are lost or owned twice: ${story(proposal)}`)
+  invariant(
+    'OneOwner',
+    isSame && isOnce,
+    () => `slots are lost or owned twice: ${describeProposal(proposal)}`,
+  )
   if (pair === undefined) {
     const stays = JSON.stringify(config.slots) === JSON.stringify(before.slots)
-    invariant('OneOwner', stays, () => `slots change alone: ${story(proposal)}`)
+    invariant('OneOwner', stays, () => `slots change alone: ${describeProposal(proposal)}`)
     return
   }
   const sameMembers =
     JSON.stringify([config.members, pair.config.members]) ===
     JSON.stringify([before.members, partner?.members])
-  invariant('OneOwner', sameMembers, () => `members change with the slots: ${story(proposal)}`)
+  invariant('OneOwner', sameMembers, () => `members change with the slots: ${describeProposal(proposal)}`)
 }
 
 /**
@@ -133,15 +155,23 @@ function checkDropped(view: ManagerClusterView, proposal: ChainConfigProposal, b
     before.yielding === true &&
     before.members.every((member) => currentReplicaReport(reports, before, member) !== null) &&
     JSON.stringify(after.members) === JSON.stringify(rotateHeadToTail(before.members))
-  invariant('UpdatePropagation', inOrder || isRotation, () => `members changed positions: ${story(proposal)}`)
+  invariant(
+    'UpdatePropagation',
+    inOrder || isRotation,
+    () => `members changed positions: ${describeProposal(proposal)}`,
+  )
   for (const member of before.members) {
     const givesWay = proposal.step === 'return' && isOutOfService(view, before, member)
     const mayGo = remaining.includes(member) || member.leaving || !isMemberAlive(view, member) || givesWay
-    invariant('ReadUnderLease', mayGo, () => `${member.server} was not asked to leave: ${story(proposal)}`)
+    invariant(
+      'ReadUnderLease',
+      mayGo,
+      () => `${member.server} was not asked to leave: ${describeProposal(proposal)}`,
+    )
   }
   const servesOn = servingMembers(before).some((member) => sameIncarnation(after, member)?.serving === true)
   const returns = servingMembers(after).some((member) => isReturn(view, before, member))
-  invariant('ServingNeverEmpty', servesOn || returns, () => `nobody serves on: ${story(proposal)}`)
+  invariant('ServingNeverEmpty', servesOn || returns, () => `nobody serves on: ${describeProposal(proposal)}`)
 }
 
 /**
@@ -169,14 +199,18 @@ function checkSeed(
 ): void {
   const alone =
     before === null || servingMembers(before).every((member) => isOutOfService(view, before, member))
-  invariant('ServingNeverEmpty', alone, () => `a seed beside a living member: ${story(proposal)}`)
+  invariant('ServingNeverEmpty', alone, () => `a seed beside a living member: ${describeProposal(proposal)}`)
   if (proposal.step === 'reset') return
   const empty = [...view.servers.values()].every(({ holds }) => holds[proposal.chain] === undefined)
-  invariant('ServingNeverEmpty', empty, () => `created although somebody holds its data: ${story(proposal)}`)
+  invariant(
+    'ServingNeverEmpty',
+    empty,
+    () => `created although somebody holds its data: ${describeProposal(proposal)}`,
+  )
 }
 
 const sameIncarnation = (config: ChainConfig, { server, incarnation }: Member): Member | null =>
   config.members.find((member) => member.server === server && member.incarnation === incarnation) ?? null
 
-const story = ({ chain, config, step, reason }: ChainConfigProposal) =>
+const describeProposal = ({ chain, config, step, reason }: ChainConfigProposal) =>
   `${chain}@${config.epoch} ${step}: ${reason}`

@@ -345,7 +345,7 @@ function planChange(context: ChainContext, draft: Draft): void {
 function propose(chain: AssessedChain, change: ChainConfigChange, draft: Draft): void {
   const { view, state, config } = chain
   const { step, reason, demotions = [], rejoins } = change
-  const next = applied(config, change)
+  const next = applyChange(config, change)
   // A member that comes first by this change, but may not be the head, yields before it takes any write.
   // Mutant: wrong-clock-takes-over
   const yields = headOf(next)?.server !== headOf(config)?.server && mustYield(chain, next)
@@ -366,7 +366,7 @@ function propose(chain: AssessedChain, change: ChainConfigChange, draft: Draft):
     state.rotationBackoffs.set(config.chain, view.nowMs + state.limits.rotationBackoffMs)
 }
 
-function applied(before: ChainConfig, change: ChainConfigChange): ChainConfig {
+function applyChange(before: ChainConfig, change: ChainConfigChange): ChainConfig {
   const { yielding: _, lastMembers: listed, ...config } = before
   const { members = config.members, lastMembers = listed, aloneFrom } = change
   const epoch = asEpoch(config.epoch + (change.skipsEpochs ? FORCED_RECOVERY_EPOCH_JUMP : 1))

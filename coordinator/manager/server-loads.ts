@@ -47,8 +47,9 @@ export class ServerLoads {
  */
 function weightsOf({ chains, servers }: ManagerClusterView): Map<ChainId, number> {
   const sizes = [...chains].flatMap(([chain, { config }]) => {
-    const told = config?.members.flatMap(({ server }) => servers.get(server)?.bytes?.[chain] ?? []) ?? []
-    return told.length === 0 ? [] : [{ chain, bytes: Math.max(...told) }]
+    const reportedBytes =
+      config?.members.flatMap(({ server }) => servers.get(server)?.bytes?.[chain] ?? []) ?? []
+    return reportedBytes.length === 0 ? [] : [{ chain, bytes: Math.max(...reportedBytes) }]
   })
   const mean = sizes.reduce((sum, { bytes }) => sum + bytes, 0) / sizes.length
   if (mean < WEIGHED_BYTES_MIN) return new Map()

@@ -10,7 +10,7 @@ import { parseJsonWithSchema } from '../../protocol/json.ts'
 import { isWriteRequest } from '../../protocol/zookeeper/ops.ts'
 import { isClusterOwnedZnodePath, CLUSTER_ZNODE_PATHS as PATHS } from '../../runtime/cluster-znodes.ts'
 import { type UserZnode, userFromJson, userToJson } from '../../runtime/security/user-znode.ts'
-import type { DescribeChanges } from '../zookeeper/service.ts'
+import type { DescribeChanges } from '../zookeeper/zookeeper-listener.ts'
 
 interface Change {
   readonly verb: 'create' | 'set' | 'delete' | 'change the access list of'
@@ -36,7 +36,7 @@ export const describeChanges: DescribeChanges = (request, { stored, isOperator }
   if (request.type === 'reconfig') {
     const { joining, leaving, newMembers } = request
     const parts = Object.entries({ add: joining, remove: leaving, 'keep only': newMembers })
-    const words = parts.flatMap(([verb, members]) => (members ? `${verb} ${shown(members)}` : []))
+    const words = parts.flatMap(([verb, members]) => (members ? `${verb} ${formatValue(members)}` : []))
     return isOperator ? [`change the coordinators: ${words.join(', ')}`] : []
   }
   const changes = (request.type === 'multi' ? request.ops : [request]).flatMap((op): Change[] => {
@@ -51,7 +51,7 @@ export const describeChanges: DescribeChanges = (request, { stored, isOperator }
   // A restore or a copy writes the znodes of applications in large batches. Each batch gets one phrase.
   const [first, ...more] = changes.filter(({ path }) => !isClusterOwnedZnodePath(path))
   const rest = more.length === 0 ? '' : `, and to make ${more.length} more changes of znodes`
-  return first === undefined ? phrases : [...phrases, `${first.verb} ${shown(first.path)}${rest}`]
+  return first === undefined ? phrases : [...phrases, `${first.verb} ${formatValue(first.path)}${rest}`]
 }
 
 const isAboutUsers = (path: string) => `${path}/`.startsWith(`${PATHS.users}/`)
@@ -72,7 +72,7 @@ const FOLDERS: readonly string[] = [
 
 function describeClusterChange(change: Change, before: string): string {
   const { verb, path, data } = change
-  if (verb === 'change the access list of') return `${verb} ${shown(path)}`
+  if (verb === 'change the access list of') return `${verb} ${formatValue(path)}`
   if (path.startsWith(`${PATHS.users}/`)) return describeUserChange(change, before)
   const special = verb === 'set' ? describeNewContent(change, before) : null
   if (special !== null) return special
@@ -80,9 +80,9 @@ function describeClusterChange(change: Change, before: string): string {
   for (const [pattern, written, deleted] of MEANINGS) {
     const match = pattern.exec(path)
     if (match !== null)
-      return (verb === 'delete' ? deleted : written).replace('%', () => shown(match[1])) + content
+      return (verb === 'delete' ? deleted : written).replace('%', () => formatValue(match[1])) + content
   }
-  return `${verb} ${shown(path)}${content}`
+  return `${verb} ${formatValue(path)}${content}`
 }
 
 const settingsSchema = v.record(v.string(), v.unknown())
@@ -96,7 +96,9 @@ function describeNewContent({ path, data }: Change, before: string): string | nu
     const names = Object.keys({ ...old, ...next }).filter(
       (name) => JSON.stringify(old[name]) !== JSON.stringify(next[name]),
     )
-    const differences = names.map((name) => `${cut(name)} from ${shown(old[name])} to ${shown(next[name])}`)
+    const differences = names.map(
+      (name) => `${cut(name)} from ${formatValue(old[name])} to ${formatValue(next[name])}`,
+    )
     return `change the settings: ${differences.join(', ') || 'all stay as they are'}`
   }
   if (path !== PATHS.nodes) return null
@@ -106,11 +108,11 @@ function describeNewContent({ path, data }: Change, before: string): string | nu
     )
   const old = removedIn(before)
   const removed = removedIn(data).filter((name) => !old.includes(name))
-  return removed.length === 0 ? null : `remove the node ${removed.map(shown).join(', ')}`
+  return removed.length === 0 ? null : `remove the node ${removed.map(formatValue).join(', ')}`
 }
 
 function describeUserChange({ verb, path, data }: Change, stored: string): string {
-  const user = `the user ${shown(path.slice(PATHS.users.length + 1))}`
+  const user = `the user ${formatValue(path.slice(PATHS.users.length + 1))}`
   if (verb === 'delete') return `remove ${user}`
   const [before, after] = [userFromJson(stored), userFromJson(data)]
   if (after === null) return `store an invalid record for ${user}`
@@ -123,4 +125,4 @@ function describeUserChange({ verb, path, data }: Change, stored: string): strin
 const recordText = ({ record }: UserZnode) => userToJson({ grants: [], record })
 const textOf = (data: Uint8Array | null) => new TextDecoder().decode(data ?? undefined)
 const cut = (text: string) => (text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}...` : text)
-const shown = (value: unknown): string => (value === undefined ? 'unset' : cut(JSON.stringify(value)))
+const formatValue = (value: unknown): string => (value === undefined ? 'unset' : cut(JSON.stringify(value)))

@@ -3,7 +3,7 @@ import type { DataDirectory } from '../../storage/directory/directory-identity.t
 /**
  * Connection numbers are reserved on disk in blocks of this size, so that few connections need a disk write.
  */
-const BLOCK = 1000
+const NUMBERS_PER_BLOCK = 1000
 
 /**
  * Assigns numbers to client connections. The numbers always increase, also across restarts, because they show
@@ -21,8 +21,8 @@ export class ConnectionNumberAllocator {
 
   next(): number {
     if (this.#next === this.#end) {
-      this.#next = this.#data.nextIncarnation() * BLOCK
-      this.#end = this.#next + BLOCK
+      this.#next = this.#data.nextIncarnation() * NUMBERS_PER_BLOCK
+      this.#end = this.#next + NUMBERS_PER_BLOCK
     }
     const number = this.#next
     this.#next += 1

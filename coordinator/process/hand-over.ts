@@ -3,7 +3,7 @@ import type { RaftHost } from './raft-host.ts'
 
 /** How long a leader that is shutting down waits for another member to take over. */
 const HAND_OVER_MS = 1000
-const HAND_OVER_LOOK_MS = 5
+const HAND_OVER_POLL_MS = 5
 
 /**
  * Transfers the leadership to the most up-to-date voter. This is ten times faster than letting the followers
@@ -18,7 +18,7 @@ export function handOverLeadership(raftHost: RaftHost, timers: Timers, done: () 
   if (best === undefined || raftHost.isStopped) return done()
   raftHost.step({ type: 'transfer-leadership', to: best[0] })
   const untilMs = timers.nowMs() + HAND_OVER_MS
-  const looks = timers.every(HAND_OVER_LOOK_MS, () => {
+  const looks = timers.every(HAND_OVER_POLL_MS, () => {
     if (raftHost.raft.role.type === 'leader' && timers.nowMs() < untilMs) return
     looks.cancel()
     done()

@@ -13,7 +13,7 @@ import type { CoordinatorMemberEnvironment } from './member-environment.ts'
 import type { CoordinatorMemberSettings } from './options.ts'
 import type { RaftHost } from './raft-host.ts'
 import { EnsembleReconfigurer, mayChangeMembers } from './reconfigurer.ts'
-import type { LeaderSessionExpirer } from './session-keeper.ts'
+import type { LeaderSessionExpirer } from './session-expirer.ts'
 import type { CoordinatorStateMachine } from './state-machine.ts'
 import { dueZxidFloor } from './zxid-floor.ts'
 
@@ -31,7 +31,7 @@ interface LeaderParts {
   readonly raftHost: RaftHost
 }
 
-export class LeaderBackgroundTasks {
+export class LeaderDuties {
   readonly #parts: LeaderParts
   readonly #reconfigurer: EnsembleReconfigurer
   #reapedMs = 0
@@ -61,7 +61,7 @@ export class LeaderBackgroundTasks {
 
   onTick(nowMs: number): void {
     this.#expiryDue = true
-    if (++this.#ticks % ADDRESS_TICKS === 0) this.#tellAddress()
+    if (++this.#ticks % ADDRESS_TICKS === 0) this.#sendAddress()
     this.#raiseZxid()
     const { settings, environment, machine, forwarder, raftHost } = this.#parts
     const { containerCheckMs = CONTAINER_CHECK_MS } = settings
@@ -83,7 +83,7 @@ export class LeaderBackgroundTasks {
    * A follower that was down while this member joined or moved does not have its address. It could never
    * answer, and so would never get the configuration that has the address.
    */
-  #tellAddress(): void {
+  #sendAddress(): void {
     const { role, memberships, self } = this.#parts.raftHost.raft
     if (role.type !== 'leader') return
     const { index, members } = newestMembership(memberships)

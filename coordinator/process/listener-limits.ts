@@ -1,7 +1,7 @@
-import { DEFAULT_PACKET_BYTES_MAX } from '../../protocol/zookeeper/frames.ts'
+import { DEFAULT_PACKET_BYTES_MAX } from '../../protocol/zookeeper/packet-splitter.ts'
 import { SUPERUSER } from '../znodes/identities.ts'
 import { DEFAULT_ENABLED_ADMIN_COMMANDS } from '../zookeeper/four-letter-words.ts'
-import type { ListenerLimits } from '../zookeeper/service.ts'
+import type { ListenerLimits } from '../zookeeper/zookeeper-listener.ts'
 import type { CoordinatorMemberSettings } from './options.ts'
 
 const ZOOKEEPER_TICK_MS = 500

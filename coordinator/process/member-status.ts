@@ -3,7 +3,7 @@ import { asLogIndex } from '../raft/ids.ts'
 import { type RaftNodeState, raftStatus } from '../raft/state.ts'
 import type { ConnectionWatchRegistry } from '../znodes/watches.ts'
 import type { ZookeeperServerStats } from '../zookeeper/server-view.ts'
-import type { ZookeeperListener } from '../zookeeper/service.ts'
+import type { ZookeeperListener } from '../zookeeper/zookeeper-listener.ts'
 import type { CoordinatorStateMachine } from './state-machine.ts'
 import type { AdmissionProblem, CoordinatorMemberStatus } from './status.ts'
 
@@ -67,16 +67,16 @@ function latencyByOperation({ traffic }: ZookeeperListener): CoordinatorMemberSt
     op,
     {
       count: histogram.count,
-      meanMs: rounded(histogram.meanMs),
-      p50Ms: rounded(histogram.percentileMs(0.5)),
-      p99Ms: rounded(histogram.percentileMs(0.99)),
-      maxMs: rounded(histogram.maxMs),
+      meanMs: roundToMicroseconds(histogram.meanMs),
+      p50Ms: roundToMicroseconds(histogram.percentileMs(0.5)),
+      p99Ms: roundToMicroseconds(histogram.percentileMs(0.99)),
+      maxMs: roundToMicroseconds(histogram.maxMs),
     },
   ])
   return Object.fromEntries(rows)
 }
 
-const rounded = (ms: number) => Math.round(ms * 1000) / 1000
+const roundToMicroseconds = (ms: number) => Math.round(ms * 1000) / 1000
 
 function ephemeralCount({ tree }: CoordinatorStateMachine): number {
   let count = 0

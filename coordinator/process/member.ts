@@ -31,14 +31,14 @@ import { RequestQueue } from '../znodes/request-queue.ts'
 import { treeMemoryBytes, type ZnodeTree } from '../znodes/tree.ts'
 import { ConnectionWatchRegistry } from '../znodes/watches.ts'
 import { EMPTY_PROCESS_DIAGNOSTICS } from '../zookeeper/server-view.ts'
-import { ZookeeperListener, type ZookeeperListenerDependencies } from '../zookeeper/service.ts'
+import { ZookeeperListener, type ZookeeperListenerDependencies } from '../zookeeper/zookeeper-listener.ts'
 import { AdmissionGuard, GREETING } from './admission.ts'
 import { clusterOptionsInTree } from './cluster-options.ts'
 import { ConnectionNumberAllocator } from './connection-numbers.ts'
 import type { EnsembleIdentity } from './ensemble.ts'
 import { CommandForwarder, type CommandForwarderDependencies } from './forwarder.ts'
 import { handOverLeadership, LeaderOverloadDetector } from './hand-over.ts'
-import { LeaderBackgroundTasks } from './leader-duties.ts'
+import { LeaderDuties } from './leader-duties.ts'
 import { zookeeperListenerLimits } from './listener-limits.ts'
 import { type CoordinatorPorts, initialRaftMember } from './member-addresses.ts'
 import type { CoordinatorMemberEnvironment, OpenedRaftStorageAndSnapshot } from './member-environment.ts'
@@ -50,7 +50,7 @@ import type {
   CoordinatorPayloadHeader,
 } from './peer-messages.ts'
 import { RaftHost, type RaftHostCallbacks } from './raft-host.ts'
-import { LeaderSessionExpirer } from './session-keeper.ts'
+import { LeaderSessionExpirer } from './session-expirer.ts'
 import { SnapshotTaker } from './snapshot-taker.ts'
 import { CoordinatorStateMachine } from './state-machine.ts'
 import type { CoordinatorMemberStatus } from './status.ts'
@@ -79,7 +79,7 @@ export class CoordinatorMember {
   readonly #queue: RequestQueue
   readonly #raftHost: RaftHost
   readonly #admission: AdmissionGuard
-  readonly #duties: LeaderBackgroundTasks
+  readonly #duties: LeaderDuties
   readonly #snapshots: SnapshotTaker
   readonly #overload: LeaderOverloadDetector
   #learnt: RaftNodeState['memberships'] | null = null
@@ -87,12 +87,12 @@ export class CoordinatorMember {
   #wasFull = false
   readonly #startedMs: number
   #elections = 0
-  #iterationEnds = false
+  #isIterationEndScheduled = false
   /**
    * True while `#endIteration` runs. That method ends by sending all queued messages to peers. So code that
    * queues a message meanwhile need not schedule another `#endIteration`.
    */
-  #endsTurn = false
+  #isEndingIteration = false
   #leader: RaftMemberId | null = null
   /**
    * The time at which this coordinator lost its leader. It is `null` while there is a leader. It is also
@@ -128,7 +128,11 @@ export class CoordinatorMember {
     if (recovered.snapshot !== null) this.#machine.restore(recovered.snapshot)
     if (this.#machine.ensemble !== null) environment.identity.adoptCluster(this.#machine.ensemble.id)
     this.#numbers = new ConnectionNumberAllocator(environment.identity)
-    this.#forwarder = new CommandForwarder({ self: this.#self, number, services: this.#ways })
+    this.#forwarder = new CommandForwarder({
+      self: this.#self,
+      number,
+      services: this.#forwarderDependencies,
+    })
     this.#queue = new RequestQueue({
       member: number,
       tree: this.#machine.tree,
@@ -156,7 +160,7 @@ export class CoordinatorMember {
       user: this.#raftUser,
     })
     this.#admission = new AdmissionGuard(this.raft, environment.logger)
-    this.#duties = new LeaderBackgroundTasks({
+    this.#duties = new LeaderDuties({
       settings,
       environment,
       machine: this.#machine,
@@ -196,7 +200,7 @@ export class CoordinatorMember {
     this.#duties.storePorts(ports)
     for (let ticks = 0; ticks < limits.electionTicksMax && this.raft.role.type === 'follower'; ticks++)
       this.#raftHost.step({ type: 'tick' })
-    this.#touched()
+    this.#scheduleIterationEnd()
     return true
   }
 
@@ -228,7 +232,7 @@ export class CoordinatorMember {
         this.#onPeerMessage(from, message, screened.isRefraining)
     if (screened.needsGreeting) this.#environment.peers.send(from, GREETING)
     if (from === this.#leader) this.#redials = 0
-    this.#touched()
+    this.#scheduleIterationEnd()
   }
 
   /** Returns the header for a payload that is sent to this peer now. */
@@ -282,7 +286,7 @@ export class CoordinatorMember {
       this.#redials += 1
       // A transport dials only when it has something to send.
       this.#environment.peers.send(peer, GREETING)
-      this.#touched()
+      this.#scheduleIterationEnd()
     }
   }
 
@@ -306,7 +310,7 @@ export class CoordinatorMember {
     this.#sendClientsAway(nowMs)
     this.#duties.onTick(nowMs)
     if (this.#overload.onTick(nowMs, this.#leader === this.#self)) this.#giveWay()
-    this.#touched()
+    this.#scheduleIterationEnd()
   }
 
   #giveWay(): void {
@@ -342,26 +346,26 @@ export class CoordinatorMember {
 
   // Work that is batched until the end of the event loop iteration.
 
-  #touched(): void {
-    if (this.#iterationEnds) return
-    this.#iterationEnds = true
+  #scheduleIterationEnd(): void {
+    if (this.#isIterationEndScheduled) return
+    this.#isIterationEndScheduled = true
     this.#environment.atIterationEnd(this.#onIterationEnd)
   }
 
   readonly #onIterationEnd = (): void => {
-    this.#iterationEnds = false
+    this.#isIterationEndScheduled = false
     this.#endIteration()
   }
 
   #endIteration(): void {
     if (this.#stopped) return
-    this.#endsTurn = true
+    this.#isEndingIteration = true
     this.#duties.onIterationEnd(this.#nowMs)
     this.#raftHost.propose(this.#forwarder.takeProposals())
     this.#raftHost.endIteration()
     this.#snapshots.takeIfDue()
     this.#learnMembers()
-    this.#endsTurn = false
+    this.#isEndingIteration = false
     for (const peer of this.#environment.peers.flush()) this.onLinkLost(peer)
     this.listener.flush()
   }
@@ -382,13 +386,13 @@ export class CoordinatorMember {
   readonly #raftUser: RaftHostCallbacks = {
     send: (to, message) => {
       this.#environment.peers.send(to, { type: 'raft', message })
-      if (!this.#endsTurn) this.#touched()
+      if (!this.#isEndingIteration) this.#scheduleIterationEnd()
     },
     commit: (entries) => {
-      for (const entry of entries) this.#reading(`entry ${entry.index}`, () => this.#apply(entry))
+      for (const entry of entries) this.#tryRead(`entry ${entry.index}`, () => this.#apply(entry))
     },
     restore: (snapshot) =>
-      this.#reading(`the snapshot of entry ${snapshot.meta.lastIndex}`, () => this.#restore(snapshot)),
+      this.#tryRead(`the snapshot of entry ${snapshot.meta.lastIndex}`, () => this.#restore(snapshot)),
     proposed: () => {}, // the outcome is known only when the entry is applied
     rejected: (id) => this.#forwarder.onRejected(id),
     readReady: (token) => this.#queue.step({ type: 'read-index-reached', token }),
@@ -404,7 +408,7 @@ export class CoordinatorMember {
       this.#forwarder.onRole(leader, term)
       this.#environment.onLeading?.(role === 'leader' ? term : null)
     },
-    touched: () => this.#touched(),
+    touched: () => this.#scheduleIterationEnd(),
     failed: (error) => this.fail(error),
   }
 
@@ -413,7 +417,7 @@ export class CoordinatorMember {
    * coordinator stops. It must not skip the data, because its znodes would then differ from those of the
    * other coordinators.
    */
-  #reading(what: string, read: () => void): void {
+  #tryRead(what: string, read: () => void): void {
     if (this.#failure !== null) return
     try {
       read()
@@ -447,7 +451,7 @@ export class CoordinatorMember {
    * administrator is configured. Otherwise nobody could do it, because the ACL of `/zookeeper/config` allows
    * only administrators.
    */
-  #ofOperator(command: ZnodeCommand): ZnodeCommand {
+  #withOperatorRights(command: ZnodeCommand): ZnodeCommand {
     const { op, owner } = command
     if (op.type !== 'reconfig' || owner === null) return command
     const { trusted, superDigest } = this.#settings
@@ -471,18 +475,18 @@ export class CoordinatorMember {
     }
   }
 
-  readonly #ways: CommandForwarderDependencies = {
+  readonly #forwarderDependencies: CommandForwarderDependencies = {
     sendCommand: (leader, command) => this.#environment.peers.send(leader, { type: 'forward', command }),
     sendRejected: (member, connection) =>
       this.#environment.peers.send(member, { type: 'rejected', connection }),
     heard: (session) => this.#sessions.heard(session, this.#nowMs),
     closeClient: (connection) => this.listener.drop(connection),
-    touched: () => this.#touched(),
+    touched: () => this.#scheduleIterationEnd(),
     wallMs: () => this.#environment.wallMs(),
   }
 
   readonly #queueOutbox: RequestQueueOutbox = {
-    forward: (command) => this.#forwarder.forward(this.#ofOperator(command)),
+    forward: (command) => this.#forwarder.forward(this.#withOperatorRights(command)),
     askReadIndex: (token) => this.#raftHost.askRead(asReadIndexRequestId(token)),
     connected: (connection, session, timeoutMs) => this.listener.connected(connection, session, timeoutMs),
     refused: (connection) => this.listener.refused(connection),
@@ -521,7 +525,7 @@ export class CoordinatorMember {
       watches: this.#watches,
       wallOffsetMs: this.#environment.wallMs() - this.#nowMs,
     }),
-    touched: () => this.#touched(),
+    touched: () => this.#scheduleIterationEnd(),
   }
 
   #isFull(): boolean {
@@ -614,7 +618,7 @@ export class CoordinatorMember {
    */
   handOver(done: () => void): void {
     handOverLeadership(this.#raftHost, this.#environment.timers, done)
-    this.#touched()
+    this.#scheduleIterationEnd()
   }
 
   /** Ends this member, and closes its clients' connections. Idempotent. */

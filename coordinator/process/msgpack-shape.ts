@@ -52,7 +52,7 @@ export function checkMsgpackShape(payload: Uint8Array): void {
     const first = lengthAt(1)
     const count = arrayLength(first, lengthAt)
     if (count === null) {
-      const bytes = skipped(first, lengthAt) // also advances `at` past a length prefix
+      const bytes = bytesToSkip(first, lengthAt) // also advances `at` past a length prefix
       at += bytes
     } else {
       items += count
@@ -73,7 +73,7 @@ function arrayLength(first: number, lengthAt: (bytes: number) => number): number
   return first === 0xdd ? lengthAt(4) : null
 }
 
-function skipped(first: number, lengthAt: (bytes: number) => number): number {
+function bytesToSkip(first: number, lengthAt: (bytes: number) => number): number {
   if (first <= 0x7f || first >= 0xe0) return 0
   if (first >= 0xa0 && first <= 0xbf) return first & 0x1f
   const rest = PLAIN.get(first)

@@ -8,7 +8,7 @@ import type { DataDirectory } from '../../storage/directory/directory-identity.t
 import type { FsyncPolicy } from '../../storage/wal/wal.ts'
 import type { RaftLimits } from '../raft/limits.ts'
 import type { OutsideConnectionBounds } from '../zookeeper/connection-slots.ts'
-import type { DescribeChanges } from '../zookeeper/service.ts'
+import type { DescribeChanges } from '../zookeeper/zookeeper-listener.ts'
 
 /** One coordinator of the ensemble. Every coordinator is started with a list of these. */
 export interface EnsembleMember {
@@ -167,14 +167,14 @@ export interface CoordinatorOptions extends CoordinatorMemberSettings {
 }
 
 /** The coordinator of a node has that node's name, such as `n1`. */
-const NUMBER = /(?:-|^n)(\d{1,3})$/
+const MEMBER_NUMBER_PATTERN = /(?:-|^n)(\d{1,3})$/
 
 /**
  * Returns the number at the end of a member's id.
  * @throws {RangeError} if the id does not end in a number from 1 to 127.
  */
 export function parseMemberNumber(id: string): number {
-  const number = Number(NUMBER.exec(id)?.[1] ?? 0)
+  const number = Number(MEMBER_NUMBER_PATTERN.exec(id)?.[1] ?? 0)
   if (number < 1 || number > 127)
     throw new RangeError(
       `coordinator "${id}": its id must end in a number from 1 to 127 after a hyphen, as in coordinator-1`,

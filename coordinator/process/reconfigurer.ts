@@ -90,7 +90,7 @@ export class EnsembleReconfigurer {
     if (!isSame(prepared, now)) return { type: 'change', members: prepared }
     const coming = now.filter(({ id, voter }) => !voter && isVoterIn(goal, id))
     const ready = coming.find(({ id }) => this.#keepsPace(raft, leader, id, nowMs))
-    if (ready !== undefined) return { type: 'change', members: replaced(now, { ...ready, voter: true }) }
+    if (ready !== undefined) return { type: 'change', members: replaceMember(now, { ...ready, voter: true }) }
     if (coming.length > 0) return nowMs - this.#sinceMs > this.#patienceMs ? { type: 'abandon' } : null
     return this.#retirement(raft, leader, { goal, now }, nowMs)
   }
@@ -154,7 +154,7 @@ function withLearners(now: readonly RaftMember[], goal: readonly RaftMember[]): 
 const isVoterIn = (rows: readonly RaftMember[], id: RaftMemberId): boolean =>
   rows.some((row) => row.id === id && row.voter)
 
-const replaced = (rows: readonly RaftMember[], by: RaftMember): readonly RaftMember[] =>
+const replaceMember = (rows: readonly RaftMember[], by: RaftMember): readonly RaftMember[] =>
   rows.map((row) => (row.id === by.id ? by : row))
 
 const isSame = (a: readonly RaftMember[], b: readonly RaftMember[]): boolean =>

@@ -22,7 +22,7 @@ const HEADER_BYTES = 36 + SUM_BYTES
  * Number of snapshot files that are kept: the newest one, and the previous one, which a follower may still be
  * receiving.
  */
-const KEPT = 2
+const KEPT_SNAPSHOTS = 2
 const NAME = /^(\d{16})-(\d+)\.snapshot$/
 const STAGED = 'incoming.tmp'
 
@@ -124,7 +124,7 @@ export class SnapshotFiles {
     fs.renameSync(temporary, this.#file(meta))
     syncPath(nodeFiles, this.#directory)
     if (meta.lastIndex > this.#newest.lastIndex) this.#newest = meta
-    for (const old of this.#list().slice(KEPT)) fs.unlinkSync(this.#file(old))
+    for (const old of this.#list().slice(KEPT_SNAPSHOTS)) fs.unlinkSync(this.#file(old))
   }
 
   /**

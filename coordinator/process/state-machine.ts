@@ -32,7 +32,7 @@ import { toEnsembleConfigLines } from './member-addresses.ts'
  * A command that does nothing. It is applied in place of log entries that are not znode commands: a leader's
  * no-op, the entry with the ensemble's id, and membership changes.
  */
-const NOTHING: ZnodeCommand = {
+const NO_OP_COMMAND: ZnodeCommand = {
   timeWallMs: 0,
   session: 0n,
   owner: null,
@@ -70,7 +70,7 @@ export class CoordinatorStateMachine {
   #applied: SnapshotMeta = EMPTY_SNAPSHOT_META
   #membership: Membership | null = null
   /** The snapshot that is being taken. */
-  #walk: IncrementalSnapshot | null = null
+  #snapshot: IncrementalSnapshot | null = null
   #entriesSince = 0
   #bytesSince = 0
 
@@ -108,9 +108,9 @@ export class CoordinatorStateMachine {
     const founding = bytes === null ? null : decodeEnsembleIdentityEntry(bytes)
     this.#ensemble ??= founding
     const members = decodeMembership(bytes)
-    const isOurs = bytes === null || founding !== null || members !== null
-    const command = isOurs ? NOTHING : decodeZnodeCommand(bytes)
-    this.#walk?.keep(command)
+    const isInternal = bytes === null || founding !== null || members !== null
+    const command = isInternal ? NO_OP_COMMAND : decodeZnodeCommand(bytes)
+    this.#snapshot?.keep(command)
     // Mutant: zxid-falls-back
     const skipped = this.#tree.zxid - this.#applied.lastIndex
     const next = index + skipped
@@ -145,29 +145,29 @@ export class CoordinatorStateMachine {
    * reset.
    */
   beginSnapshot(): StateMachineSnapshot {
-    const walk = new IncrementalSnapshot(this.#tree)
-    this.#walk = walk
+    const snapshot = new IncrementalSnapshot(this.#tree)
+    this.#snapshot = snapshot
     this.#entriesSince = 0
     this.#bytesSince = 0
-    const head = this.#head()
+    const head = this.#encodeHeader()
     let begun = false
     return {
       meta: this.#applied,
       next: () => {
-        if (this.#walk !== walk) return 'void'
+        if (this.#snapshot !== snapshot) return 'void'
         if (!begun) {
           begun = true
           return head
         }
-        const slice = walk.next()
-        if (slice === null) this.#walk = null
+        const slice = snapshot.next()
+        if (slice === null) this.#snapshot = null
         return slice
       },
     }
   }
 
   /** Encodes the header: its length, and then all state outside the tree. */
-  #head(): Uint8Array {
+  #encodeHeader(): Uint8Array {
     const header = new JuteWriter()
     writeRecord(header, HEADER, {
       format: FORMAT,
@@ -204,7 +204,7 @@ export class CoordinatorStateMachine {
     )
     tree.reconfig = stored.reconfig || null
     this.#tree = tree
-    this.#walk = null
+    this.#snapshot = null
     this.#membership = members === null ? null : { index: asLogIndex(stored.index), members }
     this.#ensemble = secret === null ? null : { id: ensembleId, secret: secret.slice() }
     this.#applied = meta

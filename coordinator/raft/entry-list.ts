@@ -50,7 +50,7 @@ export class PackedLogEntryList {
     if (this.length === 0) this.#firstIndex = entry.index
     this.#newest.push(entry)
     if (this.#newest.length < UNPACKED_MIN + COMMANDS_PER_BUFFER) return
-    this.#runs.push(packed(this.#newest.slice(0, COMMANDS_PER_BUFFER)))
+    this.#runs.push(packRun(this.#newest.slice(0, COMMANDS_PER_BUFFER)))
     this.#newest = this.#newest.slice(COMMANDS_PER_BUFFER)
   }
 
@@ -115,7 +115,7 @@ export class PackedLogEntryList {
   }
 }
 
-function packed(entries: readonly LogEntry[]): Run {
+function packRun(entries: readonly LogEntry[]): Run {
   let length = 0
   const ends = entries.map(({ command }) => {
     if (command === null) return null

@@ -34,13 +34,13 @@ export interface Membership {
 /** The initial configuration of a new ensemble. */
 export const initialMembership = (voters: readonly RaftMemberId[]): Membership => ({
   index: NO_LOG_INDEX,
-  members: sorted(voters.map((id) => ({ id, voter: true, address: '' }))),
+  members: sortById(voters.map((id) => ({ id, voter: true, address: '' }))),
 })
 
 export const votersIn = ({ members }: Membership): RaftMemberId[] =>
   members.flatMap(({ id, voter }) => (voter ? [id] : []))
 
-function sorted(members: readonly RaftMember[]): RaftMember[] {
+function sortById(members: readonly RaftMember[]): RaftMember[] {
   return [...members].sort((a, b) => (a.id < b.id ? -1 : 1))
 }
 
@@ -50,7 +50,7 @@ const decoder = new TextDecoder()
 
 /** Encodes a configuration as the command of a log entry. No other command begins with `MAGIC`. */
 export function encodeMembership(members: readonly RaftMember[]): Uint8Array {
-  return encoder.encode(MAGIC + JSON.stringify(sorted(members).map(raftMemberToArray)))
+  return encoder.encode(MAGIC + JSON.stringify(sortById(members).map(raftMemberToArray)))
 }
 
 export const raftMemberToArray = ({ id, voter, address, directory }: RaftMember): unknown[] =>
@@ -77,7 +77,7 @@ export function parseRaftMembers(raw: unknown): readonly RaftMember[] | null {
     address,
     ...(directory !== undefined && { directory }),
   }))
-  return new Set(members.map(({ id }) => id)).size === members.length ? sorted(members) : null
+  return new Set(members.map(({ id }) => id)).size === members.length ? sortById(members) : null
 }
 
 /** Returns the configurations that these entries contain. */
@@ -94,7 +94,7 @@ function membershipsIn(entries: readonly LogEntry[]): Membership[] {
  * Number of recent configurations (lists of members) that are kept. Old ones are needed to send a snapshot to
  * a follower: it must come with the configuration that was in force at the snapshot's last index.
  */
-const KEPT = 64
+const KEPT_CONFIGURATIONS = 64
 
 /**
  * Adds the configurations in `entries` to a history. A history is ordered oldest first, and is never empty.
@@ -104,7 +104,7 @@ export function extendMembershipHistory(
   entries: readonly LogEntry[],
 ): readonly Membership[] {
   const added = membershipsIn(entries)
-  return added.length === 0 ? history : [...history, ...added].slice(-KEPT)
+  return added.length === 0 ? history : [...history, ...added].slice(-KEPT_CONFIGURATIONS)
 }
 
 /** Drops the configurations at index `from` and later. They were never committed. */

@@ -165,7 +165,7 @@ export function onSnapshotChunk(
 ): void {
   const { meta, round, serial } = chunk
   const installed = takeChunk(raft, chunk, out)
-  const nextOffset = continuing(raft, meta)?.nextOffset ?? 0
+  const nextOffset = snapshotContinuedBy(raft, meta)?.nextOffset ?? 0
   const { term } = raft
   const { lastIndex } = meta
   out.send(
@@ -187,7 +187,7 @@ function takeChunk(raft: RaftNodeState, chunk: SnapshotChunk, out: RaftOutbox): 
     return true
   }
   if (offset === 0 && supersedes(raft, meta)) raft.incoming = { term: raft.term, meta, nextOffset: 0 }
-  const incoming = continuing(raft, meta)
+  const incoming = snapshotContinuedBy(raft, meta)
   if (incoming === null || incoming.nextOffset !== offset) return false
   incoming.nextOffset += bytes.length
   if (!done) {
@@ -208,7 +208,7 @@ function takeChunk(raft: RaftNodeState, chunk: SnapshotChunk, out: RaftOutbox): 
  * transfer never continues in a later term: the new leader's snapshot at the same index holds the same state,
  * but its bytes may differ.
  */
-function continuing(raft: RaftNodeState, meta: SnapshotMeta): IncomingSnapshot | null {
+function snapshotContinuedBy(raft: RaftNodeState, meta: SnapshotMeta): IncomingSnapshot | null {
   const { incoming, term } = raft
   return incoming !== null && incoming.term === term && incoming.meta.lastIndex === meta.lastIndex
     ? incoming

@@ -15,7 +15,7 @@ import { newZnode, type ZnodeAutoDeleteMode, znodeAt, znodeStat } from './tree.t
 
 export type CreateRequest = Extract<MultiOp, { readonly acl: unknown }>
 
-type Created = ZkResponseOfOp<'create' | 'create2' | 'createContainer' | 'createTTL'>
+type CreateResponse = ZkResponseOfOp<'create' | 'create2' | 'createContainer' | 'createTTL'>
 
 interface CreateMode {
   readonly ephemeral: boolean
@@ -65,7 +65,10 @@ function plainModeOf(flags: number): CreateMode | null {
 }
 
 /** Creates a znode. The checks run in ZooKeeper's order, because clients see which check failed first. */
-export function applyZnodeCreate(txn: ZnodeTransaction, request: CreateRequest): ZnodeOpOutcome<Created> {
+export function applyZnodeCreate(
+  txn: ZnodeTransaction,
+  request: CreateRequest,
+): ZnodeOpOutcome<CreateResponse> {
   const { tree, zxid, timeWallMs, identities } = txn
   const mode = createModeOf(request)
   if (mode === null || !hasSlashAndNoNul(request.path)) return errorOutcome('BadArguments')

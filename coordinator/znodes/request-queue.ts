@@ -31,7 +31,7 @@ import { buildReconfigResponse } from './reconfig.ts'
 import type { SessionOwnerConnection, ZnodeTree } from './tree.ts'
 import { ConnectionWatchRegistry, type WatchNotification } from './watches.ts'
 
-interface Pending {
+interface PendingRequest {
   readonly xid: number
   /** The request, or `null` if the listener has rejected the packet. */
   readonly request: ZkRequest | null
@@ -69,7 +69,7 @@ interface Connection {
   order: number
   /** Number of this connection's `sync` requests that are not answered yet. */
   syncs: number
-  readonly pending: Pending[]
+  readonly pending: PendingRequest[]
   pendingBytes: number
   paused: boolean
   /** True once the connection's closeSession is applied. Only earlier requests are still answered. */
@@ -227,7 +227,7 @@ export class RequestQueue {
     if (answer.thenClose) this.#close(connection)
   }
 
-  #onRequest(id: number, arrived: Pick<Pending, 'xid' | 'request' | 'bytes' | 'answer'>): void {
+  #onRequest(id: number, arrived: Pick<PendingRequest, 'xid' | 'request' | 'bytes' | 'answer'>): void {
     const connection = this.#connections.get(id)
     // Ignore the request if we have closed its connection meanwhile, or are about to close it.
     if (connection === undefined || connection.ending) return
@@ -237,7 +237,7 @@ export class RequestQueue {
     }
     const { xid, request, bytes, answer } = arrived
     const { identities } = connection
-    const item: Pending = {
+    const item: PendingRequest = {
       xid,
       request,
       bytes,
@@ -265,7 +265,7 @@ export class RequestQueue {
    * its own session (SessionFifo). ZooKeeper avoids this by sending syncs and writes to the leader on one
    * path.
    */
-  #start(connection: Connection, item: Pending): void {
+  #start(connection: Connection, item: PendingRequest): void {
     const { request } = item
     if (request === null) return
     if (isWriteRequest(request)) {
@@ -281,7 +281,7 @@ export class RequestQueue {
     }
   }
 
-  #forward(connection: Connection, item: Pending, op: ZkWriteRequest): void {
+  #forward(connection: Connection, item: PendingRequest, op: ZkWriteRequest): void {
     connection.order += 1
     item.command = {
       timeWallMs: 0,
@@ -296,8 +296,8 @@ export class RequestQueue {
 
   #onApplied(command: ZnodeCommand, result: ZnodeCommandResult): void {
     const { zxid } = result
-    const inTurn = zxid === this.#tree.zxid && zxid > this.#firedZxid
-    invariant('WatchBeforeRead', inTurn, () => `heard of ${zxid} at ${this.#tree.zxid}`)
+    const isInOrder = zxid === this.#tree.zxid && zxid > this.#firedZxid
+    invariant('WatchBeforeRead', isInOrder, () => `heard of ${zxid} at ${this.#tree.zxid}`)
     this.#firedZxid = zxid
     // Mutant: watch-after-reply
     for (const change of result.changes) this.#watches.fire(change, this.#notify)
@@ -400,7 +400,7 @@ export class RequestQueue {
   }
 
   /** Drops the requests that came after a closeSession: they have no session. */
-  #endOfSession(connection: Connection, last: Pending): void {
+  #endOfSession(connection: Connection, last: PendingRequest): void {
     connection.ending = true
     this.#bySession.delete(connection.session)
     connection.pending.length = connection.pending.indexOf(last) + 1
@@ -457,7 +457,7 @@ export class RequestQueue {
     this.#out.reply(connection.id, xid, zxid, answer.err, answer.response)
   }
 
-  #serveLocally(connection: Connection, { request, identities }: Pending): LocalReply | null {
+  #serveLocally(connection: Connection, { request, identities }: PendingRequest): LocalReply | null {
     if (request === null || isWriteRequest(request) || request.type === 'sync') return null
     invariant(
       'WatchBeforeRead',

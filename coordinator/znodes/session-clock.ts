@@ -14,7 +14,7 @@ interface Deadline {
   heardMs: number
 }
 
-export class SessionActivityTracker {
+export class SessionClock {
   readonly #sessions = new Map<bigint, Deadline>()
 
   /**

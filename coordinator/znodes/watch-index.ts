@@ -8,7 +8,7 @@ const NOBODY: ReadonlySet<number> = new Set()
 const ALL_MODES = WATCH_MODES.standard | WATCH_MODES.persistent | WATCH_MODES.recursive
 
 /** The watches of one connection. `bytes` is the size of their paths. */
-interface Held {
+interface ConnectionWatches {
   readonly paths: Set<string>
   bytes: number
 }
@@ -19,7 +19,7 @@ interface Held {
  */
 export class WatchIndex {
   readonly #byPath = new Map<string, Map<number, number>>()
-  readonly #byConnection = new Map<number, Held>()
+  readonly #byConnection = new Map<number, ConnectionWatches>()
   #count = 0
   #bytes = 0
   /** Number of recursive watches. While it is 0, `take` need not check a path's ancestors. */

@@ -1,8 +1,8 @@
 import { formatRemoteAddress } from '../../protocol/address.ts'
 import { concatBytes } from '../../protocol/concat-bytes.ts'
 import type { Timers } from '../../protocol/timers.ts'
-import { PacketSplitter } from '../../protocol/zookeeper/frames.ts'
 import { JuteError } from '../../protocol/zookeeper/jute.ts'
+import { PacketSplitter } from '../../protocol/zookeeper/packet-splitter.ts'
 import type { AclIdentity } from '../../protocol/zookeeper/records.ts'
 import type { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
 import { adviceIfPeerUsesTls } from '../../transport/tls-mistakes.ts'
@@ -189,7 +189,7 @@ export class ClientConnection {
       if (bytes === null) return
       for (const packet of this.#splitter.push(bytes)) this.#packets.push(packet)
       this.#take()
-      this.#memoryLimit.look(this)
+      this.#memoryLimit.measure(this)
     } catch (error) {
       this.#onError(error, chunk)
     }
@@ -332,7 +332,7 @@ export class ClientConnection {
     const last = isSecure && this.#output.length > 1 ? this.#output.pop() : undefined
     this.#write(this.#takeOutput())
     if (last !== undefined) this.#write(last)
-    this.#memoryLimit.look(this)
+    this.#memoryLimit.measure(this)
     this.#readOrWait()
   }
 

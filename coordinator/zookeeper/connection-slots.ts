@@ -6,7 +6,7 @@
  * A new connection has not authenticated yet. If no slot is free, it is *on trial*: it has a short time to
  * authenticate as a process of the cluster, and gets no replies until then.
  */
-import { PerAddressConnectionLimiter } from '../../transport/address-counts.ts'
+import { PerAddressConnectionLimiter } from '../../transport/per-address-limiter.ts'
 import type { ClientConnection } from './client-connection.ts'
 
 /** Total number of slots for clients from outside the cluster. One network may use half of them. */
@@ -32,7 +32,7 @@ export const DEFAULT_OUTSIDE_CONNECTION_BOUNDS: OutsideConnectionBounds = {
 const TRIAL_PACKETS_MAX = 8
 const TRIAL_PACKET_BYTES_MAX = 4096
 
-export class ClientConnectionLimiter {
+export class ConnectionSlots {
   readonly #perAddressMax: number
   readonly #perAddress = new Map<string, number>()
   readonly #trialsMax: number

@@ -5,7 +5,7 @@
  */
 import { hasGeneratedForm } from '../../protocol/generated-password.ts'
 import { aclDigestId } from '../../protocol/zookeeper/digest.ts'
-import { connectionLimitKeyOfAddress } from '../../transport/address-counts.ts'
+import { connectionLimitKeyOfAddress } from '../../transport/per-address-limiter.ts'
 
 /** The most distinct digests that are taken from one network (an IPv4 address or an IPv6 /64) in a period. */
 const DIGESTS_PER_NETWORK_MAX = 16

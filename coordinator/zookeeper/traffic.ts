@@ -40,7 +40,7 @@ const SHORT_NAMES: Partial<Record<OpName, string>> = {
 }
 
 /** A request that is not answered yet. Such requests are kept in order of arrival. */
-interface Waiting {
+interface UnansweredRequest {
   readonly xid: number
   /** The operation, or `null` if the request could not be decoded. */
   readonly op: OpName | null
@@ -58,7 +58,7 @@ export class ConnectionTrafficCounters {
   lastReplyMs = 0
   lastLatencyMs = 0
   readonly latency = new LatencyStats()
-  #waiting: Waiting[] = []
+  #waiting: UnansweredRequest[] = []
   /** Number of answered requests at the front of `#waiting`. They are removed in batches. */
   #answered = 0
 
@@ -88,7 +88,7 @@ export class ConnectionTrafficCounters {
     return { op: waiting.op, ms }
   }
 
-  #take(xid: number): Waiting | null {
+  #take(xid: number): UnansweredRequest | null {
     const next = this.#waiting[this.#answered]
     if (next?.xid !== xid) {
       // Search by request id (`xid`), because an auth request may be answered before earlier requests.

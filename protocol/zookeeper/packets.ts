@@ -55,7 +55,7 @@ export function decodeRequest(packet: Uint8Array): DecodedRequest {
 }
 
 export function encodeRequest(xid: number, request: ZkRequest): Uint8Array {
-  return framed((writer) => {
+  return encodeWithLength((writer) => {
     const row = ZK_OPERATIONS[request.type]
     writeRecord(writer, REQUEST_HEADER, { xid, code: row.code })
     writeUntypedRecord(writer, row.request, request)
@@ -64,7 +64,7 @@ export function encodeRequest(xid: number, request: ZkRequest): Uint8Array {
 
 /** Encodes a reply. The body is sent only if `err` is 0: clients expect exactly 16 bytes otherwise. */
 export function encodeReply(header: ReplyHeader, response: ZkResponse | null): Uint8Array {
-  return framed((writer) => {
+  return encodeWithLength((writer) => {
     writeRecord(writer, REPLY_HEADER, header)
     if (header.err === 0 && response !== null)
       writeUntypedRecord(writer, ZK_OPERATIONS[response.type].response, response)
@@ -73,7 +73,7 @@ export function encodeReply(header: ReplyHeader, response: ZkResponse | null): U
 
 /** Encodes a watch event. Its zxid is -1, as in ZooKeeper's own servers. Clients ignore it. */
 export function encodeWatchNotification(event: WatcherEvent): Uint8Array {
-  return framed((writer) => {
+  return encodeWithLength((writer) => {
     writeRecord(writer, REPLY_HEADER, { xid: RESERVED_XIDS.notification, zxid: -1, err: 0 })
     writeRecord(writer, WATCHER_EVENT, event)
   })
@@ -108,10 +108,10 @@ export const decodeConnectResponse = (packet: Uint8Array): ConnectResponse =>
   readRecord(new JuteReader(packet), CONNECT_RESPONSE)
 
 function framedRecord<L extends RecordLayout>(layout: L, value: RecordOfLayout<L>): Uint8Array {
-  return framed((writer) => writeRecord(writer, layout, value))
+  return encodeWithLength((writer) => writeRecord(writer, layout, value))
 }
 
-function framed(write: (writer: JuteWriter) => void): Uint8Array {
+function encodeWithLength(write: (writer: JuteWriter) => void): Uint8Array {
   return encodeWithSharedWriter((writer) => {
     writer.int(0) // a placeholder for the length, which is filled in below
     write(writer)

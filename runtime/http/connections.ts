@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { formatRemoteAddress } from '../../protocol/address.ts'
-import { connectionLimitKeyOfAddress } from '../../transport/address-counts.ts'
+import { connectionLimitKeyOfAddress } from '../../transport/per-address-limiter.ts'
 
 interface Connection {
   readonly socket: Socket

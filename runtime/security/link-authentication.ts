@@ -18,7 +18,7 @@ export interface LinkAuthentication {
   /** The credentials for outgoing connections. */
   readonly credentials: PasswordCredentials
   /** The authentication of incoming connections. */
-  readonly gate: ScramAuthenticatorOptions
+  readonly authenticator: ScramAuthenticatorOptions
 }
 
 const KEY_BYTES = 32
@@ -54,7 +54,7 @@ export function createLinkAuthentication(
     isComplete: () => users?.isComplete?.() ?? true,
     onChange: (listener) => users?.onChange?.(listener) ?? (() => {}),
   }
-  return { credentials, gate: { users: directory, unknownUsersKey: secret.unknownUsersKey } }
+  return { credentials, authenticator: { users: directory, unknownUsersKey: secret.unknownUsersKey } }
 }
 
 /**

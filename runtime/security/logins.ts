@@ -15,7 +15,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../../protocol/access.ts'
 import { hasGeneratedForm } from '../../protocol/generated-password.ts'
 import type { UserDirectory } from '../../protocol/scram.ts'
-import { connectionLimitKeyOfAddress } from '../../transport/address-counts.ts'
+import { connectionLimitKeyOfAddress } from '../../transport/per-address-limiter.ts'
 import { createClosedConnectionLogger } from '../closed-connection-logger.ts'
 import type { Logger } from '../logger.ts'
 import { DUMMY_PASSWORD_RECORD, verifyPassword } from './passwords.ts'
@@ -42,7 +42,7 @@ const CHECKS_MAX = 2
  */
 const WRONG_NETWORKS_MAX = 10_000
 /** A user name is cut to this length in the log. */
-const NAME_SHOWN = 64
+const QUOTED_NAME_LENGTH_MAX = 64
 const PASSWORD_LENGTH_MAX = 1024
 const REFUSED = 'login refused: wrong user name or password'
 const UNCHECKED = 'login not checked: too many logins from this address are pending'
@@ -130,7 +130,7 @@ export class LoginChecker {
     const pending = this.#pending.get(slots) ?? 0
     const isOverLimit = pending >= PENDING_PER_NETWORK_MAX
     const isExempt = isGenerated || name === CLUSTER_MEMBER_PRINCIPAL.name
-    const known = isExempt || !isOverLimit ? this.#known(name, fingerprint) : null
+    const known = isExempt || !isOverLimit ? this.#findByFingerprint(name, fingerprint) : null
     if (known !== null) return known
     const key = `${network} ${fingerprint.toString('base64')}`
     const same = this.#underWay.get(key)
@@ -156,7 +156,7 @@ export class LoginChecker {
     }
   }
 
-  #known(name: string, fingerprint: Buffer): Principal | null {
+  #findByFingerprint(name: string, fingerprint: Buffer): Principal | null {
     if (name === CLUSTER_MEMBER_PRINCIPAL.name)
       return timingSafeEqual(fingerprint, this.#member) ? CLUSTER_MEMBER_PRINCIPAL : null
     const principal = this.#options.users.find(name)?.principal
@@ -181,7 +181,7 @@ export class LoginChecker {
     if (this.#wrong.size > WRONG_NETWORKS_MAX && oldest !== undefined) this.#wrong.delete(oldest)
     const { logger, refusalMs = REFUSAL_MS } = this.#options
     const { name, remote, listener } = claim
-    logger.warn({ user: name.slice(0, NAME_SHOWN), remote, listener }, REFUSED)
+    logger.warn({ user: name.slice(0, QUOTED_NAME_LENGTH_MAX), remote, listener }, REFUSED)
     await sleep(Math.max(0, refusalMs - (performance.now() - begunMs)), undefined, { ref: false })
     return 'refused'
   }
@@ -240,4 +240,4 @@ export class LoginChecker {
 }
 
 const describeAttempt = ({ name, listener }: LoginAttempt): string =>
-  `user ${JSON.stringify(name.slice(0, NAME_SHOWN))} at the ${listener} port`
+  `user ${JSON.stringify(name.slice(0, QUOTED_NAME_LENGTH_MAX))} at the ${listener} port`

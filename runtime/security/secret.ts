@@ -13,7 +13,7 @@ const BYTES_MAX = 4096
 /** The file mode bits that let the group or other accounts read or write. */
 const OPEN_TO_OTHERS = 0o066
 const GROUP_READS = 0o040
-const SHOWN = '[secret]'
+const REDACTED = '[secret]'
 /**
  * A secret that begins with this may only be used with TLS. The mark goes wherever the secret is copied, so
  * no wrong option makes a process show its login in plain text.
@@ -109,11 +109,11 @@ export class ClusterSecret {
   }
 
   [inspect.custom](): string {
-    return SHOWN
+    return REDACTED
   }
 
   toJSON(): string {
-    return SHOWN
+    return REDACTED
   }
 }
 

@@ -137,7 +137,7 @@ export class ClusterUserCache implements UserDirectory {
     const user = this.#users.get(name)
     if (user?.hasPasswordOf(znode) === true) {
       user.grants = znode.grants
-      return this.#tell(user, 'grants')
+      return this.#notifyListeners(user, 'grants')
     }
     this.#forget(name)
     this.#users.set(name, new User(name, znode))
@@ -148,10 +148,10 @@ export class ClusterUserCache implements UserDirectory {
     if (user === undefined) return
     this.#users.delete(name)
     user.grants = []
-    this.#tell(user, 'gone')
+    this.#notifyListeners(user, 'gone')
   }
 
-  #tell(user: User, change: UserChange): void {
+  #notifyListeners(user: User, change: UserChange): void {
     for (const listener of [...this.#listeners]) listener(user, change)
   }
 }

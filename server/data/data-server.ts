@@ -16,7 +16,7 @@ import { ChainWalManager, WalDurabilitySetting } from '../../storage/chain-log/c
 import { isOutOfSpaceError } from '../../storage/directory/reserve.ts'
 import { CacheDelegationRelay } from './clients/delegations.ts'
 import { collectLatenciesAndFailures } from './clients/listener-times.ts'
-import { InProcessRequests } from './clients/local-calls.ts'
+import { LocalCalls } from './clients/local-calls.ts'
 import { NativeProtocolListener } from './clients/native-listener.ts'
 import { ClusterView } from './cluster-view.ts'
 import type { ServerContext, ServerSettings } from './context.ts'
@@ -82,7 +82,7 @@ export class DataServer {
    * Handles requests from inside this process, such as those of the Redis listener. Their request ids are
    * negative.
    */
-  readonly local: InProcessRequests
+  readonly local: LocalCalls
   /**
    * Handles the requests of clients that use Catenary's own (native) protocol. Their request ids are
    * positive.
@@ -175,7 +175,7 @@ export class DataServer {
     })
     const peers = new PeerRouter({ id: options.id, view, iteration, outgoing, replicas, configs, health })
     const delegations = new CacheDelegationRelay({ ...context, outgoing, replicas })
-    const local = new InProcessRequests({ view, scheduler, replicas, health })
+    const local = new LocalCalls({ view, scheduler, replicas, health })
     const native = new NativeProtocolListener({
       ...context,
       view,
@@ -275,7 +275,7 @@ export class DataServer {
   listen(sender: MessageSender, address: Address | null): void {
     this.outgoing.sender = sender
     this.#address = address
-    this.space.look()
+    this.space.measure()
     this.driver.startTicks()
   }
 

@@ -6,7 +6,7 @@
 
 import type { TimerHandle } from '../../protocol/timers.ts'
 import type { ChainWalManager, WalDurabilitySetting } from '../../storage/chain-log/chain-log.ts'
-import type { InProcessRequests } from './clients/local-calls.ts'
+import type { LocalCalls } from './clients/local-calls.ts'
 import type { NativeProtocolListener } from './clients/native-listener.ts'
 import type { ServerContext } from './context.ts'
 import type { CurrentIteration } from './current-iteration.ts'
@@ -38,11 +38,11 @@ export interface DataServerForIteration extends ServerContext {
   readonly sendQuotas: ChainSendQuotas
   readonly replicas: HostedReplicas
   readonly damage: Pick<DamageTracker, 'tellReplicas' | 'onTick'>
-  readonly space: Pick<SpaceMonitor, 'look' | 'lookIfDue'>
+  readonly space: Pick<SpaceMonitor, 'measure' | 'measureIfDue'>
   readonly work: WorkSigns
   readonly health: Pick<HealthMonitor, 'onTick'>
   readonly peers: Pick<PeerRouter, 'deliverOwn' | 'onTick' | 'broadcast'>
-  readonly local: Pick<InProcessRequests, 'times' | 'onTick'>
+  readonly local: Pick<LocalCalls, 'times' | 'onTick'>
   readonly native: Pick<NativeProtocolListener, 'times' | 'mapHolders' | 'endIteration'>
   readonly scrubs: ScrubDriver
   readonly log: Pick<ChainWalManager, 'write' | 'writeHints'>
@@ -72,7 +72,7 @@ export class ServerIterationDriver {
     if (scheduler.isBehind && iteration.hasTouched) this.#carryOut()
     scheduler.runWaiting()
     this.#server.damage.tellReplicas()
-    this.#server.space.lookIfDue()
+    this.#server.space.measureIfDue()
     iteration.endInput()
     this.#carryOut()
     scheduler.endIteration()
@@ -163,7 +163,7 @@ export class ServerIterationDriver {
     lifecycle.confirmDurable() // catches up if a slow store has delayed a confirmation
     scrubs.onTick(stepMs)
     this.#server.damage.onTick()
-    this.#server.space.look()
+    this.#server.space.measure()
     replicas.stepAll({ type: 'tick' })
     replicas.forgetEntries()
     if (options.rests === false || !replicas.areIdle || scrubs.order !== null) this.#wake()

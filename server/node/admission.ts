@@ -18,8 +18,8 @@ import { classifyHost, whyJoiningNodeUnreachable } from './dial-back.ts'
 import {
   authenticateJoinRequest,
   JOIN_REQUEST_BYTES_MAX,
+  type JoinApplication,
   type JoinRefusalReason,
-  type JoinRequestPayload,
   readHttpBody,
 } from './join-messages.ts'
 import { type NodeDirectory, readTrimmedFile } from './node-directory.ts'
@@ -73,19 +73,19 @@ export function joinRequestRoute(options: {
     if (token !== null || application.ports.length > 0)
       logger.warn({ audit: true }, `the node ${host} at ${remote} ${proof}, and ${result}`)
     const { clusterId, coordinators } = directory.state
-    const verdict =
+    const decision =
       problem === null ? { secret, cluster: keys.cluster, clusterId, coordinators } : { problem }
-    response.end(join.reply(verdict))
+    response.end(join.reply(decision))
   }
 }
 
-const versionProblem = (application: JoinRequestPayload, cluster: Pick<ClusterOptions, 'protocolVersion'>) =>
+const versionProblem = (application: JoinApplication, cluster: Pick<ClusterOptions, 'protocolVersion'>) =>
   protocolVersionOf(application) < protocolVersionOf(cluster)
     ? 'the cluster uses the formats of a later release than this node runs. Install that release here'
     : null
 
 async function addressProblem(
-  application: JoinRequestPayload,
+  application: JoinApplication,
   ownHost: string,
   tls: ProcessTlsCertificates | null,
 ) {

@@ -12,10 +12,10 @@ import {
   JOIN_HTTP_PATH,
   JOIN_REFUSAL_REASONS,
   JOIN_REPLY_BYTES_MAX,
+  type JoinApplication,
   type JoinDecision,
   type JoinRefusal,
   type JoinRefusalReason,
-  type JoinRequestPayload,
   readHttpBody,
 } from './join-messages.ts'
 import { hasExpired, type JoinToken } from './token.ts'
@@ -23,7 +23,7 @@ import { hasExpired, type JoinToken } from './token.ts'
 const ANSWER_MS = 20_000
 const BUSY_ATTEMPTS = 10
 const BUSY_PAUSE_MS = 1000
-const NEW_TOKEN = '`catenary node token --data DIR` prints a new one on any running node'
+const NEW_TOKEN_ADVICE = '`catenary node token --data DIR` prints a new one on any running node'
 
 type JoinReply =
   /** The sender has proved that it knows the token's key. */
@@ -37,7 +37,7 @@ export class JoinTargetUnreachableError extends Error {}
 /** @throws if the cluster refuses the node, or does not prove that it knows the token. */
 export async function askToJoinCluster(
   token: JoinToken,
-  application: JoinRequestPayload,
+  application: JoinApplication,
   tls: ProcessTlsCertificates | null,
 ): Promise<Extract<JoinDecision, { secret: string }>> {
   const where = formatAddress(token.address)
@@ -55,7 +55,7 @@ export async function askToJoinCluster(
         if (reply.reason === 'busy') continue
         throw new Error(describeRefusal(reply.reason, token))
       case 'not-our-cluster':
-        throw new Error(`the program at ${where} is not a node of the token's cluster. ${NEW_TOKEN}`)
+        throw new Error(`the program at ${where} is not a node of the token's cluster. ${NEW_TOKEN_ADVICE}`)
       default:
         return unreachable(reply)
     }
@@ -76,7 +76,7 @@ function checkTlsMatchesToken(token: JoinToken, tls: ProcessTlsCertificates | nu
 /** @throws if the node cannot be reached. */
 async function askOnce(
   token: JoinToken,
-  application: JoinRequestPayload,
+  application: JoinApplication,
   tls: ProcessTlsCertificates | null,
 ): Promise<JoinReply> {
   try {
@@ -85,7 +85,7 @@ async function askOnce(
     if (cause instanceof WrongCaError) return { type: 'not-our-cluster' }
     const reason = outboundTlsFailureText(asError(cause))
     const failure = `cannot reach the node at ${formatAddress(token.address)}, which the token names (${reason})`
-    if (hasExpired(token)) throw new Error(`${failure}, and ${describeExpiry(token)}. ${NEW_TOKEN}`)
+    if (hasExpired(token)) throw new Error(`${failure}, and ${describeExpiry(token)}. ${NEW_TOKEN_ADVICE}`)
     const advice = 'Is it running? A token from another node works, too'
     throw new JoinTargetUnreachableError(`${failure}. ${advice}`, { cause })
   }
@@ -98,10 +98,10 @@ function describeRefusal(reason: JoinRefusalReason, token: JoinToken): string {
   const where = formatAddress(token.address)
   const refusals: Readonly<Record<JoinRefusalReason, string>> = {
     'no-request': `the node at ${where} does not understand this one: do they run the same version?`,
-    'other-cluster': `the node at ${where} belongs to another cluster than the token. ${NEW_TOKEN}`,
-    'wrong-token': `the node at ${where} does not accept the token. ${NEW_TOKEN}`,
-    expired: `${describeExpiry(token)}, by the clock of the node at ${where}. ${NEW_TOKEN}`,
-    revoked: `the token was revoked. ${NEW_TOKEN}`,
+    'other-cluster': `the node at ${where} belongs to another cluster than the token. ${NEW_TOKEN_ADVICE}`,
+    'wrong-token': `the node at ${where} does not accept the token. ${NEW_TOKEN_ADVICE}`,
+    expired: `${describeExpiry(token)}, by the clock of the node at ${where}. ${NEW_TOKEN_ADVICE}`,
+    revoked: `the token was revoked. ${NEW_TOKEN_ADVICE}`,
     busy: `the node at ${where} does not reach the coordinators, or is busy with other new nodes: try again`,
   }
   return refusals[reason]
@@ -114,7 +114,7 @@ function describeRefusal(reason: JoinRefusalReason, token: JoinToken): string {
  */
 export async function exchangeJoinMessages(
   token: JoinToken,
-  application: JoinRequestPayload,
+  application: JoinApplication,
   { tls, timeoutMs }: { readonly tls: ProcessTlsCertificates | null; readonly timeoutMs: number },
 ): Promise<JoinReply> {
   const { address, caPin, servername } = token

@@ -16,7 +16,7 @@ import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
 import { listen } from '../../transport/listen.ts'
 import { outboundTlsFailureText } from '../../transport/tls-mistakes.ts'
-import type { JoinRequestPayload } from './join-messages.ts'
+import type { JoinApplication } from './join-messages.ts'
 import { NODE_PORT_OPTION_NAMES, type NodePorts } from './node-directory.ts'
 import { describePortHolder } from './process/port-holder.ts'
 
@@ -55,7 +55,7 @@ export async function checkNodeReachesItself(listeners: NodeListeners): Promise<
  */
 export async function withPortsListening<Result>(
   { host, ports, binding, tls }: NodeListeners,
-  work: (application: JoinRequestPayload) => Promise<Result>,
+  work: (application: JoinApplication) => Promise<Result>,
 ): Promise<Result> {
   const [challenge, answer] = [randomBytes(16).toString('hex'), randomBytes(16).toString('hex')]
   const servers: Server[] = []
@@ -132,7 +132,7 @@ function listenProblem(
  * them.
  */
 export async function whyJoiningNodeUnreachable(
-  application: JoinRequestPayload,
+  application: JoinApplication,
   tls: ProcessTlsCertificates | null,
 ): Promise<string | null> {
   const { host, ports, challenge, answer } = application

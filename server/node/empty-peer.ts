@@ -94,13 +94,13 @@ export class EmptyPeer {
     const { peers } = this.#parts
     const answers = await askPeers(peers)
     if (this.#state === 'founded') return null
-    const members = answers.flatMap(({ verdict, token }) =>
-      'secret' in verdict && token ? { ...verdict, token } : [],
+    const members = answers.flatMap(({ decision, token }) =>
+      'secret' in decision && token ? { ...decision, token } : [],
     )
     // Any peer may be the one that the join cannot get through.
     const member = members[Math.floor(Math.random() * members.length)]
     if (member === undefined) {
-      const others = answers.filter(({ verdict }) => !('isEmpty' in verdict)).map(describeAnswer)
+      const others = answers.filter(({ decision }) => !('isEmpty' in decision)).map(describeAnswer)
       throw new Error(
         others.join('; ') || 'all peers are empty. For a new cluster, run `catenary node init` once',
       )
@@ -165,7 +165,7 @@ export class EmptyPeer {
     const own = formatAddress({ host: listening.host, port: listening.ports['http-port'] })
     if (own !== peers.addresses.map(formatAddress)[0])
       throw new Error(`only the first of its --peers may found a cluster, and it is ${own}`)
-    const others = (await askPeers(peers)).filter(({ verdict }) => !('isEmpty' in verdict))
+    const others = (await askPeers(peers)).filter(({ decision }) => !('isEmpty' in decision))
     if (others.length > 0)
       throw new Error(
         `not every peer has answered that it is empty. ${others.map(describeAnswer).join('; ')}`,

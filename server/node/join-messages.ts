@@ -22,8 +22,8 @@ export const JOIN_REQUEST_BYTES_MAX = 2048
 export const JOIN_REPLY_BYTES_MAX = 65_536
 
 /** Where the new node listens, and the random words with which it shows that it does (see dial-back.ts). */
-export type JoinRequestPayload = SchemaOutput<typeof applicationSchema>
-const applicationSchema = v.object({
+export type JoinApplication = SchemaOutput<typeof joinApplicationSchema>
+const joinApplicationSchema = v.object({
   host: v.string(),
   ports: v.pipe(v.array(portSchema), v.maxLength(8)),
   challenge: v.string(),
@@ -34,8 +34,8 @@ const applicationSchema = v.object({
   founds: v.exactOptional(v.literal(true)),
 })
 
-export type JoinDecision = SchemaOutput<typeof verdictSchema>
-const verdictSchema = v.union([
+export type JoinDecision = SchemaOutput<typeof joinDecisionSchema>
+const joinDecisionSchema = v.union([
   v.object({
     secret: v.string(),
     /** The name of the cluster in its tokens. */
@@ -77,7 +77,7 @@ const replySchema = v.object({ publicKey, sealed: v.string() })
 /**
  * Makes the request of a new node. `readReply` returns null unless the reply's sender knows the token's key.
  */
-export function buildJoinRequest({ cluster, id, expires, key }: JoinToken, application: JoinRequestPayload) {
+export function buildJoinRequest({ cluster, id, expires, key }: JoinToken, application: JoinApplication) {
   const exchange = new KeyExchange()
   const { publicKey } = exchange
   const sealed = encryptText(requestKey(key, publicKey), JSON.stringify(application))
@@ -88,7 +88,10 @@ export function buildJoinRequest({ cluster, id, expires, key }: JoinToken, appli
       const shared = reply && exchange.sharedWith(reply.publicKey)
       if (reply === null || shared === null) return null
       const keys = { asker: publicKey, answerer: reply.publicKey }
-      return parseJsonWithSchema(verdictSchema, decryptText(replyKey(key, shared, keys), reply.sealed) ?? '')
+      return parseJsonWithSchema(
+        joinDecisionSchema,
+        decryptText(replyKey(key, shared, keys), reply.sealed) ?? '',
+      )
     },
   }
 }
@@ -100,8 +103,8 @@ export interface AuthenticatedJoinRequest {
   readonly id: string
   /** Null if the sender has proved that it has the secret. */
   readonly token: TokenRecord | null
-  readonly application: JoinRequestPayload
-  reply(verdict: JoinDecision): string
+  readonly application: JoinApplication
+  reply(decision: JoinDecision): string
 }
 
 /** Checks a request at a node of the cluster. A caller without a token causes no key exchange. */
@@ -117,7 +120,7 @@ export function authenticateJoinRequest(
   const opened = decryptText(requestKey(key, request.publicKey), request.sealed)
   if (opened === null) return { type: 'refused', reason: 'wrong-token' }
   if (hasExpired(request)) return { type: 'refused', reason: 'expired' }
-  const application = parseJsonWithSchema(applicationSchema, opened)
+  const application = parseJsonWithSchema(joinApplicationSchema, opened)
   const exchange = new KeyExchange()
   const shared = exchange.sharedWith(request.publicKey)
   if (application === null || shared === null) return { type: 'refused', reason: 'no-request' }
@@ -128,8 +131,8 @@ export function authenticateJoinRequest(
     id: request.publicKey,
     token: isPeer ? null : { id: request.id, expires: request.expires },
     application,
-    reply: (verdict) =>
-      JSON.stringify({ publicKey, sealed: encryptText(sealingKey, JSON.stringify(verdict)) }),
+    reply: (decision) =>
+      JSON.stringify({ publicKey, sealed: encryptText(sealingKey, JSON.stringify(decision)) }),
   }
 }
 

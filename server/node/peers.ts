@@ -29,7 +29,7 @@ export interface PeerAnswer {
   /** The peer's address, for messages. */
   readonly peer: string
   /** Its answer, or why there is none. */
-  readonly verdict: JoinDecision
+  readonly decision: JoinDecision
   /** A token for a join through this peer. Absent if its name has no address. */
   readonly token?: JoinToken
 }
@@ -44,12 +44,12 @@ export async function askPeers(peers: Peers): Promise<PeerAnswer[]> {
   const ofName = async ({ host, port }: Address): Promise<PeerAnswer[]> => {
     const found = await lookUpName(host).catch(() => [])
     const peer = formatAddress({ host, port })
-    if (found.length === 0) return [{ peer, verdict: { problem: 'this name has no address' } }]
+    if (found.length === 0) return [{ peer, decision: { problem: 'this name has no address' } }]
     return Promise.all(
       found.map(async ({ address }) => {
         const token = peerToken(peers, { host: address, port }, host)
-        const verdict = await ask(peers, token, { timeoutMs: ANSWER_MS })
-        return { peer: found.length === 1 ? peer : `${peer} at ${address}`, verdict, token }
+        const decision = await ask(peers, token, { timeoutMs: ANSWER_MS })
+        return { peer: found.length === 1 ? peer : `${peer} at ${address}`, decision, token }
       }),
     )
   }
@@ -65,18 +65,18 @@ export async function askPeers(peers: Peers): Promise<PeerAnswer[]> {
 export async function askFirstPeerToFound(peers: Peers): Promise<void> {
   const [first] = peers.addresses
   if (first === undefined) throw new Error('--peers names no peer')
-  const verdict = await ask(peers, peerToken(peers, first, first.host), {
+  const decision = await ask(peers, peerToken(peers, first, first.host), {
     founds: true,
     timeoutMs: 3 * ANSWER_MS,
   })
-  if ('hasFounded' in verdict) return
-  throw new Error(`no cluster was founded: ${describeAnswer({ peer: formatAddress(first), verdict })}`)
+  if ('hasFounded' in decision) return
+  throw new Error(`no cluster was founded: ${describeAnswer({ peer: formatAddress(first), decision })}`)
 }
 
-export const describeAnswer = ({ peer, verdict }: PeerAnswer): string =>
-  'problem' in verdict
-    ? `${peer}: ${verdict.problem}`
-    : `${peer} ${'isEmpty' in verdict ? 'is empty' : 'belongs to a cluster'}`
+export const describeAnswer = ({ peer, decision }: PeerAnswer): string =>
+  'problem' in decision
+    ? `${peer}: ${decision.problem}`
+    : `${peer} ${'isEmpty' in decision ? 'is empty' : 'belongs to a cluster'}`
 
 const peerToken = ({ secret, tls }: Peers, address: Address, name: string): JoinToken => ({
   ...PEER_TOKEN,

@@ -415,11 +415,11 @@ async function joinCluster(
   listening: NodeListeners,
   logger: Logger,
 ): Promise<ProcessTlsCertificates | null> {
-  const verdict = await withPortsListening(listening, (application) =>
+  const decision = await withPortsListening(listening, (application) =>
     askToJoinCluster(token, application, listening.tls),
   )
-  const { clusterId, coordinators } = verdict
-  const { word, tls: requiredTls } = parseSecretFileText(verdict.secret)
+  const { clusterId, coordinators } = decision
+  const { word, tls: requiredTls } = parseSecretFileText(decision.secret)
   if ((directory.readSecretWord() ?? word) !== word)
     throw new Error(`${directory.secretFile} is the secret of another cluster. Name another directory`)
   const secret = new ClusterSecret(Buffer.from(word), requiredTls)
@@ -449,7 +449,7 @@ async function joinCluster(
   directory.create(
     {
       ...newState({ ...listening, tls }),
-      cluster: verdict.cluster ?? token.cluster,
+      cluster: decision.cluster ?? token.cluster,
       clusterId,
       number: null,
       coordinator: 'none',

@@ -19,7 +19,7 @@ import { type WelcomeOptions, welcomeText } from './welcome-text.ts'
 interface ReporterParts extends WelcomeOptions {
   readonly status: () => DataServerStatus
   readonly client: CoordinatorClient
-  readonly keeper: Pick<EnsembleReconciler, 'seen'>
+  readonly reconciler: Pick<EnsembleReconciler, 'seen'>
   readonly tls: TlsSource | null
   readonly say: (text: string) => void
 }
@@ -59,7 +59,7 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
         // A full disk must not end the node. The next start only prints the welcome text again.
       }
     }
-    const { seen } = parts.keeper
+    const { seen } = parts.reconciler
     if (isReady && !status.hearsCoordinators) sayOnce('Cluster: this node does not reach the coordinators.')
     else if (isReady && seen !== null && registered.includes(status.server)) {
       const known = registered

@@ -123,7 +123,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     say(`${removedNodeText(directory)}.`)
     options.requestStop()
   }
-  const keeper = new EnsembleReconciler({
+  const reconciler = new EnsembleReconciler({
     number,
     client,
     access,
@@ -148,11 +148,11 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     // A node that has just started gets no exception, so a rolling update waits for its coordinator.
     unsynced: (status, query) =>
       query.has('or-serving') &&
-      keeper.seen !== null &&
+      reconciler.seen !== null &&
       child.hasCaughtUp &&
       servesWithoutCoordinators(status)
         ? null
-        : (whyNodeServerNotSynced(status) ?? keeper.whyUnsynced),
+        : (whyNodeServerNotSynced(status) ?? reconciler.whyUnsynced),
     redisPort: ports['redis-port'],
     redisProxy: options.isRedisProxy,
     zone: options.zone,
@@ -175,7 +175,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   const { status } = server
   // systemd sets this variable if the output goes to its journal.
   const showsToken = options.tokenFile === null && process.env['JOURNAL_STREAM'] === undefined
-  const node = { status, client, keeper, directory, tls: tls?.dial ?? null }
+  const node = { status, client, reconciler, directory, tls: tls?.dial ?? null }
   const stopReports = startReadinessReporter({
     ...options,
     ...node,
@@ -187,7 +187,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     stop: async () => {
       stopReports()
       stopTokens()
-      keeper.stop()
+      reconciler.stop()
       // The server leaves its chains first, for which it may need this node's coordinator.
       await Promise.all([server.stop(), client.close()])
       await child.stop()

@@ -117,7 +117,7 @@ for (const command of REDIS_COMMANDS_BY_NAME.values()) {
   byHash.set(hash, command)
 }
 
-const NAME_SHOWN = 128
+const QUOTED_NAME_LENGTH_MAX = 128
 
 /**
  * Finds the command that a request names. It also checks the request's size. The limit on CPU work is not
@@ -127,7 +127,7 @@ const NAME_SHOWN = 128
  */
 export function lookUpCommand(args: RespRequestArguments): SessionCommand {
   const command = findCommand(args)
-  if (command === null) throw new ReplyError(unknown(args))
+  if (command === null) throw new ReplyError(unknownCommandMessage(args))
   checkArity(command, args, command.name)
   const most = command.run === undefined ? ARGUMENTS_UNCOUNTED_MAX : REDIS_LISTENER_LIMITS.argumentsMax
   if (args.count > most) throw new ReplyError(`ERR '${command.name}' takes at most ${most} arguments`)
@@ -158,9 +158,9 @@ function isNamed(name: string, buffer: Buffer, start: number): boolean {
 const shownText = (text: string, most: number) => text.slice(0, most).replace(/\0.*$/s, '')
 
 /** Redis's message for an unknown command, with the beginning of its arguments. */
-function unknown(args: RespRequestArguments): string {
+function unknownCommandMessage(args: RespRequestArguments): string {
   let shown = ''
-  for (let i = 1; i < args.count && shown.length < NAME_SHOWN; i++)
-    shown += `'${shownText(args.text(i), NAME_SHOWN - shown.length)}' `
-  return `ERR unknown command '${shownText(args.text(0), NAME_SHOWN)}', with args beginning with: ${shown}`
+  for (let i = 1; i < args.count && shown.length < QUOTED_NAME_LENGTH_MAX; i++)
+    shown += `'${shownText(args.text(i), QUOTED_NAME_LENGTH_MAX - shown.length)}' `
+  return `ERR unknown command '${shownText(args.text(0), QUOTED_NAME_LENGTH_MAX)}', with args beginning with: ${shown}`
 }

@@ -41,7 +41,7 @@ export interface ChainDurablePosition {
   readonly rewrites: number
 }
 
-interface Pending extends ChainDurablePosition {
+interface PendingPosition extends ChainDurablePosition {
   walPosition: number
   position: LogPosition
   rewrites: number
@@ -52,12 +52,12 @@ interface ChainTrack {
    * The positions of this chain that were written to the log but are not reported as durable yet. There is
    * one for each event loop iteration that wrote records.
    */
-  pending: Pending[]
+  pending: PendingPosition[]
   /**
    * The element of `pending` that belongs to the current event loop iteration, or null. Each further record
    * of the iteration updates it.
    */
-  open: Pending | null
+  open: PendingPosition | null
   /**
    * How often this chain's log was truncated or reset since the process started. The replica uses the count
    * to ignore a sync from before the last such change.
@@ -66,7 +66,7 @@ interface ChainTrack {
   needed: UnflushedRecords
 }
 
-type Wanted = Exclude<WriteAheadLogRecord, { type: 'commit' }>
+type NonCommitRecord = Exclude<WriteAheadLogRecord, { type: 'commit' }>
 
 /**
  * Writes the replicas' records to the log, reports what has become durable, and drops records that the stores
@@ -81,7 +81,7 @@ export class ChainWalManager {
   readonly #wal: ServerWal
   readonly #writer: ChainRecordWriter
   /** The records of this iteration, and earlier ones of the chains in `#held`. */
-  #queued: { readonly chain: ChainId; record: Wanted }[] = []
+  #queued: { readonly chain: ChainId; record: NonCommitRecord }[] = []
   readonly #held = new Set<ChainId>()
   readonly #tracks = new Map<ChainId, ChainTrack>()
   readonly #commits = new ShortLivedEntryMap<ChainId, LogPosition>()
@@ -298,7 +298,7 @@ export class ChainWalManager {
 /** Remembers the log position of a chain's newest record, so that it can be reported as durable. */
 function awaitDurable(
   track: ChainTrack,
-  record: Exclude<Wanted, { type: 'member' }>,
+  record: Exclude<NonCommitRecord, { type: 'member' }>,
   walPosition: number,
 ): void {
   const position: LogPosition = record.type === 'entries' ? record.entries.lastPosition : record.to

@@ -8,7 +8,7 @@ import type { Logger } from '../../runtime/logger.ts'
 import { diskSpaceAt, lacksInodes } from '../files/disk-space.ts'
 import { isOutOfSpaceError } from './reserve.ts'
 
-const LOOK_EVERY_MS = 1000
+const POLL_EVERY_MS = 1000
 const NO_INODES = 'the disk has too few free inodes: waiting until other files are deleted (see `df -i`)'
 
 /** A start has found the disk full, and has closed all that it had opened. So it can be tried again. */
@@ -32,7 +32,7 @@ interface RestartOptions<Running> {
 /** Every start creates files. Without inodes it would fail, and its supervisor would soon give up. */
 export async function waitForInodes({ path, logger }: { path: string; logger: Logger }): Promise<void> {
   if (lacksInodes(path)) logger.error(NO_INODES)
-  while (lacksInodes(path)) await sleep(LOOK_EVERY_MS)
+  while (lacksInodes(path)) await sleep(POLL_EVERY_MS)
 }
 
 export class RestartWithRoom<Running extends { stop(): Promise<void> }> {
@@ -67,7 +67,7 @@ export class RestartWithRoom<Running extends { stop(): Promise<void> }> {
     for (;;) {
       if (lacksInodes(path)) logger.error(NO_INODES)
       // Between two tries, only this timer keeps the process alive.
-      do await sleep(LOOK_EVERY_MS)
+      do await sleep(POLL_EVERY_MS)
       while (!this.#isStopped && !this.#hasRoom)
       if (this.#isStopped) return
       logger.warn('the disk has room again: restarting from the files on it')

@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 
 /** All rights of the group and of the other accounts. */
-const OTHERS = 0o077
+const GROUP_AND_OTHERS_MODE = 0o077
 
 /** The umask with which this process was started, once `setPrivateUmask` has replaced it. */
 let inheritedUmask: number | null = null
@@ -12,7 +12,7 @@ let inheritedUmask: number | null = null
  * Sets the umask, so that only this account can access the files that this process and its children create.
  */
 export function setPrivateUmask(): void {
-  const replaced = process.umask(OTHERS)
+  const replaced = process.umask(GROUP_AND_OTHERS_MODE)
   inheritedUmask ??= replaced
 }
 
@@ -22,7 +22,7 @@ export function setPrivateUmask(): void {
  * @returns the umask with which this process was started.
  */
 export function restoreUmask(): number {
-  const umask = inheritedUmask ?? process.umask(OTHERS)
+  const umask = inheritedUmask ?? process.umask(GROUP_AND_OTHERS_MODE)
   process.umask(umask)
   return umask
 }
@@ -54,7 +54,7 @@ function restrict(path: string, stat: (path: string) => fs.Stats): Error[] {
   }
   const found = attempt(() => stat(path))
   if (found === undefined || !(found.isDirectory() || found.isFile())) return errors
-  if ((found.mode & OTHERS) !== 0) attempt(() => fs.chmodSync(path, found.mode & 0o700))
+  if ((found.mode & GROUP_AND_OTHERS_MODE) !== 0) attempt(() => fs.chmodSync(path, found.mode & 0o700))
   for (const name of found.isDirectory() ? (attempt(() => fs.readdirSync(path)) ?? []) : [])
     errors.push(...restrict(join(path, name), fs.lstatSync))
   return errors

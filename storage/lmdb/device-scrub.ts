@@ -98,7 +98,7 @@ export class FileDeviceScrub implements DeviceScrub {
       const pauseMsMax = PAUSE_MS_MAX * Math.max(conditions.runningCount, 1)
       const pauseMs = Math.min((PASS_MS * STEP_BYTES) / fileBytes, pauseMsMax)
       this.#dueAtMs = Math.max(this.#dueAtMs, begunMs - CATCH_UP_MS) + pauseMs
-      const step = fileBytes === 0 ? null : await inTurn(() => scrubStep(this.#path, state.readBytes))
+      const step = fileBytes === 0 ? null : await runExclusively(() => scrubStep(this.#path, state.readBytes))
       if (step !== null && step.rewritten > 0)
         onRewritten(`the disk had other bytes than the page cache in ${step.rewritten} of the store's pages`)
       if (this.#state !== state) continue // another scrub has begun
@@ -130,7 +130,7 @@ export class FileDeviceScrub implements DeviceScrub {
 let queue: Promise<unknown> = Promise.resolve()
 
 /** The stores take their steps one after the other, so they share two buffers and one pool thread. */
-function inTurn<Result>(step: () => Promise<Result>): Promise<Result> {
+function runExclusively<Result>(step: () => Promise<Result>): Promise<Result> {
   const done = queue.then(step)
   queue = done.catch(() => {}) // the caller gets the error through `done`
   return done

@@ -21,7 +21,7 @@ const SLOT_TABLES = [...SUB_DATABASE_NAMES, ...SUB_DATABASE_NAMES]
 /** The longest key that LMDB accepts, without its constant first byte. */
 const KEY_BYTES_MAX = 1977
 /** The main thread looks after this many notes whether the file is still wanted. */
-const LOOK_EVERY_NOTES = 1024
+const CHECK_EVERY_NOTES = 1024
 
 /** Makes a store note its keys from when it is opened next. */
 export const beginNotingKeys = (path: string): void =>
@@ -89,7 +89,7 @@ export class LastKeys {
   note(database: number, key: PhysicalKey): void {
     if (this.#writer === null) return
     this.#writer.write(database, Buffer.from(key, 'latin1'))
-    if (++this.#count % LOOK_EVERY_NOTES === 0 && !fs.existsSync(this.#file)) this.close()
+    if (++this.#count % CHECK_EVERY_NOTES === 0 && !fs.existsSync(this.#file)) this.close()
   }
 
   close(): void {

@@ -66,7 +66,7 @@ import {
   scanOverlaysAndLmdb,
 } from './merged-items.ts'
 import { checkCount } from './open-file.ts'
-import { type SealedOverlay, type UnflushedItem, UnflushedWriteOverlay } from './overlay.ts'
+import { Overlay, type SealedOverlay, type UnflushedItem } from './overlay.ts'
 import { StoreFile } from './store-file.ts'
 
 const NEVER = asMillis(0)
@@ -125,7 +125,7 @@ export class LmdbStore implements DurableStore {
   readonly #options: LmdbStoreOptions
   #file: StoreFile
   /** The overlays that will be the first of a file that is not open yet (see `startOver`). */
-  readonly #beginNewFile = new Set<UnflushedWriteOverlay>()
+  readonly #beginNewFile = new Set<Overlay>()
   readonly #sessions = new SessionTable()
   /**
    * The sessions whose rows were damaged when the file was opened. `#sessions` has an empty record for each,
@@ -147,7 +147,7 @@ export class LmdbStore implements DurableStore {
   #rowCount = 0
   hasParts = false
   storedBytes = 0
-  #active = new UnflushedWriteOverlay()
+  #active = new Overlay()
   /** Batches that wait to be written, the newest first. */
   #sealed: SealedOverlay[] = []
   #writing: Promise<void> | null = null
@@ -351,7 +351,7 @@ export class LmdbStore implements DurableStore {
   }
 
   expired(wallMs: Millis, limit: number, from = EXPIRY_INDEX_START): ExpiryIndexEntry[] {
-    const above: UnflushedWriteOverlay[] = []
+    const above: Overlay[] = []
     const isNewest = ({ key }: ExpiryIndexEntry) => !above.some((overlay) => overlay.items.has(key))
     const found: ExpiryIndexEntry[][] = []
     for (const overlay of this.#layers()) {
@@ -490,7 +490,7 @@ export class LmdbStore implements DurableStore {
   }
 
   /** Returns the overlays (sets of changes that are not in LMDB yet) that a read must check, newest first. */
-  #layers(): readonly UnflushedWriteOverlay[] {
+  #layers(): readonly Overlay[] {
     return overlaysSinceLastClear([this.#active, ...this.#sealed.map(({ overlay }) => overlay)])
   }
 
@@ -630,7 +630,7 @@ export class LmdbStore implements DurableStore {
     this.#sealed.unshift({ overlay, sessions, meta })
     this.#sealCount++
     this.#share.onSealed()
-    this.#active = new UnflushedWriteOverlay()
+    this.#active = new Overlay()
   }
 
   /** Writes the sealed batches one after another. It never rejects, and never runs twice at once. */

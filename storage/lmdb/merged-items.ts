@@ -3,16 +3,14 @@ import { KEYS_ONLY_EMPTY_VALUE, scanStartKey } from '../../chain/store/memory-st
 import { asKey, type Key } from '../../protocol/ids.ts'
 import type { StoredRow } from './checked-database.ts'
 import { PAGE_BYTES } from './file-options.ts'
-import type { UnflushedItem, UnflushedWriteOverlay } from './overlay.ts'
+import type { Overlay, UnflushedItem } from './overlay.ts'
 import { checksumOfItem, checksumOfRow, decodeItemRow } from './stored-items.ts'
 
 /**
  * Returns the overlays (sets of changes that are not in LMDB yet) that a read must check, newest first. If
  * the store was cleared in one overlay, all older ones are left out.
  */
-export function overlaysSinceLastClear(
-  overlays: readonly UnflushedWriteOverlay[],
-): readonly UnflushedWriteOverlay[] {
+export function overlaysSinceLastClear(overlays: readonly Overlay[]): readonly Overlay[] {
   const cleared = overlays.findIndex((overlay) => overlay.cleared)
   return cleared === -1 ? overlays : overlays.slice(0, cleared + 1)
 }
@@ -24,7 +22,7 @@ export function overlaysSinceLastClear(
  * @param stored - LMDB's rows from `scanStartKey` on, or null if a cleared overlay hides them.
  */
 export function scanOverlaysAndLmdb(
-  layers: readonly UnflushedWriteOverlay[],
+  layers: readonly Overlay[],
   stored: Generator<StoredRow, void> | null,
   options: ScanOptions,
 ): StoredItem[] {
@@ -64,7 +62,7 @@ export const checksumsOfOverlaysAndLmdb: RangeReader<RowChecksum> = (layers, sto
  * without the prefix, so that a scan does not walk through deleted keys after its range.
  */
 function* newestVersions(
-  layers: readonly UnflushedWriteOverlay[],
+  layers: readonly Overlay[],
   stored: Generator<StoredRow, void> | null,
   options: ScanOptions,
 ): Generator<readonly [Key, UnflushedItem | StoredRow], void> {

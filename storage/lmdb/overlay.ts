@@ -75,7 +75,7 @@ const GARBAGE_BYTES = 2 * 1024 * 1024
  * An overlay is a set of changes in memory that have not reached LMDB yet. New changes go to the newest
  * overlay. Older overlays are *sealed*: they no longer change, and wait to be written.
  */
-export class UnflushedWriteOverlay {
+export class Overlay {
   readonly items = new Map<Key, UnflushedItem>()
   /** Sessions that changed. */
   readonly sessions = new Set<SessionId>()
@@ -89,7 +89,7 @@ export class UnflushedWriteOverlay {
   /** The size of the batches that the items may point into. */
   #batchBytes = 0
   #cleared = false
-  #touched = false
+  #dirty = false
 
   /** Whether the store was cleared in this overlay, which hides all older overlays and LMDB. */
   get cleared(): boolean {
@@ -98,7 +98,7 @@ export class UnflushedWriteOverlay {
 
   /** Whether the overlay has changes that must be written. */
   get dirty(): boolean {
-    return this.#touched
+    return this.#dirty
   }
 
   /** The approximate size of the items. */
@@ -122,7 +122,7 @@ export class UnflushedWriteOverlay {
     own.set(write, version)
     this.#bytes += own.length - length
     if (own.expiresAtWallMs !== expiresAtWallMs) this.#expiries.set(write.key, own.expiresAtWallMs)
-    this.#touched = true
+    this.#dirty = true
   }
 
   /**
@@ -145,7 +145,7 @@ export class UnflushedWriteOverlay {
    * store's metadata has.
    */
   touch(): void {
-    this.#touched = true
+    this.#dirty = true
   }
 
   clear(): void {
@@ -156,7 +156,7 @@ export class UnflushedWriteOverlay {
     this.replacesDamagedRow = false
     this.#bytes = this.#batchBytes = 0
     this.#cleared = true
-    this.#touched = true
+    this.#dirty = true
   }
 
   /** Yields the keys from `start` in byte order, deleted ones included. */
@@ -174,7 +174,7 @@ export class UnflushedWriteOverlay {
  * sessions that the same transaction writes.
  */
 export interface SealedOverlay {
-  readonly overlay: UnflushedWriteOverlay
+  readonly overlay: Overlay
   readonly meta: StoreMetaAfterOverlay
   /**
    * The client sessions that this batch changes, as they were when the batch was frozen. An expired session

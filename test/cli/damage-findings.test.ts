@@ -77,15 +77,15 @@ describe('catenary scrub', () => {
 
   test('waits for its own scrub, and does not report an earlier repair', () => {
     const follower = follow(serversWith({}, { n2: REPAIRED }))
-    follower.look(serversWith({}, { n2: REPAIRED }), 0)
+    follower.onStatuses(serversWith({}, { n2: REPAIRED }), 0)
     expect(follower.isOver).toBe(false)
-    follower.look(serversWith({ order: 'mine' }, { n2: REPAIRED }), 1)
+    follower.onStatuses(serversWith({ order: 'mine' }, { n2: REPAIRED }), 1)
     expect(follower).toMatchObject({ isOver: true, findings: [], rows: 10, share: 1 })
   })
 
   test('reports damage that was found and repaired between two polls', () => {
     const follower = follow()
-    follower.look(serversWith({ order: 'mine' }, { n2: REPAIRED }), 0)
+    follower.onStatuses(serversWith({ order: 'mine' }, { n2: REPAIRED }), 0)
     expect(follower.findings).toEqual([expect.stringMatching(/^n2 had damaged data/)])
   })
 
@@ -99,13 +99,13 @@ describe('catenary scrub', () => {
       ]
     }
     const [answered, silent] = [follow(), follow()]
-    for (const follower of [answered, silent]) follower.look(withOthers({}), 0)
+    for (const follower of [answered, silent]) follower.onStatuses(withOthers({}), 0)
     expect(answered.isOver).toBe(false)
-    answered.look(withOthers({ order: 'mine' }), 1)
+    answered.onStatuses(withOthers({ order: 'mine' }), 1)
     expect(answered.skipped.join('\n')).toMatch(
       /^n4 is out of c0, and has checked only.*\nn5 does not answer/,
     )
-    silent.look(withOthers({}), 1000)
+    silent.onStatuses(withOthers({}), 1000)
     expect(silent.findings).toEqual([])
     expect(silent.skipped[0]).toMatch(/^n4 .* was skipped/)
   })
@@ -113,9 +113,9 @@ describe('catenary scrub', () => {
   test('gives up only if the scrub makes no progress', () => {
     const follower = follow()
     for (const atMs of [0, 900, 1800])
-      follower.look(serversWith({ order: 'mine', isRunning: true, rows: atMs }), atMs)
+      follower.onStatuses(serversWith({ order: 'mine', isRunning: true, rows: atMs }), atMs)
     expect(follower.isOver).toBe(false)
-    follower.look(serversWith({ order: 'mine', isRunning: true, rows: 1800 }), 2800)
+    follower.onStatuses(serversWith({ order: 'mine', isRunning: true, rows: 1800 }), 2800)
     expect(follower.findings).toEqual([expect.stringContaining('makes no progress')])
   })
 })

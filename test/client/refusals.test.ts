@@ -33,7 +33,9 @@ async function openServer({ secret = OURS, port = 0, hasTls = true, hasLogin = t
       port,
       events,
       ...(hasTls && { secure }),
-      ...(hasLogin && { gate: { ...createLinkAuthentication(secret, null).gate, refusalMs: 0 } }),
+      ...(hasLogin && {
+        authenticator: { ...createLinkAuthentication(secret, null).authenticator, refusalMs: 0 },
+      }),
       ...(version > 0 && { versions: { oldest: version, newest: version } }),
     }),
   )

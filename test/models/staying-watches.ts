@@ -4,9 +4,9 @@ import type {
   CoordinatorSocketEvents,
 } from '../../client/coordinator/platform.ts'
 import type { ZnodeChange } from '../../coordinator/znodes/tree.ts'
-import { PacketSplitter } from '../../protocol/zookeeper/frames.ts'
 import type { ZkRequest } from '../../protocol/zookeeper/ops.ts'
 import { RESERVED_XIDS } from '../../protocol/zookeeper/ops.ts'
+import { PacketSplitter } from '../../protocol/zookeeper/packet-splitter.ts'
 import {
   decodeRequest,
   decodeWatchNotification,

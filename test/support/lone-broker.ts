@@ -1,5 +1,5 @@
 import type { ClientWorkScheduler } from '../../server/data/scheduler.ts'
-import { PubSubBroker } from '../../server/redis/pubsub/channels.ts'
+import { PubSubChannels } from '../../server/redis/pubsub/channels.ts'
 import type { RedisPeerLinks } from '../../server/redis/routing/redis-store.ts'
 import { nodeEventLoop } from '../../transport/node-timers.ts'
 import { handScheduler } from './scheduler.ts'
@@ -13,5 +13,5 @@ export const NO_PEERS: RedisPeerLinks = {
 }
 
 /** Creates the channels of a Redis listener that has no other server beside it. */
-export const loneBroker = (scheduler: ClientWorkScheduler = handScheduler().scheduler): PubSubBroker =>
-  new PubSubBroker({ peers: NO_PEERS, scheduler }, nodeEventLoop, 1)
+export const loneBroker = (scheduler: ClientWorkScheduler = handScheduler().scheduler): PubSubChannels =>
+  new PubSubChannels({ peers: NO_PEERS, scheduler }, nodeEventLoop, 1)

@@ -16,9 +16,9 @@ import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { DataServer } from '../../server/data/data-server.ts'
 import { createMessageSender } from '../../server/data/network/outgoing.ts'
 import { nodeJsRedisListenerEnvironment } from '../../server/redis/listener/node-environment.ts'
-import { openRedisListener, type TcpRedisListener } from '../../server/redis/listener/node-listener.ts'
+import { type NodeRedisListener, openRedisListener } from '../../server/redis/listener/node-listener.ts'
 import { createProgramRunner } from '../../server/redis/programs/program.ts'
-import { SharedProgramServices } from '../../server/redis/programs/program-host.ts'
+import { SharedProgramServices } from '../../server/redis/programs/program-services.ts'
 import { LocalReplicaRedisStore } from '../../server/redis/routing/local-store.ts'
 import { ProxyingRedisStore } from '../../server/redis/routing/proxy-store.ts'
 import type { RedisStore } from '../../server/redis/routing/redis-store.ts'
@@ -35,7 +35,7 @@ type ListenerKind = 'proxy' | 'cluster'
 
 interface Node {
   readonly server: DataServer
-  readonly listeners: Readonly<Record<ListenerKind, TcpRedisListener>>
+  readonly listeners: Readonly<Record<ListenerKind, NodeRedisListener>>
 }
 
 export class MovingCluster {

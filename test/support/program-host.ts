@@ -1,6 +1,6 @@
 import { nodeJsRedisListenerEnvironment } from '../../server/redis/listener/node-environment.ts'
 import { createProgramRunner } from '../../server/redis/programs/program.ts'
-import { SharedProgramServices } from '../../server/redis/programs/program-host.ts'
+import { SharedProgramServices } from '../../server/redis/programs/program-services.ts'
 import { tooMuchLua, WorkMeter } from '../../server/redis/programs/work-meter.ts'
 
 /**

@@ -25,12 +25,12 @@ import type { RedisAuthenticator } from '../../server/redis/access/logins.ts'
 import type { RedisListenerEnvironment } from '../../server/redis/listener/environment.ts'
 import { nodeJsRedisListenerEnvironment } from '../../server/redis/listener/node-environment.ts'
 import {
+  type NodeRedisListener,
   openRedisListener,
-  type TcpRedisListener,
   type TcpRedisListenerOptions,
 } from '../../server/redis/listener/node-listener.ts'
 import { createProgramRunner } from '../../server/redis/programs/program.ts'
-import { SharedProgramServices } from '../../server/redis/programs/program-host.ts'
+import { SharedProgramServices } from '../../server/redis/programs/program-services.ts'
 import { LocalReplicaRedisStore } from '../../server/redis/routing/local-store.ts'
 import type { DurableStore } from '../../storage/durable-store.ts'
 import { nodeTimers } from '../../transport/node-timers.ts'
@@ -39,7 +39,7 @@ import { CRAQ } from './protocols.ts'
 
 export interface SoloServer {
   readonly server: DataServer
-  readonly listener: TcpRedisListener
+  readonly listener: NodeRedisListener
   /** Bugs and warnings since the start. */
   readonly bugs: readonly unknown[]
   readonly protocolErrors: { count: number }

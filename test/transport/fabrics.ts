@@ -3,7 +3,7 @@ import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts
 import type { Address, Transport, TransportEvents, TransportLimits } from '../../protocol/transport.ts'
 import { openNatsTransport } from '../../transport/nats.ts'
 import { type ListeningTransport, openTcpServerTransport } from '../../transport/tcp.ts'
-import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
+import { openTcpClientTransport } from '../../transport/tcp-outbound.ts'
 import { createMemoryNetwork, type MemoryNetwork } from '../support/memory-network.ts'
 import type { NatsServer } from '../support/nats-server.ts'
 

@@ -24,8 +24,11 @@ import {
   openTcpServerTransport,
   type TcpServerTransportOptions,
 } from '../../transport/tcp.ts'
-import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
-import { EventRecorder, numbered, numberOf, PATIENT_HANDSHAKE } from './fabrics.ts'
+import { openTcpClientTransport } from '../../transport/tcp-outbound.ts'
+import { EventRecorder } from './fabrics.ts'
+import { PATIENT_HANDSHAKE } from './fabrics.ts'
+import { numberOf } from './fabrics.ts'
+import { numbered } from './fabrics.ts'
 
 const open: { close(): unknown }[] = []
 afterEach(async () => {
@@ -76,7 +79,7 @@ let n1: ListeningTransport
 
 function proofOf(secret = SECRET): LinkAuthentication {
   const proof = createLinkAuthentication(secret, people)
-  return { ...proof, gate: { ...proof.gate, refusalMs: REFUSAL_MS } }
+  return { ...proof, authenticator: { ...proof.authenticator, refusalMs: REFUSAL_MS } }
 }
 
 async function listen(
@@ -232,9 +235,9 @@ describe('failed authentication', () => {
         iterations,
         principal: CLUSTER_MEMBER_PRINCIPAL,
       }
-      const gate = { ...proofOf().gate, users: { find: () => kept } }
+      const authenticator = { ...proofOf().authenticator, users: { find: () => kept } }
       const recorders = { false: new EventRecorder(), client: new EventRecorder() }
-      const impostor = await listen('n1', recorders.false, { gate })
+      const impostor = await listen('n1', recorders.false, { authenticator })
       const transport = openTcpClientTransport({
         self: 'client-1',
         cluster: 'test',
@@ -280,7 +283,10 @@ describe('failed authentication', () => {
 
   test('only a few wrong proofs of one address wait at a time, and servers can still connect', async () => {
     const proof = proofOf()
-    const slow = await listen('n1', recorder, { ...proof, gate: { ...proof.gate, refusalMs: 60_000 } })
+    const slow = await listen('n1', recorder, {
+      ...proof,
+      authenticator: { ...proof.authenticator, refusalMs: 60_000 },
+    })
     for (let n = 0; n < 17; n++) dial(`eve-${n}`, { user: 'ann', password: `${n}` }, slow)
     await recorder.until('one too many', () =>
       reasons().some((reason) => /too many wrong logins/.test(reason)),
@@ -296,7 +302,10 @@ describe('failed authentication', () => {
     const found = stored && { ...stored.record, principal: { name: 'app', member: false, grants: [] } }
     people.find = (name) => (name === 'app' ? found : (RECORDS.get(name) ?? null))
     const proof = proofOf()
-    const slow = await listen('n1', recorder, { ...proof, gate: { ...proof.gate, refusalMs: 60_000 } })
+    const slow = await listen('n1', recorder, {
+      ...proof,
+      authenticator: { ...proof.authenticator, refusalMs: 60_000 },
+    })
     for (let n = 0; n < 16; n++) dial(`eve-${n}`, { user: 'member', password: `${n}` }, slow)
     await recorder.until('the limit is reached', () => reasons().length === 16)
     for (const [n, login] of [ANNS, { ...app, password: 'wrong' }].entries()) {

@@ -9,7 +9,7 @@ import {
   openTcpServerTransport,
   type TcpServerTransportOptions,
 } from '../../transport/tcp.ts'
-import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
+import { openTcpClientTransport } from '../../transport/tcp-outbound.ts'
 import { TUNNEL_ID_PREFIX } from '../../transport/tunnel.ts'
 import { EventRecorder, numbered, numberOf, PATIENT_HANDSHAKE } from './fabrics.ts'
 

@@ -14,7 +14,7 @@ import { createLinkAuthentication } from '../../runtime/security/link-authentica
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 import { ProcessTlsCertificates, type TlsFilePaths } from '../../runtime/security/tls.ts'
 import { type ListeningTransport, openTcpServerTransport } from '../../transport/tcp.ts'
-import { openTcpClientTransport } from '../../transport/tcp-dial.ts'
+import { openTcpClientTransport } from '../../transport/tcp-outbound.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { CertificateAuthority, pemOf } from '../support/certificates.ts'
 import { EventRecorder, numbered, PATIENT_HANDSHAKE } from './fabrics.ts'

@@ -13,7 +13,7 @@ import { certificatesOfClusterCa } from '../../runtime/security/tls.ts'
 import { clusterCaFingerprint } from '../../transport/ca-fingerprint.ts'
 import { httpGet } from '../../transport/http-get.ts'
 import { openTcpServerTransport } from '../../transport/tcp.ts'
-import { openTcpClientTransport, type TcpTransportOptions } from '../../transport/tcp-dial.ts'
+import { openTcpClientTransport, type TcpTransportOptions } from '../../transport/tcp-outbound.ts'
 import { FOREIGN_CA, openImpostor } from '../support/impostor.ts'
 
 const HOST = '127.0.0.1'
@@ -35,7 +35,7 @@ async function openServer(): Promise<Address> {
     host: HOST,
     port: 0,
     secure,
-    gate: { ...proof.gate, refusalMs: 0 },
+    authenticator: { ...proof.authenticator, refusalMs: 0 },
     events: { onPayload: quiet, onDown: quiet },
   })
   onTestFinished(() => server.close().then(() => secure.close()))

@@ -149,7 +149,7 @@ async function take(
   return takeBackup(resolveBackupPath(args.path, new Date()), look, {
     ...access,
     ...sources,
-    told: {
+    callbacks: {
       onKeys: (count) => progress.addRecords(count),
       onTrouble: (text) => printToStderr(`catenary: ${text}; trying again`),
     },

@@ -15,10 +15,12 @@ import { formatTable, printJson, printToStderr, printToStdout } from '../../outp
 import { ProgressIndicator } from '../../records/progress.ts'
 
 /** The exit status for a backup that is intact, but not whole. */
-const INCOMPLETE = 3
+const EXIT_INCOMPLETE = 3
 
 export const allowIncompleteOption = {
-  'allow-incomplete': flagOption(`End with status 0, and not ${INCOMPLETE}, if users or znodes are missing`),
+  'allow-incomplete': flagOption(
+    `End with status 0, and not ${EXIT_INCOMPLETE}, if users or znodes are missing`,
+  ),
 } as const
 
 export const verifyBackupCommand = defineCommand({
@@ -54,12 +56,12 @@ export const verifyBackupCommand = defineCommand({
 export function reportMissingParts(head: BackupHeader, isAllowed: boolean): void {
   const warnings = describeBackupWarnings(head)
   for (const warning of warnings) printToStderr(`catenary: the backup ${warning}`)
-  if (warnings.length > 0) process.exitCode = INCOMPLETE
+  if (warnings.length > 0) process.exitCode = EXIT_INCOMPLETE
   const missing = describeMissingParts(head)
   if (missing === null) return
   const advice = isAllowed || warnings.length > 0 ? '' : '. --allow-incomplete accepts that'
   printToStderr(`catenary: the backup ${missing}${advice}`)
-  if (!isAllowed) process.exitCode = INCOMPLETE
+  if (!isAllowed) process.exitCode = EXIT_INCOMPLETE
 }
 
 /**

@@ -10,7 +10,7 @@ import {
   DEFAULT_ENABLED_ADMIN_COMMANDS,
   FOUR_LETTER_WORDS,
 } from '../../../coordinator/zookeeper/four-letter-words.ts'
-import { CONFIGURABLE_PACKET_BYTES_MAX } from '../../../protocol/zookeeper/frames.ts'
+import { CONFIGURABLE_PACKET_BYTES_MAX } from '../../../protocol/zookeeper/packet-splitter.ts'
 import { checkBoundPorts } from '../../../runtime/binding.ts'
 import { DamagedFilesError } from '../../../storage/files/damaged-files-error.ts'
 import { defineCommand } from '../../command.ts'

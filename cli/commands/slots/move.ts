@@ -47,7 +47,11 @@ export const moveSlotsCommand = defineCommand({
         return printToStdout(
           `slots ${formatSlotRanges(slots)} will move to ${to}; catenary slots list shows the progress`,
         )
-      await waitForClusterState(client, (now) => missing(now, to, slots), 'the cluster continues the move')
+      await waitForClusterState(
+        client,
+        (now) => describeMissingSlots(now, to, slots),
+        'the cluster continues the move',
+      )
       printToStdout(`${to} has slots ${formatSlotRanges(slots)}`)
     })
   },
@@ -57,7 +61,11 @@ export const moveSlotsCommand = defineCommand({
  * Describes the slots that the chain still lacks, or returns null if it has them all.
  * @throws if the order was cancelled.
  */
-function missing(metadata: ClusterMetadata, to: string, slots: readonly SlotRange[]): string | null {
+function describeMissingSlots(
+  metadata: ClusterMetadata,
+  to: string,
+  slots: readonly SlotRange[],
+): string | null {
   const { chains, notes, slotOrders } = metadata
   const own = chains.find(({ chain }) => chain === to)?.config?.slots ?? []
   const left = subtractRanges(slots, own)

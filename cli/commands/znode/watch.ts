@@ -38,7 +38,7 @@ type ZnodeEvent =
   | { readonly type: 'child-created' | 'child-deleted'; readonly child: string }
 
 async function watch(client: CoordinatorClient, path: string, json: boolean): Promise<void> {
-  const tell = (event: ZnodeEvent) => {
+  const printEvent = (event: ZnodeEvent) => {
     const time = new Date().toISOString()
     if (json) printJson({ time, path, ...eventJson(event) })
     else printToStdout(`${time}  ${path}  ${eventText(event)}`)
@@ -46,8 +46,8 @@ async function watch(client: CoordinatorClient, path: string, json: boolean): Pr
   const data = new ZnodeDataChangeDescriber()
   const children = new ZnodeChildrenChangeDescriber()
   const stops = [
-    client.watchData(path, (znode) => data.next(znode).forEach(tell)),
-    client.watchChildren(path, (names) => children.next(names).forEach(tell)),
+    client.watchData(path, (znode) => data.next(znode).forEach(printEvent)),
+    client.watchChildren(path, (names) => children.next(names).forEach(printEvent)),
     client.onState((state) => printToStderr(`${new Date().toISOString()}  coordinators: ${state}`)),
   ]
   await waitForInterrupt()
@@ -59,7 +59,7 @@ async function watch(client: CoordinatorClient, path: string, json: boolean): Pr
  * printed data may come from a later change.
  */
 async function watchBelow(client: CoordinatorClient, path: string, json: boolean): Promise<void> {
-  const tell = (event: WatchEvent, znode: Znode | null) => {
+  const printEvent = (event: WatchEvent, znode: Znode | null) => {
     const time = new Date().toISOString()
     const found: ZnodeEvent = { type: event.type, znode } as ZnodeEvent
     if (json)
@@ -67,10 +67,10 @@ async function watchBelow(client: CoordinatorClient, path: string, json: boolean
     else printToStdout(`${time}  ${event.path}  ${znode === null ? event.type : eventText(found)}`)
   }
   // Print the events one after the other, in their order.
-  let told = Promise.resolve()
+  let printing = Promise.resolve()
   const deliver = (event: WatchEvent) => {
     const look = event.type === 'deleted' ? null : client.getData(event.path).catch(() => null)
-    told = told.then(async () => tell(event, await look))
+    printing = printing.then(async () => printEvent(event, await look))
   }
   const set = () => client.addWatch(path, deliver, { recursive: true })
   let isNew = false

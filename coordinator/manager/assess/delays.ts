@@ -223,7 +223,7 @@ function ownDelayOf(view: ManagerClusterView, server: ServerId): number {
 /** Returns the part of a round trip that neither distance nor load explains. */
 function linkDelayOf(view: ManagerClusterView, a: ServerId, b: ServerId): number {
   const loadMs = (reportedHealth(view, a)?.loadMs ?? 0) + (reportedHealth(view, b)?.loadMs ?? 0)
-  const roundTripMs = measured(view, a, b, 'roundTripMs') ?? 0
+  const roundTripMs = lesserMeasurement(view, a, b, 'roundTripMs') ?? 0
   return Math.max(0, roundTripMs - DISTANCE_TOLERANCE * distanceOf(view, a, b) - LOAD_TOLERANCE * loadMs)
 }
 
@@ -237,17 +237,17 @@ function linkDelayOf(view: ManagerClusterView, a: ServerId, b: ServerId): number
  */
 function distanceOf(view: ManagerClusterView, a: ServerId, b: ServerId): number {
   const [here, there] = [view.servers.get(a)?.site, view.servers.get(b)?.site]
-  if (here === undefined || there === undefined) return measured(view, a, b, 'shortestMs') ?? 0
+  if (here === undefined || there === undefined) return lesserMeasurement(view, a, b, 'shortestMs') ?? 0
   if (here === there) return 0
   const trips = [...view.servers.values()].flatMap(({ server, site }) => {
     if (site !== here && site !== there) return []
-    return measured(view, server, site === here ? b : a, 'roundTripMs') ?? []
+    return lesserMeasurement(view, server, site === here ? b : a, 'roundTripMs') ?? []
   })
   return trips.length === 0 ? 0 : Math.min(...trips)
 }
 
 /** Returns the lesser of the measurements at both ends of a working link, or null if there is none. */
-function measured(
+function lesserMeasurement(
   view: ManagerClusterView,
   a: ServerId,
   b: ServerId,
@@ -268,7 +268,7 @@ function describeDelay(
   const ms = (time: number) => `${Math.round(time)} ms`
   const { syncMs = 0, lagMs = 0 } = reportedHealth(view, server) ?? {}
   const trips = toServerIds(config.members).flatMap((other) => {
-    const roundTripMs = measured(view, server, other, 'roundTripMs')
+    const roundTripMs = lesserMeasurement(view, server, other, 'roundTripMs')
     return roundTripMs === null ? [] : [`round trip to ${other} ${ms(roundTripMs)}`]
   })
   const numbers = [`sync ${ms(syncMs)}`, `event loop lag ${ms(lagMs)}`, ...trips].join(', ')

@@ -36,17 +36,23 @@ export function beginRejoinProbation(
   const doubledMs = (last?.lengthMs ?? 0) * (last?.isOver ? 2 : 1)
   const firstMs = demotion.cause === 'slow' ? limits.slowProbationMs : limits.probationMs
   const lengthMs = Math.max(firstMs, doubledMs)
-  probations.set(key, timed(view, bounded(limits, { ...known, ...demotion, lengthMs, isOver: false })))
+  probations.set(
+    key,
+    startTimers(view, clampRecord(limits, { ...known, ...demotion, lengthMs, isOver: false })),
+  )
 }
 
 /** Applies the limits to a new record, or to a stored one, which anybody may have written. */
-const bounded = ({ probationMaxMs }: PlannerLimits, record: ServerDemotionRecord): ServerDemotionRecord => ({
+const clampRecord = (
+  { probationMaxMs }: PlannerLimits,
+  record: ServerDemotionRecord,
+): ServerDemotionRecord => ({
   ...record,
   why: record.why.slice(0, WHY_LENGTH_MAX),
   lengthMs: Math.min(record.lengthMs, probationMaxMs),
 })
 
-const timed = ({ nowMs }: ManagerClusterView, record: ServerDemotionRecord): RejoinProbationTimers => ({
+const startTimers = ({ nowMs }: ManagerClusterView, record: ServerDemotionRecord): RejoinProbationTimers => ({
   record,
   sinceMs: nowMs,
   well: null,
@@ -63,7 +69,7 @@ export function updateRejoinProbations(view: ManagerClusterView, state: PlannerS
   const { probations, limits } = state
   if (!state.hasReadProbations)
     for (const record of view.probations ?? [])
-      probations.set(keyOf(record.chain, record.server), timed(view, bounded(limits, record)))
+      probations.set(keyOf(record.chain, record.server), startTimers(view, clampRecord(limits, record)))
   state.hasReadProbations = true
   for (const [key, { record, sinceMs }] of probations) {
     const config = view.chains.get(record.chain)?.config
@@ -115,7 +121,7 @@ export function reviewProbation(
   const isMember = role === 'member' && !leaving
   probation.hasLeft ||= !isMember
   if (isServed || (isMember && probation.hasLeft)) {
-    probations.set(keyOf(config.chain, server), timed(view, { ...probation.record, isOver: true }))
+    probations.set(keyOf(config.chain, server), startTimers(view, { ...probation.record, isOver: true }))
     return null
   }
   return role === 'spare' && isSuspended(chain, record.cause) ? null : record.cause

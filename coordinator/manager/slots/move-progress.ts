@@ -62,7 +62,7 @@ function endWatch(view: ManagerClusterView, state: PlannerState, { move }: SlotM
   const isTakenBack =
     isSlotMoveOverdue(state) &&
     rangesContainRanges(view.chains.get(move.from)?.config?.slots ?? [], move.slots)
-  const pauseMs = doubled(state, move, state.limits.moveBackoffMs)
+  const pauseMs = withBackoff(state, move, state.limits.moveBackoffMs)
   const attempts = failedAttempts(state, move) + 1
   state.moveBackoff = isTakenBack ? { move, attempts, pauseMs, untilMs: view.nowMs + pauseMs } : null
   state.moveWatch = null
@@ -72,11 +72,11 @@ function endWatch(view: ManagerClusterView, state: PlannerState, { move }: SlotM
 const failedAttempts = ({ moveBackoff }: PlannerState, { from, to }: SlotMove): number =>
   moveBackoff?.move.from === from && moveBackoff.move.to === to ? moveBackoff.attempts : 0
 
-const doubled = (state: PlannerState, move: SlotMove, ms: number): number =>
+const withBackoff = (state: PlannerState, move: SlotMove, ms: number): number =>
   ms * 2 ** Math.min(failedAttempts(state, move), SLOT_MOVE_BACKOFF_DOUBLINGS_MAX)
 
 const deadlineMsOf = (state: PlannerState, move: SlotMove): number =>
-  doubled(state, move, move.handover ? state.limits.handoverDeadlineMs : state.limits.copyDeadlineMs)
+  withBackoff(state, move, move.handover ? state.limits.handoverDeadlineMs : state.limits.copyDeadlineMs)
 
 /** Whether the present move has made no progress until its deadline, and must be taken back. */
 export const isSlotMoveOverdue = (state: PlannerState): boolean =>

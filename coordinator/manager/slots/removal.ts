@@ -39,8 +39,8 @@ export function planChainRemoval(
     }
   // Wait until all members of the chain that received the hash slots know that the move has ended. Otherwise
   // a recovery from the servers' configurations could give the slots back to the removed chain.
-  const { config: heir = null, reports = [] } = (moved && view.chains.get(moved.with)) ?? {}
-  const late = heir?.members.find((member) => currentReplicaReport(reports, heir, member) === null)
+  const { config: target = null, reports = [] } = (moved && view.chains.get(moved.with)) ?? {}
+  const late = target?.members.find((member) => currentReplicaReport(reports, target, member) === null)
   if (late !== undefined)
     return {
       type: 'wait',

@@ -41,7 +41,7 @@ interface SlotPlan {
   readonly done: readonly SlotMoveOrder[]
 }
 
-interface Known {
+interface VersionedConfig {
   readonly config: ChainConfig
   readonly expectedVersion: number
 }
@@ -52,7 +52,7 @@ interface Known {
  * @param isOverdue - whether the present move has stalled until its deadline (`move-progress.ts`).
  */
 export function planSlotMoves(view: ManagerClusterView, isOverdue: boolean): SlotPlan {
-  const chains = new Map<ChainId, Known>()
+  const chains = new Map<ChainId, VersionedConfig>()
   for (const [chain, { config, dataVersion }] of view.chains)
     if (config !== null) chains.set(chain, { config, expectedVersion: dataVersion })
   const moves = [...chains.values()].flatMap(({ config }) => config.moving ?? [])
@@ -66,7 +66,7 @@ const waits = (chain: ChainId, reason: string): SlotPlan => ({
   done: [],
 })
 
-function beginNext(view: ManagerClusterView, chains: ReadonlyMap<ChainId, Known>): SlotPlan {
+function beginNext(view: ManagerClusterView, chains: ReadonlyMap<ChainId, VersionedConfig>): SlotPlan {
   const done: SlotMoveOrder[] = []
   for (const order of [...(view.slotOrders ?? []), ...leftBehind(view, chains)]) {
     const to = chains.get(order.to)
@@ -84,7 +84,7 @@ function beginNext(view: ManagerClusterView, chains: ReadonlyMap<ChainId, Known>
     if (obstacle !== null) return { ...waits(order.to, obstacle), done }
     const slots = intersectRanges(from.config.slots, order.slots)
     const move = { number: last + 1, from: from.config.chain, to: order.to, slots }
-    const begun = ({ config }: Known) => ({ ...config, moving: move })
+    const begun = ({ config }: VersionedConfig) => ({ ...config, moving: move })
     const reason = `${describeSlotMove(move)}: the copying begins`
     return { proposal: both(from, to, begun(from), begun(to), 'begin-move', reason), waiting: null, done }
   }
@@ -99,7 +99,10 @@ const takesSlots = ({ options }: ManagerClusterView, { chain, removed }: ChainCo
  * to the surviving chain that has the fewest. This is a fallback, in case the operator's orders were lost or
  * left out some slots.
  */
-function leftBehind(view: ManagerClusterView, chains: ReadonlyMap<ChainId, Known>): SlotMoveOrder[] {
+function leftBehind(
+  view: ManagerClusterView,
+  chains: ReadonlyMap<ChainId, VersionedConfig>,
+): SlotMoveOrder[] {
   const configs = [...chains.values()].map(({ config }) => config)
   const slots = mergeRanges(configs.flatMap((config) => (takesSlots(view, config) ? [] : config.slots)))
   const [least] = configs
@@ -120,7 +123,11 @@ export function whySlotsCannotMove({ options }: ManagerClusterView): string | nu
  * numbers to detect that it has missed moved keys. After a further move, the client might not notice that
  * this member is behind.
  */
-function whoLags(view: ManagerClusterView, chains: ReadonlyMap<ChainId, Known>, last: number): string | null {
+function whoLags(
+  view: ManagerClusterView,
+  chains: ReadonlyMap<ChainId, VersionedConfig>,
+  last: number,
+): string | null {
   for (const [chain, { config }] of last === 0 ? [] : chains) {
     if (lastSlotMoveNumber(config) !== last) continue
     const reports = view.chains.get(chain)?.reports ?? []
@@ -132,7 +139,7 @@ function whoLags(view: ManagerClusterView, chains: ReadonlyMap<ChainId, Known>, 
 
 function goOn(
   view: ManagerClusterView,
-  chains: ReadonlyMap<ChainId, Known>,
+  chains: ReadonlyMap<ChainId, VersionedConfig>,
   move: SlotMove,
   isOverdue: boolean,
 ): SlotPlan {
@@ -156,12 +163,12 @@ function goOn(
   const proposal = both(
     from,
     to,
-    ended(
+    withMoveEnded(
       isEnd ? withGivenUpTo(view, from.config, move) : from.config,
       move,
       isEnd ? fromSlots : mergeRanges([...fromSlots, ...move.slots]),
     ),
-    ended(to.config, move, isEnd ? mergeRanges([...toSlots, ...move.slots]) : toSlots),
+    withMoveEnded(to.config, move, isEnd ? mergeRanges([...toSlots, ...move.slots]) : toSlots),
     isEnd ? 'end-move' : 'cancel-move',
     isEnd
       ? `${describeSlotMove(move)}: ${move.to} has them now`
@@ -177,7 +184,7 @@ function goOn(
  */
 function handover(
   view: ManagerClusterView,
-  from: Known,
+  from: VersionedConfig,
   to: ChainConfig,
   move: SlotMove,
 ): ChainConfigProposal | null {
@@ -245,7 +252,7 @@ function withGivenUpTo(view: ManagerClusterView, from: ChainConfig, move: SlotMo
   return { ...from, givenUpTo: took?.version ?? Number.MAX_SAFE_INTEGER - 1 }
 }
 
-function ended(
+function withMoveEnded(
   config: ChainConfig,
   { number, from, to }: SlotMove,
   slots: ChainConfig['slots'],
@@ -255,14 +262,14 @@ function ended(
 }
 
 function both(
-  from: Known,
-  to: Known,
+  from: VersionedConfig,
+  to: VersionedConfig,
   nextFrom: ChainConfig,
   nextTo: ChainConfig,
   step: ChainConfigChangeKind,
   reason: string,
 ): ChainConfigProposal {
-  const write = ({ config: { chain, epoch }, expectedVersion }: Known, config: ChainConfig) => ({
+  const write = ({ config: { chain, epoch }, expectedVersion }: VersionedConfig, config: ChainConfig) => ({
     chain,
     config: { ...config, epoch: asEpoch(epoch + 1) },
     expectedVersion,

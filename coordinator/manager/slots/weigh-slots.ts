@@ -21,7 +21,7 @@ interface Scale {
  * No slots move between two chains whose loads differ by less than this fraction of the mean load. Such a
  * move is not worth its cost.
  */
-const TOLERANCE = 0.1
+const LOAD_TOLERANCE = 0.1
 /**
  * How many hash slots a move may skip because they are too heavy. The limit exists because each skipped slot
  * splits a range of slots, and every client must know all ranges.
@@ -55,7 +55,8 @@ export function planLoadBalancingSlotMoves(
     .filter(({ weight }) => weight > mean)
     .flatMap((giver) =>
       takers.flatMap((taker) => {
-        const slots = giver.weight - taker.weight > TOLERANCE * mean ? shift(giver, taker, mean, weights) : []
+        const slots =
+          giver.weight - taker.weight > LOAD_TOLERANCE * mean ? shift(giver, taker, mean, weights) : []
         return slots.length === 0 ? [] : [{ from: giver.chain, to: taker.chain, slots }]
       }),
     )
@@ -70,7 +71,7 @@ function shift(giver: Scale, taker: Scale, mean: number, weights: readonly numbe
   let [count, holes] = [0, 0]
   for (const slot of [...giver.slots].reverse()) {
     const room = Math.min(giver.weight - mean, mean - taker.weight)
-    if (room <= (TOLERANCE / 10) * mean) break
+    if (room <= (LOAD_TOLERANCE / 10) * mean) break
     const weight = weights[slot] ?? 0
     if (weight >= 2 * room) {
       if (++holes > HOLES_MAX) break

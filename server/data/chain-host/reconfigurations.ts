@@ -47,7 +47,7 @@ export class ReconfigurationLogger {
   /** Updates the measurements after an iteration in which the replica handled events. */
   look(replica: Replica): void {
     const { config, log, nowMs } = replica
-    if (config !== null && config.epoch > (this.#config?.epoch ?? 0)) this.#adopted(config, nowMs)
+    if (config !== null && config.epoch > (this.#config?.epoch ?? 0)) this.#onConfigAdopted(config, nowMs)
     const { seq } = log.commit
     if (seq !== this.#commit) {
       this.#close(nowMs)
@@ -57,7 +57,7 @@ export class ReconfigurationLogger {
     } else if (this.#waitingSinceMs === null && log.last > seq) this.#waitingSinceMs = nowMs
   }
 
-  #adopted(config: ChainConfig, nowMs: number): void {
+  #onConfigAdopted(config: ChainConfig, nowMs: number): void {
     this.#close(null)
     if (headOf(config)?.server === this.#self) this.#open = { before: this.#config, config, sinceMs: nowMs }
     this.#config = config
@@ -97,7 +97,16 @@ export class ReconfigurationLogger {
         writesStoodStillMs: stillMs,
         oldestWriteWaitedMs: waitedMs,
       },
-      storyOf({ before, config, left, joined, why, stillMs, waitedMs, committed: committedMs !== null }),
+      describeReconfiguration({
+        before,
+        config,
+        left,
+        joined,
+        why,
+        stillMs,
+        waitedMs,
+        committed: committedMs !== null,
+      }),
     )
   }
 }
@@ -111,7 +120,7 @@ function difference(before: ChainConfig | null, { members }: ChainConfig) {
   }
 }
 
-function storyOf(told: {
+function describeReconfiguration(facts: {
   readonly before: ChainConfig | null
   readonly config: ChainConfig
   readonly left: readonly ServerId[]
@@ -121,7 +130,7 @@ function storyOf(told: {
   readonly waitedMs: number | null
   readonly committed: boolean
 }): string {
-  const { before, config, left, joined, why, stillMs, waitedMs, committed } = told
+  const { before, config, left, joined, why, stillMs, waitedMs, committed } = facts
   const parts = [
     before === null
       ? `is ${chainConfigSummary(config)}`

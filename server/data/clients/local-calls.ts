@@ -38,7 +38,7 @@ import { uncertainWriteFailure } from './pending-calls.ts'
 type Result = WriteResult | ReadResult | ChangefeedPage | Failure
 type Done = (result: Result) => void
 
-interface Waiting {
+interface WaitingCall {
   readonly chain: ChainId
   readonly done: Done
   readonly kind: RequestLatencyCategory
@@ -76,7 +76,7 @@ export interface DataServerForLocalRequests {
   readonly health: Pick<HealthMonitor, 'cutOff'>
 }
 
-export class InProcessRequests {
+export class LocalCalls {
   readonly #server: DataServerForLocalRequests
   /**
    * The scheduler queue for reads that do not run in a connection's own queue. They come from asynchronous
@@ -84,7 +84,7 @@ export class InProcessRequests {
    */
   readonly #tasks: WorkQueue
   readonly times = new ListenerLatenciesAndFailures()
-  readonly #waiting = new ShortLivedEntryMap<RequestId, Waiting>()
+  readonly #waiting = new ShortLivedEntryMap<RequestId, WaitingCall>()
   /** The last request id. Local ids count down from zero, and those of native clients count up. */
   #last = 0
   /** The sum of all ticks. A pause of this process counts as one tick, so it ends no request. */
@@ -253,7 +253,7 @@ export class InProcessRequests {
     })
   }
 
-  #failEach(failureOf: (waiting: Waiting) => Failure | null): void {
+  #failEach(failureOf: (waiting: WaitingCall) => Failure | null): void {
     for (const request of [...this.#waiting.keys()]) {
       const waiting = this.#waiting.get(request)
       const failure = waiting === undefined ? null : failureOf(waiting)
@@ -276,7 +276,7 @@ export class InProcessRequests {
   }
 }
 
-const isWrite = ({ kind }: Waiting): boolean => kind !== UNTIMED && !isReadLatencyCategory(kind)
+const isWrite = ({ kind }: WaitingCall): boolean => kind !== UNTIMED && !isReadLatencyCategory(kind)
 
-const giveUp = (waiting: Waiting, reason: string): Failure =>
+const giveUp = (waiting: WaitingCall, reason: string): Failure =>
   isWrite(waiting) ? uncertainWriteFailure(reason) : tryAgainFailure(reason)

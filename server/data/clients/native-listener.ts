@@ -37,7 +37,7 @@ import {
   latencyCategoryOfWrite,
   STRONG_GET,
 } from './listener-times.ts'
-import { PendingReplicaRequests, type UserAwaitingReply, uncertainWriteFailure } from './pending-calls.ts'
+import { PendingCalls, type UserAwaitingReply, uncertainWriteFailure } from './pending-calls.ts'
 
 /** Most waiting requests of one user. It is a quarter of a replica's limit, so that other users have room. */
 const USER_WAITS_MAX = CHAIN_LIMITS.waitingReadsMax / 4
@@ -112,7 +112,7 @@ export interface DataServerForNativeListener extends ServerContext {
 export class NativeProtocolListener {
   readonly times = new ListenerLatenciesAndFailures()
   readonly mapHolders: ClusterMapSubscribers
-  readonly #pending = new PendingReplicaRequests()
+  readonly #pending = new PendingCalls()
   /**
    * The clients that have already received the cluster map as part of an error reply in this event loop
    * iteration. Further error replies to them omit the map.

@@ -43,7 +43,7 @@ const RING_SIZE = 4096
  * The requests that wait for a replica's reply. Nearly all finish in the order in which they began, so a ring
  * buffer holds most of them. Using a `Map` instead would make a read a tenth slower.
  */
-export class PendingReplicaRequests {
+export class PendingCalls {
   readonly #ring: (PendingCall | null)[] = new Array<PendingCall | null>(RING_SIZE).fill(null)
   /** The requests that are not in the ring buffer, because an older request still occupied their position. */
   readonly #others = new ShortLivedEntryMap<RequestId, PendingCall>()

@@ -28,7 +28,7 @@ interface Session {
   readonly lock: CompactionLock
   /** The orders for this server, by the name of their znode. */
   orders: ReadonlyMap<string, Order>
-  isLooking: boolean
+  isPolling: boolean
 }
 
 interface Task {
@@ -37,7 +37,7 @@ interface Task {
   readonly order: Order | null
 }
 
-const LOOK_EVERY_MS = 1000
+const POLL_EVERY_MS = 1000
 
 type DataServerForCompactor = Pick<DataServer, 'id' | 'environment' | 'replicas' | 'storageError'>
 
@@ -51,14 +51,14 @@ export class Compactor {
 
   constructor(server: DataServerForCompactor) {
     this.#server = server
-    this.#timer = server.environment.timers.every(LOOK_EVERY_MS, this.#look)
+    this.#timer = server.environment.timers.every(POLL_EVERY_MS, this.#look)
   }
 
   /** Takes orders and locks through this session from now on. A compaction of an earlier one is abandoned. */
   follow(client: CoordinatorClient): void {
     const { id } = this.#server
     const lock = new CompactionLock(client, id)
-    const session: Session = { client, lock, orders: new Map(), isLooking: false }
+    const session: Session = { client, lock, orders: new Map(), isPolling: false }
     this.#session = session
     client.watchChildren(CLUSTER_ZNODE_PATHS.compactionOrders, (names) => {
       const orders = new Map<string, Order>()
@@ -82,8 +82,8 @@ export class Compactor {
   readonly #look = (): void => {
     const due = this.#dueChains()
     const session = this.#session
-    if (session === null || session.isLooking || session.client.state !== 'connected') return
-    session.isLooking = true
+    if (session === null || session.isPolling || session.client.state !== 'connected') return
+    session.isPolling = true
     const { logger, onBug } = this.#server.environment
     this.#beginNext(session, due)
       .then(() => this.#publish(session))
@@ -92,7 +92,7 @@ export class Compactor {
         logger.debug({ err: error }, 'compaction: a request to the coordinators failed, and will be repeated')
       })
       .finally(() => {
-        session.isLooking = false
+        session.isPolling = false
       })
   }
 

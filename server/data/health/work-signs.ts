@@ -12,7 +12,7 @@ import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
 import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
 
 /** The clock is read after this many units of work, each about a microsecond at a warm server. */
-const UNITS_PER_LOOK = 500
+const UNITS_PER_CLOCK_READ = 500
 const SIGN_EVERY_MS = 100
 /** Work is long if it has held one iteration of the event loop for this long. */
 const LONG_MS = 50
@@ -35,7 +35,7 @@ export class WorkSigns {
   readonly #server: DataServerForWorkSigns
   /** The work of this iteration, and how much of it was done when the clock was last read. */
   #units = 0
-  #lookedAtUnits = 0
+  #unitsAtClockRead = 0
   #bulkAtMs = Number.NEGATIVE_INFINITY
   /** When the clock was first read in this iteration, or null. */
   #beganMs: number | null = null
@@ -60,22 +60,22 @@ export class WorkSigns {
   /** Notes that work has advanced. It may be called in the middle of any step, but not while encoding. */
   readonly advance = (units: number): void => {
     this.#units += units
-    if (this.#units - this.#lookedAtUnits < UNITS_PER_LOOK) return
+    if (this.#units - this.#unitsAtClockRead < UNITS_PER_CLOCK_READ) return
     if (this.#beganMs === null) this.#server.iteration.schedule()
-    this.#look()
+    this.#readClockAndSendSign()
   }
 
   /**
    * Notes that the next step of an iteration begins. It counts only in an iteration that has had much work.
    */
   nextStep(): void {
-    if (this.#beganMs !== null) this.#look()
+    if (this.#beganMs !== null) this.#readClockAndSendSign()
   }
 
   endIteration(): void {
     this.nextStep()
     this.#units = 0
-    this.#lookedAtUnits = 0
+    this.#unitsAtClockRead = 0
     this.#beganMs = null
   }
 
@@ -90,10 +90,10 @@ export class WorkSigns {
     return environment.stopwatchMs?.() ?? environment.clock.nowMs()
   }
 
-  #look(): void {
+  #readClockAndSendSign(): void {
     const { environment, options, probedServers } = this.#server
     const nowMs = this.#nowMs
-    this.#lookedAtUnits = this.#units
+    this.#unitsAtClockRead = this.#units
     this.#beganMs ??= nowMs
     if (nowMs - this.#beganMs >= LONG_MS) this.#ticksSinceLongWork = 0
     if (this.hasDelayed || this.#units >= BULK_UNITS) this.#bulkAtMs = environment.clock.nowMs()
@@ -110,8 +110,8 @@ export class WorkSigns {
     // The second way costs a thread, so a server that can do without it uses it only once it has had bulk
     // work.
     const isNeeded = options.workSignCarrier?.isOnlyWay || Number.isFinite(this.#bulkAtMs)
-    const other = isNeeded ? options.workSignCarrier : undefined
-    const own = other?.isOnlyWay ? null : outgoing.sender
+    const carrier = isNeeded ? options.workSignCarrier : undefined
+    const own = carrier?.isOnlyWay ? null : outgoing.sender
     const message: WorkSign = {
       type: 'work-sign',
       server: id,
@@ -120,7 +120,7 @@ export class WorkSigns {
     }
     for (const server of servers) {
       own?.toServer(server, [{ chain: NO_CHAIN_ID, message }])
-      other?.send(server, message)
+      carrier?.send(server, message)
     }
     own?.flush()
   }

@@ -14,7 +14,7 @@ import type { SpaceMonitor } from '../space/space-monitor.ts'
 import type { HostedReplicas } from './hosted-replicas.ts'
 
 /** What waits until a configuration of one chain is on the disk. */
-interface Waiting {
+interface WaitingForConfig {
   epoch: number
   /** Obeys the configuration. Null if it has come in a message, which is then the first of `messages`. */
   obey: (() => void) | null
@@ -43,7 +43,7 @@ export class ChainConfigReceiver {
   readonly #stored = new Map<ChainId, number>()
   /** The newest epoch of each chain that is on the disk or is being written. */
   readonly #begun: Map<ChainId, number>
-  readonly #waiting = new Map<ChainId, Waiting>()
+  readonly #waiting = new Map<ChainId, WaitingForConfig>()
   #writeCount = 0
 
   constructor(server: DataServerForConfigs) {
@@ -126,7 +126,7 @@ export class ChainConfigReceiver {
     return replicas.has(chain) || !space.isDiskFull // without room, the server refuses the chain
   }
 
-  #waitFor(config: ChainConfig): Waiting {
+  #waitFor(config: ChainConfig): WaitingForConfig {
     const { chain, epoch } = config
     const waiting = this.#waiting.get(chain) ?? {
       epoch,

@@ -9,7 +9,7 @@ import type { ReplicationProtocolTraits } from '../../../protocol/replication.ts
 import type { ChainWalManager, WalDurabilitySetting } from '../../../storage/chain-log/chain-log.ts'
 import type { DeferredApplyStore } from '../../../storage/deferred-store.ts'
 import type { CacheDelegationRelay } from '../clients/delegations.ts'
-import type { InProcessRequests } from '../clients/local-calls.ts'
+import type { LocalCalls } from '../clients/local-calls.ts'
 import type { NativeProtocolListener } from '../clients/native-listener.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { ServerContext } from '../context.ts'
@@ -61,7 +61,7 @@ export interface DataServerForHost extends ServerContext {
   readonly health: Pick<HealthMonitor, 'deliveredUntilMs' | 'refuses'>
   readonly peers: Pick<PeerRouter, 'tellChain'>
   readonly delegations: Pick<CacheDelegationRelay, 'recall' | 'onRecallEnded'>
-  readonly local: Pick<InProcessRequests, 'reply' | 'isWanted' | 'later' | 'failAll'>
+  readonly local: Pick<LocalCalls, 'reply' | 'isWanted' | 'later' | 'failAll'>
   readonly native: Pick<NativeProtocolListener, 'reply' | 'isWanted' | 'later' | 'onHeld'>
   readonly log: Pick<ChainWalManager, 'append' | 'hold' | 'release' | 'onStoreFlushed'>
   readonly durability: Pick<WalDurabilitySetting, 'policy'>

@@ -11,17 +11,17 @@ import type { ServerContext } from '../context.ts'
 import type { DataServerEnvironment } from '../environment.ts'
 import type { WallClockSensor } from '../health/clock-sensor.ts'
 import type { RegistrationState } from '../membership/membership-options.ts'
-import { CommittedEntryMemoryBudget } from './log-memory-budget.ts'
+import { LogMemoryBudget } from './log-memory-budget.ts'
 import type { ReplicaHost, ReplicaHostEvent } from './replica-host.ts'
 
 /** Longest client-supplied chain name that we repeat in an error. */
-const NAME_SHOWN = 64
+const QUOTED_NAME_LENGTH_MAX = 64
 
 /** The replicas of a data server, by chain. This class is their only source of the time and of the lease. */
 export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   readonly #wallClock: WallClockSensor
   readonly #clock: DataServerEnvironment['clock']
-  readonly #memoryBudget: CommittedEntryMemoryBudget
+  readonly #memoryBudget: LogMemoryBudget
   #incarnation: Incarnation
   #lease = asMillis(0)
   registrationState: RegistrationState = 'unregistered'
@@ -37,7 +37,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     super()
     this.#wallClock = wallClock
     this.#clock = server.environment.clock
-    this.#memoryBudget = new CommittedEntryMemoryBudget(
+    this.#memoryBudget = new LogMemoryBudget(
       server.options.limits?.retainedBytesMax ?? CHAIN_LIMITS.retainedBytesMax,
     )
     this.#incarnation = server.options.incarnation
@@ -229,7 +229,7 @@ function scrubStatus({ scrubProgress, rowCount, file }: DeferredApplyStore): Scr
 export const chainNotHostedFailure = (chain: ChainId): Failure => ({
   type: 'failure',
   code: 'WRONG_CHAIN',
-  message: `no replica of ${chain.slice(0, NAME_SHOWN)} is here`,
+  message: `no replica of ${chain.slice(0, QUOTED_NAME_LENGTH_MAX)} is here`,
 })
 
 /** Logs an error if the replica has received, or found in its log, an entry that it cannot decode. */

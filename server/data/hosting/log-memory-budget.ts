@@ -34,7 +34,7 @@ const RESERVED_SHARE = 1 / 4
  * `bytesMax` bytes, whichever chains have written them. So all chains reach back equally far in time, which
  * is what a restarted member or a watcher that was away needs.
  */
-export class CommittedEntryMemoryBudget {
+export class LogMemoryBudget {
   readonly #bytesMax: number
   readonly #tracks = new WeakMap<LoggingHost, Track>()
   /** The marks inside the window, the oldest first. */

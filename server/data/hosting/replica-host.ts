@@ -118,7 +118,7 @@ export interface ReplicaHost {
   uncommittedEntries?(): Iterable<Entry>
   /**
    * Drops old committed entries from memory, so that about `bytesMax` bytes of them remain (see
-   * `CommittedEntryMemoryBudget`). The replica may keep entries that it knows to be needed.
+   * `LogMemoryBudget`). The replica may keep entries that it knows to be needed.
    */
   retain?(bytesMax: number): void
   /** The longest interval of `tick` events that the replica can work with now, unless it is idle. */

@@ -10,7 +10,7 @@ import { newScrubState, type ScrubState } from '../../../chain/extensions/scrub/
 import { planScrubSteps, scrubOwnRows } from '../../../chain/extensions/scrub/steps.ts'
 import type { ChainLimits } from '../../../chain/limits.ts'
 import { asMillis, type ChainId } from '../../../protocol/ids.ts'
-import type { InProcessRequests } from '../clients/local-calls.ts'
+import type { LocalCalls } from '../clients/local-calls.ts'
 import type { NativeProtocolListener } from '../clients/native-listener.ts'
 import type { ServerContext } from '../context.ts'
 import type { ClientWorkScheduler, WorkQueue } from '../scheduler.ts'
@@ -27,7 +27,7 @@ export interface DataServerForScrubs extends ServerContext {
   readonly scheduler: Pick<ClientWorkScheduler, 'queue'>
   readonly replicas: Pick<HostedReplicas, 'values'>
   readonly damage: DamageTracker
-  readonly local: Pick<InProcessRequests, 'times'>
+  readonly local: Pick<LocalCalls, 'times'>
   readonly native: Pick<NativeProtocolListener, 'times'>
 }
 

@@ -46,7 +46,7 @@ const READERS_MS = 2_000
  */
 const ROUND_TRIPS = 4
 /** The usual round trip is the median of this many, so that one slow renewal does not delay a failover. */
-const SAMPLES = 5
+const ROUND_TRIP_SAMPLES = 5
 /** How often a server that wants to return its lease looks whether its delegations have ended. */
 const DELEGATIONS_PAUSE_MS = 10
 const NEVER = Number.NEGATIVE_INFINITY
@@ -225,7 +225,7 @@ export class ServerLease {
     // Long work must not lengthen the lease, or a busy server that freezes would hold up its chain for
     // longer.
     if (this.#server.work?.hasDelayed !== true) this.#roundTripsMs.push(clock.nowMs() - sentAtMs)
-    if (this.#roundTripsMs.length > SAMPLES) this.#roundTripsMs.shift()
+    if (this.#roundTripsMs.length > ROUND_TRIP_SAMPLES) this.#roundTripsMs.shift()
     // Mutant: no-drift-margin
     const usedShare = 1 - CLOCK_DRIFT_FRACTION_MAX
     this.#server.renewLease(sentAtMs + wantedMs * usedShare, sentAtMs)

@@ -383,7 +383,7 @@ export class ClusterMembershipAgent {
     this.#options.onSession?.(incarnation.client)
     incarnation.client.watchChildren(CLUSTER_ZNODE_PATHS.servers, (servers) => {
       this.#server.learnRegistered?.(servers ?? [])
-      for (const id of servers ?? []) this.#inBackground(this.#lookAtServer(incarnation, id))
+      for (const id of servers ?? []) this.#inBackground(this.#readServerRegistration(incarnation, id))
       if (servers?.includes(this.#server.id) !== true) this.#inBackground(this.#publish(incarnation, 'anew'))
     })
     incarnation.client.watchChildren(CLUSTER_ZNODE_PATHS.chains, (chains) => {
@@ -423,14 +423,15 @@ export class ClusterMembershipAgent {
    * again, and send no events for zxids that this session has already seen.
    */
   meet(server: ServerId): void {
-    if (this.#incarnation !== null) this.#inBackground(this.#lookAtServer(this.#incarnation, server))
+    if (this.#incarnation !== null)
+      this.#inBackground(this.#readServerRegistration(this.#incarnation, server))
   }
 
   /**
    * Reads another server's registration when it appears. It sets no watch on the data, because a busy
    * server rewrites its registration often.
    */
-  async #lookAtServer(incarnation: IncarnationState, id: string): Promise<void> {
+  async #readServerRegistration(incarnation: IncarnationState, id: string): Promise<void> {
     const path = serverRegistrationPath(id)
     if (incarnation.watched.has(path)) return
     incarnation.watched.add(path)

@@ -128,7 +128,7 @@ export class ClientInput implements BufferingConnection {
 
   #applyBackpressure(): void {
     const { outgoing } = this.#server
-    this.#dispatcher.memoryLimit.look(this)
+    this.#dispatcher.memoryLimit.measure(this)
     const isFull = this.heldBytes > PAUSE_BYTES
     if (isFull !== this.#isPaused) outgoing.sender.setPaused?.(this.#client, isFull)
     this.#isPaused = isFull

@@ -36,7 +36,7 @@ export interface BroadcastDriver {
 export class PeerRouter {
   broadcast: BroadcastDriver | null = null
   /** Called with each message from the Redis listener of another server. */
-  onTold: (payload: Uint8Array, from: ServerId) => void = () => {}
+  onPeerPayload: (payload: Uint8Array, from: ServerId) => void = () => {}
   /** Called at each tick of the server, with its interval, so that the Redis listener needs no timer. */
   onTick: (stepMs: number) => void = () => {}
   /** Called when another server says that long work keeps it from answering. */
@@ -54,7 +54,7 @@ export class PeerRouter {
   /** Handles a message from another server. A message for a chain without a replica here is dropped. */
   receive(from: ServerId, chain: ChainId, message: PeerMessage): void {
     const { health, configs, replicas } = this.#server
-    if (message.type === 'pubsub' && chain === NO_CHAIN_ID) this.onTold(message.payload, from)
+    if (message.type === 'pubsub' && chain === NO_CHAIN_ID) this.onPeerPayload(message.payload, from)
     else if (message.type === 'pubsub') this.broadcast?.receive(from, message.payload)
     else if (message.type === 'probe') health.onProbe(from, message)
     else if (message.type === 'probe-reply') health.onProbeReply(from, message)

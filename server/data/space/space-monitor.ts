@@ -16,13 +16,13 @@ import type { ReplicaHost } from '../hosting/replica-host.ts'
 import { DiskRoom, type StoreRoom, type StoreSpaceUsage } from './room.ts'
 
 /** What the monitor remembers about one replica. */
-interface Track {
+interface ReplicaSpace {
   fileBytes: number
   usedBytes: number
   /** The greatest `usedBytes` since new data last made the file longer. */
   peakUsedBytes: number
   /** What the replica was last told. Null means that its disk sets no limit. */
-  told: StoreRoom | null
+  announced: StoreRoom | null
 }
 
 /** With this many reserves free, the size of the log does not matter and is not measured. */
@@ -40,14 +40,14 @@ export interface DataServerForSpace extends ServerContext {
 
 export class SpaceMonitor {
   readonly #server: DataServerForSpace
-  readonly #tracks = new WeakMap<ReplicaHost, Track>()
+  readonly #replicaSpaces = new WeakMap<ReplicaHost, ReplicaSpace>()
   /** The result of the last look. Null if the server has no disk to look at. */
   #seen: {
     readonly disk: DiskSpace
     readonly room: DiskRoom
     readonly stores: ReadonlyMap<ChainId, StoreRoom>
   } | null = null
-  #bytesUntilLook = 0
+  #bytesUntilMeasurement = 0
   #isFlushing = false
   #mustPause = false
   #flushedAtMs = Number.NEGATIVE_INFINITY
@@ -59,7 +59,7 @@ export class SpaceMonitor {
 
   /** Counts bytes that a replica is about to write to the disk. */
   spend(bytes: number): void {
-    this.#bytesUntilLook -= bytes
+    this.#bytesUntilMeasurement -= bytes
   }
 
   /** Whether no further entry may be confirmed as durable, until the stores have written their changes. */
@@ -78,14 +78,14 @@ export class SpaceMonitor {
     return disk !== null && disk.freeBytes < disk.reserveBytes
   }
 
-  lookIfDue(): void {
-    if (this.#bytesUntilLook < 0) this.look()
+  measureIfDue(): void {
+    if (this.#bytesUntilMeasurement < 0) this.measure()
   }
 
   /** Measures the room, and tells the replicas of changes. No replica may be in the middle of a step. */
-  look(): void {
+  measure(): void {
     const { environment, replicas, hasStorageFailed } = this.#server
-    this.#bytesUntilLook = Number.POSITIVE_INFINITY
+    this.#bytesUntilMeasurement = Number.POSITIVE_INFINITY
     if (hasStorageFailed()) return
     const disk = this.measureDisk()
     this.#limitRetainedLog(disk)
@@ -97,10 +97,10 @@ export class SpaceMonitor {
     for (const [hosted, usage] of usages) {
       const storeRoom = room.forStore(usage)
       stores.set(hosted.chain, storeRoom)
-      this.#tell(hosted, storeRoom)
+      this.#announceRoom(hosted, storeRoom)
     }
     this.#seen = { disk, room, stores }
-    this.#bytesUntilLook = Math.max(disk.reserveBytes / 64, room.roomBytes / 16)
+    this.#bytesUntilMeasurement = Math.max(disk.reserveBytes / 64, room.roomBytes / 16)
     this.#mustPause = room.needsPause
     const level = this.#worstLevel
     const isDue =
@@ -134,33 +134,45 @@ export class SpaceMonitor {
     }
   }
 
-  #trackOf(hosted: ReplicaHost): Track {
-    const track = this.#tracks.get(hosted) ?? { fileBytes: 0, usedBytes: 0, peakUsedBytes: 0, told: null }
-    this.#tracks.set(hosted, track)
-    return track
+  #spaceOf(hosted: ReplicaHost): ReplicaSpace {
+    const replicaSpace = this.#replicaSpaces.get(hosted) ?? {
+      fileBytes: 0,
+      usedBytes: 0,
+      peakUsedBytes: 0,
+      announced: null,
+    }
+    this.#replicaSpaces.set(hosted, replicaSpace)
+    return replicaSpace
   }
 
   #measure(hosted: ReplicaHost): StoreSpaceUsage {
     const { store, uncommittedBytes = 0 } = hosted
     const { fileBytes = 0, usedBytes = 0 } = store.file?.size ?? {}
-    const track = this.#trackOf(hosted)
-    const hasGrown = fileBytes > track.fileBytes && usedBytes > track.usedBytes
-    track.peakUsedBytes = Math.min(fileBytes, Math.max(usedBytes, hasGrown ? 0 : track.peakUsedBytes))
-    track.fileBytes = fileBytes
-    track.usedBytes = usedBytes
+    const replicaSpace = this.#spaceOf(hosted)
+    const hasGrown = fileBytes > replicaSpace.fileBytes && usedBytes > replicaSpace.usedBytes
+    replicaSpace.peakUsedBytes = Math.min(
+      fileBytes,
+      Math.max(usedBytes, hasGrown ? 0 : replicaSpace.peakUsedBytes),
+    )
+    replicaSpace.fileBytes = fileBytes
+    replicaSpace.usedBytes = usedBytes
     return {
       pendingBytes: uncommittedBytes + store.unwrittenBytes,
       freePageBytes: fileBytes - usedBytes,
-      shrunkBytes: track.peakUsedBytes - usedBytes,
+      shrunkBytes: replicaSpace.peakUsedBytes - usedBytes,
     }
   }
 
-  #tell(hosted: ReplicaHost, room: StoreRoom): void {
+  #announceRoom(hosted: ReplicaHost, room: StoreRoom): void {
     const { id, replicas } = this.#server
-    const track = this.#trackOf(hosted)
+    const replicaSpace = this.#spaceOf(hosted)
     const limit = room.level === 'ample' && room.windowBytes >= CHAIN_LIMITS.dirtyBytesMax ? null : room
-    if (limit?.level === track.told?.level && limit?.windowBytes === track.told?.windowBytes) return
-    track.told = limit
+    if (
+      limit?.level === replicaSpace.announced?.level &&
+      limit?.windowBytes === replicaSpace.announced?.windowBytes
+    )
+      return
+    replicaSpace.announced = limit
     replicas.stepChain(hosted.chain, {
       type: 'space',
       limit: limit && { server: id, level: limit.level, windowBytes: limit.windowBytes },

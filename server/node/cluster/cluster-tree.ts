@@ -143,7 +143,7 @@ export const describeRegisteredServers = (metadata: ClusterMetadata): string =>
 export const compareByTrailingNumber = (a: string, b: string): number =>
   Number(/\d+$/.exec(a)?.[0] ?? 0) - Number(/\d+$/.exec(b)?.[0] ?? 0) || (a < b ? -1 : a > b ? 1 : 0)
 
-interface Marked {
+interface MemberWithState {
   readonly server: string
   readonly serving: boolean
   readonly leaving: boolean
@@ -151,7 +151,7 @@ interface Marked {
 
 /** Formats a chain's members: `n1 -> n2 (not serving) -> n3 (leaving)  <- n4 joining`. */
 export function formatChainMembers(
-  members: readonly Marked[],
+  members: readonly MemberWithState[],
   joining: { readonly server: string } | null,
 ): string {
   const names = members.map(({ server, serving, leaving }) => {

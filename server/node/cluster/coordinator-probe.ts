@@ -13,7 +13,7 @@ import type { TlsSource } from '../../../transport/tls-options.ts'
 const ANSWER_MS = 2000
 const ANSWER_BYTES_MAX = 4096
 
-class LateError extends Error {}
+class ProbeTimeoutError extends Error {}
 
 export interface CoordinatorProbeResult {
   /** `host:port` for clients. */
@@ -34,29 +34,29 @@ export const probeCoordinators = (
   tls: TlsSource | null,
   answerMs = ANSWER_MS,
 ): Promise<CoordinatorProbeResult[]> =>
-  Promise.all(addresses.map((address) => lookAt(address, tls, answerMs)))
+  Promise.all(addresses.map((address) => probeCoordinator(address, tls, answerMs)))
 
-async function lookAt(
+async function probeCoordinator(
   address: Address,
   tls: TlsSource | null,
   answerMs: number,
 ): Promise<CoordinatorProbeResult> {
   const client = formatAddress(address)
-  const said = await ask(address, tls, 'srvr', answerMs)
-  if (said instanceof Error)
+  const answer = await ask(address, tls, 'srvr', answerMs)
+  if (answer instanceof Error)
     return {
       client,
       answers: false,
       serves: false,
-      state: `does not answer: ${outboundTlsFailureText(said)}`,
-      ...(said instanceof LateError && { isLate: true }),
+      state: `does not answer: ${outboundTlsFailureText(answer)}`,
+      ...(answer instanceof ProbeTimeoutError && { isLate: true }),
     }
-  const mode = /^Mode: (\w+)/m.exec(said)?.[1]
+  const mode = /^Mode: (\w+)/m.exec(answer)?.[1]
   if (mode !== undefined) return { client, answers: true, serves: true, state: mode }
-  if (!said.includes('not currently serving'))
+  if (!answer.includes('not currently serving'))
     return { client, answers: true, serves: true, state: 'answers' }
-  const told = (await fetchCoordinatorEnvironment(address, tls)).get('catenary.admission')
-  const admission = ADMISSION_PROBLEMS.find((problem) => problem === told)
+  const reported = (await fetchCoordinatorEnvironment(address, tls)).get('catenary.admission')
+  const admission = ADMISSION_PROBLEMS.find((problem) => problem === reported)
   if (admission === undefined)
     return { client, answers: true, serves: false, state: 'answers, but has no leader' }
   return {
@@ -73,8 +73,8 @@ export async function fetchCoordinatorEnvironment(
   address: Address,
   tls: TlsSource | null,
 ): Promise<ReadonlyMap<string, string>> {
-  const said = await ask(address, tls, 'envi')
-  const pairs = said instanceof Error ? [] : said.matchAll(/^([\w.]+)=(.*)$/gm)
+  const answer = await ask(address, tls, 'envi')
+  const pairs = answer instanceof Error ? [] : answer.matchAll(/^([\w.]+)=(.*)$/gm)
   return new Map([...pairs].map(([, name = '', value = '']) => [name, value]))
 }
 
@@ -86,18 +86,18 @@ function ask(
 ): Promise<string | Error> {
   return new Promise((resolve) => {
     const socket = dialSocket(address, tls)
-    let said = ''
+    let answer = ''
     const end = (result: string | Error) => {
       clearTimeout(timer)
       socket.destroy()
       resolve(result)
     }
-    const timer = setTimeout(() => end(new LateError(`no answer in ${answerMs / 1000} s`)), answerMs)
+    const timer = setTimeout(() => end(new ProbeTimeoutError(`no answer in ${answerMs / 1000} s`)), answerMs)
     socket.on('error', end)
-    socket.on('close', () => end(said === '' ? new Error('it closed the connection') : said))
+    socket.on('close', () => end(answer === '' ? new Error('it closed the connection') : answer))
     socket.on('data', (bytes) => {
-      said += bytes.toString('latin1')
-      if (said.length > ANSWER_BYTES_MAX) end(said)
+      answer += bytes.toString('latin1')
+      if (answer.length > ANSWER_BYTES_MAX) end(answer)
     })
     socket.write(word)
   })

@@ -85,7 +85,7 @@ const NEW_STORE: Omit<ClusterOptions, 'clusterId'> = {
  * A start waits this long for members that are still copying data. They then finish while the store serves.
  */
 const JOINS_MS_MAX = 3000
-const LOOK_MS = 5
+const POLL_EVERY_MS = 5
 
 /**
  * Starts a store, and resolves when it serves.
@@ -163,7 +163,7 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
   const servers = await Promise.all(starts)
   // A new manager usually changes nothing for a session timeout, so that all servers can register and say
   // what they know (`mayZnodesBeStale`). Here we know all servers, so we wait for them and not for the time.
-  while (!servers.every((server) => server.status().admitted)) await sleep(LOOK_MS)
+  while (!servers.every((server) => server.status().admitted)) await sleep(POLL_EVERY_MS)
   const unfinished = join(directory, UNFINISHED_FILE)
   if (existsSync(unfinished)) await resumeFirstStart(session, servers)
   const manager = coordinator.manage({ options: cluster, limits: { graceMs: 0, quietMs: 0 } })
@@ -256,7 +256,8 @@ async function untilReady(
   wanted: Parameters<typeof areAllChainsFullyReplicated>[1],
 ): Promise<void> {
   const statuses = () => servers.map((server) => server.status())
-  while (!areAllChainsServing(statuses())) await sleep(LOOK_MS)
+  while (!areAllChainsServing(statuses())) await sleep(POLL_EVERY_MS)
   const untilMs = performance.now() + JOINS_MS_MAX
-  while (!areAllChainsFullyReplicated(statuses(), wanted) && performance.now() < untilMs) await sleep(LOOK_MS)
+  while (!areAllChainsFullyReplicated(statuses(), wanted) && performance.now() < untilMs)
+    await sleep(POLL_EVERY_MS)
 }

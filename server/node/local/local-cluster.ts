@@ -171,7 +171,10 @@ export async function prepareLocalCluster(options: LocalClusterOptions): Promise
       logFile: join(logs, `${location.name}.log`),
     })
 
-  const founders = await locate(numbered('coordinator-', ensemble ? 0 : (options.coordinators ?? 3)), options)
+  const founders = await locate(
+    numberedNames('coordinator-', ensemble ? 0 : (options.coordinators ?? 3)),
+    options,
+  )
   const addresses = founders.map(({ host, ports }) => formatAddress({ host, port: ports.port }))
   const coordinator = (ensemble?.addresses ?? addresses).join(',')
   const members = founders.map(formatMember).join(',')
@@ -185,7 +188,7 @@ export async function prepareLocalCluster(options: LocalClusterOptions): Promise
   const managers = (await locate(ensemble ? ['manager-1'] : [], options)).map((at) =>
     create('manager', at, { name: at.name, coordinator, ...shape }),
   )
-  const servers = (await locate(numbered('n', options.servers ?? 3), options)).map((at) =>
+  const servers = (await locate(numberedNames('n', options.servers ?? 3), options)).map((at) =>
     create('server', at, {
       ...ownFlags(at),
       host: at.host,
@@ -214,7 +217,8 @@ async function locate(
   })
 }
 
-const numbered = (prefix: string, length: number) => Array.from({ length }, (_, i) => `${prefix}${i + 1}`)
+const numberedNames = (prefix: string, length: number) =>
+  Array.from({ length }, (_, i) => `${prefix}${i + 1}`)
 
 const formatMember = ({ name, host, ports }: Location): string =>
   `${name}=${bracketedHost(host)}:${ports['peer-port']}:${ports.port}`

@@ -15,7 +15,7 @@ import type { TestMember, TestStoreInfo, TestStoreIpcMethods } from './test-stor
  */
 const TIMEOUT_MS = 4000
 const SETTLE_MS_MAX = 60_000
-const LOOK_MS = 20
+const POLL_EVERY_MS = 20
 const LOG_LINES_SHOWN = 5
 
 export class TestStoreInChildProcess implements TestStoreIpcMethods {
@@ -155,7 +155,7 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
         const logs = cluster.processes.map(logOf).join('\n')
         throw new Error(`the chain has not settled after ${SETTLE_MS_MAX} ms.\n${logs}`)
       }
-      await sleep(LOOK_MS)
+      await sleep(POLL_EVERY_MS)
     }
   }
 }

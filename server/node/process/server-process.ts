@@ -72,9 +72,9 @@ import { MembershipWiring, openSavedClusterState } from '../../data/wiring.ts'
 import { KeyApi } from '../../http/key-api.ts'
 import { createRedisAuthenticator } from '../../redis/access/user-logins.ts'
 import { nodeJsRedisListenerEnvironment } from '../../redis/listener/node-environment.ts'
-import { openRedisListener, type TcpRedisListener } from '../../redis/listener/node-listener.ts'
+import { type NodeRedisListener, openRedisListener } from '../../redis/listener/node-listener.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
-import { SharedProgramServices } from '../../redis/programs/program-host.ts'
+import { SharedProgramServices } from '../../redis/programs/program-services.ts'
 import { LocalReplicaRedisStore } from '../../redis/routing/local-store.ts'
 import { ProxyingRedisStore } from '../../redis/routing/proxy-store.ts'
 import { isPortFree } from './free-ports.ts'
@@ -230,7 +230,7 @@ async function startParts(
   const maySetAside = protocol.rebuildsDamagedMembers === true
   const recordCleanStop = await checkStoresAfterDeaths({ dataPath: data.path, maySetAside, logger })
   const wiring = new MembershipWiring()
-  let redis: TcpRedisListener | null = null
+  let redis: NodeRedisListener | null = null
   const programs = new SharedProgramServices(nodeJsRedisListenerEnvironment, faultLines(logger, 'redis'))
   const syncTimes = new LatencyHistogram()
   const server = await openDataServer({
@@ -387,7 +387,7 @@ interface Parts {
   readonly server: DataServer
   readonly membership: ClusterMembershipAgent | null
   readonly compactor: Compactor
-  readonly redis: TcpRedisListener | null
+  readonly redis: NodeRedisListener | null
   readonly keys: KeyApi | undefined
   readonly http: HttpListener
   readonly signs: SignThread
@@ -453,7 +453,7 @@ async function openRedis(
     readonly takesPlain: () => boolean
     readonly programs: SharedProgramServices
   },
-): Promise<TcpRedisListener | null> {
+): Promise<NodeRedisListener | null> {
   const { redisPort = null, redisProxy = false, secret = null, host, logger } = options
   const { transport, clusterName: cluster, site, binding = BIND_AS_ADVERTISED } = options
   if (redisPort === null) return null

@@ -6,7 +6,7 @@ const LISTPACK_MEMBERS_MAX = 128
 const LISTPACK_BYTES_MAX = 64
 const INTSET_MEMBERS_MAX = 512
 
-interface Added {
+interface AddedMember {
   /** Number of members, the new one included. */
   readonly size: number
   readonly name: string
@@ -14,7 +14,7 @@ interface Added {
 }
 
 /** Whether Redis would still store a collection in its compact form once this member has been added. */
-export function fitsCompactEncoding(type: CollectionType, { size, name, value }: Added): boolean {
+export function fitsCompactEncoding(type: CollectionType, { size, name, value }: AddedMember): boolean {
   if (type === 'set')
     return size <= INTSET_MEMBERS_MAX && name.length <= 20 && parseInt64OrNull(name) !== null
   return size <= LISTPACK_MEMBERS_MAX && Math.max(name.length, value.length) <= LISTPACK_BYTES_MAX

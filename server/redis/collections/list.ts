@@ -17,7 +17,7 @@ import { scheduleTrimCleanup, type TrimmedPartsDeleter } from './trims.ts'
 export type ListEnd = 'left' | 'right'
 
 /** The number of the first item of a new list. It leaves room to grow in both directions. */
-const MIDDLE = 2 ** 52
+const FIRST_ITEM_NUMBER = 2 ** 52
 /**
  * The most items that are removed from an end, or renumbered, with a note for each in the command's entry. A
  * larger removal is finished in the background, and a larger renumbering is not shown to watchers.
@@ -112,7 +112,7 @@ export class RedisList {
   /** Adds items at an end, one after the other. */
   push(end: ListEnd, added: readonly Uint8Array[]): void {
     const items = this.#items
-    if (this.size === 0) items.keep(MIDDLE, MIDDLE)
+    if (this.size === 0) items.keep(FIRST_ITEM_NUMBER, FIRST_ITEM_NUMBER)
     const [next, step] = end === 'left' ? [items.first - 1, -1] : [items.end, 1]
     for (const [i, item] of added.entries()) items.note(next + i * step, item, false)
     if (end === 'left') items.write(items.first - added.length, added.toReversed())

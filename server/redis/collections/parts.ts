@@ -19,7 +19,7 @@ export const EMPTY_MEMBER_VALUE = new Uint8Array(0)
 export const ERR_MEMBER_NAME_TOO_LONG = 'ERR the name of a member and its key are too long together'
 
 /** The most parts that one range scan reads. A long read can pause only between two scans. */
-const PAGE = 256
+const PARTS_PER_PAGE = 256
 
 /**
  * Returns the root at a key, or null if the key is absent. @throws {ReplyError} the key holds another type.
@@ -87,7 +87,7 @@ export function* scanCollectionMemberPages(
     if (first !== null) yield [{ key: after, ...first }]
   }
   for (let [left, limit] = [most, wanted]; left > 0; limit *= 4) {
-    const page = keyspace.itemsFrom(prefix, after, Math.min(limit, left, PAGE))
+    const page = keyspace.itemsFrom(prefix, after, Math.min(limit, left, PARTS_PER_PAGE))
     after = page.at(-1)?.key ?? null
     if (after === null) return
     left -= page.length

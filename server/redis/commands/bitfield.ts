@@ -91,7 +91,7 @@ function write(value: Uint8Array, { bits, at }: Field, number: bigint): void {
 }
 
 /** Applies the overflow rule to a number. Returns null if the number does not fit and must not be written. */
-function fitted(number: bigint, { isSigned, bits }: Field, overflow: Overflow): bigint | null {
+function applyOverflowRule(number: bigint, { isSigned, bits }: Field, overflow: Overflow): bigint | null {
   const span = 1n << BigInt(bits)
   const [least, greatest] = isSigned ? [-span / 2n, span / 2n - 1n] : [0n, span - 1n]
   if (number >= least && number <= greatest) return number
@@ -123,7 +123,7 @@ const bitField: KeyspaceCommandHandler = (keyspace, args, reply) => {
     }
     // A negative number that is written to an unsigned field counts as a large positive number.
     const wanted = type === 'INCRBY' ? old + amount : field.isSigned ? amount : BigInt.asUintN(64, amount)
-    const next = fitted(wanted, field, overflow)
+    const next = applyOverflowRule(wanted, field, overflow)
     if (next !== null) write(value, field, next)
     if (next === null) reply.null()
     else reply.integer(type === 'SET' ? old : next)

@@ -19,14 +19,14 @@ const OFFSET_MAX = 2 ** 32 - 1
 
 export const bitAt = (value: Uint8Array, at: number): number => ((value[at >> 3] ?? 0) >> (7 - (at & 7))) & 1
 
-function offsetAt(args: RespRequestArguments, most: number): number {
+function parseBitOffset(args: RespRequestArguments, most: number): number {
   const offset = parseInt64OrNull(args.text(2))
   if (offset !== null && offset >= 0n && offset <= most) return Number(offset)
   throw new ReplyError('ERR bit offset is not an integer or out of range')
 }
 
 const setBit: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const offset = offsetAt(args, VALUE_BYTES_MAX * 8 - 1)
+  const offset = parseBitOffset(args, VALUE_BYTES_MAX * 8 - 1)
   const wanted = args.text(3)
   if (wanted !== '0' && wanted !== '1') throw new ReplyError('ERR bit is not an integer or out of range')
   const key = readKeyArgument(args, 1)
@@ -48,7 +48,7 @@ interface Range {
 }
 
 /** Parses a range from the arguments at `index`: its start, its end, and its unit (BYTE or BIT). */
-function rangeOf(args: RespRequestArguments, index: number, bytes: number): Range {
+function parseRange(args: RespRequestArguments, index: number, bytes: number): Range {
   if (args.count <= index) return { first: 0, last: bytes * 8 - 1 }
   const start = parseIntegerArgument(args, index)
   const unit = args.count > index + 2 ? args.upper(index + 2) : 'BYTE'
@@ -63,7 +63,10 @@ function rangeOf(args: RespRequestArguments, index: number, bytes: number): Rang
 }
 
 /** Number of set bits for each value of a byte. */
-const COUNTS = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll('0', '').length)
+const SET_BITS_BY_BYTE = Uint8Array.from(
+  { length: 256 },
+  (_, byte) => byte.toString(2).replaceAll('0', '').length,
+)
 
 /** The work on a long value is counted as it advances, for this many bytes at a time. */
 const COUNTED_AT_ONCE = 64 * 1024
@@ -72,13 +75,13 @@ const bitCount: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const value = keyspace.get(readKeyArgument(args, 1))?.value ?? null
   if (value === null) return reply.integer(0)
   if (args.count === 3 || args.count > 5) throwSyntaxError()
-  const { first, last } = rangeOf(args, 2, value.length)
+  const { first, last } = parseRange(args, 2, value.length)
   let count = 0
   for (let at = first; at <= last; ) {
     if (at === first || at % (8 * COUNTED_AT_ONCE) === 0)
       keyspace.spendOnEachByte(Math.min(COUNTED_AT_ONCE, (last - at) / 8))
     if (at % 8 === 0 && at + 7 <= last) {
-      count += COUNTS[value[at >> 3] ?? 0] ?? 0
+      count += SET_BITS_BY_BYTE[value[at >> 3] ?? 0] ?? 0
       at += 8
     } else count += bitAt(value, at++)
   }
@@ -91,11 +94,11 @@ const bitPosition: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const value = keyspace.get(readKeyArgument(args, 1))?.value ?? null
   if (value === null) return reply.integer(wanted === 1 ? -1 : 0)
   if (args.count > 6) throwSyntaxError()
-  const { first, last } = rangeOf(args, 3, value.length)
-  const dull = wanted === 1 ? 0 : 0xff
+  const { first, last } = parseRange(args, 3, value.length)
+  const byteWithoutMatch = wanted === 1 ? 0 : 0xff
   for (let at = first; at <= last; ) {
     if (at > first && at % (8 * COUNTED_AT_ONCE) === 0) keyspace.spendOnEachByte(COUNTED_AT_ONCE)
-    if (at % 8 === 0 && value[at >> 3] === dull) at += 8
+    if (at % 8 === 0 && value[at >> 3] === byteWithoutMatch) at += 8
     else if (bitAt(value, at) === wanted) return reply.integer(at)
     else at++
   }
@@ -152,7 +155,7 @@ export const BIT_COMMANDS: readonly RedisCommand[] = [
     arity: 3,
     summary: 'Reads a bit.',
     run: (keyspace, args, reply) => {
-      const offset = offsetAt(args, OFFSET_MAX)
+      const offset = parseBitOffset(args, OFFSET_MAX)
       const value = keyspace.get(readKeyArgument(args, 1))?.value ?? EMPTY
       reply.integer(offset < value.length * 8 ? bitAt(value, offset) : 0)
     },

@@ -99,7 +99,7 @@ export const randomMembersHandler =
     }
   }
 
-const COUNT = 10
+const DEFAULT_SCAN_COUNT = 10
 /** A scan returns fewer members than requested once their total size reaches this limit. */
 const SCANNED_BYTES = 1024 * 1024
 
@@ -113,7 +113,7 @@ export const scanMembersHandler =
     const cursor = args.text(2)
     if (!/^\d{1,20}$/.test(cursor)) throw new ReplyError('ERR invalid cursor')
     const collection = open(keyspace, readKeyArgument(args, 1))
-    let [pattern, count]: [string | null, number] = [null, COUNT]
+    let [pattern, count]: [string | null, number] = [null, DEFAULT_SCAN_COUNT]
     // Redis reads the options only if the key exists.
     for (let i = 3; i < args.count && collection !== null; i += 2) {
       const option = args.upper(i)

@@ -42,7 +42,7 @@ const counter = (
   },
 })
 
-function negated(args: RespRequestArguments): bigint {
+function parseNegatedArgument(args: RespRequestArguments): bigint {
   const by = parseInt64Argument(args, 2)
   if (!isInt64(-by)) throw new ReplyError('ERR decrement would overflow')
   return -by
@@ -59,7 +59,7 @@ export const COUNTER_COMMANDS: readonly RedisCommand[] = [
   counter('incr', 2, () => 1n),
   counter('decr', 2, () => -1n),
   counter('incrby', 3, (args) => parseInt64Argument(args, 2)),
-  counter('decrby', 3, negated),
+  counter('decrby', 3, parseNegatedArgument),
   {
     ...COUNTER,
     name: 'incrbyfloat',

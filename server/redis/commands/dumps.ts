@@ -40,7 +40,7 @@ const PAYLOAD_BYTES_MAX = 2 * VALUE_BYTES_MAX + 1024
  * The units of work that DUMP counts for serialising one collection member. Reading the member is counted
  * separately.
  */
-const COST_OF_DUMPED = 2
+const COST_OF_DUMPED_MEMBER = 2
 /** The same for an item of a list, which is copied without a conversion. */
 const COST_OF_DUMPED_ITEM = 0.5
 
@@ -50,7 +50,9 @@ const dump: KeyspaceCommandHandler = (keyspace, args, reply) => {
   if (found === null) return reply.null()
   const root = decodeCollectionRoot(found.value)
   const writer = new DumpPayloadWriter(root?.type ?? 'string')
-  keyspace.spend((root?.counts[0] ?? 0) * (root?.type === 'list' ? COST_OF_DUMPED_ITEM : COST_OF_DUMPED))
+  keyspace.spend(
+    (root?.counts[0] ?? 0) * (root?.type === 'list' ? COST_OF_DUMPED_ITEM : COST_OF_DUMPED_MEMBER),
+  )
   if (root === null) writer.string(found.value)
   else if (root.type === 'list') writeItems(new RedisList(keyspace, key, root), writer)
   else if (root.type === 'zset') writeScored(new SortedSet(keyspace, key, root), writer)

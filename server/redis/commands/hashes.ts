@@ -40,7 +40,7 @@ const READ = { ...HASH, flags: ['readonly', 'fast'] } as const
 const READ_ALL = { ...HASH, flags: ['readonly'] } as const
 const WRITE = { ...HASH, flags: ['write', 'denyoom', 'fast'] } as const
 
-const stored = (keyspace: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection | null =>
+const openStoredHash = (keyspace: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection | null =>
   openHashOrSet(keyspace, readKeyArgument(args, 1), 'hash')
 const opened = (keyspace: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection =>
   openOrCreateHashOrSet(keyspace, readKeyArgument(args, 1), 'hash')
@@ -84,13 +84,13 @@ const incrementFloat: KeyspaceCommandHandler = (keyspace, args, reply) => {
 }
 
 const getField: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const hash = stored(keyspace, args)
+  const hash = openStoredHash(keyspace, args)
   if (hash === null) reply.null()
   else hash.replyValue(args.text(2), reply)
 }
 
 const getFields: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const hash = stored(keyspace, args)
+  const hash = openStoredHash(keyspace, args)
   reply.array(args.count - 2)
   for (let i = 2; i < args.count; i++)
     if (hash === null) reply.null()
@@ -100,7 +100,7 @@ const getFields: KeyspaceCommandHandler = (keyspace, args, reply) => {
 const listAll =
   (listed: MemberReplyContent): PausableCommandHandler =>
   (keyspace, args, reply) => {
-    const hash = stored(keyspace, args)
+    const hash = openStoredHash(keyspace, args)
     if (listed === 'both') reply.map(hash?.size ?? 0)
     else reply.array(hash?.size ?? 0)
     return hash?.list(listed, reply) ?? FINISHED_COMMAND_ITERATOR
@@ -202,7 +202,8 @@ export const HASH_COMMANDS: readonly RedisCommand[] = [
     name: 'hstrlen',
     arity: 3,
     summary: 'Length of the value of a field.',
-    run: (keyspace, args, reply) => reply.integer(stored(keyspace, args)?.get(args.text(2))?.length ?? 0),
+    run: (keyspace, args, reply) =>
+      reply.integer(openStoredHash(keyspace, args)?.get(args.text(2))?.length ?? 0),
   },
   {
     ...READ_ALL,

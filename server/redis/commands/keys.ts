@@ -160,7 +160,7 @@ const object: KeyspaceCommandHandler = (keyspace, args, reply) => {
 }
 
 /** The number of members that MEMORY USAGE looks at by default, as in Redis. */
-const SAMPLES = 5
+const DEFAULT_SAMPLE_COUNT = 5
 
 const memory: KeyspaceCommandHandler = (keyspace, args, reply) => {
   if (args.upper(1) !== 'USAGE')
@@ -168,7 +168,7 @@ const memory: KeyspaceCommandHandler = (keyspace, args, reply) => {
   if (args.count < 3) throw new ReplyError(wrongArityMessage('memory|usage'))
   if (args.count === 4 || args.count > 5 || (args.count === 5 && args.upper(3) !== 'SAMPLES'))
     throwSyntaxError()
-  const samples = args.count === 5 ? parseIntegerArgument(args, 4) : SAMPLES
+  const samples = args.count === 5 ? parseIntegerArgument(args, 4) : DEFAULT_SAMPLE_COUNT
   if (samples < 0) throwSyntaxError()
   const bytes = estimateKeyMemoryBytes(keyspace, readKeyArgument(args, 2), samples)
   if (bytes === null) reply.null()

@@ -24,11 +24,11 @@ const READ = { ...LIST, flags: ['readonly'] } as const
 const ADD = { ...LIST, flags: ['write', 'denyoom', 'fast'] } as const
 const CHANGE = { ...LIST, flags: ['write', 'denyoom'] } as const
 
-const stored = (keyspace: ProgramKeyspace, args: RespRequestArguments): RedisList | null =>
+const openStoredList = (keyspace: ProgramKeyspace, args: RespRequestArguments): RedisList | null =>
   openList(keyspace, readKeyArgument(args, 1))
 
 /** Implements LPUSH and RPUSH and, with `onlyIfThere`, LPUSHX and RPUSHX. */
-const pushing = (name: string, end: ListEnd, onlyIfThere = false): RedisCommand => ({
+const pushHandler = (name: string, end: ListEnd, onlyIfThere = false): RedisCommand => ({
   ...ADD,
   name,
   arity: -3,
@@ -47,7 +47,7 @@ const pushing = (name: string, end: ListEnd, onlyIfThere = false): RedisCommand 
 })
 
 /** Implements LPOP and RPOP: key [count]. */
-const popping = (name: string, end: ListEnd): RedisCommand => ({
+const popHandler = (name: string, end: ListEnd): RedisCommand => ({
   ...LIST,
   name,
   arity: -2,
@@ -57,7 +57,7 @@ const popping = (name: string, end: ListEnd): RedisCommand => ({
   run: (keyspace, args, reply) => {
     if (args.count > 3) throw new ReplyError(wrongArityMessage(name))
     const count = args.count === 3 ? parseCountArgument(args, 2) : null
-    const list = stored(keyspace, args)
+    const list = openStoredList(keyspace, args)
     if (list === null) return count === null ? reply.null() : reply.nullArray()
     const taken = Math.min(count ?? 1, list.size)
     if (count !== null) reply.array(taken)
@@ -83,7 +83,7 @@ function rangeOf(
 
 const range: PausableCommandHandler = function* (keyspace, args, reply) {
   const [start, stop] = [parseIntegerArgument(args, 2), parseIntegerArgument(args, 3)]
-  const list = stored(keyspace, args)
+  const list = openStoredList(keyspace, args)
   if (list === null) return reply.array(0)
   const { from, to } = rangeOf(start, stop, list)
   reply.array(to - from)
@@ -95,7 +95,7 @@ const range: PausableCommandHandler = function* (keyspace, args, reply) {
 
 const trim: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const [start, stop] = [parseIntegerArgument(args, 2), parseIntegerArgument(args, 3)]
-  const list = stored(keyspace, args)
+  const list = openStoredList(keyspace, args)
   if (list !== null) {
     const { from, to } = rangeOf(start, stop, list)
     if (from === to) keyspace.delete(readKeyArgument(args, 1))
@@ -109,7 +109,7 @@ const trim: KeyspaceCommandHandler = (keyspace, args, reply) => {
 }
 
 const get: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const list = stored(keyspace, args)
+  const list = openStoredList(keyspace, args)
   if (list === null) return reply.null()
   const index = fromStart(parseIntegerArgument(args, 2), list)
   if (index < 0 || index >= list.size) reply.null()
@@ -117,7 +117,7 @@ const get: KeyspaceCommandHandler = (keyspace, args, reply) => {
 }
 
 const set: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const list = stored(keyspace, args)
+  const list = openStoredList(keyspace, args)
   if (list === null) throw new ReplyError(ERR_NO_SUCH_KEY)
   const index = fromStart(parseIntegerArgument(args, 2), list)
   if (index < 0 || index >= list.size) throw new ReplyError('ERR index out of range')
@@ -130,7 +130,7 @@ const set: KeyspaceCommandHandler = (keyspace, args, reply) => {
 const insert: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const where = args.upper(2)
   if (where !== 'BEFORE' && where !== 'AFTER') throwSyntaxError()
-  const list = stored(keyspace, args)
+  const list = openStoredList(keyspace, args)
   if (list === null) return reply.integer(0)
   const [pivot] = list.indicesOf(args.bytes(3), 'left')
   if (pivot === undefined) return reply.integer(-1)
@@ -150,7 +150,7 @@ function some(indices: Iterable<number>, { skipped, count }: { skipped: number; 
 /** Runs LREM key count item. A negative count begins at the end. */
 const remove: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const count = parseIntegerArgument(args, 2)
-  const list = stored(keyspace, args)
+  const list = openStoredList(keyspace, args)
   if (list === null) return reply.integer(0)
   const indices = list.indicesOf(args.bytes(3), count < 0 ? 'right' : 'left')
   const found = some(indices, { skipped: 0, count: Math.abs(count) })
@@ -177,7 +177,7 @@ const position: KeyspaceCommandHandler = (keyspace, args, reply) => {
     else throwSyntaxError()
     if (rank === 0) throw new ReplyError(RANK_ZERO)
   }
-  const list = stored(keyspace, args)
+  const list = openStoredList(keyspace, args)
   const indices = list?.indicesOf(args.bytes(2), rank < 0 ? 'right' : 'left', itemsMax || list.size) ?? []
   const found = some(indices, { skipped: Math.abs(rank) - 1, count: count ?? 1 })
   if (count !== null) {
@@ -199,7 +199,7 @@ function move(
   reply: ReplyWriter,
   [from, to]: readonly [ListEnd, ListEnd],
 ): void {
-  const source = stored(keyspace, args)
+  const source = openStoredList(keyspace, args)
   if (source === null) return reply.null()
   const isSame = readKeyArgument(args, 1) === readKeyArgument(args, 2)
   const target = isSame ? source : openOrCreateList(keyspace, readKeyArgument(args, 2))
@@ -223,19 +223,19 @@ function eventsOfMove(
 }
 
 export const LIST_COMMANDS: readonly RedisCommand[] = [
-  pushing('lpush', 'left'),
-  pushing('rpush', 'right'),
-  pushing('lpushx', 'left', true),
-  pushing('rpushx', 'right', true),
-  popping('lpop', 'left'),
-  popping('rpop', 'right'),
+  pushHandler('lpush', 'left'),
+  pushHandler('rpush', 'right'),
+  pushHandler('lpushx', 'left', true),
+  pushHandler('rpushx', 'right', true),
+  popHandler('lpop', 'left'),
+  popHandler('rpop', 'right'),
   {
     ...READ,
     name: 'llen',
     arity: 2,
     flags: ['readonly', 'fast'],
     summary: 'Counts the items.',
-    run: (keyspace, args, reply) => reply.integer(stored(keyspace, args)?.size ?? 0),
+    run: (keyspace, args, reply) => reply.integer(openStoredList(keyspace, args)?.size ?? 0),
   },
   { ...READ, name: 'lrange', arity: 4, summary: 'Reads a range of items.', ...definePausableCommand(range) },
   { ...READ, name: 'lindex', arity: 3, summary: 'Reads the item at an index.', run: get },

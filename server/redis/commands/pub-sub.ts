@@ -167,7 +167,7 @@ export const PUB_SUB_TASKS = [LIST_NAMES, COUNT_SUBSCRIBERS]
  * Creates a subcommand that shows the names with subscribers, except those that the user may not subscribe
  * to.
  */
-const listed = (
+const listingSubcommand = (
   kind: SubscriptionKind,
   arity: number,
   show: (names: string[], reply: ReplyWriter) => void,
@@ -184,7 +184,7 @@ const listed = (
   },
 })
 
-const counted = (kind: SubscriptionKind): Subcommand => ({
+const countingSubcommand = (kind: SubscriptionKind): Subcommand => ({
   arity: -2,
   serve: (session, args, reply, mayWait) => {
     const names = args.texts(2)
@@ -208,11 +208,11 @@ const counted = (kind: SubscriptionKind): Subcommand => ({
 })
 
 const PUBSUB: SubcommandTable = {
-  channels: listed('channels', -2, (names, reply) => reply.texts(names)),
-  shardchannels: listed('shardChannels', -2, (names, reply) => reply.texts(names)),
-  numsub: counted('channels'),
-  shardnumsub: counted('shardChannels'),
-  numpat: listed('patterns', 2, (names, reply) => reply.integer(names.length)),
+  channels: listingSubcommand('channels', -2, (names, reply) => reply.texts(names)),
+  shardchannels: listingSubcommand('shardChannels', -2, (names, reply) => reply.texts(names)),
+  numsub: countingSubcommand('channels'),
+  shardnumsub: countingSubcommand('shardChannels'),
+  numpat: listingSubcommand('patterns', 2, (names, reply) => reply.integer(names.length)),
 }
 
 /**
@@ -232,7 +232,7 @@ const publishLater =
     reply.integer(0)
   }
 
-const publishing = (kind: 'channels' | 'shardChannels'): Pick<SessionCommand, 'message' | 'run'> => ({
+const publishHandlers = (kind: 'channels' | 'shardChannels'): Pick<SessionCommand, 'message' | 'run'> => ({
   message: (listener, args) => {
     if (kind === 'shardChannels') checkShard(listener, args.text(1))
     return encodePubSubMessageForServers(kind, args.text(1), args.bytes(2))
@@ -253,13 +253,13 @@ export const PUB_SUB_COMMANDS: readonly SessionCommand[] = [
     ...PUBLISH,
     name: 'publish',
     summary: 'Sends a message to all subscribers of a channel.',
-    ...publishing('channels'),
+    ...publishHandlers('channels'),
   },
   {
     ...PUBLISH,
     name: 'spublish',
     summary: 'Sends a message to all subscribers at the chain of the channel.',
-    ...publishing('shardChannels'),
+    ...publishHandlers('shardChannels'),
   },
   {
     ...commandWithSubcommands('pubsub', PUBSUB),

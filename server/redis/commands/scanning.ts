@@ -57,11 +57,11 @@ const KEYS_BYTES_MAX = REDIS_LISTENER_LIMITS.outputBytesMax / 2
 const nameOf = ({ area }: RedisSession, key: Key): string => key.slice(area.length)
 
 /** A key and its chain, without the value, which may be large. */
-type Found = Pick<RawChainScanItem, 'chain' | 'key'>
+type FoundKey = Pick<RawChainScanItem, 'chain' | 'key'>
 
 /** Takes the first keys of a scan. */
-async function firstOf(scan: AsyncIterable<RawChainScanItem>, count: number): Promise<Found[]> {
-  const found: Found[] = []
+async function firstOf(scan: AsyncIterable<RawChainScanItem>, count: number): Promise<FoundKey[]> {
+  const found: FoundKey[] = []
   if (count > 0) for await (const { chain, key } of scan) if (found.push({ chain, key }) >= count) break
   return found
 }
@@ -214,7 +214,10 @@ async function flush(session: RedisSession, args: RespRequestArguments): Promise
   let hasBegun = false
   try {
     for (;;) {
-      const page: Found[] = await firstOf(keysOf(session, { slots, after, count: DELETE_KEYS }), DELETE_KEYS)
+      const page: FoundKey[] = await firstOf(
+        keysOf(session, { slots, after, count: DELETE_KEYS }),
+        DELETE_KEYS,
+      )
       if (page.length === 0) return withCacheFlush(session, (reply) => reply.ok())
       hasBegun = true
       try {
@@ -246,7 +249,7 @@ const isMoved = (error: unknown): boolean =>
   error instanceof StoreError && (error.code === 'WRONG_CHAIN' || error.code === 'CROSS_CHAIN')
 
 /** @throws {StoreError} a deletion failed. No other deletion is in flight then. */
-async function deleteKeys({ listener: { store } }: RedisSession, found: readonly Found[]): Promise<void> {
+async function deleteKeys({ listener: { store } }: RedisSession, found: readonly FoundKey[]): Promise<void> {
   for (const chain of new Set(found.map((each) => each.chain))) {
     const writes = found
       .filter((each) => each.chain === chain)

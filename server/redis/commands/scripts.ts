@@ -90,7 +90,7 @@ function run(
     try {
       runCommandInProgram(
         keyspace,
-        { command: checked(find(request), request, allowed, writes), args: request },
+        { command: checkCalledCommand(find(request), request, allowed, writes), args: request },
         inner,
       )
     } catch (error) {
@@ -131,7 +131,7 @@ function mayRun(
 }
 
 /** Checks the command that a script calls. @throws {ReplyError} this script may not call it. */
-function checked(
+function checkCalledCommand(
   command: RedisCommand | null,
   args: RespRequestArguments,
   keys: ScriptKeyGuard,

@@ -152,7 +152,7 @@ const ADMIN = { flags: ['admin', 'noscript', 'loading', 'stale'], group: 'server
  * Creates a stub for a blocking list command such as BLPOP, which is not supported. The stub always refuses,
  * so that a job queue library that needs the command fails at startup.
  */
-const blocking = (name: string): SessionCommand => ({
+const unsupportedBlockingCommand = (name: string): SessionCommand => ({
   name,
   arity: -3,
   flags: ['write', 'noscript'],
@@ -167,7 +167,7 @@ const blocking = (name: string): SessionCommand => ({
 })
 
 /** Creates a command for Redis 7 functions, which is always refused. */
-const ofFunctions = (name: string): SessionCommand => ({
+const unsupportedFunctionCommand = (name: string): SessionCommand => ({
   name,
   arity: -1,
   flags: ['noscript'],
@@ -231,6 +231,8 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
     summary: 'Answers that there are no modules.',
   },
   { ...ADMIN, name: 'debug', arity: -2, summary: 'Sleeps, for tests.', isQueued: () => false, serve: debug },
-  ...['blpop', 'brpop', 'blmove', 'brpoplpush', 'blmpop', 'bzpopmin', 'bzpopmax', 'bzmpop'].map(blocking),
-  ...['function', 'fcall', 'fcall_ro'].map(ofFunctions),
+  ...['blpop', 'brpop', 'blmove', 'brpoplpush', 'blmpop', 'bzpopmin', 'bzpopmax', 'bzmpop'].map(
+    unsupportedBlockingCommand,
+  ),
+  ...['function', 'fcall', 'fcall_ro'].map(unsupportedFunctionCommand),
 ]

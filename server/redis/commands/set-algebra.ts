@@ -44,7 +44,7 @@ const AGGREGATES: Readonly<Record<string, Aggregate>> = { SUM: sum, MIN: Math.mi
 /** Replaces NaN by 0. NaN results from adding opposite infinities, or from multiplying an infinity by 0. */
 const orZero = (number: number): number => (Number.isNaN(number) ? 0 : number)
 
-const weighted = ({ weight }: Source, score: number): number => orZero(weight * score)
+const weightedScore = ({ weight }: Source, score: number): number => orZero(weight * score)
 
 /** Opens a plain set, whose members all have the score 1. @throws {ReplyError} the key holds another type. */
 function plainAt(keyspace: ProgramKeyspace, key: Key): Operand | null {
@@ -83,7 +83,7 @@ function union(sources: readonly Source[], aggregate: Aggregate): Map<string, nu
   const found = new Map<string, number>()
   for (const source of sources)
     for (const { name, score: own } of source.members?.inOrder() ?? []) {
-      const score = weighted(source, own)
+      const score = weightedScore(source, own)
       const other = found.get(name)
       found.set(name, other === undefined ? score : aggregate(other, score))
     }
@@ -99,10 +99,10 @@ function* intersection(
   const [smallest, ...others] = [...sources].sort((a, b) => sizeOf(a) - sizeOf(b))
   if (smallest === undefined) return
   for (const { name, score: own } of smallest.members?.inOrder(wanted) ?? []) {
-    let score = weighted(smallest, own)
+    let score = weightedScore(smallest, own)
     const isCommon = others.every((other) => {
       const held = other.members?.score(name) ?? null
-      if (held !== null) score = aggregate(score, weighted(other, held))
+      if (held !== null) score = aggregate(score, weightedScore(other, held))
       return held !== null
     })
     if (isCommon) yield [name, score]
@@ -129,7 +129,7 @@ function* difference([first, ...others]: readonly Source[]): Generator<Entry, vo
   )
   for (const { name, score: own } of first.members?.inOrder() ?? [])
     if (!inSmaller.has(name) && larger.every(({ members }) => members?.score(name) === null))
-      yield [name, weighted(first, own)]
+      yield [name, weightedScore(first, own)]
 }
 
 const sizeOf = ({ members }: Source): number => members?.size ?? 0
@@ -151,14 +151,14 @@ interface Options {
   readonly limit: number
 }
 
-type Allowed = 'WEIGHTS' | 'AGGREGATE' | 'WITHSCORES' | 'LIMIT'
+type OptionName = 'WEIGHTS' | 'AGGREGATE' | 'WITHSCORES' | 'LIMIT'
 
 /** Reads the options from `at` on. @throws {ReplyError} they are wrong, or not allowed here. */
 function optionsIn(
   args: RespRequestArguments,
   at: number,
   count: number,
-  allowed: readonly Allowed[],
+  allowed: readonly OptionName[],
 ): Options {
   let weights: number[] = []
   let [aggregate, withScores, limit] = [sum, false, Infinity]
@@ -191,7 +191,7 @@ const COST_OF_SORTED = 2
 function sortedSources(
   keyspace: ProgramKeyspace,
   args: RespRequestArguments,
-  { at, allowed }: { at: number; allowed: readonly Allowed[] },
+  { at, allowed }: { at: number; allowed: readonly OptionName[] },
 ): { readonly sources: readonly Source[]; readonly options: Options } {
   const keys = keysCounted(args, at)
   const found = keys.map((key) => operandAt(keyspace, key))
@@ -203,7 +203,7 @@ function sortedSources(
 function combineSorted(
   keyspace: ProgramKeyspace,
   args: RespRequestArguments,
-  { operation, ...form }: { operation: Operation; at: number; allowed: readonly Allowed[] },
+  { operation, ...form }: { operation: Operation; at: number; allowed: readonly OptionName[] },
 ): { readonly scores: Map<string, number>; readonly options: Options } {
   const { sources, options } = sortedSources(keyspace, args, form)
   const scores = combine(operation, sources, options.aggregate)
@@ -211,7 +211,7 @@ function combineSorted(
   return { scores, options }
 }
 
-const MIXED: readonly Allowed[] = ['WEIGHTS', 'AGGREGATE']
+const MIXED: readonly OptionName[] = ['WEIGHTS', 'AGGREGATE']
 
 /** Implements ZUNION, ZINTER or ZDIFF. */
 const sorted = (operation: Operation): RedisCommand => ({
@@ -222,7 +222,7 @@ const sorted = (operation: Operation): RedisCommand => ({
   keysOf: (args) => keysCounted(args, 1),
   summary: 'Combines sorted sets.',
   run: (keyspace, args, reply) => {
-    const allowed: readonly Allowed[] = operation === 'diff' ? ['WITHSCORES'] : [...MIXED, 'WITHSCORES']
+    const allowed: readonly OptionName[] = operation === 'diff' ? ['WITHSCORES'] : [...MIXED, 'WITHSCORES']
     const { scores, options } = combineSorted(keyspace, args, { operation, at: 1, allowed })
     replyWithScoredMembers(inOrderOf(scores), reply, options)
   },

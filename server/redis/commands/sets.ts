@@ -32,7 +32,7 @@ const READ_ALL = { ...SET, flags: ['readonly'] } as const
 const ADD = { ...SET, flags: ['write', 'denyoom', 'fast'] } as const
 const REMOVE = { ...SET, flags: ['write', 'fast'] } as const
 
-const stored = (keyspace: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection | null =>
+const openStoredSet = (keyspace: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection | null =>
   openHashOrSet(keyspace, readKeyArgument(args, 1), 'set')
 
 const add: KeyspaceCommandHandler = (keyspace, args, reply) => {
@@ -44,13 +44,13 @@ const add: KeyspaceCommandHandler = (keyspace, args, reply) => {
 }
 
 const haveMembers: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const set = stored(keyspace, args)
+  const set = openStoredSet(keyspace, args)
   reply.array(args.count - 2)
   for (const name of args.texts(2)) reply.integer(set?.get(name) ? 1 : 0)
 }
 
 const listAll: PausableCommandHandler = (keyspace, args, reply) => {
-  const set = stored(keyspace, args)
+  const set = openStoredSet(keyspace, args)
   reply.set(set?.size ?? 0)
   return set?.list('names', reply) ?? FINISHED_COMMAND_ITERATOR
 }
@@ -59,7 +59,7 @@ const listAll: PausableCommandHandler = (keyspace, args, reply) => {
 const pop: KeyspaceCommandHandler = (keyspace, args, reply) => {
   if (args.count > 3) throwSyntaxError()
   const count = args.count === 3 ? parseCountArgument(args, 2) : 1
-  const set = stored(keyspace, args)
+  const set = openStoredSet(keyspace, args)
   const popped = set?.draw(count, () => keyspace.random()).map(({ name }) => name) ?? []
   set?.removeAll(popped)
   if (args.count === 3) reply.textSet(popped)

@@ -88,7 +88,7 @@ const store: KeyspaceCommandHandler = (keyspace, args, reply) => {
 /** The units of work for printing a score. */
 const COST_OF_SCORE = 0.6
 
-function reading(name: string, implied: Omit<Form, 'source'> = {}): RedisCommand {
+function readRangeCommand(name: string, implied: Omit<Form, 'source'> = {}): RedisCommand {
   const form: Form = { source: 1, ...implied }
   return {
     ...SORTED,
@@ -108,7 +108,7 @@ function reading(name: string, implied: Omit<Form, 'source'> = {}): RedisCommand
   }
 }
 
-const counting = (name: string, type: SortedSetRangeType): RedisCommand => ({
+const countRangeCommand = (name: string, type: SortedSetRangeType): RedisCommand => ({
   ...SORTED,
   name,
   arity: 4,
@@ -124,7 +124,7 @@ const counting = (name: string, type: SortedSetRangeType): RedisCommand => ({
   },
 })
 
-const removing = (name: string, type: SortedSetRangeType): RedisCommand => ({
+const removeRangeCommand = (name: string, type: SortedSetRangeType): RedisCommand => ({
   ...SORTED,
   name,
   arity: 4,
@@ -145,17 +145,17 @@ const removing = (name: string, type: SortedSetRangeType): RedisCommand => ({
 })
 
 export const SORTED_RANGE_COMMANDS: readonly RedisCommand[] = [
-  reading('zrange'),
-  reading('zrevrange', { type: 'rank', isReverse: true }),
-  reading('zrangebyscore', { type: 'score', isReverse: false }),
-  reading('zrevrangebyscore', { type: 'score', isReverse: true }),
-  reading('zrangebylex', { type: 'name', isReverse: false }),
-  reading('zrevrangebylex', { type: 'name', isReverse: true }),
-  counting('zcount', 'score'),
-  counting('zlexcount', 'name'),
-  removing('zremrangebyrank', 'rank'),
-  removing('zremrangebyscore', 'score'),
-  removing('zremrangebylex', 'name'),
+  readRangeCommand('zrange'),
+  readRangeCommand('zrevrange', { type: 'rank', isReverse: true }),
+  readRangeCommand('zrangebyscore', { type: 'score', isReverse: false }),
+  readRangeCommand('zrevrangebyscore', { type: 'score', isReverse: true }),
+  readRangeCommand('zrangebylex', { type: 'name', isReverse: false }),
+  readRangeCommand('zrevrangebylex', { type: 'name', isReverse: true }),
+  countRangeCommand('zcount', 'score'),
+  countRangeCommand('zlexcount', 'name'),
+  removeRangeCommand('zremrangebyrank', 'rank'),
+  removeRangeCommand('zremrangebyscore', 'score'),
+  removeRangeCommand('zremrangebylex', 'name'),
   {
     ...SORTED,
     name: 'zrangestore',

@@ -33,7 +33,7 @@ const READ_ALL = { ...SORTED, flags: ['readonly'] } as const
 const ADD = { ...SORTED, flags: ['write', 'denyoom', 'fast'] } as const
 const REMOVE = { ...SORTED, flags: ['write', 'fast'] } as const
 
-const stored = (keyspace: ProgramKeyspace, args: RespRequestArguments): SortedSet | null =>
+const openStoredSortedSet = (keyspace: ProgramKeyspace, args: RespRequestArguments): SortedSet | null =>
   openSortedSet(keyspace, readKeyArgument(args, 1))
 
 const OPTIONS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'] as const
@@ -85,7 +85,7 @@ const add =
   (...given: readonly Option[]): KeyspaceCommandHandler =>
   (keyspace, args, reply) => {
     const { options, pairs } = additionIn(args, given)
-    const zset = stored(keyspace, args) ?? newSortedSet(keyspace, readKeyArgument(args, 1))
+    const zset = openStoredSortedSet(keyspace, args) ?? newSortedSet(keyspace, readKeyArgument(args, 1))
     if (!options.has('XX')) for (const { name } of pairs) zset.checkName(name)
     let [added, changed] = [0, 0]
     let last: number | null = null
@@ -107,25 +107,25 @@ const showScore = (score: number | null, reply: ReplyWriter): void =>
   score === null ? reply.null() : reply.double(score)
 
 const getScores: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const zset = stored(keyspace, args)
+  const zset = openStoredSortedSet(keyspace, args)
   reply.array(args.count - 2)
   for (const name of args.texts(2)) showScore(zset?.score(name) ?? null, reply)
 }
 
 const remove: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const zset = stored(keyspace, args)
+  const zset = openStoredSortedSet(keyspace, args)
   const count = zset === null ? 0 : args.texts(2).filter((name) => zset.delete(name)).length
   if (count > 0) zset?.close()
   reply.integer(count)
 }
 
 const size: KeyspaceCommandHandler = (keyspace, args, reply) =>
-  reply.integer(stored(keyspace, args)?.size ?? 0)
+  reply.integer(openStoredSortedSet(keyspace, args)?.size ?? 0)
 
 const rank =
   (isReverse: boolean): KeyspaceCommandHandler =>
   (keyspace, args, reply) => {
-    const zset = stored(keyspace, args)
+    const zset = openStoredSortedSet(keyspace, args)
     const name = args.text(2)
     const score = zset?.score(name) ?? null
     if (zset === null || score === null) return reply.null()
@@ -140,7 +140,7 @@ const pop =
     if (args.count > 3) throwSyntaxError()
     const hasCount = args.count === 3
     const count = hasCount ? parseCountArgument(args, 2) : 1
-    const zset = stored(keyspace, args)
+    const zset = openStoredSortedSet(keyspace, args)
     if (zset === null) return reply.array(0)
     const from = isReverse ? Math.max(0, zset.size - count) : 0
     const ranks = { from, to: Math.min(zset.size, from + count) }
@@ -214,7 +214,8 @@ export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
     name: 'zscore',
     arity: 3,
     summary: 'Reads the score of a member.',
-    run: (keyspace, args, reply) => showScore(stored(keyspace, args)?.score(args.text(2)) ?? null, reply),
+    run: (keyspace, args, reply) =>
+      showScore(openStoredSortedSet(keyspace, args)?.score(args.text(2)) ?? null, reply),
   },
   { ...READ, name: 'zmscore', arity: -3, summary: 'Reads the scores of members.', run: getScores },
   { ...READ, name: 'zrank', arity: 3, summary: 'Counts the members before one.', run: rank(false) },

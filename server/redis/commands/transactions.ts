@@ -127,7 +127,7 @@ export function submitReadWithAbsentKeyCheck(
 const execWhenReady: SessionCommandHandler = (session) => {
   const { multi, listener } = session
   const begun = untilSubscribable(listener, multi.calls)
-  const counts = !multi.isSpoilt && multi.calls.some(({ command }) => command.name === 'dbsize')
+  const counts = !multi.hasQueueError && multi.calls.some(({ command }) => command.name === 'dbsize')
   const counted =
     counts && supportsFeature(listener.store.view.protocol, 'scan') ? fetchKeyCount(session) : null
   if (begun === null && counted === null) return exec(session)
@@ -143,10 +143,10 @@ const execWhenReady: SessionCommandHandler = (session) => {
 function exec(session: RedisSession): void {
   const { multi } = session
   if (!multi.isOpen) throw new ReplyError('ERR EXEC without MULTI')
-  const { calls, isSpoilt } = multi
+  const { calls, hasQueueError } = multi
   const watched = new Map(multi.watched)
   multi.clear()
-  if (isSpoilt) throw new ReplyError(EXEC_ABORT)
+  if (hasQueueError) throw new ReplyError(EXEC_ABORT)
   refuseWhatHasChanged(session, calls)
   // Cache the scripts of queued SCRIPT LOAD commands now. EXEC runs the commands on keys before any SCRIPT
   // LOAD, but an EVALSHA in the same transaction may already need the script.

@@ -19,7 +19,7 @@ import type { UnauthenticatedClientLimiter } from '../listener/unauthenticated-c
 import { fetchScript, mayFindScriptElsewhere } from '../peers/shared-scripts.ts'
 import { ARGUMENTS_PER_UNIT, BYTES_PER_UNIT } from '../programs/work-meter.ts'
 import { lookUpCommand } from '../registry.ts'
-import { hasErrorCode, ReplyError, RespProtocolError } from '../resp/reply-error.ts'
+import { hasRespErrorCode, ReplyError, RespProtocolError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
 import { isHttpRequest, type RespRequestArguments, RespRequestReader } from '../resp/request-reader.ts'
 import { RedisClientState } from './client-state.ts'
@@ -269,13 +269,13 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     } finally {
       this.#working = false
       this.#flush(reply)
-      if (this.queue.isAbandoned && !this.#hasMissedTurn(takenBytes)) this.#closeUnlessWriting()
+      if (this.queue.isAbandoned && !this.#hasMissedTimeSlice(takenBytes)) this.#closeUnlessWriting()
       this.#balance()
     }
   }
 
   /** Whether the time slice has ended before the next request, which may be a write, as on a busy machine. */
-  #hasMissedTurn(takenBytesBefore: number): boolean {
+  #hasMissedTimeSlice(takenBytesBefore: number): boolean {
     return this.#isQueued && !this.pipeline.hasMore && this.#reader.takenBytes === takenBytesBefore
   }
 
@@ -423,7 +423,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       if (command.complete !== undefined && this.#waitsForScript(args)) return false
       // While the connection is not idle, such a command waits, and comes here again.
       if (command.serve !== undefined && this.#isIdle) this.listener.audit(this, command, args)
-      if (this.multi.isOpen && !MultiExecState.isAtOnce(command))
+      if (this.multi.isOpen && !MultiExecState.isNeverQueued(command))
         return this.#isIdle && this.#queue(command, args, reply)
       const done =
         command.serve === undefined
@@ -431,12 +431,16 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
           : this.#serve(command.name, command.serve, args, reply)
       if (!done) return false
       if (this.lastCommand !== command.name) this.lastCommand = command.name
-      return this.#taken(command.name === 'client')
+      return this.#countTakenRequest(command.name === 'client')
     } catch (error) {
       if (!(error instanceof ReplyError)) throw error
       const { message } = error
       if (!this.#isIdle)
-        return hasErrorCode(message, 'MOVED') && this.pipeline.refuseNext(message) && this.#taken(false)
+        return (
+          hasRespErrorCode(message, 'MOVED') &&
+          this.pipeline.refuseNext(message) &&
+          this.#countTakenRequest(false)
+        )
       if (isHttpRequest(args)) {
         this.listener.onProtocolError(
           this.remote,
@@ -445,9 +449,9 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
         this.kill()
         return true
       }
-      const atOnce = admitted !== null && MultiExecState.isAtOnce(admitted)
+      const atOnce = admitted !== null && MultiExecState.isNeverQueued(admitted)
       this.listener.refuse(reply, atOnce ? message : this.multi.refuse(args, message))
-      return this.#taken(false)
+      return this.#countTakenRequest(false)
     }
   }
 
@@ -466,7 +470,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * Counts a request in the statistics, and clears the choice made with CLIENT CACHING. That choice applies
    * only to the next command other than CLIENT, or to the whole next transaction.
    */
-  #taken(isClient: boolean): true {
+  #countTakenRequest(isClient: boolean): true {
     this.listener.statistics.commands++
     this.#hasAskedForScript = false
     if (!isClient && !this.multi.isOpen) this.caching = null
@@ -554,7 +558,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     // The kernel nearly always accepts all bytes immediately. If it has not, the socket still needs this
     // buffer, so we must not reuse it.
     reply.reset(this.#socket.writableLength > 0)
-    if (this.#socket.writableLength > 0) this.listener.memoryLimit.look(this)
+    if (this.#socket.writableLength > 0) this.listener.memoryLimit.measure(this)
   }
 
   #defer(reply: ReplyWriter): void {
@@ -573,7 +577,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     if (bytes === null || this.#socket.destroyed) return
     this.#socket.write(bytes)
     if (pushed !== null && this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputBytesMax) this.kill()
-    else if (this.#socket.writableLength > 0 && !this.#closed) this.listener.memoryLimit.look(this)
+    else if (this.#socket.writableLength > 0 && !this.#closed) this.listener.memoryLimit.measure(this)
   }
 
   /**

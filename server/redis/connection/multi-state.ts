@@ -10,10 +10,10 @@ import { ReplyError } from '../resp/reply-error.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 
 /** The estimated memory overhead of a queued command, in addition to its arguments. */
-const CALL_BYTES = 256
+const COMMAND_OVERHEAD_BYTES = 256
 
 /** Commands that are never queued: they are executed immediately, even inside MULTI. */
-const AT_ONCE = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset'])
+const NEVER_QUEUED = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset'])
 
 /** A version that no key has. A key that is watched with it counts as changed. */
 const CHANGED = asSeq(Number.MAX_SAFE_INTEGER)
@@ -23,15 +23,15 @@ export class MultiExecState<Known extends RedisCommand> {
   /** Counts the work of the commands that the listener itself runs for EXEC. Null outside EXEC. */
   meter: WorkMeter | null = null
   /** True if a command could not be queued. EXEC then fails. */
-  isSpoilt = false
+  hasQueueError = false
   calls: RedisRequest<Known>[] = []
   bytes = 0
   #argumentCount = 0
   readonly watched = new Map<Key, WatchedVersion>()
   watchedBytes = 0
 
-  static isAtOnce(command: RedisCommand): boolean {
-    return AT_ONCE.has(command.name)
+  static isNeverQueued(command: RedisCommand): boolean {
+    return NEVER_QUEUED.has(command.name)
   }
 
   /**
@@ -41,7 +41,7 @@ export class MultiExecState<Known extends RedisCommand> {
    * @returns the error for the client.
    */
   refuse(args: RespRequestArguments, error: string): string {
-    if (this.isOpen) this.isSpoilt = true
+    if (this.isOpen) this.hasQueueError = true
     if (args.length(0) !== 'exec'.length || args.lower(0) !== 'exec') return error
     this.clear()
     return `EXECABORT Transaction discarded because of: ${error.replace(/^ERR /, '')}`
@@ -49,7 +49,7 @@ export class MultiExecState<Known extends RedisCommand> {
 
   /** Queues a command. @throws {ReplyError} the transaction would be too long. */
   queue(call: RedisRequest<Known>): void {
-    const bytes = this.bytes + CALL_BYTES + call.args.byteLength
+    const bytes = this.bytes + COMMAND_OVERHEAD_BYTES + call.args.byteLength
     if (bytes > REDIS_LISTENER_LIMITS.queuedBytesMax)
       throw new ReplyError(`ERR a transaction has at most ${REDIS_LISTENER_LIMITS.queuedBytesMax} bytes`)
     const argumentCount = this.#argumentCount + call.args.count
@@ -85,7 +85,7 @@ export class MultiExecState<Known extends RedisCommand> {
   /** Ends the transaction, and forgets the watched keys. */
   clear(): void {
     this.isOpen = false
-    this.isSpoilt = false
+    this.hasQueueError = false
     this.calls = []
     this.bytes = 0
     this.#argumentCount = 0

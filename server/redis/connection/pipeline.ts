@@ -34,11 +34,11 @@ import { isNextReadCachedByClient } from '../pubsub/tracking.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
-import type { OrderedWriteQueue } from '../routing/redis-store.ts'
+import type { WriteLane } from '../routing/redis-store.ts'
 import type { RedisChainRoute } from '../routing/topology.ts'
 import { keysNamedByWrites, trackAfterReply, trackBeforeReply } from './invalidation-order.ts'
 import { isRefusalOfWork, withAdvice } from './refusal-advice.ts'
-import { type ConnectionInputOffsets, PipelinedWriteOrderGuard } from './refused-writes.ts'
+import { type ConnectionInputOffsets, RefusedWrites } from './refused-writes.ts'
 import type { ExecutedBatchResult, RedisListenerServices, RedisSession, RedisTransaction } from './session.ts'
 import { answerShortRead } from './short-reads.ts'
 import { SplitRequest } from './split-request.ts'
@@ -87,8 +87,8 @@ export class CommandPipeline {
   readonly #session: RedisSession
   readonly #listener: RedisListenerServices
   readonly #answered: () => void
-  readonly #lane: OrderedWriteQueue
-  readonly #refused: PipelinedWriteOrderGuard
+  readonly #lane: WriteLane
+  readonly #refused: RefusedWrites
   /**
    * The batches that accept no more requests, oldest first. Either they are all writes or all messages,
    * which have already been sent, or they are all reads, which are sent one batch at a time.
@@ -110,7 +110,7 @@ export class CommandPipeline {
     this.#listener = session.listener
     this.#answered = answered
     this.#lane = session.listener.store.openLane()
-    this.#refused = new PipelinedWriteOrderGuard(input)
+    this.#refused = new RefusedWrites(input)
   }
 
   get isEmpty(): boolean {
@@ -489,7 +489,8 @@ export class CommandPipeline {
     const own = batch.transaction?.messages ?? NONE
     if (outcome.messages.length + own.length === 0) return this.#settle(batch, outcome)
     this.#listener.channels.publish([...outcome.messages, ...own], (result) => {
-      if (!Array.isArray(result)) return this.#settle(batch, batch.isAtHead ? unpublished(result) : result)
+      if (!Array.isArray(result))
+        return this.#settle(batch, batch.isAtHead ? publishFailureAnswer(result) : result)
       batch.receivers = result.slice(outcome.messages.length)
       this.#settle(batch, outcome)
     })
@@ -578,7 +579,7 @@ const showReceivers: RedisTransaction['show'] = (_, reply, [count = 0]) => reply
 const isMessage = ({ transaction }: Batch): boolean => transaction?.show === showReceivers
 
 /** The answer to a request that has written, and whose messages have failed. It must not be repeated. */
-const unpublished = ({ message }: Failure): Failure => ({
+const publishFailureAnswer = ({ message }: Failure): Failure => ({
   type: 'failure',
   code: 'CONNECTION_LOST',
   message: `the keys are written, but the messages are not acknowledged: ${message}`,

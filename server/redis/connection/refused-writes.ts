@@ -10,7 +10,7 @@
  */
 import type { Key } from '../../../protocol/ids.ts'
 import { slotOfKey } from '../../../protocol/slots.ts'
-import { hasErrorCode, ReplyError } from '../resp/reply-error.ts'
+import { hasRespErrorCode, ReplyError } from '../resp/reply-error.ts'
 
 /** Positions in the bytes that a connection has received. */
 export interface ConnectionInputOffsets {
@@ -34,7 +34,7 @@ interface Refusal {
  */
 const ALL_SLOTS = -1
 
-export class PipelinedWriteOrderGuard {
+export class RefusedWrites {
   readonly #input: ConnectionInputOffsets
   readonly #bySlot = new Map<number, Refusal>()
   /**
@@ -51,7 +51,7 @@ export class PipelinedWriteOrderGuard {
    * requests that have already arrived must not overtake the retry (see `check`).
    */
   note(text: string, key: Key): void {
-    const isForSlot = hasErrorCode(text, 'MOVED') || hasErrorCode(text, 'CLUSTERDOWN')
+    const isForSlot = hasRespErrorCode(text, 'MOVED') || hasRespErrorCode(text, 'CLUSTERDOWN')
     if (!isForSlot && !text.startsWith('TRYAGAIN ')) return
     this.#untilByte = this.#input.receivedBytes
     this.#bySlot.set(isForSlot ? slotOfKey(key) : ALL_SLOTS, { text, untilByte: this.#untilByte })

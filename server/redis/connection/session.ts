@@ -15,9 +15,9 @@ import type { RedisConfigValues } from '../listener/settings.ts'
 import type { RedisInfoCounters, RefusedWork } from '../listener/statistics.ts'
 import type { PeerRequests } from '../peers/peer-requests.ts'
 import type { Sentinel } from '../peers/sentinel.ts'
-import type { SharedProgramServices } from '../programs/program-host.ts'
+import type { SharedProgramServices } from '../programs/program-services.ts'
 import type { KeyChangeFeedFollower } from '../pubsub/change-follower.ts'
-import type { PubSubBroker } from '../pubsub/channels.ts'
+import type { PubSubChannels } from '../pubsub/channels.ts'
 import type { ClientCacheTracking } from '../pubsub/tracking.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
@@ -36,8 +36,8 @@ export type DeferredReply = (reply: ReplyWriter) => void
  * `ReplyError`. If it has to wait, it returns a promise of its answer. In a transaction `mayWait` is false,
  * and it must not wait.
  */
-export type SessionCommandHandler = Serving<void> | Serving<Promise<DeferredReply>>
-type Serving<Result> = (
+export type SessionCommandHandler = SessionHandler<void> | SessionHandler<Promise<DeferredReply>>
+type SessionHandler<Result> = (
   session: RedisSession,
   args: RespRequestArguments,
   reply: ReplyWriter,
@@ -149,7 +149,7 @@ export interface RedisListenerServices {
    */
   cursorsOf(principal: Principal): ScanCursorTable
   readonly commands: ReadonlyMap<string, SessionCommand>
-  readonly channels: PubSubBroker
+  readonly channels: PubSubChannels
   readonly peerRequests: PeerRequests
   readonly sentinel: Sentinel
   readonly heldReplies: PendingReplyMemory

@@ -2,7 +2,7 @@
 import type { Failure } from '../../../protocol/commands.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
 import type { Key } from '../../../protocol/ids.ts'
-import { ERR_CROSS_SLOT, ERR_VALUE_TOO_LONG, hasErrorCode } from '../resp/reply-error.ts'
+import { ERR_CROSS_SLOT, ERR_VALUE_TOO_LONG, hasRespErrorCode } from '../resp/reply-error.ts'
 import type { RedisClusterTopology } from '../routing/topology.ts'
 
 /**
@@ -16,7 +16,7 @@ export function failureToRedisError(
 ): string {
   if (ERRORS[code].retry === 'after-refresh')
     return key === null ? `CLUSTERDOWN ${message}` : topology.redirection(key)
-  if (code === 'OVERLOADED') return hasErrorCode(message, 'OOM') ? message : `TRYAGAIN ${message}`
+  if (code === 'OVERLOADED') return hasRespErrorCode(message, 'OOM') ? message : `TRYAGAIN ${message}`
   if (code === 'CROSS_CHAIN') return ERR_CROSS_SLOT
   if (code === 'TOO_LARGE') return /value would have/.test(message) ? ERR_VALUE_TOO_LONG : `ERR ${message}`
   if (ERRORS[code].outcome === 'indefinite') return `UNCERTAIN ${message}`

@@ -25,7 +25,7 @@ export interface ScanPosition {
 }
 
 /** The number of scans that are remembered for each user. */
-const SCANS = 2 ** 11
+const SCANS_PER_USER_MAX = 2 ** 11
 const SCOPES = 2 ** 9
 const ANCHORS = 2 ** 33
 
@@ -49,8 +49,13 @@ export class ScanCursorTable {
    * @param next - the key that follows `position`.
    */
   add(before: string, position: ScanPosition, next: Key): string {
-    const scan = before === '0' ? 1 + Math.floor(this.#rng.next() * (SCANS - 1)) : Number(before) % SCANS
-    const cursor = String((hashScanResumeKey(next) * SCOPES + this.#scopeOf(position.slots)) * SCANS + scan)
+    const scan =
+      before === '0'
+        ? 1 + Math.floor(this.#rng.next() * (SCANS_PER_USER_MAX - 1))
+        : Number(before) % SCANS_PER_USER_MAX
+    const cursor = String(
+      (hashScanResumeKey(next) * SCOPES + this.#scopeOf(position.slots)) * SCANS_PER_USER_MAX + scan,
+    )
     this.#scans.set(scan, { cursor, position })
     return cursor
   }
@@ -58,7 +63,10 @@ export class ScanCursorTable {
   /** Whether a cursor may belong to a scan of these slots by this user. */
   isOf(cursor: string, slots: readonly SlotRange[]): boolean {
     const number = Number(cursor)
-    return number <= Number.MAX_SAFE_INTEGER && Math.floor(number / SCANS) % SCOPES === this.#scopeOf(slots)
+    return (
+      number <= Number.MAX_SAFE_INTEGER &&
+      Math.floor(number / SCANS_PER_USER_MAX) % SCOPES === this.#scopeOf(slots)
+    )
   }
 
   /**
@@ -66,7 +74,7 @@ export class ScanCursorTable {
    * remembered. `isExact` is true if no other server has answered a page of it since then.
    */
   lastOf(cursor: string): { readonly position: ScanPosition; readonly isExact: boolean } | null {
-    const last = this.#scans.get(Number(cursor) % SCANS)
+    const last = this.#scans.get(Number(cursor) % SCANS_PER_USER_MAX)
     return last === undefined ? null : { position: last.position, isExact: last.cursor === cursor }
   }
 
@@ -77,4 +85,5 @@ export class ScanCursorTable {
 
 export const hashScanResumeKey = (next: Key): number => hashOf(next, ANCHORS)
 
-export const resumeKeyHashInCursor = (cursor: string): number => Math.floor(Number(cursor) / SCANS / SCOPES)
+export const resumeKeyHashInCursor = (cursor: string): number =>
+  Math.floor(Number(cursor) / SCANS_PER_USER_MAX / SCOPES)

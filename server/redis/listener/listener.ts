@@ -24,9 +24,9 @@ import { runTaskHere } from '../peers/everywhere.ts'
 import { decodeListenerMessage } from '../peers/messages.ts'
 import { PeerRequests } from '../peers/peer-requests.ts'
 import { Sentinel } from '../peers/sentinel.ts'
-import type { SharedProgramServices } from '../programs/program-host.ts'
+import type { SharedProgramServices } from '../programs/program-services.ts'
 import { KeyChangeFeedFollower } from '../pubsub/change-follower.ts'
-import { PubSubBroker } from '../pubsub/channels.ts'
+import { PubSubChannels } from '../pubsub/channels.ts'
 import { KeyspaceEventPublisher } from '../pubsub/keyspace-events.ts'
 import { ClientCacheTracking } from '../pubsub/tracking.ts'
 import { LISTENER_TASKS, REDIS_COMMANDS_BY_NAME } from '../registry.ts'
@@ -107,7 +107,7 @@ export class RedisListenerCore implements RedisConnectionServices {
   /** True if the cluster has no users. Every request is then allowed without a check. */
   readonly #isOpen: boolean
   readonly #cursors = new WeakMap<Principal, ScanCursorTable>()
-  readonly channels: PubSubBroker
+  readonly channels: PubSubChannels
   readonly peerRequests: PeerRequests
   readonly keyCounts: DatabaseKeyCounts
   readonly sentinel: Sentinel
@@ -151,7 +151,7 @@ export class RedisListenerCore implements RedisConnectionServices {
     this.access = options.access ?? UNRESTRICTED_AUTHENTICATOR
     const { store } = options
     this.#nextId = this.#randomStart()
-    this.channels = new PubSubBroker(store, this.environment, this.#randomStart())
+    this.channels = new PubSubChannels(store, this.environment, this.#randomStart())
     this.peerRequests = new PeerRequests(store, this.#randomStart(), (name, input) =>
       this.#runTask(name, input),
     )
@@ -167,7 +167,7 @@ export class RedisListenerCore implements RedisConnectionServices {
     })
     this.changes.listeners.push(this.events, this.tracking)
     store.peers.listen({
-      onTold: (payload, from) => this.#onTold(payload, from),
+      onPeerPayload: (payload, from) => this.#onPeerPayload(payload, from),
       onTick: (ms) => this.#onTick(ms),
     })
     options.store.onCutOff = () => {
@@ -188,7 +188,7 @@ export class RedisListenerCore implements RedisConnectionServices {
     return 1 + Number(Buffer.from(this.environment.randomBytes(8)).readBigUInt64BE() >> 12n)
   }
 
-  #onTold(payload: Uint8Array, from: ServerId): void {
+  #onPeerPayload(payload: Uint8Array, from: ServerId): void {
     const message = decodeListenerMessage(payload)
     if (message === null) this.channels.onMessage(payload)
     else if (message.type === 'counts') this.channels.remote.onCounts(from, message)

@@ -3,9 +3,9 @@
 import type { AddressInfo, Server, Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import type { ProcessTlsCertificates } from '../../../runtime/security/tls.ts'
-import { PerAddressConnectionLimiter } from '../../../transport/address-counts.ts'
 import { takeClientDescriptor } from '../../../transport/descriptor-limits.ts'
 import { listen } from '../../../transport/listen.ts'
+import { PerAddressConnectionLimiter } from '../../../transport/per-address-limiter.ts'
 import { createSocketServer } from '../../../transport/socket-server.ts'
 import { RedisListenerCore, type RedisListenerCoreOptions } from './listener.ts'
 import { REDIS_LISTENER_LIMITS } from './settings.ts'
@@ -28,7 +28,7 @@ export interface TcpRedisListenerOptions extends RedisListenerCoreOptions {
 
 const KEEP_ALIVE_MS = 300_000
 
-export class TcpRedisListener extends RedisListenerCore {
+export class NodeRedisListener extends RedisListenerCore {
   readonly #options: TcpRedisListenerOptions
   readonly #addresses: PerAddressConnectionLimiter
   readonly #server: Server
@@ -108,8 +108,8 @@ const portOf = (server: Server | null): number => (server?.address() as AddressI
  *
  * @throws as `listen` does, `EADDRINUSE` among others.
  */
-export async function openRedisListener(options: TcpRedisListenerOptions): Promise<TcpRedisListener> {
-  const listener = new TcpRedisListener(options)
+export async function openRedisListener(options: TcpRedisListenerOptions): Promise<NodeRedisListener> {
+  const listener = new NodeRedisListener(options)
   await listener.listen()
   return listener
 }

@@ -57,11 +57,11 @@ export function createLuaBitLibrary(lua: LuaVm): LuaLibrary {
  * Adding this to a double leaves the rounded integer (ties to even) in its lowest 32 bits, as in the C
  * library.
  */
-const MAGIC = 2 ** 52 + 2 ** 51
+const ROUNDING_BIAS = 2 ** 52 + 2 ** 51
 const number = new Float64Array(1)
 const words = new Int32Array(number.buffer)
 
 function toBits(value: number): number {
-  number[0] = value + MAGIC
+  number[0] = value + ROUNDING_BIAS
   return words[0] as number
 }

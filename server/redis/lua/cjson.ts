@@ -2,7 +2,7 @@
 
 import { formatDouble } from '../resp/numbers.ts'
 import { castToInt, readLuaIntArgument } from './integers.ts'
-import { JsonToLuaParser } from './json-reader.ts'
+import { JsonReader } from './json-reader.ts'
 import type { LuaLibrary } from './library.ts'
 import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
 import type { LuaFunction } from './web-assembly.ts'
@@ -81,13 +81,7 @@ export function createLuaCjsonLibrary(lua: LuaVm): LuaLibrary {
     decode: (thread) => {
       if (lua.api.lua_gettop(thread) !== 1) return lua.refuse(thread, 1, 'expected 1 argument')
       const { decodeDepthMax, decodeInvalid } = settings()
-      new JsonToLuaParser(
-        lua,
-        thread,
-        lua.argumentText(thread, 1),
-        decodeDepthMax,
-        decodeInvalid === 1,
-      ).read()
+      new JsonReader(lua, thread, lua.argumentText(thread, 1), decodeDepthMax, decodeInvalid === 1).read()
       return 1
     },
     encode_sparse_array: (thread) => {
@@ -176,7 +170,7 @@ const [COST_OF_VALUE, COST_OF_BYTE] = [0.6, 1 / 256]
 const COST_OF_ESCAPE = 0.05
 /** Long texts are escaped in chunks of this size, because a regular expression cannot be interrupted. */
 const ESCAPED_AT_ONCE = 16 * 1024
-const escaped = (c: string) => ESCAPES[c] ?? `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`
+const escapeCharacter = (c: string) => ESCAPES[c] ?? `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`
 
 class JsonWriter {
   readonly #lua: LuaVm
@@ -212,7 +206,7 @@ class JsonWriter {
     let result = '"'
     for (let at = 0; at < text.length; at += ESCAPED_AT_ONCE) {
       const plain = text.slice(at, at + ESCAPED_AT_ONCE)
-      const chunk = plain.replace(ESCAPED, escaped)
+      const chunk = plain.replace(ESCAPED, escapeCharacter)
       this.#lua.spend(plain.length * COST_OF_BYTE + (chunk.length - plain.length) * COST_OF_ESCAPE)
       result += chunk
     }

@@ -52,13 +52,13 @@ class Packer {
   value(depth: number): string {
     const { api } = this.#lua
     this.#lua.spend(COST_OF_PACKED)
-    const text = this.#written(api.lua_type(this.#thread, -1), depth)
+    const text = this.#encodeValue(api.lua_type(this.#thread, -1), depth)
     api.lua_settop(this.#thread, -2)
     this.#lua.checkSize(text.length)
     return text
   }
 
-  #written(type: number, depth: number): string {
+  #encodeValue(type: number, depth: number): string {
     const { api } = this.#lua
     if (type === LUA_TYPE.string) return this.#string()
     if (type === LUA_TYPE.number) return packedNumber(api.lua_tonumber(this.#thread, -1))

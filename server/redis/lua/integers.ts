@@ -16,9 +16,10 @@ const POSITION_MAX = 2 ** 30
 export const castToInt = (number: number): number => (Math.abs(number) < 2 ** 31 ? number | 0 : INT_MIN)
 
 /** Casts to `long`, with the result as a number. */
-const truncated = (number: number): number => (Math.abs(number) < 2 ** 63 ? Math.trunc(number) : LONG_MIN)
+const truncateToLong = (number: number): number =>
+  Math.abs(number) < 2 ** 63 ? Math.trunc(number) : LONG_MIN
 
-export const castToLong = (number: number): bigint => BigInt(truncated(number))
+export const castToLong = (number: number): bigint => BigInt(truncateToLong(number))
 
 /**
  * Casts to C's `unsigned long` as Redis does on x86-64. That CPU has no instruction for this cast, so the C
@@ -32,7 +33,7 @@ export function castToUnsignedLong(number: number): bigint {
 /** Reads an argument as `luaL_checkinteger` does; with a default, as `luaL_optinteger` does. */
 export function readLuaLongArgument(lua: LuaVm, thread: number, index: number, usual?: number): number {
   if (usual !== undefined && lua.api.lua_type(thread, index) <= LUA_TYPE.nil) return usual
-  return truncated(lua.api.luaL_checknumber(thread, index))
+  return truncateToLong(lua.api.luaL_checknumber(thread, index))
 }
 
 /** Reads an argument as `luaL_checkint` does, which keeps the lowest 32 bits of the `long`. */
@@ -41,7 +42,7 @@ export const readLuaIntArgument = (lua: LuaVm, thread: number, index: number, us
 
 /** Wraps a Lua function so that it reads the given arguments as `int`. Default: all arguments. */
 export const withArgumentsCastToInt = (lua: LuaVm, func: LuaFunction, ...indexes: number[]): LuaFunction =>
-  converting(lua, func, indexes, (long) => long | 0)
+  withConvertedArguments(lua, func, indexes, (long) => long | 0)
 
 /** Wraps a Lua function so that it reads the given arguments as 64-bit positions in a string. */
 export const withArgumentsCastToStringPositions = (
@@ -49,9 +50,9 @@ export const withArgumentsCastToStringPositions = (
   func: LuaFunction,
   ...indexes: number[]
 ): LuaFunction =>
-  converting(lua, func, indexes, (long) => Math.max(-POSITION_MAX, Math.min(POSITION_MAX, long)))
+  withConvertedArguments(lua, func, indexes, (long) => Math.max(-POSITION_MAX, Math.min(POSITION_MAX, long)))
 
-function converting(
+function withConvertedArguments(
   { api }: LuaVm,
   func: LuaFunction,
   indexes: readonly number[],
@@ -64,7 +65,7 @@ function converting(
       // A value that is not a number reads as 0 here. It is left unchanged, so that the function refuses it.
       const number = api.lua_tonumber(thread, index)
       if (Math.abs(number) < POSITION_MAX) continue
-      api.lua_pushnumber(thread, convert(truncated(number)))
+      api.lua_pushnumber(thread, convert(truncateToLong(number)))
       api.lua_replace(thread, index)
     }
     return func(thread)

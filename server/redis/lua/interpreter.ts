@@ -29,7 +29,7 @@ const BYTES_PER_SCRIPT = 1024
  */
 export class LuaScriptInterpreter {
   readonly #memoryBytesMax: number
-  #environment: LuaSandbox | null = null
+  #sandbox: LuaSandbox | null = null
   /** Compiled scripts by their source, the least recently used first. */
   readonly #scripts = new Map<string, number>()
   #sourceBytes = 0
@@ -45,7 +45,7 @@ export class LuaScriptInterpreter {
    * @throws {ReplyError} the script does not compile. The message is that of Redis.
    */
   load(source: string, meter: WorkMeter): void {
-    this.#guarded(meter, (environment) => this.#compiled(environment, source))
+    this.#guarded(meter, (sandbox) => this.#compileOrReuse(sandbox, source))
   }
 
   /**
@@ -56,10 +56,10 @@ export class LuaScriptInterpreter {
    */
   run(script: LuaScriptInvocation, call: RedisCallHandler, reply: ReplyWriter, meter: WorkMeter): void {
     const start = reply.length
-    const error = this.#guarded(meter, (environment) => {
-      const compiled = this.#compiled(environment, script.source)
+    const error = this.#guarded(meter, (sandbox) => {
+      const compiled = this.#compileOrReuse(sandbox, script.source)
       try {
-        return environment.run(compiled, script, call, reply)
+        return sandbox.run(compiled, script, call, reply)
       } catch (thrown) {
         reply.rewind(start)
         throw thrown
@@ -72,15 +72,15 @@ export class LuaScriptInterpreter {
    * Runs `action` in the Lua instance. A JavaScript exception that passes through Lua leaves the instance
    * unusable, so the next script then gets a new one.
    */
-  #guarded<T>(meter: WorkMeter, action: (environment: LuaSandbox) => T): T {
-    if (this.#environment === null) meter.announce(COST_OF_INSTANCE)
-    this.#environment ??= new LuaSandbox(this.#memoryBytesMax)
-    const environment = this.#environment
-    environment.lua.begin(meter)
+  #guarded<T>(meter: WorkMeter, action: (sandbox: LuaSandbox) => T): T {
+    if (this.#sandbox === null) meter.announce(COST_OF_INSTANCE)
+    this.#sandbox ??= new LuaSandbox(this.#memoryBytesMax)
+    const sandbox = this.#sandbox
+    sandbox.lua.begin(meter)
     try {
-      const result = action(environment)
-      environment.lua.meter = null
-      if (environment.lua.memoryBytes > KEPT_MEMORY_BYTES_MAX) this.#restart()
+      const result = action(sandbox)
+      sandbox.lua.meter = null
+      if (sandbox.lua.memoryBytes > KEPT_MEMORY_BYTES_MAX) this.#restart()
       return result
     } catch (thrown) {
       if (thrown instanceof ScriptRefusedError) throw thrown
@@ -90,25 +90,25 @@ export class LuaScriptInterpreter {
   }
 
   #restart(): void {
-    this.#environment = null
+    this.#sandbox = null
     this.#scripts.clear()
     this.#sourceBytes = 0
     this.#latest = ''
   }
 
-  #compiled(environment: LuaSandbox, source: string): number {
+  #compileOrReuse(sandbox: LuaSandbox, source: string): number {
     const known = this.#scripts.get(source)
     if (known !== undefined) {
       if (source !== this.#latest) this.#touch(source, known)
       return known
     }
     parseScriptFlags(source)
-    const result = environment.compile(source)
+    const result = sandbox.compile(source)
     if (result.type === 'failed')
       throw new ScriptRefusedError(`ERR Error compiling script (new function): ${result.message}`)
     this.#touch(source, result.script)
     this.#sourceBytes += source.length + BYTES_PER_SCRIPT
-    this.#forgetOldest(environment)
+    this.#forgetOldest(sandbox)
     return result.script
   }
 
@@ -118,11 +118,11 @@ export class LuaScriptInterpreter {
     this.#latest = source
   }
 
-  #forgetOldest(environment: LuaSandbox): void {
+  #forgetOldest(sandbox: LuaSandbox): void {
     for (const [source, compiled] of this.#scripts) {
       if (this.#sourceBytes <= SOURCE_BYTES_MAX || source === this.#latest) return
       this.#scripts.delete(source)
-      environment.forget(compiled)
+      sandbox.forget(compiled)
       this.#sourceBytes -= source.length + BYTES_PER_SCRIPT
     }
   }

@@ -34,7 +34,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
   r: '\r',
 }
 
-export class JsonToLuaParser {
+export class JsonReader {
   readonly #lua: LuaVm
   readonly #thread: number
   readonly #text: string
@@ -67,10 +67,10 @@ export class JsonToLuaParser {
   }
 
   #require(token: string, what: string): void {
-    if (this.#token !== token) this.#expected(what)
+    if (this.#token !== token) this.#failExpecting(what)
   }
 
-  #expected(what: string): never {
+  #failExpecting(what: string): never {
     const message = `Expected ${what} but found ${this.#token} at character ${this.#start + 1}`
     return this.#lua.fail(this.#thread, message)
   }
@@ -181,7 +181,7 @@ export class JsonToLuaParser {
       case 'T_ARR_BEGIN':
         return this.#array()
       default:
-        this.#expected('value')
+        this.#failExpecting('value')
     }
   }
 
@@ -230,6 +230,6 @@ export class JsonToLuaParser {
     this.#require('T_COMMA', expected)
     this.#next()
     // A trailing comma is an error.
-    if (this.#token === end) this.#expected(end === 'T_OBJ_END' ? 'object key string' : 'value')
+    if (this.#token === end) this.#failExpecting(end === 'T_OBJ_END' ? 'object key string' : 'value')
   }
 }

@@ -19,11 +19,11 @@ const FIELDS = [
 type Field = (typeof FIELDS)[number]
 
 /** The number of stack slots that one level of a nested reply needs. */
-const SLOTS = 5
+const STACK_SLOTS_PER_LEVEL = 5
 /** The units of work for a value of the reply. */
 const COST_OF_VALUE = 0.2
 
-export class LuaToRespConverter {
+export class LuaToReplyConverter {
   readonly #lua: LuaVm
   readonly #thread: number
   /** The registry references of the field names. Pushing a stored name is faster than creating the string. */
@@ -61,13 +61,14 @@ export class LuaToRespConverter {
         this.#bulk()
         break
       case LUA_TYPE.number:
-        this.#reply.integer(truncated(api.lua_tonumber(thread, -1)))
+        this.#reply.integer(truncateToLong(api.lua_tonumber(thread, -1)))
         break
       case LUA_TYPE.boolean:
         this.#boolean(api.lua_toboolean(thread, -1) === 1)
         break
       case LUA_TYPE.table:
-        if (api.lua_checkstack(thread, SLOTS) === 0) this.#reply.error('ERR reached lua stack limit')
+        if (api.lua_checkstack(thread, STACK_SLOTS_PER_LEVEL) === 0)
+          this.#reply.error('ERR reached lua stack limit')
         else this.#table()
         break
       default:
@@ -191,7 +192,7 @@ export class LuaToRespConverter {
   }
 }
 
-function truncated(number: number): number | bigint {
+function truncateToLong(number: number): number | bigint {
   const whole = Math.trunc(number)
   return Number.isSafeInteger(whole) ? whole : castToLong(whole)
 }

@@ -8,7 +8,7 @@ import { castToInt, readLuaIntArgument } from './integers.ts'
 import type { LuaLibrary } from './library.ts'
 import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
 import { LuaRandom } from './random.ts'
-import { pushLuaErrorTable, pushSingleFieldTable, RespToLuaConverter } from './reply-to-lua.ts'
+import { pushLuaErrorTable, pushSingleFieldTable, ReplyToLuaConverter } from './reply-to-lua.ts'
 
 export interface LuaScriptInvocation {
   /** The text of the script. Here and below, each character stands for one byte. */
@@ -44,7 +44,7 @@ export class LuaRedisLibrary {
   readonly #lua: LuaVm
   readonly #args = new RespRequestArguments()
   readonly #argumentBytes = Buffer.alloc(ARGUMENTS_BYTES)
-  readonly #replies: RespToLuaConverter
+  readonly #replies: ReplyToLuaConverter
   #call: RedisCallHandler | null = null
   #isAllowed: LuaScriptInvocation['isAllowed']
   /** The random generator that all scripts share, as in Redis. */
@@ -54,7 +54,7 @@ export class LuaRedisLibrary {
 
   constructor(lua: LuaVm) {
     this.#lua = lua
-    this.#replies = new RespToLuaConverter(lua)
+    this.#replies = new ReplyToLuaConverter(lua)
   }
 
   /** Prepares the next script. */

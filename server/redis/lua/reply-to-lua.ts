@@ -6,10 +6,10 @@ const [CR, MINUS, ZERO, TRUE] = [13, 45, 48, 116]
 const EXACT_DIGITS = 15
 
 /** The number of stack slots that one level of a nested reply needs. */
-const SLOTS = 10
+const STACK_SLOTS_PER_LEVEL = 10
 
 /** Reads one reply in RESP. */
-export class RespToLuaConverter {
+export class ReplyToLuaConverter {
   readonly #lua: LuaVm
   #bytes: Uint8Array = new Uint8Array()
   #at = 0
@@ -90,7 +90,7 @@ export class RespToLuaConverter {
       api.lua_pushboolean(thread, 0)
       return
     }
-    api.luaL_checkstack(thread, SLOTS, this.#lua.name('too deep reply'))
+    api.luaL_checkstack(thread, STACK_SLOTS_PER_LEVEL, this.#lua.name('too deep reply'))
     api.lua_createtable(thread, count, 0)
     for (let i = 1; i <= count; i++) {
       this.#value(thread)
@@ -101,7 +101,7 @@ export class RespToLuaConverter {
   /** A map becomes `{map = {...}}`, and a set becomes `{set = {member = true, ...}}`. */
   #pairs(thread: number, type: 'map' | 'set', count: number): void {
     const { api } = this.#lua
-    api.luaL_checkstack(thread, SLOTS, this.#lua.name('too deep reply'))
+    api.luaL_checkstack(thread, STACK_SLOTS_PER_LEVEL, this.#lua.name('too deep reply'))
     api.lua_createtable(thread, 0, 1)
     this.#lua.pushText(thread, type)
     // Do not preallocate the table. That would change the order in which scripts iterate over it.

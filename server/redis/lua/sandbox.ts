@@ -8,7 +8,7 @@ import { createLuaBitLibrary } from './bit.ts'
 import { createLuaCjsonLibrary } from './cjson.ts'
 import { createLuaCmsgpackLibrary } from './cmsgpack.ts'
 import { type LuaLibrary, registerLuaLibraries } from './library.ts'
-import { LuaToRespConverter } from './lua-to-reply.ts'
+import { LuaToReplyConverter } from './lua-to-reply.ts'
 import { LUA_GLOBALS_INDEX, LUA_REGISTRY_INDEX, LUA_TYPE, LuaVm } from './lua-vm.ts'
 import { LuaReadOnlyTableGuard } from './read-only-tables.ts'
 import { LuaRedisLibrary, type LuaScriptInvocation, type RedisCallHandler } from './redis-library.ts'
@@ -42,7 +42,7 @@ type CompileResult =
 export class LuaSandbox {
   readonly lua: LuaVm
   readonly #redis: LuaRedisLibrary
-  readonly #replies: LuaToRespConverter
+  readonly #replies: LuaToReplyConverter
   readonly #debugAt: number
   /** The location of the error that ended the script, in Redis's format. */
   #location = ''
@@ -52,7 +52,7 @@ export class LuaSandbox {
     const { lua } = this
     const { api, main } = lua
     this.#redis = new LuaRedisLibrary(lua)
-    this.#replies = new LuaToRespConverter(lua)
+    this.#replies = new LuaToReplyConverter(lua)
     this.#debugAt = api.malloc(DEBUG_BYTES)
     openStandardLibraries(lua)
     const readOnlyGuard = new LuaReadOnlyTableGuard(lua)

@@ -130,7 +130,7 @@ let lua: Module | undefined
  */
 const COUNTER_IMPORT = '_emscripten_get_now_is_monotonic'
 /** The work of a running script is counted after this many steps, which are loop iterations and calls. */
-const COUNT = 5000
+const STEPS_PER_COUNT = 5000
 const STEPS_PER_UNIT = 100
 const COPIED_BYTES_PER_UNIT = 4096
 /** The units of work for a Lua error, which unwinds the stack with an exception. */
@@ -165,8 +165,8 @@ export function instantiateLua(host: Host): LuaWasmInstance {
   imports['env'] = {
     ...imports['env'],
     [COUNTER_IMPORT](): number {
-      host.spend(COUNT / STEPS_PER_UNIT)
-      return COUNT
+      host.spend(STEPS_PER_COUNT / STEPS_PER_UNIT)
+      return STEPS_PER_COUNT
     },
     exit(): never {
       throw new LuaPanic('the Lua interpreter aborted')

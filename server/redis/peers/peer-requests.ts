@@ -19,7 +19,7 @@ const [REMEMBERED_MAX, REMEMBERED_BYTES_MAX] = [20_000, 100]
 /** Some listeners have not answered in time. */
 export class PeersSilentError extends Error {}
 
-interface Pending {
+interface PendingRequest {
   readonly payload: Uint8Array
   readonly waitsFor: Set<ServerId>
   readonly outputs: unknown[]
@@ -34,7 +34,7 @@ export class PeerRequests {
   readonly #answer: (name: string, input: unknown) => unknown
   /** The answers to other servers share the event loop with this server's clients. */
   readonly #queue: WorkQueue
-  readonly #pending = new Map<number, Pending>()
+  readonly #pending = new Map<number, PendingRequest>()
   #pendingBytes = 0
   /**
    * The short answers of the last one or two deadlines, so that a repeated request is not carried out again.
@@ -63,7 +63,7 @@ export class PeerRequests {
   ask(name: string, input: unknown, skipsSilent = false): Promise<unknown[]> {
     const id = ++this.#lastId
     const payload = encodeListenerMessage({ type: 'request', id, name, input })
-    const waitsFor = this.#awaited(skipsSilent)
+    const waitsFor = this.#peersToAwait(skipsSilent)
     if (waitsFor.size === 0) return Promise.resolve([])
     if (payload.length > REQUEST_BYTES_MAX)
       return Promise.reject(
@@ -86,7 +86,7 @@ export class PeerRequests {
     this.#store.peers.tell(payload, toServerIds(proxies))
   }
 
-  #awaited(skipsSilent: boolean): Set<ServerId> {
+  #peersToAwait(skipsSilent: boolean): Set<ServerId> {
     const peers = this.#store.peers.list().filter(({ isReady }) => isReady || !skipsSilent)
     return new Set(peers.map(({ server }) => server))
   }
@@ -130,7 +130,7 @@ export class PeerRequests {
       this.#answeredMs = 0
     }
     if (this.#pending.size === 0) return
-    const [present, ready] = [this.#awaited(false), this.#awaited(true)]
+    const [present, ready] = [this.#peersToAwait(false), this.#peersToAwait(true)]
     for (const [id, pending] of this.#pending) {
       const { waitsFor, payload } = pending
       const isDue =
@@ -145,7 +145,7 @@ export class PeerRequests {
     }
   }
 
-  #end(id: number, pending: Pending, error: Error | null): void {
+  #end(id: number, pending: PendingRequest, error: Error | null): void {
     this.#pending.delete(id)
     this.#pendingBytes -= pending.payload.length
     if (error === null) pending.resolve(pending.outputs)

@@ -14,7 +14,7 @@ import type { Timers } from '../../../protocol/timers.ts'
 import type { Address } from '../../../protocol/transport.ts'
 import type { RedisClientState } from '../connection/client-state.ts'
 import { sha1 } from '../programs/sha1.ts'
-import type { PubSubBroker } from '../pubsub/channels.ts'
+import type { PubSubChannels } from '../pubsub/channels.ts'
 import { encodeLatin1 } from '../resp/numbers.ts'
 import type { RedisPeer, RedisStore } from '../routing/redis-store.ts'
 import { encodeListenerMessage, type SentinelReport } from './messages.ts'
@@ -44,7 +44,7 @@ type ReadyNode = SentinelNode & Tenure
 
 export class Sentinel {
   readonly #store: RedisStore
-  readonly #channels: PubSubBroker
+  readonly #channels: PubSubChannels
   readonly #timers: Pick<Timers, 'nowMs'>
   readonly #addresses = new Map<string, { sinceMs: number; connections: number }>()
   /** The last report of each other proxy. Null if it has said that it is not ready. */
@@ -58,7 +58,7 @@ export class Sentinel {
   #hasNews = false
   readonly #waiting: (() => void)[] = []
 
-  constructor(store: RedisStore, channels: PubSubBroker, timers: Pick<Timers, 'nowMs'>) {
+  constructor(store: RedisStore, channels: PubSubChannels, timers: Pick<Timers, 'nowMs'>) {
     this.#store = store
     this.#channels = channels
     this.#timers = timers

@@ -107,7 +107,7 @@ export class RemoteSubscriberCounts {
       if (count === 0) known[kind].delete(name)
       else if (known[kind].size < NAMES_MAX || known[kind].has(name)) known[kind].set(name, { count, sweep })
     for (const kind of endsSweep ? SUBSCRIPTION_KINDS : [])
-      for (const [name, told] of known[kind]) if (told.sweep !== sweep) known[kind].delete(name)
+      for (const [name, reported] of known[kind]) if (reported.sweep !== sweep) known[kind].delete(name)
   }
 
   onTick(stepMs: number): void {

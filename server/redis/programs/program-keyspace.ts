@@ -21,7 +21,7 @@ import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
 import { mixBits } from '../resp/numbers.ts'
 import { BatchAbortedError, ERR_WRONG_TYPE, ReplyError } from '../resp/reply-error.ts'
 import { type ChangedKey, PendingKeyChanges } from './key-changes.ts'
-import type { SharedProgramServices } from './program-host.ts'
+import type { SharedProgramServices } from './program-services.ts'
 import { BYTES_PER_UNIT, tooMuchLua, tooMuchWork, WorkMeter } from './work-meter.ts'
 
 const ZERO = asMillis(0)

@@ -41,8 +41,8 @@ import { lookUpCommand } from '../registry.ts'
 import { ReplyError, ReplyTooLongError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
 import { RespRequestArguments } from '../resp/request-reader.ts'
-import type { SharedProgramServices } from './program-host.ts'
 import { ProgramKeyspace } from './program-keyspace.ts'
+import type { SharedProgramServices } from './program-services.ts'
 import { runCommandInProgram, runSteps } from './run-command.ts'
 import type { ScriptCacheAndInterpreter } from './script-cache.ts'
 
@@ -112,7 +112,7 @@ function completedAll(
 ): readonly RedisRequest[] {
   let bytes = 0
   return given.map((request, i) => {
-    const whole = completed(request, scripts)
+    const whole = completeRequest(request, scripts)
     // The first request is not counted, so that a single EVALSHA is never refused for its size.
     if (i > 0 && whole !== request) bytes += Math.max(whole.args.byteLength, SCRIPT_BYTES_MIN)
     if (bytes > REDIS_LISTENER_LIMITS.queuedBytesMax)
@@ -123,7 +123,7 @@ function completedAll(
   })
 }
 
-function completed(request: RedisRequest, scripts: ScriptCacheAndInterpreter): RedisRequest {
+function completeRequest(request: RedisRequest, scripts: ScriptCacheAndInterpreter): RedisRequest {
   request.command.remember?.(request.args, scripts)
   const args = request.command.complete?.(request.args, scripts) ?? null
   return args === null ? request : { command: lookUpCommand(args), args }

@@ -71,11 +71,11 @@ export function copyReadRequest(
   return { command, args, keys }
 }
 
-export function batchToStoreReadCommand(work: AtomicRequestBatch, session: RedisSession): ReadCommand {
-  const onlyGets = work.watched === null && work.requests.every(({ args }) => args === NO_ARGUMENTS)
+export function batchToStoreReadCommand(batch: AtomicRequestBatch, session: RedisSession): ReadCommand {
+  const onlyGets = batch.watched === null && batch.requests.every(({ args }) => args === NO_ARGUMENTS)
   return onlyGets
-    ? { type: 'get', keys: work.keys }
-    : programOf(work, work.requests.map(withArguments), session)
+    ? { type: 'get', keys: batch.keys }
+    : programOf(batch, batch.requests.map(withArguments), session)
 }
 
 const withArguments = (request: RedisRequestWithKeys): RedisRequest =>
@@ -88,16 +88,16 @@ const withArguments = (request: RedisRequestWithKeys): RedisRequest =>
  * input buffer, so that buffer may be reused.
  * @throws {ReplyError} SET has invalid options.
  */
-export function batchToStoreWriteCommand(work: AtomicRequestBatch, session: RedisSession): WriteCommand {
-  if (work.watched !== null) return programOf(work, work.requests, session)
-  const { command, args, keys } = work.requests[0] as RedisRequestWithKeys
+export function batchToStoreWriteCommand(batch: AtomicRequestBatch, session: RedisSession): WriteCommand {
+  if (batch.watched !== null) return programOf(batch, batch.requests, session)
+  const { command, args, keys } = batch.requests[0] as RedisRequestWithKeys
   const options = command.name === 'set' ? parseSetCommandOptions(args, 3, session.listener.wallMs()) : null
   // The events of a `put` follow from what it stores. With KEEPTTL, or a time in the past, Redis has others.
   if (options?.get === false && (options.expiry.type === 'span' || options.expiry === EXPIRY_NEVER)) {
     const { expiry, condition } = options
     return { type: 'put', key: keys[0] as Key, value: args.bytes(2), expiry, condition }
   }
-  return programOf(work, [{ command, args: args.keep() }], session)
+  return programOf(batch, [{ command, args: args.keep() }], session)
 }
 
 function programOf(
@@ -116,7 +116,7 @@ function programOf(
  * must be repeated at the chain of that key.
  */
 export function runKeylessBatch(
-  work: AtomicRequestBatch,
+  batch: AtomicRequestBatch,
   session: RedisSession,
 ): BatchOutcome | { readonly type: 'needs-key'; readonly key: Key } {
   const { listener } = session
@@ -134,7 +134,7 @@ export function runKeylessBatch(
     wallMs: asMillis(listener.wallMs()),
     undeclared,
   }
-  const { reply } = runProgram(programOf(work, work.requests, session), state, listener.programServices)
+  const { reply } = runProgram(programOf(batch, batch.requests, session), state, listener.programServices)
   const [key] = wanted
   if (key !== undefined) return { type: 'needs-key', key }
   return outcomeOfProgram(reply, NO_SEQ)

@@ -99,7 +99,7 @@ const BEGIN_MS = 2_000
  */
 const LINGER_MS = 5_000
 /** The maximum number of changes that are delivered in one batch. */
-const BATCH = 100
+const CHANGES_PER_BATCH_MAX = 100
 /**
  * Limits the work for one batch of changes. If the estimated steps for delivering a batch exceed this number,
  * the batch gets fewer changes.
@@ -407,7 +407,10 @@ export class KeyChangeFeedFollower {
 
   #passBatch(feed: AllChainsChangeFeed, first: ChangeFeedItem): void {
     const items = [first]
-    const countMax = Math.min(BATCH, ...this.listeners.map(({ fanOut = 0 }) => BATCH_STEPS / fanOut))
+    const countMax = Math.min(
+      CHANGES_PER_BATCH_MAX,
+      ...this.listeners.map(({ fanOut = 0 }) => BATCH_STEPS / fanOut),
+    )
     while (items.length < countMax) {
       const item = feed.take()
       if (item === null) break

@@ -65,7 +65,7 @@ export function canMatchKeyspaceEventChannel(kind: SubscriptionKind, name: strin
 export const canMatchPublishedChannel = (kind: SubscriptionKind, name: string): boolean =>
   !isOfSentinel(kind, name)
 
-export class PubSubBroker implements BroadcastSubscribers {
+export class PubSubChannels implements BroadcastSubscribers {
   /** The subscribers at other servers. Only a proxy is told of them. */
   readonly remote = new RemoteSubscriberCounts()
   readonly #peers: RedisPeerLinks

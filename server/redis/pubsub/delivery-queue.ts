@@ -21,7 +21,7 @@ export interface PublishedMessage {
  */
 export type PubSubDelivery = Generator<void, number>
 
-interface Waiting {
+interface QueuedDelivery {
   readonly message: PublishedMessage
   readonly onDelivered: ((count: number) => void) | undefined
   delivery: PubSubDelivery | null
@@ -37,7 +37,7 @@ export class PubSubDeliveryQueue {
   readonly #queue: WorkQueue
   readonly #subscribers: Subscribers
   /** The waiting messages, the oldest first. */
-  readonly #waiting = new Set<Waiting>()
+  readonly #waiting = new Set<QueuedDelivery>()
   #bytes = 0
 
   constructor(scheduler: ClientWorkScheduler, subscribers: Subscribers) {
@@ -71,7 +71,7 @@ export class PubSubDeliveryQueue {
     }
   }
 
-  #end(waiting: Waiting, count: number): void {
+  #end(waiting: QueuedDelivery, count: number): void {
     this.#waiting.delete(waiting)
     this.#bytes -= bytesOf(waiting.message)
     waiting.onDelivered?.(count)

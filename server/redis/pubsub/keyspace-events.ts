@@ -127,7 +127,7 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
           ? this.#recordedIn(chain, change)
           : this.#impliedBy(chain, change)
       if (reported?.some((config) => config.chain === chain) ?? true)
-        for (const event of events) this.#tell(event)
+        for (const event of events) this.#publishEvent(event)
     }
   }
 
@@ -203,7 +203,7 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
     for (const client of channels.eventSubscribers) client.giveUp(`it would miss keyspace events: ${reason}`)
   }
 
-  #tell({ key, name: event }: KeyEvent): void {
+  #publishEvent({ key, name: event }: KeyEvent): void {
     const { channels, proxies, programServices } = this.#listener
     programServices.onWork(COST_OF_EVENT)
     const { database, name } = proxies ? splitDatabaseKey(key) : { database: '0', name: key }

@@ -168,7 +168,7 @@ export class ClientCacheTracking implements KeyChangeListener {
       if (this.#listener.changes.hasPassed(key, at)) passed.push(key)
       else if (!isBroadcast) keys.push(key)
     }
-    if (passed.length > 0) this.#tell(client, passed)
+    if (passed.length > 0) this.#sendInvalidation(client, passed)
     const reader = this.#clients.get(client)
     if (reader === undefined) return
     if (client.tracking?.redirect != null && shown.length > 0 && !reader.hasUnsentRead) {
@@ -195,7 +195,7 @@ export class ClientCacheTracking implements KeyChangeListener {
       const [key, readers] = oldest
       for (const each of [...readers.keys()]) {
         this.#forget(key, readers, each)
-        if (each.client !== null) this.#tell(each.client, [key])
+        if (each.client !== null) this.#sendInvalidation(each.client, [key])
       }
     }
   }
@@ -221,12 +221,12 @@ export class ClientCacheTracking implements KeyChangeListener {
       this.#forget(key, readers, reader)
       cached.push(key)
     }
-    if (cached.length > 0) this.#tellWithReply(client, cached)
+    if (cached.length > 0) this.#sendInvalidationWithReply(client, cached)
   }
 
   /** Tells a connection to flush its cache, if it has one. */
   invalidateAll(client: RedisClientState): void {
-    this.#tellWithReply(client, null)
+    this.#sendInvalidationWithReply(client, null)
   }
 
   #forget(key: Key, readers: Map<Reader, number>, reader: Reader): void {
@@ -270,10 +270,10 @@ export class ClientCacheTracking implements KeyChangeListener {
 
   onChanges(items: readonly ChangeFeedItem[]): void {
     const { timers } = this.#listener.environment
-    const told = new Map<RedisClientState, Set<Key>>()
+    const keysByClient = new Map<RedisClientState, Set<Key>>()
     const add = (client: RedisClientState, key: Key) => {
-      const keys = told.get(client)
-      if (keys === undefined) told.set(client, new Set([key]))
+      const keys = keysByClient.get(client)
+      if (keys === undefined) keysByClient.set(client, new Set([key]))
       else keys.add(key)
     }
     for (const { change } of items) {
@@ -292,7 +292,7 @@ export class ClientCacheTracking implements KeyChangeListener {
         if (client !== null) add(client, key)
       }
     }
-    for (const [client, keys] of told) this.#tell(client, [...keys])
+    for (const [client, keys] of keysByClient) this.#sendInvalidation(client, [...keys])
   }
 
   /**
@@ -324,7 +324,7 @@ export class ClientCacheTracking implements KeyChangeListener {
    * changes since then.
    */
   onBegun(): void {
-    for (const client of this.#broadcasts.keys()) this.#tell(client, null)
+    for (const client of this.#broadcasts.keys()) this.#sendInvalidation(client, null)
   }
 
   /**
@@ -332,7 +332,7 @@ export class ClientCacheTracking implements KeyChangeListener {
    * may have cached keys that the user can no longer read, and would get no more invalidations for them.
    */
   onRightsChanged(client: RedisClientState): void {
-    if (this.#broadcasts.has(client)) this.#tell(client, null)
+    if (this.#broadcasts.has(client)) this.#sendInvalidation(client, null)
   }
 
   /** Flushes the caches of all clients, because it is unknown which keys have changed. */
@@ -343,7 +343,7 @@ export class ClientCacheTracking implements KeyChangeListener {
     // Seqs start again after a chain is reset.
     this.#writers.clear()
     this.#olderWriters.clear()
-    for (const client of this.#clients.keys()) this.#tell(client, null)
+    for (const client of this.#clients.keys()) this.#sendInvalidation(client, null)
   }
 
   /**
@@ -351,17 +351,17 @@ export class ClientCacheTracking implements KeyChangeListener {
    * goes to another socket, so it leaves first. If it overtakes the reply to a read in this way, it is sent
    * again after that reply.
    */
-  #tellWithReply(client: RedisClientState, keys: readonly Key[] | null): void {
-    this.#tell(client, keys)
+  #sendInvalidationWithReply(client: RedisClientState, keys: readonly Key[] | null): void {
+    this.#sendInvalidation(client, keys)
     const redirect = client.tracking?.redirect ?? null
     if (redirect === null) return
     this.#find(redirect)?.sendDeferredReplies()
     if (this.#clients.get(client)?.hasUnsentRead)
-      this.#listener.environment.nextIteration(() => this.#tell(client, keys))
+      this.#listener.environment.nextIteration(() => this.#sendInvalidation(client, keys))
   }
 
   /** Sends a client an invalidation for these keys, or for all keys if `keys` is null. */
-  #tell(client: RedisClientState, keys: readonly Key[] | null): void {
+  #sendInvalidation(client: RedisClientState, keys: readonly Key[] | null): void {
     const { tracking } = client
     if (tracking === null || client.closed) return
     const target = tracking.redirect === null ? client : this.#find(tracking.redirect)

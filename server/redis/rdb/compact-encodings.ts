@@ -10,7 +10,7 @@ const END = 0xff
  */
 const readerOf = (bytes: Buffer): RdbPrimitiveReader => new RdbPrimitiveReader(new BufferByteSource(bytes))
 
-const signed = (reader: RdbPrimitiveReader, byteCount: number): Buffer =>
+const readSignedInteger = (reader: RdbPrimitiveReader, byteCount: number): Buffer =>
   toLatin1Buffer(
     byteCount === 8 ? reader.take(8).readBigInt64LE() : reader.take(byteCount).readIntLE(0, byteCount),
   )
@@ -51,7 +51,7 @@ function listpackEntry(reader: RdbPrimitiveReader, first: number): [entry: Buffe
   if (first === 0xf0) return string(5, reader.take(4).readUInt32LE())
   const byteCount = LISTPACK_INTEGERS[first]
   if (byteCount === undefined) throw new RdbError('a listpack has an unknown entry')
-  return [signed(reader, byteCount), 1 + byteCount]
+  return [readSignedInteger(reader, byteCount), 1 + byteCount]
 }
 
 /**
@@ -79,7 +79,7 @@ function ziplistEntry(reader: RdbPrimitiveReader): Buffer {
   if (first > 0xf0 && first < 0xfe) return toLatin1Buffer((first & 0x0f) - 1)
   const byteCount = ZIPLIST_INTEGERS[first]
   if (byteCount === undefined) throw new RdbError('a ziplist has an unknown entry')
-  return signed(reader, byteCount)
+  return readSignedInteger(reader, byteCount)
 }
 
 /** Yields the members of a set of integers. */
@@ -87,7 +87,7 @@ export function* intsetEntries(bytes: Buffer): Generator<Buffer, void> {
   const reader = readerOf(bytes)
   const byteCount = reader.take(4).readUInt32LE()
   if (![2, 4, 8].includes(byteCount)) throw new RdbError('a set has integers of an unknown size')
-  for (let left = reader.take(4).readUInt32LE(); left > 0; left--) yield signed(reader, byteCount)
+  for (let left = reader.take(4).readUInt32LE(); left > 0; left--) yield readSignedInteger(reader, byteCount)
   if (!reader.done) throw new RdbError('a set of integers ends too early')
 }
 

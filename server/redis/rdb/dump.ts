@@ -33,7 +33,7 @@ export function parseDumpPayload(payload: Buffer, charge: (bytes: number) => voi
 }
 
 /** Completes a DUMP payload: appends the format version and the checksum. */
-function closed(parts: readonly Uint8Array[]): Buffer {
+function appendVersionAndChecksum(parts: readonly Uint8Array[]): Buffer {
   const payload = Buffer.concat([...parts, Uint8Array.of(VERSION, 0)])
   return Buffer.concat([payload, new Crc64().add(payload).bytes])
 }
@@ -81,7 +81,7 @@ export class DumpPayloadWriter {
   }
 
   end(): Buffer {
-    return closed(this.#parts)
+    return appendVersionAndChecksum(this.#parts)
   }
 }
 

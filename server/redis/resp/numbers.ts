@@ -102,7 +102,7 @@ export function addDecimals(a: string, b: string): string | null {
   const digits = Math.max(left.decimals, right.decimals)
   const sum =
     left.units * 10n ** BigInt(digits - left.decimals) + right.units * 10n ** BigInt(digits - right.decimals)
-  return trimmed(sum, digits)
+  return formatWithoutTrailingZeros(sum, digits)
 }
 
 /** Redis prints at most this many digits after the decimal point. */
@@ -117,7 +117,7 @@ function exact(text: string): { units: bigint; decimals: number } | null {
   return { units: sign === '-' ? -units : units, decimals: Math.max(0, decimals) }
 }
 
-function trimmed(units: bigint, decimals: number): string {
+function formatWithoutTrailingZeros(units: bigint, decimals: number): string {
   const digits = (units < 0n ? -units : units).toString().padStart(decimals + 1, '0')
   const whole = digits.slice(0, digits.length - decimals)
   const rest = digits.slice(digits.length - decimals).replace(/0+$/, '')
@@ -175,7 +175,7 @@ function printAny(number: number, precision: number): string {
   // A NaN that the CPU produces has its sign bit set, so C prints `-nan`.
   if (Number.isNaN(number)) return '-nan'
   if (!Number.isFinite(number)) return number < 0 ? '-inf' : 'inf'
-  const { digits, exponent } = rounded(Math.abs(number), precision)
+  const { digits, exponent } = roundAsC(Math.abs(number), precision)
   const significant = digits.replace(/0+$/, '')
   const sign = number < 0 ? '-' : ''
   if (exponent < -4 || exponent >= precision) {
@@ -192,7 +192,7 @@ function printAny(number: number, precision: number): string {
 const EXACT_DIGITS = 60
 
 /** Rounds to `precision` digits as C does. C rounds a tie to the even digit, but JavaScript rounds it up. */
-function rounded(number: number, precision: number): { digits: string; exponent: number } {
+function roundAsC(number: number, precision: number): { digits: string; exponent: number } {
   const [up = '', power = '0'] = number.toExponential(precision - 1).split('e')
   const exact = number.toExponential(EXACT_DIGITS).replace('.', '')
   const kept = exact.slice(0, precision)

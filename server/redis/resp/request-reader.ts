@@ -421,13 +421,13 @@ export function splitInlineCommand(line: string): string[] | null {
   }
 }
 
-interface Quoted {
+interface QuotedArgument {
   readonly text: string
   /** Index after the closing quote. */
   readonly end: number
 }
 
-function doubleQuoted(line: string, start: number): Quoted | null {
+function doubleQuoted(line: string, start: number): QuotedArgument | null {
   let text = ''
   for (let at = start; at < line.length; at++) {
     const c = line[at] ?? ''
@@ -448,7 +448,7 @@ function doubleQuoted(line: string, start: number): Quoted | null {
   return null
 }
 
-function singleQuoted(line: string, start: number): Quoted | null {
+function singleQuoted(line: string, start: number): QuotedArgument | null {
   let text = ''
   for (let at = start; at < line.length; at++) {
     if (line[at] === "'") return { text, end: at + 1 }

@@ -14,13 +14,7 @@ import type { DataServer } from '../../data/data-server.ts'
 import { attachBroadcast } from '../../data/network/broadcast.ts'
 import type { ClientWorkScheduler } from '../../data/scheduler.ts'
 import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
-import type {
-  OrderedWriteQueue,
-  ReadCallback,
-  RedisPeerLinks,
-  RedisStore,
-  WriteCallback,
-} from './redis-store.ts'
+import type { ReadCallback, RedisPeerLinks, RedisStore, WriteCallback, WriteLane } from './redis-store.ts'
 import { LocalHeadWriteQueue } from './write-lane.ts'
 
 export class LocalReplicaRedisStore implements RedisStore {
@@ -65,7 +59,7 @@ export class LocalReplicaRedisStore implements RedisStore {
     return callMarkingErrorsFatal(() => this.#server.local.write(chain, command, done))
   }
 
-  openLane(): OrderedWriteQueue {
+  openLane(): WriteLane {
     return new LocalHeadWriteQueue(this)
   }
 
@@ -112,8 +106,8 @@ const peerLinksOf = (server: DataServer): RedisPeerLinks => ({
   onBusy: (listener) => {
     server.peers.onBusy = listener
   },
-  listen: ({ onTold, onTick }) => {
-    server.peers.onTold = onTold
+  listen: ({ onPeerPayload, onTick }) => {
+    server.peers.onPeerPayload = onPeerPayload
     server.peers.onTick = onTick
   },
 })

@@ -29,13 +29,7 @@ import { uncertainWriteFailure } from '../../data/clients/pending-calls.ts'
 import type { ClusterView } from '../../data/cluster-view.ts'
 import type { ClientWorkScheduler } from '../../data/scheduler.ts'
 import type { RedisListenerEnvironment } from '../listener/environment.ts'
-import type {
-  OrderedWriteQueue,
-  ReadCallback,
-  RedisPeerLinks,
-  RedisStore,
-  WriteCallback,
-} from './redis-store.ts'
+import type { ReadCallback, RedisPeerLinks, RedisStore, WriteCallback, WriteLane } from './redis-store.ts'
 import { acceptsChainWrites } from './topology.ts'
 import { needsRedirect, ProxyWriteQueue } from './write-lane.ts'
 
@@ -185,7 +179,7 @@ export class ProxyingRedisStore implements RedisStore {
    * Opens a lane (a queue of ordered writes) for one Redis connection. Each connection has its own, so that
    * it never waits for the writes of another connection.
    */
-  openLane(): OrderedWriteQueue {
+  openLane(): WriteLane {
     // Mutant: proxy-reorders
     const lanes = [this.#nextLane++]
     return new ProxyWriteQueue({

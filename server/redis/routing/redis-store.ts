@@ -14,7 +14,7 @@ import type {
 } from '../../../protocol/commands.ts'
 import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
 import type { Address } from '../../../protocol/transport.ts'
-import type { InProcessRequests } from '../../data/clients/local-calls.ts'
+import type { LocalCalls } from '../../data/clients/local-calls.ts'
 import type { ClusterView } from '../../data/cluster-view.ts'
 import type { ServerBroadcast } from '../../data/network/broadcast.ts'
 import type { ClientWorkScheduler } from '../../data/scheduler.ts'
@@ -26,7 +26,7 @@ export type WriteCallback = (result: WriteResult | Failure) => void
  * A lane: the queue of ordered writes of one Redis connection. The writes are applied in the order of the
  * calls to `write`.
  */
-export interface OrderedWriteQueue {
+export interface WriteLane {
   /** True if a write to this chain may be sent now, while earlier writes are still in flight. */
   mayFollow(chain: ChainId): boolean
   /** Call it only if `mayFollow` allows it, or if all earlier writes have ended. */
@@ -51,7 +51,10 @@ export interface RedisPeerLinks {
   /** Registers a function that is called when another server is in the middle of long work. */
   onBusy(listener: (server: ServerId) => void): void
   /** Registers the receiver of other listeners' messages, and of ticks. A pause counts as one tick. */
-  listen(events: { onTold(payload: Uint8Array, from: ServerId): void; onTick(stepMs: number): void }): void
+  listen(events: {
+    onPeerPayload(payload: Uint8Array, from: ServerId): void
+    onTick(stepMs: number): void
+  }): void
 }
 
 /**
@@ -74,10 +77,10 @@ export interface RedisStore {
   updateTime(): void
   read(chain: ChainId, command: ReadCommand, done: ReadCallback): void
   /** The fast path of this server's replicas. The caller must treat an exception from it as fatal. */
-  readonly fastPath: Pick<InProcessRequests, 'readAtOnce' | 'runAtOnce'>
+  readonly fastPath: Pick<LocalCalls, 'readAtOnce' | 'runAtOnce'>
   /** Sends a write that is not ordered relative to any other write. */
   write(chain: ChainId, command: WriteCommand, done: WriteCallback): void
-  openLane(): OrderedWriteQueue
+  openLane(): WriteLane
   /**
    * Returns the size of a key's newest value at the head, committed or not, or -1 if the key is absent.
    * Returns null if this server could not append a write to the chain's log right now, for example because

@@ -13,22 +13,22 @@ import type {
 } from '../../../protocol/commands.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
 import type { ChainId } from '../../../protocol/ids.ts'
-import type { InProcessRequests } from '../../data/clients/local-calls.ts'
-import type { OrderedWriteQueue, WriteCallback } from './redis-store.ts'
+import type { LocalCalls } from '../../data/clients/local-calls.ts'
+import type { WriteCallback, WriteLane } from './redis-store.ts'
 
 /**
  * Sends the writes of one connection, in order, to chains whose head is on this server. A write need not wait
  * for the previous one if that is already in the same chain's log.
  */
-export class LocalHeadWriteQueue implements OrderedWriteQueue {
-  readonly #calls: Pick<InProcessRequests, 'write'>
+export class LocalHeadWriteQueue implements WriteLane {
+  readonly #calls: Pick<LocalCalls, 'write'>
   /**
    * The chain whose log contains this connection's last write. Null if the head delayed or refused that
    * write, instead of appending it immediately.
    */
   #loggedIn: ChainId | null = null
 
-  constructor(calls: Pick<InProcessRequests, 'write'>) {
+  constructor(calls: Pick<LocalCalls, 'write'>) {
     this.#calls = calls
   }
 
@@ -45,7 +45,7 @@ export class LocalHeadWriteQueue implements OrderedWriteQueue {
  * The two ways in which a proxy can send a write: to a head on this server, or forwarded to another server.
  */
 export interface ProxyWritePaths {
-  readonly local: OrderedWriteQueue
+  readonly local: WriteLane
   configOf(chain: ChainId): ChainConfig | null
   isHead(config: ChainConfig | null): boolean
   /**
@@ -73,7 +73,7 @@ interface RefusedWrite {
  * server, or is forwarded to another server. Each of these two paths keeps only its own order, so a
  * connection never has writes in flight on both.
  */
-export class ProxyWriteQueue implements OrderedWriteQueue {
+export class ProxyWriteQueue implements WriteLane {
   readonly #paths: ProxyWritePaths
   /**
    * The chain configuration that decided whether writes go to a local head or are forwarded. When it changes,

@@ -1,6 +1,5 @@
 import { createServer, type Server, type Socket } from 'node:net'
 import { ZK_ERRORS, type ZkErrorName } from '../../../protocol/zookeeper/errors.ts'
-import { PacketSplitter } from '../../../protocol/zookeeper/frames.ts'
 import type {
   OpName,
   WatchEventTypeCode,
@@ -9,6 +8,7 @@ import type {
   ZkResponse,
 } from '../../../protocol/zookeeper/ops.ts'
 import { SYNC_CONNECTED_STATE } from '../../../protocol/zookeeper/ops.ts'
+import { PacketSplitter } from '../../../protocol/zookeeper/packet-splitter.ts'
 import {
   decodeConnectRequest,
   decodeRequest,

@@ -5,13 +5,13 @@ import { NO_IDENTITIES } from '../../../coordinator/znodes/identities.ts'
 import { serveRequestWithoutLeader } from '../../../coordinator/znodes/local-requests.ts'
 import { newTreeWithBuiltInZnodes, type SessionOwnerConnection } from '../../../coordinator/znodes/tree.ts'
 import { ConnectionWatchRegistry } from '../../../coordinator/znodes/watches.ts'
-import { PacketSplitter } from '../../../protocol/zookeeper/frames.ts'
 import {
   isWriteRequest,
   SYNC_CONNECTED_STATE,
   type ZkRequest,
   type ZkResponse,
 } from '../../../protocol/zookeeper/ops.ts'
+import { PacketSplitter } from '../../../protocol/zookeeper/packet-splitter.ts'
 import {
   decodeConnectRequest,
   decodeRequest,

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import { CoordinatorError } from '../../../client/coordinator/errors.ts'
-import { ClusterZnodeCache } from '../../../coordinator/manager-process/tree-mirror.ts'
+import { ClusterZnodeCache } from '../../../coordinator/manager-process/cluster-znode-cache.ts'
 import { TinyCoordinator } from './tiny-coordinator.ts'
 
 let zk: TinyCoordinator

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { coordinator } from '../../../client/coordinator/client.ts'
 import { retryOnConnectionLoss } from '../../../client/recipes/retry-and-wait.ts'
-import { CONFIGURABLE_PACKET_BYTES_MAX } from '../../../protocol/zookeeper/frames.ts'
+import { CONFIGURABLE_PACKET_BYTES_MAX } from '../../../protocol/zookeeper/packet-splitter.ts'
 import { Ensemble } from './ensemble.ts'
 
 test('the largest packet that --jute-max-buffer allows is written by way of a follower, and read at every member', async () => {

@@ -3,7 +3,7 @@ import type { ClientSocket } from '../../../coordinator/zookeeper/client-connect
 import {
   ZookeeperListener,
   type ZookeeperListenerDependencies,
-} from '../../../coordinator/zookeeper/service.ts'
+} from '../../../coordinator/zookeeper/zookeeper-listener.ts'
 import { encodeConnectRequest } from '../../../protocol/zookeeper/packets.ts'
 
 test('a connection with more than 32 MiB of pending replies is closed, and no further reply is encoded', () => {

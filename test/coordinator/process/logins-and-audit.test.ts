@@ -5,7 +5,7 @@ import type { CoordinatorMemberSettings } from '../../../coordinator/process/opt
 import {
   ZookeeperListener,
   type ZookeeperListenerDependencies,
-} from '../../../coordinator/zookeeper/service.ts'
+} from '../../../coordinator/zookeeper/zookeeper-listener.ts'
 import { OPERATOR_ANNOUNCEMENT } from '../../../protocol/access.ts'
 import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
 import type { ZkRequest } from '../../../protocol/zookeeper/ops.ts'

@@ -8,7 +8,7 @@ import {
   createLinkAuthentication,
 } from '../../../runtime/security/link-authentication.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
-import { openTcpClientTransport } from '../../../transport/tcp-dial.ts'
+import { openTcpClientTransport } from '../../../transport/tcp-outbound.ts'
 import { EventRecorder } from '../../transport/fabrics.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 

@@ -1,8 +1,8 @@
 import { connect, type Socket } from 'node:net'
 import type { Address } from '../../../protocol/transport.ts'
-import { PacketSplitter } from '../../../protocol/zookeeper/frames.ts'
 import type { OpName, ZkRequest, ZkRequestOfOp, ZkResponseOfOp } from '../../../protocol/zookeeper/ops.ts'
 import { RESERVED_XIDS } from '../../../protocol/zookeeper/ops.ts'
+import { PacketSplitter } from '../../../protocol/zookeeper/packet-splitter.ts'
 import {
   decodeConnectResponse,
   decodeResponseBody,

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { negotiateSessionTimeout, SessionActivityTracker } from '../../../coordinator/znodes/session-clock.ts'
+import { negotiateSessionTimeout, SessionClock } from '../../../coordinator/znodes/session-clock.ts'
 
 test('timeouts are granted between the bounds', () => {
   const bounds = { minMs: 4_000, maxMs: 40_000 }
@@ -10,7 +10,7 @@ test('timeouts are granted between the bounds', () => {
 })
 
 test('a session expires once it was not heard for longer than its timeout', () => {
-  const activity = new SessionActivityTracker()
+  const activity = new SessionClock()
   activity.open(1n, 4_000, 100)
   activity.open(2n, 6_000, 100)
   expect(activity.expired(4_100)).toEqual([])
@@ -21,7 +21,7 @@ test('a session expires once it was not heard for longer than its timeout', () =
 })
 
 test('a session that ended is forgotten, and a late touch does not bring it back', () => {
-  const activity = new SessionActivityTracker()
+  const activity = new SessionClock()
   activity.open(1n, 4_000, 0)
   activity.close(1n)
   activity.touch(1n, 10)
@@ -29,7 +29,7 @@ test('a session that ended is forgotten, and a late touch does not bring it back
 })
 
 test('a touch that arrives out of order does not shorten the session', () => {
-  const activity = new SessionActivityTracker()
+  const activity = new SessionClock()
   activity.open(1n, 4_000, 0)
   activity.touch(1n, 3_000)
   activity.touch(1n, 1_000)
@@ -37,7 +37,7 @@ test('a touch that arrives out of order does not shorten the session', () => {
 })
 
 test('a new leader gives every session its full length', () => {
-  const activity = new SessionActivityTracker()
+  const activity = new SessionClock()
   activity.open(1n, 4_000, 0)
   activity.restartAll([{ id: 2n, timeoutMs: 4_000 }], 50_000)
   expect(activity.expired(54_000)).toEqual([])
@@ -45,7 +45,7 @@ test('a new leader gives every session its full length', () => {
 })
 
 test('a stall of the leader neither counts against sessions nor restarts their timeouts', () => {
-  const activity = new SessionActivityTracker()
+  const activity = new SessionClock()
   activity.open(1n, 40_000, 0)
   activity.open(2n, 40_000, 29_000)
   activity.stoodStill(2_000, 30_000)
@@ -57,7 +57,7 @@ test('a stall of the leader neither counts against sessions nor restarts their t
 })
 
 test('a resumed session has the timeout negotiated anew', () => {
-  const activity = new SessionActivityTracker()
+  const activity = new SessionClock()
   activity.open(1n, 4_000, 0)
   activity.open(1n, 10_000, 1_000)
   expect(activity.expired(11_000)).toEqual([])
@@ -68,7 +68,7 @@ test('a session never expires before its timeout, whenever it is touched and che
   const gaps = fc.array(fc.record({ gapMs: fc.nat(3_000), heard: fc.boolean() }), { maxLength: 30 })
   fc.assert(
     fc.property(gaps, (events) => {
-      const activity = new SessionActivityTracker()
+      const activity = new SessionClock()
       activity.open(1n, 2_000, 0)
       let nowMs = 0
       let heardMs = 0

@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { DEFAULT_PACKET_BYTES_MAX, PacketSplitter } from '../../../protocol/zookeeper/frames.ts'
 import { JuteError, JuteReader, JuteWriter } from '../../../protocol/zookeeper/jute.ts'
 import type { OpName, ZkRequest, ZkResponse } from '../../../protocol/zookeeper/ops.ts'
 import { ZK_OPERATIONS } from '../../../protocol/zookeeper/ops.ts'
+import { DEFAULT_PACKET_BYTES_MAX, PacketSplitter } from '../../../protocol/zookeeper/packet-splitter.ts'
 import {
   decodeConnectRequest,
   decodeRequest,

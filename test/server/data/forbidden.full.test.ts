@@ -188,7 +188,7 @@ describe('connect() reports at once', () => {
 
 test('messages between replicas and between listeners are accepted only from members of the cluster', () => {
   const heard: Uint8Array[] = []
-  solo.server.peers.onTold = (payload) => void heard.push(payload)
+  solo.server.peers.onPeerPayload = (payload) => void heard.push(payload)
   const tell = (principal: Principal) =>
     solo.server.incoming.onBatch(
       'n1',

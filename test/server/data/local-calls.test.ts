@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { asEpoch, asKey } from '../../../protocol/ids.ts'
 import { REPLICATION_PROTOCOLS } from '../../../protocol/replication.ts'
-import { InProcessRequests } from '../../../server/data/clients/local-calls.ts'
+import { LocalCalls } from '../../../server/data/clients/local-calls.ts'
 import { ClusterView } from '../../../server/data/cluster-view.ts'
 import type { ReplicaHost, ReplicaHostEvent } from '../../../server/data/hosting/replica-host.ts'
 import { fakeChain } from '../../support/fake-server.ts'
@@ -17,7 +17,7 @@ test('a caller who is sent elsewhere finds the new map, also if only the replica
     if (event.type === 'write')
       calls.reply(event.request, { type: 'failure', code: 'WRONG_CHAIN', message: '' })
   }
-  const calls = new InProcessRequests({
+  const calls = new LocalCalls({
     replicas: new Map([[before.chain, { config: after, step } as ReplicaHost]]),
     view,
     health: { cutOff: null },

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { asChainId } from '../../../protocol/ids.ts'
 import { ChainOutboxHost } from '../../../server/data/chain-host/outbox-host.ts'
-import { CommittedEntryMemoryBudget } from '../../../server/data/hosting/log-memory-budget.ts'
+import { LogMemoryBudget } from '../../../server/data/hosting/log-memory-budget.ts'
 import type { ReplicaHost } from '../../../server/data/hosting/replica-host.ts'
 import { QuorumHost } from '../../../workbench/protocols/quorum/quorum-host.ts'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
@@ -20,7 +20,7 @@ class FakeLog {
 }
 
 function serverOf(chains: number) {
-  const memoryBudget = new CommittedEntryMemoryBudget(WINDOW_BYTES)
+  const memoryBudget = new LogMemoryBudget(WINDOW_BYTES)
   const logs = Array.from({ length: chains }, () => new FakeLog())
   const replicas = new Map(logs.map((log, i) => [asChainId(`c${i}`), log]))
   return {

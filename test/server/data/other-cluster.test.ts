@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { connect } from '../../../client/index.ts'
 import { encodePeerPayloads } from '../../../protocol/codec/chain-codec.ts'
 import { asChainId, asEpoch } from '../../../protocol/ids.ts'
-import { openTcpClientTransport } from '../../../transport/tcp-dial.ts'
+import { openTcpClientTransport } from '../../../transport/tcp-outbound.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 

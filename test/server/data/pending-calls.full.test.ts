@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import { PendingReplicaRequests } from '../../../server/data/clients/pending-calls.ts'
+import { PendingCalls } from '../../../server/data/clients/pending-calls.ts'
 
 describe('pending requests', () => {
   test('each is taken once, in any order, also when very many wait', () => {
-    const pending = new PendingReplicaRequests()
+    const pending = new PendingCalls()
     const requests = Array.from({ length: 20_000 }, (_, call) => pending.add('client', call))
     expect(pending.count).toBe(20_000)
     const shuffled = requests.toSorted((a, b) => ((a * 7919) % 20_011) - ((b * 7919) % 20_011))
@@ -17,7 +17,7 @@ describe('pending requests', () => {
   })
 
   test('one that waits for long does not lose its place to a newer one', () => {
-    const pending = new PendingReplicaRequests()
+    const pending = new PendingCalls()
     const slow = pending.add('slow', 1)
     for (let call = 0; call < 50_000; call++) {
       const request = pending.add('quick', call)
@@ -27,7 +27,7 @@ describe('pending requests', () => {
   })
 
   test('a client that has gone is forgotten, wherever its requests are', () => {
-    const pending = new PendingReplicaRequests()
+    const pending = new PendingCalls()
     const requests = Array.from({ length: 10_000 }, (_, i) => pending.add(i % 2 === 0 ? 'gone' : 'here', i))
     pending.forgetClient('gone')
     expect(pending.count).toBe(5000)

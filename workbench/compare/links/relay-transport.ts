@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type { Transport, TransportEvents } from '../../../protocol/transport.ts'
-import { openTcpClientTransport } from '../../../transport/tcp-dial.ts'
+import { openTcpClientTransport } from '../../../transport/tcp-outbound.ts'
 import { redirectDialsToRelay } from './relay-dialing.ts'
 
 /** Returns the second argument of `startClientEngine` for a native client that is behind the relay. */

@@ -1,5 +1,5 @@
 import type { ClientConnection, ClientSocket } from '../../../coordinator/zookeeper/client-connection.ts'
-import type { ZookeeperListener } from '../../../coordinator/zookeeper/service.ts'
+import type { ZookeeperListener } from '../../../coordinator/zookeeper/zookeeper-listener.ts'
 import type { ConnectionEndpointHandlers, SimConnectionEndpoint } from '../kernel/connection.ts'
 import type { SimProcess } from '../kernel/process.ts'
 

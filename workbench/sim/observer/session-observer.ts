@@ -3,8 +3,8 @@ import type {
   CoordinatorSocket,
   CoordinatorSocketEvents,
 } from '../../../client/coordinator/platform.ts'
-import { PacketSplitter } from '../../../protocol/zookeeper/frames.ts'
 import { RESERVED_XIDS, WATCH_EVENT_TYPES, type ZkRequest } from '../../../protocol/zookeeper/ops.ts'
+import { PacketSplitter } from '../../../protocol/zookeeper/packet-splitter.ts'
 import {
   decodeConnectRequest,
   decodeConnectResponse,

@@ -291,7 +291,7 @@ describe('a backup', () => {
     const file = join(path, 'second-try.backup')
     const troubles: string[] = []
     const { end } = await takeBackup(file, async () => metadata, {
-      told: { onTrouble: (text) => troubles.push(text) },
+      callbacks: { onTrouble: (text) => troubles.push(text) },
     })
     breaks.close()
     expect(troubles).toEqual([expect.stringMatching(/^c0 from n2: /), expect.stringMatching(/^c1 from n2: /)])

@@ -1,6 +1,6 @@
 /**
  * The ZooKeeper listener, between the clients' connections and the request queue of this coordinator. It
- * knows the wire format and the limits of a connection, but not what requests mean. `listener.ts` has the
+ * knows the wire format and the limits of a connection, but not what requests mean. `socket-server.ts` has the
  * sockets.
  */
 
@@ -48,7 +48,7 @@ import {
   type ClientSocket,
   type ListenerEnvironment,
 } from './client-connection.ts'
-import { ClientConnectionLimiter, type OutsideConnectionBounds } from './connection-slots.ts'
+import { ConnectionSlots, type OutsideConnectionBounds } from './connection-slots.ts'
 import { CountedWarning } from './counted-warning.ts'
 import { DigestLoginLimiter } from './digest-limit.ts'
 import {
@@ -164,7 +164,7 @@ export class ZookeeperListener {
   readonly #connections = new Map<number, ClientConnection>()
   /** Closed connections that still have unsent bytes, and the deadline at which each is destroyed. */
   readonly #closing = new Map<ClientConnection, number>()
-  readonly #slots: ClientConnectionLimiter
+  readonly #slots: ConnectionSlots
   readonly #memoryLimit: BufferMemoryLimit
   /** Connections with output that is to be sent at the end of this event loop iteration. */
   readonly #dirty = new Set<ClientConnection>()
@@ -178,10 +178,7 @@ export class ZookeeperListener {
     this.#options = options
     this.#services = options.services
     this.#memoryLimit = new BufferMemoryLimit(options.limits.heldBytesMax)
-    this.#slots = new ClientConnectionLimiter(
-      options.limits.maxClientConnections,
-      options.limits.outsideConnections,
-    )
+    this.#slots = new ConnectionSlots(options.limits.maxClientConnections, options.limits.outsideConnections)
     const { timers } = options.environment
     this.#sweeper = timers.every(SWEEP_MS, () => this.#sweep(timers.nowMs()))
   }
@@ -265,7 +262,7 @@ export class ZookeeperListener {
   }
 
   readonly #connectionEvents: ClientConnectionCallbacks = {
-    word: (connection, word, argument) => this.#answerWord(connection, word, argument),
+    word: (connection, word, argument) => this.#answerFourLetterWord(connection, word, argument),
     mayTake: (connection, packet) => this.#mayTake(connection, packet),
     packet: (connection, packet) => this.#onPacket(connection, packet),
     malformed: (connection, reason) => this.#giveUp(connection, reason),
@@ -280,7 +277,7 @@ export class ZookeeperListener {
     return false
   }
 
-  #answerWord(connection: ClientConnection, word: string, argument: Uint8Array): void {
+  #answerFourLetterWord(connection: ClientConnection, word: string, argument: Uint8Array): void {
     this.#countReceived(connection)
     if (this.#slots.isOnTrial(connection)) return connection.destroy()
     const { fourLetterWords: allowed } = this.#options.limits
@@ -317,7 +314,7 @@ export class ZookeeperListener {
     if (packets.length === 1) return // the first packet is the ConnectRequest
     const decoded = decodeRequest(packet)
     if (decoded.type !== 'request' || decoded.request.type !== 'auth') return this.#turnAway(connection)
-    const identities = this.#authenticated(connection, NO_IDENTITIES, decoded.request)
+    const identities = this.#withLogin(connection, NO_IDENTITIES, decoded.request)
     // Keep waiting: the client may log in again with another identity.
     if (identities === null || identities === 'busy' || !this.#isTrusted(identities)) return
     this.#admit(connection)
@@ -388,7 +385,7 @@ export class ZookeeperListener {
   /**
    * Adds a login to these identities. Returns null if it is refused, and `busy` if it cannot be checked yet.
    */
-  #authenticated(
+  #withLogin(
     connection: ClientConnection,
     identities: AuthIdentities,
     request: ZkRequestOfOp<'auth'>,
@@ -408,7 +405,7 @@ export class ZookeeperListener {
   #onAuth(connection: ClientConnection, xid: number, request: ZkRequestOfOp<'auth'>): void {
     const { greeting } = connection
     if (greeting === null) return
-    const identities = this.#authenticated(connection, greeting.identities, request)
+    const identities = this.#withLogin(connection, greeting.identities, request)
     if (identities === 'busy') return connection.destroy() // the client tries again, or another coordinator
     if (identities !== null) {
       greeting.identities = this.#withRights(identities)

@@ -4,7 +4,7 @@
  */
 import type { ZnodeCommandResult } from '../znodes/apply.ts'
 import type { ZnodeCommand } from '../znodes/command.ts'
-import { SessionActivityTracker } from '../znodes/session-clock.ts'
+import { SessionClock } from '../znodes/session-clock.ts'
 import type { Session } from '../znodes/tree.ts'
 
 /**
@@ -16,7 +16,7 @@ import type { Session } from '../znodes/tree.ts'
 const STALL_MS = 500
 
 export class LeaderSessionExpirer {
-  readonly #activity = new SessionActivityTracker()
+  readonly #activity = new SessionClock()
   readonly #sessions: () => Iterable<Session>
   #leads = false
   #lookedMs = 0

@@ -27,11 +27,11 @@ import {
 } from '../protocol/versions.ts'
 import { reconnectBackoffMs } from './backoff.ts'
 import { connectionTlsOf, dialSocket, isProvedByClusterCa, isUnverified } from './dial-socket.ts'
-import { OutboundConnectionLogin } from './dialler-login.ts'
 import { PerIterationOutputFlusher } from './iteration-flusher.ts'
 import { silenceLimitMs } from './link-silence.ts'
 import { runInMicrotask } from './microtask.ts'
 import { type PasswordCredentials, ScramCredentials } from './node-scram.ts'
+import { OutboundConnectionLogin } from './outbound-login.ts'
 import { TcpConnection } from './tcp-connection.ts'
 import { adviceIfPeerUsesTls, isPermanentTlsError, outboundTlsFailureText } from './tls-mistakes.ts'
 import type { TlsOptions, TlsSource } from './tls-options.ts'
@@ -70,7 +70,7 @@ interface Dialler extends TcpTransportOptions {
 }
 
 /** A connection that a link has opened. */
-interface Dialled {
+interface DialledConnection {
   readonly connection: TcpConnection
   readonly socket: Socket
   readonly tlsOptions: TlsOptions | null
@@ -332,7 +332,7 @@ class TcpLink {
     connection.sendHello(own)
   }
 
-  #onHello({ connection, socket, tlsOptions }: Dialled, own: Hello, hello: Hello): void {
+  #onHello({ connection, socket, tlsOptions }: DialledConnection, own: Hello, hello: Hello): void {
     const { scramCredentials } = this.#dialler
     if (hello.cluster !== own.cluster)
       return connection.refuse(`belongs to cluster "${hello.cluster}", not "${own.cluster}"`)

@@ -7,7 +7,7 @@ import { MEMBER_CERTIFICATE_ACL_ID } from '../../runtime/security/znode-access.t
 import { isClusterMemberSocket } from '../../transport/certificates.ts'
 import { listen } from '../../transport/listen.ts'
 import { createSocketServer } from '../../transport/socket-server.ts'
-import type { ZookeeperListener } from './service.ts'
+import type { ZookeeperListener } from './zookeeper-listener.ts'
 
 export class ZookeeperSocketServer {
   readonly #listener: ZookeeperListener
