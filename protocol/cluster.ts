@@ -172,7 +172,7 @@ export const newestClusterOptions = (known: readonly ClusterOptions[]): ClusterO
     null,
   )
 
-/** What a server has of one chain on its disk. */
+/** The data of one chain that a server has on its disk. */
 export interface StoredChainData {
   /** The newest epoch in which it became a member, or of which it has an entry. */
   readonly epoch: Epoch
@@ -198,8 +198,8 @@ export interface StoredChainData {
 }
 
 /**
- * What a running server publishes about itself, in the ephemeral znode `/catenary/servers/<id>`: its
- * incarnation (the number of this run), its addresses, and the data on its disk.
+ * The record that a running server publishes about itself, in the ephemeral znode `/catenary/servers/<id>`: its
+ * incarnation, its addresses, and the data on its disk.
  */
 export interface ServerRegistration {
   readonly server: ServerId
@@ -271,7 +271,7 @@ export interface ServerRegistration {
 }
 
 /**
- * What a replica reports to the chain manager, in the ephemeral znode
+ * A replica's report to the chain manager, in the ephemeral znode
  * `/catenary/chains/<id>/synced/<server>`. The manager ignores a report from another epoch than the current
  * one, because an old "caught up" may no longer be true (PROTOCOL, trap 14).
  */

@@ -39,7 +39,7 @@ const SILENCE = `${NOTE}-`
  */
 export const reservedKey = (name: string): Key => asKey(AREA + name)
 /**
- * The marker bytes at the start of a collection's header (its root), which is stored under the key of a
+ * The marker bytes at the start of a collection's root, which is stored under the key of a
  * collection such as a hash. A client's plain value never begins with these bytes.
  */
 const MARK = Uint8Array.from([0, 0xc5, 0xa7, 0x3e, 0x91, 0xd2, 0x6b, 0x0f])

@@ -208,7 +208,7 @@ export interface ChangefeedCommand {
   readonly mirror?: MirrorRequest
 }
 
-/** What a mirror adds to its request for changes (docs/internals/mirrors.md). */
+/** The fields that a mirror adds to its request for changes (docs/internals/mirrors.md). */
 export interface MirrorRequest {
   /** A random number that tells this copy from the client's others. */
   readonly id: number
@@ -218,7 +218,7 @@ export interface MirrorRequest {
   readonly returnsBelow: number
 }
 
-/** What a replica adds to a page for a mirror. */
+/** The fields that a replica adds to a page for a mirror. */
 export interface MirrorPage {
   /** The replica's wall clock when the request arrived, or a little more. Expiry times count from it. */
   readonly wallMs: Millis

@@ -182,7 +182,7 @@ export interface Hello {
  */
 const MAGIC = 0x43544e59
 /**
- * Longest frame that is accepted during a connection's handshake: the greeting (`Hello`) and the
+ * Longest frame that is accepted during a connection's handshake: the hello and the
  * authentication.
  */
 export const HANDSHAKE_FRAME_BYTES_MAX = 1024

@@ -5,7 +5,7 @@ import { incarnationSchema, lenientRecordSchema, type Schema, serverIdSchema } f
 /** Wall clocks agree if they differ by no more than this. */
 export const CLOCK_OFFSET_MS_MAX = 30_000
 
-/** What a server has measured on its link to one other server. */
+/** A server's measurements of its link to one other server. */
 export interface LinkHealth {
   /** The run of the other server that this is about. Evidence against an earlier run counts for nothing. */
   readonly incarnation: Incarnation
@@ -25,7 +25,7 @@ export interface LinkHealth {
 }
 
 /**
- * What a server has measured about itself and its links. It publishes a new report only if that says
+ * A server's measurements of itself and its links. It publishes a new report only if that says
  * something new, so a healthy cluster writes none. The manager finds slow and unreachable members in them.
  */
 export interface HealthReport {

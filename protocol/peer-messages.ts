@@ -76,7 +76,7 @@ export interface WorkSign {
 
 export interface WallClockReading {
   readonly wallMs: Millis
-  /** For how long the clock has neither jumped nor been outvoted. It is 0 while the clock is outvoted. */
+  /** The time for which the clock has neither jumped nor been outvoted. It is 0 while the clock is outvoted. */
   readonly trustedMs: Millis
 }
 

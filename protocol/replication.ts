@@ -218,7 +218,7 @@ export function findUnsupportedFeature(
 const expires = (expiry: Expiry): boolean =>
   expiry.type === 'span' || (expiry.type === 'set' && expiry.atWallMs !== 0)
 
-/** What users call the operations whose names would tell them little. */
+/** The names that messages use for operations whose internal names users do not know. */
 const KNOWN_AS: Partial<Record<ReplicationFeature, string>> = {
   call: 'scripts, collections, and Redis commands other than GET and SET',
   changes: 'watches',

@@ -23,7 +23,7 @@ export interface ScramCrypto {
 }
 
 /**
- * What a server stores about a password (RFC 5802 §3). It is enough to verify the password, but not to log
+ * The record that a server stores for a password (RFC 5802 §3). It is enough to verify the password, but not to log
  * in.
  */
 export interface ScramPasswordRecord {
@@ -105,7 +105,7 @@ interface Bindings {
   readonly binding: Uint8Array | null
   /**
    * Bytes that only the two ends of this TLS connection share. A client that gives them demands that the
-   * server has the same, so whoever is in the middle cannot pass the proof on. Default: null.
+   * server has the same, so a man in the middle cannot pass the proof on. Default: null.
    */
   readonly tlsBinding?: Uint8Array | null
 }

@@ -33,7 +33,7 @@ export const scrubRangeSchema = v.variant('type', [
   v.object({ type: v.literal('row'), table: tableSchema, row: rowIdSchema }),
 ])
 
-/** What one member has found in a range. `last` is null if the range is empty. */
+/** One member's summary of a range. `last` is null if the range is empty. */
 export type ScrubSummary = SchemaOutput<typeof scrubSummarySchema>
 export const scrubSummarySchema = v.object({
   count: countSchema,

@@ -282,7 +282,7 @@ export const dataServerStatusSchema = v.object({
   space: optional(v.nullable(spaceStatusSchema)),
   damage: optional(damageStatusSchema),
 
-  /** What the server has measured about its disk, its event loop and its links. */
+  /** The server's measurements of its disk, its event loop and its links. */
   health: optional(healthReportSchema),
 
   /** The users who have kept writes waiting, so that their new connections may not cache for now. */

@@ -85,7 +85,7 @@ export class InboundConnection {
   }
 
   /**
-   * The name that the peer has announced in its first frame (the hello), or '' until that frame has arrived.
+   * The name that the peer has announced in its hello, or '' until that frame has arrived.
    */
   get peer(): string {
     return this.connection.hello?.from ?? ''
@@ -110,8 +110,8 @@ export class InboundConnection {
     const to = isValidNodeId(hello.from) ? hello.from : ''
     const auth = authenticator === null ? 'none' : 'scram'
     const own: Hello = { from: self, to, cluster, listens: true, versions, auth }
-    // Send our hello (the first frame, with this node's name and protocol versions) even if we then refuse
-    // the peer, so that the peer can log them.
+    // Send our hello even if we then refuse
+    // the peer, so that the peer can log our name and protocol versions.
     this.connection.sendHello(own)
     const refusal = events.refusalOf(hello) ?? mismatchOf(hello, own)
     if (refusal !== null) return this.connection.refuse(refusal)

@@ -1,5 +1,5 @@
 /**
- * The envelope (header) that the nats transport puts around a payload. Unlike TCP, a broker has no connection
+ * The envelope that the nats transport puts around a payload. Unlike TCP, a broker has no connection
  * between two nodes, and does not report lost messages. So each message carries three things: its sender, a
  * random id of the sender's current stream to this peer (the *incarnation*), and its number in that stream.
  * With these, the receiver detects a loss and drops late messages.
@@ -32,7 +32,7 @@ export interface Envelope {
   readonly fragment: Uint8Array
 }
 
-/** What all fragments of a message have in common. */
+/** The fields that all fragments of a message have in common. */
 type Head = Pick<Envelope, 'from' | 'versions' | 'incarnation' | 'id'>
 
 const FIXED_BYTES = 28

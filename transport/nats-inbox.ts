@@ -4,7 +4,7 @@ import { newestCommonProtocolVersion, type ProtocolVersionRange } from '../proto
 import { decodeEnvelope, type Envelope } from './nats-envelope.ts'
 
 /**
- * A sender's stream of messages gets a new id (incarnation) whenever the stream restarts. We remember this
+ * A sender's stream of messages gets a new incarnation whenever the stream restarts. We remember this
  * many old ids for each sender, so that we can drop late messages from its old streams.
  */
 const RETIRED_MAX = 8
@@ -126,7 +126,7 @@ export class NatsInbox {
 
   /**
    * Checks for a gap before this message, and reports it once with `onDown`. If the sender has restarted its
-   * stream under a new id (incarnation), this also switches to the new stream.
+   * stream under a new incarnation, this also switches to the new stream.
    */
   #noteLoss(sender: Sender, { from, incarnation, id }: Envelope): void {
     const restarted = incarnation !== sender.incarnation

@@ -166,7 +166,7 @@ class NatsTransport implements Transport {
   }
 
   /**
-   * Handles a peer that has no protocol version in common with us. We reply with a `bye` (goodbye) message,
+   * Handles a peer that has no protocol version in common with us. We reply with a `bye` message,
    * from which the peer learns our versions. We never reply to a `bye`, because the two nodes would then
    * reply to each other forever.
    */

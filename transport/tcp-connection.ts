@@ -91,7 +91,7 @@ export interface TcpConnectionEvents {
 }
 
 /**
- * One socket that carries length-prefixed frames: first a greeting (the hello), then the login if one is
+ * One socket that carries length-prefixed frames: first a hello, then the login if one is
  * required, then payloads. All payloads of one iteration of the event loop are sent in one write. This class
  * never reconnects: its owner does.
  */

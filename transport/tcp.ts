@@ -20,7 +20,7 @@ export interface TcpServerTransportOptions extends TcpTransportOptions {
   readonly host: string
   /** Port 0 selects a free port. The transport's `address` reports it. */
   readonly port: number
-  /** A peer must send its first frame (the hello) within this time. Default: 5000. */
+  /** A peer must send its hello within this time. Default: 5000. */
   readonly helloTimeoutMs?: number
   /** A frame must be complete this long after its first byte. Default: 60,000. */
   readonly frameTimeoutMs?: number

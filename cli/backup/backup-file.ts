@@ -35,7 +35,7 @@ export interface BackupInput {
 /**
  * Opens a file, a pipe, or `-` for standard input. A file stays open, so each pass reads the same one.
  * @param options.isReadTwice - keeps the bytes of a pipe in a temporary file.
- * @throws {BackupDamagedError} the input is no backup.
+ * @throws {BackupDamagedError} the input is not a backup.
  */
 export async function openBackup(path: string, { isReadTwice = false } = {}): Promise<BackupInput> {
   const start = BACKUP_MAGIC_BYTES.length

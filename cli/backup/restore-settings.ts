@@ -5,7 +5,7 @@ import { hasFixedMembers } from '../../protocol/replication.ts'
 import { placementMemberCount, placementToText } from '../../protocol/site-placement.ts'
 import { describeDurabilityReduction } from '../options/weaker-durability.ts'
 
-/** What decides whether a cluster can meet a setting. */
+/** The facts that decide whether a cluster can meet a setting. */
 export interface RestoreTarget {
   readonly options: ClusterOptions
   /** The data servers that may get replicas. */

@@ -78,7 +78,7 @@ export const parseGrants = (texts: readonly string[]): AccessGrant[] =>
 
 const isSame = (one: AccessGrant) => (other: AccessGrant) => grantToText(one) === grantToText(other)
 
-/** Returns a user's permissions (grants) with `added` appended, without duplicates. */
+/** Returns a user's grants with `added` appended, without duplicates. */
 export const withGrants = (had: readonly AccessGrant[], added: readonly AccessGrant[]): AccessGrant[] => [
   ...had,
   ...added.filter((grant, i) => !had.some(isSame(grant)) && added.findIndex(isSame(grant)) === i),

@@ -79,7 +79,7 @@ async function kill(cluster: LocalNodes, node: LocalNode): Promise<undefined> {
   await cluster.untilWhole()
 }
 
-/** A killed coordinator would be started again by its node at once. */
+/** Freezes all coordinators for a while. A killed coordinator would be started again by its node at once. */
 async function freezeCoordinators(cluster: LocalNodes): Promise<undefined> {
   const pids = cluster.nodes.flatMap(({ coordinatorPid }) => coordinatorPid ?? [])
   const thaw = () => {

@@ -19,7 +19,7 @@ export interface RdbKeyFilter {
 }
 
 /**
- * What the import does with a key of the RDB file. `unwanted` means that the user's choice of database or
+ * The result of importing a key of the RDB file. `unwanted` means that the user's choice of database or
  * first key excludes it.
  */
 export type RdbKeyImportOutcome = 'stored' | 'expired' | 'refused' | 'unwanted'

@@ -24,7 +24,7 @@ const lineSchema = v.looseObject({
   suppressedLines: v.optional(v.number()),
 })
 
-/** What has happened to one message from one address since it was first printed. */
+/** The repetitions of one message from one address since it was first printed. */
 interface Repeats {
   /** The lines that were printed, without the remote port. */
   readonly printed: Set<string>

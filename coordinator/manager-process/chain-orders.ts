@@ -58,7 +58,7 @@ export async function submitChainCountOrder(client: CoordinatorClient, count: nu
   return chosen
 }
 
-/** What `cancelSlotMoveOrders` has changed. */
+/** The changes that `cancelSlotMoveOrders` has made. */
 interface CancelledOrders {
   /** The names of the orders that were deleted. */
   orders: readonly string[]

@@ -108,8 +108,8 @@ const OTHER_CLUSTER_MS = 1000
 /** Maximum number of paths in the log line that lists the znodes whose ACL we could not change. */
 const REFUSED_SHOWN = 10
 
-/** What the manager waits for before it plans again. */
-type NextRoundTrigger = 'time passes' | 'something changes'
+/** The event that the manager waits for before it plans again. */
+type NextRoundTrigger = 'timer' | 'change'
 
 /**
  * The manager's state that belongs to one session with the coordinators. It is discarded when the session
@@ -231,14 +231,12 @@ export class ManagerLoop implements Manager {
     const { roundEveryMs = ROUND_EVERY_MS } = this.#options
     while (!this.#scheduler.isStopped) {
       const until = await this.#tryRound()
-      await this.#scheduler.untilNextRound(
-        until === 'time passes' ? roundEveryMs : roundEveryMs * REST_ROUNDS,
-      )
+      await this.#scheduler.untilNextRound(until === 'timer' ? roundEveryMs : roundEveryMs * REST_ROUNDS)
     }
   }
 
   async #tryRound(): Promise<NextRoundTrigger> {
-    if (this.#client.state !== 'connected') return 'something changes'
+    if (this.#client.state !== 'connected') return 'change'
     try {
       return await this.#round()
     } catch (error) {
@@ -249,7 +247,7 @@ export class ManagerLoop implements Manager {
         )
       if (error.code === 'QUOTA_EXCEEDED') await this.#onQuotaExceeded(error)
       this.#logger.debug({ error: error.message }, 'a round of the manager was interrupted')
-      return 'time passes'
+      return 'timer'
     }
   }
 
@@ -275,8 +273,8 @@ export class ManagerLoop implements Manager {
     this.#term ??= this.#newTerm()
     const term = this.#term
     const cluster = term.isClusterStale ? await this.#findCluster(term) : term.cluster
-    if (!cluster) return 'time passes'
-    if (term !== this.#term) return 'time passes'
+    if (!cluster) return 'timer'
+    if (term !== this.#term) return 'timer'
     if (!term.candidacy.leads()) {
       if (term.office) this.#logger.warn('another candidate leads: no longer the manager')
       term.office = null
@@ -286,7 +284,7 @@ export class ManagerLoop implements Manager {
       this.#demoted = []
       this.#move = null
       if (this.#hostLeadsIn !== null) await term.candidacy.claim(this.#hostLeadsIn)
-      return 'something changes' // a watch fires when the manager ahead of us in the election leaves
+      return 'change' // a watch fires when the manager ahead of us in the election leaves
     }
     if (!term.office) {
       // The previous manager's writes may not have reached our coordinator yet.
@@ -423,7 +421,7 @@ export class ManagerLoop implements Manager {
     await this.#catchUp()
     const tree = withoutOtherClustersChains(await term.cache.refresh(), cluster.options)
     // The session may have expired while we read the tree. Then another manager leads.
-    if (term !== this.#term || this.#client.state !== 'connected') return 'time passes'
+    if (term !== this.#term || this.#client.state !== 'connected') return 'timer'
     const nowMs = asMillis(this.#environment.timers.nowMs())
     if ([...tree.chains.values()].every(({ dataVersion }) => dataVersion === -1)) term.foundAtMs = null
     const view = {
@@ -457,9 +455,7 @@ export class ManagerLoop implements Manager {
       this.#writeNotes(term, [...next.waiting, ...next.misplaced, ...next.demoted, ...progress]),
       this.#writeProbations(view, next),
     ])
-    return canManagerSleep(view, office.state, next) && !term.cache.isStale
-      ? 'something changes'
-      : 'time passes'
+    return canManagerSleep(view, office.state, next) && !term.cache.isStale ? 'change' : 'timer'
   }
 
   /**

@@ -67,8 +67,8 @@ export interface ManagerClusterView {
   /** The fence of each server that has one. */
   readonly fences: ReadonlyMap<ServerId, LeaseFenceView>
   /**
-   * What the registered servers have measured in their present incarnations. A server that has not reported
-   * yet is missing. Absent: none has.
+   * The measurements of the registered servers in their present incarnations. A server that has not reported
+   * yet is missing. The map is absent if no server has reported.
    */
   readonly health?: ReadonlyMap<ServerId, HealthReport>
   /** The probations that are stored at the coordinators. Absent: there are none. */
@@ -188,7 +188,7 @@ export interface SlownessRecord {
   readonly sharePerMs: number
   /** Whether `share` has reached 1. This stays true until it has fallen to 0. */
   readonly isProven: boolean
-  /** For how long it had been proven at `atMs`. */
+  /** The time for which `isProven` had been true at `atMs`. */
   readonly provenForMs: number
 }
 
@@ -207,7 +207,7 @@ export interface RejoinProbationTimers {
   slowMembers: readonly ServerId[]
 }
 
-/** What the manager has seen of the slot move that is under way. */
+/** The manager's observations of the slot move that is under way. */
 export interface SlotMoveProgress {
   move: SlotMove
   /** The newest `steps` that the head of the new chain has reported, or 0. */
@@ -228,7 +228,7 @@ interface MoveBackoff {
 }
 
 /**
- * What a manager remembers from one plan to the next, mostly timers. Losing it is harmless: the timers start
+ * The state that a manager keeps from one plan to the next, mostly timers. Losing it is harmless: the timers start
  * again.
  */
 export interface PlannerState {
@@ -273,7 +273,7 @@ export interface PlannerState {
   /** For each chain that is changing its head, when the old head was asked to stop accepting writes. */
   readonly yields: Map<ChainId, { readonly epoch: Epoch; readonly sinceMs: number }>
   /**
-   * For each chain whose change of the head (rotation) was aborted, the earliest time of the next attempt.
+   * For each chain whose rotation was aborted, the earliest time of the next attempt.
    */
   readonly rotationBackoffs: Map<ChainId, number>
 }
@@ -404,8 +404,7 @@ export const isStoredEpochStale = ({ servers, chains }: ManagerClusterView): boo
   )
 
 /**
- * Returns a member's report about its replica, or null if it has no current one. A report from an earlier run
- * (incarnation) of the server, or for another epoch, is stale and must be ignored.
+ * Returns a member's report about its replica, or null if it has no current one. A report from an earlier incarnation of the server, or for another epoch, is stale and must be ignored.
  */
 export const currentReplicaReport = (
   reports: readonly ReplicaReport[],

@@ -21,7 +21,7 @@ interface Change {
 /** A phrase shows at most this many characters of a path or a value. */
 const SHOWN_MAX = 300
 
-/** What it means to write, and to delete, the znodes that match. The pattern's group replaces `%`. */
+/** The audit texts for writing and for deleting the znodes that match. The pattern's group replaces `%`. */
 const MEANINGS: readonly (readonly [pattern: RegExp, written: string, deleted: string])[] = [
   [new RegExp(`^${PATHS.tokens}/(.+)`), 'make the token %', 'revoke the token %'],
   [new RegExp(`^${PATHS.drain}/(.+)`), 'drain the server %', 'end the drain of the server %'],

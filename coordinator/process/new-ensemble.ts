@@ -159,7 +159,7 @@ class StoppedState {
   snapshot() {
     const { meta, next } = this.machine.beginSnapshot()
     const parts: Uint8Array[] = []
-    for (let part = next(); part !== null; part = next()) if (part !== 'void') parts.push(part)
+    for (let step = next(); step.type === 'slice'; step = next()) parts.push(step.bytes)
     return { meta, parts }
   }
 }

@@ -45,11 +45,11 @@ export class SnapshotTaker {
    */
   #copySlice(snapshot: StateMachineSnapshot, parts: Uint8Array[]): void {
     if (this.#stopped) return
-    const slice = snapshot.next()
-    if (slice === 'void') this.#isBusy = false
-    else if (slice === null) this.#write(snapshot.meta, parts)
+    const step = snapshot.next()
+    if (step.type === 'cancelled') this.#isBusy = false
+    else if (step.type === 'end') this.#write(snapshot.meta, parts)
     else {
-      parts.push(slice)
+      parts.push(step.bytes)
       this.#options.environment.timers.after(0, () => this.#copySlice(snapshot, parts))
     }
   }

@@ -55,13 +55,16 @@ const MEMBERS = defineRecordLayout('Members', [
   ['reconfig', 'ustring'],
 ])
 
+type SnapshotStep =
+  | { readonly type: 'slice'; readonly bytes: Uint8Array }
+  | { readonly type: 'end' }
+  /** The snapshot must be discarded, because the state was replaced meanwhile. */
+  | { readonly type: 'cancelled' }
+
 export interface StateMachineSnapshot {
   readonly meta: SnapshotMeta
-  /**
-   * Returns the next part of the snapshot, which takes a few milliseconds to encode. Returns null at the end.
-   * Returns `'void'` if the snapshot must be discarded, because the state was replaced meanwhile.
-   */
-  next(): Uint8Array | null | 'void'
+  /** Encodes the next slice of the snapshot, which takes a few milliseconds. */
+  next(): SnapshotStep
 }
 
 export class CoordinatorStateMachine {
@@ -149,19 +152,20 @@ export class CoordinatorStateMachine {
     this.#snapshot = snapshot
     this.#entriesSince = 0
     this.#bytesSince = 0
-    const head = this.#encodeHeader()
+    const header = this.#encodeHeader()
     let begun = false
     return {
       meta: this.#applied,
       next: () => {
-        if (this.#snapshot !== snapshot) return 'void'
+        if (this.#snapshot !== snapshot) return { type: 'cancelled' }
         if (!begun) {
           begun = true
-          return head
+          return { type: 'slice', bytes: header }
         }
         const slice = snapshot.next()
-        if (slice === null) this.#snapshot = null
-        return slice
+        if (slice !== null) return { type: 'slice', bytes: slice }
+        this.#snapshot = null
+        return { type: 'end' }
       },
     }
   }

@@ -61,7 +61,7 @@ export function onElectionTick(raft: RaftNodeState, out: RaftOutbox): void {
   }
   if (raft.electionElapsed < raft.electionTimeout) return
   if (mayStand(raft)) return startPreVote(raft, out)
-  // A non-voting member (learner) or a removed member cannot become leader, so it starts no election.
+  // A learner or a removed member cannot become leader, so it starts no election.
   restartElectionTimer(raft)
   raft.leader = null
 }

@@ -33,7 +33,7 @@ type Run = PackedRun | readonly LogEntry[]
  */
 export class PackedLogEntryList {
   /**
-   * The older entries, in groups (runs) of `COMMANDS_PER_BUFFER`. The first `#skipped` entries of the first
+   * The older entries, in runs of `COMMANDS_PER_BUFFER`. The first `#skipped` entries of the first
    * run have been deleted.
    */
   #runs: Run[] = []

@@ -15,7 +15,7 @@ import type { LeaderState, RaftNodeState } from './state.ts'
 import { appendToLog, isSelfVoter } from './state.ts'
 
 /**
- * Proposes a new list of members (a configuration), and answers with `proposed` or `rejectProposal` in the
+ * Proposes a new configuration, and answers with `proposed` or `rejectProposal` in the
  * same step. The leader uses the new list immediately. The other members use it when they receive its log
  * entry.
  */

@@ -91,7 +91,7 @@ function membershipsIn(entries: readonly LogEntry[]): Membership[] {
 }
 
 /**
- * Number of recent configurations (lists of members) that are kept. Old ones are needed to send a snapshot to
+ * Number of recent configurations that are kept. Old ones are needed to send a snapshot to
  * a follower: it must come with the configuration that was in force at the snapshot's last index.
  */
 const KEPT_CONFIGURATIONS = 64

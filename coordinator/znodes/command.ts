@@ -36,7 +36,7 @@ export interface ZnodeCommand {
    */
   readonly order: number
   /**
-   * Who the client was authenticated as when the request arrived. ACLs are checked against these identities.
+   * The client's identities when the request arrived. ACLs are checked against them.
    * If `null`, ACLs are not checked: the command is not a client's request.
    */
   readonly identities: AuthIdentities | null

@@ -36,7 +36,7 @@ interface LocalContext {
   readonly connection: number
   readonly session: bigint
   /**
-   * Who the client was authenticated as when the request arrived. ACLs are checked against these identities.
+   * The client's identities when the request arrived. ACLs are checked against them.
    */
   readonly identities: AuthIdentities
   readonly notify: (notification: WatchNotification) => void

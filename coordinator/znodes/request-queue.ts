@@ -37,10 +37,10 @@ interface PendingRequest {
   readonly request: ZkRequest | null
   readonly bytes: number
   /**
-   * Who the client was authenticated as when the request arrived. ACLs are checked against these identities.
+   * The client's identities when the request arrived. ACLs are checked against them.
    */
   readonly identities: AuthIdentities
-  /** For a write: the command that was forwarded to the leader. */
+  /** The command that was forwarded to the leader, if the request is a write. */
   command: ZnodeCommand | null
   /**
    * True for a `reconfig` request (a change of the set of coordinators) that has begun. The client is
@@ -48,7 +48,7 @@ interface PendingRequest {
    */
   underWay: boolean
   /**
-   * For a `sync` request: the id that the matching `read-index-reached` event will carry. It is 0 until we
+   * The id that the `read-index-reached` event of a `sync` request will carry. It is 0 until we
    * have asked the leader for its commit index.
    */
   token: number
@@ -90,7 +90,7 @@ export class RequestQueue {
   readonly #bySession = new Map<bigint, Connection>()
   readonly #syncs = new Map<number, Connection>()
   #lastToken = 0
-  /** The watches have fired for all changes up to this zxid (log index). */
+  /** The watches have fired for all changes up to this zxid. */
   #firedZxid: number
   #touched = new Set<bigint>()
 
@@ -374,7 +374,7 @@ export class RequestQueue {
    * Completes the opening of a session, when the log entry that opens it is applied. That entry is newer than
    * anything that the client has seen at other coordinators, so the client never sees an older state here
    * (ZxidMonotone). The exception is coordinators that were restored from an old backup. The client's last
-   * zxid (log index) is then higher than ours, and we treat its session as expired.
+   * zxid is then higher than ours, and we treat its session as expired.
    *
    * Departs: a ZooKeeper server that is behind the client just disconnects it. After a restore, that client
    * would retry for ever.

@@ -3,7 +3,7 @@ import type { ZkRequestOfOp } from '../../protocol/zookeeper/ops.ts'
 import { type AuthIdentities, parseIdentities, SUPERUSER, withIdentity } from '../znodes/identities.ts'
 
 /**
- * Maximum number of identities (logins) that one connection may have. The limit is needed because all of them
+ * Maximum number of identities that one connection may have. The limit is needed because all of them
  * are stored in the log with each of its writes.
  */
 const IDENTITIES_MAX = 32

@@ -69,7 +69,7 @@ export interface ClientConnectionCallbacks {
   closed(connection: ClientConnection): void
 }
 
-/** What the listener remembers from a connection's handshake (ZooKeeper's ConnectRequest). */
+/** The fields that the listener keeps from a connection's ConnectRequest. */
 interface Greeting {
   /** The connection's number within the coordinator. */
   readonly number: number

@@ -34,7 +34,7 @@ export const inPlace = ({ key, value, expiresAtWallMs }: KeyWrite): WriteInPlace
   expiresAtWallMs,
 })
 
-/** Returns a write whose value is a view of the larger array. Whoever keeps it for long should copy it. */
+/** Returns a write whose value is a view of the larger array. A caller that keeps it for long should copy it. */
 export const toKeyWrite = ({ key, bytes, from, to, expiresAtWallMs }: WriteInPlace): KeyWrite => ({
   key,
   value: bytes?.subarray(from, to) ?? null,

@@ -86,7 +86,7 @@ interface WaitingLogin {
 export class LoginChecker {
   readonly #options: LoginsOptions
   /**
-   * Random key for the fast hashes (fingerprints) by which we recognise a password that was already checked.
+   * Random key for the fingerprints, the fast hashes by which we recognise a password that was already checked.
    * It makes the hashes useless outside this process.
    */
   readonly #key = randomBytes(32)

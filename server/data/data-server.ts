@@ -64,7 +64,7 @@ export class DataServer {
   readonly sendQuotas: ChainSendQuotas
   /** The replicas here, by chain. */
   readonly replicas: HostedReplicas
-  /** Knows which replicas here are damaged. Whoever finds damage reports it there. */
+  /** Knows which replicas here are damaged. Any code that finds damage reports it there. */
   readonly damage: DamageTracker
   /** Watches the room on the disk, so that the chains stop growing before it is full. */
   readonly space: SpaceMonitor
@@ -84,7 +84,7 @@ export class DataServer {
    */
   readonly local: LocalCalls
   /**
-   * Handles the requests of clients that use Catenary's own (native) protocol. Their request ids are
+   * Handles the requests of clients that use the native protocol. Their request ids are
    * positive.
    */
   readonly native: NativeProtocolListener

@@ -191,7 +191,7 @@ export class ClientWorkScheduler {
     const { lastRunMs } = queue
     if (!isSparse || !queue.isShort) queue.usedMs += lastRunMs
     this.#sparseMs = Math.min(BUDGET_MS, this.#sparseMs + (isSparse ? -lastRunMs : lastRunMs))
-    // The priority (sparse) queues have used up their share of the time. Move the remaining priority queues
+    // The sparse queues have used up their share of the time. Move the remaining priority queues
     // to the normal list. They may turn out to be slow too, and would then delay short requests that arrive
     // later.
     if (isSparse && this.#sparseMs <= 0)

@@ -58,16 +58,18 @@ export function joinRequestRoute(options: {
     const late = sleep(COORDINATORS_MS, null, { ref: false })
     const { token, application } = join
     const reads = Promise.all([token === null || isTokenRecorded(client, token), readClusterOptions(client)])
-    const [isValid = null, cluster] = (await Promise.race([reads.catch(() => null), late])) ?? []
+    const answers = await Promise.race([reads.catch(() => null), late])
+    const [isValid, cluster] = answers ?? []
     const problem = isValid
       ? (versionProblem(application, cluster?.options ?? {}) ??
         (await addressProblem(application, directory.state.host, tls)))
       : null
     running.delete(join.id)
-    if (!isValid) return refuse(isValid === null ? 'busy' : 'revoked')
+    if (answers === null) return refuse('busy')
+    if (!isValid) return refuse('revoked')
     const host = JSON.stringify(application.host)
-    const result =
-      problem === null ? (token === null ? 'may join' : 'gets the secret') : `is refused: ${problem}`
+    const success = token === null ? 'may join' : 'gets the secret'
+    const result = problem === null ? success : `is refused: ${problem}`
     const proof = token === null ? 'has the secret' : `presents the token ${token.id}`
     // A peer that names no ports only asks for the cluster, and may do so every second.
     if (token !== null || application.ports.length > 0)

@@ -1,4 +1,4 @@
-/** What the listener knows about a command: its arguments, where its keys are, and how it is executed. */
+/** Describes a command to the listener: its arguments, where its keys are, and how it is executed. */
 
 import { validateKey } from '../../chain/commands/validation.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
@@ -44,7 +44,7 @@ export type PausableCommandHandler = (
   reply: ReplyWriter,
 ) => IterableIterator<void>
 
-/** What a read in steps returns if it has finished at once. */
+/** The iterator that a pausable command returns if it has finished at once. */
 export const FINISHED_COMMAND_ITERATOR: IterableIterator<void> = [].values()
 
 /**

@@ -36,7 +36,7 @@ export interface StoredRow {
   readonly value: Buffer
 }
 
-/** What LMDB records about a sub-database. */
+/** LMDB's statistics of a sub-database. */
 export type DatabaseStats = Record<
   'entryCount' | 'treeBranchPageCount' | 'treeLeafPageCount' | 'overflowPages',
   number

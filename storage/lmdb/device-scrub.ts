@@ -136,7 +136,7 @@ function runExclusively<Result>(step: () => Promise<Result>): Promise<Result> {
   return done
 }
 
-// The types of Node.js lack it.
+// The types of Node.js do not declare `WebAssembly`.
 declare const WebAssembly: { Memory: new (pages: { initial: number }) => { buffer: ArrayBuffer } }
 
 let memory: Buffer | undefined

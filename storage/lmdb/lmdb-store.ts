@@ -177,7 +177,7 @@ export class LmdbStore implements DurableStore {
       delayMs: options.batchDelayMs ?? BATCH.delayMs,
     }
     this.#file = new StoreFile(options.path, this.#onDamage)
-    // If there is no file yet, mark the in-memory changes (the overlay) as if the store had just been
+    // If there is no file yet, mark the overlay as if the store had just been
     // cleared. Reads then skip LMDB. The file is created when changes are first written to the disk.
     if (this.#file.exists) this.#load(this.#file.readSessions())
     else this.#active.clear()
@@ -476,7 +476,7 @@ export class LmdbStore implements DurableStore {
   }
 
   /**
-   * Looks up a key only in the batches that wait to be written to LMDB (the sealed overlays), and not in the
+   * Looks up a key only in the sealed overlays, and not in the
    * newest changes.
    */
   #overlaidBelow(key: Key): UnflushedItem | null | undefined {
@@ -616,7 +616,7 @@ export class LmdbStore implements DurableStore {
   }
 
   /**
-   * Freezes the changes in memory (the active overlay) as a batch for LMDB, together with the current log
+   * Seals the active overlay as a batch for LMDB, together with the current log
    * position. Later changes go to a new overlay.
    */
   #seal(): void {

@@ -7,7 +7,7 @@ const NEVER = asMillis(0)
 
 /**
  * The newest version of a key that has not been written to LMDB yet. Later writes change this object in
- * place, until its overlay is frozen as a batch for LMDB.
+ * place, until its overlay is sealed.
  */
 export class UnflushedItem {
   version: Seq = NO_SEQ
@@ -170,14 +170,14 @@ export class Overlay {
 }
 
 /**
- * A batch of changes that is frozen and waits to be written to LMDB. It also has the metadata and the client
+ * An overlay that no longer changes, and waits to be written to LMDB. It also has the metadata and the client
  * sessions that the same transaction writes.
  */
 export interface SealedOverlay {
   readonly overlay: Overlay
   readonly meta: StoreMetaAfterOverlay
   /**
-   * The client sessions that this batch changes, as they were when the batch was frozen. An expired session
+   * The client sessions that this overlay changes, as they were when it was sealed. An expired session
    * is null.
    */
   readonly sessions: ReadonlyMap<SessionId, ClientSessionRecord | null>

@@ -18,7 +18,7 @@ export class WalCorruptError extends DamagedFilesError {
   }
 }
 
-/** A file (segment) in the log's directory belongs to another log, for example that of another server. */
+/** A segment in the log's directory belongs to another log, for example that of another server. */
 export class WalForeignError extends Error {
   readonly file: string
 

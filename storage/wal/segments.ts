@@ -22,7 +22,7 @@ export interface WritableSegment extends Segment, RecordChecksum {
   reservedBytes: number
 }
 
-/** What is needed to create a segment. */
+/** The options that are needed to create a segment. */
 export interface NewSegmentOptions {
   readonly number: number
   readonly owner: string

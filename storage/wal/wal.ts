@@ -541,7 +541,7 @@ export class Wal {
       })
   }
 
-  /** Begins the next file (segment) of the log. The full file is synced before the next one is created. */
+  /** Begins the next segment of the log. The full file is synced before the next one is created. */
   async #nextSegment(segment: WritableSegment): Promise<WritableSegment> {
     await this.#aside
     await this.#reserving

@@ -45,7 +45,7 @@ export const treeZnodeCommand = defineCommand({
 interface Branch {
   readonly path: string
   readonly znode: Znode
-  /** For each znode on the path down to this one: whether it is the last child of its parent. */
+  /** Says for each znode on the path down to this one whether it is the last child of its parent. */
   readonly last: readonly boolean[]
 }
 

@@ -20,7 +20,7 @@ import { type ChainConfig, lastMembersOf, toServerIds } from '../../../protocol/
 import type { ClusterOptions } from '../../../protocol/cluster.ts'
 import { asEpoch, type ChainId, type ServerId } from '../../../protocol/ids.ts'
 
-/** What one data server reports about its chains. */
+/** The report of one data server about its chains. */
 export interface ServerChainsReport {
   readonly server: ServerId
   /** The newest configuration of each chain that it knows or remembers. */

@@ -45,7 +45,7 @@ export class CacheDelegationRelay {
   }
 
   /**
-   * Whether any client may still answer reads from its cache, with a permission (a delegation) from this
+   * Whether any client may still answer reads from its cache, with a delegation from this
    * server.
    */
   get mayExist(): boolean {

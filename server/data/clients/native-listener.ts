@@ -1,5 +1,5 @@
 /**
- * Handles clients that use Catenary's own (native) protocol and not Redis's. It passes each request to the
+ * Handles clients that use the native protocol and not Redis's. It passes each request to the
  * replica of its chain, and sends exactly one reply for each.
  */
 

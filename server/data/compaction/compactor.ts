@@ -22,7 +22,7 @@ interface Order {
   published: string
 }
 
-/** What belongs to one session with the coordinators. */
+/** The state of one session with the coordinators. */
 interface Session {
   readonly client: CoordinatorClient
   readonly lock: CompactionLock

@@ -10,7 +10,7 @@ import type { ServerId } from '../../../protocol/ids.ts'
 import type { ReplicationProtocolTraits } from '../../../protocol/replication.ts'
 import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
 
-/** What a server knows at one tick. */
+/** A server's knowledge, at one tick, of what it can reach. */
 export interface Reachability {
   readonly self: ServerId
   readonly protocol: Pick<ReplicationProtocolTraits, 'members'>

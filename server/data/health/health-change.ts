@@ -2,7 +2,7 @@ import type { HealthReport, LinkHealth } from '../../../protocol/health.ts'
 import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
 
 /**
- * What a report says that the published one does not.
+ * The way in which a report differs from the published one.
  * - `state`: a link, the disk or the clock has stopped working, or works again. The manager must know at once.
  * - `numbers`: a duration has changed much, or another set of links is measured.
  */

@@ -87,7 +87,7 @@ export class HealthMonitor {
     this.wallClock = server.wallClock
   }
 
-  /** What this server has measured up to now. */
+  /** This server's measurements up to now. */
   get report(): HealthReport {
     const { id, replicas, durability } = this.#server
     const links: [ServerId, LinkHealth][] = []

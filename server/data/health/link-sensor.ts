@@ -161,7 +161,7 @@ export class PeerLinkHealthSensor {
     return this.#roundTrips?.median ?? this.#shortestMs
   }
 
-  /** What is known about the link, or null if nothing is known yet. */
+  /** The health of the link, or null if nothing is known yet. */
   get health(): LinkHealth | null {
     const state = this.#state === 'answers' && this.#isUnheard ? 'silent' : this.#state
     if (state === 'answers' && this.#roundTrips === null) return null

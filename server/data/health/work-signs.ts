@@ -1,5 +1,5 @@
 /**
- * Tells the other servers and the coordinators that this server lives, while long work holds its event loop
+ * Tells the other servers and the coordinators that this server is alive, while long work holds its event loop
  * (docs/internals/health.md#long-work). A sign is sent as the count of that work advances, and the sign
  * thread repeats it only while the process uses CPU time. So a process that freezes falls silent as usual.
  */
@@ -107,7 +107,7 @@ export class WorkSigns {
   /** Sends a sign at once, and not at the end of the iteration. */
   send(servers: Iterable<ServerId>): void {
     const { id, options, outgoing, replicas } = this.#server
-    // The second way costs a thread, so a server that can do without it uses it only once it has had bulk
+    // The carrier costs a thread, so a server that can do without it uses it only once it has had bulk
     // work.
     const isNeeded = options.workSignCarrier?.isOnlyWay || Number.isFinite(this.#bulkAtMs)
     const carrier = isNeeded ? options.workSignCarrier : undefined

@@ -13,7 +13,7 @@ import type { ServerContext } from '../context.ts'
 import type { SpaceMonitor } from '../space/space-monitor.ts'
 import type { HostedReplicas } from './hosted-replicas.ts'
 
-/** What waits until a configuration of one chain is on the disk. */
+/** The work that waits until a configuration of one chain is on the disk. */
 interface WaitingForConfig {
   epoch: number
   /** Obeys the configuration. Null if it has come in a message, which is then the first of `messages`. */

@@ -3,7 +3,7 @@ import type { ReplicaHost } from './replica-host.ts'
 
 type LoggingHost = Pick<ReplicaHost, 'loggedBytes' | 'retain'>
 
-/** What the window knows about the log of one replica. All sizes count from the start of the process. */
+/** The budget's record of the log of one replica. All sizes count from the start of the process. */
 interface Track {
   /** The replica's `loggedBytes` at the last tick. */
   seenBytes: number

@@ -131,7 +131,7 @@ export class ClusterMembershipAgent {
   }
 
   /**
-   * Ends this run of the server (its incarnation) on purpose, although its coordinator session has not
+   * Ends the server's incarnation on purpose, although its coordinator session has not
    * expired. The lease is dropped first.
    */
   #giveUp(incarnation: IncarnationState, why: string): void {
@@ -194,7 +194,7 @@ export class ClusterMembershipAgent {
   }
 
   /**
-   * Returns the path of the ephemeral znode that stands for one run (incarnation) of this server. Writes to
+   * Returns the path of the ephemeral znode that stands for one incarnation of this server. Writes to
    * the server's registration check that this znode exists, so a delayed write of an earlier run fails.
    */
   #incarnationPath(incarnation: Incarnation): string {

@@ -17,7 +17,7 @@ interface ReportsOptions {
   readonly server: ServerId
   readonly environment: Pick<ControlPlaneEnvironment, 'timers' | 'onBug'>
   /**
-   * Whether these reports still belong to the server's current run (incarnation), and not to one that has
+   * Whether these reports still belong to the server's current incarnation, and not to one that has
    * ended.
    */
   readonly isCurrent: () => boolean

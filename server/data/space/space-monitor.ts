@@ -1,6 +1,6 @@
 /**
  * Watches the room on a server's disk, and tells the replicas and the manager (docs/internals/space.md).
- * It looks at each tick, and also whenever the replicas have written a small part of the room.
+ * It measures at each tick, and also whenever the replicas have written a small part of the room.
  */
 
 import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
@@ -15,13 +15,13 @@ import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
 import { DiskRoom, type StoreRoom, type StoreSpaceUsage } from './room.ts'
 
-/** What the monitor remembers about one replica. */
+/** The monitor's record of one replica. */
 interface ReplicaSpace {
   fileBytes: number
   usedBytes: number
   /** The greatest `usedBytes` since new data last made the file longer. */
   peakUsedBytes: number
-  /** What the replica was last told. Null means that its disk sets no limit. */
+  /** The room that was last announced to the replica. Null means that its disk sets no limit. */
   announced: StoreRoom | null
 }
 
@@ -41,7 +41,7 @@ export interface DataServerForSpace extends ServerContext {
 export class SpaceMonitor {
   readonly #server: DataServerForSpace
   readonly #replicaSpaces = new WeakMap<ReplicaHost, ReplicaSpace>()
-  /** The result of the last look. Null if the server has no disk to look at. */
+  /** The last measurement. Null if the server has no disk. */
   #seen: {
     readonly disk: DiskSpace
     readonly room: DiskRoom
@@ -212,7 +212,7 @@ export class SpaceMonitor {
     return worst
   }
 
-  /** What the manager needs to know. Sizes are rounded, because each change is a write at the coordinators. */
+  /** The space that the server reports to the manager. Sizes are rounded, because each change is a write at the coordinators. */
   get registered(): RegisteredSpace | undefined {
     if (this.#seen === null) return undefined
     const { disk, room, stores } = this.#seen

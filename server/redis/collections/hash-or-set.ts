@@ -24,7 +24,7 @@ import {
 
 export type HashOrSetType = 'hash' | 'set'
 
-/** What a reply lists of each member. A set has only names. */
+/** The parts of each member that a reply lists. A set has only names. */
 export type MemberReplyContent = 'names' | 'values' | 'both'
 
 /** If a command removes all members, and they are more than this, the head deletes their parts later. */

@@ -1,5 +1,5 @@
 /**
- * What the types of collections share: how they find their root and their parts (`protocol/collections.ts`).
+ * Finds the root and the parts of a collection of any type (`protocol/collections.ts`).
  */
 import type { StoredItem } from '../../../chain/store/clean-store.ts'
 import {

@@ -22,7 +22,7 @@ const GENERATED_BITS_MAX = 4096
 
 const COMMANDS_OF = { read: '-@all +@read', write: '-@all +@read +@write', admin: '+@all' } as const
 
-/** One permission (grant) of a user in Redis's ACL syntax: the allowed commands, keys and channels. */
+/** One grant of a user in Redis's ACL syntax: the allowed commands, keys and channels. */
 interface Rule {
   readonly commands: string
   readonly keys: string

@@ -10,7 +10,7 @@ import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 
-/** What scans and random picks need of a collection. */
+/** The methods of a collection that scans and random picks use. */
 interface Members extends Pick<HashOrSetCollection, 'draw'> {
   members(position: number, wanted: number): Iterable<ScannedMember>
 }
@@ -144,5 +144,8 @@ export const scanMembersHandler =
     reply.array(2)
     reply.text(String(next))
     reply.array(shown.length)
-    for (const each of shown) typeof each === 'string' ? reply.text(each) : reply.bulk(each)
+    for (const each of shown) {
+      if (typeof each === 'string') reply.text(each)
+      else reply.bulk(each)
+    }
   }

@@ -41,7 +41,7 @@ const PAYLOAD_BYTES_MAX = 2 * VALUE_BYTES_MAX + 1024
  * separately.
  */
 const COST_OF_DUMPED_MEMBER = 2
-/** The same for an item of a list, which is copied without a conversion. */
+/** The units of work for an item of a list, which is copied without a conversion. */
 const COST_OF_DUMPED_ITEM = 0.5
 
 const dump: KeyspaceCommandHandler = (keyspace, args, reply) => {

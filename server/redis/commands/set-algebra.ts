@@ -25,7 +25,7 @@ import { replyWithScoredMembers } from './sorted-sets.ts'
 type Operation = 'union' | 'inter' | 'diff'
 type Aggregate = (a: number, b: number) => number
 
-/** What the operations need of a set or a sorted set. */
+/** The part of a set or a sorted set that the operations use. */
 interface Operand {
   readonly size: number
   score(name: string): number | null

@@ -1,5 +1,5 @@
 /**
- * The interfaces through which a Redis command uses its client's connection (the session) and the listener.
+ * The interfaces through which a Redis command uses its client's session and the listener.
  */
 
 import type { Principal } from '../../../protocol/access.ts'

@@ -18,6 +18,7 @@ export function failureToRedisError(
     return key === null ? `CLUSTERDOWN ${message}` : topology.redirection(key)
   if (code === 'OVERLOADED') return hasRespErrorCode(message, 'OOM') ? message : `TRYAGAIN ${message}`
   if (code === 'CROSS_CHAIN') return ERR_CROSS_SLOT
+  // A failure has only a code and a message on the wire, so only the message says which limit was exceeded.
   if (code === 'TOO_LARGE') return /value would have/.test(message) ? ERR_VALUE_TOO_LONG : `ERR ${message}`
   if (ERRORS[code].outcome === 'indefinite') return `UNCERTAIN ${message}`
   return `ERR ${message}`

@@ -49,7 +49,7 @@ export interface RedisListenerCoreOptions {
   readonly store: RedisStore
   readonly host: string
   /**
-   * The state for running batches of Redis commands (programs), such as the script cache. The listener shares
+   * The state for running programs, such as the script cache. The listener shares
    * it with this server's replicas.
    */
   readonly programs: SharedProgramServices
@@ -239,7 +239,7 @@ export class RedisListenerCore implements RedisConnectionServices {
   }
 
   /**
-   * Serves a new connection. `follows` is true if it arrived at the second (replica) port.
+   * Serves a new connection. `follows` is true if it arrived at the replica port.
    *
    * A server that has just started and knows no chains yet refuses clients, so that they ask another server.
    * Otherwise they would cache an empty cluster map, and some clients never refresh it.

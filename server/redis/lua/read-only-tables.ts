@@ -31,7 +31,7 @@ export class LuaReadOnlyTableGuard {
     this.#missingGlobal = this.#refuseWrite + 1
   }
 
-  /** True if the first argument of the called Lua function is one of the read-only (sealed) tables. */
+  /** True if the first argument of the called Lua function is one of the read-only tables. */
   has(thread: number): boolean {
     return this.#sealed.has(this.#lua.api.lua_topointer(thread, 1))
   }

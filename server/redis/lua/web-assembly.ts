@@ -209,30 +209,28 @@ export function instantiateLua(host: Host): LuaWasmInstance {
   return { api, memory, table }
 }
 
+/** Every module begins with `\0asm` and the version 1. */
+const WASM_PREAMBLE = [0, 0x61, 0x73, 0x6d, 1, 0, 0, 0]
+const SECTION_IDS = { type: 1, import: 2, export: 7 } as const
+
 /**
  * Adds JavaScript functions to Lua's function table. The table accepts only WebAssembly functions, so this
  * builds a small module that imports the functions and exports them again.
  */
 export function addToFunctionTable(table: Table, functions: readonly LuaFunction[]): number {
+  // The functions are named `aa`, `ab` and so on, in the module `j`. Each name begins with its length.
   const names = functions.map((_, index) => [2, 97 + Math.floor(index / 26), 97 + (index % 26)])
   const module = new WebAssembly.Module(
     Uint8Array.from([
-      0,
-      0x61,
-      0x73,
-      0x6d,
-      1,
-      0,
-      0,
-      0,
+      ...WASM_PREAMBLE,
       // The one type has one parameter and one result, which are integers of 32 bits.
-      ...section(1, [[0x60, 1, 0x7f, 1, 0x7f]]),
+      ...section(SECTION_IDS.type, [[0x60, 1, 0x7f, 1, 0x7f]]),
       ...section(
-        2,
+        SECTION_IDS.import,
         names.map((name) => [1, 0x6a, ...name, 0, 0]),
       ),
       ...section(
-        7,
+        SECTION_IDS.export,
         names.map((name, index) => [...name, 0, ...encodeLeb128(index)]),
       ),
     ]),

@@ -15,7 +15,7 @@ export interface ChangedKey {
   exists: boolean
 }
 
-/** What a batch of commands has done to one key. */
+/** The change that a program has made to one key. */
 interface Change {
   /** The item to store, null to delete it, or undefined if the store does not change. */
   readonly item: VersionedValue | null | undefined

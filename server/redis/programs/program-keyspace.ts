@@ -61,7 +61,7 @@ interface PartBuffer {
 type Item = VersionedValue & { readonly key: Key }
 
 /**
- * The keys as one batch of Redis commands (a program) sees them: the replica's state, plus the changes that
+ * The keys as one program sees them: the replica's state, plus the changes that
  * the batch has made so far.
  */
 export class ProgramKeyspace {
@@ -113,7 +113,7 @@ export class ProgramKeyspace {
   }
 
   /**
-   * The server that runs this batch of commands (the program). @throws if this `ProgramKeyspace` only wraps
+   * The server that runs this program. @throws if this `ProgramKeyspace` only wraps
    * values that were already read, and so has no server.
    */
   get programServices(): SharedProgramServices {
@@ -249,7 +249,7 @@ export class ProgramKeyspace {
   }
 
   /**
-   * Reads the stored item at a key without checking its type. It may be a string, the header (root) of a
+   * Reads the stored item at a key without checking its type. It may be a string, the root of a
    * collection, or a part of a collection, such as a hash field.
    */
   item(key: Key): VersionedValue | null {
@@ -265,7 +265,7 @@ export class ProgramKeyspace {
 
   /**
    * Sets a string value.
-   * @throws {ReplyError} the value begins with the bytes that mark a collection's header (its root).
+   * @throws {ReplyError} the value begins with the bytes that mark a collection's root.
    */
   put(key: Key, value: Uint8Array, expiry: Expiry): void {
     refuseRoot(value)
@@ -303,7 +303,7 @@ export class ProgramKeyspace {
   }
 
   /**
-   * Discards the buffered changes to the members (parts) of a deleted collection. They are not needed,
+   * Discards the buffered changes to the parts of a deleted collection. They are not needed,
    * because the head deletes the stored members later.
    */
   forgetParts(prefix: Key): void {
@@ -443,7 +443,7 @@ export class ProgramKeyspace {
 }
 
 /**
- * Refuses a string value that begins with the bytes that mark a collection's header (its root). Otherwise a
+ * Refuses a string value that begins with the bytes that mark a collection's root. Otherwise a
  * client could forge a collection.
  */
 function refuseRoot(value: Uint8Array): void {

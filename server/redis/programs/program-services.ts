@@ -6,7 +6,7 @@ import { ReplyError } from '../resp/reply-error.ts'
 import { ScriptCacheAndInterpreter } from './script-cache.ts'
 
 /**
- * The state that one server process needs to run batches of Redis commands (programs), such as its script
+ * The state that one server process needs to run programs, such as its script
  * cache. Its replicas and its Redis listener share it.
  */
 export class SharedProgramServices {

@@ -147,13 +147,13 @@ function readRequest(reader: FieldReader): RedisRequest {
   return { command: lookUpCommand(args), args }
 }
 
-/** Creates the function that a server's replicas call to run a batch of Redis commands (a program). */
+/** Creates the function that a server's replicas call to run a program. */
 export function createProgramRunner(programServices: SharedProgramServices): ProgramRunner {
   return (call, state) => runProgram(call, state, programServices)
 }
 
 /**
- * Runs a batch of Redis commands (a program) atomically. If the batch throws, the error becomes its reply and
+ * Runs a program atomically. If it throws, the error becomes its reply and
  * nothing is changed. Only failures of the store are thrown to the caller.
  */
 export function runProgram(
@@ -221,7 +221,7 @@ function reachOf(
 }
 
 /**
- * Limits for decoding a batch of Redis commands (a program). They are needed because any client of Catenary's
+ * Limits for decoding a program. They are needed because any client of Catenary's
  * own protocol can send one, and decoding happens before the work limit applies. They still allow the largest
  * transaction that a Redis listener accepts, with its watched keys, scripts and permissions.
  */

@@ -8,10 +8,10 @@ import type { ProgramKeyspace } from './program-keyspace.ts'
 import { ARGUMENTS_PER_UNIT } from './work-meter.ts'
 
 /**
- * Runs one command of a batch (a program) and writes its reply. If the reply is an error, the command has
+ * Runs one command of a program and writes its reply. If the reply is an error, the command has
  * changed nothing, and the following commands still run.
  *
- * @param pausesAtCost - lets a long read pause once the batch has done this much work. Default: never.
+ * @param pausesAtCost - lets a long read pause once the program has done this much work. Default: never.
  * @returns the steps that a paused read has left to do, or null.
  * @throws {BatchAbortedError} the whole batch is aborted, and its changes are discarded.
  */
@@ -46,7 +46,7 @@ export function runCommandInProgram(
   return null
 }
 
-/** Runs a long read until the batch has done this much work. @returns whether the read has ended. */
+/** Runs a long read until the program has done this much work. @returns whether the read has ended. */
 export function runSteps(keyspace: ProgramKeyspace, steps: Iterator<void>, untilCost: number): boolean {
   do if (steps.next().done === true) return true
   while (keyspace.cost < untilCost)

@@ -244,7 +244,7 @@ export class KeyChangeFeedFollower {
 
   /**
    * Tells the listeners that some changes will never be delivered. It also forgets which slots the feed
-   * covers; the next periodic strong reads (probes) find that out again.
+   * covers; the next probes find that out again.
    */
   #lose(chain: ChainId | null): void {
     this.#forgetSlots()

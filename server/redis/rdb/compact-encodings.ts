@@ -25,11 +25,17 @@ export function* listpackEntries(bytes: Buffer): Generator<Buffer, void> {
   for (let first = reader.byte(); first !== END; first = reader.byte()) {
     const [entry, length] = listpackEntry(reader, first)
     yield entry
-    reader.take(
-      length < 128 ? 1 : length < 16_383 ? 2 : length < 2_097_151 ? 3 : length < 268_435_455 ? 4 : 5,
-    )
+    reader.take(backLengthBytes(length))
   }
   if (!reader.done) throw new RdbError('a listpack ends too early')
+}
+
+/** Returns the size of the field after a listpack entry that repeats its length. The limits are Redis's. */
+function backLengthBytes(length: number): number {
+  if (length < 128) return 1
+  if (length < 16_383) return 2
+  if (length < 2_097_151) return 3
+  return length < 268_435_455 ? 4 : 5
 }
 
 /** The size in bytes of a listpack integer, by its first byte. */

@@ -41,7 +41,7 @@ interface ProxyStoreOptions {
   readonly local: RedisStore
   readonly environment: RedisListenerEnvironment
   /**
-   * The address at which this server accepts Catenary's own (native) protocol. Null if the transport finds
+   * The address at which this server accepts the native protocol. Null if the transport finds
    * servers by name.
    */
   readonly address: Address | null

@@ -31,7 +31,7 @@ export interface TreeNodeSizeLimits {
   readonly onlyLeaf: { readonly bytesMax: number; readonly membersMax: number }
 }
 
-/** What `removeRanks` has taken out of the tree. */
+/** Describes what `removeRanks` has taken out of the tree. */
 export interface RankRangeRemovalResult {
   /** The members that were taken from leaves that stay. */
   readonly members: ScoredMember[]
