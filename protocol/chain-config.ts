@@ -132,7 +132,7 @@ export const lastSlotMoveNumber = ({ moved }: ChainConfig): number => moved?.num
 export const hasPastOrCurrentSlotMove = ({ moving, moved }: ChainConfig): boolean =>
   moving !== undefined || moved !== undefined
 /**
- * Whether a chain has never owned a slot (a hash bucket of keys). Such a chain has never acknowledged a write
+ * Whether a chain has never owned a slot. Such a chain has never acknowledged a write
  * of a key, so it has no data to lose. `moved` does not tell, because a move that was undone sets it, too.
  */
 export const hasNeverOwnedSlots = ({ slots, givenUpTo }: ChainConfig): boolean =>

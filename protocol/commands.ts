@@ -150,7 +150,7 @@ export type ReadCommand =
       readonly beginsWatch?: { readonly seen: readonly LogPosition[] }
     }
   /**
-   * Runs a read-only program (a batch of Redis commands) on one committed state of the chain. It is always a
+   * Runs a read-only program on one committed state of the chain. It is always a
    * strong read. The result has one value, which is the program's reply.
    */
   | ProgramCall

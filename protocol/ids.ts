@@ -2,7 +2,7 @@
  * Names and numbers that all parts share. They are branded, so that an `Epoch` cannot be passed as a `Seq`.
  */
 
-// The brand is no unique symbol, which would give each of our two packages types of its own.
+// The brand is not a unique symbol, which would give each of our two packages types of its own.
 type Brand<Base, Name extends string> = Base & { readonly __brand: Name }
 
 /** A data-server process, for example `n1`. Stable across restarts. */

@@ -45,7 +45,7 @@ export type WatchedKeyVersions = ReadonlyMap<Key, WatchedVersion>
 const writer = new FieldWriter()
 
 /**
- * The options of a program (a batch of Redis commands). They are encoded in one byte: the version of the
+ * The options of a program. They are encoded in one byte: the version of the
  * Redis protocol, and one bit for each flag.
  */
 export interface ProgramFlags {
@@ -115,7 +115,7 @@ function writeArguments(to: FieldWriter, { area, buffer, starts, ends, count }: 
   to.bytes(buffer.subarray(first, ends[count - 1] ?? first))
 }
 
-/** Decodes the first byte of a program (a batch of Redis commands), which holds its options. */
+/** Decodes the first byte of a program, which holds its options. */
 export function readProgramFlags(reader: FieldReader): ProgramFlags {
   const byte = reader.byte()
   return {
@@ -256,7 +256,7 @@ function splitAnswer(answer: Uint8Array): ProgramSideEffects & { readonly rest: 
 export const decodeProgramSideEffects = (answer: Uint8Array): ProgramSideEffects => splitAnswer(answer)
 
 /**
- * Decodes the answer to a program (a batch of Redis commands) from the result of the read or write that ran
+ * Decodes the answer to a program from the result of the read or write that ran
  * it. The result must not be a refusal.
  */
 export const programAnswerFromResult = (result: WriteResult | ReadResult): ProgramAnswer =>
@@ -265,7 +265,7 @@ export const programAnswerFromResult = (result: WriteResult | ReadResult): Progr
 const NOTHING = new Uint8Array()
 
 /**
- * Returns the still encoded answer to a program (a batch of Redis commands), from the result of the read or
+ * Returns the still encoded answer to a program, from the result of the read or
  * write that ran it.
  */
 export function programAnswerBytesFromResult(result: WriteResult | ReadResult): Uint8Array {

@@ -41,7 +41,7 @@ export interface ScramPasswordRecord {
 
 export interface UserDirectory {
   /**
-   * Looks up a user's password record and identity (`principal`). Returns null if there is no such user.
+   * Looks up a user's password record and principal. Returns null if there is no such user.
    * `principal` is the same object in every call, until the user is removed or gets a new password.
    */
   find(name: string): (ScramPasswordRecord & { readonly principal: Principal }) | null

@@ -26,7 +26,7 @@ export function redialWhenSilent(connection: NatsConnection, limitMs: number): v
   /** The bytes that the broker has confirmed, and the rate at which it confirmed the last of them. */
   let confirmedBytes = 0
   let bytesPerMs = BYTES_PER_MS_MIN
-  /** The ping in flight. Its times are counted in ticks, so that a pause of this process is no silence. */
+  /** The ping in flight. Its times are counted in ticks, so that a pause of this process does not count as silence. */
   let ping: { readonly sentBytes: number; ageMs: number; silentMs: number } | null = null
 
   const onTick = () => {

@@ -21,7 +21,7 @@ export interface OpenTransportOptions {
   readonly tls?: TlsSource
   /** True: the process may exit while tcp connections are open. Default: false. */
   readonly unref?: boolean
-  /** The protocol versions that this node supports. Default: `VERSIONS`, those of this build. */
+  /** The protocol versions that this node supports. Default: `SUPPORTED_PROTOCOL_VERSIONS`, those of this build. */
   readonly versions?: ProtocolVersionRange
 }
 

@@ -15,7 +15,7 @@ interface OpenServerTransportOptions extends OpenTransportOptions {
    */
   readonly secure?: ListenerTlsCertificates | null
   /**
-   * Authenticates tcp clients by their TLS certificates, if password authentication (`authenticator`) is off. Default:
+   * Authenticates tcp clients by their TLS certificates, if there is no `authenticator`. Default:
    * null, every client is accepted.
    */
   readonly certificates?: CertificateAuthenticator | null

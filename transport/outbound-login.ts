@@ -11,7 +11,7 @@ export interface HandshakeHelloFrames {
 }
 
 /**
- * Returns the hash of both hellos (the first frame of each side). The SCRAM login covers this hash, so it
+ * Returns the hash of both hellos. The SCRAM login covers this hash, so it
  * fails if an attacker has changed a hello in transit.
  */
 export function computeScramChannelBinding({ dialler, listener }: HandshakeHelloFrames): Uint8Array {

@@ -54,7 +54,7 @@ export interface TcpTransportOptions {
   readonly tls?: TlsSource
   /** True: the process may exit while connections that this node has dialled are open. Default: false. */
   readonly unref?: boolean
-  /** The protocol versions that this node supports. Default: `VERSIONS`, those of this build. */
+  /** The protocol versions that this node supports. Default: `SUPPORTED_PROTOCOL_VERSIONS`, those of this build. */
   readonly versions?: ProtocolVersionRange
 }
 
@@ -375,7 +375,7 @@ class TcpLink {
 
   #accept(connection: TcpConnection): void {
     // The login is mutual: the peer has proved that it has our password's record. Only the cluster's own
-    // servers have such records. So after a login, the peer is known to be one of those servers (`MEMBER`).
+    // servers have such records. So after a login, the peer is known to be one of those servers.
     connection.accept(
       this.#peer,
       this.#dialler.scramCredentials === null ? UNRESTRICTED_PRINCIPAL : CLUSTER_MEMBER_PRINCIPAL,

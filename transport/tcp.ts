@@ -26,7 +26,7 @@ export interface TcpServerTransportOptions extends TcpTransportOptions {
   readonly frameTimeoutMs?: number
   /**
    * The most incoming connections. If authentication is required, the cluster's own processes are not
-   * counted, and each user has a quota of those that the others leave free (`UserQuotas`). Default:
+   * counted, and `UserQuotas` divides the connections among the users. Default:
    * 10,000.
    */
   readonly connectionsMax?: number
@@ -47,7 +47,7 @@ export interface TcpServerTransportOptions extends TcpTransportOptions {
   /** TLS for incoming connections, and also for outgoing ones unless `tls` is set. Default: none. */
   readonly secure?: ListenerTlsCertificates | null
   /**
-   * Authenticates clients by their TLS certificates, if password authentication (`authenticator`) is off. Default:
+   * Authenticates clients by their TLS certificates, if there is no `authenticator`. Default:
    * null, every client is accepted.
    */
   readonly certificates?: CertificateAuthenticator | null

@@ -4,8 +4,7 @@ import { NON_USER_SESSION_OWNER } from '../protocol/access.ts'
 export const MAIN_CONNECTION_SHARE = 9 / 10
 
 /**
- * Divides a limited resource of a process, such as connections, among users. A user may have half of what the
- * other users leave free, so some always remains for a new user. This quota does not apply to operators, or
+ * Divides a limited resource of a process, such as connections, among users. A user's quota is half of the limit after the amounts of all other users are subtracted. For example, if the limit is 100 and the others have 40, a user may have 30. So some always remains for a new user. This quota does not apply to operators, or
  * to clients of a cluster without authentication: they may use all that is free.
  */
 export class UserQuotas {
@@ -24,7 +23,7 @@ export class UserQuotas {
   }
 
   /**
-   * Reserves `amount` of the resource for this user (`owner`, see `sessionOwnerName`) until `leave` is
+   * Reserves `amount` of the resource for `owner`, a name from `sessionOwnerName`, until `leave` is
    * called.
    * @returns false, and reserves nothing, if that exceeds the user's share.
    */

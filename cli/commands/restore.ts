@@ -152,7 +152,7 @@ async function restoreWithTree(restore: Restore): Promise<void> {
   })
 }
 
-/** Restores only keys. That also works without the coordinators, and for a user who is no admin. */
+/** Restores only keys. That also works without the coordinators, and for a user who is not an admin. */
 function restorePrefix(restore: Restore): Promise<void> {
   return withKeysStep(restore, async (step) => {
     try {

@@ -95,7 +95,7 @@ async function withoutRemovedNodes(servers: readonly ServerStatus[], args: Argum
   const mayBeRemoved = ({ server, error }: ServerStatus) =>
     error !== null && !members.some((member) => member.server === server)
   if (!servers.some(mayBeRemoved) || !servers.some(({ status }) => status?.hearsCoordinators)) return servers
-  // A user who is no admin may not read the nodes.
+  // A user who is not an admin may not read the nodes.
   const nodes = await withDiscoveredCoordinatorSession(args, readClusterNodes).catch(() => [])
   const removed = nodes.flatMap(({ name, isRemoved }) => (isRemoved ? name : []))
   return servers.filter((one) => !(mayBeRemoved(one) && removed.includes(one.server)))

@@ -159,7 +159,7 @@ function nodesThatAreDown({
   return nodes.filter((node) => !node.isRemoved && !runs(node))
 }
 
-/** Whether all servers have the same host. That is a trial, in which shared machines are no problem. */
+/** Whether all servers have the same host. That is a trial, in which shared machines are not a problem. */
 const isOnOneMachine = ({ metadata }: CollectedClusterState): boolean =>
   new Set(Array.from(metadata?.servers.values() ?? [], ({ host }) => host)).size === 1
 

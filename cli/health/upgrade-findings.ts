@@ -44,7 +44,7 @@ export function assessUpgrade({
 }
 
 /**
- * Reminds of an upgrade that has begun and is not finished. That is no problem, because an operator may watch
+ * Reminds of an upgrade that has begun and is not finished. That is not a problem, because an operator may watch
  * the new release for days.
  */
 export function describeUnfinishedUpgrade(findings: CollectedClusterState): string[] {

@@ -52,13 +52,9 @@ export class JetStreamSubjectOverlapCheck {
   }
 
   async #streamsOver(subject: string): Promise<readonly string[]> {
-    const answer = await this.#options.connection.request(
-      '$JS.API.STREAM.NAMES',
-      JSON.stringify({ subject }),
-      {
-        timeout: TIMEOUT_MS,
-      },
-    )
+    const { connection } = this.#options
+    const query = JSON.stringify({ subject })
+    const answer = await connection.request('$JS.API.STREAM.NAMES', query, { timeout: TIMEOUT_MS })
     const { streams } = answer.json<{ streams?: readonly string[] | null }>()
     return streams ?? []
   }

@@ -86,7 +86,7 @@ export interface PlannerLimits {
    */
   readonly yieldMs: number
   /**
-   * After an aborted rotation (a change of the head), the chain does not try again for this long, because
+   * After an aborted rotation, the chain does not try again for this long, because
    * each attempt pauses its writes.
    */
   readonly rotationBackoffMs: number

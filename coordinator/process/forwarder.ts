@@ -158,7 +158,7 @@ export class CommandForwarder {
     for (const path of paths) this.#proposeOwn({ type: 'reap', path }, { timeWallMs })
   }
 
-  /** Proposes to abort the running `reconfig` (a change of the set of coordinators). */
+  /** Proposes to abort the running `reconfig`. */
   abandonReconfig(): void {
     this.#proposeOwn({ type: 'abandon-reconfig' })
   }

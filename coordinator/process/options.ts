@@ -94,7 +94,7 @@ export interface CoordinatorMemberSettings {
    */
   readonly containerCheckMs?: number
   /**
-   * A change of the set of coordinators (`reconfig`) is aborted if the new ones have not caught up within
+   * A `reconfig` is aborted if the new ones have not caught up within
    * this time. Default: 30,000.
    */
   readonly reconfigPatienceMs?: number

@@ -48,7 +48,7 @@ const HEADER = defineRecordLayout('StateHeader', [
   ['secret', 'buffer'],
 ])
 const FORMAT = 2
-/** The list of coordinators, and the target list of a membership change (`reconfig`) in progress. */
+/** The list of coordinators, and the target list of a `reconfig` in progress. */
 const MEMBERS = defineRecordLayout('Members', [
   ['index', 'long'],
   ['members', 'buffer'],

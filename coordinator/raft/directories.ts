@@ -50,7 +50,7 @@ export function notePeerDirectory(raft: RaftNodeState, peer: RaftMemberId, direc
 
 /**
  * Returns the first configuration that admits directories: ours, and those that the others have named.
- * Returns null if they are no majority, because that configuration could never be committed.
+ * Returns null if they are not a majority, because that configuration could never be committed.
  */
 export function withKnownDirectories(
   raft: RaftNodeState,

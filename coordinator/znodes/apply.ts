@@ -32,7 +32,7 @@ export interface ZnodeCommandResult {
   readonly changes: readonly ZnodeChange[]
   /** Sessions that ended. */
   readonly closed: readonly bigint[]
-  /** Set if the entry starts or ends a `reconfig` (a change of the set of coordinators). */
+  /** Set if the entry starts or ends a `reconfig`. */
   readonly reconfig?: ReconfigTransition
 }
 

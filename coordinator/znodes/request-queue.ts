@@ -43,7 +43,7 @@ interface PendingRequest {
   /** The command that was forwarded to the leader, if the request is a write. */
   command: ZnodeCommand | null
   /**
-   * True for a `reconfig` request (a change of the set of coordinators) that has begun. The client is
+   * True for a `reconfig` request that has begun. The client is
    * answered only when the change ends.
    */
   underWay: boolean
@@ -313,7 +313,7 @@ export class RequestQueue {
   }
 
   /**
-   * Answers the client that requested a `reconfig` (a change of the set of coordinators), which has now
+   * Answers the client that requested a `reconfig`, which has now
    * ended. Only one can run at a time, so there is at most one such client.
    */
   #onReconfigured(err: ZkErrorCode): void {

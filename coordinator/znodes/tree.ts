@@ -89,7 +89,7 @@ export interface ZnodeTree {
   /** Bytes of all paths and data. */
   dataBytes: number
   /**
-   * The list of coordinators that the running membership change (`reconfig`) aims for, or null if no change
+   * The list of coordinators that the running `reconfig` aims for, or null if no change
    * is running.
    */
   reconfig: string | null

@@ -91,7 +91,7 @@ export class ConnectionTrafficCounters {
   #take(xid: number): UnansweredRequest | null {
     const next = this.#waiting[this.#answered]
     if (next?.xid !== xid) {
-      // Search by request id (`xid`), because an auth request may be answered before earlier requests.
+      // Search by xid, because an auth request may be answered before earlier requests.
       const position = this.#waiting.findIndex((one, n) => n >= this.#answered && one.xid === xid)
       return position < 0 ? null : (this.#waiting.splice(position, 1)[0] ?? null)
     }

@@ -1,5 +1,5 @@
 /**
- * Encodes messages between data servers. One payload (the content of a network frame) carries messages of all
+ * Encodes messages between data servers. One payload carries messages of all
  * chains that the two servers share. Its first byte marks it as traffic between servers. Each message then
  * has its chain's name, a byte for its type, and its fields, beginning with the epoch.
  */

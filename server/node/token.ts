@@ -12,7 +12,7 @@ import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { CA_FINGERPRINT_BYTES } from '../../transport/ca-fingerprint.ts'
 import { deriveKey } from './encryption.ts'
 
-/** The stored part of a token. It is no secret. */
+/** The stored part of a token. It is not a secret. */
 export type TokenRecord = SchemaOutput<typeof tokenRecordSchema>
 export const tokenRecordSchema = v.object({
   id: v.pipe(v.string(), v.regex(/^[\da-f]{12}$/)),
@@ -21,7 +21,7 @@ export const tokenRecordSchema = v.object({
 })
 
 export interface JoinToken extends TokenRecord {
-  /** A random name of the cluster, in hex. It is no secret. */
+  /** A random name of the cluster, in hex. It is not a secret. */
   readonly cluster: string
   readonly key: Buffer
   readonly usesTls: boolean
@@ -87,7 +87,7 @@ export const looksLikeToken = (text: string): boolean => text.trim().startsWith(
 
 /**
  * @param source - names the origin of the text in an error, such as `--join`.
- * @throws if the text is no complete token. The message does not contain the text.
+ * @throws if the text is not a complete token. The message does not contain the text.
  */
 export function parseJoinToken(text: string, source: string): JoinToken {
   const word = text.trim()

@@ -59,10 +59,8 @@ export class ChainLogIndex implements LogOnDisk {
       // Mutant: index-keeps-dropped-entries
       this.continueAt(follows ? { epoch, seq: before } : first)
     }
-    for (
-      let seq = (this.spans.at(-1) ?? { lastSeq: this.start?.seq ?? before }).lastSeq;
-      seq < entries.lastSeq;
-    ) {
+    let seq = this.spans.at(-1)?.lastSeq ?? this.start?.seq ?? before
+    while (seq < entries.lastSeq) {
       const { epoch, shift = 0 } = entries.headerAt(asSeq(seq + 1))
       const isAlike = (other: Pick<EntryHeader, 'epoch' | 'shift'>) =>
         other.epoch === epoch && (other.shift ?? 0) === shift

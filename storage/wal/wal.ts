@@ -375,7 +375,7 @@ export class Wal {
   }
 
   /**
-   * Returns the directory, and creates it again if somebody has deleted it. Deleted segments are no failure of
+   * Returns the directory, and creates it again if somebody has deleted it. Deleted segments are not a failure of
    * the disk: the log is whole again once it has dropped them. Until then, the extent file names them, so a
    * start finds the log damaged.
    *

@@ -61,10 +61,8 @@ export function evictAtOnce(chain: AssessedChain): ChainConfigChange | null {
     return [...costOf(MEMBER_AIMS, chain, best), chain.suspectedDelayOf(best)]
   })
   if (dispute && loser) {
-    const why = `is cut off from ${formatServerIds(
-      carriers.filter((one) => chain.isCut(one, loser)),
-      ' and ',
-    )}`
+    const unreached = carriers.filter((one) => chain.isCut(one, loser))
+    const why = `is cut off from ${formatServerIds(unreached, ' and ')}`
     return askToLeave(chain, [{ ...loser, condition: { ...dispute.condition, why } }], why)
   }
   const forced = staying.find((one) => one.isForcedOut && without(one).some(isServing))
@@ -92,7 +90,7 @@ export function releaseMember(chain: AssessedChain): ChainConfigChange | null {
   return { ...askToLeave(chain, [who], why), step: who.condition && chain.wanted > 1 ? 'demote' : 'leave' }
 }
 
-/** @param otherwise - why a server leaves with which nothing is wrong. */
+/** @param otherwise - the reason that is given for a healthy server. */
 export function askToLeave(chain: AssessedChain, servers: Lineup, otherwise: string): ChainConfigChange {
   const { why, demotions } = dismissalOf(servers, otherwise)
   const reason = `${why}: asked to leave ${chain.config.chain}`

@@ -60,7 +60,7 @@ export class ClusterMembershipAgent {
   }
 
   /**
-   * Registers the server with the coordinators, as the given incarnation (the number of this run). If the
+   * Registers the server with the coordinators, as the given incarnation. If the
    * session is lost later, the server registers again by itself, with a higher number.
    */
   start(incarnation: Incarnation): void {

@@ -91,7 +91,7 @@ export class SpaceMonitor {
     this.#limitRetainedLog(disk)
     if (disk === null) return
     const isPlenty = disk.freeBytes >= PLENTY_RESERVES * disk.reserveBytes
-    const usages = new Map(Array.from(replicas.values(), (hosted) => [hosted, this.#measure(hosted)]))
+    const usages = new Map(Array.from(replicas.values(), (hosted) => [hosted, this.#usageOf(hosted)]))
     const room = new DiskRoom(disk, isPlenty ? 0 : (environment.logBytes?.() ?? 0), [...usages.values()])
     const stores = new Map<ChainId, StoreRoom>()
     for (const [hosted, usage] of usages) {
@@ -145,7 +145,7 @@ export class SpaceMonitor {
     return replicaSpace
   }
 
-  #measure(hosted: ReplicaHost): StoreSpaceUsage {
+  #usageOf(hosted: ReplicaHost): StoreSpaceUsage {
     const { store, uncommittedBytes = 0 } = hosted
     const { fileBytes = 0, usedBytes = 0 } = store.file?.size ?? {}
     const replicaSpace = this.#spaceOf(hosted)

@@ -52,7 +52,7 @@ export class RefusedWrites {
    */
   note(text: string, key: Key): void {
     const isForSlot = hasRespErrorCode(text, 'MOVED') || hasRespErrorCode(text, 'CLUSTERDOWN')
-    if (!isForSlot && !text.startsWith('TRYAGAIN ')) return
+    if (!isForSlot && !hasRespErrorCode(text, 'TRYAGAIN')) return
     this.#untilByte = this.#input.receivedBytes
     this.#bySlot.set(isForSlot ? slotOfKey(key) : ALL_SLOTS, { text, untilByte: this.#untilByte })
   }

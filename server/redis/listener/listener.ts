@@ -56,7 +56,7 @@ export interface RedisListenerCoreOptions {
   /** If true, requests for keys of other servers are forwarded. By default the client is redirected. */
   readonly proxies?: boolean
   readonly access?: RedisAuthenticator
-  /** Default: 10,000. Each user has a quota of those that the others leave free (`UserQuotas`). */
+  /** The most connections. `UserQuotas` divides them among the users. Default: 10,000. */
   readonly connectionsMax?: number
   /**
    * Limits for connections that have not logged in. Default: 1000 connections, with 10 s for each to log in.

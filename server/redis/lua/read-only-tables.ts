@@ -84,7 +84,7 @@ export class LuaReadOnlyTableGuard {
     api.lua_setmetatable(main, -2)
   }
 
-  /** Wraps a function so that it refuses to change a sealed table. */
+  /** Wraps a function so that it refuses to change a read-only table. */
   writer(original: LuaFunction): LuaFunction {
     return (thread) => {
       if (!this.has(thread)) return original(thread)

@@ -1,5 +1,5 @@
 /**
- * Reads the change feed (the stream of committed changes) while a Redis client needs it for keyspace events
+ * Reads the change feed while a Redis client needs it for keyspace events
  * or client-side caching. A proxy reads the feed of all chains. Any other server reads the feed of the chains
  * whose reads it answers.
  *

@@ -27,8 +27,10 @@ export const ERR_WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wro
 export const ERR_NO_SUCH_KEY = 'ERR no such key'
 
 /** In RESP, the first word of an error is its code. */
-export const hasRespErrorCode = (error: string, code: 'MOVED' | 'CLUSTERDOWN' | 'OOM'): boolean =>
-  error.startsWith(`${code} `)
+export const hasRespErrorCode = (
+  error: string,
+  code: 'MOVED' | 'CLUSTERDOWN' | 'TRYAGAIN' | 'OOM',
+): boolean => error.startsWith(`${code} `)
 
 export const wrongArityMessage = (name: string) => `ERR wrong number of arguments for '${name}' command`
 

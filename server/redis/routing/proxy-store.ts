@@ -176,7 +176,7 @@ export class ProxyingRedisStore implements RedisStore {
   }
 
   /**
-   * Opens a lane (a queue of ordered writes) for one Redis connection. Each connection has its own, so that
+   * Opens a lane for one Redis connection. Each connection has its own, so that
    * it never waits for the writes of another connection.
    */
   openLane(): WriteLane {
