@@ -262,7 +262,7 @@ export const decodeProgramSideEffects = (answer: Uint8Array): ProgramSideEffects
 export const programAnswerFromResult = (result: WriteResult | ReadResult): ProgramAnswer =>
   decodeProgramAnswer(programAnswerBytesFromResult(result))
 
-const NOTHING = new Uint8Array()
+const NO_BYTES = new Uint8Array()
 
 /**
  * Returns the still encoded answer to a program, from the result of the read or
@@ -270,7 +270,7 @@ const NOTHING = new Uint8Array()
  */
 export function programAnswerBytesFromResult(result: WriteResult | ReadResult): Uint8Array {
   const values = result.type === 'read-back' ? result.reads : result.type === 'values' ? result.values : []
-  return values[0]?.value ?? NOTHING
+  return values[0]?.value ?? NO_BYTES
 }
 
 export function decodeProgramAnswer(made: Uint8Array): ProgramAnswer {

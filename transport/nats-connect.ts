@@ -58,8 +58,8 @@ export async function connectNats(options: NatsConnectOptions): Promise<NatsConn
   try {
     return await connectNearOrFar(settings, options.timeoutMs ?? TIMEOUT_MS)
   } catch (cause) {
-    const said = cause instanceof Error ? cause.message : String(cause)
-    const why = said === 'tls' ? 'TLS is required, but the broker does not offer it' : said
+    const causeText = cause instanceof Error ? cause.message : String(cause)
+    const why = causeText === 'tls' ? 'TLS is required, but the broker does not offer it' : causeText
     const message = `transport nats://${found.servers}: no broker (${why}); is it running, and does it accept our credentials?`
     throw new StoreError('CONNECTION_LOST', message, { cause })
   }

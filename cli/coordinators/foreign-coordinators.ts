@@ -5,7 +5,7 @@ import { withCoordinatorSession } from '../connection/connect-coordinators.ts'
 import type { DiscoveredClusterTarget } from '../connection/discover-cluster.ts'
 import { ensembleConfigToJson, readEnsembleConfig } from './ensemble-members.ts'
 
-const ANSWER_MS = 3000
+const ANSWER_TIMEOUT_MS = 3000
 const rowsOf = (config: EnsembleConfig) => JSON.stringify(ensembleConfigToJson(config).members)
 
 /** Returns those of `seen` that list other members than `config` does. That list needs no login. */
@@ -19,7 +19,7 @@ export async function findForeignCoordinators<Seen extends CoordinatorProbeResul
   const { clusterId: _, ...anyCluster } = target
   const ask = ({ client }: CoordinatorProbeResult) =>
     withCoordinatorSession(
-      { ...anyCluster, ticket: null, coordinators: [client], timeoutMs: ANSWER_MS },
+      { ...anyCluster, ticket: null, coordinators: [client], timeoutMs: ANSWER_TIMEOUT_MS },
       {},
       readEnsembleConfig,
     ).catch(() => null)

@@ -17,7 +17,7 @@ import {
   type NatsGatewayEndpoint,
   parseGatewayRequest,
 } from './requests.ts'
-import { JetStreamSubjectOverlapCheck } from './stream-check.ts'
+import { StreamCheck } from './stream-check.ts'
 
 interface NatsGatewayOptions {
   readonly client: Client
@@ -84,7 +84,7 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
   }
   const feed = options.feed ? new FeedPublisher(connection, options) : null
   await connection.flush()
-  const check = new JetStreamSubjectOverlapCheck({
+  const check = new StreamCheck({
     connection,
     cluster,
     warn: (facts, text) => logger.warn(facts, text),

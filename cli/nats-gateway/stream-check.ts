@@ -1,7 +1,7 @@
 /** Finds JetStream streams that interfere with the gateway. */
 import { type NatsConnection, NatsError } from 'nats'
 
-const AGAIN_MS = 60_000
+const CHECK_EVERY_MS = 60_000
 const TIMEOUT_MS = 2_000
 
 interface StreamCheckOptions {
@@ -15,14 +15,14 @@ interface StreamCheckOptions {
  * acknowledges every request that it stores, and clients receive that acknowledgement before the gateway's
  * real answer.
  */
-export class JetStreamSubjectOverlapCheck {
+export class StreamCheck {
   readonly #options: StreamCheckOptions
   readonly #warnedStreams = new Set<string>()
   readonly #timer: NodeJS.Timeout
 
   constructor(options: StreamCheckOptions) {
     this.#options = options
-    this.#timer = setInterval(() => void this.#checkStreams(), AGAIN_MS).unref()
+    this.#timer = setInterval(() => void this.#checkStreams(), CHECK_EVERY_MS).unref()
     void this.#checkStreams()
   }
 

@@ -26,7 +26,7 @@ export async function surveyServerStatuses(target: ClusterTarget): Promise<Serve
   return { asked, statuses: asked.flatMap(({ status }) => (status === null ? [] : [status])) }
 }
 
-const AGAIN_MS = 500
+const RETRY_EVERY_MS = 500
 /** A server that was connected to coordinators that have just stopped notices that within this time. */
 const NOTICE_MS = 3000
 
@@ -46,7 +46,7 @@ export async function waitUntilServersLoseCoordinators(target: ClusterTarget): P
       throw new Error(
         `${led.server} still has its session: coordinators of this cluster are alive. To replace them, stop them first`,
       )
-    await sleep(AGAIN_MS)
+    await sleep(RETRY_EVERY_MS)
   }
 }
 

@@ -72,7 +72,7 @@ export class ClusterZnodeCache {
    * Cache of each znode's parsed content. It saves much work, because usually only one znode changes between
    * two refreshes.
    */
-  readonly #said = new WeakMap<Znode, unknown>()
+  readonly #parsed = new WeakMap<Znode, unknown>()
   /** The result of the last refresh. */
   #view: TreeView | null = null
 
@@ -243,11 +243,11 @@ export class ClusterZnodeCache {
 
   /** Parses a znode and caches the result. All calls for one znode must use the same parser. */
   #saidBy<Value>(znode: Znode, read: (json: string) => Value): Value {
-    const known = this.#said.get(znode)
+    const known = this.#parsed.get(znode)
     if (known !== undefined) return known as Value
-    const said = read(decoder.decode(znode.data))
-    this.#said.set(znode, said)
-    return said
+    const parsed = read(decoder.decode(znode.data))
+    this.#parsed.set(znode, parsed)
+    return parsed
   }
 
   /**

@@ -156,9 +156,10 @@ async function logIn(
     return login.principal
   }
   if (!logins) return null
-  const said = credentialsIn(request.headers.authorization ?? '')
+  const credentials = credentialsIn(request.headers.authorization ?? '')
   const remote = request.socket.remoteAddress ?? ''
-  const result = said === null ? 'refused' : await logins.check({ ...said, remote, listener: 'http' })
+  const result =
+    credentials === null ? 'refused' : await logins.check({ ...credentials, remote, listener: 'http' })
   if (result === 'busy')
     throw new StoreError('OVERLOADED', 'this login was not checked: try again in a second')
   if (result === 'refused') throw new StoreError('UNAUTHENTICATED', 'log in as a user of this cluster')

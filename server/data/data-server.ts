@@ -362,7 +362,7 @@ export class DataServer {
     this.replicas.dropLease()
   }
 
-  setStanding(registrationState: RegistrationState): void {
+  setRegistrationState(registrationState: RegistrationState): void {
     this.replicas.registrationState = registrationState
   }
 

@@ -28,7 +28,7 @@ import { isTokenRecorded } from './token-list.ts'
 /** The number of valid requests that are worked on at a time. */
 const JOINS_MAX = 16
 /** The longest wait for the coordinators to say whether a token was revoked. */
-const COORDINATORS_MS = 5000
+const COORDINATORS_TIMEOUT_MS = 5000
 
 export function joinRequestRoute(options: {
   readonly directory: NodeDirectory
@@ -55,7 +55,7 @@ export function joinRequestRoute(options: {
     if (join.type === 'refused') return refuse(join.reason)
     if (running.has(join.id) || running.size >= JOINS_MAX) return refuse('busy')
     running.add(join.id)
-    const late = sleep(COORDINATORS_MS, null, { ref: false })
+    const late = sleep(COORDINATORS_TIMEOUT_MS, null, { ref: false })
     const { token, application } = join
     const reads = Promise.all([token === null || isTokenRecorded(client, token), readClusterOptions(client)])
     const answers = await Promise.race([reads.catch(() => null), late])

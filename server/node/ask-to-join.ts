@@ -20,7 +20,7 @@ import {
 } from './join-messages.ts'
 import { hasExpired, type JoinToken } from './token.ts'
 
-const ANSWER_MS = 20_000
+const ANSWER_TIMEOUT_MS = 20_000
 const BUSY_ATTEMPTS = 10
 const BUSY_PAUSE_MS = 1000
 const NEW_TOKEN_ADVICE = '`catenary node token --data DIR` prints a new one on any running node'
@@ -80,7 +80,7 @@ async function askOnce(
   tls: ProcessTlsCertificates | null,
 ): Promise<JoinReply> {
   try {
-    return await exchangeJoinMessages(token, application, { tls, timeoutMs: ANSWER_MS })
+    return await exchangeJoinMessages(token, application, { tls, timeoutMs: ANSWER_TIMEOUT_MS })
   } catch (cause) {
     if (cause instanceof WrongCaError) return { type: 'not-our-cluster' }
     const reason = outboundTlsFailureText(asError(cause))

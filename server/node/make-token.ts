@@ -9,7 +9,7 @@ import { coordinatorClientAddresses, withTemporarySession } from './sessions.ts'
 import { newTokenRecord } from './token.ts'
 import { recordToken } from './token-list.ts'
 
-const COORDINATORS_MS = 10_000
+const COORDINATORS_TIMEOUT_MS = 10_000
 
 /**
  * Returns a new token, with which other nodes join through this one.
@@ -33,11 +33,11 @@ export async function makeJoinToken(
     ...(tls && { tls: tls.dial }),
   }
   const token = await withTemporarySession(
-    { members: coordinators, clusterId, access, timeoutMs: COORDINATORS_MS },
+    { members: coordinators, clusterId, access, timeoutMs: COORDINATORS_TIMEOUT_MS },
     (client) => recordToken(client, { ...record, host }).then(() => directory.token(record)),
   ).finally(() => tls?.close())
   if (token !== null) return token
   throw new Error(
-    `the coordinators ${coordinatorClientAddresses(coordinators).join(', ')} have not answered in ${COORDINATORS_MS / 1000} s. A majority of them must run to make a token, and to join`,
+    `the coordinators ${coordinatorClientAddresses(coordinators).join(', ')} have not answered in ${COORDINATORS_TIMEOUT_MS / 1000} s. A majority of them must run to make a token, and to join`,
   )
 }

@@ -35,7 +35,7 @@ export interface PeerAnswer {
 }
 
 /** A node that has a cluster may take five seconds to say that it does not reach the coordinators. */
-const ANSWER_MS = 8000
+const ANSWER_TIMEOUT_MS = 8000
 
 /**
  * Asks every address of every peer whether it is empty, or else for its cluster. That changes nothing there.
@@ -48,7 +48,7 @@ export async function askPeers(peers: Peers): Promise<PeerAnswer[]> {
     return Promise.all(
       found.map(async ({ address }) => {
         const token = peerToken(peers, { host: address, port }, host)
-        const decision = await ask(peers, token, { timeoutMs: ANSWER_MS })
+        const decision = await ask(peers, token, { timeoutMs: ANSWER_TIMEOUT_MS })
         return { peer: found.length === 1 ? peer : `${peer} at ${address}`, decision, token }
       }),
     )
@@ -67,7 +67,7 @@ export async function askFirstPeerToFound(peers: Peers): Promise<void> {
   if (first === undefined) throw new Error('--peers names no peer')
   const decision = await ask(peers, peerToken(peers, first, first.host), {
     founds: true,
-    timeoutMs: 3 * ANSWER_MS,
+    timeoutMs: 3 * ANSWER_TIMEOUT_MS,
   })
   if ('hasFounded' in decision) return
   throw new Error(`no cluster was founded: ${describeAnswer({ peer: formatAddress(first), decision })}`)

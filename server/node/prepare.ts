@@ -87,7 +87,7 @@ export interface NodeSetupOptions extends NodeAddressOptions {
   readonly logger: Logger
 }
 
-const COORDINATORS_MS = 15_000
+const COORDINATORS_TIMEOUT_MS = 15_000
 const WAIT_MS = 500
 
 /**
@@ -212,7 +212,7 @@ export async function prepareNodeDirectory(
   }
   tokenOf(join) // report a damaged token before any other problem
   const listening = await checkNewNode(directory, options, tls)
-  for (let said = ''; ; await sleep(WAIT_MS)) {
+  for (let lastMessage = ''; ; await sleep(WAIT_MS)) {
     const token = tokenOf(join)
     let reason = `there is no file ${'file' in join ? join.file : ''} yet`
     if (token !== null) checkTokenFile(options, token.cluster)
@@ -223,8 +223,8 @@ export async function prepareNodeDirectory(
       if (!(error instanceof JoinTargetUnreachableError && 'file' in join)) throw error
       reason = error.message
     }
-    if (reason !== said) say(`Waiting to join: ${reason}.`)
-    said = reason
+    if (reason !== lastMessage) say(`Waiting to join: ${reason}.`)
+    lastMessage = reason
   }
 }
 
@@ -427,7 +427,7 @@ async function joinCluster(
   await checkNodeReachesItself({ ...listening, tls })
   const access = { ...deriveZnodeAuthAndAcl(secret), ...(tls && { tls: tls.dial }) }
   const cluster = await withTemporarySession(
-    { members: coordinators, clusterId, access, timeoutMs: COORDINATORS_MS },
+    { members: coordinators, clusterId, access, timeoutMs: COORDINATORS_TIMEOUT_MS },
     async (client) => ({
       ...(await readEnsembleAndRoster(client)),
       options: (await readClusterOptions(client))?.options,
@@ -435,7 +435,7 @@ async function joinCluster(
   )
   if (cluster === null)
     throw new JoinTargetUnreachableError(
-      `the coordinators ${coordinatorClientAddresses(coordinators).join(', ')} have not answered in ${COORDINATORS_MS / 1000} s. A majority of them must run, and this machine must reach them`,
+      `the coordinators ${coordinatorClientAddresses(coordinators).join(', ')} have not answered in ${COORDINATORS_TIMEOUT_MS / 1000} s. A majority of them must run, and this machine must reach them`,
     )
   if (cluster.options) checkEarlierUpgradeIsFinished(cluster.options)
   const holder = cluster.config.rows.find((row) => hasPortConflictWithNode(listening, row))

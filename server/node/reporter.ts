@@ -35,11 +35,11 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
   const startedMs = performance.now()
   let registered: readonly string[] = []
   let isReady = false
-  let said = ''
+  let lastMessage = ''
   let isStopped = false
   const sayOnce = (line: string) => {
-    if (line !== said && !isStopped) say(line)
-    said = line
+    if (line !== lastMessage && !isStopped) say(line)
+    lastMessage = line
   }
   const look = async () => {
     if (directory.state.isRemoved) return
@@ -63,7 +63,7 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
     if (isReady && !status.hearsCoordinators) sayOnce('Cluster: this node does not reach the coordinators.')
     else if (isReady && seen !== null && registered.includes(status.server)) {
       const known = registered
-      if (redundancyText(status, seen, known) !== said)
+      if (redundancyText(status, seen, known) !== lastMessage)
         sayOnce(redundancyText(status, seen, known, await findIdleCoordinators(seen.rows, known, parts.tls)))
     }
     if (!isStopped) timer = setTimeout(look, isReady ? RUNNING_MS : STARTING_MS)

@@ -31,7 +31,7 @@ import {
 
 export const SEGMENT_BYTES_MAX = 64 * 1024 * 1024
 const CHUNK_BYTES = 1024 * 1024
-const NOTHING = new Uint8Array(0)
+const NO_BYTES = new Uint8Array(0)
 
 /**
  * When a record is reported durable.
@@ -273,7 +273,7 @@ export class Wal {
    * @param prefix - written before the payload. A user with several streams names the stream here.
    * @returns the record's position, to compare with what `onDurable` reports.
    */
-  append(type: number, payload: Uint8Array, prefix: Uint8Array = NOTHING): number {
+  append(type: number, payload: Uint8Array, prefix: Uint8Array = NO_BYTES): number {
     this.#encode(type, payload, prefix)
     this.#wanted = this.#appended
     this.#schedule()
@@ -284,7 +284,7 @@ export class Wal {
    * Appends a hint: a record that does not trigger a write. It is written with the next ordinary record, at
    * the next `writeHints`, or when the log is closed.
    */
-  appendHint(type: number, payload: Uint8Array, prefix: Uint8Array = NOTHING): number {
+  appendHint(type: number, payload: Uint8Array, prefix: Uint8Array = NO_BYTES): number {
     this.#encode(type, payload, prefix)
     return this.#appended
   }

@@ -187,7 +187,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
     onBug,
     ...options.bounds,
   })
-  server.setStanding('connected')
+  server.setRegistrationState('connected')
   server.renewLease(NEVER_MS)
   register(server, ID, listener.port)
   if (options.head !== undefined) register(server, options.head.server, options.head.redisPort)

@@ -159,8 +159,8 @@ const leavingForMs = ({ view, state, config }: AssessedChain, { server }: Assess
  * unless it is a slow head. Safety does not rest on this wait.
  */
 function endsItsWork(chain: AssessedChain, member: AssessedServer): boolean {
-  const said = reportedReplicaState(chain, member)
-  if (member.grade === 'expired' || said === 'left' || said === 'failed') return false
+  const reported = reportedReplicaState(chain, member)
+  if (member.grade === 'expired' || reported === 'left' || reported === 'failed') return false
   const cause = member.condition?.cause ?? member.probation
   const holdsUp = cause === 'slow' ? member !== chain.members[0] : cause !== null && cause !== 'full'
   if (holdsUp || chain.staying.some((other) => chain.isCut(other, member))) return false

@@ -171,10 +171,10 @@ export class HealthMonitor {
   #publish(): void {
     const { report } = this
     const nowMs = this.#nowMs
-    const news = classifyHealthReportChange(report, this.#published)
+    const changeKind = classifyHealthReportChange(report, this.#published)
     if (
-      news === 'nothing' ||
-      (news === 'numbers' && nowMs - this.#publishedAtMs < HEALTH_SENSOR_PARAMETERS.reportEveryMs)
+      changeKind === 'nothing' ||
+      (changeKind === 'numbers' && nowMs - this.#publishedAtMs < HEALTH_SENSOR_PARAMETERS.reportEveryMs)
     )
       return
     if (this.#server.options.onHealth?.(report) !== true) return

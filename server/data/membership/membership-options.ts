@@ -41,7 +41,7 @@ export interface DataServerForMembership {
    * because other members reject its messages if its epoch is outdated (docs/internals/leases.md).
    */
   dropLease(): void
-  setStanding(registrationState: RegistrationState): void
+  setRegistrationState(registrationState: RegistrationState): void
   /**
    * Tells the server which cluster the coordinators at its configured address belong to. `other` is the id of
    * a foreign cluster, or null if it is the server's own.

@@ -107,7 +107,8 @@ export class ClusterMembershipAgent {
     client.onState((state) => {
       if (this.#incarnation !== incarnation) return
       this.#logger.info({ state, session: client.session.sessionId.toString(16) }, 'coordinator session')
-      if (incarnation.registered) this.#server.setStanding(state === 'connected' ? state : 'disconnected')
+      if (incarnation.registered)
+        this.#server.setRegistrationState(state === 'connected' ? state : 'disconnected')
       if (state === 'connected') this.#onConnected(incarnation)
       if (state === 'expired') this.#onExpired(incarnation, 'the session expired')
     })
@@ -185,7 +186,7 @@ export class ClusterMembershipAgent {
   #endIncarnation(incarnation: IncarnationState): void {
     incarnation.refreshes?.cancel()
     incarnation.lease?.end()
-    this.#server.setStanding('unregistered')
+    this.#server.setRegistrationState('unregistered')
     if (this.#incarnation === incarnation) this.#incarnation = null
   }
 
@@ -313,7 +314,7 @@ export class ClusterMembershipAgent {
     incarnation.registered = true
     if (!this.#isCurrent(incarnation)) return
     this.#logger.info({ incarnation: incarnation.number }, 'registered')
-    this.#server.setStanding('connected')
+    this.#server.setRegistrationState('connected')
     if (incarnation.lease !== null) return
     incarnation.lease = new ServerLease({
       client: incarnation.client,

@@ -10,7 +10,7 @@ import { dialSocket } from '../../../transport/dial-socket.ts'
 import { outboundTlsFailureText } from '../../../transport/tls-mistakes.ts'
 import type { TlsSource } from '../../../transport/tls-options.ts'
 
-const ANSWER_MS = 2000
+const ANSWER_TIMEOUT_MS = 2000
 const ANSWER_BYTES_MAX = 4096
 
 class ProbeTimeoutError extends Error {}
@@ -32,7 +32,7 @@ export interface CoordinatorProbeResult {
 export const probeCoordinators = (
   addresses: readonly Address[],
   tls: TlsSource | null,
-  answerMs = ANSWER_MS,
+  answerMs = ANSWER_TIMEOUT_MS,
 ): Promise<CoordinatorProbeResult[]> =>
   Promise.all(addresses.map((address) => probeCoordinator(address, tls, answerMs)))
 
@@ -82,7 +82,7 @@ function ask(
   address: Address,
   tls: TlsSource | null,
   word: 'srvr' | 'envi',
-  answerMs = ANSWER_MS,
+  answerMs = ANSWER_TIMEOUT_MS,
 ): Promise<string | Error> {
   return new Promise((resolve) => {
     const socket = dialSocket(address, tls)

@@ -26,7 +26,7 @@ export interface StoreProcessOptions extends LocalProcessOptions {
 
 export type Flags = Readonly<Record<string, string | number | true | undefined>>
 
-const ANSWER_MS = 3000
+const ANSWER_TIMEOUT_MS = 3000
 /** A handshake for each status would count as the server's CPU time. */
 const agent = new Agent({ keepAlive: true })
 
@@ -53,7 +53,7 @@ export class StoreProcess extends LocalProcess<StoreProcessOptions> {
         ...(secret?.tls && { agent, ca: secret.tls.ca ?? [] }),
         ...(isIP(host) === 0 && { servername: host }),
         ...(secret !== null && { headers: { authorization: buildClusterMemberAuthHeader(secret) } }),
-        signal: AbortSignal.timeout(ANSWER_MS),
+        signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS),
       }
       const get = secret?.tls ? httpsGet : httpGet
       return await new Promise((resolve, reject) => {

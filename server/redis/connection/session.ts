@@ -12,7 +12,7 @@ import type { ScanCursorTable } from '../keys/scan-cursors.ts'
 import type { RedisListenerEnvironment } from '../listener/environment.ts'
 import type { PendingReplyMemory } from '../listener/reply-memory.ts'
 import type { RedisConfigValues } from '../listener/settings.ts'
-import type { RedisInfoCounters, RefusedWork } from '../listener/statistics.ts'
+import type { RedisStatistics, RefusedWork } from '../listener/statistics.ts'
 import type { PeerRequests } from '../peers/peer-requests.ts'
 import type { Sentinel } from '../peers/sentinel.ts'
 import type { SharedProgramServices } from '../programs/program-services.ts'
@@ -127,7 +127,7 @@ export interface RedisListenerServices {
   readonly store: RedisStore
   readonly topology: RedisClusterTopology
   readonly access: RedisAuthenticator
-  readonly statistics: RedisInfoCounters
+  readonly statistics: RedisStatistics
   readonly refusedWork: RefusedWork
   /** Counts the keys of each database (`keys/key-counts.ts`). */
   readonly keyCounts: {

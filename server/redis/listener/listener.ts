@@ -39,7 +39,7 @@ import type { ClientSocket, RedisListenerEnvironment } from './environment.ts'
 import { ReplyBursts } from './reply-bursts.ts'
 import { PendingReplyMemory } from './reply-memory.ts'
 import { buildRedisConfigValues, REDIS_LISTENER_LIMITS, type RedisConfigValues } from './settings.ts'
-import { RedisInfoCounters, RefusedWork } from './statistics.ts'
+import { RedisStatistics, RefusedWork } from './statistics.ts'
 import { UnauthenticatedClientLimiter, type UnauthenticatedClientLimits } from './unauthenticated-clients.ts'
 
 /** Matches the other commands that clients send over a connection to a sentinel. */
@@ -89,7 +89,7 @@ export class RedisListenerCore implements RedisConnectionServices {
   readonly store: RedisStore
   readonly topology: RedisClusterTopology
   readonly access: RedisAuthenticator
-  readonly statistics = new RedisInfoCounters()
+  readonly statistics = new RedisStatistics()
   /**
    * The number of passwords that were accepted without TLS. Unlike the statistics, no client can reset it.
    */

@@ -1,7 +1,7 @@
 import type { Timers } from '../../../protocol/timers.ts'
 
 /** The counters that INFO shows. */
-export class RedisInfoCounters {
+export class RedisStatistics {
   connectionsReceived = 0
   connectionsRejected = 0
   commands = 0
@@ -23,7 +23,7 @@ export class RedisInfoCounters {
   }
 
   reset(): void {
-    Object.assign(this, new RedisInfoCounters())
+    Object.assign(this, new RedisStatistics())
   }
 }
 

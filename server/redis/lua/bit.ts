@@ -12,11 +12,11 @@ export function createLuaBitLibrary(lua: LuaVm): LuaLibrary {
     api.lua_pushnumber(thread, bits | 0)
     return 1
   }
-  const one =
+  const unary =
     (compute: (bits: number) => number): LuaFunction =>
     (thread) =>
       result(thread, compute(argument(thread, 1)))
-  const many =
+  const variadic =
     (join: (a: number, b: number) => number): LuaFunction =>
     (thread) => {
       let bits = argument(thread, 1)
@@ -28,12 +28,12 @@ export function createLuaBitLibrary(lua: LuaVm): LuaLibrary {
     (thread) =>
       result(thread, move(argument(thread, 1), argument(thread, 2) & 31))
   return {
-    tobit: one((bits) => bits),
-    bnot: one((bits) => ~bits),
-    bswap: one((bits) => (bits >>> 24) | ((bits >>> 8) & 0xff00) | ((bits & 0xff00) << 8) | (bits << 24)),
-    band: many((a, b) => a & b),
-    bor: many((a, b) => a | b),
-    bxor: many((a, b) => a ^ b),
+    tobit: unary((bits) => bits),
+    bnot: unary((bits) => ~bits),
+    bswap: unary((bits) => (bits >>> 24) | ((bits >>> 8) & 0xff00) | ((bits & 0xff00) << 8) | (bits << 24)),
+    band: variadic((a, b) => a & b),
+    bor: variadic((a, b) => a | b),
+    bxor: variadic((a, b) => a ^ b),
     lshift: shift((bits, by) => bits << by),
     rshift: shift((bits, by) => bits >>> by),
     arshift: shift((bits, by) => bits >> by),

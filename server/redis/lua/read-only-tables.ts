@@ -15,7 +15,7 @@ export class LuaReadOnlyTableGuard {
   /**
    * The addresses of the proxy tables. They stay valid, because the tables are reachable from the globals.
    */
-  readonly #sealed = new Set<number>()
+  readonly #proxies = new Set<number>()
   readonly #refuseWrite: number
   readonly #missingGlobal: number
 
@@ -33,14 +33,14 @@ export class LuaReadOnlyTableGuard {
 
   /** True if the first argument of the called Lua function is one of the read-only tables. */
   has(thread: number): boolean {
-    return this.#sealed.has(this.#lua.api.lua_topointer(thread, 1))
+    return this.#proxies.has(this.#lua.api.lua_topointer(thread, 1))
   }
 
   /** Replaces the table on top of the stack by one that cannot be changed. */
-  seal(): void {
+  makeReadOnly(): void {
     const { api, main } = this.#lua
     api.lua_createtable(main, 0, 0)
-    this.#sealed.add(api.lua_topointer(main, -1))
+    this.#proxies.add(api.lua_topointer(main, -1))
     api.lua_createtable(main, 0, 2)
     this.#lua.pushText(main, '__index')
     api.lua_pushvalue(main, -4)
@@ -56,7 +56,7 @@ export class LuaReadOnlyTableGuard {
    * Makes the table of globals and every library table read-only. Leaves the real, writable table of globals
    * on the Lua stack.
    */
-  sealGlobals(): void {
+  makeGlobalsReadOnly(): void {
     const { api, main } = this.#lua
     const names: string[] = []
     api.lua_pushvalue(main, LUA_GLOBALS_INDEX)
@@ -70,7 +70,7 @@ export class LuaReadOnlyTableGuard {
       this.#lua.pushText(main, name)
       this.#lua.pushText(main, name)
       api.lua_rawget(main, -3)
-      this.seal()
+      this.makeReadOnly()
       if (name === '_G') {
         api.lua_pushvalue(main, -1)
         api.lua_replace(main, LUA_GLOBALS_INDEX)

@@ -61,7 +61,7 @@ export class LuaSandbox {
     registerLuaLibraries(lua, ownLibraries(lua))
     registerLuaLibraries(lua, { string: wrapNativeStringFunctions(lua) })
     api.lua_pushcclosure(main, lua.addFunctions([(thread) => this.#onError(thread)]), 0)
-    readOnlyGuard.sealGlobals()
+    readOnlyGuard.makeGlobalsReadOnly()
     lua.pushText(main, 'KEYS')
     lua.pushText(main, 'ARGV')
     api.lua_pushvalue(main, LUA_GLOBALS_INDEX)

@@ -20,7 +20,7 @@ export type RdbValue =
   /** A value that this store does not support. `skip` skips it, so that the following data can be read. */
   | { readonly type: 'unsupported'; readonly reason: string; skip(): void }
 
-const NOTHING = Buffer.alloc(0)
+const NO_BYTES = Buffer.alloc(0)
 
 /** Reads a value of one type. */
 type ReadValue = (reader: RdbPrimitiveReader) => RdbValue
@@ -31,12 +31,12 @@ const collection =
 
 const list = (items: (reader: RdbPrimitiveReader) => Iterable<Buffer>) =>
   collection('list', function* (reader) {
-    for (const item of items(reader)) yield [NOTHING, item]
+    for (const item of items(reader)) yield [NO_BYTES, item]
   })
 
 const set = (names: (reader: RdbPrimitiveReader) => Iterable<Buffer>) =>
   collection('set', function* (reader) {
-    for (const name of names(reader)) yield [name, NOTHING]
+    for (const name of names(reader)) yield [name, NO_BYTES]
   })
 
 const hash = (entries: (reader: RdbPrimitiveReader) => Iterable<Buffer>) =>

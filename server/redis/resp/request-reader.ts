@@ -29,7 +29,7 @@ const [CR, LF, STAR, DOLLAR, ZERO] = [13, 10, 42, 36, 48]
 /** The bytes of a `GET` up to the length of its key. */
 const GET_START = Buffer.from('*2\r\n$3\r\nGET\r\n$')
 const LOWER_GET_START = Buffer.from('*2\r\n$3\r\nget\r\n$')
-const NOTHING = Buffer.alloc(0)
+const NO_BYTES = Buffer.alloc(0)
 /**
  * The arrays that hold the positions of a request's arguments are reused for the next request, up to this
  * many entries.
@@ -43,7 +43,7 @@ const NO_KEYS: readonly Key[] = []
 
 /** The arguments of a request, the command's name first, as positions in a buffer. */
 export class RespRequestArguments {
-  buffer: Buffer = NOTHING
+  buffer: Buffer = NO_BYTES
   readonly starts: number[]
   readonly ends: number[]
   count: number
@@ -163,7 +163,7 @@ export class RespRequestReader {
   /** Whether the client has not logged in yet. */
   isUnauthenticated = false
   readonly #limits: RequestLimits
-  #buffer: Buffer = NOTHING
+  #buffer: Buffer = NO_BYTES
   /** True if this reader allocated the buffer, and so may write after `#end`. */
   #own = false
   /** Positions in the buffer: beginning of the request, next byte to read, and end of the bytes. */
@@ -289,8 +289,8 @@ export class RespRequestReader {
   /** Releases the buffers, so that an idle connection uses no memory. */
   #forget(): void {
     this.args.clear()
-    this.args.buffer = NOTHING
-    this.#buffer = NOTHING
+    this.args.buffer = NO_BYTES
+    this.#buffer = NO_BYTES
     this.#own = false
     this.#start = this.#at = this.#end = 0
   }

@@ -15,7 +15,7 @@ import { attachBroadcast } from '../../data/network/broadcast.ts'
 import type { ClientWorkScheduler } from '../../data/scheduler.ts'
 import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
 import type { ReadCallback, RedisPeerLinks, RedisStore, WriteCallback, WriteLane } from './redis-store.ts'
-import { LocalHeadWriteQueue } from './write-lane.ts'
+import { LocalWriteLane } from './write-lane.ts'
 
 export class LocalReplicaRedisStore implements RedisStore {
   readonly #server: DataServer
@@ -60,7 +60,7 @@ export class LocalReplicaRedisStore implements RedisStore {
   }
 
   openLane(): WriteLane {
-    return new LocalHeadWriteQueue(this)
+    return new LocalWriteLane(this)
   }
 
   sizeAtHead(chain: ChainId, key: Key): number | null {

@@ -31,7 +31,7 @@ import type { ClientWorkScheduler } from '../../data/scheduler.ts'
 import type { RedisListenerEnvironment } from '../listener/environment.ts'
 import type { ReadCallback, RedisPeerLinks, RedisStore, WriteCallback, WriteLane } from './redis-store.ts'
 import { acceptsChainWrites } from './topology.ts'
-import { needsRedirect, ProxyWriteQueue } from './write-lane.ts'
+import { needsRedirect, ProxyWriteLane } from './write-lane.ts'
 
 const CONNECT_TIMEOUT_MS = 5_000
 /** A large write may keep each member of a slow chain busy for seconds, so it gets more time. */
@@ -182,7 +182,7 @@ export class ProxyingRedisStore implements RedisStore {
   openLane(): WriteLane {
     // Mutant: proxy-reorders
     const lanes = [this.#nextLane++]
-    return new ProxyWriteQueue({
+    return new ProxyWriteLane({
       local: this.#local.openLane(),
       configOf: (chain) => this.view.config(chain),
       isHead: (config) => config !== null && acceptsChainWrites(this, config),

@@ -20,24 +20,24 @@ import type { WriteCallback, WriteLane } from './redis-store.ts'
  * Sends the writes of one connection, in order, to chains whose head is on this server. A write need not wait
  * for the previous one if that is already in the same chain's log.
  */
-export class LocalHeadWriteQueue implements WriteLane {
+export class LocalWriteLane implements WriteLane {
   readonly #calls: Pick<LocalCalls, 'write'>
   /**
    * The chain whose log contains this connection's last write. Null if the head delayed or refused that
    * write, instead of appending it immediately.
    */
-  #loggedIn: ChainId | null = null
+  #chainOfLastWrite: ChainId | null = null
 
   constructor(calls: Pick<LocalCalls, 'write'>) {
     this.#calls = calls
   }
 
   mayFollow(chain: ChainId): boolean {
-    return chain === this.#loggedIn
+    return chain === this.#chainOfLastWrite
   }
 
   write(chain: ChainId, command: WriteCommand, done: WriteCallback): void {
-    this.#loggedIn = this.#calls.write(chain, command, done) ? chain : null
+    this.#chainOfLastWrite = this.#calls.write(chain, command, done) ? chain : null
   }
 }
 
@@ -73,7 +73,7 @@ interface RefusedWrite {
  * server, or is forwarded to another server. Each of these two paths keeps only its own order, so a
  * connection never has writes in flight on both.
  */
-export class ProxyWriteQueue implements WriteLane {
+export class ProxyWriteLane implements WriteLane {
   readonly #paths: ProxyWritePaths
   /**
    * The chain configuration that decided whether writes go to a local head or are forwarded. When it changes,

@@ -42,7 +42,7 @@ test('a server without disk space refuses a chain and is not a spare, and takes 
     joining: { server: asServerId('n4'), incarnation },
   })
   try {
-    server.setStanding('connected')
+    server.setRegistrationState('connected')
     server.renewLease(Number.MAX_SAFE_INTEGER)
     await server.learnConfig(config(3))
     expect(reports).toMatchObject([{ server: 'n4', epoch: 3, state: 'failed' }])

@@ -41,7 +41,7 @@ function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
       leases += 1
     },
     dropLease: () => {},
-    setStanding: () => {},
+    setRegistrationState: () => {},
     delegationMs: 0,
     meetCluster: () => {},
     loseSession: () => {},

@@ -4,7 +4,7 @@ import { keysOfCommand } from '../../../protocol/command-keys.ts'
 import type { WriteCommand } from '../../../protocol/commands.ts'
 import { asChainId, asKey, asSeq } from '../../../protocol/ids.ts'
 import type { WriteCallback } from '../../../server/redis/routing/redis-store.ts'
-import { LocalHeadWriteQueue, ProxyWriteQueue } from '../../../server/redis/routing/write-lane.ts'
+import { LocalWriteLane, ProxyWriteLane } from '../../../server/redis/routing/write-lane.ts'
 import { fakeChain } from '../../support/fake-server.ts'
 
 const C0 = asChainId('c0')
@@ -12,7 +12,7 @@ const WRITTEN = { type: 'written', version: asSeq(1), number: null } as const
 const MOVED = { type: 'failure', code: 'WRONG_CHAIN', message: 'moved' } as const
 
 /**
- * A test setup for a `ProxyWriteQueue`, the queue that keeps the writes of one Redis connection in order. The
+ * A test setup for a `ProxyWriteLane`, the queue that keeps the writes of one Redis connection in order. The
  * proxy runs on the server n1. A write goes either to the head on n1 or to another server, and the test fakes
  * both destinations.
  */
@@ -23,8 +23,8 @@ class Rig {
   hasRoom = true
   readonly local = new Map<string, WriteCallback>()
   readonly forwarded = new Map<string, WriteCallback>()
-  readonly lane = new ProxyWriteQueue({
-    local: new LocalHeadWriteQueue({
+  readonly lane = new ProxyWriteLane({
+    local: new LocalWriteLane({
       write: (_, command, done) => {
         this.local.set(keyOf(command), done)
         return this.logs

@@ -67,7 +67,7 @@ export interface SortedSetSelection extends RankRange {
   readonly admits?: ((member: ScoredMember) => boolean) | undefined
 }
 
-const NOTHING: SortedSetSelection = { from: 0, to: 0 }
+const EMPTY_SELECTION: SortedSetSelection = { from: 0, to: 0 }
 
 /** Finds the members of a range. If `isReverse`, ranks and the offset count from the greatest member. */
 export function selectSortedSetRange(
@@ -79,12 +79,12 @@ export function selectSortedSetRange(
   if (range.type === 'rank') {
     const from = Math.max(0, range.first < 0 ? size + range.first : range.first)
     const to = Math.min(size, (range.last < 0 ? size + range.last : range.last) + 1)
-    if (from >= to) return NOTHING
+    if (from >= to) return EMPTY_SELECTION
     return isReverse ? { from: size - to, to: size - from } : { from, to }
   }
   const { from, to, admits } = range.type === 'score' ? byScore(zset, range) : byName(zset, range)
   const length = Math.min(to - from - offset, count < 0 ? Infinity : count)
-  if (offset < 0 || length <= 0) return NOTHING
+  if (offset < 0 || length <= 0) return EMPTY_SELECTION
   const first = isReverse ? to - offset - length : from + offset
   return { from: first, to: first + length, admits }
 }
@@ -114,7 +114,7 @@ export const LINEAR_SEARCH_MEMBERS_MAX = 128
  * no member outside the range.
  */
 function byName(zset: SortedSet, { min, max }: SortedSetRange & { type: 'name' }): SortedSetSelection {
-  if (min.at === null) return NOTHING
+  if (min.at === null) return EMPTY_SELECTION
   // The names in the range are those from `least` up to `end`. The successor of a name has one more 0 byte.
   const least = min.isOpen ? `${min.at}\0` : min.at
   const end = max.at === null || max.isOpen ? max.at : `${max.at}\0`
@@ -123,7 +123,7 @@ function byName(zset: SortedSet, { min, max }: SortedSetRange & { type: 'name' }
     return { from: zset.countBelow(first.score, least), to: zset.countBelow(first.score, end) }
   const hasBegun = ({ name }: ScoredMember) => name >= least
   const hasEnded = ({ name }: ScoredMember) => end !== null && name >= end
-  if (hasEnded(first) || !hasBegun(last)) return NOTHING
+  if (hasEnded(first) || !hasBegun(last)) return EMPTY_SELECTION
   const from = firstRank(zset, 0, hasBegun)
   return { from, to: firstRank(zset, from, hasEnded), admits: (each) => hasBegun(each) && !hasEnded(each) }
 }

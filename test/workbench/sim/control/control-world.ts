@@ -148,7 +148,7 @@ export class PretendServer implements DataServerForMembership {
     this.leaseUntilMs = 0
   }
 
-  setStanding(): void {}
+  setRegistrationState(): void {}
 
   learnOptions(options: ClusterOptions): void {
     this.options = options
