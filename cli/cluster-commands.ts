@@ -10,7 +10,10 @@ const ALIASES = new Map([
   ['set', 'put'],
 ])
 
-/** The commands that run, use or administer a cluster. They load nothing from the simulator, the comparison or the course. */
+/**
+ * The commands that run, use or administer a cluster. They load nothing from the simulator, the comparison or
+ * the course.
+ */
 export const CLUSTER_COMMAND_LOADERS = {
   node: async () => (await import('./commands/node.ts')).nodeCommand,
   dev: async () => (await import('./commands/dev.ts')).devCommand,

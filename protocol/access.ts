@@ -92,7 +92,10 @@ export const ADMIN_TICKET_AUTH_SCHEME = 'ticket'
  */
 export const OPERATOR_ANNOUNCEMENT = { scheme: 'ip', auth: 'catenary command: ' } as const
 
-/** Names somebody who has logged in, for a line of the audit. @param user - null for the cluster's secret. */
+/**
+ * Names somebody who has logged in, for a line of the audit.
+ * @param user - null for the cluster's secret.
+ */
 export const describeActor = (user: string | null, remote: string): string =>
   `${user === null ? 'the cluster’s own login' : `the user ${user}`} at ${remote}`
 

@@ -215,7 +215,10 @@ export const chainConfigSchema: Schema<ChainConfig> = v.pipe(
   v.check(namesEachServerOnce, 'a configuration that names each server once'),
 )
 
-/** Parses and validates a configuration from a znode or a peer. @returns null if it is invalid. */
+/**
+ * Parses and validates a configuration from a znode or a peer.
+ * @returns null if it is invalid.
+ */
 export const parseChainConfigJson = (json: string): ChainConfig | null =>
   parseJsonWithSchema(chainConfigSchema, json)
 

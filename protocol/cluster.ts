@@ -301,7 +301,9 @@ export interface ReplicaReport {
   readonly hasLostRow?: true
   /** Set by the joiner's sender while the joiner is far behind, even if that one has reported `synced`. */
   readonly isJoinerBehind?: true
-  /** Set by the joiner's sender while the joiner falls ever further behind the writes (`chain/join-pace.ts`). */
+  /**
+   * Set by the joiner's sender while the joiner falls ever further behind the writes (`chain/join-pace.ts`).
+   */
   readonly outrunsJoiner?: true
   /** Why a joiner has `failed`, if an operator must know. It continues a sentence that begins with its id. */
   readonly refusal?: string

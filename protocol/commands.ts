@@ -366,7 +366,10 @@ export type ReadResult =
        * keys follow. Pass it as `after` to get the next page.
        */
       readonly skippedTo?: Key
-      /** The stamp of the entry `at` (`history.ts`). It is set for a strong scan of a chain that has histories. */
+      /**
+       * The stamp of the entry `at` (`history.ts`). It is set for a strong scan of a chain that has
+       * histories.
+       */
       readonly stamp?: Epoch
     }
 

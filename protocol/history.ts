@@ -34,7 +34,8 @@ export function stampOfEpoch(config: ChainConfig | null, epoch: Epoch): Epoch {
 /** Whether the chain was set back to before the configuration `known`, and has then gone on to `heard`. */
 export function isSetBackSince({ known, heard }: { known: ChainConfig; heard: ChainConfig }): boolean {
   const epoch = Math.min(known.epoch, heard.epoch)
-  const [knownId, heardId] = [historyIdAt(known, epoch), historyIdAt(heard, epoch)]
+  const knownId = historyIdAt(known, epoch)
+  const heardId = historyIdAt(heard, epoch)
   if (knownId === undefined || heardId === undefined || knownId === heardId) return false
   return (historyIdAt(heard, heard.epoch) ?? 0) > (historyIdAt(known, known.epoch) ?? 0)
 }

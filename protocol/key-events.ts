@@ -17,7 +17,10 @@ export const KEY_EVENTS_CHANGE_KEY = reservedKey('events')
 
 const writer = new FieldWriter()
 
-/** Encodes events. Each key is written once, because a script may change one long key thousands of times. An event has the number of an earlier key, counted from 1, or else 0 and its key. */
+/**
+ * Encodes events. Each key is written once, because a script may change one long key thousands of times. An
+ * event has the number of an earlier key, counted from 1, or else 0 and its key.
+ */
 export function encodeKeyEvents(events: readonly KeyEvent[]): Uint8Array {
   const numbers = events.length > 1 ? new Map<Key, number>() : null
   writer.begin()

@@ -29,7 +29,11 @@ export interface EncodedListItems {
   readonly first: number
 }
 
-const [DOLLAR, MINUS, ZERO, CR, LF] = [36, 45, 48, 13, 10]
+const DOLLAR = 36
+const MINUS = 45
+const ZERO = 48
+const CR = 13
+const LF = 10
 const CHUNK = 'c'
 const NO_BYTES = new Uint8Array(0)
 
@@ -84,7 +88,10 @@ export function encodedItemsBytes(items: readonly Uint8Array[], inlineMax: numbe
   return bytes
 }
 
-/** Encodes items into `to`, which must have room for them (`encodedItemsBytes`). @returns the next offset. */
+/**
+ * Encodes items into `to`, which must have room for them (`encodedItemsBytes`).
+ * @returns the next offset.
+ */
 export function encodeListItems(
   items: readonly Uint8Array[],
   inlineMax: number,
@@ -138,7 +145,10 @@ export function* iterateListItems(
   }
 }
 
-/** Returns a part that the root of its list refers to. @throws if it is missing. */
+/**
+ * Returns a part that the root of its list refers to.
+ * @throws if it is missing.
+ */
 export function requireStoredListPart(part: Uint8Array | null): Uint8Array {
   if (part === null) throw new Error('a part of a list is missing')
   return part

@@ -9,7 +9,10 @@
 import { MEMBER_NAME_HASH_BYTES } from './collections.ts'
 
 const INDEX_BYTES = MEMBER_NAME_HASH_BYTES + 2
-const [CR, LF, DOLLAR, ZERO] = [13, 10, 36, 48]
+const CR = 13
+const LF = 10
+const DOLLAR = 36
+const ZERO = 48
 const NO_VALUE = new Uint8Array(0)
 
 export interface PackedCollectionMember {
@@ -103,7 +106,9 @@ export class PackedCollectionMembers {
   /** Replaces the members from index `from` to before `to` by `member`, or by none. */
   #spliced(from: number, to: number, member: PackedCollectionMember | null): PackedCollectionMembers {
     const old = this.body
-    const [first, start, end] = [this.size * INDEX_BYTES, this.startOf(from), this.startOf(to)]
+    const first = this.size * INDEX_BYTES
+    const start = this.startOf(from)
+    const end = this.startOf(to)
     const next = member === null ? from : from + 1
     const size = next + this.size - to
     const growth = (member === null ? 0 : this.#bytesOf(member.name, member.value)) - (end - start)

@@ -65,7 +65,10 @@ export interface ProgramFlags {
   readonly mayEndEarly?: boolean
 }
 
-const [PROTOCOL, REPORTS_KEYS, OF_PROXY, MAY_END_EARLY] = [0b11, 0b100, 0b1000, 0b10000]
+const PROTOCOL = 0b11
+const REPORTS_KEYS = 0b100
+const OF_PROXY = 0b1000
+const MAY_END_EARLY = 0b10000
 
 /**
  * Encodes requests as the call of a program.
@@ -137,8 +140,8 @@ function readWatchedVersion(reader: FieldReader): WatchedVersion {
 }
 
 /**
- * Decodes the user's access rights, which are at the end of an encoded batch of Redis commands. @returns null
- * if there are none.
+ * Decodes the user's access rights, which are at the end of an encoded batch of Redis commands.
+ * @returns null if there are none.
  */
 export function readProgramAccessGrants(reader: FieldReader): readonly AccessGrant[] | null {
   if (reader.done) return null
@@ -245,7 +248,8 @@ function splitAnswer(answer: Uint8Array): ProgramSideEffects & { readonly rest: 
     return { messages: NONE, read: NONE, changed: NONE, rest: answer }
   const reader = new FieldReader(answer.subarray(1))
   if (kind === KIND.keys) {
-    const [read, changed] = [reader.list((from) => from.key()), reader.list((from) => from.key())]
+    const read = reader.list((from) => from.key())
+    const changed = reader.list((from) => from.key())
     return { messages: NONE, read, changed, rest: reader.bytes() }
   }
   const messages = reader.list((from) => from.bytes())

@@ -23,8 +23,8 @@ export interface ScramCrypto {
 }
 
 /**
- * The record that a server stores for a password (RFC 5802 §3). It is enough to verify the password, but not to log
- * in.
+ * The record that a server stores for a password (RFC 5802 §3). It is enough to verify the password, but not
+ * to log in.
  */
 export interface ScramPasswordRecord {
   readonly salt: Uint8Array
@@ -165,7 +165,10 @@ export class ScramClient {
   #wholeNonce = ''
   #expected: Uint8Array | null = null
 
-  /** @param options.iterationsMin - a server that asks for fewer gets no proof. Default: `PBKDF2_ITERATIONS_MIN`. */
+  /**
+   * @param options.iterationsMin - a server that asks for fewer gets no proof. Default:
+   * `PBKDF2_ITERATIONS_MIN`.
+   */
   constructor(options: Sides & { readonly user: string; readonly iterationsMin?: number }) {
     const { primitives, nonce, user, iterationsMin = PBKDF2_ITERATIONS_MIN } = options
     this.#iterationsMin = iterationsMin
@@ -212,8 +215,8 @@ export class ScramClient {
   }
 
   /**
-   * Verifies the server's last message. @throws {ScramError} the server refuses us, or has failed to
-   * authenticate.
+   * Verifies the server's last message.
+   * @throws {ScramError} the server refuses us, or has failed to authenticate.
    */
   onVerdict(text: string): void {
     throwRefusal(text)
@@ -271,7 +274,10 @@ export class ScramServer {
     return this.#found?.isGenerated === true
   }
 
-  /** @returns the challenge. @throws {ScramError} the text is not a valid first message. */
+  /**
+   * @returns the challenge.
+   * @throws {ScramError} the text is not a valid first message.
+   */
   onFirst(text: string): string {
     const { primitives, binding, users, nonce } = this.#options
     // The client chooses whether to bind to TLS. The proof covers the header, so nobody can change that
@@ -299,7 +305,10 @@ export class ScramServer {
     return this.#challenge
   }
 
-  /** Checks the client's proof. @throws {ScramError} the text is not a valid final message. */
+  /**
+   * Checks the client's proof.
+   * @throws {ScramError} the text is not a valid final message.
+   */
   onFinal(text: string): ScramVerdict {
     const { primitives, isEncrypted } = this.#options
     const found = this.#found

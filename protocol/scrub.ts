@@ -98,7 +98,9 @@ export const scrubProgressSchema = v.object({
   endedAtWallMs: v.number(),
   differences: v.array(differenceSchema),
   // The other fields are absent until the members differ, and in release 0.4.0.
-  /** Keys in which the members agree again. A server that was away or was joining may still have a wrong row. */
+  /**
+   * Keys in which the members agree again. A server that was away or was joining may still have a wrong row.
+   */
   settled: v.exactOptional(v.array(v.object({ ...differenceSchema.entries, sinceWallMs: v.number() }))),
   /** The members that have had a stale row. They are rebuilt at the end of the scrub, if that is safe. */
   stale: v.exactOptional(v.array(v.object({ server: serverIdSchema, text: v.string() }))),

@@ -1,4 +1,7 @@
-/** The reports that servers send to each other and to the manager about the room on their disks (docs/internals/space.md). */
+/**
+ * The reports that servers send to each other and to the manager about the room on their disks
+ * (docs/internals/space.md).
+ */
 import * as v from 'valibot'
 import type { ChainId, ServerId } from './ids.ts'
 import { countSchema, lenientRecordSchema, type Schema } from './json.ts'

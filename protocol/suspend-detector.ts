@@ -1,6 +1,7 @@
 /**
  * Notices that the machine was suspended. A suspension stops the monotonic clock, so a lease that is measured
- * on it would last too long. The wall clock runs on, and so it gains on the monotonic clock. A process that holds a lease gives it up when that has happened (docs/internals/leases.md).
+ * on it would last too long. The wall clock runs on, and so it gains on the monotonic clock. A process that
+ * holds a lease gives it up when that has happened (docs/internals/leases.md).
  *
  * Setting the wall clock forward is mistaken for a suspension, which costs one renewal. The monotonic time is
  * never corrected by the gain: that would cut short the waits for the leases of others.

@@ -1,4 +1,6 @@
-/** The login that a data server gives a user for the other listeners (docs/operating/SECURITY.md, "Tickets"). */
+/**
+ * The login that a data server gives a user for the other listeners (docs/operating/SECURITY.md, "Tickets").
+ */
 import * as v from 'valibot'
 import type { SchemaOutput } from './json.ts'
 

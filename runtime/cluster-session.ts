@@ -43,7 +43,10 @@ export function foreignCoordinatorRefusal(own: string | null, theirs: string | n
     : `it serves another cluster, "${theirs}"`
 }
 
-/** Waits for a request. @returns null if its znode does not exist. */
+/**
+ * Waits for a request.
+ * @returns null if its znode does not exist.
+ */
 export const nullIfNoNode = <Answer>(request: Promise<Answer>): Promise<Answer | null> =>
   request.catch((error) => {
     if (isCoordinatorError(error, 'NO_NODE')) return null

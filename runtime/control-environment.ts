@@ -2,7 +2,10 @@ import type { CoordinatorClient, CoordinatorOptions } from '../client/coordinato
 import type { Timers } from '../protocol/timers.ts'
 import type { Logger } from './logger.ts'
 
-/** The environment that a process needs in order to talk to the coordinators. Node.js provides it, or the simulator. */
+/**
+ * The environment that a process needs in order to talk to the coordinators. Node.js provides it, or the
+ * simulator.
+ */
 export interface ControlPlaneEnvironment {
   /** Opens a new session with the coordinators. */
   readonly openSession: (options: CoordinatorOptions) => CoordinatorClient

@@ -41,7 +41,8 @@ export class BufferMemoryLimit {
   }
 
   #note(connection: BufferingConnection): void {
-    const [before, now] = [this.#bytesByConnection.get(connection) ?? 0, connection.heldBytes]
+    const before = this.#bytesByConnection.get(connection) ?? 0
+    const now = connection.heldBytes
     if (now === before) return
     this.#total += now - before
     if (now === 0) this.#bytesByConnection.delete(connection)

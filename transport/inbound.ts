@@ -47,8 +47,8 @@ interface InboundOptions {
   /** Checks the passwords of incoming connections. Null if no password is required. */
   readonly authenticator: ScramAuthenticator | null
   /**
-   * Authenticates clients by their TLS certificates, if no password is required (`authenticator` is null). If both are
-   * null, every client is accepted.
+   * Authenticates clients by their TLS certificates, if no password is required (`authenticator` is null). If
+   * both are null, every client is accepted.
    */
   readonly certificates: CertificateAuthenticator | null
   readonly events: InboundEvents

@@ -82,8 +82,10 @@ export function decodeEnvelope(bytes: Uint8Array): Envelope {
   if (bytes.length < start || versions.oldest > versions.newest)
     throw new FrameError('not a Catenary message, or one from a release before 0.3.0')
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const [incarnation, id] = [view.getFloat64(3), view.getFloat64(11)]
-  const [index, count] = [view.getUint32(19), view.getUint32(23)]
+  const incarnation = view.getFloat64(3)
+  const id = view.getFloat64(11)
+  const index = view.getUint32(19)
+  const count = view.getUint32(23)
   if (!Number.isSafeInteger(incarnation) || !Number.isSafeInteger(id) || id < 0)
     throw new FrameError('bad message number')
   if (index >= count || count > FRAGMENTS_MAX) throw new FrameError(`bad fragment ${index} of ${count}`)

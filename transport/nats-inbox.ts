@@ -162,8 +162,9 @@ export class NatsInbox {
   }
 
   /**
-   * Adds a fragment. @returns false if a size limit is exceeded. The message is then dropped, and its other
-   * fragments are ignored.
+   * Adds a fragment.
+   * @returns false if a size limit is exceeded. The message is then dropped, and its other fragments are
+   * ignored.
    */
   #add(sender: Sender, partial: Partial, from: string, fragment: Uint8Array): boolean {
     partial.fragments.push(fragment)
@@ -209,7 +210,8 @@ export class NatsInbox {
 
   /**
    * Marks the messages of every sender as interrupted, because our connection to the broker broke and some
-   * may be lost. @returns the names of the senders.
+   * may be lost.
+   * @returns the names of the senders.
    */
   interrupt(): string[] {
     for (const sender of this.#senders.values()) {

@@ -19,14 +19,20 @@ const QUEUE_MS_MAX = 20_000
 const socketOf = (connection: NatsConnection): Socket | undefined =>
   (connection as { protocol?: { transport?: { socket?: Socket } } }).protocol?.transport?.socket
 
-/** Watches a connection until it is closed. @param limitMs - how long a ping that waits for nothing may take. */
+/**
+ * Watches a connection until it is closed.
+ * @param limitMs - how long a ping that waits for nothing may take.
+ */
 export function redialWhenSilent(connection: NatsConnection, limitMs: number): void {
   let socket: Socket | undefined
   let readBytes = 0
   /** The bytes that the broker has confirmed, and the rate at which it confirmed the last of them. */
   let confirmedBytes = 0
   let bytesPerMs = BYTES_PER_MS_MIN
-  /** The ping in flight. Its times are counted in ticks, so that a pause of this process does not count as silence. */
+  /**
+   * The ping in flight. Its times are counted in ticks, so that a pause of this process does not count as
+   * silence.
+   */
   let ping: { readonly sentBytes: number; ageMs: number; silentMs: number } | null = null
 
   const onTick = () => {

@@ -34,7 +34,10 @@ interface NatsOptions {
   readonly limits?: Partial<TransportLimits>
   /** Timeout of each round trip that opens a connection. Default: 2000 ms. */
   readonly connectTimeoutMs?: number
-  /** The protocol versions that this node supports. Default: `SUPPORTED_PROTOCOL_VERSIONS`, those of this build. */
+  /**
+   * The protocol versions that this node supports. Default: `SUPPORTED_PROTOCOL_VERSIONS`, those of this
+   * build.
+   */
   readonly versions?: ProtocolVersionRange
 }
 

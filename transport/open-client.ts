@@ -21,15 +21,18 @@ export interface OpenTransportOptions {
   readonly tls?: TlsSource
   /** True: the process may exit while tcp connections are open. Default: false. */
   readonly unref?: boolean
-  /** The protocol versions that this node supports. Default: `SUPPORTED_PROTOCOL_VERSIONS`, those of this build. */
+  /**
+   * The protocol versions that this node supports. Default: `SUPPORTED_PROTOCOL_VERSIONS`, those of this
+   * build.
+   */
   readonly versions?: ProtocolVersionRange
 }
 
 /**
  * Opens the transport of a native client.
  *
- * @throws {StoreError} `BAD_ARGUMENT`: no such transport. It also throws the errors of `openTcpClientTransport` and
- * `openNatsTransport`.
+ * @throws {StoreError} `BAD_ARGUMENT`: no such transport. It also throws the errors of
+ * `openTcpClientTransport` and `openNatsTransport`.
  */
 export async function openClientTransport(options: OpenTransportOptions): Promise<Transport> {
   const { transport } = options
@@ -41,8 +44,8 @@ export async function openClientTransport(options: OpenTransportOptions): Promis
 }
 
 /**
- * Checks the name of a transport that will be opened later. @throws {StoreError} `BAD_ARGUMENT`: there is no
- * such transport.
+ * Checks the name of a transport that will be opened later.
+ * @throws {StoreError} `BAD_ARGUMENT`: there is no such transport.
  */
 export function checkTransportName(transport: string): void {
   if (transport !== 'tcp' && !transport.startsWith('nats:')) throw unknownTransportError(transport)

@@ -30,8 +30,8 @@ interface ServerTransport {
 /**
  * Opens the transport of a server.
  *
- * @throws {StoreError} `BAD_ARGUMENT`: no such transport. It also throws the errors of `openTcpServerTransport` and
- * `openNatsTransport`.
+ * @throws {StoreError} `BAD_ARGUMENT`: no such transport. It also throws the errors of
+ * `openTcpServerTransport` and `openNatsTransport`.
  */
 export async function openServerTransport(options: OpenServerTransportOptions): Promise<ServerTransport> {
   const { transport: kind, listen } = options

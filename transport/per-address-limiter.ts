@@ -20,8 +20,8 @@ export class PerAddressConnectionLimiter {
   }
 
   /**
-   * Counts a connection until it closes. @returns false if the limit of its address, or the total limit, is
-   * reached.
+   * Counts a connection until it closes.
+   * @returns false if the limit of its address, or the total limit, is reached.
    */
   admits(socket: Socket): boolean {
     const address = socket.remoteAddress ?? ''
@@ -31,8 +31,8 @@ export class PerAddressConnectionLimiter {
   }
 
   /**
-   * Counts one more connection until `leave` is called. @returns false, and counts nothing, if a limit is
-   * reached.
+   * Counts one more connection until `leave` is called.
+   * @returns false, and counts nothing, if a limit is reached.
    */
   take(address: string): boolean {
     const network = connectionLimitKeyOfAddress(address)
@@ -61,7 +61,8 @@ export function connectionLimitKeyOfAddress(address: string): string {
   if (!address.includes(':')) return address
   const [front = '', back = ''] = address.split('::')
   const [first, last] = [front, back].map((part) => part.split(':').filter((group) => group !== ''))
-  const [head, tail] = [first ?? [], last ?? []]
+  const head = first ?? []
+  const tail = last ?? []
   const zeros = Array.from({ length: Math.max(0, 8 - head.length - tail.length) }, () => '0')
   return [...head, ...zeros, ...tail].slice(0, 4).join(':')
 }

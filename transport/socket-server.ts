@@ -70,7 +70,8 @@ class SocketServer extends Server {
  * to a client that starts with any other byte. Our own clients recognise the alert, and report that the
  * server needs TLS.
  */
-const [HANDSHAKE, ALERT] = [0x16, Uint8Array.of(0x15, 3, 1, 0, 2, 2, 70)]
+const HANDSHAKE = 0x16
+const ALERT = Uint8Array.of(0x15, 3, 1, 0, 2, 2, 70)
 /** A connection that sends nothing is closed after this long. The handshake has its own timeout. */
 const SILENCE_MS = 5000
 /** Most TLS handshakes in progress. When another one begins, the oldest is aborted. */

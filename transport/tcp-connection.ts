@@ -221,7 +221,8 @@ export class TcpConnection {
 
   /**
    * Queues a payload, which is written at the end of this iteration of the event loop. If the queue is full,
-   * the connection is closed. @returns false if the payload was dropped.
+   * the connection is closed.
+   * @returns false if the payload was dropped.
    */
   send(payload: Uint8Array): boolean {
     if (this.#over || this.#failure !== null) return false

@@ -54,7 +54,10 @@ export interface TcpTransportOptions {
   readonly tls?: TlsSource
   /** True: the process may exit while connections that this node has dialled are open. Default: false. */
   readonly unref?: boolean
-  /** The protocol versions that this node supports. Default: `SUPPORTED_PROTOCOL_VERSIONS`, those of this build. */
+  /**
+   * The protocol versions that this node supports. Default: `SUPPORTED_PROTOCOL_VERSIONS`, those of this
+   * build.
+   */
   readonly versions?: ProtocolVersionRange
 }
 
@@ -123,7 +126,8 @@ export class OutboundTcpTransport implements Transport {
   }
 
   /**
-   * Returns the protocol version to use with a peer. @param theirs - null until the peer's hello has arrived.
+   * Returns the protocol version to use with a peer.
+   * @param theirs - null until the peer's hello has arrived.
    */
   protected agreedWith(theirs: ProtocolVersionRange | null): number {
     const ours = this.dialler.versions

@@ -2,7 +2,8 @@
  * Explains TLS configuration errors: only one side uses TLS, or the two sides do not trust each other. The
  * cause is recognised from the first bytes or from the socket's error, and the text says what to change.
  */
-const [ALERT, HANDSHAKE] = [0x15, 0x16]
+const ALERT = 0x15
+const HANDSHAKE = 0x16
 
 /**
  * Every TLS record begins with its type and the byte 3. Our own protocols never do: they begin with a small
@@ -11,8 +12,8 @@ const [ALERT, HANDSHAKE] = [0x15, 0x16]
 const beginsTlsRecord = (chunk: Uint8Array, type: number) => chunk[0] === type && chunk[1] === 3
 
 /**
- * Checks the first bytes that arrive on a connection without TLS. @returns advice if the peer uses TLS,
- * otherwise null.
+ * Checks the first bytes that arrive on a connection without TLS.
+ * @returns advice if the peer uses TLS, otherwise null.
  */
 export function adviceIfPeerUsesTls(firstChunk: Uint8Array): string | null {
   if (beginsTlsRecord(firstChunk, HANDSHAKE))
@@ -50,8 +51,8 @@ export const isPermanentTlsError = (error: SocketError): boolean =>
   OUTBOUND_MISTAKES.some(({ pattern, isPermanent }) => isPermanent && pattern.test(codeAndMessage(error)))
 
 /**
- * Explains the handshake error of an incoming connection. @param untrusted - what is wrong with the peer's
- * certificate.
+ * Explains the handshake error of an incoming connection.
+ * @param untrusted - what is wrong with the peer's certificate.
  */
 export function inboundTlsFailureText(
   error: SocketError,

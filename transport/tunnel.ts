@@ -31,7 +31,8 @@ export class Tunnel extends Duplex {
 
   /** @throws {FrameError} */
   onPayload(payload: Uint8Array): void {
-    const [type, body] = [payload[0], Buffer.from(payload.subarray(1))]
+    const type = payload[0]
+    const body = Buffer.from(payload.subarray(1))
     if (this.#hasEnded && type !== TYPES.ack) return
     if (type === TYPES.data && body.length <= PIECE_BYTES && this.#held++ < UNACKED_PIECES_MAX) {
       if (this.push(body)) this._read()

@@ -4,8 +4,10 @@ import { NON_USER_SESSION_OWNER } from '../protocol/access.ts'
 export const MAIN_CONNECTION_SHARE = 9 / 10
 
 /**
- * Divides a limited resource of a process, such as connections, among users. A user's quota is half of the limit after the amounts of all other users are subtracted. For example, if the limit is 100 and the others have 40, a user may have 30. So some always remains for a new user. This quota does not apply to operators, or
- * to clients of a cluster without authentication: they may use all that is free.
+ * Divides a limited resource of a process, such as connections, among users. A user's quota is half of the
+ * limit after the amounts of all other users are subtracted. For example, if the limit is 100 and the others
+ * have 40, a user may have 30. So some always remains for a new user. This quota does not apply to operators,
+ * or to clients of a cluster without authentication: they may use all that is free.
  */
 export class UserQuotas {
   readonly #max: number

@@ -49,7 +49,8 @@ export function resolveBackupPath(path: string, now: Date): string {
 /** Whether a path is `-`, or another name of the standard output, such as `/dev/stdout`. */
 export function isStandardOutput(path: string): boolean {
   if (path === '-') return true
-  const [named, own] = [statOf(path), fstatSync(STDOUT)]
+  const named = statOf(path)
+  const own = fstatSync(STDOUT)
   return named?.dev === own.dev && named.ino === own.ino
 }
 
@@ -148,7 +149,8 @@ function openFile(path: string): Destination {
   const fd = tryWrite(path, () => openSync(partial, 'w'))
   const remove = () => rmSync(partial, { force: true })
   process.once('exit', remove)
-  let [isOpen, isComplete] = [true, false]
+  let isOpen = true
+  let isComplete = false
   return {
     fd,
     location: path,

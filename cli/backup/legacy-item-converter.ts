@@ -13,7 +13,8 @@ const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 
 /**
  * Converts the items of one chain in a backup of an earlier build to the records that `import` stores. Such a
- * backup holds the store's own items, in key order. In that order, the tombstones of deleted collections come before all collection members, and the members of each collection are adjacent.
+ * backup holds the store's own items, in key order. In that order, the tombstones of deleted collections come
+ * before all collection members, and the members of each collection are adjacent.
  */
 export class LegacyBackupItemConverter {
   /** The key prefixes of deleted collections. Their members may still be in the backup, and are skipped. */

@@ -34,7 +34,10 @@ export interface LegacyCollectionPart {
   readonly member: string | null
 }
 
-/** Decodes the key of a part that an earlier build wrote. @returns null for any other key. */
+/**
+ * Decodes the key of a part that an earlier build wrote.
+ * @returns null for any other key.
+ */
 export function decodeLegacyPartKey(key: Key): LegacyCollectionPart | null {
   if (!key.startsWith(PART)) return null
   const from = PART.length + 2

@@ -33,7 +33,9 @@ export async function restoreBackup(
   const { overwrite = false, outstandingMax, progress } = options
   const prefix = Buffer.from(options.prefix ?? '')
   const importer = new RecordImporter(createImportDestination(client), { outstandingMax, unit: 'record' })
-  let [records, keys, expired] = [0, 0, 0]
+  let records = 0
+  let keys = 0
+  let expired = 0
   // This is decided once for each key, because a collection may have several records.
   let hasExpired = false
   const put = async (made: readonly ImportExportRecord[]) => {

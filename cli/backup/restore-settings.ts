@@ -31,7 +31,8 @@ interface SettingsPlan {
  * and its protocol version, belong to the machines, and not to the service.
  */
 export function planSettings(saved: SavedSettings, target: RestoreTarget): SettingsPlan {
-  const [old, now] = [saved.options, target.options]
+  const old = saved.options
+  const now = target.options
   const change: Partial<ClusterOptions> = {}
   const warnings: string[] = []
   const take = (...names: (keyof ClusterOptions)[]) => {
@@ -97,7 +98,8 @@ function placementFits(options: ClusterOptions): boolean {
 }
 
 function obstacleToReplicas(old: ClusterOptions, { options: now, servers }: RestoreTarget): string | null {
-  const [wanted, present] = [replicaCounts(old), replicaCounts(now)]
+  const wanted = replicaCounts(old)
+  const present = replicaCounts(now)
   if (hasFixedMembers(now.replication) && wanted.join() !== present.join())
     return 'the members of a quorum are fixed'
   if (Math.max(...wanted) > Math.max(servers.length, ...present))

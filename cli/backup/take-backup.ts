@@ -248,7 +248,10 @@ type CopyOutcome =
   /** A server was only busy, or its copy broke off. That is no reason for a stale backup. */
   | { readonly type: 'failed'; readonly message: string }
 
-/** Asks each source once. @param staleSlots - the slots of a stale copy, or null for a confirmed one. */
+/**
+ * Asks each source once.
+ * @param staleSlots - the slots of a stale copy, or null for a confirmed one.
+ */
 async function copyFromAny(
   writer: BackupWriter,
   sources: readonly BackupSource[],
@@ -300,7 +303,8 @@ async function copyFrom(
 ): Promise<BackupChainHeader> {
   const { chain, clusterId, callbacks } = copy
   let head: BackupChainHeader | null = null
-  let [items, keys] = [0, 0]
+  let items = 0
+  let keys = 0
   for await (const block of readBlocks(response)) {
     if (block.type === 'chain') {
       head = parseJsonBlock(backupChainHeaderSchema, block)

@@ -43,7 +43,8 @@ export async function requestChainCount(
   } catch (error) {
     // Check the size of our request here. The coordinators do not report their size limit, and just close the
     // connection if a request exceeds it.
-    const [added, addedMax] = [count - metadata.chains.length, addedAtOnceMax(metadata, acl)]
+    const added = count - metadata.chains.length
+    const addedMax = addedAtOnceMax(metadata, acl)
     if (!isCoordinatorError(error, 'CONNECTION_LOSS') || added <= addedMax) throw error
     throw new Error(
       `the order for ${added} new chains is too long for the coordinators, which take requests of at most ${DEFAULT_PACKET_BYTES_MAX} bytes by default (--jute-max-buffer): add at most ${addedMax} chains at a time`,

@@ -84,7 +84,10 @@ export const withGrants = (had: readonly AccessGrant[], added: readonly AccessGr
   ...added.filter((grant, i) => !had.some(isSame(grant)) && added.findIndex(isSame(grant)) === i),
 ]
 
-/** Removes grants. @throws {UsageError} the user did not have one of them. */
+/**
+ * Removes grants.
+ * @throws {UsageError} the user did not have one of them.
+ */
 export function withoutGrants(had: readonly AccessGrant[], removed: readonly AccessGrant[]): AccessGrant[] {
   const unknown = removed.find((grant) => !had.some(isSame(grant)))
   if (unknown !== undefined)

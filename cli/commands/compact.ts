@@ -140,7 +140,8 @@ async function compactStore(client: CoordinatorClient, store: Store, patienceMs:
     sequential: true,
   })
   const begunMs = performance.now()
-  let [lastPrinted, heardMs] = ['', begunMs]
+  let lastPrinted = ''
+  let heardMs = begunMs
   for (; ; await sleep(POLL_EVERY_MS)) {
     const report = await readReport(client, path, registration)
     if (report === null) {

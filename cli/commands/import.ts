@@ -169,7 +169,10 @@ async function importLines(
   return bad
 }
 
-/** Returns the record of a line, or null for an empty line. @throws {InvalidRecordError} it is invalid. */
+/**
+ * Returns the record of a line, or null for an empty line.
+ * @throws {InvalidRecordError} it is invalid.
+ */
 function parseLine({ bytes }: NumberedLine): ImportExportRecord | null {
   if (bytes === null) throw new InvalidRecordError(`longer than ${RECORD_BYTES_MAX} bytes`)
   return bytes.length === 0 ? null : parseImportRecord(bytes)

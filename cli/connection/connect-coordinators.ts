@@ -115,7 +115,10 @@ Besides, ${silence}`),
   }
 }
 
-/** Returns the addresses of the coordinators, comma-separated. @throws if none were found. */
+/**
+ * Returns the addresses of the coordinators, comma-separated.
+ * @throws if none were found.
+ */
 export function requireCoordinatorAddresses({ coordinators, silence }: DiscoveredClusterTarget): string {
   if (coordinators.length > 0) return coordinators.join(',')
   throw new Error(silence ?? 'no data server reported the addresses of the coordinators: give --coordinator')

@@ -32,7 +32,10 @@ export function loginProfilePath(): string {
   return join(isAbsolute(named) ? named : join(homedir(), '.config'), 'catenary', 'profile.json')
 }
 
-/** @returns null if there is no profile. @throws if it cannot be read, so that a command does not use another cluster by mistake. */
+/**
+ * @returns null if there is no profile.
+ * @throws if it cannot be read, so that a command does not use another cluster by mistake.
+ */
 export function readProfile(): LoginProfile | null {
   const path = loginProfilePath()
   let json: string

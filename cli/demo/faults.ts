@@ -43,7 +43,8 @@ export async function* generateDemoFaults(cluster: LocalNodes, client: Client): 
     yield { what: `kill -9 the ${role}, ${node.name}`, suffer: () => kill(cluster, node) }
   }
   yield { what: 'freeze all coordinators', suffer: () => freezeCoordinators(cluster) }
-  const [witness, slow] = [await memberAt(0), await memberAt(1)]
+  const witness = await memberAt(0)
+  const slow = await memberAt(1)
   yield {
     what: `make ${slow.name} ${SLOWER_TIMES} times slower`,
     suffer: () => throttle(cluster, { slow, witness }),

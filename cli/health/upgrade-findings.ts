@@ -44,8 +44,8 @@ export function assessUpgrade({
 }
 
 /**
- * Reminds of an upgrade that has begun and is not finished. That is not a problem, because an operator may watch
- * the new release for days.
+ * Reminds of an upgrade that has begun and is not finished. That is not a problem, because an operator may
+ * watch the new release for days.
  */
 export function describeUnfinishedUpgrade(findings: CollectedClusterState): string[] {
   const { newest, older } = assessUpgrade(findings)

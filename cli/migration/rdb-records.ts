@@ -51,7 +51,10 @@ export class RdbRecordReader {
   /** For each Redis database, how many of its keys are stored, expired, refused or unwanted. */
   readonly counts = new Map<number, Record<RdbKeyImportOutcome, number>>()
 
-  /** Checks the whole file. @throws {RdbError} it is damaged, or of an unknown format. */
+  /**
+   * Checks the whole file.
+   * @throws {RdbError} it is damaged, or of an unknown format.
+   */
   constructor(fd: number, selection: RdbKeyFilter) {
     this.#fd = fd
     this.#selection = selection

@@ -7,7 +7,10 @@ import {
 } from '../../protocol/site-placement.ts'
 import { UsageError } from './parse-values.ts'
 
-/** Reads `--placement`. @throws {UsageError} the text is not a placement. */
+/**
+ * Reads `--placement`.
+ * @throws {UsageError} the text is not a placement.
+ */
 export function parsePlacement(text: string): SitePlacement {
   const placement = placementFromText(text)
   if (placement !== null) return placement

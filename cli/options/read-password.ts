@@ -40,7 +40,10 @@ export async function readNewPassword(options: {
 
 const withoutLineEnd = (written: string): string => written.replace(/\r?\n$/, '')
 
-/** Asks for a user's password on the terminal. @throws {UsageError} if there is no terminal. */
+/**
+ * Asks for a user's password on the terminal.
+ * @throws {UsageError} if there is no terminal.
+ */
 export function askPassword(user: string): Promise<string> {
   if (!process.stdin.isTTY)
     throw new UsageError(
@@ -56,7 +59,10 @@ async function askTwice(user: string): Promise<string> {
   return password
 }
 
-const [CTRL_C, CTRL_D, BACKSPACE, DELETE] = ['\x03', '\x04', '\b', '\x7f']
+const CTRL_C = '\x03'
+const CTRL_D = '\x04'
+const BACKSPACE = '\b'
+const DELETE = '\x7f'
 
 /** Asks for a password and does not show what is typed. */
 function ask(question: string): Promise<string> {

@@ -50,7 +50,8 @@ export async function simulateOneSeed(seed: number, choice: SimCommandOptions): 
 }
 
 /**
- * Returns the command line that repeats this simulation run. If its list of faults was shrunk but not saved, the command shrinks the list again and saves it.
+ * Returns the command line that repeats this simulation run. If its list of faults was shrunk but not saved,
+ * the command shrinks the list again and saves it.
  */
 export function replayCommandLineForShrunkRun(
   seed: number,

@@ -5,7 +5,8 @@ import type { SimulationFailure } from '../../workbench/sim/result.ts'
 import type { SimulationOptions } from '../../workbench/sim/simulate.ts'
 
 /**
- * Returns the command line that repeats the simulation run with this seed. If a file with a fault plan is given, the command uses those faults.
+ * Returns the command line that repeats the simulation run with this seed. If a file with a fault plan is
+ * given, the command uses those faults.
  */
 export function replayCommandLine(
   seed: number,

@@ -125,7 +125,9 @@ interface Term {
   isTreeClosed: boolean
   /** The last known content of `/catenary/notes`, or null if it is unknown. */
   notes: string | null
-  /** When this manager found the tree (see `ManagerClusterView.foundAtMs`), or null if that had no chain yet. */
+  /**
+   * When this manager found the tree (see `ManagerClusterView.foundAtMs`), or null if that had no chain yet.
+   */
   foundAtMs: Millis | null
   /** The time of the election and the planner's state, or null while this manager is not the leader. */
   office: { readonly electedAtMs: number; readonly state: PlannerState } | null
@@ -330,7 +332,8 @@ export class ManagerLoop implements Manager {
   }
 
   #newTerm(): Term {
-    const [client, onChange] = [this.#client, this.#scheduler.wakeUp]
+    const client = this.#client
+    const onChange = this.#scheduler.wakeUp
     const cache = new ClusterZnodeCache(client, onChange)
     const candidacy = new ManagerElection({
       client,

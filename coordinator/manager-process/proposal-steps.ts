@@ -51,7 +51,8 @@ export function buildLeaseFenceTransaction(
   { server, isRaised, version }: LeaseFenceWrite,
   cluster: VersionedClusterOptions,
 ): MultiStep[] {
-  const [path, data] = [leaseFencePath(server), JSON.stringify({ isRaised })]
+  const path = leaseFencePath(server)
+  const data = JSON.stringify({ isRaised })
   return [
     { type: 'check', path: CLUSTER_ZNODE_PATHS.cluster, version: cluster.version },
     version === -1 ? { type: 'create', path, data } : { type: 'setData', path, data, version },

@@ -228,8 +228,8 @@ interface MoveBackoff {
 }
 
 /**
- * The state that a manager keeps from one plan to the next, mostly timers. Losing it is harmless: the timers start
- * again.
+ * The state that a manager keeps from one plan to the next, mostly timers. Losing it is harmless: the timers
+ * start again.
  */
 export interface PlannerState {
   readonly limits: PlannerLimits
@@ -404,7 +404,8 @@ export const isStoredEpochStale = ({ servers, chains }: ManagerClusterView): boo
   )
 
 /**
- * Returns a member's report about its replica, or null if it has no current one. A report from an earlier incarnation of the server, or for another epoch, is stale and must be ignored.
+ * Returns a member's report about its replica, or null if it has no current one. A report from an earlier
+ * incarnation of the server, or for another epoch, is stale and must be ignored.
  */
 export const currentReplicaReport = (
   reports: readonly ReplicaReport[],

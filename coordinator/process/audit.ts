@@ -114,7 +114,8 @@ function describeNewContent({ path, data }: Change, before: string): string | nu
 function describeUserChange({ verb, path, data }: Change, stored: string): string {
   const user = `the user ${formatValue(path.slice(PATHS.users.length + 1))}`
   if (verb === 'delete') return `remove ${user}`
-  const [before, after] = [userFromJson(stored), userFromJson(data)]
+  const before = userFromJson(stored)
+  const after = userFromJson(data)
   if (after === null) return `store an invalid record for ${user}`
   const grants = `the grants ${JSON.stringify(after.grants.map(grantToText))}`
   if (verb === 'create') return `add ${user}, with ${grants}`

@@ -75,7 +75,8 @@ export interface CoordinatorPorts {
 export function raftMemberWithPorts(member: RaftMember, ports: CoordinatorPorts): RaftMember {
   const row = parseEnsembleConfigLine(`server.${parseMemberNumber(member.id)}=${member.address}`)
   if (row === null) return member
-  const [peerPort, clientPort] = [ports.peerPort ?? row.peerPort, ports.clientPort]
+  const peerPort = ports.peerPort ?? row.peerPort
+  const clientPort = ports.clientPort
   if (row.peerPort === peerPort && row.clientPort === clientPort) return member
   const electionPort = placeholderElectionPort(peerPort)
   return { ...member, address: rowText({ ...row, peerPort, electionPort, clientPort }) }

@@ -16,7 +16,10 @@ import type { CoordinatorMessage } from './peer-messages.ts'
 import type { SnapshotStore } from './raft-host.ts'
 import type { RaftStorage, StoredRaftState } from './raft-storage.ts'
 
-/** The services that a member needs from its process. These methods must not call back into the member synchronously. */
+/**
+ * The services that a member needs from its process. These methods must not call back into the member
+ * synchronously.
+ */
 export interface CoordinatorMemberEnvironment {
   readonly timers: Timers
   /** Wall clock, for the times of znodes. */

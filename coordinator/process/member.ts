@@ -1,7 +1,7 @@
 /**
- * One member of the coordinator ensemble (docs/internals/ARCHITECTURE.md), without the process that it runs in: the
- * Raft core, the znode tree, the clients' sessions and the ZooKeeper listener. Files, sockets and clocks come
- * from its environment, so that the simulator runs the same code.
+ * One member of the coordinator ensemble (docs/internals/ARCHITECTURE.md), without the process that it runs
+ * in: the Raft core, the znode tree, the clients' sessions and the ZooKeeper listener. Files, sockets and
+ * clocks come from its environment, so that the simulator runs the same code.
  *
  * Everything that arrives in one iteration of the event loop is fed to the cores. At the end of the iteration
  * the leader proposes all collected commands as one batch. Each peer then gets one payload, each client one

@@ -52,7 +52,8 @@ export function encodeRaftRecordPayload(record: RaftRecord): Uint8Array {
 export function decodeRaftRecord(type: number, payload: Uint8Array): RaftRecord | null {
   if (payload.length < NUMBERS_BYTES) return null
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)
-  const [first, second] = [view.getFloat64(0), view.getFloat64(8)]
+  const first = view.getFloat64(0)
+  const second = view.getFloat64(8)
   const rest = payload.subarray(NUMBERS_BYTES)
   const meta: SnapshotMeta = { lastIndex: asLogIndex(first), lastTerm: asTerm(second) }
   switch (type) {

@@ -49,7 +49,9 @@ const memberStatusSchema = v.object({
   applied: number,
   lastIndex: number,
   snapshotIndex: number,
-  /** The log that a restart must replay: the entries since the last snapshot, and the bytes of their commands. */
+  /**
+   * The log that a restart must replay: the entries since the last snapshot, and the bytes of their commands.
+   */
   logEntries: number,
   logBytes: number,
   /** Only at the leader: how far each other member's log is known to reach, and how many entries it lacks. */

@@ -67,7 +67,10 @@ export const DEFAULT_RAFT_LIMITS: RaftLimits = {
   readTicksMax: 40,
 }
 
-/** Checks limits against each other. @throws {RangeError} naming the rule that does not hold. */
+/**
+ * Checks limits against each other.
+ * @throws {RangeError} naming the rule that does not hold.
+ */
 export function checkRaftLimits(limits: RaftLimits): void {
   for (const [name, value] of Object.entries(limits)) {
     const least = name.startsWith('retained') ? 0 : 1

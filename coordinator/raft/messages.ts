@@ -350,8 +350,8 @@ export function raftMessageToArray(message: RaftMessage): unknown[] {
 }
 
 /**
- * Decodes an array from `raftMessageToArray`, or returns `null` if it is invalid. Byte arrays are shared, not copied.
- * Elements after the known fields come from a newer release, and are safe to ignore.
+ * Decodes an array from `raftMessageToArray`, or returns `null` if it is invalid. Byte arrays are shared, not
+ * copied. Elements after the known fields come from a newer release, and are safe to ignore.
  */
 export function raftMessageFromArray(array: unknown): RaftMessage | null {
   if (!Array.isArray(array)) return null

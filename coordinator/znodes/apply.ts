@@ -140,7 +140,9 @@ export const buildSessionId = (from: {
   readonly zxid: number
   readonly timeWallMs: number
 }): bigint => {
-  const [member, time, zxid] = [BigInt(from.member), BigInt(Math.trunc(from.timeWallMs)), BigInt(from.zxid)]
+  const member = BigInt(from.member)
+  const time = BigInt(Math.trunc(from.timeWallMs))
+  const zxid = BigInt(from.zxid)
   return BigInt.asIntN(64, (member << 56n) | (BigInt.asUintN(40, time) << 16n) | BigInt.asUintN(16, zxid))
 }
 

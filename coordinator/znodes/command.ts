@@ -18,8 +18,8 @@ import type { SessionOwnerConnection } from './tree.ts'
 /** The content of a log entry: one change to the tree or to its sessions. */
 export interface ZnodeCommand {
   /**
-   * Wall clock time, which the leader sets when it proposes the command (`stampCommandWithWallTime`). It becomes the
-   * creation or modification time of the znodes that the command writes.
+   * Wall clock time, which the leader sets when it proposes the command (`stampCommandWithWallTime`). It
+   * becomes the creation or modification time of the znodes that the command writes.
    */
   readonly timeWallMs: number
   /** The session that the command belongs to; 0n for create-session and noop. */

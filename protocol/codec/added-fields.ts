@@ -48,7 +48,10 @@ export function writeAddedField<Value>(to: FieldWriter, field: AddedMessageField
   to.items += valueWriter.items
 }
 
-/** Reads a field after the fixed fields of its message. @returns undefined if the sender has left it out. */
+/**
+ * Reads a field after the fixed fields of its message.
+ * @returns undefined if the sender has left it out.
+ */
 export function readAddedField<Value>(
   reader: FieldReader,
   field: AddedMessageField<Value>,

@@ -334,7 +334,8 @@ function writeSpaceLimit(to: FieldWriter, { server, level, windowBytes }: Member
 }
 
 function readSpaceLimit(reader: FieldReader): MemberSpaceLimit {
-  const [server, index] = [asServerId(reader.name()), reader.byte()]
+  const server = asServerId(reader.name())
+  const index = reader.byte()
   const level = SPACE_LEVELS[index] ?? throwUnknownKind('level of space', index)
   return { server, level, windowBytes: reader.count() }
 }
@@ -421,7 +422,8 @@ function writeProbe(to: FieldWriter, message: HealthProbe | HealthProbeReply): v
 }
 
 function readProbe(reader: FieldReader, kind: number): HealthProbe | HealthProbeReply {
-  const [sentAt, wasQueued] = [reader.millis(), reader.flag()]
+  const sentAt = reader.millis()
+  const wasQueued = reader.flag()
   if (kind === KIND.probe) return { type: 'probe', sentAt, wasQueued, isUnheard: reader.flag() }
   const incarnation = asIncarnation(reader.count())
   const clock = readAddedField(reader, PROBE_REPLY_CLOCK)
@@ -449,8 +451,11 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
     case KIND.append:
       return readAppend(reader, epoch)
     case KIND.ack: {
-      const [attempt, commit, received] = [reader.count(), readSeq(reader), readSeq(reader)]
-      const [belowMs, readsPerSecond] = [reader.count(), reader.count()]
+      const attempt = reader.count()
+      const commit = readSeq(reader)
+      const received = readSeq(reader)
+      const belowMs = reader.count()
+      const readsPerSecond = reader.count()
       const echo = reader.flag() ? reader.millis() : asMillis(-1)
       const ack = { type: 'ack', epoch, attempt, commit, received, echo, belowMs, readsPerSecond } as const
       const space = reader.list(readSpaceLimit)
@@ -477,8 +482,11 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
         wallMs: reader.millis(),
       }
     case KIND['link-request']: {
-      const [incarnation, attempt] = [asIncarnation(reader.count()), reader.count()]
-      const [transfer, last, commit] = [reader.integer(), readLogPosition(reader), readLogPosition(reader)]
+      const incarnation = asIncarnation(reader.count())
+      const attempt = reader.count()
+      const transfer = reader.integer()
+      const last = readLogPosition(reader)
+      const commit = readLogPosition(reader)
       return {
         type: 'link-request',
         epoch,
@@ -491,8 +499,11 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
       }
     }
     case KIND['link-accept']: {
-      const [incarnation, attempt] = [asIncarnation(reader.count()), reader.count()]
-      const [transfer, last, lacksCommit] = [reader.integer(), readSeq(reader), reader.flag()]
+      const incarnation = asIncarnation(reader.count())
+      const attempt = reader.count()
+      const transfer = reader.integer()
+      const last = readSeq(reader)
+      const lacksCommit = reader.flag()
       const from = readLogPosition(reader)
       return {
         type: 'link-accept',
@@ -508,7 +519,9 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
       }
     }
     case KIND['snapshot-range']: {
-      const [attempt, range, until] = [reader.count(), reader.count(), readKeyOrNull(reader)]
+      const attempt = reader.count()
+      const range = reader.count()
+      const until = readKeyOrNull(reader)
       return { type: 'snapshot-range', epoch, attempt, range, until, fingerprints: reader.bytes() }
     }
     case KIND['snapshot-page']:
@@ -538,11 +551,14 @@ function readScrubMessage(reader: FieldReader, kind: number, epoch: Epoch): Chai
   const json = <Value>(schema: Schema<Value>): Value => readScrubJson(reader, schema)
   switch (kind) {
     case KIND['scrub-request']: {
-      const [request, at, range] = [reader.count(), readLogPosition(reader), json(scrubRangeSchema)]
+      const request = reader.count()
+      const at = readLogPosition(reader)
+      const range = json(scrubRangeSchema)
       return { type: 'scrub-request', epoch, request, at, range, progress: json(scrubProgressSchema) }
     }
     case KIND['scrub-reply']: {
-      const [request, isBusy] = [reader.count(), reader.flag()]
+      const request = reader.count()
+      const isBusy = reader.flag()
       const summary = reader.flag() ? json(scrubSummarySchema) : null
       return {
         type: 'scrub-reply',
@@ -565,7 +581,9 @@ function readScrubMessage(reader: FieldReader, kind: number, epoch: Epoch): Chai
 function readSlotsMessage(reader: FieldReader, kind: number, epoch: Epoch): ChainMessage {
   switch (kind) {
     case KIND['slots-request']: {
-      const [chain, request, move] = [asChainId(reader.name()), reader.count(), reader.count()]
+      const chain = asChainId(reader.name())
+      const request = reader.count()
+      const move = reader.count()
       return {
         type: 'slots-request',
         epoch,
@@ -577,8 +595,11 @@ function readSlotsMessage(reader: FieldReader, kind: number, epoch: Epoch): Chai
       }
     }
     case KIND['slots-page']: {
-      const [askedIn, request, upTo] = [asEpoch(reader.count()), reader.count(), readMovedUpTo(reader)]
-      const [isLast, version] = [reader.flag(), readSeq(reader)]
+      const askedIn = asEpoch(reader.count())
+      const request = reader.count()
+      const upTo = readMovedUpTo(reader)
+      const isLast = reader.flag()
+      const version = readSeq(reader)
       const rowCount = reader.flag() ? reader.count() : null
       const items = reader.list(readMovedItem)
       return { type: 'slots-page', epoch, askedIn, request, ...upTo, isLast, version, rowCount, items }
@@ -608,8 +629,12 @@ function readAppend(reader: FieldReader, epoch: Epoch): ChainMessage {
 }
 
 function readSnapshotPage(reader: FieldReader, epoch: Epoch): ChainMessage {
-  const [attempt, page, done, upTo] = [reader.count(), reader.count(), reader.flag(), readSeq(reader)]
-  const [rowCount, sessionCount] = [reader.count(), reader.count()]
+  const attempt = reader.count()
+  const page = reader.count()
+  const done = reader.flag()
+  const upTo = readSeq(reader)
+  const rowCount = reader.count()
+  const sessionCount = reader.count()
   const items = reader.list(readItem)
   return {
     type: 'snapshot-page',
@@ -658,7 +683,8 @@ function writeItem(to: FieldWriter, item: { readonly key: Key } & VersionedValue
 
 /** The value stays in the payload, because the store writes all values of a page to its file together. */
 function readItem(reader: FieldReader): { readonly key: Key } & VersionedValue {
-  const [key, length] = [reader.key(), reader.count()]
+  const key = reader.key()
+  const length = reader.count()
   reader.skip(length)
   const value = reader.payload.subarray(reader.at - length, reader.at)
   return { key, value, version: readSeq(reader), expiresAtWallMs: reader.millis() }
@@ -674,7 +700,9 @@ function writeSnapshotSession(to: FieldWriter, session: SnapshotClientSession): 
 }
 
 function readSnapshotSession(reader: FieldReader): SnapshotClientSession {
-  const [session, lastSeq, owner] = [asSessionId(reader.count()), readSeq(reader), reader.text()]
+  const session = asSessionId(reader.count())
+  const lastSeq = readSeq(reader)
+  const owner = reader.text()
   const origins = reader.list(() => {
     const seq = readSeq(reader)
     return { seq, origin: readEntryOrigin(reader) ?? throwUnknownKind('origin', NO_ORIGIN_SESSION_ID) }

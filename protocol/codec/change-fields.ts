@@ -70,7 +70,9 @@ export function writeChangefeedCommand(to: FieldWriter, command: ChangefeedComma
 export function readChangefeedCommand(reader: FieldReader): ChangefeedCommand {
   const prefix = reader.key()
   const after = reader.flag() ? readLogPosition(reader) : null
-  const [limit, waitMs, lastMove] = [reader.count(), reader.millis(), reader.count()]
+  const limit = reader.count()
+  const waitMs = reader.millis()
+  const lastMove = reader.count()
   return {
     type: 'changes',
     prefix,

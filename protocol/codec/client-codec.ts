@@ -383,7 +383,9 @@ function readClientMessage(reader: FieldReader): ClientToServerMessage {
     }
     case CLIENT.scan: {
       const options = { consistency: readConsistency(reader), atLeast: asSeq(reader.count()) }
-      const [prefix, after, limit] = [reader.key(), reader.flag() ? reader.key() : null, reader.count()]
+      const prefix = reader.key()
+      const after = reader.flag() ? reader.key() : null
+      const limit = reader.count()
       const command = { type: 'scan', prefix, after, limit, lastMove: reader.count() } as const
       return { type: 'read', call, chain, command, options }
     }
@@ -400,7 +402,8 @@ function readClientMessage(reader: FieldReader): ClientToServerMessage {
     case CLIENT.write:
       return { type: 'write', call, chain, identity: readIdentity(reader), command: readWriteCommand(reader) }
     case CLIENT.changes: {
-      const [command, mirror] = [readChangefeedCommand(reader), readAddedField(reader, MIRROR_REQUEST)]
+      const command = readChangefeedCommand(reader)
+      const mirror = readAddedField(reader, MIRROR_REQUEST)
       const seen = readAddedField(reader, SEEN_POSITIONS)
       return {
         type: 'changes',
@@ -470,7 +473,8 @@ function writeChangesReply(to: FieldWriter, call: number, result: ChangefeedPage
 function readChangesReply(reader: FieldReader, hasMove: boolean): ChangefeedPage {
   const page = readChangefeedPage(reader)
   const move = hasMove ? readChangefeedSlotMove(reader) : undefined
-  const [mirror, cacheRefusal] = [readAddedField(reader, MIRROR_PAGE), readAddedField(reader, CACHE_REFUSAL)]
+  const mirror = readAddedField(reader, MIRROR_PAGE)
+  const cacheRefusal = readAddedField(reader, CACHE_REFUSAL)
   return { ...page, ...(move && { move }), ...(mirror && { mirror }), ...(cacheRefusal && { cacheRefusal }) }
 }
 
@@ -529,15 +533,14 @@ function readServerMessage(reader: FieldReader): ServerToClientMessage {
       const values = [readVersionedValue(reader)]
       const result = { type: 'values', values, committed: true, at } as const
       if (!hasAddedField(reader)) return { type: 'read-reply', call, result }
-      const [cleanAt, cacheRefusal] = [
-        readAddedField(reader, CLEAN_AT),
-        readAddedField(reader, CACHE_REFUSAL),
-      ]
+      const cleanAt = readAddedField(reader, CLEAN_AT)
+      const cacheRefusal = readAddedField(reader, CACHE_REFUSAL)
       const added = { ...(cleanAt !== undefined && { cleanAt }), ...(cacheRefusal && { cacheRefusal }) }
       return { type: 'read-reply', call, result: { ...added, ...result } }
     }
     case SERVER['delegated-value']: {
-      const [ms, recalls] = [reader.count(), reader.count()]
+      const ms = reader.count()
+      const recalls = reader.count()
       const delegation = reader.flag() ? { ms, recalls, keyMs: reader.count() } : { ms, recalls }
       const at = asSeq(reader.count())
       const values = [readVersionedValue(reader)]
@@ -554,7 +557,8 @@ function readServerMessage(reader: FieldReader): ServerToClientMessage {
         result: { type: 'written', version: asSeq(reader.count()), number: null },
       }
     case SERVER.values: {
-      const [at, committed] = [asSeq(reader.count()), reader.flag()]
+      const at = asSeq(reader.count())
+      const committed = reader.flag()
       const values = reader.list(readVersionedValue)
       return { type: 'read-reply', call, result: { type: 'values', values, committed, at } }
     }
@@ -563,7 +567,8 @@ function readServerMessage(reader: FieldReader): ServerToClientMessage {
     case SERVER.result:
       return { type: 'write-reply', call, result: readWriteResult(reader) }
     case SERVER['early-answer']: {
-      const [requestNumber, at] = [readNumber(reader), asSeq(reader.count())]
+      const requestNumber = readNumber(reader)
+      const at = asSeq(reader.count())
       return { type: 'early-answer', call, requestNumber, at, result: readWriteResult(reader) }
     }
     case SERVER.changes:
@@ -592,7 +597,9 @@ function readServerMessage(reader: FieldReader): ServerToClientMessage {
 }
 
 function readPage(reader: FieldReader): ReadResult {
-  const [at, committed, more] = [asSeq(reader.count()), reader.flag(), reader.flag()]
+  const at = asSeq(reader.count())
+  const committed = reader.flag()
+  const more = reader.flag()
   const counted = reader.flag() ? { keyCount: reader.count() } : null
   const skipped = reader.flag() ? { skippedTo: reader.key() } : null
   const keys = reader.list(readKeyField)

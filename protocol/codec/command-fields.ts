@@ -217,7 +217,9 @@ export function readWriteCommand(reader: FieldReader): WriteCommand {
   const kind = reader.byte()
   switch (kind) {
     case COMMAND.put: {
-      const [key, value, expiry] = [reader.key(), reader.bytes(), readExpiry(reader)]
+      const key = reader.key()
+      const value = reader.bytes()
+      const expiry = readExpiry(reader)
       return { type: 'put', key, value, expiry, condition: readConditionOrNull(reader) }
     }
     case COMMAND.delete:
@@ -240,7 +242,8 @@ export function readWriteCommand(reader: FieldReader): WriteCommand {
     case COMMAND['expire-in']:
       return { type: 'expire-in', key: reader.key(), ms: reader.millis() }
     case COMMAND.transaction: {
-      const [compares, reads] = [reader.list(readCompare), reader.list(readKeyField)]
+      const compares = reader.list(readCompare)
+      const reads = reader.list(readKeyField)
       return { type: 'transaction', compares, reads, writes: reader.list(readMutation) }
     }
     case COMMAND.call:
@@ -291,7 +294,8 @@ export function readWriteResult(reader: FieldReader): WriteResult {
     case RESULT.unmatched:
       return { type: 'unmatched', current: readVersionedValue(reader) }
     case RESULT['read-back']: {
-      const [applied, version] = [reader.flag(), asSeq(reader.count())]
+      const applied = reader.flag()
+      const version = asSeq(reader.count())
       return { type: 'read-back', applied, version, reads: reader.list(readVersionedValue) }
     }
     case RESULT.refused: {

@@ -34,7 +34,9 @@ export const inPlace = ({ key, value, expiresAtWallMs }: KeyWrite): WriteInPlace
   expiresAtWallMs,
 })
 
-/** Returns a write whose value is a view of the larger array. A caller that keeps it for long should copy it. */
+/**
+ * Returns a write whose value is a view of the larger array. A caller that keeps it for long should copy it.
+ */
 export const toKeyWrite = ({ key, bytes, from, to, expiresAtWallMs }: WriteInPlace): KeyWrite => ({
   key,
   value: bytes?.subarray(from, to) ?? null,
@@ -120,7 +122,9 @@ class EntryBlock {
   copyIndex(source: EntryBlock, from: number, to: number): void {
     const last = this.length - 1
     const distance = (column: number) => this.get(last, column) - source.get(from - 1, column)
-    const [offset, size, items] = [distance(COLUMN.to), distance(COLUMN.size), distance(COLUMN.items)]
+    const offset = distance(COLUMN.to)
+    const size = distance(COLUMN.size)
+    const items = distance(COLUMN.items)
     if (last < 0) this.firstSeq = asSeq(source.firstSeq + from)
     this.#previous = null
     for (let i = from; i < to; i++)
@@ -227,7 +231,8 @@ export class EntryBatch implements Iterable<Entry> {
 
   /** Returns the least number of entries at the beginning whose size reaches `size`, or the number of all. */
   countToReach(size: number): number {
-    let [low, high] = [0, this.length]
+    let low = 0
+    let high = this.length
     while (low < high) {
       const middle = (low + high) >>> 1
       if (this.#sum(COLUMN.size, middle) < size) low = middle + 1

@@ -58,7 +58,10 @@ export class FieldWriter {
     return this.#bytes
   }
 
-  /** Ends the payload like `end`. @returns the offset at which it begins in what has been `memory`. */
+  /**
+   * Ends the payload like `end`.
+   * @returns the offset at which it begins in what has been `memory`.
+   */
   endInPlace(): number {
     const start = this.#start
     if (this.#bytes.length > CHUNK_BYTES) this.#useMemory(NO_MEMORY, 0)

@@ -165,7 +165,10 @@ export class FieldReader {
     return asKey(latin1(this.payload, at, this.#at))
   }
 
-  /** Checks a key, and goes past it. @returns the offset of its first character. */
+  /**
+   * Checks a key, and goes past it.
+   * @returns the offset of its first character.
+   */
   skipKey(): number {
     const length = this.count()
     const at = this.#take(length)
@@ -223,7 +226,10 @@ export class FieldReader {
     return length < 0 ? null : this.#keep(length)
   }
 
-  /** Goes past what `bytesOrNull` would read. @returns its length, or -1 for null. */
+  /**
+   * Goes past what `bytesOrNull` would read.
+   * @returns its length, or -1 for null.
+   */
   skipBytesOrNull(): number {
     const length = this.count() - 1
     if (length > 0) this.#take(length)

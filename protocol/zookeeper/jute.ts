@@ -55,8 +55,8 @@ export interface JuteCustomFieldType<Value> {
   readonly write: (writer: JuteWriter, value: Value) => void
 }
 /**
- * A `JuteCustomFieldType` whose value type is not known. `write` takes `never`, so that a caller cannot pass a value
- * without an explicit cast.
+ * A `JuteCustomFieldType` whose value type is not known. `write` takes `never`, so that a caller cannot pass
+ * a value without an explicit cast.
  */
 interface AnyCustomField {
   readonly read: (reader: JuteReader) => unknown
@@ -255,7 +255,10 @@ export class JuteWriter {
     putInt(this.#bytes, lengthAt, written)
   }
 
-  /** Fast path for ASCII strings, such as almost all paths. @returns false if the string is not ASCII. */
+  /**
+   * Fast path for ASCII strings, such as almost all paths.
+   * @returns false if the string is not ASCII.
+   */
   #putAscii(value: string, at: number): boolean {
     for (let i = 0; i < value.length; i++) {
       const unit = value.charCodeAt(i)

@@ -34,8 +34,8 @@ export class PacketSplitter {
   }
 
   /**
-   * Takes the next bytes of the stream. @returns copies of the packets that they complete, without their
-   * lengths.
+   * Takes the next bytes of the stream.
+   * @returns copies of the packets that they complete, without their lengths.
    *
    * @throws {JuteError} a length is negative or beyond the limit. The connection must be closed.
    */
@@ -53,7 +53,10 @@ export class PacketSplitter {
     return packets
   }
 
-  /** Appends the complete packets in `bytes` to `packets`. @returns the number of bytes consumed. */
+  /**
+   * Appends the complete packets in `bytes` to `packets`.
+   * @returns the number of bytes consumed.
+   */
   #cut(bytes: Uint8Array, end: number, packets: Uint8Array[]): number {
     let at = 0
     while (end - at >= 4) {

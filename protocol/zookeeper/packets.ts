@@ -81,8 +81,8 @@ export function encodeWatchNotification(event: WatcherEvent): Uint8Array {
 
 /**
  * Splits a server's packet into its header and a reader positioned at the body. If the xid is -1, read the
- * body with `decodeWatchNotification`. Otherwise, if `err` is 0, read it with `decodeResponseBody` and the request's
- * operation.
+ * body with `decodeWatchNotification`. Otherwise, if `err` is 0, read it with `decodeResponseBody` and the
+ * request's operation.
  */
 export function splitReplyHeaderAndBody(packet: Uint8Array): {
   readonly header: ReplyHeader

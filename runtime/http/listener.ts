@@ -49,8 +49,8 @@ interface HttpListenerOptions extends GuardedHttpOptions {
   /** The answer to `/readyz`: null if clients should be sent to the process, otherwise why not. */
   readonly unready: () => string | null
   /**
-   * The answer to `/syncedz`: null if a rolling restart may go on with the next process, otherwise what this one
-   * waits for. Default: that to `/readyz`.
+   * The answer to `/syncedz`: null if a rolling restart may go on with the next process, otherwise what this
+   * one waits for. Default: that to `/readyz`.
    */
   readonly unsynced?: (query: URLSearchParams) => string | null
   /** The page for `/metrics` (Prometheus). */

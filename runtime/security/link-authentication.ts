@@ -43,7 +43,8 @@ export function createLinkAuthentication(
   const credentials = clusterMemberCredentials(secret)
   // A random salt and many PBKDF2 iterations protect weak passwords. This password is a 256-bit key that
   // cannot be guessed, so a fixed salt and few iterations are enough.
-  const [salt, iterations] = [MEMBER_SALT, PBKDF2_ITERATIONS_MIN]
+  const salt = MEMBER_SALT
+  const iterations = PBKDF2_ITERATIONS_MIN
   const salted = pbkdf2Sync(credentials.password, salt, iterations, KEY_BYTES, 'sha256')
   const member = {
     ...createScramPasswordRecord(NODE_SCRAM_CRYPTO, { salted, salt, iterations }),

@@ -52,7 +52,10 @@ export class ClusterView {
     this.#savedState = savedState
   }
 
-  /** Keeps the newest configuration of each chain. @returns whether this one is newer. */
+  /**
+   * Keeps the newest configuration of each chain.
+   * @returns whether this one is newer.
+   */
   learnConfig(config: ChainConfig): boolean {
     const known = this.#chains.get(config.chain)
     if (known !== undefined && known.epoch >= config.epoch) return false

@@ -269,8 +269,8 @@ export class DataServer {
   }
 
   /**
-   * Connects the server to the network, and starts the ticks. @param address - the server's own address, or
-   * null if the transport needs none.
+   * Connects the server to the network, and starts the ticks.
+   * @param address - the server's own address, or null if the transport needs none.
    */
   listen(sender: MessageSender, address: Address | null): void {
     this.outgoing.sender = sender

@@ -44,7 +44,10 @@ export interface DataServerEnvironment {
   /** Names the chains that have a store here. */
   storedChains(): Iterable<ChainId>
   openStore(chain: ChainId, events: DurableStoreCallbacks): DurableStore
-  /** Deletes a store that is not open, if it exists. @throws if the disk fails. */
+  /**
+   * Deletes a store that is not open, if it exists.
+   * @throws if the disk fails.
+   */
   deleteStore(chain: ChainId): void
   /** Keeps damage marks and replaced stores. If absent, neither is kept. */
   readonly damage?: DamageStorage
@@ -93,7 +96,10 @@ export interface TrafficAndSyncCounters {
 
 export interface WalCallbacks {
   onDurable(): void
-  /** Called when a sync begins. @returns the function to call when it has ended. */
+  /**
+   * Called when a sync begins.
+   * @returns the function to call when it has ended.
+   */
   beginSync(): () => void
   /** The log is damaged, and may have lost records of this chain. It is called while `records` is read. */
   onDamage(chain: ChainId, reason: string): void

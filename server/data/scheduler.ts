@@ -102,8 +102,8 @@ export class ClientWorkScheduler {
   }
 
   /**
-   * Creates a queue. @param work - handles a connection's input until `isOver`, and calls `wake` if input is
-   * left.
+   * Creates a queue.
+   * @param work - handles a connection's input until `isOver`, and calls `wake` if input is left.
    */
   queue(work: () => void = () => {}): WorkQueue {
     return new Queue(this.#forQueues, work, this.#virtualMs)
@@ -239,7 +239,8 @@ export class ClientWorkScheduler {
  * time than it, or the same.
  */
 function insert(list: Queue[], queue: Queue): void {
-  let [low, high] = [0, list.length]
+  let low = 0
+  let high = list.length
   while (low < high) {
     const middle = (low + high) >>> 1
     if ((list[middle] as Queue).usedMs > queue.usedMs) low = middle + 1
@@ -339,7 +340,10 @@ class Queue implements WorkQueue {
     this.#work()
   }
 
-  /** Runs queued pieces until the time slice is over. @returns whether time is left. */
+  /**
+   * Runs queued pieces until the time slice is over.
+   * @returns whether time is left.
+   */
   #runPieces(): boolean {
     let isOver = false
     while (this.#next < this.#pieces.length && !isOver) {

@@ -53,7 +53,10 @@ export function openSavedClusterState(data: DataDirectory): SavedClusterState {
   return savedState
 }
 
-/** Recovers a server from its data directory. @throws if the log or a store cannot be opened. */
+/**
+ * Recovers a server from its data directory.
+ * @throws if the log or a store cannot be opened.
+ */
 export function recoverDataServer(options: WiredServerOptions, machine: ServerMachine): DataServer {
   const { data, savedState } = options
   const { path } = data

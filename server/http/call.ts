@@ -12,7 +12,10 @@ export interface KeyCall {
   readonly query: string
   /** Aborts when the caller hangs up, and for a stream also when the server stops. */
   readonly signal: AbortSignal
-  /** Returns the client that all requests share. @throws {StoreError} the cluster cannot be reached now. */
+  /**
+   * Returns the client that all requests share.
+   * @throws {StoreError} the cluster cannot be reached now.
+   */
   client(): Promise<Client>
   /** Returns the ETags of that client's cluster. */
   etags(client: Client): ETags

@@ -41,7 +41,10 @@ export class ETags {
     )
   }
 
-  /** Returns the version that `If-Match` demands of a write. @throws {StoreError} `BAD_ARGUMENT`. */
+  /**
+   * Returns the version that `If-Match` demands of a write.
+   * @throws {StoreError} `BAD_ARGUMENT`.
+   */
   demandedVersion(header: string): number {
     const version = this.#parse(header)
     if (version === null) throw badArgumentError('If-Match: give a write one ETag, or *')

@@ -1,6 +1,6 @@
 /**
- * Serves keys over HTTP (docs/using/HTTP.md). All requests share one native client, which finds the replicas and
- * repeats a write safely. So the grants and the quotas of each caller are checked here.
+ * Serves keys over HTTP (docs/using/HTTP.md). All requests share one native client, which finds the replicas
+ * and repeats a write safely. So the grants and the quotas of each caller are checked here.
  */
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'

@@ -44,7 +44,9 @@ export async function listKeys(call: KeyCall): Promise<void> {
   const client = await call.client()
   const entries: Entry[] = []
   const untilMs = performance.now() + PAGE_MS
-  let [bytes, last, hasMore] = [0, '', false]
+  let bytes = 0
+  let last = ''
+  let hasMore = false
   for await (const entry of entriesOf(client, listing, call.signal)) {
     hasMore =
       entries.length === listing.limit || bytes >= PAGE_BYTES || (bytes > 0 && performance.now() > untilMs)

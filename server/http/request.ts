@@ -5,7 +5,10 @@ import { StoreError } from '../../protocol/errors.ts'
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import type { ETags } from './etags.ts'
 
-/** Decodes `%XX` to bytes, which need not be UTF-8. @throws {StoreError} `BAD_ARGUMENT`. */
+/**
+ * Decodes `%XX` to bytes, which need not be UTF-8.
+ * @throws {StoreError} `BAD_ARGUMENT`.
+ */
 export function percentDecode(text: string): Buffer {
   if (/%(?![0-9a-f]{2})/i.test(text)) throw badArgumentError('write a percent sign in a URL as %25')
   const decode = (_: string, hex: string) => String.fromCharCode(Number.parseInt(hex, 16))

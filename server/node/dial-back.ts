@@ -57,7 +57,8 @@ export async function withPortsListening<Result>(
   { host, ports, binding, tls }: NodeListeners,
   work: (application: JoinApplication) => Promise<Result>,
 ): Promise<Result> {
-  const [challenge, answer] = [randomBytes(16).toString('hex'), randomBytes(16).toString('hex')]
+  const challenge = randomBytes(16).toString('hex')
+  const answer = randomBytes(16).toString('hex')
   const servers: Server[] = []
   const sockets = new Set<Socket>()
   const onSocket = (socket: Socket) =>

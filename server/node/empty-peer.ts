@@ -89,7 +89,10 @@ export class EmptyPeer {
     return false
   }
 
-  /** Finds the cluster, and removes the node that had this address there. @throws if that has to wait. */
+  /**
+   * Finds the cluster, and removes the node that had this address there.
+   * @throws if that has to wait.
+   */
   async #prepareJoin(): Promise<JoinToken | null> {
     const { peers } = this.#parts
     const answers = await askPeers(peers)

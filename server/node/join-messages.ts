@@ -1,7 +1,8 @@
 /**
- * The two messages with which a new node exchanges a token for the cluster's secret (docs/operating/SECURITY.md,
- * "Joining with a token"). The token's key is never sent. The request is sealed with it. The reply is sealed
- * with it and the result of a key exchange, so a token that leaks later does not decrypt a recorded reply.
+ * The two messages with which a new node exchanges a token for the cluster's secret
+ * (docs/operating/SECURITY.md, "Joining with a token"). The token's key is never sent. The request is sealed
+ * with it. The reply is sealed with it and the result of a key exchange, so a token that leaks later does not
+ * decrypt a recorded reply.
  */
 import * as v from 'valibot'
 import { countSchema, parseJsonWithSchema, portSchema, type SchemaOutput } from '../../protocol/json.ts'

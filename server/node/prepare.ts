@@ -267,7 +267,8 @@ export function adoptGivenSecret(
 ): void {
   if (!directory.hasNode || directory.state.isRemoved) return
   const { tls } = readSecretFile(secretFile)
-  const [given, own] = [readSecretWordIn(secretFile) ?? '', directory.readSecretWord()]
+  const given = readSecretWordIn(secretFile) ?? ''
+  const own = directory.readSecretWord()
   if (given === own) return
   if (own !== null && !isChanging)
     throw new Error(

@@ -49,7 +49,10 @@ export async function removeNode(client: CoordinatorClient, removal: NodeRemoval
   await markRemovedInRoster(client, removal.number)
 }
 
-/** Returns whether the node has a coordinator. @throws if too few of the other voters work. */
+/**
+ * Returns whether the node has a coordinator.
+ * @throws if too few of the other voters work.
+ */
 async function checkRemainingMajority(
   client: CoordinatorClient,
   { number, countWorking }: NodeRemoval,

@@ -133,7 +133,8 @@ export function checkArity(
 }
 
 /**
- * Finds the keys of a request whose number of arguments is valid. @throws {ReplyError} see `checkKeySizes`.
+ * Finds the keys of a request whose number of arguments is valid.
+ * @throws {ReplyError} see `checkKeySizes`.
  */
 export function extractCommandKeys(command: RedisCommand, args: RespRequestArguments): Key[] {
   const keys = keysNamed(command, args)

@@ -101,7 +101,10 @@ export function encodeChainRecord(record: WriteAheadLogRecord | WalCopyForwardMa
   }
 }
 
-/** Decodes one record of the write-ahead log. @throws {WalCorruptError} its type is unknown. */
+/**
+ * Decodes one record of the write-ahead log.
+ * @throws {WalCorruptError} its type is unknown.
+ */
 export function* decodeWalRecord({
   type,
   payload: bytes,

@@ -1,7 +1,7 @@
 /**
  * Keeps the segments that the log has dropped, and reads old entries from them and from the log itself
- * (docs/internals/server.md). No recovery depends on these files. So no failure here is a failure of the
- * disk or damage of a replica: the entries are forgotten, and a replica that needs them gets a copy of the store.
+ * (docs/internals/server.md). No recovery depends on these files. So no failure here is a failure of the disk
+ * or damage of a replica: the entries are forgotten, and a replica that needs them gets a copy of the store.
  */
 import * as v from 'valibot'
 import type { WriteAheadLogRecord } from '../../chain/events.ts'

@@ -212,7 +212,10 @@ class LockedDataDirectory implements DataDirectory {
 
 const identityText = (identity: Identity): string => `${JSON.stringify(withChecksum(identity), null, 2)}\n`
 
-/** Returns null if the file does not exist. @throws {DamagedFilesError} */
+/**
+ * Returns null if the file does not exist.
+ * @throws {DamagedFilesError}
+ */
 export function readIdentity(files: FileSystem, file: string): Identity | null {
   if (files.size(file) === null) return null
   const json = readTextFile(files, file)

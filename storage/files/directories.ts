@@ -28,7 +28,10 @@ export async function syncPathAsync(files: FileSystem, path: string): Promise<vo
   }
 }
 
-/** Creates a directory durably, unless it exists. @throws if its parent is missing. */
+/**
+ * Creates a directory durably, unless it exists.
+ * @throws if its parent is missing.
+ */
 export function createFolderDurably(files: FileSystem, path: string): void {
   if (files.size(path) !== null) return
   files.createDirectory(path)

@@ -51,7 +51,10 @@ export interface FileSystem {
 
 /** The asynchronous methods work in a pool thread. The file must stay open until they have ended. */
 export interface OpenFile {
-  /** Writes all buffers at `position`. @throws if the disk is full. A part may have been written then. */
+  /**
+   * Writes all buffers at `position`.
+   * @throws if the disk is full. A part may have been written then.
+   */
   write(buffers: readonly Uint8Array[], position: number): void
   /** @returns the number of bytes that were written, which may be less than all. */
   writeAsync(bytes: Uint8Array, position: number): Promise<number>

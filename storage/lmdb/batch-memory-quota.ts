@@ -36,7 +36,10 @@ export class WriteBatchMemoryQuota {
     this.#all = all.add(this)
   }
 
-  /** Notes the size of the batch that the store is collecting. @returns whether it may grow further. */
+  /**
+   * Notes the size of the batch that the store is collecting.
+   * @returns whether it may grow further.
+   */
   mayGrow(size: number): boolean {
     this.#size = size
     if (size >= this.#granted) this.#granted = Math.min(size + SIZE_MIN, this.#limit())
@@ -46,7 +49,8 @@ export class WriteBatchMemoryQuota {
   #limit(): number {
     const even = Math.max(SIZE_MIN, sizeBeside(this.#all.size - 1))
     const nowMs = performance.now()
-    let [busy, excessLeft] = [0, EXCESS_MAX]
+    let busy = 0
+    let excessLeft = EXCESS_MAX
     for (const other of this.#all) {
       if (other === this) continue
       const needed = Math.max(other.#size, nowMs - other.#lastAtMs < NEED_MS ? other.#lastSize : 0)

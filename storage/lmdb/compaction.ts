@@ -64,7 +64,8 @@ export const deleteUnfinishedCompactionCopy = (path: string): void => removePath
  */
 export async function compactFile(store: StoreCompactionHooks): Promise<void> {
   const { path, stepBytes } = store
-  const [file, copyPath] = [buildLmdbOpenOptions(path), copyPathOf(path)]
+  const file = buildLmdbOpenOptions(path)
+  const copyPath = copyPathOf(path)
   store.beforeStep({ share: 0, copiedBytes: 0 })
   try {
     removePath(copyPath)
@@ -100,7 +101,8 @@ export async function compactFile(store: StoreCompactionHooks): Promise<void> {
  */
 async function replaceFile(store: StoreCompactionHooks, run: WriterJobRunner): Promise<void> {
   const { path } = store
-  const [file, copyPath] = [buildLmdbOpenOptions(path), copyPathOf(path)]
+  const file = buildLmdbOpenOptions(path)
+  const copyPath = copyPathOf(path)
   await run({ type: 'copy', file }) // throws if the copy has missed a batch since the last step
   if (padToLastPage(copyPath)) await syncPathAsync(nodeFiles, join(copyPath, DATA_FILE))
   const old = fs.openSync(join(path, DATA_FILE), 'r+')

@@ -94,7 +94,9 @@ export class FileDeviceScrub implements DeviceScrub {
 
   async #takeSteps(conditions: ScrubConditions, onRewritten: (reason: string) => void): Promise<void> {
     while (this.#isDue(conditions)) {
-      const [state, begunMs, fileBytes] = [this.#state, performance.now(), storeFileBytes(this.#path)]
+      const state = this.#state
+      const begunMs = performance.now()
+      const fileBytes = storeFileBytes(this.#path)
       const pauseMsMax = PAUSE_MS_MAX * Math.max(conditions.runningCount, 1)
       const pauseMs = Math.min((PASS_MS * STEP_BYTES) / fileBytes, pauseMsMax)
       this.#dueAtMs = Math.max(this.#dueAtMs, begunMs - CATCH_UP_MS) + pauseMs
@@ -158,7 +160,8 @@ function alignedMemory(): Buffer | null {
  * @throws {DamagedRowError} if a page cannot be repaired.
  */
 async function scrubStep(path: string, at: number): Promise<{ rewritten: number; tookMs: number } | null> {
-  const [buffer, begunMs] = [alignedMemory(), performance.now()]
+  const buffer = alignedMemory()
+  const begunMs = performance.now()
   if (buffer === null || fs.constants.O_DIRECT === undefined) return null
   try {
     const suspects = await withFile(path, buffer, (file) => file.differingPages(at, STEP_BYTES))
@@ -212,7 +215,10 @@ class ComparedFile {
       .map((offset) => at + offset)
   }
 
-  /** Writes those pages again that still differ. No batch may run meanwhile. @returns their number. */
+  /**
+   * Writes those pages again that still differ. No batch may run meanwhile.
+   * @returns their number.
+   */
   async repair(offsets: readonly number[]): Promise<number> {
     const rewritten: number[] = []
     const damage = (at: number, what: string) =>

@@ -5,7 +5,8 @@ import { asError } from '../../runtime/as-error.ts'
 import { SUB_DATABASE_NAMES } from './prepared-writes.ts'
 
 /** The file names that LMDB uses. */
-export const [DATA_FILE, LOCK_FILE] = ['data.mdb', 'lock.mdb']
+export const DATA_FILE = 'data.mdb'
+export const LOCK_FILE = 'lock.mdb'
 export const PAGE_BYTES = 4096
 /**
  * The size of LMDB's memory map. It can be large, because it uses only address space and not memory. With a

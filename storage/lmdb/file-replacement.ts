@@ -43,7 +43,8 @@ export function orderFileReplacement(path: string, keepIn: string | null): void 
 
 /** Carries out the order in a store's directory, if there is one. The file must not be open. */
 export function replaceFileIfOrdered(path: string): void {
-  const [order, file] = [join(path, ORDER_FILE), join(path, DATA_FILE)]
+  const order = join(path, ORDER_FILE)
+  const file = join(path, DATA_FILE)
   if (!fs.existsSync(order)) return
   const keepIn = fs.readFileSync(order, 'utf8')
   if (keepIn !== '' && fs.existsSync(file)) {

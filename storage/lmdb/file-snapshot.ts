@@ -110,7 +110,8 @@ export class FileSnapshot {
       if (problem !== null) throw new Error(problem)
       this.#root?.resetReadTxn()
       yield* items.from(start, (database, first) => {
-        const [present, old] = [database.from(first, transaction), this.#tables.get(database.name)]
+        const present = database.from(first, transaction)
+        const old = this.#tables.get(database.name)
         return old === undefined ? present : withOldRows(present, old.from(first))
       })
     } finally {

@@ -467,9 +467,9 @@ export class LmdbStore implements DurableStore {
   }
 
   /**
-   * Looks up a key in the overlays, which hold the changes that are not in LMDB yet. @returns `undefined` if
-   * the caller must read LMDB. Returns `null` if the key is absent because the store was cleared, although
-   * LMDB may still have the old data.
+   * Looks up a key in the overlays, which hold the changes that are not in LMDB yet.
+   * @returns `undefined` if the caller must read LMDB. Returns `null` if the key is absent because the store
+   * was cleared, although LMDB may still have the old data.
    */
   #overlaid(key: Key): UnflushedItem | null | undefined {
     return this.#active.items.get(key) ?? this.#overlaidBelow(key)
@@ -537,7 +537,8 @@ export class LmdbStore implements DurableStore {
    */
   snapshot(): StoreSnapshot {
     const applied = this.#applied
-    const [keyCount, rowCount] = [this.#keyCount, this.#rowCount]
+    const keyCount = this.#keyCount
+    const rowCount = this.#rowCount
     this.#seal()
     void this.#writeSealed()
     const layers = overlaysSinceLastClear(this.#sealed.map(({ overlay }) => overlay))

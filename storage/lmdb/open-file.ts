@@ -135,7 +135,8 @@ export class OpenFile {
    */
   *checkRows(onDamage: (error: DamagedRowError) => void): Generator<number, void> {
     const counts = new Map<SubDatabaseName, number>()
-    let [rows, bytes] = [0, 0]
+    let rows = 0
+    let bytes = 0
     for (const name of SUB_DATABASE_NAMES) {
       let count = 0
       for (const { key, value } of this.#databases[name].from('')) {

@@ -94,7 +94,10 @@ export class OrderedTable {
     return checksumOfKey(SUB_DATABASE_NAMES.indexOf(database), row)
   }
 
-  /** Prepares a put. @returns the bytes that the caller must fill with the value. */
+  /**
+   * Prepares a put.
+   * @returns the bytes that the caller must fill with the value.
+   */
   static reserve(name: TableName, key: string, valueBytes: number, writes: EncodedWriteBatch): Buffer {
     if (!isLongKey(key)) return writes.reserve(name, key, valueBytes)
     const { row, markers } = pathOf(name, key)
@@ -120,7 +123,8 @@ function pathOf(
   key: string,
 ): { readonly row: PhysicalKey; readonly markers: LongKeyMarkerRow[] } {
   const markers: LongKeyMarkerRow[] = []
-  let [branch, rest] = ['', key]
+  let branch = ''
+  let rest = key
   while (isLongKey(rest)) {
     const row = branch + longKeyMarkerRowKey(rest)
     branch = hashKeyThroughSegment(branch || name, rest.slice(0, KEY_SEGMENT_BYTES))

@@ -50,7 +50,10 @@ export class UnflushedItem {
     this.expiresAtWallMs = bytes === null ? NEVER : expiresAtWallMs
   }
 
-  /** Copies the value into other bytes, and points to the copy. @returns its length. */
+  /**
+   * Copies the value into other bytes, and points to the copy.
+   * @returns its length.
+   */
   moveValue(to: Uint8Array, at: number): number {
     if (this.#bytes === null) return 0
     to.set(this.#bytes.subarray(this.#from, this.#from + this.length), at)

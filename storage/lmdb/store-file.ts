@@ -193,7 +193,8 @@ export class StoreFile implements CompactableFile {
       if (storeFileInode(this.#path) !== this.#opened.inode)
         throw new DamagedRowError('the file of the store was deleted or replaced')
       this.#opened.root.resetReadTxn() // an older transaction would not see the file as it is now
-      const [found, written] = [this.#opened.readMeta()?.applied.seq ?? 0, this.#meta?.applied.seq ?? 0]
+      const found = this.#opened.readMeta()?.applied.seq ?? 0
+      const written = this.#meta?.applied.seq ?? 0
       if (found !== written)
         throw new DamagedRowError(`the file of the store was rolled back from seq ${written} to ${found}`)
     } catch (error) {
@@ -260,7 +261,10 @@ export class StoreFile implements CompactableFile {
     }
   }
 
-  /** Makes `close` wait for `work`. @returns a promise that resolves when `work` has ended in any way. */
+  /**
+   * Makes `close` wait for `work`.
+   * @returns a promise that resolves when `work` has ended in any way.
+   */
   #inBackground(work: Promise<void>): Promise<unknown> {
     const forget = () => this.#background.delete(ended)
     const ended: Promise<unknown> = work.then(forget, forget)
@@ -291,7 +295,9 @@ async function prepare(
   writes: EncodedWriteBatch,
   { isUrgent, onWork }: { isUrgent(): boolean; readonly onWork: ((units: number) => void) | undefined },
 ): Promise<number> {
-  let [keys, bytes, added] = [0, 0, 0]
+  let keys = 0
+  let bytes = 0
+  let added = 0
   for (const [key, item] of overlay.items) {
     added += prepareItem(key, item, item.beneathExpiresAtWallMs ?? lostTimes.get(key) ?? NEVER, writes)
     onWork?.(1)

@@ -375,11 +375,12 @@ export class Wal {
   }
 
   /**
-   * Returns the directory, and creates it again if somebody has deleted it. Deleted segments are not a failure of
-   * the disk: the log is whole again once it has dropped them. Until then, the extent file names them, so a
-   * start finds the log damaged.
+   * Returns the directory, and creates it again if somebody has deleted it. Deleted segments are not a
+   * failure of the disk: the log is whole again once it has dropped them. Until then, the extent file names
+   * them, so a start finds the log damaged.
    *
-   * @throws if the parent is gone, too. A data directory must not come back without its identity and its lock.
+   * @throws if the parent is gone, too. A data directory must not come back without its identity and its
+   * lock.
    */
   #existingDirectory(): string {
     createFolderDurably(this.#environment.files, this.#directory)

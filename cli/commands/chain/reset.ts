@@ -116,7 +116,8 @@ export function formatChainResetCandidates(metadata: ClusterMetadata, { chain, c
     return { server: server.server as string, held, role }
   })
   rows.sort((a, b) => {
-    const [x, y] = [lastEntryOf(a.held), lastEntryOf(b.held)]
+    const x = lastEntryOf(a.held)
+    const y = lastEntryOf(b.held)
     return y.epoch - x.epoch || y.seq - x.seq
   })
   const known = config === null ? [] : [...lastMembersOf(config), ...toServerIds(config.members)]

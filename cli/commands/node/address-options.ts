@@ -45,7 +45,10 @@ export function parseNodeAddressOptions(
   return { host: unbracketedHost(args.host), ports: args, binding: parseBindOptions(args) }
 }
 
-/** Reads `--peers`. A peer without a port has the same http port as this node. @throws {UsageError} */
+/**
+ * Reads `--peers`. A peer without a port has the same http port as this node.
+ * @throws {UsageError}
+ */
 export function parsePeers(args: {
   readonly peers: string
   readonly 'http-port'?: number | undefined

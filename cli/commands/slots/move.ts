@@ -80,7 +80,8 @@ function describeMissingSlots(
 function rangesIn(text: string): SlotRange[] {
   return text.split(',').map((part) => {
     const match = /^\s*(\d+)(?:-(\d+))?\s*$/.exec(part)
-    const [first, last] = [Number(match?.[1]), Number(match?.[2] ?? match?.[1])]
+    const first = Number(match?.[1])
+    const last = Number(match?.[2] ?? match?.[1])
     if (!match || first > last || last >= SLOT_COUNT)
       throw new UsageError(
         `"${part}" is not a list of slots: use numbers and ranges from 0 to ${SLOT_COUNT - 1}`,

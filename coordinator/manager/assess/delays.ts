@@ -66,7 +66,8 @@ export function assessDelays(
       const found = slownessIn(part)
       return found && (found.isProven || !isProvenOnly) ? found.delayMs : 0
     }
-    let [ownMs, linksMs] = [0, 0]
+    let ownMs = 0
+    let linksMs = 0
     for (const [i, one] of list.entries()) {
       const next = list[i + 1]
       ownMs = Math.max(ownMs, msOf([one]))
@@ -105,7 +106,8 @@ function trackSlowParts(
   const { slowMs, slowPatienceMinMs, slowPatienceMaxMs } = state.limits
   const records = new Map<string, SlownessRecord>()
   for (const part of parts) {
-    const [key, delayMs] = [keyOf(part), ownPartDelayOf(view, part)]
+    const key = keyOf(part)
+    const delayMs = ownPartDelayOf(view, part)
     const known = state.slowness.get(config.chain)?.get(key)
     if (delayMs < slowMs && known === undefined) continue
     const last = known?.size === quickest().size ? known : undefined
@@ -236,7 +238,8 @@ function linkDelayOf(view: ManagerClusterView, a: ServerId, b: ServerId): number
  *   been far is not slow.
  */
 function distanceOf(view: ManagerClusterView, a: ServerId, b: ServerId): number {
-  const [here, there] = [view.servers.get(a)?.site, view.servers.get(b)?.site]
+  const here = view.servers.get(a)?.site
+  const there = view.servers.get(b)?.site
   if (here === undefined || there === undefined) return lesserMeasurement(view, a, b, 'shortestMs') ?? 0
   if (here === there) return 0
   const trips = [...view.servers.values()].flatMap(({ server, site }) => {

@@ -87,7 +87,8 @@ function movesOf(chain: AssessedChain): BalancingMove[] {
 /** Predicts all balancing moves that the manager would make, in order, if nothing else changed. */
 export function predictBalancingMoves(found: ManagerClusterView): BalancingMove[] {
   const chains = new Map(found.chains)
-  const [view, state] = [{ ...found, chains }, newPlannerState()]
+  const view = { ...found, chains }
+  const state = newPlannerState()
   const moves: BalancingMove[] = []
   updateRejoinProbations(view, state)
   for (;;) {

@@ -143,7 +143,8 @@ function goOn(
   move: SlotMove,
   isOverdue: boolean,
 ): SlotPlan {
-  const [from, to] = [chains.get(move.from), chains.get(move.to)]
+  const from = chains.get(move.from)
+  const to = chains.get(move.to)
   if (from === undefined || to === undefined)
     return waits(move.to, `${describeSlotMove(move)}, and one of the two has no configuration`)
   const decided = decisionOf(from.config, to.config, move)

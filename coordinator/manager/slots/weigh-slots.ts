@@ -68,7 +68,8 @@ export function planLoadBalancingSlotMoves(
  */
 function shift(giver: Scale, taker: Scale, mean: number, weights: readonly number[]): SlotRange[] {
   const taken: number[] = []
-  let [count, holes] = [0, 0]
+  let count = 0
+  let holes = 0
   for (const slot of [...giver.slots].reverse()) {
     const room = Math.min(giver.weight - mean, mean - taker.weight)
     if (room <= (LOAD_TOLERANCE / 10) * mean) break

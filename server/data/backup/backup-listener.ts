@@ -2,8 +2,8 @@
  * `GET /backup?chain=c0&format=3` streams a chain's whole state at one seq, while the server keeps serving.
  * It begins with a strong read, so that state has every write that was acknowledged before the request.
  *
- * A request with `&stale-slots=[[0,16383]]` gets a stale backup of these slots instead: whatever this server has
- * in its store and its log, even if it is not a member. The caller names the slots, because this server's
+ * A request with `&stale-slots=[[0,16383]]` gets a stale backup of these slots instead: whatever this server
+ * has in its store and its log, even if it is not a member. The caller names the slots, because this server's
  * configuration may be old.
  */
 import { once } from 'node:events'
@@ -154,7 +154,10 @@ async function catchUp(server: DataServer, chain: ChainId): Promise<void> {
   throw new Error(`${server.id} cannot make sure that it has all writes of ${chain}: ${problem}`)
 }
 
-/** Returns this server's replica of a chain. @throws if it may not be copied now. */
+/**
+ * Returns this server's replica of a chain.
+ * @throws if it may not be copied now.
+ */
 function requireSource(server: DataServer, chain: ChainId): ReplicaHost {
   const hosted = server.hosted(chain)
   if (hosted === null) throw new Error(`${server.id} has no replica of the chain "${chain}"`)
@@ -174,7 +177,10 @@ function requireSource(server: DataServer, chain: ChainId): ReplicaHost {
   return hosted
 }
 
-/** Returns this server's replica of a chain, however old it is. @throws if it is not a complete copy. */
+/**
+ * Returns this server's replica of a chain, however old it is.
+ * @throws if it is not a complete copy.
+ */
 function requireStaleSource(server: DataServer, chain: ChainId): ReplicaHost {
   const hosted = server.hosted(chain)
   const isComplete = hosted !== null && hosted.held !== null && !hosted.store.isReceivingSnapshot
@@ -182,7 +188,10 @@ function requireStaleSource(server: DataServer, chain: ChainId): ReplicaHost {
   throw new Error(`${server.id} has no complete copy of the chain "${chain}"`)
 }
 
-/** Opens a snapshot of a chain. @throws if the replica may not be copied, or the server has closed its stores. */
+/**
+ * Opens a snapshot of a chain.
+ * @throws if the replica may not be copied, or the server has closed its stores.
+ */
 function beginBackup(
   server: DataServer,
   clusterId: string,
@@ -263,7 +272,10 @@ async function readWithoutSending(
   }
 }
 
-/** Takes the items of one block. @returns null at the end. */
+/**
+ * Takes the items of one block.
+ * @returns null at the end.
+ */
 function nextPage(source: Iterator<StoredItem | null, void>): StoredItem[] | null {
   const page: StoredItem[] = []
   for (let count = 0, bytes = 0; count < PAGE_ITEMS_MAX && bytes < ITEM_BLOCK_TARGET_BYTES; count++) {

@@ -143,8 +143,8 @@ const ITEM_BYTES = 22
 /** The approximate size of the keys and values in one block of the backup file. */
 export const ITEM_BLOCK_TARGET_BYTES = 64 * 1024
 /**
- * The largest payload of a block. It is above `ITEM_BLOCK_TARGET_BYTES`, because the item that crosses that size is
- * still included.
+ * The largest payload of a block. It is above `ITEM_BLOCK_TARGET_BYTES`, because the item that crosses that
+ * size is still included.
  */
 const PAYLOAD_BYTES_MAX =
   2 * ITEM_BLOCK_TARGET_BYTES + ITEM_BYTES + KEY_BYTES_MAX + VALUE_BYTES_MAX + 65_536 * ITEM_BYTES
@@ -238,7 +238,8 @@ export const collectionMemberNameOfItem = ({ key }: StoredItem): string | null =
 
 /** Counts the items of a block, and the keys that clients see among them. */
 export function countItemsAndKeysInBlock(payload: Buffer): { readonly items: number; readonly keys: number } {
-  let [items, keys] = [0, 0]
+  let items = 0
+  let keys = 0
   for (const { key } of decodeItemBlock(payload)) {
     items++
     if (!isReservedKey(key)) keys++
@@ -246,7 +247,10 @@ export function countItemsAndKeysInBlock(payload: Buffer): { readonly items: num
   return { items, keys }
 }
 
-/** Reads a block of JSON. @throws {BackupDamagedError} it does not fit the schema. */
+/**
+ * Reads a block of JSON.
+ * @throws {BackupDamagedError} it does not fit the schema.
+ */
 export function parseJsonBlock<Data>(schema: Schema<Data>, block: BackupBlock): Data {
   const refuse = (problem: string) => new BackupDamagedError(`a block "${block.type}" is damaged: ${problem}`)
   return parseJsonOrThrow(schema, block.payload.toString('utf8'), refuse)

@@ -37,7 +37,8 @@ export function withLogEntries(snapshot: UncountedSnapshot, entries: Iterable<En
 }
 
 function countKeysBefore(sorted: readonly Key[], bound: Key): number {
-  let [low, high] = [0, sorted.length]
+  let low = 0
+  let high = sorted.length
   while (low < high) {
     const middle = (low + high) >>> 1
     if ((sorted[middle] ?? bound) < bound) low = middle + 1

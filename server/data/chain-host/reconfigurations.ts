@@ -69,8 +69,8 @@ export class ReconfigurationLogger {
   }
 
   /**
-   * Logs the pending change. @param committedMs - when the first write of the epoch committed, or null if
-   * none did.
+   * Logs the pending change.
+   * @param committedMs - when the first write of the epoch committed, or null if none did.
    */
   #close(committedMs: number | null): void {
     if (this.#open === null) return

@@ -132,7 +132,10 @@ export class NativeProtocolListener {
     return this.#pending.count
   }
 
-  /** Handles one request. @param principal - the authenticated sender. */
+  /**
+   * Handles one request.
+   * @param principal - the authenticated sender.
+   */
   onMessage(client: string, message: ClientToServerMessage, principal: Principal): void {
     const refusal = principal.member ? null : whyAccessDenied(principal, message)
     if (refusal !== null) return this.#forbid(client, message.call, refusal)
@@ -223,7 +226,10 @@ export class NativeProtocolListener {
     this.#server.replicas.get(chain)?.listen?.({ type: 'listen', session, owner, client, call, isOn })
   }
 
-  /** Tries the fast path for a strong read of one key. @returns whether it was answered. */
+  /**
+   * Tries the fast path for a strong read of one key.
+   * @returns whether it was answered.
+   */
   #answersAtOnce(client: string, read: ClientToServerMessage & { type: 'read' }): boolean {
     const { command, options, call } = read
     if (command.type !== 'get' || command.keys.length !== 1) return false
@@ -415,7 +421,10 @@ export class ClusterMapSubscribers {
     this.#outdated = new Set(this.#clients.keys())
   }
 
-  /** Sends the new map to some of the clients that have an outdated one. @returns whether others are left. */
+  /**
+   * Sends the new map to some of the clients that have an outdated one.
+   * @returns whether others are left.
+   */
   sendNews(): boolean {
     if (this.#endChanges !== this.#view.endChanges) {
       this.#endChanges = this.#view.endChanges

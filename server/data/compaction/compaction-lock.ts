@@ -19,7 +19,10 @@ export class CompactionLock {
     this.#server = server
   }
 
-  /** Takes the lock of a chain, without waiting. @returns null, or the server that has it. */
+  /**
+   * Takes the lock of a chain, without waiting.
+   * @returns null, or the server that has it.
+   */
   async take(chain: ChainId): Promise<string | null> {
     await this.release()
     const path = compactionLockPath(chain)

@@ -30,7 +30,10 @@ export class CompactionPolicy {
   #retryMs = COMPACTION_LIMITS.retryMs
   #notBeforeMs = 0
 
-  /** Notes the size of the file. Call it regularly. @returns whether the file should be compacted now. */
+  /**
+   * Notes the size of the file. Call it regularly.
+   * @returns whether the file should be compacted now.
+   */
   isDue(size: StoreFileUsage, nowMs: number): boolean {
     const { fileBytes, usedBytes } = size
     const freeBytes = fileBytes - usedBytes

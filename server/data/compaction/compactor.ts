@@ -167,7 +167,8 @@ export class Compactor {
         this.#checkStep(session, task, file, step)
         tell({ state: 'copying', percent: Math.floor(100 * step.share) })
       })
-      const [beforeBytes, afterBytes] = [before.fileBytes, file.size.fileBytes]
+      const beforeBytes = before.fileBytes
+      const afterBytes = file.size.fileBytes
       const result = { beforeBytes, afterBytes, tookMs: Math.round(environment.clock.nowMs() - begunMs) }
       if (order === null) this.#policyOf(file).onCompacted(before)
       tell({ state: 'done', ...result })

@@ -35,8 +35,9 @@ export class DiskHealthSensor {
   #wasSlow = false
 
   /**
-   * Notes the start of a sync. @returns the function to call with its duration when it has ended, or with
-   * null if that duration says nothing about the disk.
+   * Notes the start of a sync.
+   * @returns the function to call with its duration when it has ended, or with null if that duration says
+   * nothing about the disk.
    */
   onSync(): (tookMs: number | null) => void {
     const sync = { ageMs: null }

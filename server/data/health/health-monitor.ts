@@ -186,7 +186,10 @@ export class HealthMonitor {
 
   // The disk and the event loop.
 
-  /** Notes the start of a sync. @returns the function to call when it has ended. */
+  /**
+   * Notes the start of a sync.
+   * @returns the function to call when it has ended.
+   */
   beginSync(): () => void {
     const beganMs = this.#nowMs
     const onEnded = this.#disk.onSync()
@@ -395,7 +398,10 @@ export class HealthMonitor {
     return isMoving ? link.answeredProbeMs : null
   }
 
-  /** Handles a broken link. @param isRefused - whether nobody listens at the server's address. */
+  /**
+   * Handles a broken link.
+   * @param isRefused - whether nobody listens at the server's address.
+   */
   onDown(server: ServerId, isRefused: boolean): void {
     const link = this.#links.get(server)
     if (link === undefined) return

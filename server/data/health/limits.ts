@@ -12,7 +12,9 @@ export const HEALTH_SENSOR_PARAMETERS = {
   silenceRoundTrips: 4,
   /** The time of silence grows by this much while the round trip is unknown. */
   firstAnswerMs: 3000,
-  /** A server counts as cut off if its chains stay blocked for this many times the cluster's time of silence. */
+  /**
+   * A server counts as cut off if its chains stay blocked for this many times the cluster's time of silence.
+   */
   cutOffSilences: 3,
   /** It waits this long for the coordinators instead, if it still hears most other servers. */
   cutOffInMajorityMs: 10_000,

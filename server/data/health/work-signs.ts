@@ -17,7 +17,8 @@ const SIGN_EVERY_MS = 100
 /** Work is long if it has held one iteration of the event loop for this long. */
 const LONG_MS = 50
 /** The syncs that follow long work, or this much work in one iteration, are large and compete for the CPU. */
-const [BULK_UNITS, BULK_MS] = [8000, 2000]
+const BULK_UNITS = 8000
+const BULK_MS = 2000
 /** The number of ticks after long work within which the messages that waited for it are handled. */
 const DELAYED_TICKS = 2
 /** An event loop counts as held if it has not ticked for this long. */

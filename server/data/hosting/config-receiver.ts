@@ -77,7 +77,10 @@ export class ChainConfigReceiver {
     return new Promise((resolve) => onTaken.push(resolve))
   }
 
-  /** Keeps a message for later if it must wait for a configuration. @returns false if it need not. */
+  /**
+   * Keeps a message for later if it must wait for a configuration.
+   * @returns false if it need not.
+   */
   holds(from: ServerId, chain: ChainId, message: ReplicaMessage): boolean {
     let waiting = this.#waiting.size === 0 ? undefined : this.#waiting.get(chain)
     if (waiting === undefined) {

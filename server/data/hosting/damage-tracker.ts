@@ -1,5 +1,6 @@
 /**
- * Keeps track of which replicas of this server are damaged (docs/internals/damage.md). Any code that finds damage calls `report`. The mark stays, also across restarts, until a checked snapshot replaces the data. A
+ * Keeps track of which replicas of this server are damaged (docs/internals/damage.md). Any code that finds
+ * damage calls `report`. The mark stays, also across restarts, until a checked snapshot replaces the data. A
  * damaged value sets no such mark: the tracker passes it to the replica, which repairs that row.
  */
 

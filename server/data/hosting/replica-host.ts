@@ -114,7 +114,10 @@ export interface ReplicaHost {
   readonly loggedBytes?: number
   /** The size of the entries that are logged, and will reach the store when they commit. */
   readonly uncommittedBytes?: number
-  /** Yields those entries in order, for a stale backup. Absent if the log holds commands, and not their writes. */
+  /**
+   * Yields those entries in order, for a stale backup. Absent if the log holds commands, and not their
+   * writes.
+   */
   uncommittedEntries?(): Iterable<Entry>
   /**
    * Drops old committed entries from memory, so that about `bytesMax` bytes of them remain (see

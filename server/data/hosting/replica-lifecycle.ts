@@ -39,7 +39,10 @@ export class ReplicaLifecycle {
     this.#replicas = server.replicas
   }
 
-  /** Opens every chain that has a store or records here. @throws if a store cannot be opened. */
+  /**
+   * Opens every chain that has a store or records here.
+   * @throws if a store cannot be opened.
+   */
   restore(records: Iterable<ChainWalRecord>): void {
     const { log, environment, view } = this.#server
     const byChain = log.collect(records)

@@ -88,7 +88,8 @@ export class ScrubDriver implements ScrubConditions {
       if (hasStorageFailed() || store.isReceivingSnapshot) continue
       const scrub = this.#states.get(hosted) ?? newScrubState()
       this.#states.set(hosted, scrub)
-      const [nowMs, wallMs] = [asMillis(environment.clock.nowMs()), asMillis(environment.clock.wallMs)]
+      const nowMs = asMillis(environment.clock.nowMs())
+      const wallMs = asMillis(environment.clock.wallMs)
       yield [chain, { self: id, store, limits: this.#limits, nowMs, wallMs, scrub }]
     }
   }

@@ -45,7 +45,10 @@ export class ClusterIdentityVerifier {
     this.#options = options
   }
 
-  /** Opens sessions until one reaches our own cluster. @returns null once `stop` was called. */
+  /**
+   * Opens sessions until one reaches our own cluster.
+   * @returns null once `stop` was called.
+   */
   async find(): Promise<ClusterVerifiedSession | null> {
     const { server, coordinators, clusterId, environment, sessionTimeoutMs, savedState } = this.#options
     for (let tries = 1; !this.#stopped; tries++) {
@@ -72,8 +75,8 @@ export class ClusterIdentityVerifier {
   }
 
   /**
-   * Reads the cluster's znode, and retries while no coordinator is reachable. @returns null if the znode
-   * cannot be read.
+   * Reads the cluster's znode, and retries while no coordinator is reachable.
+   * @returns null if the znode cannot be read.
    */
   async #readCluster(client: CoordinatorClient): Promise<Znode | null> {
     for (;;) {

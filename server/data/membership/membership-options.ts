@@ -9,7 +9,8 @@ import type { SavedClusterState } from './saved-cluster-state.ts'
 export type RegistrationState = 'unregistered' | 'disconnected' | 'connected'
 
 /**
- * The interface through which `ClusterMembershipAgent`, the code that talks to the coordinators, uses the data server.
+ * The interface through which `ClusterMembershipAgent`, the code that talks to the coordinators, uses the
+ * data server.
  */
 export interface DataServerForMembership {
   readonly id: ServerId

@@ -513,7 +513,10 @@ export class ClusterMembershipAgent {
     }
   }
 
-  /** Takes the configuration of every chain. @returns those of this server's chains that have none. */
+  /**
+   * Takes the configuration of every chain.
+   * @returns those of this server's chains that have none.
+   */
   async #takeChains(incarnation: IncarnationState): Promise<ChainId[]> {
     const { client, ownChains } = incarnation
     const chains = (await client.getChildren(CLUSTER_ZNODE_PATHS.chains)).map(asChainId)
@@ -541,7 +544,10 @@ export class ClusterMembershipAgent {
     if (this.#incarnation !== null) keepSessionAlive(this.#incarnation.client)
   }
 
-  /** Publishes the server's health report. @returns false if its incarnation is not registered yet. */
+  /**
+   * Publishes the server's health report.
+   * @returns false if its incarnation is not registered yet.
+   */
   reportHealth(report: HealthReport): boolean {
     const incarnation = this.#incarnation
     if (incarnation?.number !== report.incarnation || !incarnation.registered) return false

@@ -91,7 +91,10 @@ export class SavedClusterState {
     }, onStored)
   }
 
-  /** Resolves when everything so far is durable. @throws if a write has failed. */
+  /**
+   * Resolves when everything so far is durable.
+   * @throws if a write has failed.
+   */
   async flush(): Promise<void> {
     await this.#writes
     if (this.#failure !== null) throw this.#failure

@@ -114,7 +114,8 @@ export class ServerBroadcast implements BroadcastDriver {
   /** Submits the waiting requests at the end of an iteration, unless a batch is under way. */
   flush(): void {
     if (this.#submitted.length > 0 || this.#waiting.length === 0) return
-    let [count, bytes] = [0, 0]
+    let count = 0
+    let bytes = 0
     for (const { messages } of this.#waiting) {
       if (bytes >= BATCH_BYTES) break
       bytes += bytesOfMessages(messages)

@@ -112,7 +112,10 @@ export class ClientInput implements BufferingConnection {
     }
   }
 
-  /** Handles the messages of one payload. @returns false if the time slice ended before the last message. */
+  /**
+   * Handles the messages of one payload.
+   * @returns false if the time slice ended before the last message.
+   */
   #handleMessages(waiting: QueuedPayload): boolean {
     const { payload, principal } = waiting
     waiting.messages ??= this.#dispatcher.decodeRequests(this.#client, payload, principal)

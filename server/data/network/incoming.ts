@@ -146,7 +146,8 @@ export class IncomingMessageDispatcher {
   }
 
   /**
-   * Returns the requests of a payload. @throws {FrameError} it is malformed, or this sender may not send it.
+   * Returns the requests of a payload.
+   * @throws {FrameError} it is malformed, or this sender may not send it.
    */
   decodeRequests(client: string, payload: Payload, principal: Principal): readonly ClientToServerMessage[] {
     // Refuse server messages from a user without decoding them, because they have higher size limits.
@@ -209,6 +210,9 @@ function decodeFromClient(payload: Uint8Array): ClientOrPeerBatch {
   }
 }
 
-/** A `FrameError` closes the sender's connection. An error that is not the codec's is a bug, and stays as it is. */
+/**
+ * A `FrameError` closes the sender's connection. An error that is not the codec's is a bug, and stays as it
+ * is.
+ */
 const asFrameError = (error: unknown): unknown =>
   error instanceof CodecError ? new FrameError(error.message) : error

@@ -212,7 +212,10 @@ export class SpaceMonitor {
     return worst
   }
 
-  /** The space that the server reports to the manager. Sizes are rounded, because each change is a write at the coordinators. */
+  /**
+   * The space that the server reports to the manager. Sizes are rounded, because each change is a write at
+   * the coordinators.
+   */
   get registered(): RegisteredSpace | undefined {
     if (this.#seen === null) return undefined
     const { disk, room, stores } = this.#seen

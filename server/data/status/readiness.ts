@@ -21,7 +21,8 @@ export function whyServerNotReady(status: DataServerStatus): string | null {
 
 /**
  * Checks whether a data server has caught up, and serves everything that it should. `/syncedz` reports this,
- * and a rolling restart waits for it before it restarts the next server. A spare is synced if its disk has room.
+ * and a rolling restart waits for it before it restarts the next server. A spare is synced if its disk has
+ * room.
  *
  * @returns null if the server is synced, otherwise the reason.
  */

@@ -34,8 +34,10 @@ export const zeroForEachSlot = (): number[] => new Array<number>(SLOT_COUNT).fil
  * @param onPage - called after each page. It may throw to abort the count.
  */
 export async function measureSlotSizes(snapshot: UncountedSnapshot, onPage: () => void): Promise<SlotSizes> {
-  const [keys, bytes] = [zeroForEachSlot(), zeroForEachSlot()]
-  let [begunMs, readBytes] = [performance.now(), 0]
+  const keys = zeroForEachSlot()
+  const bytes = zeroForEachSlot()
+  let begunMs = performance.now()
+  let readBytes = 0
   for (const item of snapshot.items()) {
     const itemBytes = item === null ? 0 : item.key.length + item.value.length
     const slot = item === null ? null : slotOfStoredKey(item.key)

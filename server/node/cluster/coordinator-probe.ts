@@ -28,7 +28,10 @@ export interface CoordinatorProbeResult {
   readonly admission?: AdmissionProblem
 }
 
-/** Asks all addresses. @returns their states in the same order. Each answer may take `answerMs`. */
+/**
+ * Asks all addresses.
+ * @returns their states in the same order. Each answer may take `answerMs`.
+ */
 export const probeCoordinators = (
   addresses: readonly Address[],
   tls: TlsSource | null,

@@ -132,7 +132,10 @@ export class LocalCluster extends LocalStore<StoreProcess, LocalClusterOptions> 
     return (await this.findCoordinator(({ role }) => role === 'leader'))?.name ?? null
   }
 
-  /** Starts every process, and waits until all chains are whole. @throws as soon as a process exits. */
+  /**
+   * Starts every process, and waits until all chains are whole.
+   * @throws as soon as a process exits.
+   */
   async start(): Promise<void> {
     for (const process of this.processes) process.start()
     const findEnded = () => this.processes.find(({ isRunning }) => !isRunning)

@@ -66,7 +66,10 @@ export class LocalNode extends StoreProcess {
     super.start(...more)
   }
 
-  /** Stops the node as an operator does. @returns its exit status. */
+  /**
+   * Stops the node as an operator does.
+   * @returns its exit status.
+   */
   override stop(graceMs = STOP_MS): Promise<number | null> {
     return super.stop(graceMs)
   }

@@ -81,7 +81,11 @@ export class LocalNodes<Node extends LocalNode = LocalNode> extends LocalStore<N
     return this.nodes.filter(({ isRunning }) => isRunning)
   }
 
-  /** Runs a command of `catenary` as the admin. @returns its output. @throws unless it ends with status 0. */
+  /**
+   * Runs a command of `catenary` as the admin.
+   * @returns its output.
+   * @throws unless it ends with status 0.
+   */
   command(...words: string[]): Promise<string> {
     const servers = this.#running.map((node) => node.addressOf('port'))
     return this.#run([], this.options.entry, words, `catenarys://admin:${this.logins.admin}@${servers}`)

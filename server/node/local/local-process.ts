@@ -63,7 +63,10 @@ export class LocalProcess<Options extends LocalProcessOptions = LocalProcessOpti
     return logFile === undefined ? this.#pipedOutput : readFileSync(logFile, 'utf8')
   }
 
-  /** Starts the process, unless it runs. @param more - further arguments for this start only. */
+  /**
+   * Starts the process, unless it runs.
+   * @param more - further arguments for this start only.
+   */
   start(...more: string[]): void {
     if (this.isRunning) return
     const { launcher = [], nodeArgs = [], args, env, logFile } = this.options

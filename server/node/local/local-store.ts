@@ -84,7 +84,10 @@ export abstract class LocalStore<Process extends StoreProcess, Options extends L
     return this.repeat(check, { everyMs: POLL_MS, timeoutMs })
   }
 
-  /** Repeats an action until it does not throw. @throws its last error, when the time is over. */
+  /**
+   * Repeats an action until it does not throw.
+   * @throws its last error, when the time is over.
+   */
   async repeat<Result>(
     action: () => Promise<Result>,
     times: { everyMs?: number; timeoutMs?: number | undefined } = {},

@@ -6,7 +6,8 @@ import { createServer } from 'node:net'
  * a listening server can occupy a port in this range. A second Redis port is 10,000 higher, and so outside
  * it.
  */
-const [FIRST, LAST] = [10_000, 19_999]
+const FIRST = 10_000
+const LAST = 19_999
 
 /**
  * Finds unused TCP ports. No other caller of this function on the machine gets them until this process exits,

@@ -71,7 +71,10 @@ const AUDITED_NAMES = new Set([...AUDITED].map((name) => name.split('|')[0]))
  */
 const OVER_EVERYTHING = new Set(['dbsize', 'randomkey', 'cluster|countkeysinslot', 'cluster|getkeysinslot'])
 
-/** Checks whether a user may run a command. @returns the refusal, or null if the command is allowed. */
+/**
+ * Checks whether a user may run a command.
+ * @returns the refusal, or null if the command is allowed.
+ */
 export function findPermissionRefusal(
   principal: Principal,
   command: RedisCommand,

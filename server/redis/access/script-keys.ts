@@ -47,7 +47,10 @@ export class ScriptKeyGuard {
     this.#tracked = program.read
   }
 
-  /** Call this before a command sees the key. @throws {ReplyError} the script may not use it. */
+  /**
+   * Call this before a command sees the key.
+   * @throws {ReplyError} the script may not use it.
+   */
   admit(key: Key, role: 'read' | 'write'): void {
     // As in Redis 7.0, all KEYS of a script are tracked for a caching client once the script has read any
     // key.

@@ -93,7 +93,10 @@ export class HashOrSetCollection {
     else reply.rawOf(packed.body, packed.nameEndOf(found), packed.startOf(found + 1))
   }
 
-  /** @returns whether the member is new. @throws {ReplyError} its name is too long. */
+  /**
+   * @returns whether the member is new.
+   * @throws {ReplyError} its name is too long.
+   */
   set(name: string, value: Uint8Array): boolean {
     const key = checkCollectionPartKeyLength(this.#keyOfMember(name))
     const isNew = this.#setPacked(key, name, value) ?? this.#setPart(key, value)
@@ -129,7 +132,8 @@ export class HashOrSetCollection {
 
   /** @returns whether there was such a member. */
   delete(name: string): boolean {
-    const [packed, key] = [this.#packed, this.#keyOfMember(name)]
+    const packed = this.#packed
+    const key = this.#keyOfMember(name)
     if (packed === null) {
       if (this.#keyspace.item(key) === null) return false
       this.#deleted++
@@ -145,7 +149,10 @@ export class HashOrSetCollection {
     return true
   }
 
-  /** Replaces whatever a key holds by a copy in the same form. @throws {ReplyError} a name is too long. */
+  /**
+   * Replaces whatever a key holds by a copy in the same form.
+   * @throws {ReplyError} a name is too long.
+   */
   copyTo(key: Key): void {
     const keyspace = this.#keyspace
     keyspace.delete(key)
@@ -182,8 +189,8 @@ export class HashOrSetCollection {
   }
 
   /**
-   * Writes all members into a reply, without its header. @returns the steps that are left to do, between
-   * which a long read can pause.
+   * Writes all members into a reply, without its header.
+   * @returns the steps that are left to do, between which a long read can pause.
    */
   list(listed: MemberReplyContent, reply: ReplyWriter): IterableIterator<void> {
     const packed = this.#packed
@@ -285,8 +292,8 @@ export class HashOrSetCollection {
 }
 
 /**
- * Opens the collection at a key, or returns null if the key is absent. @throws {ReplyError} the key holds
- * another type.
+ * Opens the collection at a key, or returns null if the key is absent.
+ * @throws {ReplyError} the key holds another type.
  */
 export function openHashOrSet(
   keyspace: ProgramKeyspace,
@@ -297,7 +304,10 @@ export function openHashOrSet(
   return root === null ? null : new HashOrSetCollection(keyspace, key, root)
 }
 
-/** Opens the collection at a key, or creates one. @throws {ReplyError} the key holds another type. */
+/**
+ * Opens the collection at a key, or creates one.
+ * @throws {ReplyError} the key holds another type.
+ */
 export const openOrCreateHashOrSet = (
   keyspace: ProgramKeyspace,
   key: Key,

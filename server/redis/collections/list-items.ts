@@ -30,9 +30,11 @@ const CHUNK_BYTES = 2048
  * No chunk has more bytes of items than this, because an item that exceeds its share is a part of its own.
  */
 const CHUNK_BYTES_MAX = 8192
-const [CHUNK_ITEMS_MIN, CHUNK_ITEMS_MAX] = [4, 64]
+const CHUNK_ITEMS_MIN = 4
+const CHUNK_ITEMS_MAX = 64
 /** The units of work for passing an item in a chunk, and for decoding or encoding one. */
-const [COST_OF_PASSED, COST_OF_CODED] = [1 / 64, 1 / 8]
+const COST_OF_PASSED = 1 / 64
+const COST_OF_CODED = 1 / 8
 
 /**
  * The stored items of one list, by their numbers (`protocol/list-layout.ts`). It shows watchers nothing,

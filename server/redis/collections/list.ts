@@ -119,7 +119,10 @@ export class RedisList {
     else items.write(items.end, added)
   }
 
-  /** Removes items from an end, one after the other. @returns them in that order. */
+  /**
+   * Removes items from an end, one after the other.
+   * @returns them in that order.
+   */
   pop(end: ListEnd, count: number): Uint8Array[] {
     const taken =
       end === 'left' ? this.between(0, count) : this.between(this.size - count, this.size).reverse()
@@ -138,7 +141,8 @@ export class RedisList {
     if (this.size === 0) return // the list is deleted, and its tombstone covers all parts
     // Only full chunks are left to the background. At least one item is removed now, so that the entry shows
     // watchers what kind of change it is.
-    const [low, high] = [items.endOfChunk(from), items.startOfChunk(to)]
+    const low = items.endOfChunk(from)
+    const high = items.startOfChunk(to)
     this.#release(from, low)
     this.#release(high, to)
     scheduleTrimCleanup(this.#keyspace, items.key, items.born, jobOf(low, high))
@@ -172,7 +176,8 @@ export class RedisList {
 
   /** Removes the items at these ascending indices. It renumbers those between and on the shorter side. */
   remove(indices: readonly number[]): void {
-    const [low, high] = [indices[0] ?? 0, (indices.at(-1) ?? 0) + 1]
+    const low = indices[0] ?? 0
+    const high = (indices.at(-1) ?? 0) + 1
     const isLeft = high < this.size - low
     const from = isLeft ? 0 : low
     let gone = 0
@@ -192,14 +197,18 @@ export class RedisList {
 }
 
 /**
- * Opens the list at a key, or returns null if the key is absent. @throws {ReplyError} it has another type.
+ * Opens the list at a key, or returns null if the key is absent.
+ * @throws {ReplyError} it has another type.
  */
 export function openList(keyspace: ProgramKeyspace, key: Key): RedisList | null {
   const root = findCollectionRoot(keyspace, key, 'list')
   return root === null ? null : new RedisList(keyspace, key, root)
 }
 
-/** Opens the list at a key, or creates one. @throws {ReplyError} the key has another type. */
+/**
+ * Opens the list at a key, or creates one.
+ * @throws {ReplyError} the key has another type.
+ */
 export const openOrCreateList = (keyspace: ProgramKeyspace, key: Key): RedisList =>
   openList(keyspace, key) ?? new RedisList(keyspace, key, { type: 'list', born: keyspace.seq, counts: [] })
 

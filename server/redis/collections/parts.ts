@@ -22,7 +22,8 @@ export const ERR_MEMBER_NAME_TOO_LONG = 'ERR the name of a member and its key ar
 const PARTS_PER_PAGE = 256
 
 /**
- * Returns the root at a key, or null if the key is absent. @throws {ReplyError} the key holds another type.
+ * Returns the root at a key, or null if the key is absent.
+ * @throws {ReplyError} the key holds another type.
  */
 export function findCollectionRoot(
   keyspace: ProgramKeyspace,

@@ -20,7 +20,8 @@ interface ClientFilter {
 
 const CLIENT_TYPE = /^(normal|master|replica|slave|pubsub)$/i
 /** The units of work for testing a client against a filter, and for describing it. */
-const [COST_OF_TEST, COST_OF_LINE] = [1 / 8, 8]
+const COST_OF_TEST = 1 / 8
+const COST_OF_LINE = 8
 
 function selectClients(
   listener: RedisListenerServices,
@@ -83,7 +84,8 @@ export const killClients: SessionCommandHandler = (session, args, reply, mayWait
   if (!isOldForm && args.count % 2 !== 0) throwSyntaxError()
   const input: ClientFilter = isOldForm ? { remote: args.text(2) } : { except: session.id }
   for (let i = 2; i + 1 < args.count; i += 2) {
-    const [option, value] = [args.upper(i), args.text(i + 1)]
+    const option = args.upper(i)
+    const value = args.text(i + 1)
     if (option === 'ID') {
       const id = parseInt64OrNull(value)
       if (id === null || id < 1n) throw new ReplyError('ERR client-id should be greater than 0')

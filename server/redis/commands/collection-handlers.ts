@@ -20,7 +20,10 @@ interface Members extends Pick<HashOrSetCollection, 'draw'> {
  * field's value in a hash, and a score in a sorted set.
  */
 export interface CollectionTypeAdapter {
-  /** Opens the collection at a key, or returns null. @throws {ReplyError} the key holds another type. */
+  /**
+   * Opens the collection at a key, or returns null.
+   * @throws {ReplyError} the key holds another type.
+   */
   readonly open: (keyspace: ProgramKeyspace, key: Key) => Members | null
   /**
    * The option with which HRANDFIELD or ZRANDMEMBER also returns values, such as WITHVALUES. Absent for sets,
@@ -32,7 +35,10 @@ export interface CollectionTypeAdapter {
   readonly bytes?: (value: Uint8Array) => Uint8Array
 }
 
-/** Parses a non-negative integer argument. @throws {ReplyError} the argument is not such an integer. */
+/**
+ * Parses a non-negative integer argument.
+ * @throws {ReplyError} the argument is not such an integer.
+ */
 export function parseCountArgument(
   args: RespRequestArguments,
   index: number,
@@ -113,7 +119,8 @@ export const scanMembersHandler =
     const cursor = args.text(2)
     if (!/^\d{1,20}$/.test(cursor)) throw new ReplyError('ERR invalid cursor')
     const collection = open(keyspace, readKeyArgument(args, 1))
-    let [pattern, count]: [string | null, number] = [null, DEFAULT_SCAN_COUNT]
+    let pattern: string | null = null
+    let count: number = DEFAULT_SCAN_COUNT
     // Redis reads the options only if the key exists.
     for (let i = 3; i < args.count && collection !== null; i += 2) {
       const option = args.upper(i)
@@ -124,7 +131,10 @@ export const scanMembersHandler =
     }
     if (count < 1) throwSyntaxError()
     const shown: (string | Uint8Array)[] = []
-    let [next, seen, last, seenBytes] = [0, 0, 0, 0]
+    let next = 0
+    let seen = 0
+    let last = 0
+    let seenBytes = 0
     const members = collection?.members(Number(cursor) % 2 ** 32, count + 1) ?? []
     for (const { name, value, position, isStale } of members) {
       // End the page only where the position (the hash of a member's name) changes. The cursor is a position,

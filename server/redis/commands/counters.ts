@@ -35,7 +35,8 @@ const counter = (
   summary: 'Adds to a value that is an integer.',
   events: changes('incrby'),
   run: (keyspace, args, reply) => {
-    const [key, by] = [readKeyArgument(args, 1), amountOf(args)]
+    const key = readKeyArgument(args, 1)
+    const by = amountOf(args)
     const sum = addToStoredInteger(keyspace.get(key)?.value ?? null, by)
     keyspace.put(key, encodeLatin1(sum.toString()), EXPIRY_UNCHANGED)
     reply.integer(sum)

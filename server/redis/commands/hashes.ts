@@ -45,7 +45,10 @@ const openStoredHash = (keyspace: ProgramKeyspace, args: RespRequestArguments): 
 const opened = (keyspace: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection =>
   openOrCreateHashOrSet(keyspace, readKeyArgument(args, 1), 'hash')
 
-/** Sets the fields of HSET and HMSET. @returns how many are new. */
+/**
+ * Sets the fields of HSET and HMSET.
+ * @returns how many are new.
+ */
 function setFields(keyspace: ProgramKeyspace, args: RespRequestArguments, name: string): number {
   if (args.count % 2 !== 0) throw new ReplyError(wrongArityMessage(name))
   const hash = opened(keyspace, args)

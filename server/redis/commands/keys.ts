@@ -57,13 +57,17 @@ const timeOf = (name: string, toReply: (atWallMs: number, nowMs: number) => numb
 })
 
 /**
- * Parses the options of EXPIRE. @returns a function that tells whether one expiry time may replace another.
+ * Parses the options of EXPIRE.
+ * @returns a function that tells whether one expiry time may replace another.
  */
 function conditionIn(args: RespRequestArguments): (now: number, next: number) => boolean {
   const given = new Set(args.texts(3).map((option) => option.toUpperCase()))
   for (const option of args.texts(3))
     if (!/^(NX|XX|GT|LT)$/i.test(option)) throw new ReplyError(`ERR Unsupported option ${option}`)
-  const [nx, xx, gt, lt] = [given.has('NX'), given.has('XX'), given.has('GT'), given.has('LT')]
+  const nx = given.has('NX')
+  const xx = given.has('XX')
+  const gt = given.has('GT')
+  const lt = given.has('LT')
   if (nx && (xx || gt || lt))
     throw new ReplyError('ERR NX and XX, GT or LT options at the same time are not compatible')
   if (gt && lt) throw new ReplyError('ERR GT and LT options at the same time are not compatible')
@@ -80,10 +84,8 @@ const expire = (name: string, unitMs: number, relative: boolean): RedisCommand =
   events: replaces('expire'),
   run: (keyspace, args, reply) => {
     const { wallMs } = keyspace
-    const [key, expiry] = [
-      readKeyArgument(args, 1),
-      parseExpiryArgument(args, 2, { unitMs, relative }, { wallMs, name }),
-    ]
+    const key = readKeyArgument(args, 1)
+    const expiry = parseExpiryArgument(args, 2, { unitMs, relative }, { wallMs, name })
     const allows = args.count > 3 ? conditionIn(args) : () => true
     const old = keyspace.item(key)
     const applies = old !== null && allows(old.expiresAtWallMs, absoluteExpiryTime(expiry, wallMs))
@@ -93,7 +95,8 @@ const expire = (name: string, unitMs: number, relative: boolean): RedisCommand =
 })
 
 function rename(keyspace: ProgramKeyspace, args: RespRequestArguments, onlyIfFree: boolean): boolean {
-  const [from, to] = [readKeyArgument(args, 1), readKeyArgument(args, 2)]
+  const from = readKeyArgument(args, 1)
+  const to = readKeyArgument(args, 2)
   if (keyspace.item(from) === null) throw new ReplyError(ERR_NO_SUCH_KEY)
   if (onlyIfFree && keyspace.item(to) !== null) return false
   if (from === to) return true
@@ -118,7 +121,8 @@ const copy: KeyspaceCommandHandler = (keyspace, args, reply) => {
         throw new ReplyError('ERR DB index is out of range')
     } else throwSyntaxError()
   }
-  const [from, to] = [readKeyArgument(args, 1), readKeyArgument(args, 2)]
+  const from = readKeyArgument(args, 1)
+  const to = readKeyArgument(args, 2)
   if (from === to) throw new ReplyError('ERR source and destination objects are the same')
   if (keyspace.item(from) === null || (!replace && keyspace.item(to) !== null)) return reply.integer(0)
   copyKey(keyspace, from, to)

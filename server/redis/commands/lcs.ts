@@ -26,7 +26,10 @@ interface Match {
 }
 
 function readOptions(args: RespRequestArguments) {
-  let [length, indexes, withLength, least] = [false, false, false, 0]
+  let length = false
+  let indexes = false
+  let withLength = false
+  let least = 0
   for (let i = 3; i < args.count; i++) {
     const option = args.upper(i)
     if (option === 'LEN') length = true
@@ -47,7 +50,8 @@ function table(a: Uint8Array, b: Uint8Array): Uint32Array {
     throw new ReplyError('ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len')
   const cells = new Uint32Array((a.length + 1) * width)
   for (let i = 1; i <= a.length; i++) {
-    const [row, above] = [i * width, (i - 1) * width]
+    const row = i * width
+    const above = (i - 1) * width
     for (let j = 1; j <= b.length; j++) {
       const same = a[i - 1] === b[j - 1]
       cells[row + j] = same
@@ -64,7 +68,9 @@ function table(a: Uint8Array, b: Uint8Array): Uint32Array {
  */
 function trace(a: Uint8Array, b: Uint8Array, cells: Uint32Array) {
   const width = b.length + 1
-  let [i, j, at] = [a.length, b.length, cells[a.length * width + b.length] as number]
+  let i = a.length
+  let j = b.length
+  let at = cells[a.length * width + b.length] as number
   const found = new Uint8Array(at)
   const matches: Match[] = []
   let open: Match | null = null

@@ -82,7 +82,8 @@ function rangeOf(
 }
 
 const range: PausableCommandHandler = function* (keyspace, args, reply) {
-  const [start, stop] = [parseIntegerArgument(args, 2), parseIntegerArgument(args, 3)]
+  const start = parseIntegerArgument(args, 2)
+  const stop = parseIntegerArgument(args, 3)
   const list = openStoredList(keyspace, args)
   if (list === null) return reply.array(0)
   const { from, to } = rangeOf(start, stop, list)
@@ -94,7 +95,8 @@ const range: PausableCommandHandler = function* (keyspace, args, reply) {
 }
 
 const trim: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const [start, stop] = [parseIntegerArgument(args, 2), parseIntegerArgument(args, 3)]
+  const start = parseIntegerArgument(args, 2)
+  const stop = parseIntegerArgument(args, 3)
   const list = openStoredList(keyspace, args)
   if (list !== null) {
     const { from, to } = rangeOf(start, stop, list)
@@ -166,7 +168,8 @@ const RANK_ZERO =
 
 /** Runs LPOS key item [RANK rank] [COUNT count] [MAXLEN items]. */
 const position: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  let [rank, itemsMax]: [number, number] = [1, 0]
+  let rank: number = 1
+  let itemsMax: number = 0
   let count: number | null = null
   for (let i = 3; i < args.count; i += 2) {
     const option = args.upper(i)
@@ -215,7 +218,8 @@ function eventsOfMove(
   args: RespRequestArguments,
   [popped, pushed]: readonly [ListEnd, ListEnd],
 ): ReturnType<EventRule> {
-  const [from, to] = [readKeyArgument(args, 1), readKeyArgument(args, 2)]
+  const from = readKeyArgument(args, 1)
+  const to = readKeyArgument(args, 2)
   return [
     [to, [`${pushed[0]}push`]],
     [from, [`${popped[0]}pop`, ...deletionOf(from, changed)]],

@@ -27,7 +27,9 @@ const SUBSCRIPTIONS_MAX = 10_000
 /**
  * The units of work for looking at a name or a subscriber, and the characters that are compared for one unit.
  */
-const [COST_OF_NAME, COST_OF_SUBSCRIBER, COMPARISONS_PER_UNIT] = [1 / 4, 1 / 64, 256]
+const COST_OF_NAME = 1 / 4
+const COST_OF_SUBSCRIBER = 1 / 64
+const COMPARISONS_PER_UNIT = 256
 
 /**
  * Resolves when the subscriptions among these requests may be confirmed: published messages arrive, and the
@@ -119,8 +121,8 @@ const unsubscribe = (name: string, kind: SubscriptionKind): SessionCommand => ({
 })
 
 /**
- * A shard channel belongs to a slot, like a key. @throws {ReplyError} no replica at this server has that
- * slot.
+ * A shard channel belongs to a slot, like a key.
+ * @throws {ReplyError} no replica at this server has that slot.
  */
 const checkShard = (listener: RedisListenerServices, channel: string) =>
   listener.routeFor({ readOnly: true }, { flags: [] }, [asKey(channel)])

@@ -70,7 +70,8 @@ async function keys(session: RedisSession, args: RespRequestArguments): Promise<
   const pattern = readGlobPatternArgument(args, 1)
   // The reply is written incrementally, because a million keys would block the event loop for too long.
   const found = new ReplyWriter(256)
-  let [count, bytes] = [0, 0]
+  let count = 0
+  let bytes = 0
   for await (const { key } of scanKeysOfSelectedDatabase(session, {
     slots: slotsVisibleToSession(session),
     prefix: globLiteralPrefix(pattern),

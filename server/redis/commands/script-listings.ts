@@ -28,7 +28,10 @@ interface Range {
   readonly pageKeys?: number
 }
 
-/** Yields the keys of a database in byte order. @throws {ReplyError} the script may not list keys. */
+/**
+ * Yields the keys of a database in byte order.
+ * @throws {ReplyError} the script may not list keys.
+ */
 function* keysOf(keyspace: ProgramKeyspace, range: Range): Generator<Key, void> {
   const { area, pageKeys: limit = PAGE_KEYS } = range
   const { reach } = keyspace
@@ -114,7 +117,8 @@ export const scanInScript: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const glob = splitGlob(pattern ?? '*')
   const range = { area, prefix: glob.prefix }
   let after = positionOf(keyspace, cursor, range)
-  let [next, left] = ['0', count]
+  let next = '0'
+  let left = count
   const shown: string[] = []
   for (const key of keysOf(keyspace, { ...range, after, pageKeys: Math.min(count + 1, PAGE_KEYS) })) {
     if (left-- === 0) {

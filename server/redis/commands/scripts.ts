@@ -40,7 +40,10 @@ type Find = (args: RespRequestArguments) => RedisCommand | null
 /** The buffer for the replies to the commands that the running script calls. */
 const inner = new ReplyWriter(undefined, MULTI_GET_BYTES_MAX)
 
-/** The keys that a script was given. @throws {ReplyError} their number is wrong. */
+/**
+ * The keys that a script was given.
+ * @throws {ReplyError} their number is wrong.
+ */
 function keysGiven(args: RespRequestArguments): Key[] {
   const count = parseIntegerArgument(args, 2)
   if (count < 0) throw new ReplyError("ERR Number of keys can't be negative")
@@ -130,7 +133,10 @@ function mayRun(
   }
 }
 
-/** Checks the command that a script calls. @throws {ReplyError} this script may not call it. */
+/**
+ * Checks the command that a script calls.
+ * @throws {ReplyError} this script may not call it.
+ */
 function checkCalledCommand(
   command: RedisCommand | null,
   args: RespRequestArguments,
@@ -152,7 +158,8 @@ function checkCalledCommand(
 const isMessage = ({ flags }: RedisCommand): boolean => flags.includes('pubsub')
 
 function evaluation(name: string, find: Find): RedisCommand {
-  const [isHash, isReadOnly] = [name.includes('sha'), name.endsWith('_ro')]
+  const isHash = name.includes('sha')
+  const isReadOnly = name.endsWith('_ro')
   return {
     name,
     arity: -3,

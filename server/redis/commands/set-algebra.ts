@@ -46,7 +46,10 @@ const orZero = (number: number): number => (Number.isNaN(number) ? 0 : number)
 
 const weightedScore = ({ weight }: Source, score: number): number => orZero(weight * score)
 
-/** Opens a plain set, whose members all have the score 1. @throws {ReplyError} the key holds another type. */
+/**
+ * Opens a plain set, whose members all have the score 1.
+ * @throws {ReplyError} the key holds another type.
+ */
 function plainAt(keyspace: ProgramKeyspace, key: Key): Operand | null {
   const set = openHashOrSet(keyspace, key, 'set')
   return (
@@ -62,7 +65,10 @@ function* scoredOf(members: Iterable<PackedCollectionMember>): Generator<ScoredM
   for (const { name } of members) yield { name, score: 1 }
 }
 
-/** Opens a sorted or a plain set. @throws {ReplyError} the key holds another type. */
+/**
+ * Opens a sorted or a plain set.
+ * @throws {ReplyError} the key holds another type.
+ */
 function operandAt(keyspace: ProgramKeyspace, key: Key): Operand | null {
   const found = keyspace.item(key)
   if (found === null) return null
@@ -135,7 +141,8 @@ function* difference([first, ...others]: readonly Source[]): Generator<Entry, vo
 const sizeOf = ({ members }: Source): number => members?.size ?? 0
 
 /**
- * Reads a count of keys at argument `at`, and the keys after it. @throws {ReplyError} the count is invalid.
+ * Reads a count of keys at argument `at`, and the keys after it.
+ * @throws {ReplyError} the count is invalid.
  */
 function keysCounted(args: RespRequestArguments, at: number): Key[] {
   const count = parseIntegerArgument(args, at)
@@ -153,7 +160,10 @@ interface Options {
 
 type OptionName = 'WEIGHTS' | 'AGGREGATE' | 'WITHSCORES' | 'LIMIT'
 
-/** Reads the options from `at` on. @throws {ReplyError} they are wrong, or not allowed here. */
+/**
+ * Reads the options from `at` on.
+ * @throws {ReplyError} they are wrong, or not allowed here.
+ */
 function optionsIn(
   args: RespRequestArguments,
   at: number,
@@ -161,7 +171,9 @@ function optionsIn(
   allowed: readonly OptionName[],
 ): Options {
   let weights: number[] = []
-  let [aggregate, withScores, limit] = [sum, false, Infinity]
+  let aggregate = sum
+  let withScores = false
+  let limit = Infinity
   for (let i = at; i < args.count; i++) {
     const option = allowed.find((each) => each === args.upper(i))
     const left = args.count - i - 1

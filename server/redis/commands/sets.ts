@@ -68,7 +68,8 @@ const pop: KeyspaceCommandHandler = (keyspace, args, reply) => {
 
 /** Runs SMOVE source destination member. */
 const move: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const [from, to] = [readKeyArgument(args, 1), readKeyArgument(args, 2)]
+  const from = readKeyArgument(args, 1)
+  const to = readKeyArgument(args, 2)
   const name = args.text(3)
   const source = openHashOrSet(keyspace, from, 'set')
   if (source === null) return reply.integer(0)
@@ -85,7 +86,8 @@ const move: KeyspaceCommandHandler = (keyspace, args, reply) => {
 const LOOK: CollectionTypeAdapter = { open: (keyspace, key) => openHashOrSet(keyspace, key, 'set') }
 
 const eventsOfMove: EventRule = (changed, args) => {
-  const [from, to] = [readKeyArgument(args, 1), readKeyArgument(args, 2)]
+  const from = readKeyArgument(args, 1)
+  const to = readKeyArgument(args, 2)
   return [
     [from, ['srem', ...deletionOf(from, changed)]],
     [to, changed.some(({ key }) => key === to) ? ['sadd'] : []],

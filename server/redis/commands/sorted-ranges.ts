@@ -42,10 +42,15 @@ interface Query extends RangeDirectionAndLimit {
 
 const BY: Readonly<Record<string, SortedSetRangeType>> = { BYSCORE: 'score', BYLEX: 'name' }
 
-/** Parses the arguments after the key. @throws {ReplyError} they are invalid. */
+/**
+ * Parses the arguments after the key.
+ * @throws {ReplyError} they are invalid.
+ */
 function queryIn(args: RespRequestArguments, form: Form): Query {
   let { type, isReverse } = form
-  let [withScores, offset, count] = [false, 0, -1]
+  let withScores = false
+  let offset = 0
+  let count = -1
   for (let i = form.source + 3; i < args.count; i++) {
     const option = args.upper(i)
     if (option === 'WITHSCORES' && form.source === 1) withScores = true
@@ -64,7 +69,8 @@ function queryIn(args: RespRequestArguments, form: Form): Query {
     )
   if (withScores && type === 'name')
     throw new ReplyError('ERR syntax error, WITHSCORES not supported in combination with BYLEX')
-  const [first, second] = [form.source + 1, form.source + 2]
+  const first = form.source + 1
+  const second = form.source + 2
   const isSwapped = isReverse && type !== 'rank'
   const range = parseRangeArguments(
     args,

@@ -45,7 +45,10 @@ interface Addition {
   readonly pairs: readonly ScoredMember[]
 }
 
-/** Reads the arguments of ZADD from the third on. @throws {ReplyError} they contradict each other. */
+/**
+ * Reads the arguments of ZADD from the third on.
+ * @throws {ReplyError} they contradict each other.
+ */
 function additionIn(args: RespRequestArguments, given: readonly Option[]): Addition {
   const options = new Set(given)
   let at = 2
@@ -87,7 +90,8 @@ const add =
     const { options, pairs } = additionIn(args, given)
     const zset = openStoredSortedSet(keyspace, args) ?? newSortedSet(keyspace, readKeyArgument(args, 1))
     if (!options.has('XX')) for (const { name } of pairs) zset.checkName(name)
-    let [added, changed] = [0, 0]
+    let added = 0
+    let changed = 0
     let last: number | null = null
     for (const { name, score } of pairs) {
       const old = zset.score(name)
@@ -148,7 +152,10 @@ const pop =
     zset.removeRanks(ranks, isReverse)
   }
 
-/** Writes members, each with its score if wanted. @param isNested - each pair is an array of its own. */
+/**
+ * Writes members, each with its score if wanted.
+ * @param isNested - each pair is an array of its own.
+ */
 export function replyWithScoredMembers(
   members: readonly ScoredMember[],
   reply: ReplyWriter,

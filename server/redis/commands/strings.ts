@@ -94,7 +94,10 @@ const getAndDelete: KeyspaceCommandHandler = (keyspace, args, reply) => {
   keyspace.delete(readKeyArgument(args, 1))
 }
 
-/** Finds the positions of the keys of MSET and MSETNX. @throws {ReplyError} a key has no value. */
+/**
+ * Finds the positions of the keys of MSET and MSETNX.
+ * @throws {ReplyError} a key has no value.
+ */
 function pairsIn(args: RespRequestArguments): number[] {
   if (args.count % 2 === 0) throw new ReplyError(wrongArityMessage(args.lower(0)))
   return Array.from({ length: (args.count - 1) / 2 }, (_, i) => 1 + 2 * i)
@@ -121,7 +124,10 @@ const append: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.integer(overwrite(keyspace, key, before, before.length, args.bytes(2)))
 }
 
-/** Overwrites a part of a value, and extends the value if necessary. @returns the new length. */
+/**
+ * Overwrites a part of a value, and extends the value if necessary.
+ * @returns the new length.
+ */
 function overwrite(
   keyspace: ProgramKeyspace,
   key: Key,
@@ -162,7 +168,8 @@ const getWithExpiry: KeyspaceCommandHandler = (keyspace, args, reply) => {
 }
 
 const getRange: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const [first, last] = [parseIntegerArgument(args, 2), parseIntegerArgument(args, 3)]
+  const first = parseIntegerArgument(args, 2)
+  const last = parseIntegerArgument(args, 3)
   const value = bytesOf(keyspace, readKeyArgument(args, 1))
   const { length } = value
   if (first < 0 && last < 0 && first > last) return reply.bulk(EMPTY)

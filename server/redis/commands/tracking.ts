@@ -14,7 +14,10 @@ const PREFIX_BYTES_MAX = 4 * 1024 * 1024
 
 const AT_THIS_NODE = ' at this node; open both connections at the same node, or use RESP3 without REDIRECT'
 
-/** Reads the options of CLIENT TRACKING ON. @throws {ReplyError} they exclude each other. */
+/**
+ * Reads the options of CLIENT TRACKING ON.
+ * @throws {ReplyError} they exclude each other.
+ */
 function modeOf(session: RedisSession, args: RespRequestArguments): ClientTrackingOptions {
   let redirect: number | null = null
   const prefixes: string[] = []

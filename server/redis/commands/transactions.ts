@@ -194,7 +194,8 @@ function showAll(
   const begun = reply.length
   const meter = new WorkMeter(session.listener.programServices, tooLong)
   session.multi.meter = meter
-  let [shown, published] = [0, 0]
+  let shown = 0
+  let published = 0
   for (const call of calls)
     session.listener.answer(reply, () => {
       const { command, args } = call
@@ -219,9 +220,13 @@ function showAll(
 }
 
 /** The units of work for a command such as INFO, and the bytes of its reply that count as one more. */
-const [COST_OF_SLOW_COMMAND, REPLY_BYTES_PER_UNIT] = [100, 32]
+const COST_OF_SLOW_COMMAND = 100
+const REPLY_BYTES_PER_UNIT = 32
 
-/** Checks permissions once more, because they may have changed. @throws {ReplyError} one is missing. */
+/**
+ * Checks permissions once more, because they may have changed.
+ * @throws {ReplyError} one is missing.
+ */
 function refuseWhatHasChanged({ principal }: RedisSession, calls: readonly RedisRequest[]): void {
   for (const { command, args } of calls) {
     const refusal = principal === null ? null : findPermissionRefusal(principal, command, args)

@@ -394,8 +394,8 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   /**
-   * Writes the available replies, and sends pending reads to the store. @returns false if the next request
-   * has to wait.
+   * Writes the available replies, and sends pending reads to the store.
+   * @returns false if the next request has to wait.
    */
   #advance(reply: ReplyWriter): boolean {
     if (this.#answer !== null) {
@@ -409,7 +409,8 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   /**
-   * Executes a request or passes it to the pipeline. @returns false if it has to wait for earlier requests.
+   * Executes a request or passes it to the pipeline.
+   * @returns false if it has to wait for earlier requests.
    */
   #take(args: RespRequestArguments, reply: ReplyWriter): boolean {
     let admitted: RedisCommand | null = null
@@ -478,8 +479,8 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   /**
-   * Passes a message or a command on keys to the pipeline. @returns false if it has to wait for earlier
-   * requests.
+   * Passes a message or a command on keys to the pipeline.
+   * @returns false if it has to wait for earlier requests.
    */
   #add(command: SessionCommand, args: RespRequestArguments, reply: ReplyWriter): boolean {
     const { message } = command
@@ -491,7 +492,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     return true
   }
 
-  /** Queues a command until EXEC. @throws {ReplyError} it cannot be part of this transaction. */
+  /**
+   * Queues a command until EXEC.
+   * @throws {ReplyError} it cannot be part of this transaction.
+   */
   #queue(command: SessionCommand, args: RespRequestArguments, reply: ReplyWriter): true {
     if (command.isQueued?.(this.listener) === false)
       throw new ReplyError('ERR Command not allowed inside a transaction')

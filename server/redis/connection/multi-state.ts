@@ -47,7 +47,10 @@ export class MultiExecState<Known extends RedisCommand> {
     return `EXECABORT Transaction discarded because of: ${error.replace(/^ERR /, '')}`
   }
 
-  /** Queues a command. @throws {ReplyError} the transaction would be too long. */
+  /**
+   * Queues a command.
+   * @throws {ReplyError} the transaction would be too long.
+   */
   queue(call: RedisRequest<Known>): void {
     const bytes = this.bytes + COMMAND_OVERHEAD_BYTES + call.args.byteLength
     if (bytes > REDIS_LISTENER_LIMITS.queuedBytesMax)

@@ -224,7 +224,10 @@ export class CommandPipeline {
     return true
   }
 
-  /** Adds a transaction. The pipeline must be empty. @throws {ReplyError} see `add`. */
+  /**
+   * Adds a transaction. The pipeline must be empty.
+   * @throws {ReplyError} see `add`.
+   */
   addTransaction(transaction: RedisTransaction): void {
     const { watched, isTracked } = transaction
     const requests = transaction.requests.map(({ command, args }) => ({
@@ -438,7 +441,10 @@ export class CommandPipeline {
     return bytes !== null && bytes <= REDIS_LISTENER_LIMITS.bytesBehindWriteMax
   }
 
-  /** Gives a batch to the store. @throws {ReplyError} it is malformed or too long, and was not sent. */
+  /**
+   * Gives a batch to the store.
+   * @throws {ReplyError} it is malformed or too long, and was not sent.
+   */
   #send(batch: Batch): void {
     const session = this.#session
     const { store, writesOnWay, heldReplies } = this.#listener

@@ -50,7 +50,10 @@ type SessionHandler<Result> = (
  */
 export type SessionCommand = RedisCommand & {
   readonly serve?: SessionCommandHandler
-  /** Encodes the message that the request publishes. @throws {ReplyError} it is refused. */
+  /**
+   * Encodes the message that the request publishes.
+   * @throws {ReplyError} it is refused.
+   */
   readonly message?: (listener: RedisListenerServices, args: RespRequestArguments) => Uint8Array
   /** Whether it may be part of a transaction. Default: it may. */
   readonly isQueued?: (listener: RedisListenerServices) => boolean
@@ -169,7 +172,10 @@ export interface RedisListenerServices {
    * output.
    */
   answer(reply: ReplyWriter, write: () => void): void
-  /** Finds the chain of these keys. @throws {ReplyError} another server has to answer, or no server can. */
+  /**
+   * Finds the chain of these keys.
+   * @throws {ReplyError} another server has to answer, or no server can.
+   */
   routeFor(
     client: { readOnly: boolean },
     command: Pick<RedisCommand, 'flags'>,

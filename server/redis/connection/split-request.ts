@@ -49,7 +49,10 @@ export class SplitRequest {
     return this.#left.length < this.#whole.keys.length
   }
 
-  /** Counts a further attempt of a part that has had no effect. @returns whether it is allowed. */
+  /**
+   * Counts a further attempt of a part that has had no effect.
+   * @returns whether it is allowed.
+   */
   mayRetry(): boolean {
     return this.#retries++ < RETRIES_MAX
   }
@@ -66,7 +69,10 @@ export class SplitRequest {
     return { command, args, keys: this.#part.map((index) => keys[index] as Key) }
   }
 
-  /** Takes the reply to the last part. @throws {ReplyError} it is an error, or all replies are too long. */
+  /**
+   * Takes the reply to the last part.
+   * @throws {ReplyError} it is an error, or all replies are too long.
+   */
   take(reply: Buffer): void {
     if (reply.toString('latin1', 0, 1) === '-') throw new ReplyError(reply.toString('latin1', 1).trimEnd())
     this.#bytes += reply.length

@@ -13,9 +13,11 @@ const SIMPLE_STEPS = 4096
 
 /** Whether the whole text matches. Long patterns cost at most text length × pattern length / 32. */
 export function matchesGlob(pattern: string, text: string): boolean {
-  let [p, t] = [0, 0]
+  let p = 0
+  let t = 0
   // After a mismatch, backtrack to the last `*`, and let it match one more character.
-  let [star, mark] = [-1, 0]
+  let star = -1
+  let mark = 0
   for (let steps = 0; steps < SIMPLE_STEPS; ) {
     if (pattern[p] === '*') {
       star = p++
@@ -56,7 +58,9 @@ function matchesAllAtOnce(pattern: string, text: string): boolean {
     }
     return bits
   }
-  const [reached, stars, takersOf] = [bitsOf([0]), bitsOf(starred), new Map<number, Uint32Array>()]
+  const reached = bitsOf([0])
+  const stars = bitsOf(starred)
+  const takersOf = new Map<number, Uint32Array>()
   for (let t = 0; t < text.length; t++) {
     const code = text.charCodeAt(t)
     const takers =
@@ -80,7 +84,8 @@ function matchesAllAtOnce(pattern: string, text: string): boolean {
  * index in the pattern of each element. `starred` has the numbers of the elements that follow a `*`.
  */
 function positionsOf(pattern: string): { readonly starts: number[]; readonly starred: number[] } {
-  const [starts, starred]: [number[], number[]] = [[], []]
+  const starts: number[] = []
+  const starred: number[] = []
   for (let at = 0; at < pattern.length; ) {
     if (pattern[at] === '*') {
       starred.push(starts.length)
@@ -117,7 +122,8 @@ function matchClass(pattern: string, start: number, code: number): number {
       at++
       if (pattern.charCodeAt(at) === code) found = true
     } else if (pattern[at + 1] === '-' && at + 2 < pattern.length) {
-      const [a, b] = [pattern.charCodeAt(at), pattern.charCodeAt(at + 2)]
+      const a = pattern.charCodeAt(at)
+      const b = pattern.charCodeAt(at + 2)
       if (code >= Math.min(a, b) && code <= Math.max(a, b)) found = true
       at += 2
     } else if (pattern.charCodeAt(at) === code) found = true
@@ -138,7 +144,10 @@ export function splitGlob(pattern: string): { readonly prefix: string; readonly 
 /** Returns the literal prefix that every match of the pattern has. */
 export const globLiteralPrefix = (pattern: string): string => splitGlob(pattern).prefix
 
-/** Reads an argument that is a pattern. @throws {ReplyError} it is too long. */
+/**
+ * Reads an argument that is a pattern.
+ * @throws {ReplyError} it is too long.
+ */
 export function readGlobPatternArgument(args: RespRequestArguments, index: number): string {
   if (args.length(index) <= GLOB_PATTERN_BYTES_MAX) return args.text(index)
   throw new ReplyError(`ERR the pattern has more than ${GLOB_PATTERN_BYTES_MAX} bytes`)

@@ -75,7 +75,10 @@ export const slotsVisibleToSession = (
     ? ALL_SLOTS
     : ownedSlotRanges(chainRoutesVisibleToSession(session).map(({ config }) => config))
 
-/** Finds the chains that have these slots now. @throws {ReplyError} this server cannot read all of them. */
+/**
+ * Finds the chains that have these slots now.
+ * @throws {ReplyError} this server cannot read all of them.
+ */
 function chainsOf(
   { store, proxies }: RedisListenerServices,
   { slots, hasCursor = false }: KeyScanRange,

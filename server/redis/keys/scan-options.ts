@@ -14,7 +14,9 @@ interface ScanOptions {
 
 /** @throws {ReplyError} an option is unknown, or lacks its value. */
 export function readScanOptions(args: RespRequestArguments): ScanOptions {
-  let [pattern, count, type]: [string | null, number, string | null] = [null, COUNT, null]
+  let pattern: string | null = null
+  let count: number = COUNT
+  let type: string | null = null
   for (let i = 2; i < args.count; i += 2) {
     const option = args.upper(i)
     if (i + 1 >= args.count) throwSyntaxError()

@@ -203,7 +203,10 @@ export class RedisListenerCore implements RedisConnectionServices {
     if (this.proxies) this.sentinel.onTick()
   }
 
-  /** Carries out a task for the listener of another server. @throws {ReplyError} it has failed. */
+  /**
+   * Carries out a task for the listener of another server.
+   * @throws {ReplyError} it has failed.
+   */
   #runTask(name: string, input: unknown): unknown {
     const task = LISTENER_TASKS.get(name)
     if (task === undefined)
@@ -252,8 +255,8 @@ export class RedisListenerCore implements RedisConnectionServices {
   }
 
   /**
-   * Counts a connection against a user's quota, or releases it if `principal` is null. @returns false if the
-   * user has too many connections.
+   * Counts a connection against a user's quota, or releases it if `principal` is null.
+   * @returns false if the user has too many connections.
    */
   takeConnectionSlot(connection: RedisClientConnection, principal: Principal | null): boolean {
     const before = this.#owners.get(connection)

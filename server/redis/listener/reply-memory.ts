@@ -22,8 +22,8 @@ export class PendingReplyMemory {
   }
 
   /**
-   * Adds `bytes`, which may be negative. @returns a failure if that would exceed the limit. The count then
-   * stays unchanged.
+   * Adds `bytes`, which may be negative.
+   * @returns a failure if that would exceed the limit. The count then stays unchanged.
    */
   add(bytes: number): Failure | null {
     if (this.#bytes + bytes > this.#bytesMax) {

@@ -67,7 +67,8 @@ export function createLuaStandardLibraryOverrides(
 }
 
 /**
- * Implements `pairs`. For an ordinary table it returns Lua's own `next`, which is fast. Only the read-only library tables need our slower iterator.
+ * Implements `pairs`. For an ordinary table it returns Lua's own `next`, which is fast. Only the read-only
+ * library tables need our slower iterator.
  */
 function pairs(lua: LuaVm, readOnlyGuard: LuaReadOnlyTableGuard): LuaFunction {
   const { api, main } = lua

@@ -165,7 +165,8 @@ const ESCAPES: Readonly<Record<string, string>> = {
 }
 const ESCAPED = /["\\/\0-\x1f\x7f]/g
 /** The units of work for a value or a field name, and for each byte of an escaped text. */
-const [COST_OF_VALUE, COST_OF_BYTE] = [0.6, 1 / 256]
+const COST_OF_VALUE = 0.6
+const COST_OF_BYTE = 1 / 256
 /** The units of work for each byte that escaping adds. */
 const COST_OF_ESCAPE = 0.05
 /** Long texts are escaped in chunks of this size, because a regular expression cannot be interrupted. */
@@ -243,13 +244,15 @@ class JsonWriter {
   }
 
   /**
-   * Finds the largest index of the table on top of the stack. @returns -1 if the table has non-index keys.
+   * Finds the largest index of the table on top of the stack.
+   * @returns -1 if the table has non-index keys.
    */
   #arrayLength(): number {
     const { api } = this.#lua
     const thread = this.#thread
     const { sparseAsObject, sparseRatio, sparseSafe } = this.#settings
-    let [count, greatest] = [0, 0]
+    let count = 0
+    let greatest = 0
     api.lua_pushnil(thread)
     while (api.lua_next(thread, -2) !== 0) {
       api.lua_settop(thread, -2)

@@ -6,7 +6,8 @@ import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
 /** Tables that are nested more deeply become nil, so that encoding a cyclic table terminates. */
 const NESTING_MAX = 16
 /** The units of work for packing a value, and for unpacking one. */
-const [COST_OF_PACKED, COST_OF_UNPACKED] = [0.8, 0.2]
+const COST_OF_PACKED = 0.8
+const COST_OF_UNPACKED = 0.2
 
 export const createLuaCmsgpackLibrary = (lua: LuaVm): LuaLibrary => ({
   _NAME: 'cmsgpack',
@@ -101,7 +102,8 @@ class Packer {
   #count(): { readonly count: number; readonly isArray: boolean } {
     const { api } = this.#lua
     const thread = this.#thread
-    let [count, greatest] = [0, 0]
+    let count = 0
+    let greatest = 0
     api.lua_pushnil(thread)
     while (api.lua_next(thread, -2) !== 0) {
       api.lua_settop(thread, -2)
@@ -178,7 +180,10 @@ class Unpacker {
     return this.#end - this.#at
   }
 
-  /** Consumes `bytes` bytes. @returns the position of the first one. */
+  /**
+   * Consumes `bytes` bytes.
+   * @returns the position of the first one.
+   */
   #take(bytes: number): number {
     if (bytes > this.left) this.#lua.fail(this.#thread, 'Missing bytes in input.')
     this.#at += bytes

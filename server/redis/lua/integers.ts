@@ -74,7 +74,8 @@ function withConvertedArguments(
 
 const UNSIGNED = /^[ \t-\r]*([+-]?)([0-9a-z]+)[ \t-\r]*(?:\0|$)/i
 /** The units of work for parsing a number, and the bytes that count as one more. */
-const [COST_OF_NUMBER, MATCHED_BYTES_PER_UNIT] = [2, 16]
+const COST_OF_NUMBER = 2
+const MATCHED_BYTES_PER_UNIT = 16
 
 /** Implements `tonumber`. For a base other than 10, it parses the text like `strtoul`. */
 export function wrapLuaTonumber(lua: LuaVm, ofLua: LuaFunction): LuaFunction {

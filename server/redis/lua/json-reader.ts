@@ -13,7 +13,8 @@ const SINGLE: Readonly<Record<string, string>> = {
 const WORDS: Readonly<Record<string, string>> = { true: 'T_BOOLEAN', false: 'T_BOOLEAN', null: 'T_NULL' }
 
 /** The units of work for a token or an escape sequence, and the bytes that are matched for one unit. */
-const [COST_OF_TOKEN, MATCHED_BYTES_PER_UNIT] = [0.25, 256]
+const COST_OF_TOKEN = 0.25
+const MATCHED_BYTES_PER_UNIT = 256
 
 const WHITESPACE = /[ \t\n\r]*/y
 const WORD = /true|false|null/y

@@ -90,8 +90,8 @@ export class LuaToReplyConverter {
   }
 
   /**
-   * Looks up a field of the table on top of the stack. @returns whether the field has this type. Only then
-   * does it stay on the stack.
+   * Looks up a field of the table on top of the stack.
+   * @returns whether the field has this type. Only then does it stay on the stack.
    */
   #has(field: Field, type: number): boolean {
     const { api } = this.#lua

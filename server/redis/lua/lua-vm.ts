@@ -104,7 +104,10 @@ export class LuaVm {
     meter.spend(0)
   }
 
-  /** Counts units of work. @throws {BatchAbortedError} the script has done too much. */
+  /**
+   * Counts units of work.
+   * @throws {BatchAbortedError} the script has done too much.
+   */
   spend(units: number): void {
     this.meter?.spend(units)
   }
@@ -115,7 +118,8 @@ export class LuaVm {
   }
 
   /**
-   * Must be called before JavaScript works on a string. @throws {ScriptLimitError} the string is too long.
+   * Must be called before JavaScript works on a string.
+   * @throws {ScriptLimitError} the string is too long.
    */
   checkSize(bytes: number): void {
     if (bytes > TEXT_BYTES_MAX)
@@ -124,7 +128,10 @@ export class LuaVm {
       )
   }
 
-  /** Makes functions callable from Lua. @returns the address of the first; the others follow. */
+  /**
+   * Makes functions callable from Lua.
+   * @returns the address of the first; the others follow.
+   */
   addFunctions(functions: readonly LuaFunction[]): number {
     return addToFunctionTable(this.#instance.table, functions)
   }

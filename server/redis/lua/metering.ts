@@ -7,13 +7,25 @@
  * of them.
  */
 
-const [GLOBAL_SECTION, CODE_SECTION] = [6, 10]
+const GLOBAL_SECTION = 6
+const CODE_SECTION = 10
 const HEADER_BYTES = 8
 /** Instructions, as in the specification of WebAssembly, section 5.4. */
-const [LOOP, IF, END, BR_TABLE, CALL] = [0x03, 0x04, 0x0b, 0x0e, 0x10]
-const [GLOBAL_GET, GLOBAL_SET, I32_CONST, F32_CONST, F64_CONST] = [0x23, 0x24, 0x41, 0x43, 0x44]
-const [I32_EQZ, I32_SUB] = [0x45, 0x6b]
-const [I32, MUTABLE, NO_RESULT] = [0x7f, 1, 0x40]
+const LOOP = 0x03
+const IF = 0x04
+const END = 0x0b
+const BR_TABLE = 0x0e
+const CALL = 0x10
+const GLOBAL_GET = 0x23
+const GLOBAL_SET = 0x24
+const I32_CONST = 0x41
+const F32_CONST = 0x43
+const F64_CONST = 0x44
+const I32_EQZ = 0x45
+const I32_SUB = 0x6b
+const I32 = 0x7f
+const MUTABLE = 1
+const NO_RESULT = 0x40
 
 /** The instructions that Lua's module may have, as first code, last code, and number of integer operands. */
 const OPERANDS: readonly (readonly [number, number, number])[] = [

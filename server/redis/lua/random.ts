@@ -1,5 +1,7 @@
 /** The generator behind `math.random`: the 48-bit one of Redis, which gives the same numbers everywhere. */
-const [FACTOR, INCREMENT, MASK] = [0x5deece66dn, 0xbn, (1n << 48n) - 1n]
+const FACTOR = 0x5deece66dn
+const INCREMENT = 0xbn
+const MASK = (1n << 48n) - 1n
 /** State of the generator when Redis starts. */
 const FIRST = 0x1234abcd330en
 const RANGE = 2 ** 31

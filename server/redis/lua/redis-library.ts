@@ -34,8 +34,11 @@ export type RedisCallHandler = (args: RespRequestArguments, protocol: 2 | 3) => 
 /** Arguments up to this total size use a shared buffer, and need no allocation. */
 const ARGUMENTS_BYTES = 16 * 1024
 /** The units of work for calling a command, for an argument that is a number, and for a hash. */
-const [COST_OF_COMMAND, COST_OF_NUMBER, COST_OF_HASH] = [1, 0.3, 3]
-const [LOG_LEVEL_MAX, REPLICATE_ALL] = [3, 3]
+const COST_OF_COMMAND = 1
+const COST_OF_NUMBER = 0.3
+const COST_OF_HASH = 3
+const LOG_LEVEL_MAX = 3
+const REPLICATE_ALL = 3
 const WRONG_ARGUMENTS = 'wrong number or type of arguments'
 
 export class LuaRedisLibrary {
@@ -147,7 +150,8 @@ export class LuaRedisLibrary {
   }
 
   /**
-   * Collects the arguments of a command from the stack. @returns an error message, or null if they are valid.
+   * Collects the arguments of a command from the stack.
+   * @returns an error message, or null if they are valid.
    */
   #arguments(thread: number): string | null {
     const lua = this.#lua

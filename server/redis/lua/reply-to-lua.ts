@@ -1,7 +1,10 @@
 /** Converts the reply of a Redis command to a Lua value, by the rules of Redis 7. */
 import type { LuaVm } from './lua-vm.ts'
 
-const [CR, MINUS, ZERO, TRUE] = [13, 45, 48, 116]
+const CR = 13
+const MINUS = 45
+const ZERO = 48
+const TRUE = 116
 /** A double represents an integer with this many digits exactly. */
 const EXACT_DIGITS = 15
 

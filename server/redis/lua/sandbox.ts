@@ -18,11 +18,18 @@ import { createLuaStringLibraryOverrides, wrapNativeStringFunctions } from './st
 import { createLuaStructLibrary } from './struct.ts'
 
 /** The stack indexes of the values that stay on the main thread's stack between scripts. */
-const [ON_ERROR, REAL_GLOBALS, KEYS, ARGV, SEALED_GLOBALS] = [1, 2, 3, 4, 5]
+const ON_ERROR = 1
+const REAL_GLOBALS = 2
+const KEYS = 3
+const ARGV = 4
+const SEALED_GLOBALS = 5
 const KEPT = SEALED_GLOBALS
 
 /** The size of Lua 5.1's C struct `lua_Debug`, and the byte offsets of three of its fields. */
-const [DEBUG_BYTES, WHAT, SOURCE, LINE] = [100, 12, 16, 20]
+const DEBUG_BYTES = 100
+const WHAT = 12
+const SOURCE = 16
+const LINE = 20
 const NOT_ENOUGH_MEMORY = 4
 
 /** The libraries that are implemented in JavaScript. */
@@ -80,7 +87,10 @@ export class LuaSandbox {
     this.lua.api.luaL_unref(this.lua.main, LUA_REGISTRY_INDEX, script)
   }
 
-  /** Runs a compiled script and writes its reply. @returns the error that has ended it, or null. */
+  /**
+   * Runs a compiled script and writes its reply.
+   * @returns the error that has ended it, or null.
+   */
   run(
     script: number,
     { source, keys, args, isAllowed }: LuaScriptInvocation,

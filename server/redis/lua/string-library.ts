@@ -66,7 +66,9 @@ function format(lua: LuaVm, thread: number, ofLua: LuaFunction): number {
   while (first <= count && !isWide(first)) first++
   if (first > count) return ofLua(thread)
   const text = lua.argumentText(thread, 1)
-  let [changed, copied, index] = ['', 0, 1]
+  let changed = ''
+  let copied = 0
+  let index = 1
   for (const match of text.matchAll(DIRECTIVE)) {
     lua.spend(COST_OF_DIRECTIVE)
     const [whole, flags = '', width, precision, conversion] = match

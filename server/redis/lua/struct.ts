@@ -53,7 +53,10 @@ class Format {
     this.#text = lua.argumentText(thread, 1).split('\0', 1)[0] ?? ''
   }
 
-  /** Reads the next item, which starts at byte offset `position`. @returns null at the end of the format. */
+  /**
+   * Reads the next item, which starts at byte offset `position`.
+   * @returns null at the end of the format.
+   */
   next(position: number): Item | null {
     while (this.#at < this.#text.length) {
       this.#lua.spend(COST_OF_LETTER)

@@ -21,7 +21,10 @@ export interface ListenerTask<Input, Output> {
   run(listener: RedisListenerServices, input: Input, meter: WorkMeter, asker: RedisSession | null): Output
 }
 
-/** Runs a task at this listener. @throws {ReplyError} the task has refused, or was too much work. */
+/**
+ * Runs a task at this listener.
+ * @throws {ReplyError} the task has refused, or was too much work.
+ */
 export function runTaskHere<Input, Output>(
   listener: RedisListenerServices,
   task: ListenerTask<Input, Output>,

@@ -35,6 +35,9 @@ const MARK = 0x80
 export const encodeListenerMessage = (message: ListenerMessage): Uint8Array =>
   Buffer.concat([Uint8Array.of(MARK), encodePlainData(message)])
 
-/** Decodes a message of another server. @returns null for a published message. */
+/**
+ * Decodes a message of another server.
+ * @returns null for a published message.
+ */
 export const decodeListenerMessage = (payload: Uint8Array): ListenerMessage | null =>
   payload[0] === MARK ? (decodePlainData(payload.subarray(1)) as ListenerMessage) : null

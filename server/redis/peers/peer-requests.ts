@@ -12,9 +12,11 @@ import { encodeListenerMessage, type ListenerMessage } from './messages.ts'
 const RESEND_MS = 1000
 const DEADLINE_MS = 10_000
 /** Requests and answers share the links with the chains, so they must not fill them. */
-const [REQUEST_BYTES_MAX, ANSWER_BYTES_MAX] = [1024 * 1024, 12 * 1024 * 1024]
+const REQUEST_BYTES_MAX = 1024 * 1024
+const ANSWER_BYTES_MAX = 12 * 1024 * 1024
 const PENDING_BYTES_MAX = 8 * 1024 * 1024
-const [REMEMBERED_MAX, REMEMBERED_BYTES_MAX] = [20_000, 100]
+const REMEMBERED_MAX = 20_000
+const REMEMBERED_BYTES_MAX = 100
 
 /** Some listeners have not answered in time. */
 export class PeersSilentError extends Error {}
@@ -130,7 +132,8 @@ export class PeerRequests {
       this.#answeredMs = 0
     }
     if (this.#pending.size === 0) return
-    const [present, ready] = [this.#peersToAwait(false), this.#peersToAwait(true)]
+    const present = this.#peersToAwait(false)
+    const ready = this.#peersToAwait(true)
     for (const [id, pending] of this.#pending) {
       const { waitsFor, payload } = pending
       const isDue =

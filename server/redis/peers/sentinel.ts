@@ -100,10 +100,12 @@ export class Sentinel {
 
   onReport(from: ServerId, { readyMs, addresses, wantsReport }: SentinelReport): void {
     this.#noticePause()
-    const [nowMs, before] = [this.#timers.nowMs(), this.#reports.get(from)?.addresses]
+    const nowMs = this.#timers.nowMs()
+    const before = this.#reports.get(from)?.addresses
     const tenures = addresses.map(([host, ageMs]) => {
       // Reports are delayed by varying times. That must not change which of two tenures is the longer one.
-      const [known, sinceMs] = [before?.get(host), nowMs - ageMs]
+      const known = before?.get(host)
+      const sinceMs = nowMs - ageMs
       return [host, known && Math.abs(known.sinceMs - sinceMs) < PAUSE_MS ? known : { sinceMs }] as const
     })
     const tenure = readyMs === null ? null : { readySinceMs: nowMs - readyMs, addresses: new Map(tenures) }
@@ -114,7 +116,9 @@ export class Sentinel {
 
   onTick(): void {
     this.#noticePause()
-    const [before, ready, nowMs] = [this.#known, this.#ready, this.#timers.nowMs()]
+    const before = this.#known
+    const ready = this.#ready
+    const nowMs = this.#timers.nowMs()
     const isAmong = (nodes: readonly ReadyNode[], node: SentinelNode) =>
       nodes.some((other) => other.server === node.server && textOf(other) === textOf(node))
     const failed = before.filter((node) => !isAmong(ready, node))
@@ -221,7 +225,8 @@ function chooseMaster(nodes: readonly ReadyNode[], host: string, nowMs: number):
     .sort((a, b) => sinceMsAt(a) - sinceMsAt(b))
   if (kept !== undefined) return kept
   const settled = nodes.filter(({ readySinceMs }) => nowMs - readySinceMs >= SETTLED_MS)
-  let [best, bestScore]: [ReadyNode | null, string] = [null, '']
+  let best: ReadyNode | null = null
+  let bestScore: string = ''
   for (const node of settled.length > 0 ? settled : nodes) {
     const score = sha1(`${host} ${node.server}`)
     if (score > bestScore) [best, bestScore] = [node, score]

@@ -22,7 +22,8 @@ export const eachKey =
 
 /** Creates the rule of a command that changes a value. A collection that becomes empty is deleted, too. */
 export function changes(name: string): EventRule {
-  const [kept, emptied] = [[name], [name, 'del']]
+  const kept = [name]
+  const emptied = [name, 'del']
   return eachKey(({ exists }) => (exists ? kept : emptied))
 }
 

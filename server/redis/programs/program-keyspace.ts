@@ -113,8 +113,8 @@ export class ProgramKeyspace {
   }
 
   /**
-   * The server that runs this program. @throws if this `ProgramKeyspace` only wraps
-   * values that were already read, and so has no server.
+   * The server that runs this program.
+   * @throws if this `ProgramKeyspace` only wraps values that were already read, and so has no server.
    */
   get programServices(): SharedProgramServices {
     if (this.#programServices === null) throw new Error('only a program can walk collections and run scripts')
@@ -243,7 +243,10 @@ export class ProgramKeyspace {
     this.spendOnItem(key.length + (value?.length ?? 0), COST_OF_CHANGE)
   }
 
-  /** Reads a plain value. @throws {ReplyError} the key holds a collection. */
+  /**
+   * Reads a plain value.
+   * @throws {ReplyError} the key holds a collection.
+   */
   get(key: Key): VersionedValue | null {
     return requireStringValue(this.item(key))
   }

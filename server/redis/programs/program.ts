@@ -105,7 +105,10 @@ const keysOfAll = (requests: readonly RedisRequest[]): readonly Key[] =>
  */
 const SCRIPT_BYTES_MIN = 4096
 
-/** Expands each EVALSHA to its script. @throws {ReplyError} the expanded requests are too long together. */
+/**
+ * Expands each EVALSHA to its script.
+ * @throws {ReplyError} the expanded requests are too long together.
+ */
 function completedAll(
   given: readonly RedisRequest[],
   scripts: ScriptCacheAndInterpreter,

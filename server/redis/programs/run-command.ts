@@ -46,14 +46,18 @@ export function runCommandInProgram(
   return null
 }
 
-/** Runs a long read until the program has done this much work. @returns whether the read has ended. */
+/**
+ * Runs a long read until the program has done this much work.
+ * @returns whether the read has ended.
+ */
 export function runSteps(keyspace: ProgramKeyspace, steps: Iterator<void>, untilCost: number): boolean {
   do if (steps.next().done === true) return true
   while (keyspace.cost < untilCost)
   return false
 }
 
-const [COST_OF_ERROR, PARSED_BYTES_PER_UNIT] = [3, 256]
+const COST_OF_ERROR = 3
+const PARSED_BYTES_PER_UNIT = 256
 
 function beginCommand(keyspace: ProgramKeyspace, command: RedisCommand, args: RespRequestArguments): void {
   keyspace.spend(args.count / ARGUMENTS_PER_UNIT)

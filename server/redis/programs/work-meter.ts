@@ -60,7 +60,10 @@ export class WorkMeter {
     this.#hasLastGuard = hasLastGuard
   }
 
-  /** Counts work. @throws {BatchAbortedError} the request has exceeded its limit. */
+  /**
+   * Counts work.
+   * @throws {BatchAbortedError} the request has exceeded its limit.
+   */
   spend(units: number): void {
     this.units += units
     if (this.units > this.#nextReportUnits) this.#check()

@@ -328,8 +328,8 @@ export class KeyChangeFeedFollower {
   }
 
   /**
-   * Records that the feed contains every change of these slots after `version`. @returns whether any of the
-   * slots is newly followed.
+   * Records that the feed contains every change of these slots after `version`.
+   * @returns whether any of the slots is newly followed.
    */
   #followSlots(slots: readonly SlotRange[], version: number): boolean {
     const added = subtractRanges(slots, this.#followed)

@@ -1,7 +1,7 @@
 /**
  * The pub/sub subscriptions at this server. A subscriber gets every acknowledged message in the order of the
- * first chain (`server/data/network/broadcast.ts`), or is disconnected. Keyspace events are not forwarded between
- * servers: each server reads them from the change feed.
+ * first chain (`server/data/network/broadcast.ts`), or is disconnected. Keyspace events are not forwarded
+ * between servers: each server reads them from the change feed.
  */
 
 import { sessionOwnerName, UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
@@ -309,7 +309,8 @@ export class PubSubChannels implements BroadcastSubscribers {
 }
 
 /**
- * Encodes a message for other servers. @throws {ReplyError} the channel's name is too long, or is reserved.
+ * Encodes a message for other servers.
+ * @throws {ReplyError} the channel's name is too long, or is reserved.
  */
 export function encodePubSubMessageForServers(
   kind: 'channels' | 'shardChannels',

@@ -142,7 +142,8 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
   /** Returns the events of a change that the recorded ones do not describe. */
   #impliedBy(chain: ChainId, change: DecodedChange): readonly KeyEvent[] {
     const { key, seq, value } = change
-    const [last, recorded] = [this.#last.get(chain), this.#recorded.get(chain)]
+    const last = this.#last.get(chain)
+    const recorded = this.#recorded.get(chain)
     this.#last.set(chain, change)
     if (
       recorded?.seq === seq &&

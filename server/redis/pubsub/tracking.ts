@@ -162,7 +162,8 @@ export class ClientCacheTracking implements KeyChangeListener {
    */
   note(client: RedisClientState, shown: readonly Key[], at: number): void {
     const isBroadcast = this.#broadcasts.has(client)
-    const [keys, passed]: [Key[], Key[]] = [[], []]
+    const keys: Key[] = []
+    const passed: Key[] = []
     for (const key of shown) {
       if (isBroadcast && !this.#hearsAllOf(client, key)) continue
       if (this.#listener.changes.hasPassed(key, at)) passed.push(key)

@@ -29,7 +29,10 @@ export class UnansweredWrites {
     else written.writeCount++
   }
 
-  /** Holds a change if one of the writes may have made it. @returns whether it is held. */
+  /**
+   * Holds a change if one of the writes may have made it.
+   * @returns whether it is held.
+   */
   hold(key: Key, seq: number, clock: { nowMs(): number }): boolean {
     const written = this.#keys.get(key)
     if (written === undefined) return false
@@ -56,7 +59,10 @@ export class UnansweredWrites {
     return isReleased
   }
 
-  /** Releases the changes that have been held for too long. @returns their keys. */
+  /**
+   * Releases the changes that have been held for too long.
+   * @returns their keys.
+   */
   releaseOverdue(nowMs: number): Key[] {
     const keys: Key[] = []
     for (const [key, { held }] of this.#keys) {

@@ -28,8 +28,11 @@ export class BufferByteSource implements ByteSource {
 }
 
 /** The meanings of the two highest bits of the first byte of a length or a string. */
-const [SIX_BITS, FOURTEEN_BITS, OTHER_FORM] = [0, 1, 3]
-const [THIRTY_TWO_BITS, SIXTY_FOUR_BITS] = [0x80, 0x81]
+const SIX_BITS = 0
+const FOURTEEN_BITS = 1
+const OTHER_FORM = 3
+const THIRTY_TWO_BITS = 0x80
+const SIXTY_FOUR_BITS = 0x81
 /**
  * For `OTHER_FORM`, the low bits select the string's encoding. Encodings 0 to 2 are integers with these sizes
  * in bytes.

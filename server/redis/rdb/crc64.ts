@@ -20,7 +20,8 @@ export class Crc64 {
   #low = 0
 
   add(bytes: Uint8Array): this {
-    let [high, low] = [this.#high, this.#low]
+    let high = this.#high
+    let low = this.#low
     for (let i = 0; i < bytes.length; i++) {
       const index = (low ^ (bytes[i] as number)) & 0xff
       low = ((low >>> 8) | (high << 24)) ^ (LOW[index] as number)

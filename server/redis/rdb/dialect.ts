@@ -13,7 +13,10 @@ const VALKEY_VERSION = 80
 /** The supported versions as text, for error messages. */
 export const SUPPORTED_RDB_VERSIONS_TEXT = `up to ${REDIS_VERSION_MAX} (Redis 8.8), and ${VALKEY_VERSION} (Valkey 9.1)`
 
-/** Finds the dialect of a format version. @returns null if the version is unknown. */
+/**
+ * Finds the dialect of a format version.
+ * @returns null if the version is unknown.
+ */
 export function dialectForVersion(version: number): RdbDialect | null {
   if (version <= REDIS_VERSION_MAX) return 'redis'
   return version === VALKEY_VERSION ? 'valkey' : null

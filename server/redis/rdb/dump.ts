@@ -91,7 +91,10 @@ function lengthBytes(length: number): Uint8Array {
   return Uint8Array.of(0x80, length >>> 24, length >>> 16, length >>> 8, length)
 }
 
-/** Writes an integer in its shortest encoding. @returns null if it needs more than 32 bits. */
+/**
+ * Writes an integer in its shortest encoding.
+ * @returns null if it needs more than 32 bits.
+ */
 function integerBytes(number: number): Uint8Array | null {
   for (const [form, byteCount] of [1, 2, 4].entries()) {
     const isWide = number < -(2 ** (8 * byteCount - 1)) || number >= 2 ** (8 * byteCount - 1)

@@ -124,7 +124,10 @@ function skipRest(value: RdbValue): void {
   else if (value.type !== 'string') for (const _ of value.members);
 }
 
-/** Skips a record that says nothing about keys. @returns whether `mark` was the opcode of such a record. */
+/**
+ * Skips a record that says nothing about keys.
+ * @returns whether `mark` was the opcode of such a record.
+ */
 function skipMark(reader: RdbPrimitiveReader, mark: number): boolean {
   if (mark === MARK.idleTime) reader.length()
   else if (mark === MARK.frequency) reader.byte()

@@ -12,7 +12,8 @@ function lengths(reader: RdbPrimitiveReader, count: number): void {
 }
 
 /** The sizes of a stream entry's id, and of a timestamp. */
-const [ID_BYTES, TIME_BYTES] = [16, 8]
+const ID_BYTES = 16
+const TIME_BYTES = 8
 
 /** Skips a stream. Its five versions are those of Redis 5, 7, 7.2, 8.6 and 8.8. Each has added fields. */
 export function skipRdbStreamValue(reader: RdbPrimitiveReader, version: 1 | 2 | 3 | 4 | 5): void {
@@ -69,7 +70,10 @@ export function skipRdbArrayValue(reader: RdbPrimitiveReader): void {
   }
 }
 
-/** Skips what modules have attached to a key. @returns the type of the key, which follows. */
+/**
+ * Skips what modules have attached to a key.
+ * @returns the type of the key, which follows.
+ */
 export function skipModuleMetadata(reader: RdbPrimitiveReader): number {
   each(reader, () => {
     reader.take(4) // the kind of metadata
@@ -79,7 +83,12 @@ export function skipModuleMetadata(reader: RdbPrimitiveReader): number {
 }
 
 /** The codes for the types of the values that a Redis module has saved in an RDB file. */
-const [END, INTEGER, UNSIGNED, FLOAT, DOUBLE, STRING] = [0, 1, 2, 3, 4, 5]
+const END = 0
+const INTEGER = 1
+const UNSIGNED = 2
+const FLOAT = 3
+const DOUBLE = 4
+const STRING = 5
 
 export function skipRdbModuleValue(reader: RdbPrimitiveReader): void {
   reader.length() // the module

@@ -104,7 +104,8 @@ function* joined<Part>(
   }
 }
 
-const [PLAIN, PACKED] = [1, 2]
+const PLAIN = 1
+const PACKED = 2
 
 /** Reads a list of Redis 7: packed items, with large ones in between. */
 function* itemsOfNodes(reader: RdbPrimitiveReader): Generator<Buffer, void> {
@@ -180,7 +181,9 @@ function* fieldsInListpack(reader: RdbPrimitiveReader): Generator<RdbMember, voi
 /** Reads a hash of Valkey 9. Each field is followed by its expiry time, or by -1 if it has none. */
 function* fieldsWithMoments(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
   for (let left = reader.length(); left > 0; left--) {
-    const [name, value, expiresAt] = [reader.string(), reader.string(), reader.moment()]
+    const name = reader.string()
+    const value = reader.string()
+    const expiresAt = reader.moment()
     yield fieldOf(name, value, expiresAt === -1 ? null : expiresAt)
   }
 }

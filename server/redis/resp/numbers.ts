@@ -18,7 +18,10 @@ export function parseInt64OrNull(text: string): bigint | null {
 
 export const isInt64 = (number: bigint) => number >= INT64_MIN && number <= INT64_MAX
 
-/** Parses an argument as a 64-bit integer. @throws {ReplyError} the argument is not such an integer. */
+/**
+ * Parses an argument as a 64-bit integer.
+ * @throws {ReplyError} the argument is not such an integer.
+ */
 export function parseInt64Argument(args: RespRequestArguments, index: number): bigint {
   const number = parseInt64OrNull(args.text(index))
   if (number === null) throw new ReplyError(ERR_NOT_INTEGER)
@@ -67,8 +70,8 @@ export function parseScoreOrNaN(text: string): number {
 }
 
 /**
- * Adds to a stored integer. Null counts as 0. @throws {ReplyError} the value is not an integer, or the sum
- * overflows.
+ * Adds to a stored integer. Null counts as 0.
+ * @throws {ReplyError} the value is not an integer, or the sum overflows.
  */
 export function addToStoredInteger(stored: Uint8Array | null, by: bigint, refusal = ERR_NOT_INTEGER): bigint {
   const number = stored === null ? 0n : parseInt64OrNull(decodeLatin1(stored))
@@ -78,8 +81,8 @@ export function addToStoredInteger(stored: Uint8Array | null, by: bigint, refusa
 }
 
 /**
- * Adds to a stored number. Null counts as 0. @throws {ReplyError} an operand or the sum is not a valid
- * number.
+ * Adds to a stored number. Null counts as 0.
+ * @throws {ReplyError} an operand or the sum is not a valid number.
  */
 export function addToStoredDecimal(stored: Uint8Array | null, by: string, refusal = ERR_NOT_FLOAT): string {
   const value = stored === null ? '0' : decodeLatin1(stored)
@@ -94,7 +97,8 @@ export function addToStoredDecimal(stored: Uint8Array | null, by: string, refusa
  * with very many digits are added as doubles. Returns null if the sum is infinite or NaN.
  */
 export function addDecimals(a: string, b: string): string | null {
-  const [left, right] = [exact(a), exact(b)]
+  const left = exact(a)
+  const right = exact(b)
   if (left === null || right === null) {
     const sum = parseFloatOrNaN(a) + parseFloatOrNaN(b)
     return Number.isFinite(sum) ? plain(sum) : null
@@ -202,7 +206,10 @@ function roundAsC(number: number, precision: number): { digits: string; exponent
   return { digits: up.replace('.', ''), exponent: Number(power) }
 }
 
-/** Mixes the bits of a number, so that similar inputs give very different results. @returns 0 to 2^32 - 1. */
+/**
+ * Mixes the bits of a number, so that similar inputs give very different results.
+ * @returns 0 to 2^32 - 1.
+ */
 export function mixBits(number: number): number {
   let bits = number
   bits = Math.imul(bits ^ (bits >>> 16), 0x85ebca6b)

@@ -34,7 +34,10 @@ export const hasRespErrorCode = (
 
 export const wrongArityMessage = (name: string) => `ERR wrong number of arguments for '${name}' command`
 
-/** Refuses an option that is unknown, repeated, or excluded by another one. @throws {ReplyError} always. */
+/**
+ * Refuses an option that is unknown, repeated, or excluded by another one.
+ * @throws {ReplyError} always.
+ */
 export function throwSyntaxError(): never {
   throw new ReplyError(SYNTAX)
 }

@@ -12,8 +12,17 @@ const SHORT_PART_BYTES = 64
 const SHORT_TEXT_BYTES = 32
 /** Room for a header line with any number, and for the CRLF that ends a bulk string. */
 const HEAD_BYTES_MAX = 32
-const [CR, LF, DOLLAR, COLON, STAR, ZERO, MINUS, UNDERSCORE] = [13, 10, 36, 58, 42, 48, 45, 95]
-const [COMMA, PERCENT, TILDE] = [44, 37, 126]
+const CR = 13
+const LF = 10
+const DOLLAR = 36
+const COLON = 58
+const STAR = 42
+const ZERO = 48
+const MINUS = 45
+const UNDERSCORE = 95
+const COMMA = 44
+const PERCENT = 37
+const TILDE = 126
 
 type Field = string | number | readonly string[]
 
@@ -58,8 +67,8 @@ export class ReplyWriter {
   }
 
   /**
-   * Empties the writer. @param isInUse - true if the socket still needs the written bytes. A new buffer is
-   * then allocated.
+   * Empties the writer.
+   * @param isInUse - true if the socket still needs the written bytes. A new buffer is then allocated.
    */
   reset(isInUse: boolean): void {
     if (isInUse || this.#buffer.length > KEPT_BYTES_MAX) this.#buffer = Buffer.allocUnsafeSlow(FIRST_BYTES)

@@ -25,7 +25,11 @@ const UNAUTHENTICATED_BULK_BYTES_MAX = 16_384
 
 const LINE_BYTES_MAX = 64 * 1024
 const ARGUMENTS_MAX = 1024 * 1024
-const [CR, LF, STAR, DOLLAR, ZERO] = [13, 10, 42, 36, 48]
+const CR = 13
+const LF = 10
+const STAR = 42
+const DOLLAR = 36
+const ZERO = 48
 /** The bytes of a `GET` up to the length of its key. */
 const GET_START = Buffer.from('*2\r\n$3\r\nGET\r\n$')
 const LOWER_GET_START = Buffer.from('*2\r\n$3\r\nget\r\n$')

@@ -9,7 +9,10 @@ import type { ChainId } from '../../../protocol/ids.ts'
 import { mergeRanges, type SlotRange } from '../../../protocol/slots.ts'
 import type { RedisStore } from './redis-store.ts'
 
-/** Calls the store once, and returns the result as a promise. @throws {StoreError} the call failed. */
+/**
+ * Calls the store once, and returns the result as a promise.
+ * @throws {StoreError} the call failed.
+ */
 export function callStoreAsPromise<Result extends { readonly type: string }>(
   store: RedisStore,
   call: (done: (result: Result | Failure) => void) => void,

@@ -35,7 +35,8 @@ import { needsRedirect, ProxyWriteLane } from './write-lane.ts'
 
 const CONNECT_TIMEOUT_MS = 5_000
 /** A large write may keep each member of a slow chain busy for seconds, so it gets more time. */
-const [LARGE_WRITE_BYTES, LARGE_WRITE_DEADLINE_MS] = [64 * 1024, 30_000]
+const LARGE_WRITE_BYTES = 64 * 1024
+const LARGE_WRITE_DEADLINE_MS = 30_000
 
 interface ProxyStoreOptions {
   readonly local: RedisStore
@@ -217,7 +218,8 @@ export class ProxyingRedisStore implements RedisStore {
     lanes: readonly number[],
     done: WriteCallback,
   ): void {
-    const [destination, bytes] = [destinationOf(chain, command), 64 + bytesOfCommand(command)]
+    const destination = destinationOf(chain, command)
+    const bytes = 64 + bytesOfCommand(command)
     this.#forwarded.count++
     this.#forwarded.bytes += bytes
     this.#submit<WriteResult>(

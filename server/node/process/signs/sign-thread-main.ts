@@ -11,7 +11,8 @@ import { HELD_AFTER_MS } from '../../../data/health/work-signs.ts'
 import type { FromSignThread, SignThreadOptions, ToSignThread } from './messages.ts'
 
 /** A sign is repeated for five seconds at most. */
-const [REPEATS, REPEAT_EVERY_MS] = [25, 200]
+const REPEATS = 25
+const REPEAT_EVERY_MS = 200
 /** The CPU time that the process must have used for a sign to be repeated. A hung disk uses none. */
 const REPEAT_CPU_MS_MIN = 10
 

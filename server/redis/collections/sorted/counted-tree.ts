@@ -127,12 +127,14 @@ export class CountedBTree {
   /** Removes a range of ranks, which count from the node's first member, and may reach beyond the node. */
   #cut(node: TreeNode, from: number, to: number, removed: RankRangeRemovalResult): void {
     if (node.height === 0) {
-      const [first, end] = [Math.max(0, from), Math.min(node.count, to)]
+      const first = Math.max(0, from)
+      const end = Math.min(node.count, to)
       removed.members.push(...node.slice(first, end))
       return node.splice(first, end)
     }
     // The children from `first` up to `end` lie wholly in the range. One on each side may lie partly in it.
-    let [first, end] = [0, 0]
+    let first = 0
+    let end = 0
     for (let index = 0, start = 0; index < node.count && start < to; index++) {
       const size = node.size(index)
       if (start < from) first = end = index + 1
@@ -210,7 +212,10 @@ export class CountedBTree {
     return left
   }
 
-  /** Halves a node until no piece is too large. @returns the branches for its parent. */
+  /**
+   * Halves a node until no piece is too large.
+   * @returns the branches for its parent.
+   */
   #split(node: TreeNode, id: number, separator: ScoredMember): InnerNodeEntry[] {
     if (!this.#isLarge(node)) return [branchOf(separator, id, node.sizeOfFirst())]
     const right = node.splitOff(node.count >>> 1)

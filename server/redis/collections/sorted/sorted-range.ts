@@ -24,7 +24,10 @@ export type SortedSetRange =
   /** A range by member name. A bound of null is greater than any name. */
   | { readonly type: 'name'; readonly min: Bound<string | null>; readonly max: Bound<string | null> }
 
-/** Parses a range from two arguments. @throws {ReplyError} they are not a valid range of this type. */
+/**
+ * Parses a range from two arguments.
+ * @throws {ReplyError} they are not a valid range of this type.
+ */
 export function parseRangeArguments(
   args: RespRequestArguments,
   type: SortedSetRangeType,
@@ -118,7 +121,8 @@ function byName(zset: SortedSet, { min, max }: SortedSetRange & { type: 'name' }
   // The names in the range are those from `least` up to `end`. The successor of a name has one more 0 byte.
   const least = min.isOpen ? `${min.at}\0` : min.at
   const end = max.at === null || max.isOpen ? max.at : `${max.at}\0`
-  const [first, last] = [zset.at(0), zset.at(zset.size - 1)]
+  const first = zset.at(0)
+  const last = zset.at(zset.size - 1)
   if (first.score === last.score)
     return { from: zset.countBelow(first.score, least), to: zset.countBelow(first.score, end) }
   const hasBegun = ({ name }: ScoredMember) => name >= least

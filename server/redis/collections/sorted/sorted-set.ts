@@ -268,7 +268,10 @@ export class SortedSet {
     this.#keyspace.putRoot(this.#key, this.#newRoot())
   }
 
-  /** Replaces the value of another key by a copy. @throws {ReplyError} a name is too long for that key. */
+  /**
+   * Replaces the value of another key by a copy.
+   * @throws {ReplyError} a name is too long for that key.
+   */
   copyTo(key: Key): void {
     this.#keyspace.delete(key)
     const copy = newSortedSet(this.#keyspace, key)
@@ -325,7 +328,8 @@ export class SortedSet {
       const node = this.#dismantleLast(subtrees)
       budget.spend(this.#parts.prefix.length + node.byteLength)
       for (const { name } of node.height === 0 ? node.slice() : []) {
-        const [part, score] = [this.#partOf(name), this.#scoreInPart(name)]
+        const part = this.#partOf(name)
+        const score = this.#scoreInPart(name)
         // The member may have been added again since the trim, even with the same score.
         if (score !== null && !this.#tree.has({ name, score })) this.#keyspace.deleteItem(part)
         budget.spend(part.length)
@@ -335,7 +339,10 @@ export class SortedSet {
     return subtrees.length === 0 ? null : encodeTreeNodeIds(subtrees)
   }
 
-  /** Deletes the top node of the last subtree, and puts its children in its place. @returns that node. */
+  /**
+   * Deletes the top node of the last subtree, and puts its children in its place.
+   * @returns that node.
+   */
   #dismantleLast(subtrees: number[]): TreeNode {
     const node = this.#tree.dismantle(subtrees.pop() as number)
     if (node.height > 0) for (let i = node.count - 1; i >= 0; i--) subtrees.push(node.child(i))
@@ -366,7 +373,8 @@ export class SortedSet {
 
   /** Counts the change of a member, and writes its score part or a note. A score of null removes it. */
   #record(name: string, score: number | null, existed: boolean): void {
-    const [part, value] = [this.#partOf(name), score === null ? null : scoreValue(score)]
+    const part = this.#partOf(name)
+    const value = score === null ? null : scoreValue(score)
     if (this.#isPacked) this.#keyspace.note(part, value, existed)
     else if (value === null) this.#keyspace.deleteItem(part)
     else this.#keyspace.putItem(part, value)
@@ -404,7 +412,10 @@ export class SortedSet {
   }
 }
 
-/** Opens the sorted set at a key, or returns null if the key is absent. @throws {ReplyError} another type. */
+/**
+ * Opens the sorted set at a key, or returns null if the key is absent.
+ * @throws {ReplyError} another type.
+ */
 export function openSortedSet(keyspace: ProgramKeyspace, key: Key): SortedSet | null {
   const root = findCollectionRoot(keyspace, key, 'zset')
   return root === null ? null : new SortedSet(keyspace, key, root)

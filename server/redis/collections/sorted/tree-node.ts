@@ -243,7 +243,10 @@ function writeEntry(bytes: Uint8Array, start: number, entry: ScoredMember | Inne
   )
 }
 
-/** Writes an integer of `length` bytes, the highest byte first. @returns the offset behind it. */
+/**
+ * Writes an integer of `length` bytes, the highest byte first.
+ * @returns the offset behind it.
+ */
 function writeNumber(bytes: Uint8Array, at: number, number: number, length: number): number {
   for (let i = length - 1, rest = number; i >= 0; i--, rest = Math.floor(rest / 0x100))
     bytes[at + i] = rest & 0xff
