@@ -195,10 +195,7 @@ export type CleanStoreRead = ClientRead & {
 export type ReadClearedToAnswerEvent = Omit<CleanStoreRead, 'holder'> & { readonly epoch: Epoch }
 
 /** A request that has waited in the replica, and may now continue. */
-export type ResumedRequestEvent = Extract<
-  ReplicaEvent,
-  { type: 'read' | 'write' | 'cleared-read' | 'released-write' }
->
+export type ResumedRequestEvent = Extract<ReplicaEvent, { type: 'read' | 'cleared-read' | 'released-write' }>
 
 /** A record of the write-ahead log. Recovery replays the records in order. */
 export type WriteAheadLogRecord =

@@ -6,11 +6,9 @@
  */
 
 import { hasPastOrCurrentSlotMove } from '../../protocol/chain-config.ts'
-import { type Failure, isExpired } from '../../protocol/commands.ts'
+import { isExpired } from '../../protocol/commands.ts'
 import { asSessionId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import { encodeKeyEvents } from '../../protocol/key-events.ts'
-import type { ClientWrite, ReplicaOutbox } from '../events.ts'
 import type { ReplicaExtensionHooks } from '../hooks.ts'
 import type { ChainLimits } from '../limits.ts'
 import { failReads, onRead } from '../read-path.ts'
@@ -41,13 +39,6 @@ import {
   reportEndedRecalls,
   withCacheDelegation,
 } from './client-caches/delegations.ts'
-import { HeldWriteTable } from './client-caches/held-write-table.ts'
-import {
-  holdWriteBehindHeldOnes,
-  holdWriteOfCachedKeys,
-  onWriteReleased,
-  reviewHeldWrites,
-} from './client-caches/held-writes.ts'
 import { endFinishedNotices, onDelegationReturned } from './client-caches/mirrors.ts'
 import {
   flagIfEntryHasCollectionParts,
@@ -56,13 +47,7 @@ import {
   withCollectionTombstones,
 } from './collections/collections.ts'
 import { forgetListener, newListeners, onListen, sendEarlyAnswers } from './early-answers/listeners.ts'
-import {
-  eventsOfWrite,
-  flagIfEntryHasExpiringKeys,
-  newExpiryState,
-  rewindExpiryScan,
-  withExpiryDeletions,
-} from './expiry/expiry.ts'
+import { flagIfEntryHasExpiringKeys, newExpiryState, rewindExpiryScan } from './expiry/expiry.ts'
 import {
   advanceReadsOfExpiredKeys,
   dropReadsOfDisconnectedClients,
@@ -71,41 +56,25 @@ import {
   onExpiryQuery,
 } from './expiry/expiry-reads.ts'
 import { newBatching, readsPerSecondFromHereToTail, releaseBatchIfDue } from './group-commit/group-commit.ts'
-import { holdLargeWrite, releaseLargeWrite } from './large-writes.ts'
 import {
   beginLeavingOrStepDownIfOrdered,
-  holdWriteWhileLeaving,
   isHeadReplacedWhileDirty,
-  mustHoldWrites,
   postponeDrainingWhileDelegating,
-  retryOrTimeOutParkedRequests,
   withLeavingProgress,
 } from './leaving/leaving.ts'
 import { CHAIN_LIMITS, checkChainLimits } from './limits.ts'
-import {
-  redirectAllParkedRequests,
-  redirectUnservableParkedRequests,
-  retryParkedRequests,
-  takeRequestsParkedForRetry,
-} from './parking/parked.ts'
 import { keepOldValuesForLongReads } from './programs/long-reads.ts'
 import { answerReadOnlyProgram, forgetUnwantedLongReads } from './programs/program-reads.ts'
-import { refuseOrParkForUndeclaredKeys, runProgramAtHead } from './programs/program-writes.ts'
+import { runProgramAtHead } from './programs/program-writes.ts'
 import { noOpProgramRunner, type ProgramRunner } from './programs/programs.ts'
 import { RecentDeletions } from './programs/recent-deletions.ts'
 import { onRowMessage, repairRows, restartRowRepairs } from './repair/row-repair.ts'
 import { answerScan } from './scans/strong-scan.ts'
 import { onScrubMessage, onScrubTick, readRangeIfAtPosition, runScrub } from './scrub/scrub.ts'
 import { newScrubState } from './scrub/scrub-state.ts'
-import {
-  answerWriteIfRetried,
-  entryOriginForWrite,
-  newSessionOpeningChange,
-} from './sessions/exactly-once.ts'
-import { validateSessionQuota, validateStoredResultQuota } from './sessions/quotas.ts'
 import { newClientSessionsState } from './sessions/session-state.ts'
-import { validateWriteOrder } from './sessions/write-order.ts'
-import { admitReadIfSlotOwner, refuseOrParkIfNotSlotOwner } from './slots/slot-owner.ts'
+import { redirectParkedReads, retryOrRedirectParkedReads, timeOutParkedReads } from './slots/parked-reads.ts'
+import { admitReadIfSlotOwner } from './slots/slot-owner.ts'
 import { updateSlotMoveProgress, withSlotMoveProgress } from './slots/slot-progress.ts'
 import {
   onSlotsUnwrittenQuery,
@@ -131,15 +100,20 @@ import { newestSeqToVersionOffset, refreshCleanSeqToVersionOffset } from './slot
 import {
   abandonJoinWithoutSpace,
   adoptSpaceLimits,
-  holdWriteIfWindowFull,
   newSpaceLimits,
-  outcomeWithinSpace,
-  releaseHeldWrites,
   setOtherSpaceLimits,
   setOwnSpaceLimit,
   withSpaceLimits,
 } from './space/space-limits.ts'
 import { readCountInExtensions } from './waiting-requests.ts'
+import {
+  admitOutcome,
+  admitWrite,
+  releaseWritesThatFit,
+  reviewWaitingWrites,
+} from './waiting-writes/gates.ts'
+import { resumeWrite } from './waiting-writes/hold-and-release.ts'
+import { WaitingWriteQueue } from './waiting-writes/queue.ts'
 import { answerWeakReadsAfterCatchUp, onWeakRead, timeOutWeakReads } from './weak-reads/weak-reads.ts'
 
 export interface ReplicaOptions extends Omit<ReplicaCoreOptions, 'limits'> {
@@ -161,7 +135,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     clientSessions: newClientSessionsState(),
     slots: newSlotMoveState(),
     delegations: new CacheDelegationTable(),
-    heldWrites: new HeldWriteTable(),
+    waitingWrites: new WaitingWriteQueue(),
     largeEntries: [],
     expiry: newExpiryState(),
     collections: newCollectionsState(),
@@ -175,8 +149,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     scrub: newScrubState(),
     rowRequest: null,
     leavingSince: null,
-    parkedRequests: [],
-    parkedWriteCount: 0,
+    parkedReads: [],
     space: newSpaceLimits(),
     batching: newBatching(),
   })
@@ -185,19 +158,7 @@ export function createReplica(options: ReplicaOptions): Replica {
 const HOOKS: ReplicaExtensionHooks<Replica> = {
   // Hooks of the write path.
 
-  admitWrite(replica, write, out) {
-    const { identity } = write
-    if (isRefused(write, validateSessionQuota(replica, write.command, write.owner), out)) return false
-    if (identity !== null && answerWriteIfRetried(replica, identity, write, out)) return false
-    if (refuseOrParkIfNotSlotOwner(replica, write, out)) return false
-    if (mustHoldWrites(replica)) {
-      holdWriteWhileLeaving(replica, write)
-      return false
-    }
-    if (holdWriteIfWindowFull(replica, write, out)) return false
-    if (holdWriteBehindHeldOnes(replica, write, out)) return false
-    return !isRefused(write, validateWriteOrder(replica, identity), out)
-  },
+  admitWrite,
 
   versionShift: newestSeqToVersionOffset,
 
@@ -205,32 +166,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   runProgram: runProgramAtHead,
 
-  admitOutcome(replica, write, evaluated, context, out) {
-    const outcome = outcomeWithinSpace(replica, evaluated)
-    if (!('writes' in outcome)) {
-      out.reply(write.request, outcome)
-      return null
-    }
-    const { identity, owner, command } = write
-    const { result } = outcome
-    if (refuseOrParkForUndeclaredKeys(replica, write, context.usedKeys, out)) return null
-    if (
-      identity !== null &&
-      isRefused(write, validateStoredResultQuota(replica, owner, identity, result), out)
-    )
-      return null
-    const writes = withExpiryDeletions(outcome.writes, context.hiddenKeys, replica.wallMs)
-    if (holdWriteOfCachedKeys(replica, write, writes, out)) return null
-    if (holdLargeWrite(replica, write, writes, out)) return null
-    const events = eventsOfWrite(replica, command, outcome, context.hiddenKeys)
-    return {
-      origin: entryOriginForWrite(write, result),
-      writes,
-      sessions: command.type === 'open-session' ? newSessionOpeningChange(owner) : null,
-      result,
-      ...(events.length > 0 && { events: encodeKeyEvents(events) }),
-    }
-  },
+  admitOutcome,
 
   entryOf(replica, epoch, seq, proposedEntry) {
     const { origin, sessions, copied, events, shift = newestSeqToVersionOffset(replica) } = proposedEntry
@@ -363,7 +299,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       case 'peer-down':
         return forgetListener(replica, event.server)
       case 'released-write':
-        return onWriteReleased(replica, event.request, out)
+        return resumeWrite(replica, event.request, out)
       case 'store-flushed':
         refreshCleanSeqToVersionOffset(replica) // a snapshot may have replaced the row that has the offset
         return markSlotMoveDurableIfFlushed(replica)
@@ -416,12 +352,12 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   onTick(replica, out) {
     postponeDrainingWhileDelegating(replica)
     expireCacheDelegations(replica, out)
-    reviewHeldWrites(replica, out)
+    reviewWaitingWrites(replica, out)
     dropReadsOfDisconnectedClients(replica, out)
     forgetUnwantedLongReads(replica, out)
     timeOutWeakReads(replica, out)
     timeOutChangefeedRequests(replica, out)
-    retryOrTimeOutParkedRequests(replica, out)
+    timeOutParkedReads(replica, out)
     sendSlotsUnwrittenQuery(replica, out)
     runUnlessDamaged(replica, out, cleanUpAfterSlotMove)
     runUnlessDamaged(replica, out, updateSlotMoveProgress)
@@ -432,8 +368,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   onFlush(replica, out) {
     repairRows(replica, out)
     sendEarlyAnswers(replica, out)
-    releaseHeldWrites(replica, out)
-    releaseLargeWrite(replica, out)
+    releaseWritesThatFit(replica, out)
     answerWeakReadsAfterCatchUp(replica, out)
     endFinishedNotices(replica)
     answerChangefeedRequests(replica, out)
@@ -473,20 +408,14 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     resetBackgroundWorkProgress(replica)
     restartRowRepairs(replica)
     adoptSpaceLimits(replica)
-    redirectUnservableParkedRequests(replica, out)
     beginLeavingOrStepDownIfOrdered(replica, previous, out)
-    retryParkedRequests(replica, takeRequestsParkedForRetry(replica), out)
-    reviewHeldWrites(replica, out)
+    retryOrRedirectParkedReads(replica, out)
+    reviewWaitingWrites(replica, out)
   },
 
   onStopServing(replica, out) {
     recallAllCacheDelegations(replica, out)
-    redirectAllParkedRequests(replica, out)
-    reviewHeldWrites(replica, out)
+    redirectParkedReads(replica, out)
+    reviewWaitingWrites(replica, out)
   },
-}
-
-function isRefused({ request }: ClientWrite, refusal: Failure | null, out: ReplicaOutbox): boolean {
-  if (refusal !== null) out.reply(request, refusal)
-  return refusal !== null
 }

@@ -1,7 +1,9 @@
 /**
- * Counts the requests that wait in a replica. The core's `waitingReadCount` and the three sums here together
- * name each place once. Limits, status pages and timers use these sums, so add a new place here.
+ * Counts the requests that wait in a replica. `waitingRequestCount` includes each place once. Limits, status
+ * pages and timers use these sums, so add a new place here.
  */
+
+import type { Millis } from '../../protocol/ids.ts'
 import { waitingReadCount } from '../read-path.ts'
 import type { Replica } from '../state.ts'
 
@@ -10,16 +12,19 @@ export const readCountInExtensions = (replica: Replica): number =>
   replica.readsAwaitingCatchUp.length +
   replica.expiry.readsAwaitingCheck.count +
   replica.longReads.size +
-  (replica.parkedRequests.length - replica.parkedWriteCount)
+  replica.parkedReads.length
 
 /** Counts the writes that the head does not evaluate yet, and that a new write may have to queue behind. */
-export const queuedWriteCount = (replica: Replica): number =>
-  replica.parkedWriteCount + replica.space.held.length
+export const queuedWriteCount = ({ waitingWrites }: Replica): number =>
+  waitingWrites.count - waitingWrites.usage('conflict').count
 
 /** Counts all waiting requests: reads, writes and watches. */
 export const waitingRequestCount = (replica: Replica): number =>
   waitingReadCount(replica) +
-  queuedWriteCount(replica) +
-  replica.heldWrites.count +
+  replica.waitingWrites.count +
   replica.writesAwaitingCommit.length +
   replica.changefeed.waiting.count
+
+/** Whether a request has waited so long for the next configuration that its client should ask elsewhere. */
+export const isNextConfigLate = ({ nowMs, limits }: Replica, since: Millis): boolean =>
+  nowMs - since >= limits.stallMs / 2

@@ -20,6 +20,7 @@ import {
   asRequestId,
   asSeq,
   asServerId,
+  type RequestId,
   type SessionId,
 } from '../../protocol/ids.ts'
 
@@ -68,6 +69,8 @@ export class LoneHead {
   readonly entries: Entry[] = []
   readonly replies: Parameters<ReplicaOutbox['reply']>[1][] = []
   onReply: ReplicaOutbox['reply'] | null = null
+  /** The requests whose clients have gone. */
+  readonly unwanted = new Set<RequestId>()
   /** The messages that this head has sent to other chains. */
   readonly told: ChainMessage[] = []
   /** The most that one iteration of the event loop has read from the store. */
@@ -79,6 +82,7 @@ export class LoneHead {
       this.onReply?.(request, result)
     },
     tellChain: (_chain, _to, message) => void this.told.push(message),
+    isWanted: (request) => !this.unwanted.has(request),
     send() {},
     report() {},
     flushStore() {},

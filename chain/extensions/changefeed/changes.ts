@@ -42,7 +42,7 @@ import {
   onMirrorRequest,
   pageForMirror,
 } from '../client-caches/mirrors.ts'
-import { wrongChainFailure } from '../slots/slot-owner.ts'
+import { wrongChainFailure } from '../slots/parked-reads.ts'
 import { slotMoveInEntry } from '../slots/slot-records.ts'
 import { clientPositionToLogPosition, logPositionToClientPosition } from '../slots/version-clock.ts'
 import { isTrimStep, writesForChangefeed, writesForMirror } from './visible-writes.ts'

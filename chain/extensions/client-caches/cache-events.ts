@@ -1,6 +1,6 @@
 /** The events and effects that client caches add to those of the core. */
 
-import type { Key, RequestId } from '../../../protocol/ids.ts'
+import type { Key } from '../../../protocol/ids.ts'
 
 /** The client that sends a mirror's request, and whether the server allows it a delegation. */
 export interface MirrorSender {
@@ -20,14 +20,10 @@ declare module '../../events.ts' {
   interface ExtensionEventsByType {
     /** A client has returned a delegation, so it no longer answers reads of the key from its cache. */
     returned: { readonly type: 'returned'; readonly key: Key; readonly holder: CacheDelegationHolder }
-    /** A write that the head has held for clients that cached its keys may now be evaluated again. */
-    'released-write': { readonly type: 'released-write'; readonly request: RequestId }
   }
   interface ReplicaOutbox {
     /** Asks a client to stop answering reads of `key` from its cache. Absent if clients may not cache. */
     recall?(holder: CacheDelegationHolder, key: Key): void
     onRecallEnded?(recall: EndedRecall): void
-    /** Tells the client of a write that it waits for such a recall. The reply follows later. */
-    onWriteHeld?(request: RequestId): void
   }
 }

@@ -3,7 +3,8 @@
  * (docs/internals/chain.md). Gray and Cheriton (1989) call this a lease on a file, and NFSv4 a delegation
  * (RFC 8881 §10.4).
  *
- * Only the head delegates, so it can recall a key before it appends a write of that key (`held-writes.ts`).
+ * Only the head delegates, so it can recall a key before it appends a write of that key
+ * (`cached-key-writes.ts`).
  *
  * Safety does not rest on that. A replica does not report an entry as durable until the delegations of its
  * keys have been returned or have expired. The tail commits only what is durable at every member. So no write
@@ -24,12 +25,10 @@ import { isHead, type Replica } from '../../state.ts'
 import { usesHandedOverSlots } from '../slots/slot-owner.ts'
 import { decodeSlotRecord, SLOT_HANDOVER_KEY, type SlotHandover } from '../slots/slot-records.ts'
 import type { CacheDelegationTable } from './delegation-table.ts'
-import type { HeldWriteTable } from './held-write-table.ts'
 
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
     readonly delegations: CacheDelegationTable
-    readonly heldWrites: HeldWriteTable
   }
 }
 
@@ -77,7 +76,7 @@ export function withCacheDelegation(
   // Mutant: dirty-key-delegated
   if (log.isDirty(key)) return answer
   // Mutant: readers-starve-writes
-  if (replica.heldWrites.blocks(key)) return answer
+  if (replica.waitingWrites.blocks(key)) return answer
   const move = moveBeforeHandover(replica)
   if ((move !== null && isInSlots(move.slots)(key)) || usesHandedOverSlots(replica, command)) return answer
   const found = command.type === 'get' ? (answer.values[0] ?? null) : replica.store.get(key)

@@ -4,7 +4,7 @@
  *
  * A mirror follows the head's changefeed. A page that reaches the commit point carries a delegation of the
  * whole prefix, except for the keys that are being written. Each of those has an open *notice*.
- * 1. A write arrives. The head opens a notice of its key, and holds the write (`held-writes.ts`).
+ * 1. A write arrives. The head opens a notice of its key, and holds the write (`cached-key-writes.ts`).
  * 2. The head answers the mirror's waiting request. The new delegation lists the key as dirty.
  * 3. The mirror's next request returns its older delegation. When all have, the write enters the log.
  * 4. The write commits, and the notice ends. The next page has the change, and no longer lists the key.
@@ -21,8 +21,8 @@ import { orIfDamaged } from '../../recovery/damage.ts'
 import type { Replica } from '../../state.ts'
 import type { WaitingChangefeedRequest } from '../changefeed/waiting-requests.ts'
 import { newestSlotHandover } from '../slots/slot-owner.ts'
+import { releaseWritesOfKey } from './cached-key-writes.ts'
 import { delegationLengthMs, moveBeforeHandover } from './delegations.ts'
-import { releaseWritesOfKey } from './held-writes.ts'
 import type { MirrorRound } from './mirror-table.ts'
 
 type MirrorRequest = Pick<WaitingChangefeedRequest, 'command' | 'sender'>
@@ -83,11 +83,11 @@ function onConfirmed(replica: Replica, keys: readonly Key[], out: ReplicaOutbox)
 /**
  * Ends the notices of writes that have committed or were dropped. It is called at the end of an iteration.
  */
-export function endFinishedNotices({ delegations, heldWrites, log }: Replica): void {
+export function endFinishedNotices({ delegations, waitingWrites, log }: Replica): void {
   if (delegations.mirrors.count === 0) return
   // Mutant: notice-ends-early
   const isInLog = (key: Key) => log.isDirty(key)
-  delegations.mirrors.endNotices((key) => heldWrites.has(key) || isInLog(key))
+  delegations.mirrors.endNotices((key) => waitingWrites.hasKey(key) || isInLog(key))
 }
 
 /** Whether a request must be answered although it has no changes, to replace or to end a delegation. */
@@ -126,7 +126,8 @@ function offer(replica: Replica, request: MirrorRequest) {
   if (round === null || round.round === 0 || sender?.mayDelegate !== true) return null
   const ms = delegationLengthMs(replica)
   if (ms === 0 || !replica.delegations.mirrors.hasRoomFor(round)) return null
-  if (replica.heldWrites.blocksPrefix(command.prefix) || isMirrorOfOtherSlots(replica, command)) return null
+  if (replica.waitingWrites.blocksPrefix(command.prefix) || isMirrorOfOtherSlots(replica, command))
+    return null
   // Mutant: mirror-delegated-in-handover
   if (moveBeforeHandover(replica) !== null || orIfDamaged(() => newestSlotHandover(replica) !== null, true))
     return null
@@ -143,9 +144,9 @@ function offer(replica: Replica, request: MirrorRequest) {
 
 /** Returns the keys that the first delegation of a prefix must list, because their writes had no notice. */
 // Mutant: mirror-misses-open-writes
-function keysBeingWritten({ log, heldWrites }: Replica, { prefix }: ChangefeedCommand): Iterable<Key> {
+function keysBeingWritten({ log, waitingWrites }: Replica, { prefix }: ChangefeedCommand): Iterable<Key> {
   const keys = new Set<Key>()
-  for (const some of [log.dirtyKeys(), heldWrites.keys])
+  for (const some of [log.dirtyKeys(), waitingWrites.keys])
     for (const key of some) if (key.startsWith(prefix) && !isReservedKey(key)) keys.add(key)
   return keys
 }

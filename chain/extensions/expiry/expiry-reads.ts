@@ -21,8 +21,8 @@ import type { StoredItem } from '../../store/clean-store.ts'
 import { appendAtHead } from '../../write-path.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
-import { parkRequestUntilNextConfig } from '../parking/parked.ts'
-import { ownedKeyFilter, wrongChainFailure } from '../slots/slot-owner.ts'
+import { parkRead } from '../slots/parked-reads.ts'
+import { ownedKeyFilter } from '../slots/slot-owner.ts'
 import { deletionsForExpiredKeys } from './expiry.ts'
 
 type ExpiryQuery = Extract<ChainMessage, { type: 'expiry-query' }>
@@ -86,7 +86,7 @@ function holdsBackForExpired(replica: Replica, read: CleanStoreRead, seen: reado
   if (isOwn !== null && !expired.every(({ key }) => isOwn(key))) {
     // An expired key is in a slot that is moving to another chain, so only that chain can delete it. Hold the
     // read until the next configuration, and then redirect the client.
-    parkRequestUntilNextConfig(replica, read, wrongChainFailure(replica))
+    parkRead(replica, read, { type: 'outgoing-slots' })
     return true
   }
   replica.expiry.readsAwaitingCheck.add({

@@ -11,6 +11,7 @@
  */
 
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
+import type { Failure } from '../../../protocol/commands.ts'
 import type { Millis } from '../../../protocol/ids.ts'
 import { newFailure } from '../../commands/validation.ts'
 import type { ClientWrite, ReplicaOutbox } from '../../events.ts'
@@ -19,13 +20,7 @@ import { failAllWaitingReads } from '../../read-path.ts'
 import { timeoutWithRoundTripMs } from '../../round-trip.ts'
 import { isHead, ownMemberRecord, type Replica } from '../../state.ts'
 import { recallAllCacheDelegations } from '../client-caches/delegations.ts'
-import {
-  parkRequestForRetry,
-  parkRequestUntilNextConfig,
-  retryParkedRequests,
-  takeRequestsParkedForRetry,
-  timeOutParkedRequests,
-} from '../parking/parked.ts'
+import { holdWrite } from '../waiting-writes/hold-and-release.ts'
 
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
@@ -77,31 +72,22 @@ export function withLeavingProgress(replica: Replica, report: ReplicaReport): Re
 }
 
 /**
- * Whether a new write must wait, because this head is leaving or stepping down. If the head has resumed but
- * earlier writes are still held, the new write also waits, so that it does not overtake them.
+ * Holds a write while this head drains its writes, in order to leave or to yield. If a yielding head has
+ * resumed but earlier writes are still held, the new write also waits, so that it does not overtake them.
+ *
+ * @returns whether the write was held, or refused because too many are held.
  */
-export const mustHoldWrites = (replica: Replica): boolean =>
-  isDrainingWrites(replica) || (replica.parkedRequests.length > 0 && isSteppingDownAsHead(replica))
-
-/**
- * Holds a write while this head leaves or steps down. A head that only steps down keeps the whole request,
- * because it may remain the head after all and execute the write later.
- */
-export function holdWriteWhileLeaving(replica: Replica, write: ClientWrite): void {
-  const message = `${replica.self} takes no more writes of ${replica.chain}; ask the next head`
-  if (isSteppingDownAsHead(replica)) parkRequestForRetry(replica, write, newFailure('NOT_HEAD', message))
-  else parkRequestUntilNextConfig(replica, write, newFailure('NOT_HEAD', message))
+export function holdWriteWhileLeaving(replica: Replica, write: ClientWrite, out: ReplicaOutbox): boolean {
+  if (replica.leavingSince === null) return false
+  const isYielding = isSteppingDownAsHead(replica)
+  const wouldOvertake = isYielding && replica.waitingWrites.heldCount('yielding-head') > 0
+  if (!isDrainingWrites(replica) && !wouldOvertake) return false
+  holdWrite(replica, write, isYielding ? 'yielding-head' : 'leaving-head', out)
+  return true
 }
 
-/**
- * Handles the timeouts of requests that wait for the next configuration. If this head was to step down but
- * was not replaced in time, it executes the writes that it has held.
- */
-export function retryOrTimeOutParkedRequests(replica: Replica, out: ReplicaOutbox): void {
-  if (isSteppingDownAsHead(replica) && !isDrainingWrites(replica))
-    retryParkedRequests(replica, takeRequestsParkedForRetry(replica), out)
-  timeOutParkedRequests(replica, out)
-}
+export const askNextHeadFailure = ({ self, chain }: Replica): Failure =>
+  newFailure('NOT_HEAD', `${self} takes no more writes of ${chain}; ask the next head`)
 
 const hasYielded = ({ config, wasHead }: PreviousConfigAndRole): boolean =>
   wasHead && config?.yielding === true

@@ -7,7 +7,7 @@ import type { WriteEvaluationContext } from '../../hooks.ts'
 import type { Replica } from '../../state.ts'
 import type { StoredItem } from '../../store/clean-store.ts'
 import { scanPageWithDirtyVersions } from '../scans/newest-page.ts'
-import { isAboutToOwnMovedKeys, refuseOrParkIfNotSlotOwner } from '../slots/slot-owner.ts'
+import { isAboutToOwnMovedKeys, refuseOrHoldIfNotSlotOwner } from '../slots/slot-owner.ts'
 import { absentKeyHistory } from './absent-keys.ts'
 import type {
   AbsentKeyHistory,
@@ -75,7 +75,7 @@ class ProgramRun extends UndeclaredKeyCollector implements ProgramStoreView {
  * invalid, belong to another chain, or be moving there. @returns true if the write was therefore refused or
  * must wait.
  */
-export function refuseOrParkForUndeclaredKeys(
+export function refuseOrHoldForUndeclaredKeys(
   replica: Replica,
   write: ClientWrite,
   all: UsedKeysReadCommand | null,
@@ -84,5 +84,5 @@ export function refuseOrParkForUndeclaredKeys(
   if (all === null) return false
   const refusal = validateKeysUsedByProgram(all, replica, isAboutToOwnMovedKeys(replica, keysOfCommand(all)))
   if (refusal !== null) out.reply(write.request, refusal)
-  return refusal !== null || refuseOrParkIfNotSlotOwner(replica, write, out, all)
+  return refusal !== null || refuseOrHoldIfNotSlotOwner(replica, write, out, all)
 }

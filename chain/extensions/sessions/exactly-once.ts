@@ -13,7 +13,7 @@ import { newFailure } from '../../commands/validation.ts'
 import type { ClientWrite, ReplicaOutbox } from '../../events.ts'
 import type { Replica } from '../../state.ts'
 import { appendAtHead, deferReplyUntilCommit } from '../../write-path.ts'
-import { holdWriteWhileLeaving, mustHoldWrites } from '../leaving/leaving.ts'
+import { holdWriteWhileLeaving } from '../leaving/leaving.ts'
 import { validateSessionNotFull } from './quotas.ts'
 import { getUncommittedSessionIndex } from './session-state.ts'
 
@@ -78,7 +78,7 @@ export function answerWriteIfRetried(
  * this replica is still the head. A replaced head does not know newer sessions, and could refuse a valid one.
  */
 function answerBehindEntry(replica: Replica, write: ClientWrite, answer: Failure, out: ReplicaOutbox): void {
-  if (mustHoldWrites(replica)) return holdWriteWhileLeaving(replica, write)
+  if (holdWriteWhileLeaving(replica, write, out)) return
   appendAtHead(replica, { origin: null, writes: [], sessions: null }, out)
   deferReplyUntilCommit(replica, { seq: replica.log.last, request: write.request, result: answer })
 }

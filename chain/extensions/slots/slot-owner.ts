@@ -9,13 +9,13 @@
 
 import { hasPastOrCurrentSlotMove, lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
 import { keysOfCommand } from '../../../protocol/command-keys.ts'
-import type { Failure, ReadCommand, WriteCommand } from '../../../protocol/commands.ts'
+import type { ReadCommand, WriteCommand } from '../../../protocol/commands.ts'
 import { asSeq, type Key, type Seq } from '../../../protocol/ids.ts'
 import { rangesContainSlot, slotOfKey, subtractRanges } from '../../../protocol/slots.ts'
-import { newFailure } from '../../commands/validation.ts'
 import type { CleanStoreRead, ClientRequest, ReplicaOutbox } from '../../events.ts'
 import type { Replica } from '../../state.ts'
-import { parkReadOfMovingSlots, parkRequestForRetry, parkRequestUntilNextConfig } from '../parking/parked.ts'
+import { holdWrite } from '../waiting-writes/hold-and-release.ts'
+import { parkRead, wrongChainFailure } from './parked-reads.ts'
 import {
   decodeSlotRecord,
   decodeStoredSlotMoveState,
@@ -53,7 +53,8 @@ export function newestSlotHandover(replica: Replica): SlotHandover | null {
 }
 
 type Command = ReadCommand | WriteCommand
-const isOf = (handover: SlotHandover, key: Key): boolean => rangesContainSlot(handover.slots, slotOfKey(key))
+const isHandedOver = (handover: SlotHandover, key: Key): boolean =>
+  rangesContainSlot(handover.slots, slotOfKey(key))
 
 /**
  * Whether a command uses a key that is moving to another chain, and that this chain has already stopped
@@ -62,7 +63,7 @@ const isOf = (handover: SlotHandover, key: Key): boolean => rangesContainSlot(ha
 export function usesHandedOverSlots(replica: Replica, command: Command): boolean {
   const handover = newestSlotHandover(replica)
   if (handover === null) return false
-  return command.type === 'scan' || keysOfCommand(command).some((key) => isOf(handover, key))
+  return command.type === 'scan' || keysOfCommand(command).some((key) => isHandedOver(handover, key))
 }
 
 /**
@@ -79,7 +80,7 @@ function versionBeforeHandover(replica: Replica, command: ReadCommand): Seq | nu
   const handover = newestSlotHandover(replica)
   if (handover === null || command.type === 'scan') return null
   if (replica.log.isDirty(SLOT_HANDOVER_KEY)) return versionAtCommitPoint(replica)
-  if (!keysOfCommand(command).every((key) => isOf(handover, key))) return null
+  if (!keysOfCommand(command).every((key) => isHandedOver(handover, key))) return null
   return asSeq(slotHandoverVersion(replica) - 1)
 }
 
@@ -91,28 +92,38 @@ export const slotHandoverVersion = (replica: Replica): Seq =>
   replica.store.get(SLOT_HANDOVER_KEY)?.version ?? versionAtCommitPoint(replica)
 
 /**
- * Refuses or parks a request if this chain does not own all of its slots, or is giving some of them up.
+ * Refuses or holds a request if this chain does not own all of its slots, or is giving some of them up.
  *
  * @param command - names the keys. After a program has run, these are all keys that it has used.
- * @returns whether the request was refused or parked.
+ * @returns whether the request was refused or held.
  */
-export function refuseOrParkIfNotSlotOwner(
+export function refuseOrHoldIfNotSlotOwner(
   replica: Replica,
   clientRequest: ClientRequest,
   out: ReplicaOutbox,
   command = clientRequest.command,
 ): boolean {
-  if (refusedAsForeign(replica, clientRequest, out, command)) return true
+  if (refuseOrHoldIfForeign(replica, clientRequest, out, command)) return true
   // Mutant: writes-after-giving-up
   if (!usesHandedOverSlots(replica, command)) return false
-  parkRequestUntilNextConfig(replica, clientRequest, wrongChainFailure(replica))
+  holdUntilNextConfig(replica, clientRequest, 'outgoing-slots', out)
   return true
 }
 
+function holdUntilNextConfig(
+  replica: Replica,
+  clientRequest: ClientRequest,
+  reason: 'incoming-slots' | 'outgoing-slots',
+  out: ReplicaOutbox,
+): void {
+  if ('options' in clientRequest) parkRead(replica, clientRequest, { type: reason })
+  else holdWrite(replica, clientRequest, reason, out)
+}
+
 /**
- * Refuses a request for slots that this chain does not own, or parks it if the chain is about to own them.
+ * Refuses a request for slots that this chain does not own, or holds it if the chain is about to own them.
  */
-function refusedAsForeign(
+function refuseOrHoldIfForeign(
   replica: Replica,
   clientRequest: ClientRequest,
   out: ReplicaOutbox,
@@ -131,8 +142,7 @@ function refusedAsForeign(
     command.lastMove !== undefined &&
     command.lastMove !== lastSlotMoveNumber(config)
   if (ownsKeys && !hasOtherMap) return false
-  if (isAboutToOwnMovedKeys(replica, keys))
-    parkRequestForRetry(replica, clientRequest, wrongChainFailure(replica))
+  if (isAboutToOwnMovedKeys(replica, keys)) holdUntilNextConfig(replica, clientRequest, 'incoming-slots', out)
   else out.reply(request, wrongChainFailure(replica))
   return true
 }
@@ -148,15 +158,15 @@ export function admitReadIfSlotOwner(
   out: ReplicaOutbox,
   command = read.command,
 ): Seq | null {
-  if (refusedAsForeign(replica, read, out, command)) return null
+  if (refuseOrHoldIfForeign(replica, read, out, command)) return null
   // Mutant: give-up-is-clean
   if (!usesHandedOverSlots(replica, command)) return versionAtCommitPoint(replica)
   const version = versionBeforeHandover(replica, command)
   // Mutant: reads-after-giving-up
   const { isConfirmed } = read
   if (version !== null && isConfirmed) return version
-  if (version === null) parkRequestUntilNextConfig(replica, read, wrongChainFailure(replica))
-  else parkReadOfMovingSlots(replica, read, wrongChainFailure(replica))
+  if (version === null) parkRead(replica, read, { type: 'outgoing-slots' })
+  else parkRead(replica, read, { type: 'unconfirmed', query: replica.slots.queries + 1 })
   return null
 }
 
@@ -170,9 +180,6 @@ export function isAboutToOwnMovedKeys({ config, chain, slots }: Replica, keys: r
   if (config === null || move?.to !== chain || slots.kept === null || keys.length === 0) return false
   return keys.every((key) => rangesContainSlot([...config.slots, ...move.slots], slotOfKey(key)))
 }
-
-export const wrongChainFailure = ({ chain }: Replica): Failure =>
-  newFailure('WRONG_CHAIN', `${chain} does not have all of these slots; ask for a newer map`)
 
 /**
  * Returns a test for whether a stored key belongs to this chain, and is not a copy or a leftover of a slot

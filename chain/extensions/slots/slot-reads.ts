@@ -12,7 +12,7 @@ import type { ServerId } from '../../../protocol/ids.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import { isServingMemberWithLease, scheduleReadAnswer } from '../../read-path.ts'
 import type { Replica } from '../../state.ts'
-import { takeAnswerableMovingSlotReads } from '../parking/parked.ts'
+import { takeConfirmedReads } from './parked-reads.ts'
 
 type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
 type SlotsUnwritten = Extract<ChainMessage, { type: 'slots-unwritten' }>
@@ -22,8 +22,8 @@ type SlotsUnwritten = Extract<ChainMessage, { type: 'slots-unwritten' }>
  * not written those keys yet. One query serves all reads that have arrived so far.
  */
 export function queryTargetForNewParkedReads(replica: Replica, out: ReplicaOutbox): void {
-  const { slots, parkedRequests } = replica
-  if (!parkedRequests.some(({ query = 0 }) => query > slots.queries)) return
+  const { slots, parkedReads } = replica
+  if (!parkedReads.some(({ reason }) => reason.type === 'unconfirmed' && reason.query > slots.queries)) return
   slots.queries++
   sendSlotsUnwrittenQuery(replica, out)
 }
@@ -32,11 +32,8 @@ export function queryTargetForNewParkedReads(replica: Replica, out: ReplicaOutbo
  * Sends the newest query to the chain that takes over our slots, if reads still wait for its reply. The query
  * is sent again at each timer tick, because it may be lost or get no answer.
  */
-export function sendSlotsUnwrittenQuery(
-  { config, slots, parkedRequests }: Replica,
-  out: ReplicaOutbox,
-): void {
-  if (config?.moving === undefined || !parkedRequests.some(({ read }) => read !== undefined)) return
+export function sendSlotsUnwrittenQuery({ config, slots, parkedReads }: Replica, out: ReplicaOutbox): void {
+  if (config?.moving === undefined || !parkedReads.some(({ reason }) => reason.type === 'unconfirmed')) return
   const { to, number: move } = config.moving
   out.tellChain?.(to, 'members', { type: 'slots-query', epoch: config.epoch, move, query: slots.queries })
 }
@@ -70,6 +67,6 @@ export function onSlotsUnwrittenReply(
   out: ReplicaOutbox,
 ): void {
   if (epoch !== replica.config?.epoch) return
-  for (const read of takeAnswerableMovingSlotReads(replica, query))
+  for (const read of takeConfirmedReads(replica, query))
     scheduleReadAnswer(replica, { ...read, isConfirmed: true }, out)
 }

@@ -8,7 +8,6 @@ import { findMember } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { Failure } from '../../../protocol/commands.ts'
 import { bytesOfWriteResult } from '../../../protocol/entry.ts'
-import { bytesOfCommand } from '../../../protocol/message-bytes.ts'
 import {
   AMPLE_MEMBERS_TO_LEAVE,
   isSpaceAtOrBelow,
@@ -18,8 +17,9 @@ import {
 import type { CommandOutcome } from '../../commands/evaluate.ts'
 import { newFailure } from '../../commands/validation.ts'
 import type { ClientWrite, ReplicaOutbox } from '../../events.ts'
-import { isHead, isJoiner, isServingHead, isTail, type Replica } from '../../state.ts'
-import { onWrite, versionToOverwrite } from '../../write-path.ts'
+import { isHead, isJoiner, isTail, type Replica } from '../../state.ts'
+import { versionToOverwrite } from '../../write-path.ts'
+import { holdWrite } from '../waiting-writes/hold-and-release.ts'
 import { storeGrowthBytes } from './store-growth.ts'
 
 type Ack = Extract<ChainMessage, { type: 'ack' }>
@@ -32,10 +32,6 @@ interface SpaceLimits {
   all: readonly MemberSpaceLimit[]
   /** The log's `addedBytes` when the present configuration began. */
   configuredAtBytes: number
-  /** The writes that wait at the head for room in the window, oldest first. */
-  readonly held: ClientWrite[]
-  heldBytes: number
-  isReleasing: boolean
 }
 
 declare module '../../events.ts' {
@@ -58,13 +54,7 @@ export const newSpaceLimits = (): SpaceLimits => ({
   others: [],
   all: [],
   configuredAtBytes: 0,
-  held: [],
-  heldBytes: 0,
-  isReleasing: false,
 })
-
-/** The limits of held writes, as a share of those of dirty entries. */
-const HELD_SHARE = 1 / 4
 
 /**
  * An exhausted disk does not count a result up to this size, so that a Redis client still gets the reply to a
@@ -129,35 +119,9 @@ export function isSpaceWindowFull({ space, log }: Replica): boolean {
  * @returns whether the write was held, or refused because too many are held.
  */
 export function holdWriteIfWindowFull(replica: Replica, write: ClientWrite, out: ReplicaOutbox): boolean {
-  const { space, limits, chain } = replica
-  if (space.isReleasing || (space.held.length === 0 && !isSpaceWindowFull(replica))) return false
-  if (
-    space.held.length >= HELD_SHARE * limits.dirtyEntriesMax ||
-    space.heldBytes >= HELD_SHARE * limits.dirtyBytesMax
-  ) {
-    const message = `${chain}: ${space.held.length} writes wait for room on a disk; try again later`
-    out.reply(write.request, newFailure('OVERLOADED', message))
-    return true
-  }
-  space.held.push(write)
-  space.heldBytes += bytesOfCommand(write.command)
+  if (!isSpaceWindowFull(replica) && !replica.waitingWrites.wouldOvertake(write, 'disk-space')) return false
+  holdWrite(replica, write, 'disk-space', out)
   return true
-}
-
-/** Handles held writes as if they had just arrived. A replica that is no longer the head refuses them all. */
-export function releaseHeldWrites(replica: Replica, out: ReplicaOutbox): void {
-  const { space } = replica
-  if (space.held.length === 0) return
-  let count = 0
-  space.isReleasing = true
-  for (const write of space.held) {
-    if (isServingHead(replica) && isSpaceWindowFull(replica)) break
-    count++
-    space.heldBytes -= bytesOfCommand(write.command)
-    onWrite(replica, write, out)
-  }
-  space.isReleasing = false
-  space.held.splice(0, count)
 }
 
 /**

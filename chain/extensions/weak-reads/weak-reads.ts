@@ -30,7 +30,7 @@ import { isHead, isLeaseValid, ownMemberRecord, type Replica } from '../../state
 import { isSteppingDownAsHead } from '../leaving/leaving.ts'
 import { scanPageWithDirtyVersions } from '../scans/newest-page.ts'
 import { SCAN_SKIPPED_KEYS_MAX } from '../scans/visible-keys.ts'
-import { refuseOrParkIfNotSlotOwner, usesHandedOverSlots } from '../slots/slot-owner.ts'
+import { refuseOrHoldIfNotSlotOwner, usesHandedOverSlots } from '../slots/slot-owner.ts'
 import { versionAtCommitPoint, versionOfLastEntry } from '../slots/version-clock.ts'
 
 declare module '../../state.ts' {
@@ -88,7 +88,7 @@ export function answerWeakRead(replica: Replica, read: WaitingRead, out: Replica
   // only the strong read checks this, so only it can report a correct version.
   if (usesHandedOverSlots(replica, command) && options.atLeast <= versionAtCommitPoint(replica))
     return serveStrongRead(replica, read, out)
-  if (refuseOrParkIfNotSlotOwner(replica, read, out)) return
+  if (refuseOrHoldIfNotSlotOwner(replica, read, out)) return
   if (command.type === 'scan') return weakScan(replica, read, out)
   if (command.type === 'call') return serveStrongRead(replica, read, out)
   let committed = true

@@ -4,6 +4,7 @@ import type { ReplicaEvent, WriteAheadLogRecord } from '../../../chain/events.ts
 import { CacheDelegationTable } from '../../../chain/extensions/client-caches/delegation-table.ts'
 import { createReplica } from '../../../chain/extensions/create-replica.ts'
 import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
+import { WaitingWriteQueue } from '../../../chain/extensions/waiting-writes/queue.ts'
 import type { ChainLimits } from '../../../chain/limits.ts'
 import { InMemoryChainLog } from '../../../chain/log.ts'
 import { orIfDamaged } from '../../../chain/recovery/damage.ts'
@@ -197,10 +198,10 @@ function rulesAt(nowMs: number): CanonicalRules {
       deletions: 'skip', // only Redis's WATCH asks for them
       readsAwaitingCheck: 'skip',
       changefeed: 'skip', // no client watches here
-      heldWrites: 'skip', // no client caches keys here
     },
     open: (value) => {
       if (value instanceof InMemoryChainLog) return openLog(value)
+      if (value instanceof WaitingWriteQueue) return value.all
       if (value instanceof ShortLivedEntryMap) return new Map(value)
       // No client of this model caches keys, so the table of delegations (permissions to cache) should be
       // empty. For any other object, return undefined, which makes the serializer throw.
@@ -475,5 +476,7 @@ export const configIncludesServer = (config: ChainConfig, server: ServerId): boo
 
 function waitingOf(replica: Replica): number[] {
   const reads = [...replica.waitingReads, ...replica.readsAwaitingCatchUp, ...(replica.query?.reads ?? [])]
-  return [...reads, ...replica.parkedRequests, ...replica.writesAwaitingCommit].map(({ request }) => request)
+  const parkedReads = replica.parkedReads.map(({ read }) => read)
+  const writes = replica.waitingWrites.all.map(({ write }) => write)
+  return [...reads, ...parkedReads, ...writes, ...replica.writesAwaitingCommit].map(({ request }) => request)
 }

@@ -83,7 +83,7 @@ async function startServer() {
       pass(1000)
       return isHeld
     }).filter(Boolean).length
-  const heldWrites = () => replicaIn(server, chain)?.heldWrites.count
+  const heldWrites = () => replicaIn(server, chain)?.waitingWrites.count
   return { gets, pass, recall, holdUp, heldWrites, server, warnings }
 }
 

@@ -9,17 +9,16 @@ import {
 } from '../../../chain/configuration.ts'
 import type { ReplicaEvent, ReplicaOutbox } from '../../../chain/events.ts'
 import { runBackgroundWork } from '../../../chain/extensions/background/background.ts'
-import { onWriteReleased } from '../../../chain/extensions/client-caches/held-writes.ts'
 import { advanceReadsOfExpiredKeys, onExpiryQuery } from '../../../chain/extensions/expiry/expiry-reads.ts'
-import { releaseLargeWrite } from '../../../chain/extensions/large-writes.ts'
 import { onRowMessage } from '../../../chain/extensions/repair/row-repair.ts'
 import { onScrubMessage, runScrub } from '../../../chain/extensions/scrub/scrub.ts'
 import {
   abandonJoinWithoutSpace,
-  releaseHeldWrites,
   setOwnSpaceLimit,
   withSpaceLimits,
 } from '../../../chain/extensions/space/space-limits.ts'
+import { releaseWritesThatFit } from '../../../chain/extensions/waiting-writes/gates.ts'
+import { resumeWrite } from '../../../chain/extensions/waiting-writes/hold-and-release.ts'
 import { answerWeakReadsAfterCatchUp } from '../../../chain/extensions/weak-reads/weak-reads.ts'
 import { updateJoinPace } from '../../../chain/join-pace.ts'
 import {
@@ -94,7 +93,7 @@ export function step(state: PrimaryBackupState, event: ReplicaEvent, out: Replic
     case 'write':
       return onWrite(replica, event, out)
     case 'released-write':
-      return onWriteReleased(replica, event.request, out)
+      return resumeWrite(replica, event.request, out)
     case 'message':
       onMessage(state, event.from, event.message, out)
       return repeatDropped(state, event.from, event.message, out)
@@ -289,8 +288,7 @@ function onTick(state: PrimaryBackupState, out: ReplicaOutbox): void {
 
 function flush(state: PrimaryBackupState, out: ReplicaOutbox): void {
   const { replica } = state
-  releaseHeldWrites(replica, out)
-  releaseLargeWrite(replica, out)
+  releaseWritesThatFit(replica, out)
   answerWeakReadsAfterCatchUp(replica, out)
   advanceReadsOfExpiredKeys(replica, out, (_, read) => onRead(state, read, out))
   if (isPrimary(state)) {

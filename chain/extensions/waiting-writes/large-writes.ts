@@ -1,20 +1,19 @@
 /**
  * Keeps a stream of large writes from delaying small ones. Commits are a prefix of the log, so a write waits
  * for all entries before it. The head therefore lets only a few large entries be uncommitted at a time. It
- * holds further ones as it holds the writes of cached keys (`client-caches/held-writes.ts`), and small ones
- * pass.
+ * holds further ones, and small ones pass.
  *
  * A write must be evaluated before its size is known: SETBIT has a few bytes, and its entry the whole value.
  */
-import type { KeyWrite } from '../../protocol/entry.ts'
-import type { ClientWrite, ReplicaOutbox } from '../events.ts'
-import { isServingHead, type Replica } from '../state.ts'
-import { holdUnlessFull, releaseWrite } from './client-caches/held-writes.ts'
+import type { KeyWrite } from '../../../protocol/entry.ts'
+import type { ClientWrite, ReplicaOutbox } from '../../events.ts'
+import type { Replica } from '../../state.ts'
+import { holdWrite } from './hold-and-release.ts'
 
 /** Two large entries may always be uncommitted, and more while they are below this many `largeWriteBytes`. */
 const WINDOW = 16
 
-declare module '../state.ts' {
+declare module '../../state.ts' {
   interface ReplicaExtensionState {
     /** The large entries that this head has appended, oldest first. Some may have committed. */
     readonly largeEntries: { readonly seq: number; readonly bytes: number }[]
@@ -35,28 +34,16 @@ export function holdLargeWrite(
   let bytes = 0
   for (const { key, value } of writes) bytes += key.length + (value?.length ?? 0)
   if (bytes < replica.limits.largeWriteBytes) return false
-  const { large } = replica.heldWrites
-  const [next] = large
   // Mutant: large-writes-fill-the-log
-  if (hasRoom(replica) && (next === undefined || next.write.request === write.request)) {
-    if (next !== undefined) large.delete(next)
+  if (hasRoomForLargeWrite(replica) && !replica.waitingWrites.wouldOvertake(write, 'large-write')) {
     replica.largeEntries.push({ seq: replica.log.last + 1, bytes })
     return false
   }
-  const held = holdUnlessFull(replica, write, out)
-  if (held !== null) large.add(held)
+  holdWrite(replica, write, 'large-write', out)
   return true
 }
 
-/** Lets the oldest large write go on if there is room for it. */
-export function releaseLargeWrite(replica: Replica, out: ReplicaOutbox): void {
-  const { large } = replica.heldWrites
-  if (large.size === 0 || !isServingHead(replica) || !hasRoom(replica)) return
-  const [next] = large
-  if (next !== undefined) releaseWrite(replica, next, out)
-}
-
-function hasRoom({ largeEntries, log, limits }: Replica): boolean {
+export function hasRoomForLargeWrite({ largeEntries, log, limits }: Replica): boolean {
   while ((largeEntries[0]?.seq ?? Infinity) <= log.commit.seq) largeEntries.shift()
   const bytes = largeEntries.reduce((sum, entry) => sum + entry.bytes, 0)
   return largeEntries.length < 2 || bytes < WINDOW * limits.largeWriteBytes

@@ -1,0 +1,41 @@
+import { keysOfCommand } from '../../../protocol/command-keys.ts'
+import type { ClientWrite, ReplicaOutbox } from '../../events.ts'
+import type { Replica } from '../../state.ts'
+import { recallForWrite } from '../client-caches/delegations.ts'
+import { holdWrite } from './hold-and-release.ts'
+
+/**
+ * Holds a write that must follow one which waits because of a conflict, such as a cached key. The head would
+ * otherwise refuse it, and the client would send its whole pipeline again for each conflict.
+ *
+ * @returns whether the write was held, or refused because too many are held.
+ */
+export function holdWriteBehindEarlierOnes(
+  replica: Replica,
+  write: ClientWrite,
+  out: ReplicaOutbox,
+): boolean {
+  const { waitingWrites } = replica
+  const { identity, command } = write
+  if (waitingWrites.count === 0 || identity === null) return false
+  waitingWrites.noteAnswered(identity)
+  if (identity.after === undefined) return false
+  // An honest client names only lower numbers. Others could make writes wait for each other for ever.
+  if (identity.after.some((number) => number >= identity.requestNumber)) return false
+  const earlier = waitingWrites.namedBy(identity)
+  if (earlier.length === 0) return false
+  const waiting = holdWrite(replica, write, 'earlier-write', out)
+  if (waiting === null) return true
+  for (const one of earlier) {
+    waiting.earlier.add(one)
+    one.later.add(waiting)
+  }
+  // Recall its keys now, so that the recalls of a pipeline take one round trip together. A transaction may
+  // only read some of its keys, and its user may have no right to write those.
+  const keys = command.type === 'transaction' ? command.writes.map(({ key }) => key) : keysOfCommand(command)
+  for (const key of keys) {
+    recallForWrite(replica, { key }, null, out)
+    waitingWrites.addKey(waiting, key)
+  }
+  return true
+}

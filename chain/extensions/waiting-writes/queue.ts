@@ -1,0 +1,269 @@
+/**
+ * The one queue of the writes that wait at the head and have no entry in the log yet. `gates.ts` says when a
+ * write enters and leaves it.
+ *
+ * A waiting write is first *held* for one reason. When that reason has ended, the write is *released*. It
+ * stays in the queue until the server's scheduler has brought it back to the gates.
+ */
+import type { ExactlyOnceWriteId } from '../../../protocol/client-messages.ts'
+import type { Epoch, Key, Millis, RequestId, SessionId } from '../../../protocol/ids.ts'
+import { bytesOfCommand } from '../../../protocol/message-bytes.ts'
+import type { ClientWrite } from '../../events.ts'
+
+/**
+ * The reasons for which a write can wait, each with its kind. A write waits for the next `configuration`, for
+ * `space` on a disk, or for the end of a `conflict` with other clients, while unrelated writes pass it.
+ */
+export const KIND_OF_REASON = {
+  /** This chain has copied the slots of the write's keys, and is about to own them. */
+  'incoming-slots': 'configuration',
+  /** This chain has given up the slots of the write's keys. */
+  'outgoing-slots': 'configuration',
+  /** This head is about to become the tail, but it may remain the head after all. */
+  'yielding-head': 'configuration',
+  /** This head is leaving the chain. */
+  'leaving-head': 'configuration',
+  /** Some member has no room to log more uncommitted entries. */
+  'disk-space': 'space',
+  /** The write must follow a write of its session that waits because of a conflict. */
+  'earlier-write': 'conflict',
+  /** A client caches a key that the write changes. */
+  'cached-key': 'conflict',
+  /** The write is large, and other large writes have not committed yet. */
+  'large-write': 'conflict',
+} as const
+
+export type WaitReason = keyof typeof KIND_OF_REASON
+export type WaitKind = (typeof KIND_OF_REASON)[WaitReason]
+
+/** A write in the queue. Only the queue changes `reason` and `isReleased`. */
+export interface WaitingWrite {
+  readonly write: ClientWrite
+  readonly bytes: number
+  readonly kind: WaitKind
+  /** The time and the epoch in which the write began to wait. */
+  readonly since: Millis
+  readonly epoch: Epoch
+  reason: WaitReason
+  isReleased: boolean
+
+  // Only a conflict uses the remaining fields.
+
+  /** The keys that this write is expected to change. They get no new delegation while it waits. */
+  readonly keys: Set<Key>
+  /** Those of `keys` that some client may still cache. */
+  readonly cachedKeys: Set<Key>
+  /** The waiting writes of its session that must come before it, and those that must come after it. */
+  readonly earlier: Set<WaitingWrite>
+  readonly later: Set<WaitingWrite>
+  /** How many of its evaluations have written a cached key. */
+  evaluations: number
+}
+
+/** The number of some writes, and the size of their commands. */
+interface Usage {
+  count: number
+  bytes: number
+}
+
+declare module '../../state.ts' {
+  interface ReplicaExtensionState {
+    readonly waitingWrites: WaitingWriteQueue
+  }
+}
+
+export class WaitingWriteQueue {
+  /** All waiting writes, oldest first. The other fields are indexes and sums of these. */
+  readonly #byRequest = new Map<RequestId, WaitingWrite>()
+  readonly #byReason = new Map<WaitReason, Set<WaitingWrite>>()
+  readonly #byKey = new Map<Key, Set<WaitingWrite>>()
+  /** The newest attempt of each write that has a session and waits because of a conflict. */
+  readonly #byIdentity = new Map<string, WaitingWrite>()
+  /** Each session's count of waiting writes, and the request number below which its client awaits none. */
+  readonly #sessions = new Map<SessionId, { count: number; answeredBelow: number }>()
+  /** The writes that have met cached keys in more than one evaluation. */
+  readonly #unpredictable = new Set<WaitingWrite>()
+  readonly #heldCounts = new Map<WaitReason, number>()
+  readonly #usage: Record<WaitKind, Usage> = {
+    configuration: { count: 0, bytes: 0 },
+    space: { count: 0, bytes: 0 },
+    conflict: { count: 0, bytes: 0 },
+  }
+
+  get count(): number {
+    return this.#byRequest.size
+  }
+
+  get all(): readonly WaitingWrite[] {
+    return [...this.#byRequest.values()]
+  }
+
+  get(request: RequestId): WaitingWrite | undefined {
+    return this.#byRequest.get(request)
+  }
+
+  /** Counts the writes that wait for a reason and are not released yet. */
+  heldCount(reason: WaitReason): number {
+    return this.#heldCounts.get(reason) ?? 0
+  }
+
+  usage(kind: WaitKind): Readonly<Usage> {
+    return this.#usage[kind]
+  }
+
+  // How writes enter and leave.
+
+  /** Adds a write at the end of the queue. */
+  add(write: ClientWrite, reason: WaitReason, since: Millis, epoch: Epoch): WaitingWrite {
+    const kind = KIND_OF_REASON[reason]
+    const waiting: WaitingWrite = {
+      write,
+      bytes: bytesOfCommand(write.command),
+      kind,
+      since,
+      epoch,
+      reason,
+      isReleased: false,
+      keys: new Set(),
+      cachedKeys: new Set(),
+      earlier: new Set(),
+      later: new Set(),
+      evaluations: 0,
+    }
+    this.#byRequest.set(write.request, waiting)
+    addToIndex(this.#byReason, reason, waiting)
+    this.#heldCounts.set(reason, this.heldCount(reason) + 1)
+    this.#usage[kind].count++
+    this.#usage[kind].bytes += waiting.bytes
+    const { identity } = write
+    if (identity === null) return waiting
+    if (kind === 'conflict') this.#byIdentity.set(nameOf(identity), waiting)
+    const session = this.#sessions.get(identity.session) ?? {
+      count: 0,
+      answeredBelow: identity.answeredBelow,
+    }
+    session.count++
+    this.#sessions.set(identity.session, session)
+    return waiting
+  }
+
+  markReleased(waiting: WaitingWrite): void {
+    if (!waiting.isReleased) this.#heldCounts.set(waiting.reason, this.heldCount(waiting.reason) - 1)
+    waiting.isReleased = true
+  }
+
+  /** Holds a released write again, for a reason of the same kind. */
+  holdAgain(waiting: WaitingWrite, reason: WaitReason): void {
+    this.#heldCounts.set(reason, this.heldCount(reason) + 1)
+    waiting.isReleased = false
+    if (reason === waiting.reason) return
+    deleteFromIndex(this.#byReason, waiting.reason, waiting)
+    addToIndex(this.#byReason, reason, waiting)
+    waiting.reason = reason
+  }
+
+  /** Removes a write, unless it has been removed already. */
+  delete(waiting: WaitingWrite): void {
+    const { request, identity } = waiting.write
+    if (this.#byRequest.get(request) !== waiting) return
+    this.markReleased(waiting)
+    this.#byRequest.delete(request)
+    deleteFromIndex(this.#byReason, waiting.reason, waiting)
+    this.#usage[waiting.kind].count--
+    this.#usage[waiting.kind].bytes -= waiting.bytes
+    this.#unpredictable.delete(waiting)
+    if (identity !== null) {
+      if (this.#byIdentity.get(nameOf(identity)) === waiting) this.#byIdentity.delete(nameOf(identity))
+      const session = this.#sessions.get(identity.session)
+      if (session !== undefined && --session.count === 0) this.#sessions.delete(identity.session)
+    }
+    for (const key of waiting.keys) deleteFromIndex(this.#byKey, key, waiting)
+    for (const earlier of waiting.earlier) earlier.later.delete(waiting)
+    for (const later of waiting.later) later.earlier.delete(waiting)
+  }
+
+  // The order of writes.
+
+  /** Returns the writes that wait for one reason, oldest first. */
+  withReason(reason: WaitReason): Iterable<WaitingWrite> {
+    return this.#byReason.get(reason) ?? []
+  }
+
+  /** Whether a write would overtake those that wait for `reason`. One that was released from them does not. */
+  wouldOvertake({ request }: ClientWrite, reason: WaitReason): boolean {
+    if (this.count === 0 || !this.#byReason.has(reason)) return false
+    return this.get(request)?.reason !== reason
+  }
+
+  /** Returns the writes that wait because of a conflict, and that a write names as its predecessors. */
+  namedBy({ session, after = [] }: ExactlyOnceWriteId): WaitingWrite[] {
+    return after.flatMap((requestNumber) => this.#byIdentity.get(nameOf({ session, requestNumber })) ?? [])
+  }
+
+  /** Notes which writes a client has given up, as a later write of its session says. */
+  noteAnswered({ session, answeredBelow }: ExactlyOnceWriteId): void {
+    const known = this.#sessions.get(session)
+    if (known !== undefined) known.answeredBelow = Math.max(known.answeredBelow, answeredBelow)
+  }
+
+  isGivenUp({ write: { identity } }: WaitingWrite): boolean {
+    if (identity === null) return false
+    return identity.requestNumber < (this.#sessions.get(identity.session)?.answeredBelow ?? 0)
+  }
+
+  // The keys that waiting writes are expected to change. Client caches ask for them.
+
+  addKey(waiting: WaitingWrite, key: Key): void {
+    waiting.keys.add(key)
+    addToIndex(this.#byKey, key, waiting)
+  }
+
+  /** Notes that an evaluation of a write has written these cached keys, and was discarded. */
+  addEvaluation(waiting: WaitingWrite, cachedKeys: readonly Key[]): void {
+    if (++waiting.evaluations > 1) this.#unpredictable.add(waiting)
+    for (const key of cachedKeys) waiting.cachedKeys.add(key)
+  }
+
+  get keys(): Iterable<Key> {
+    return this.#byKey.keys()
+  }
+
+  hasKey(key: Key): boolean {
+    return this.#byKey.has(key)
+  }
+
+  /** Returns the writes of `key`, oldest first. */
+  withKey(key: Key): Iterable<WaitingWrite> {
+    return this.#byKey.get(key) ?? []
+  }
+
+  /**
+   * Whether a new delegation of this key could make a write wait again. A script may write other keys in each
+   * run, so no key is safe once it has done that.
+   */
+  blocks(key: Key): boolean {
+    // Mutant: script-chases-delegations
+    if (this.#unpredictable.size > 0) return true
+    return this.hasKey(key)
+  }
+
+  /** Whether a script that writes other keys in each run has met this prefix, so that mirrors could starve it. */
+  blocksPrefix(prefix: Key): boolean {
+    for (const { keys } of this.#unpredictable)
+      for (const key of keys) if (key.startsWith(prefix)) return true
+    return false
+  }
+}
+
+const nameOf = ({ session, requestNumber }: Pick<ExactlyOnceWriteId, 'session' | 'requestNumber'>): string =>
+  `${session}/${requestNumber}`
+
+function addToIndex<Name>(index: Map<Name, Set<WaitingWrite>>, name: Name, waiting: WaitingWrite): void {
+  index.set(name, (index.get(name) ?? new Set()).add(waiting))
+}
+
+function deleteFromIndex<Name>(index: Map<Name, Set<WaitingWrite>>, name: Name, waiting: WaitingWrite): void {
+  const writes = index.get(name)
+  writes?.delete(waiting)
+  if (writes?.size === 0) index.delete(name)
+}

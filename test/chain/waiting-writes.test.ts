@@ -1,0 +1,99 @@
+import { describe, expect, test } from 'vitest'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
+import { asKey, asRequestId } from '../../protocol/ids.ts'
+import { LoneHead } from '../support/lone-head.ts'
+
+const LARGE_BYTES = 2000
+
+const newHead = () => new LoneHead({ limits: { dirtyEntriesMax: 32, largeWriteBytes: 100 } })
+
+/** Sends a put whose key is the number of its request. */
+function put(head: LoneHead, request: number, bytes = LARGE_BYTES): void {
+  const key = asKey(String(request))
+  head.run({
+    type: 'write',
+    request: asRequestId(request),
+    owner: NON_USER_SESSION_OWNER,
+    identity: null,
+    command: { type: 'put', key, value: new Uint8Array(bytes), expiry: { type: 'keep' }, condition: null },
+  })
+}
+
+const loggedKeys = ({ entries }: LoneHead) => entries.flatMap(({ writes }) => writes.map(({ key }) => key))
+const waitReasons = ({ replica }: LoneHead) => replica.waitingWrites.all.map(({ reason }) => reason)
+
+function beginYielding(head: LoneHead): void {
+  head.configure({ yielding: true })
+}
+
+function fillSpaceWindow(head: LoneHead): void {
+  head.run({ type: 'space', limit: { server: head.replica.self, level: 'ample', windowBytes: 1 } })
+  put(head, 100)
+}
+
+function fillLargeWriteWindow(head: LoneHead): void {
+  put(head, 100)
+  put(head, 101)
+}
+
+function endAllWaits(head: LoneHead): void {
+  head.configure({})
+  head.tick()
+}
+
+describe.each([
+  { reason: 'yielding-head', closeGate: beginYielding, countMax: 32 },
+  { reason: 'disk-space', closeGate: fillSpaceWindow, countMax: 8 },
+  { reason: 'large-write', closeGate: fillLargeWriteWindow, countMax: 4 },
+])('writes that wait for $reason', ({ reason, closeGate, countMax }) => {
+  function headWithWaitingWrites(count: number): LoneHead {
+    const head = newHead()
+    closeGate(head)
+    head.entries.length = 0
+    for (let request = 1; request <= count; request++) put(head, request)
+    expect(waitReasons(head)).toEqual(Array(count).fill(reason))
+    return head
+  }
+
+  test('enter the log in the order of their arrival', () => {
+    const head = headWithWaitingWrites(4)
+    endAllWaits(head)
+    expect(loggedKeys(head)).toEqual(['1', '2', '3', '4'])
+    expect(waitReasons(head)).toEqual([])
+  })
+
+  test('are refused beyond their bound', () => {
+    const head = headWithWaitingWrites(countMax)
+    put(head, countMax + 1)
+    expect(head.replies).toMatchObject([{ code: 'OVERLOADED' }])
+  })
+
+  test('are dropped when their client has gone', () => {
+    const head = headWithWaitingWrites(3)
+    head.unwanted.add(asRequestId(1))
+    head.run({ type: 'tick' })
+    endAllWaits(head)
+    expect(loggedKeys(head)).toEqual(['2', '3'])
+  })
+
+  test('are refused when the head stops serving', () => {
+    const head = headWithWaitingWrites(2)
+    head.run({ type: 'session-lost' })
+    const refusals = head.replies.filter((reply) => reply.type === 'failure' && reply.code === 'NOT_HEAD')
+    expect(refusals).toHaveLength(2)
+    expect(waitReasons(head)).toEqual([])
+  })
+})
+
+test('large writes at their bound neither delay a small write, nor keep one from waiting for another reason', () => {
+  const head = newHead()
+  fillLargeWriteWindow(head)
+  for (let request = 1; request <= 4; request++) put(head, request)
+  put(head, 5, 1)
+  expect(loggedKeys(head)).toEqual(['100', '101', '5'])
+
+  beginYielding(head)
+  put(head, 6, 1)
+  expect(waitReasons(head).at(-1)).toBe('yielding-head')
+  expect(head.replies).toEqual([])
+})
