@@ -16,7 +16,7 @@ export interface Round {
   readonly committedBytes: number
   /** The size of the entries and snapshot pages that the joiner has confirmed in this round. */
   confirmedBytes: number
-  /** For how long the joiner has lagged and waited for the sender in this round. */
+  /** The time for which the joiner has lagged and waited for the sender in this round. */
   starvedMs: number
   hasAlwaysLagged: boolean
 }

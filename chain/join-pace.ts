@@ -19,7 +19,7 @@ const HOPELESS_SHARE = 0.5
 const ROUND_RETRIES = 8
 /** The writers' rate is measured again after this many limited rounds. */
 const LIMITED_ROUNDS_MAX = 8
-/** A joiner's progress is judged over this many rounds, so that they include free and limited ones. */
+/** A joiner's progress is measured over this many rounds, so that they include free and limited ones. */
 const TRIAL_ROUNDS = 10
 /** A longer round trip counts as a queue, even if the link has never measured a shorter one. */
 const DISTANCE_MS_MAX = 200
@@ -66,7 +66,7 @@ export function updateJoinPace(replica: Replica, link: DownstreamLink | null, ou
   const hasKeptUp =
     pace.round.confirmedBytes >= WRITERS_SHARE * (next.committedBytes - pace.round.committedBytes)
   pace.isBehind = !hasConfirmedAll && (pace.round.hasAlwaysLagged || !hasKeptUp)
-  judgeProgress(pace, next, lags)
+  addRoundToTrial(pace, next, lags)
   pace.round = next
 }
 
@@ -108,7 +108,7 @@ function nextRate(replica: Replica, round: Round): CommitRate {
 }
 
 /** Adds the round that ends to the trial, and gives a verdict after the trial's last round. */
-function judgeProgress(pace: JoinPace, next: Round, lags: boolean): void {
+function addRoundToTrial(pace: JoinPace, next: Round, lags: boolean): void {
   const { trial, round } = pace
   trial.committedBytes += next.committedBytes - round.committedBytes
   trial.confirmedBytes += round.confirmedBytes

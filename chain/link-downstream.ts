@@ -44,7 +44,7 @@ type Ack = Extract<ChainMessage, { type: 'ack' }>
  */
 export function sendEntriesDownstream(replica: Replica, out: ReplicaOutbox, last = replica.log.last): void {
   const { downstream, log, limits } = replica
-  if (downstream === null || replica.config === null || gathers(replica, downstream)) return
+  if (downstream === null || replica.config === null || shouldGatherEntries(replica, downstream)) return
   if (!log.reaches(downstream.sent)) {
     // The successor is so far behind that the log has lost its next entry. Drop the link, so that a new
     // handshake starts a snapshot.
@@ -54,7 +54,7 @@ export function sendEntriesDownstream(replica: Replica, out: ReplicaOutbox, last
     replica.downstream = null
     return
   }
-  const { appendBytesMax, inFlightBytesMax } = boundsOf(replica, downstream)
+  const { appendBytesMax, inFlightBytesMax } = appendLimits(replica, downstream)
   while (
     downstream.sent < last &&
     downstream.unconfirmedBytes < inFlightBytesMax &&
@@ -266,14 +266,14 @@ const GATHER_MS = 25
  * because no write waits for these entries. Entries are not delayed if the joiner lags behind, or if no
  * clients use this replica.
  */
-const gathers = ({ nowMs }: Replica, { snapshot }: DownstreamLink): boolean =>
+const shouldGatherEntries = ({ nowMs }: Replica, { snapshot }: DownstreamLink): boolean =>
   snapshot?.isBusy === true && nowMs < Math.min(snapshot.pausedUntil, snapshot.gathersUntil)
 
 /**
  * Returns the size limits for appends. A joiner may lack many entries. It gets smaller appends, so that this
  * server can answer clients between them.
  */
-function boundsOf(
+function appendLimits(
   replica: Replica,
   downstream: DownstreamLink,
 ): Pick<ChainLimits, 'appendBytesMax' | 'inFlightBytesMax'> {

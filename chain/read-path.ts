@@ -28,7 +28,7 @@ export function onRead(replica: Replica, read: ClientRead, out: ReplicaOutbox): 
   const refusal = validateRead(replica, read.command)
   if (refusal !== null) return out.reply(read.request, refusal)
   if (!replica.hooks.admitRead(replica, read, out)) return
-  if (replica.tailReadsOnly && !isTail(replica)) return out.reply(read.request, notTheTail(replica))
+  if (replica.tailReadsOnly && !isTail(replica)) return out.reply(read.request, notTailFailure(replica))
   serveStrongRead(replica, read, out, read.holder)
 }
 
@@ -81,7 +81,7 @@ export function onLeaseRenewed(replica: Replica, untilMs: Millis, out: ReplicaOu
   const hadLease = isLeaseValid(replica)
   replica.leaseUntil = untilMs
   if (hadLease || !isLeaseValid(replica)) return
-  const waitsOn = (read: WaitingRead): boolean => {
+  const staysWaiting = (read: WaitingRead): boolean => {
     if (!mayAnswerLocally(replica, read.command)) return true
     replica.counters.localReads++
     scheduleReadAnswer(replica, read, out)
@@ -90,10 +90,10 @@ export function onLeaseRenewed(replica: Replica, untilMs: Millis, out: ReplicaOu
   const { query, waitingReads } = replica
   replica.waitingReads = []
   if (query?.kind === 'barrier') {
-    const reads = query.reads.filter(waitsOn)
+    const reads = query.reads.filter(staysWaiting)
     replica.query = reads.length === 0 ? null : { ...query, reads }
   }
-  replica.waitingReads = waitingReads.filter(waitsOn).concat(replica.waitingReads)
+  replica.waitingReads = waitingReads.filter(staysWaiting).concat(replica.waitingReads)
 }
 
 // Clean reads.
@@ -421,7 +421,7 @@ export const notServingReadsFailure = ({ self, chain }: Replica): Failure =>
  * The error for a read at a replica that is not the tail. It is used in plain chain replication, where only
  * the tail answers reads (Chain Replication §2). Such a read comes from a client with an outdated map.
  */
-const notTheTail = ({ self, chain }: Replica): Failure =>
+const notTailFailure = ({ self, chain }: Replica): Failure =>
   newFailure('NOT_SERVING', `${self} is not the tail of ${chain}, which alone answers reads; ask the tail`)
 
 export const replyTooLargeFailure = ({ limits }: Replica): Failure =>

@@ -1,5 +1,6 @@
 /**
- * Far is not slow (CRAQ §3). Two rules keep a timer from discarding an answer that is under way:
+ * A distant member must not count as a slow one (CRAQ §3). Two rules keep a timer from discarding an answer
+ * that is under way:
  * - A request is repeated under its own number, so the answer to any of its copies counts. Such a repeat may
  *   use a fixed interval.
  * - A timeout that gives something up grows with the chain's measured round trip.
@@ -30,8 +31,8 @@ export const timeoutWithRoundTripMs = (replica: Replica, nearMs: number): number
     Math.min(replica.limits.stallMs, roundTripToHeadMs(replica) + roundTripToTailMs(replica))
 
 /**
- * Returns for how long a neighbour has been silent. Narrow is not silent: the time in which its messages may
- * have waited behind a large value, or behind the entries of other chains, does not count.
+ * Returns for how long a neighbour has been silent. The time in which its messages may have waited behind a
+ * large value, or behind the entries of other chains, does not count.
  */
 export const neighbourSilenceMs = (
   { nowMs }: Replica,

@@ -28,7 +28,7 @@ import {
 import { isHead, type Replica, type WriteAwaitingCommit } from './state.ts'
 
 export function onWrite(replica: Replica, write: ClientWrite, out: ReplicaOutbox): void {
-  const refusal = refuseWrite(replica, write.command)
+  const refusal = validateWrite(replica, write.command)
   if (refusal !== null) return out.reply(write.request, refusal)
   try {
     evaluateAndAppend(replica, write, out)
@@ -61,7 +61,7 @@ function evaluateAndAppend(replica: Replica, write: ClientWrite, out: ReplicaOut
  * Returns why a write is refused, or null. Only a serving head accepts writes, and it limits the dirty
  * entries (backpressure).
  */
-function refuseWrite(replica: Replica, command: WriteCommand): Failure | null {
+function validateWrite(replica: Replica, command: WriteCommand): Failure | null {
   const { limits, log } = replica
   if (replica.storageFailed)
     return newFailure('NOT_SERVING', `${replica.self} has left its chains: its disk failed`)

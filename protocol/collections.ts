@@ -12,7 +12,7 @@
  * head deletes them later.
  *
  * Watchers are shown each changed member, however it is stored. If the member is a part, the write of that
- * part tells them. Otherwise the entry has a *note*: a write that only the changefeed reads, and no store
+ * part tells them. Otherwise the entry has a *hint*: a write that only the changefeed reads, and no store
  * keeps.
  */
 import { asKey, asSeq, type Key, type Seq } from './ids.ts'
@@ -30,12 +30,12 @@ const TOMBSTONE_PREFIX = `${AREA}g`
 export const TOMBSTONE_KEY_PREFIX = asKey(TOMBSTONE_PREFIX)
 /** The prefix of the keys of all trim records (see `trimRecordKey`). */
 export const TRIM_RECORD_KEY_PREFIX = asKey(`${AREA}t`)
-const NOTE = `${AREA}n`
-/** The prefix of the notes that hide the write of a part from watchers. */
-const SILENCE = `${NOTE}-`
+const HINT = `${AREA}n`
+/** The prefix of the hints that hide the write of a part from watchers. */
+const HIDING_HINT = `${HINT}-`
 /**
  * Returns a key for the store's internal use, which no client can write. `name` must not begin with `p`,
- * `g`, `t` or `n`, because those prefixes are taken by parts, tombstones, trim records and notes.
+ * `g`, `t` or `n`, because those prefixes are taken by parts, tombstones, trim records and hints.
  */
 export const reservedKey = (name: string): Key => asKey(AREA + name)
 /**
@@ -186,23 +186,23 @@ export const partPrefixOfTombstoneOrTrim = (record: Key): Key =>
 export const trimRecordKeyForPartPrefix = (siblings: Key): Key =>
   asKey(TRIM_RECORD_KEY_PREFIX + siblings.slice(PART.length))
 
-/** Whether a write with this key is a note, which no store keeps. */
-export const isChangefeedHintKey = (key: Key): boolean => key.charCodeAt(0) === 0 && key.startsWith(NOTE)
+/** Whether a write with this key is a hint, which no store keeps. */
+export const isChangefeedHintKey = (key: Key): boolean => key.charCodeAt(0) === 0 && key.startsWith(HINT)
 
 /**
- * Returns the key of the note that the changefeed treats as a write of this part or tombstone. If the entry
- * also writes the part itself, only the note is shown.
+ * Returns the key of the hint that the changefeed treats as a write of this part or tombstone. If the entry
+ * also writes the part itself, only the hint is shown.
  */
-export const changefeedHintKey = (key: Key): Key => asKey(NOTE + key.slice(AREA.length))
+export const changefeedHintKey = (key: Key): Key => asKey(HINT + key.slice(AREA.length))
 
-/** Returns the key of the note that hides the entry's write of this part, whose member has only moved. */
-export const hideFromChangefeedHintKey = (part: Key): Key => asKey(SILENCE + part.slice(AREA.length))
+/** Returns the key of the hint that hides the entry's write of this part, whose member has only moved. */
+export const hideFromChangefeedHintKey = (part: Key): Key => asKey(HIDING_HINT + part.slice(AREA.length))
 
-export const isHideFromChangefeedHintKey = (key: Key): boolean => key.startsWith(SILENCE)
+export const isHideFromChangefeedHintKey = (key: Key): boolean => key.startsWith(HIDING_HINT)
 
-/** Returns the key of the part or tombstone that a note is about. */
-export const targetKeyOfChangefeedHint = (note: Key): Key =>
-  asKey(AREA + note.slice((isHideFromChangefeedHintKey(note) ? SILENCE : NOTE).length))
+/** Returns the key of the part or tombstone that a hint is about. */
+export const targetKeyOfChangefeedHint = (hint: Key): Key =>
+  asKey(AREA + hint.slice((isHideFromChangefeedHintKey(hint) ? HIDING_HINT : HINT).length))
 
 const payloadOf = (key: Key, born: Seq): string =>
   String.fromCharCode(key.length >>> 8, key.length & 0xff) + key + encodeSortableNumber(born)

@@ -60,18 +60,18 @@ export function evaluateWriteCommand(command: WriteCommand, context: EvaluationC
       return refused('WRONG_CHAIN', 'this request never took effect here, and never will')
     case 'put':
     case 'delete':
-      return conditional(command, command.condition, context)
+      return evaluateMutation(command, command.condition, context)
     case 'append':
     case 'prepend':
-      return refuseCollection(command, context) ?? concatenated(command, context)
+      return refuseCollection(command, context) ?? evaluateConcatenation(command, context)
     case 'increment':
-      return refuseCollection(command, context) ?? incremented(command.key, command.by, context)
+      return refuseCollection(command, context) ?? evaluateIncrement(command.key, command.by, context)
     case 'get-and-set': {
       const refusal = refuseCollection(command, context)
       if (refusal !== null) return refusal
       const old = context.newest(command.key)
       return {
-        writes: [storing(command, command.expiry, old, context)],
+        writes: [writeOfValue(command, command.expiry, old, context)],
         result: { type: 'read-back', applied: true, version: context.seq, reads: [old] },
       }
     }
@@ -83,13 +83,13 @@ export function evaluateWriteCommand(command: WriteCommand, context: EvaluationC
         command.type === 'expire'
           ? { type: 'set', atWallMs: command.atWallMs }
           : { type: 'span', ms: command.ms }
-      const write = storing({ key: command.key, value: old.value }, expiry, old, context)
+      const write = writeOfValue({ key: command.key, value: old.value }, expiry, old, context)
       return { writes: [write], result: written(context.seq) }
     }
     case 'transaction':
-      return transaction(command, context)
+      return evaluateTransaction(command, context)
     case 'call':
-      return called(command, context)
+      return evaluateProgram(command, context)
     default:
       return unreachable(command)
   }
@@ -116,7 +116,7 @@ const written = (version: Seq, number: number | null = null): WriteResult => ({
   number,
 })
 
-function conditional(
+function evaluateMutation(
   command: Mutation,
   condition: WriteCondition | null,
   context: EvaluationContext,
@@ -135,14 +135,14 @@ function conditional(
 function writeOf(mutation: Mutation, context: EvaluationContext): KeyWrite {
   if (mutation.type === 'delete') return { key: mutation.key, value: null, expiresAtWallMs: NEVER }
   const old = mutation.expiry.type === 'keep' ? context.newest(mutation.key) : null
-  return storing(mutation, mutation.expiry, old, context)
+  return writeOfValue(mutation, mutation.expiry, old, context)
 }
 
 /**
  * Returns the write that stores a value. It is a deletion if the value is null or has already expired, so
  * that no replica returns it.
  */
-function storing(
+function writeOfValue(
   { key, value }: Pick<KeyWrite, 'key' | 'value'>,
   expiry: Expiry,
   old: VersionedValue | null,
@@ -182,7 +182,7 @@ function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
   return true
 }
 
-function concatenated(
+function evaluateConcatenation(
   command: { type: 'append' | 'prepend'; key: Key; value: Uint8Array },
   context: EvaluationContext,
 ): CommandOutcome {
@@ -204,7 +204,7 @@ function concatenated(
 }
 
 /** Parses a decimal integer in canonical form, and returns NaN for anything else. */
-function integerOf(value: Uint8Array): number {
+function parseInteger(value: Uint8Array): number {
   if (value.length > 17) return Number.NaN
   let text = ''
   for (let i = 0; i < value.length; i++) text += String.fromCharCode(value[i] as number)
@@ -212,27 +212,27 @@ function integerOf(value: Uint8Array): number {
   return String(number) === text ? number : Number.NaN
 }
 
-function digitsOf(integer: number): Uint8Array {
+function encodeInteger(integer: number): Uint8Array {
   const text = String(integer)
   const digits = new Uint8Array(text.length)
   for (let i = 0; i < digits.length; i++) digits[i] = text.charCodeAt(i)
   return digits
 }
 
-function incremented(key: Key, by: number, context: EvaluationContext): CommandOutcome {
+function evaluateIncrement(key: Key, by: number, context: EvaluationContext): CommandOutcome {
   const old = context.newest(key)
-  const number = old === null ? 0 : integerOf(old.value)
+  const number = old === null ? 0 : parseInteger(old.value)
   const sum = number + by
   if (!Number.isSafeInteger(number) || !Number.isSafeInteger(sum)) {
     const message = `increment: the value is not an integer, or the result leaves ±${Number.MAX_SAFE_INTEGER}`
     return refused('NOT_A_NUMBER', message)
   }
-  const write = { key, value: digitsOf(sum), expiresAtWallMs: old?.expiresAtWallMs ?? NEVER }
+  const write = { key, value: encodeInteger(sum), expiresAtWallMs: old?.expiresAtWallMs ?? NEVER }
   return { writes: [write], result: written(context.seq, sum) }
 }
 
 /** Compares, reads and writes as one entry, in this order (Sinfonia's mini-transaction; CRAQ §4.1). */
-function transaction(
+function evaluateTransaction(
   command: Extract<WriteCommand, { type: 'transaction' }>,
   context: EvaluationContext,
 ): CommandOutcome {
@@ -277,7 +277,7 @@ const AROUND_VALUE_BYTES = 16 * 1024
  * Runs a program and returns its changes as one outcome. Refuses the program if they do not fit into an
  * entry.
  */
-function called(call: ProgramCall, context: EvaluationContext): CommandOutcome {
+function evaluateProgram(call: ProgramCall, context: EvaluationContext): CommandOutcome {
   const { writes, reply, events } = context.call(call)
   const refusal = validateMutationLimits(writes, context.limits)
   const replyBytesMax = context.keepsResult

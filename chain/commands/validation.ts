@@ -25,27 +25,27 @@ export function validateWriteFields(command: WriteCommand, limits: ChainLimits):
     case 'settle':
       return null
     case 'call':
-      return refuseKeys(command, limits)
+      return validateKeys(command, limits)
     case 'transaction':
       return (
-        refuseKeys(command, limits) ??
-        refusePuts(command.writes) ??
+        validateKeys(command, limits) ??
+        validatePuts(command.writes) ??
         validateMutationLimits(command.writes, limits)
       )
     case 'expire':
-      return validateKey(command.key, limits.keyBytesMax) ?? refuseTime(command.atWallMs)
+      return validateKey(command.key, limits.keyBytesMax) ?? validateTime(command.atWallMs)
     case 'expire-in':
-      return validateKey(command.key, limits.keyBytesMax) ?? refuseTime(command.ms)
+      return validateKey(command.key, limits.keyBytesMax) ?? validateTime(command.ms)
     default:
       return (
         validateKey(command.key, limits.keyBytesMax) ??
-        ('expiry' in command ? refuseExpiry(command.expiry) : null) ??
-        refuseValue('value' in command ? command.value : null, limits.valueBytesMax)
+        ('expiry' in command ? validateExpiry(command.expiry) : null) ??
+        validateValue('value' in command ? command.value : null, limits.valueBytesMax)
       )
   }
 }
 
-function refusePuts(writes: readonly Mutation[]): Failure | null {
+function validatePuts(writes: readonly Mutation[]): Failure | null {
   const refused = writes.some((write) => write.type === 'put' && isCollectionRoot(write.value))
   return refused ? RESERVED_VALUE : null
 }
@@ -55,7 +55,7 @@ const RESERVED_VALUE = newFailure(
   'the value begins with eight bytes that are reserved for the roots of hashes',
 )
 
-function refuseValue(value: Uint8Array | null, bytesMax: number): Failure | null {
+function validateValue(value: Uint8Array | null, bytesMax: number): Failure | null {
   if (value === null) return null
   if (isCollectionRoot(value)) return RESERVED_VALUE
   return value.length > bytesMax
@@ -65,7 +65,7 @@ function refuseValue(value: Uint8Array | null, bytesMax: number): Failure | null
 
 export function validateReadFields(command: ReadCommand, limits: ChainLimits): Failure | null {
   if (command.type === 'get' && command.keys.length === 0) return newFailure('BAD_ARGUMENT', 'get: no keys')
-  if (command.type !== 'scan') return refuseKeys(command, limits)
+  if (command.type !== 'scan') return validateKeys(command, limits)
   const { limit } = command
   return limit >= 1 && limit <= limits.scanLimitMax
     ? null
@@ -79,22 +79,22 @@ export function validateReadFields(command: ReadCommand, limits: ChainLimits): F
 const LAYOUT_BYTES_MAX = 16 * 1024 * 1024
 
 /**
- * Refuses the changes of a transaction or program if they do not fit into one entry. Notes repeat what the
- * other writes store, so their number is counted separately.
+ * Refuses the changes of a transaction or program if they do not fit into one entry. Changefeed hints repeat
+ * what the other writes store, so their number is counted separately.
  */
 export function validateMutationLimits(writes: readonly Mutation[], limits: ChainLimits): Failure | null {
-  let [notes, bytes, keyBytes] = [0, 0, 0]
+  let [hintCount, bytes, keyBytes] = [0, 0, 0]
   for (const write of writes) {
-    const isNoted = isChangefeedHintKey(write.key)
+    const isHint = isChangefeedHintKey(write.key)
     const refusal =
-      (isNoted ? null : refuseLength(write.key, limits.keyBytesMax)) ??
-      (write.type === 'put' ? refuseExpiry(write.expiry) : null)
+      (isHint ? null : validateKeyLength(write.key, limits.keyBytesMax)) ??
+      (write.type === 'put' ? validateExpiry(write.expiry) : null)
     if (refusal !== null) return refusal
-    if (isNoted) notes++
+    if (isHint) hintCount++
     keyBytes += write.key.length
     bytes += write.type === 'put' ? write.value.length : 0
   }
-  const count = Math.max(notes, writes.length - notes)
+  const count = Math.max(hintCount, writes.length - hintCount)
   if (count > limits.writesPerEntryMax)
     return newFailure('TOO_LARGE', `${count} keys to change; the limit is ${limits.writesPerEntryMax}`)
   const keyBytesMax = limits.commandKeyBytesMax
@@ -115,12 +115,12 @@ export function validateMutationLimits(writes: readonly Mutation[], limits: Chai
 
 /** Returns the size of the plain values and the members that are written, however these are stored. */
 function valueBytesIn(writes: readonly Mutation[]): number {
-  const noted = new Set(
+  const hinted = new Set(
     writes.flatMap(({ key }) => (isChangefeedHintKey(key) ? [targetKeyOfChangefeedHint(key)] : [])),
   )
   let bytes = 0
   for (const write of writes) {
-    if (write.type === 'delete' || noted.has(write.key)) continue
+    if (write.type === 'delete' || hinted.has(write.key)) continue
     const { key, value } = write
     if (
       isReservedKey(key)
@@ -132,7 +132,7 @@ function valueBytesIn(writes: readonly Mutation[]): number {
   return bytes
 }
 
-function refuseKeys(command: WriteCommand | ReadCommand, limits: ChainLimits): Failure | null {
+function validateKeys(command: WriteCommand | ReadCommand, limits: ChainLimits): Failure | null {
   const keys = keysOfCommand(command)
   for (const key of keys) {
     const refusal = validateKey(key, limits.keyBytesMax)
@@ -145,21 +145,21 @@ function refuseKeys(command: WriteCommand | ReadCommand, limits: ChainLimits): F
 export const validateKey = (key: Key, bytesMax: number): Failure | null =>
   isReservedKey(key)
     ? newFailure('BAD_ARGUMENT', 'keys that begin with "\\0catenary\\0" are reserved')
-    : refuseLength(key, bytesMax)
+    : validateKeyLength(key, bytesMax)
 
-function refuseLength({ length }: Key, bytesMax: number): Failure | null {
+function validateKeyLength({ length }: Key, bytesMax: number): Failure | null {
   if (length === 0) return newFailure('BAD_ARGUMENT', 'the key is empty; a key has at least one byte')
   return length > bytesMax
     ? newFailure('TOO_LARGE', `the key has ${length} bytes; the limit is ${bytesMax}`)
     : null
 }
 
-function refuseExpiry(expiry: Expiry): Failure | null {
+function validateExpiry(expiry: Expiry): Failure | null {
   if (expiry.type === 'keep') return null
-  return refuseTime(expiry.type === 'set' ? expiry.atWallMs : expiry.ms)
+  return validateTime(expiry.type === 'set' ? expiry.atWallMs : expiry.ms)
 }
 
-const refuseTime = (ms: Millis): Failure | null =>
+const validateTime = (ms: Millis): Failure | null =>
   isValidMillis(ms)
     ? null
     : newFailure('BAD_ARGUMENT', `a key cannot expire at or after ${ms} ms; use 0 to ${MILLIS_MAX}`)

@@ -57,8 +57,8 @@ import {
 } from './expiry/expiry-reads.ts'
 import { newBatching, readsPerSecondFromHereToTail, releaseBatchIfDue } from './group-commit/group-commit.ts'
 import {
-  beginLeavingOrStepDownIfOrdered,
-  isHeadReplacedWhileDirty,
+  beginLeavingOrYieldingIfOrdered,
+  isOvertakenHead,
   postponeDrainingWhileDelegating,
   withLeavingProgress,
 } from './leaving/leaving.ts'
@@ -91,12 +91,12 @@ import {
 } from './slots/slot-source.ts'
 import { lastSeqCopiedByTarget, newSlotMoveState } from './slots/slot-state.ts'
 import {
-  cleanUpAfterSlotMove,
-  continueSlotCleanupIfIdle,
+  continueSweepIfIdle,
   onSlotsPage,
   requestSlotsPage,
+  sweepAfterSlotMove,
 } from './slots/slot-target.ts'
-import { newestSeqToVersionOffset, refreshCleanSeqToVersionOffset } from './slots/version-clock.ts'
+import { newestShift, refreshCleanShift } from './slots/version-clock.ts'
 import {
   abandonJoinWithoutSpace,
   adoptSpaceLimits,
@@ -160,7 +160,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   admitWrite,
 
-  versionShift: newestSeqToVersionOffset,
+  versionShift: newestShift,
 
   admitVersion: (replica, newest) => !isExpired(newest, replica.wallMs),
 
@@ -169,7 +169,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   admitOutcome,
 
   entryOf(replica, epoch, seq, proposedEntry) {
-    const { origin, sessions, copied, events, shift = newestSeqToVersionOffset(replica) } = proposedEntry
+    const { origin, sessions, copied, events, shift = newestShift(replica) } = proposedEntry
     if (sessions?.opens) replica.clientSessions.heard.set(asSessionId(seq), replica.nowMs)
     const writes = withCollectionTombstones(replica, proposedEntry)
     return {
@@ -208,7 +208,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   onCommit(replica, entries) {
     replica.clientSessions.dirty.remove(entries)
-    refreshCleanSeqToVersionOffset(replica)
+    refreshCleanShift(replica)
     if (isHead(replica)) for (const entry of entries.unlessPlain()) rewindExpiryScan(replica.expiry, entry)
     readRangeIfAtPosition(replica)
     wakeRequestsForCommit(replica, entries)
@@ -218,7 +218,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   onLogReplaced(replica) {
     replica.clientSessions.dirty.clear()
-    refreshCleanSeqToVersionOffset(replica)
+    refreshCleanShift(replica)
     flagIfLogHasDirtyCollectionParts(replica)
     replica.expiry.hasExpiringKeys = null
     replica.deletions.clear()
@@ -272,7 +272,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     replica.longReads.clear() // each comes back from the scheduler, and is refused or begins again
     failReads(
       replica,
-      [...replica.readsAwaitingCatchUp.splice(0), ...replica.expiry.readsAwaitingCheck.takeAll()],
+      [...replica.readsAwaitingCatchUp.splice(0), ...replica.expiry.readsAwaitingVerdict.takeAll()],
       reason,
       out,
     )
@@ -301,7 +301,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       case 'released-write':
         return resumeWrite(replica, event.request, out)
       case 'store-flushed':
-        refreshCleanSeqToVersionOffset(replica) // a snapshot may have replaced the row that has the offset
+        refreshCleanShift(replica) // a snapshot may have replaced the row that has the offset
         return markSlotMoveDurableIfFlushed(replica)
       case 'log-read':
         replica.changefeed.waiting.isDue = true
@@ -329,7 +329,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       case 'expiry-verdict':
         if (!passesEpochFence(replica.config, from, message, out) || !isMemberOrJoiner(replica)) return
         if (message.type === 'expiry-query') return onExpiryQuery(replica, from, message, out)
-        return replica.expiry.readsAwaitingCheck.decide(message)
+        return replica.expiry.readsAwaitingVerdict.decide(message)
       case 'scrub-request':
       case 'scrub-reply':
       case 'scrub-verdict':
@@ -346,7 +346,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   },
 
   onFenced({ config, expiry }, server) {
-    if (config?.members[0]?.server === server) expiry.readsAwaitingCheck.sendAgain()
+    if (config?.members[0]?.server === server) expiry.readsAwaitingVerdict.sendAgain()
   },
 
   onTick(replica, out) {
@@ -359,7 +359,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     timeOutChangefeedRequests(replica, out)
     timeOutParkedReads(replica, out)
     sendSlotsUnwrittenQuery(replica, out)
-    runUnlessDamaged(replica, out, cleanUpAfterSlotMove)
+    runUnlessDamaged(replica, out, sweepAfterSlotMove)
     runUnlessDamaged(replica, out, updateSlotMoveProgress)
     resetBackgroundStepLimits(replica)
     onScrubTick(replica, out)
@@ -375,7 +375,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     reportEndedRecalls(replica, out)
     advanceReadsOfExpiredKeys(replica, out, onRead)
     runBackgroundWork(replica, out)
-    runUnlessDamaged(replica, out, continueSlotCleanupIfIdle)
+    runUnlessDamaged(replica, out, continueSweepIfIdle)
     runUnlessDamaged(replica, out, handOverSlotsIfOrdered)
     runScrub(replica, out)
     abandonJoinWithoutSpace(replica, out)
@@ -394,7 +394,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   // Hooks for changes of the chain's configuration.
 
-  isOvertaken: isHeadReplacedWhileDirty,
+  isOvertaken: isOvertakenHead,
 
   onConfig(replica, previous, out) {
     // A new head does not know when a client session was last heard. It has only the time marks.
@@ -404,11 +404,11 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     }
     replica.slots.pageRequest = null
     endRecountsOfOtherMoves(replica)
-    replica.expiry.readsAwaitingCheck.askAnew()
+    replica.expiry.readsAwaitingVerdict.askAnew()
     resetBackgroundWorkProgress(replica)
     restartRowRepairs(replica)
     adoptSpaceLimits(replica)
-    beginLeavingOrStepDownIfOrdered(replica, previous, out)
+    beginLeavingOrYieldingIfOrdered(replica, previous, out)
     retryOrRedirectParkedReads(replica, out)
     reviewWaitingWrites(replica, out)
   },

@@ -10,12 +10,12 @@ import type { Replica } from '../state.ts'
 /** Counts the reads that wait in extensions. */
 export const readCountInExtensions = (replica: Replica): number =>
   replica.readsAwaitingCatchUp.length +
-  replica.expiry.readsAwaitingCheck.count +
+  replica.expiry.readsAwaitingVerdict.count +
   replica.longReads.size +
   replica.parkedReads.length
 
-/** Counts the writes that the head does not evaluate yet, and that a new write may have to queue behind. */
-export const queuedWriteCount = ({ waitingWrites }: Replica): number =>
+/** Counts the waiting writes whose reason may also hold an unrelated write. */
+export const blockingWriteCount = ({ waitingWrites }: Replica): number =>
   waitingWrites.count - waitingWrites.usage('conflict').count
 
 /** Counts all waiting requests: reads, writes and watches. */

@@ -1,5 +1,5 @@
 /**
- * What a replica does when its own data is damaged (docs/internals/damage.md).
+ * Decides what a replica does when its own data is damaged (docs/internals/damage.md).
  *
  * A store throws `DamagedRowError` instead of returning a damaged row, and tells the server. The server sends
  * the event `damaged-row` if only a value is damaged, and `damaged` otherwise. So a reader need not report

@@ -13,7 +13,7 @@ import type { Replica } from '../state.ts'
 import { findDifferingRows } from './compare-ranges.ts'
 import { isStoreDistrusted, orIfDamaged } from './damage.ts'
 import { WHOLE_STORE } from './recount.ts'
-import { mayCopy, pauseAfter, requestsOf } from './snapshot-pace.ts'
+import { handledRequestCount, maySendPage, pauseAfter } from './snapshot-pace.ts'
 import { sessionsPage } from './snapshot-sessions.ts'
 import type { OutgoingSnapshot, SnapshotPage, SnapshotRange } from './snapshot-state.ts'
 
@@ -36,7 +36,7 @@ export const beginOutgoingSnapshot = (replica: Replica, { keptRows }: LinkAccept
   unconfirmed: [],
   isBusy: false,
   confirmedAt: asMillis(0),
-  requestsAtConfirmation: requestsOf(replica),
+  requestsAtConfirmation: handledRequestCount(replica),
   owedPauseMs: 0,
   distanceMs: null,
   workMs: 0,
@@ -55,7 +55,7 @@ export function sendSnapshotPages(replica: Replica, out: ReplicaOutbox): void {
   // A large window fills over several iterations, so that none of them takes long.
   for (let count = 0; count < limits.snapshotPagesInFlight; count++) {
     if (snapshot.ranges?.length === 0 && !snapshot.sent.keysDone) return
-    if (!mayCopy(replica, downstream, snapshot) || out.maySend?.(downstream.server) === false) return
+    if (!maySendPage(replica, downstream, snapshot) || out.maySend?.(downstream.server) === false) return
     const content = orIfDamaged(() => readNextPage(replica, snapshot), null)
     if (content === null) {
       // The snapshot goes on from here when the damaged row is repaired or replaced.

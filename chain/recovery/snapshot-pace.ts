@@ -7,7 +7,7 @@ import type { OutgoingSnapshot, SentSnapshotPage } from './snapshot-state.ts'
  * Whether another page may be sent. While clients use this replica, few pages are in flight, and a pause
  * follows each page. Bytes are limited too, because one large value can make a page very large.
  */
-export function mayCopy(
+export function maySendPage(
   { nowMs, limits }: Replica,
   downstream: DownstreamLink,
   snapshot: OutgoingSnapshot,
@@ -53,7 +53,7 @@ export function recordJoinerRoundTrip(snapshot: OutgoingSnapshot, sentAt: Millis
  * A counter of the reads and writes that this replica has handled. If it changes, clients are using the
  * replica.
  */
-export const requestsOf = ({ counters, log }: Replica): number =>
+export const handledRequestCount = ({ counters, log }: Replica): number =>
   counters.localReads + counters.versionQueryReads + counters.barrierReads + log.last
 
 /** The longest pause between two pages of a snapshot. With a longer pause, the link would look stalled. */
@@ -81,7 +81,7 @@ export function pauseAfter(
   if (page === undefined) return
   const flightMs = nowMs - page.sentAt
   const distanceMs = Math.min(snapshot.distanceMs ?? 0, flightMs)
-  const earnedMs = (requestsOf(replica) - snapshot.requestsAtConfirmation) * PAUSE_MS_PER_REQUEST
+  const earnedMs = (handledRequestCount(replica) - snapshot.requestsAtConfirmation) * PAUSE_MS_PER_REQUEST
   const owedMs = (snapshot.owedPauseMs + earnedMs) / pages.length
   const periodFor = (workMs: number) => Math.min(workMs / limits.copyShare, workMs + owedMs)
   let workMs = flightMs
@@ -99,7 +99,7 @@ export function pauseAfter(
   // A single request earns less than the shortest timer.
   snapshot.isBusy = owedMs > PAUSE_MS_PER_REQUEST
   snapshot.confirmedAt = nowMs
-  snapshot.requestsAtConfirmation = requestsOf(replica)
+  snapshot.requestsAtConfirmation = handledRequestCount(replica)
   const nextAt = page.sentAt + periodMs * snapshot.busyPagesMax
   snapshot.pausedUntil = asMillis(Math.min(nextAt, nowMs + PAUSE_MS_MAX))
 }

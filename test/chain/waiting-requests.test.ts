@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { isReplicaIdle, replicaStatus } from '../../chain/extensions/status/replica-status.ts'
-import { queuedWriteCount, waitingRequestCount } from '../../chain/extensions/waiting-requests.ts'
+import { blockingWriteCount, waitingRequestCount } from '../../chain/extensions/waiting-requests.ts'
 import { asKey, asRequestId, asSeq } from '../../protocol/ids.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
@@ -20,10 +20,10 @@ test('writes that wait for the next configuration do not use up the limit of wai
   head.write({ type: 'delete', key, condition: null })
   head.read({ type: 'get', keys: [key] })
   expect(head.replies).toMatchObject([{ type: 'values' }])
-  expect(queuedWriteCount(head.replica)).toBe(1)
+  expect(blockingWriteCount(head.replica)).toBe(1)
 
   head.configure({})
-  expect(queuedWriteCount(head.replica)).toBe(0)
+  expect(blockingWriteCount(head.replica)).toBe(0)
   expect(waitingRequestCount(head.replica)).toBe(1)
   head.commit()
   expect(waitingRequestCount(head.replica)).toBe(0)

@@ -124,9 +124,9 @@ export function onChangefeedRequest(
 ): void {
   const { changefeed, log, nowMs } = replica
   onMirrorRequest(replica, { command, sender }, out)
-  const refusal = refuse(replica, command)
+  const refusal = validateRequest(replica, command)
   if (refusal !== null) return out.reply(request, refusal)
-  if (command.after === null) return begin(replica, request, command, out)
+  if (command.after === null) return beginWatch(replica, request, command, out)
   const after = clientPositionToLogPosition(replica, command.after)
   const seen = [after, ...(command.seen ?? []).map((one) => clientPositionToLogPosition(replica, one))]
   const isBeyondLog = seen.some(({ seq }) => seq > log.last)
@@ -138,7 +138,7 @@ export function onChangefeedRequest(
 }
 
 function answerOrKeep(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): void {
-  if (answer(replica, waiting, out)) return
+  if (tryAnswer(replica, waiting, out)) return
   const { commit } = replica.log
   const isChecked = !waiting.isBeyondLog && waiting.seen.every(({ seq }) => seq <= commit.seq)
   const isIdle = isChecked && waiting.after.seq === commit.seq
@@ -154,7 +154,7 @@ function answerOrKeep(replica: Replica, waiting: WaitingChangefeedRequest, out: 
  * The scan also checks that the client knows this chain's latest slot move. A client with an outdated map may
  * not watch all chains that own keys, and would miss changes.
  */
-function begin(
+function beginWatch(
   replica: Replica,
   request: RequestId,
   { prefix, lastMove, seen = [] }: ChangefeedCommand,
@@ -183,7 +183,7 @@ export function answerStartOfWatch(
     .map((one) => clientPositionToLogPosition(replica, one))
     .find((one) => one.seq > log.last || hasOtherStamp(replica, one))
   // Mutant: commit-point-of-other-history
-  if (missing !== undefined) return out.reply(request, lost(replica, missing))
+  if (missing !== undefined) return out.reply(request, positionLostFailure(replica, missing))
   out.reply(request, { type: 'changes', changes: [], next: positionForClient(replica, log.commit) })
 }
 
@@ -218,7 +218,7 @@ function replyWithPage(
   out.reply(waiting.request, isPlain ? result : { mirror: pageForMirror(replica, waiting, page), ...result })
 }
 
-function refuse(replica: Replica, command: ChangefeedCommand): Failure | null {
+function validateRequest(replica: Replica, command: ChangefeedCommand): Failure | null {
   const { limits, self, chain } = replica
   const { count } = replica.changefeed.waiting
   if (!mayAnswerReads(replica)) return notServingReadsFailure(replica)
@@ -247,14 +247,14 @@ function refuseMirrorWithWrongRow(
 }
 
 /** Answers a request if possible. @returns false if there are no changes for it yet. */
-function answer(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): boolean {
+function tryAnswer(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): boolean {
   const { log } = replica
   if (isMirrorOfOtherSlots(replica, waiting.command)) {
     out.reply(waiting.request, wrongChainFailure(replica))
     return true
   }
   if (!log.reaches(waiting.after.seq) || isOfOtherLog(replica, waiting)) {
-    out.reply(waiting.request, lost(replica, waiting.after))
+    out.reply(waiting.request, positionLostFailure(replica, waiting.after))
     return true
   }
   if (waiting.isBeyondLog) return false
@@ -297,7 +297,7 @@ const isOfOtherLog = (replica: Replica, { seen, isBeyondLog }: WaitingChangefeed
 const isOvertakenByLog = (replica: Replica, { seen, isBeyondLog }: WaitingChangefeedRequest): boolean =>
   isBeyondLog && seen.every((one) => one.seq <= replica.log.last && !hasOtherStamp(replica, one))
 
-const lost = ({ self, chain, log }: Replica, { seq }: LogPosition): Failure => {
+const positionLostFailure = ({ self, chain, log }: Replica, { seq }: LogPosition): Failure => {
   const isDiscarded = !log.reaches(seq)
   const why = isDiscarded
     ? `${self} keeps the changes of ${chain} from seq ${log.start.seq + 1} on, and no longer from ${seq + 1} on`
@@ -447,7 +447,7 @@ export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox):
 function endWait(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): void {
   const { request, after } = waiting
   if (!replica.log.reaches(after.seq) || isOfOtherLog(replica, waiting) || isOvertakenByLog(replica, waiting))
-    return out.reply(request, lost(replica, after))
+    return out.reply(request, positionLostFailure(replica, after))
   if (refuseMirrorWithWrongRow(replica, waiting, out)) return
   if (after.seq > waiting.knownSeq || isLeaseValid(replica))
     return replyWithPage(replica, waiting, { type: 'changes', changes: [], next: after }, out)

@@ -21,14 +21,14 @@ import { asMillis, type Key } from '../../../protocol/ids.ts'
  *   root appears only if no part has changed, for example with a new time to live.
  * - A deleted or replaced collection appears as one delete of its key, or as the new value.
  * - Parts that hold no member, such as the order of a sorted set, are omitted.
- * - A note appears as the part that it is about, in place of any write of that part.
+ * - A changefeed hint appears as the part that it is about, in place of any write of that part.
  * - The members that a large trim has removed appear when the head deletes them.
  * - Tombstones, and the later deletions of their parts, are omitted.
  */
 export function writesForChangefeed(writes: readonly KeyWrite[]): readonly KeyWrite[] {
   if (!writes.some(({ key }) => isReservedKey(key))) return writes
   if (isTrimStep(writes))
-    return withNotesApplied(writes).filter(({ key }) => decodeCollectionPartKey(key)?.type != null)
+    return withHintsApplied(writes).filter(({ key }) => decodeCollectionPartKey(key)?.type != null)
   /**
    * The writes to parts of collections, such as fields of a hash. They are grouped by the key prefix that all
    * parts of one collection share.
@@ -39,7 +39,7 @@ export function writesForChangefeed(writes: readonly KeyWrite[]): readonly KeyWr
    * stored.
    */
   const dead = new Map<Key, Key>()
-  for (const write of withNotesApplied(writes)) {
+  for (const write of withHintsApplied(writes)) {
     const isTombstone = write.key.startsWith(TOMBSTONE_KEY_PREFIX)
     const part = decodeCollectionPartKey(isTombstone ? partPrefixOfTombstoneOrTrim(write.key) : write.key)
     if (part === null || (part.type === null && !isTombstone)) continue
@@ -67,12 +67,12 @@ export function writesForChangefeed(writes: readonly KeyWrite[]): readonly KeyWr
 export const writesForMirror = (writes: readonly KeyWrite[]): readonly KeyWrite[] =>
   writes.filter(({ key }) => !isReservedKey(key))
 
-function withNotesApplied(writes: readonly KeyWrite[]): readonly KeyWrite[] {
-  const noted = new Set<Key>()
-  for (const { key } of writes) if (isChangefeedHintKey(key)) noted.add(targetKeyOfChangefeedHint(key))
-  if (noted.size === 0) return writes
+function withHintsApplied(writes: readonly KeyWrite[]): readonly KeyWrite[] {
+  const hinted = new Set<Key>()
+  for (const { key } of writes) if (isChangefeedHintKey(key)) hinted.add(targetKeyOfChangefeedHint(key))
+  if (hinted.size === 0) return writes
   return writes
-    .filter(({ key }) => !noted.has(key) && !isHideFromChangefeedHintKey(key))
+    .filter(({ key }) => !hinted.has(key) && !isHideFromChangefeedHintKey(key))
     .map((write) =>
       isChangefeedHintKey(write.key) ? { ...write, key: targetKeyOfChangefeedHint(write.key) } : write,
     )

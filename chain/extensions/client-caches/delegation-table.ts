@@ -7,18 +7,18 @@ import type { CacheDelegationHolder } from '../../events.ts'
 import { MirrorTable } from './mirror-table.ts'
 import { RecallLog } from './recall-log.ts'
 
-interface Held {
+interface Delegation {
   readonly key: Key
   readonly client: string
   readonly call: number
   /**
-   * The seq of the first write that cannot commit until this delegation (a client's right to cache the key)
-   * has ended. `NO_SEQ` if no write waits.
+   * The seq of the first write that cannot commit until this delegation has ended. `NO_SEQ` if no write
+   * waits.
    */
   awaitedBy: Seq
   /**
-   * The time at which this delegation (a client's right to cache the key) expires once it has been recalled.
-   * Until then, this field is unused: the delegation can be renewed, and expires at the client's `untilMs`.
+   * The time at which this delegation expires once it has been recalled. Until then, this field is unused:
+   * the delegation can be renewed, and expires at the client's `untilMs`.
    */
   endsAt: Millis
   /**
@@ -30,8 +30,7 @@ interface Held {
 
 interface Client {
   /**
-   * When this client's right to cache keys expires. All its delegations share this time, so granting a new
-   * one also renews the others.
+   * When this client's delegations expire. All share this time, so granting a new one also renews the others.
    */
   untilMs: Millis
   /** How many recalls were sent to this client. A recall asks the client to stop caching a key. */
@@ -40,19 +39,19 @@ interface Client {
 }
 
 /**
- * The delegations (rights of clients to cache a key) that one replica has granted. Those of whole prefixes
- * are in `mirrors`, and count here too. An expired delegation stays in the table until `expire` is called.
+ * The delegations that one replica has granted. Those of whole prefixes are in `mirrors`, and count here too.
+ * An expired delegation stays in the table until `expire` is called.
  */
 export class CacheDelegationTable {
   readonly recalls = new RecallLog()
   readonly mirrors = new MirrorTable(this.recalls)
   readonly #clients = new Map<string, Client>()
   /** All delegations by key, and then by client. */
-  readonly #byKey = new Map<Key, Map<string, Held>>()
+  readonly #byKey = new Map<Key, Map<string, Delegation>>()
   /** The delegations that their clients were asked to return, and when. */
-  readonly #recalled = new Map<Held, Millis>()
+  readonly #recalled = new Map<Delegation, Millis>()
   /** The delegations that keep a write from committing, ordered by the seq of that write. */
-  readonly #awaited = new Set<Held>()
+  readonly #awaited = new Set<Delegation>()
   /** The seq of the newest write that has had to wait until a client stopped caching its key. */
   #newestWaiting = NO_SEQ
   #count = 0
@@ -87,7 +86,7 @@ export class CacheDelegationTable {
    */
   get freeUpTo(): Seq {
     // Mutant: commit-passes-mirror
-    const forMirrors = this.mirrors.count === 0 ? FREE : Math.min(FREE, this.mirrors.firstWaiting - 1)
+    const forMirrors = this.mirrors.count === 0 ? NO_BOUND : Math.min(NO_BOUND, this.mirrors.firstWaiting - 1)
     // Mutant: write-does-not-wait
     if (this.#awaited.size > 0)
       for (const { awaitedBy } of this.#awaited) return asSeq(Math.min(awaitedBy - 1, forMirrors))
@@ -95,9 +94,8 @@ export class CacheDelegationTable {
   }
 
   /**
-   * Adds a delegation (a client's right to cache a key), and replaces an older one of the same key and
-   * client. It also extends the client's other delegations until `untilMs`, unless they have been
-   * recalled.
+   * Adds a delegation, and replaces an older one of the same key and client. It also extends the client's
+   * other delegations until `untilMs`, unless they have been recalled.
    *
    * @param keyUntilMs - when the key expires. Default: never.
    * @returns how many recalls this client has been sent.
@@ -115,7 +113,7 @@ export class CacheDelegationTable {
     if (untilMs > owner.untilMs) owner.untilMs = untilMs
     this.#clients.set(client, owner)
     owner.keys.add(key)
-    const holders = this.#byKey.get(key) ?? new Map<string, Held>()
+    const holders = this.#byKey.get(key) ?? new Map<string, Delegation>()
     // If the client may already cache this key, keep the later of the old and the new expiry time of the key.
     // The new time is earlier if the wall clock has jumped forward meanwhile. But the client may still rely
     // on the old time.
@@ -133,7 +131,7 @@ export class CacheDelegationTable {
    * @returns the clients that must be asked to stop caching the key. Each is named only once.
    */
   recall(key: Key, nowMs: Millis): readonly CacheDelegationHolder[] {
-    const asked: Held[] = []
+    const asked: Delegation[] = []
     for (const delegation of this.#byKey.get(key)?.values() ?? []) {
       const owner = this.#clients.get(delegation.client)
       if (owner === undefined || delegation.keyEndsAt <= nowMs) this.#remove(delegation, nowMs)
@@ -170,8 +168,8 @@ export class CacheDelegationTable {
   }
 
   /**
-   * Removes a delegation (the right to cache `key`) that a client has given back. Does nothing if the client
-   * has received a newer delegation of that key since.
+   * Removes a delegation that a client has given back. Does nothing if the client has received a newer
+   * delegation of that key since.
    */
   giveBack(key: Key, { client, call }: CacheDelegationHolder, nowMs: Millis): void {
     const found = this.#byKey.get(key)?.get(client)
@@ -193,7 +191,7 @@ export class CacheDelegationTable {
     }
   }
 
-  #remove(delegation: Held, nowMs: Millis, isAnswered = false): void {
+  #remove(delegation: Delegation, nowMs: Millis, isAnswered = false): void {
     const { key, client } = delegation
     this.#count--
     this.#clients.get(client)?.keys.delete(key)
@@ -208,4 +206,4 @@ export class CacheDelegationTable {
   }
 }
 
-const FREE = asSeq(Number.MAX_SAFE_INTEGER)
+const NO_BOUND = asSeq(Number.MAX_SAFE_INTEGER)

@@ -33,8 +33,8 @@ declare module '../../state.ts' {
 }
 
 /**
- * A client gets the right to cache a key only if that right lasts at least this long. A shorter one would not
- * save enough reads to pay for its messages.
+ * A client gets a delegation only if it lasts at least this long. A shorter one would not save enough reads
+ * to pay for its messages.
  */
 const SHORTEST_MS = 50
 /** The wall clock counts whole milliseconds, so a key may expire this much sooner than it seems. */
@@ -178,10 +178,7 @@ export function reportEndedRecalls({ delegations: { recalls } }: Replica, out: R
   if (recalls.ended.length > 0) for (const recall of recalls.ended.splice(0)) out.onRecallEnded?.(recall)
 }
 
-/**
- * Removes the expired delegations (rights of clients to cache a key). Entries that waited for them to end can
- * then commit.
- */
+/** Removes the expired delegations. Entries that waited for them to end can then commit. */
 export function expireCacheDelegations(replica: Replica, out: ReplicaOutbox): void {
   if (replica.delegations.count === 0) return
   replica.delegations.expire(replica.nowMs)

@@ -126,8 +126,8 @@ export class MirrorTable {
   /**
    * Opens a notice of a key for each prefix of it, unless one is open.
    *
-   * @param write.expiredAtWallMs - if the write deletes an expired key, a time at which it had expired. Else
-   * 0.
+   * @param write.expiredAtWallMs - if the write deletes an expired key, a time at which it had expired.
+   * Otherwise it is 0.
    * @param write.isCollection - whether the key's committed version is a collection.
    * @param write.seq - the write's seq if it is in the log already. It then commits only after the wait.
    * @returns whether the write must wait for a mirror.

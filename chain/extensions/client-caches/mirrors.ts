@@ -34,7 +34,10 @@ const RENEW_SHARE = 1 / 4
  * its two clocks have drifted a little apart.
  */
 const EXPIRY_MARGIN_MS = 10
-/** With more dirty keys than fit here, as during an import, mirrors read at the chain and delay no write. */
+/**
+ * The room for dirty keys in a delegation. If they need more, as during an import, mirrors read at the chain
+ * and delay no write.
+ */
 const DIRTY_KEYS = { bytesMax: 256 * 1024, bytesEach: 64 } as const
 
 const roundOf = ({ command, sender }: MirrorRequest): MirrorRound | null =>

@@ -29,7 +29,7 @@ interface Collections {
   hasLoggedParts: boolean
   /**
    * Where the background deletion of the parts of deleted collections continues. Null means that it starts at
-   * the first tombstone (the record of a deleted collection).
+   * the first tombstone.
    */
   partsFrom: TombstoneCleanupCursor | null
 }
@@ -53,13 +53,13 @@ export function flagIfLogHasDirtyCollectionParts({ collections, log }: Replica):
 
 /**
  * Returns the writes of a change, plus a tombstone for each collection (such as a hash) that they delete or
- * replace. A tombstone is a record that tells the head to delete the collection's parts later.
+ * replace.
  */
 export function withCollectionTombstones(
   replica: Replica,
   { writes, copied }: ProposedEntry,
 ): readonly KeyWrite[] {
-  // An entry that copies keys from another chain needs no new tombstones (records of deleted collections).
+  // An entry that copies keys from another chain needs no new tombstones.
   // The other chain's tombstones are copied like any other key.
   // Mutant: hashes-without-tombstones
   const mayEndCollections =
@@ -83,9 +83,8 @@ export function purgeDeletedCollections(replica: Replica, out: ReplicaOutbox): b
   const { background, collections, store, log, limits } = replica
   if (!store.hasParts) return false
   const from = collections.partsFrom
-  // The cleanup makes passes over the records of deleted collections. Do not start a new pass while the
-  // deletions of the last pass are uncommitted. The store does not show those deletions yet, so the new pass
-  // would find the same keys.
+  // The cleanup makes passes over the tombstones. Do not start a new pass while the deletions of the last pass
+  // are uncommitted. The store does not show those deletions yet, so the new pass would find the same keys.
   if (from === null && background.parts.uncommitted.length > 0) return false
   const { keys, next } = findPurgeablePartsAndTombstones(store, new BackgroundStepBudget(limits), {
     from,

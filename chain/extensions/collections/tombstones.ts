@@ -25,11 +25,10 @@ const NEVER = asMillis(0)
 const EMPTY = new Uint8Array(0)
 
 /**
- * Returns a tombstone for each collection, such as a hash, that these writes delete or replace. A tombstone
- * is a record that tells the head to delete the collection's parts later.
+ * Returns a tombstone for each collection, such as a hash, that these writes delete or replace.
  *
- * A packed collection has no parts, and gets only the note of a tombstone. The changefeed needs that note to
- * show the end of the collection among the changes of members.
+ * A packed collection has no parts, and gets only the changefeed hint of a tombstone. The changefeed needs
+ * that hint to show the end of the collection among the changes of members.
  */
 export function tombstonesForDeletedCollections(
   writes: readonly KeyWrite[],
@@ -142,8 +141,8 @@ export function findPurgeablePartsAndTombstones(
 }
 
 /**
- * The budget cost of one tombstone (the record of a deleted collection), in items. Handling it takes two
- * scans of the store, which cost about as much as deleting two keys.
+ * The budget cost of one tombstone, in items. Handling it takes two scans of the store, which cost about as
+ * much as deleting two keys.
  */
 const TOMBSTONE_ITEMS = 2
 

@@ -73,10 +73,14 @@ export function holdReadIfKeyExpired(
 ): boolean {
   // The rare case of expired keys is in a separate function. It has closures, which would allocate memory at
   // every call if they were written here.
-  return seen.length > 0 && holdsBackForExpired(replica, read, seen)
+  return seen.length > 0 && holdReadOfExpiredItems(replica, read, seen)
 }
 
-function holdsBackForExpired(replica: Replica, read: CleanStoreRead, seen: readonly StoredItem[]): boolean {
+function holdReadOfExpiredItems(
+  replica: Replica,
+  read: CleanStoreRead,
+  seen: readonly StoredItem[],
+): boolean {
   const wallMs = timeOf(replica, read)
   const expired = seen.filter((item) => isExpired(item, wallMs))
   // Mutant: expired-key-shown
@@ -89,7 +93,7 @@ function holdsBackForExpired(replica: Replica, read: CleanStoreRead, seen: reado
     parkRead(replica, read, { type: 'outgoing-slots' })
     return true
   }
-  replica.expiry.readsAwaitingCheck.add({
+  replica.expiry.readsAwaitingVerdict.add({
     read: { request, command, options, since: replica.nowMs, verdictAtWallMs },
     found: expired.map(({ key, value }) => ({ key, bytes: key.length + value.length })),
   })
@@ -120,10 +124,10 @@ export function advanceReadsOfExpiredKeys(
   repeat: (replica: Replica, read: ReadEvent, out: ReplicaOutbox) => void,
 ): void {
   const { log } = replica
-  const { readsAwaitingCheck } = replica.expiry
-  if (readsAwaitingCheck.count === 0) return
+  const { readsAwaitingVerdict } = replica.expiry
+  if (readsAwaitingVerdict.count === 0) return
   const repeatDecided = () => {
-    for (const { read, wallMs } of readsAwaitingCheck.takeDecided(log.commit.seq)) {
+    for (const { read, wallMs } of readsAwaitingVerdict.takeDecided(log.commit.seq)) {
       const { request, command, options } = read
       if (out.isWanted?.(request) === false) continue
       const verdictAtWallMs = asMillis(Math.min(read.verdictAtWallMs ?? wallMs, wallMs))
@@ -139,14 +143,14 @@ export function advanceReadsOfExpiredKeys(
 
 function ask(replica: Replica, out: ReplicaOutbox): void {
   const { config, limits, nowMs } = replica
-  const { readsAwaitingCheck } = replica.expiry
+  const { readsAwaitingVerdict } = replica.expiry
   const head = config?.members[0]
-  const open = readsAwaitingCheck.query(new BackgroundStepBudget(limits))
+  const open = readsAwaitingVerdict.query(new BackgroundStepBudget(limits))
   if (config === null || head === undefined || open === null) return
   const query = { type: 'expiry-query', epoch: config.epoch, query: open.id, keys: open.keys } as const
   if (isHead(replica)) {
     const verdict = verdictOn(replica, query, out)
-    if (verdict !== null) readsAwaitingCheck.decide(verdict)
+    if (verdict !== null) readsAwaitingVerdict.decide(verdict)
   } else if (open.sentAt === null || nowMs - open.sentAt >= limits.retryMs) {
     open.sentAt = nowMs
     out.send(head.server, query)
@@ -167,7 +171,7 @@ export function onExpiryQuery(
 /**
  * At the head, answers a replica that asks whether keys have expired. It deletes those that have, and returns
  * the *verdict*: the head's time and its last seq. Returns null if this head may not write now, because it is
- * stepping down. The replica then asks again, here or at the next head.
+ * leaving or yielding. The replica then asks again, here or at the next head.
  */
 function verdictOn(
   replica: Replica,
@@ -185,9 +189,9 @@ function verdictOn(
 
 /** Drops the reads of disconnected clients, so that they do not fill the queue while the head is down. */
 export function dropReadsOfDisconnectedClients(
-  { expiry: { readsAwaitingCheck } }: Replica,
+  { expiry: { readsAwaitingVerdict } }: Replica,
   out: ReplicaOutbox,
 ): void {
-  if (readsAwaitingCheck.count > 0)
-    readsAwaitingCheck.keepWanted(({ request }) => out.isWanted?.(request) !== false)
+  if (readsAwaitingVerdict.count > 0)
+    readsAwaitingVerdict.keepWanted(({ request }) => out.isWanted?.(request) !== false)
 }

@@ -18,10 +18,10 @@ import { EXPIRY_INDEX_START } from '../../store/memory-store.ts'
 import { appendAtHead, newestVersionOfKey, versionToOverwrite } from '../../write-path.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
 import { ownedKeyFilter } from '../slots/slot-owner.ts'
-import { ReadsAwaitingExpiryCheck } from './reads-awaiting-verdict.ts'
+import { ReadsAwaitingVerdict } from './reads-awaiting-verdict.ts'
 
 interface KeyExpiry {
-  readonly readsAwaitingCheck: ReadsAwaitingExpiryCheck<WaitingRead>
+  readonly readsAwaitingVerdict: ReadsAwaitingVerdict<WaitingRead>
   /**
    * Where the search for expired keys continues, in the index of keys by expiry time. All keys before this
    * point were deleted, or belong to other chains.
@@ -38,7 +38,7 @@ declare module '../../state.ts' {
 }
 
 export const newExpiryState = (): KeyExpiry => ({
-  readsAwaitingCheck: new ReadsAwaitingExpiryCheck(),
+  readsAwaitingVerdict: new ReadsAwaitingVerdict(),
   expiryFrom: EXPIRY_INDEX_START,
   hasExpiringKeys: null,
 })
@@ -121,8 +121,8 @@ export function withExpiryDeletions(
 ): readonly KeyWrite[] {
   if (expired === null) return writes
   const written = new Set(writes.map((write) => write.key))
-  const tombstones = [...new Set(expired)].filter((key) => !written.has(key))
-  return [...writes, ...tombstones.map((key) => ({ key, value: null, expiresAtWallMs: wallMs }))]
+  const deleted = [...new Set(expired)].filter((key) => !written.has(key))
+  return [...writes, ...deleted.map((key) => ({ key, value: null, expiresAtWallMs: wallMs }))]
 }
 
 /**

@@ -25,7 +25,7 @@ interface ExpiryQuery<Read> {
  * `query` when the head is asked, and to `decided` when the head has answered. At most one query is in
  * flight.
  */
-export class ReadsAwaitingExpiryCheck<Read> {
+export class ReadsAwaitingVerdict<Read> {
   #unasked: HeldRead<Read>[] = []
   #query: ExpiryQuery<Read> | null = null
   #queries = 0

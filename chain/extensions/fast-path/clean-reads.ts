@@ -58,7 +58,8 @@ export function readAtOnce(replica: Replica, key: Key): VersionedValue | null | 
 }
 
 /**
- * Reads an item. It returns undefined if the row is damaged, or if only the head can say whether it lives.
+ * Reads an item. It returns undefined if the row is damaged, or if only the head can say whether it has
+ * expired.
  */
 function soundAndLiveItem({ store, wallMs }: Replica, key: Key): VersionedValue | null | undefined {
   try {

@@ -24,18 +24,16 @@ import { holdWrite } from '../waiting-writes/hold-and-release.ts'
 
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
-    /**
-     * When this replica began to leave the chain or to step down as the head, or null if it is doing neither.
-     */
+    /** When this replica began to leave the chain or to yield as the head, or null if it is doing neither. */
     leavingSince: Millis | null
   }
 }
 
 /**
- * Whether this replica is a head that is stepping down. Its successor may already have become the head, and
- * this replica may not know that yet.
+ * Whether this replica is a head that is yielding. Its successor may already have become the head, and this
+ * replica may not know that yet.
  */
-export const isSteppingDownAsHead = (replica: Replica): boolean =>
+export const isYieldingHead = (replica: Replica): boolean =>
   replica.config?.yielding === true && isHead(replica)
 
 /**
@@ -56,14 +54,14 @@ export function postponeDrainingWhileDelegating(replica: Replica): void {
 }
 
 /**
- * Sets what a replica that steps down or leaves reports to the manager. A head that steps down reports
- * `yielded` once it has no dirty entry. A leaving replica reports `left` only when no client may cache its
- * keys any more, because such a client answers reads on the replica's behalf.
+ * Sets what a replica that yields or leaves reports to the manager. A head that yields reports `yielded` once
+ * it has no dirty entry. A leaving replica reports `left` only when no client may cache its keys any more,
+ * because such a client answers reads on the replica's behalf.
  */
 export function withLeavingProgress(replica: Replica, report: ReplicaReport): ReplicaReport {
   const { leavingSince, delegations, writesAwaitingCommit, log } = replica
   if (leavingSince === null) return report
-  if (isSteppingDownAsHead(replica)) {
+  if (isYieldingHead(replica)) {
     if (replica.serving)
       replica.reportState = isDrainingWrites(replica) && log.dirtyCount === 0 ? 'yielded' : 'member'
   } else if (delegations.count === 0 && (writesAwaitingCommit.length === 0 || !isDrainingWrites(replica)))
@@ -79,7 +77,7 @@ export function withLeavingProgress(replica: Replica, report: ReplicaReport): Re
  */
 export function holdWriteWhileLeaving(replica: Replica, write: ClientWrite, out: ReplicaOutbox): boolean {
   if (replica.leavingSince === null) return false
-  const isYielding = isSteppingDownAsHead(replica)
+  const isYielding = isYieldingHead(replica)
   const wouldOvertake = isYielding && replica.waitingWrites.heldCount('yielding-head') > 0
   if (!isDrainingWrites(replica) && !wouldOvertake) return false
   holdWrite(replica, write, isYielding ? 'yielding-head' : 'leaving-head', out)
@@ -93,14 +91,14 @@ const hasYielded = ({ config, wasHead }: PreviousConfigAndRole): boolean =>
   wasHead && config?.yielding === true
 
 /** Whether the new configuration has replaced this head while it had dirty entries. */
-export function isHeadReplacedWhileDirty(replica: Replica, previous: PreviousConfigAndRole): boolean {
+export function isOvertakenHead(replica: Replica, previous: PreviousConfigAndRole): boolean {
   // Mutant: overtaken-head-serves
   const isAhead = replica.isOvertaken || (hasYielded(previous) && replica.log.dirtyCount > 0)
   return isAhead && ownMemberRecord(replica) !== null && !isHead(replica)
 }
 
-/** Begins to leave the chain, or to step down as the head, if the new configuration says so. */
-export function beginLeavingOrStepDownIfOrdered(
+/** Begins to leave the chain, or to yield as the head, if the new configuration says so. */
+export function beginLeavingOrYieldingIfOrdered(
   replica: Replica,
   previous: PreviousConfigAndRole,
   out: ReplicaOutbox,
@@ -108,7 +106,7 @@ export function beginLeavingOrStepDownIfOrdered(
   const isLeaving = ownMemberRecord(replica)?.leaving === true
   if (hasYielded(previous)) replica.leavingSince = null // restart the timeout for a later leave
   replica.leavingSince = isLeaving ? (replica.leavingSince ?? replica.nowMs) : null
-  if (isSteppingDownAsHead(replica)) replica.leavingSince = replica.nowMs
+  if (isYieldingHead(replica)) replica.leavingSince = replica.nowMs
   if (isLeaving) failAllWaitingReads(replica, 'is leaving the chain', out)
   if (replica.leavingSince !== null) recallAllCacheDelegations(replica, out)
 }

@@ -67,15 +67,15 @@ export class UndeclaredKeyCollector implements UndeclaredKeyAccess {
  * is not `WRONG_CHAIN`, which would make the client retry. The retry would come here again, because the keys
  * that the request declares belong to this chain.
  *
- * @param areToCome - whether this chain is about to become the owner of the slots of all these keys.
+ * @param isAboutToOwn - whether this chain is about to become the owner of the slots of all these keys.
  */
 export function validateKeysUsedByProgram(
   all: UsedKeysReadCommand,
   { config, limits }: { readonly config: ChainConfig | null; readonly limits: ChainLimits },
-  areToCome = false,
+  isAboutToOwn = false,
 ): Failure | null {
   const isHere =
-    areToCome || keysOfCommand(all).every((key) => rangesContainSlot(config?.slots ?? [], slotOfKey(key)))
+    isAboutToOwn || keysOfCommand(all).every((key) => rangesContainSlot(config?.slots ?? [], slotOfKey(key)))
   const message = 'the script has used a key of another chain, and was undone; give all keys one {tag}'
   return validateReadFields(all, limits) ?? (isHere ? null : newFailure('CROSS_CHAIN', message))
 }

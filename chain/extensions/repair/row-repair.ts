@@ -29,7 +29,7 @@ import type { CleanStore } from '../../store/clean-store.ts'
 import { EXPIRY_INDEX_START, MemoryStore } from '../../store/memory-store.ts'
 import { appendAtHead } from '../../write-path.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
-import { getUncommittedSessionIndex } from '../sessions/session-state.ts'
+import { dirtySessionIndex } from '../sessions/session-state.ts'
 
 type RowMessage = Extract<ChainMessage, { type: `row-${string}` }>
 type RowReply = Extract<ChainMessage, { type: 'row-reply' }>
@@ -172,7 +172,7 @@ function waitWithoutCopy(replica: Replica, row: RowId, mark: DamagedRow, out: Re
   const { nowMs, limits } = replica
   if (nowMs >= mark.pausedUntil) mark.pausedUntil = asMillis(nowMs + LOST_ROW_RETRIES * limits.retryMs)
   if (typeof row !== 'number' || !isRowLost(replica, row) || !isServingHead(replica)) return
-  if (isDrainingWrites(replica) || getUncommittedSessionIndex(replica).isExpiring(row)) return
+  if (isDrainingWrites(replica) || dirtySessionIndex(replica).isExpiring(row)) return
   const expiry = { origin: null, writes: [], sessions: { expired: [row] } }
   runUnlessDamaged(replica, out, () => appendAtHead(replica, expiry, out))
 }

@@ -25,8 +25,8 @@ const NO_KEY = asKey('')
 const RESULT_BYTES = 64
 
 /**
- * The work is bounded by the range's limit and by `scrubBytesMax`, whatever the other members have. Members
- * with equal rows end at the same row.
+ * Reads and sums up a range. The work is bounded by the range's limit and by `scrubBytesMax`, whatever the
+ * other members have. Members with equal rows end at the same row.
  *
  * @param isLost - whether a key's value is damaged at every member. Default: no key's is.
  * @returns null if the member's own rows are damaged. `scrub.damage` then says why, unless the damaged row
@@ -61,7 +61,7 @@ export function readScrubRange(
 const addRowBytes = (bytes: number, { key, content }: DigestedRow): number =>
   bytes + ROW_OVERHEAD_BYTES + key.length + content.length
 
-/** For a range of one row, it may return another row if that one does not exist. */
+/** Reads the rows of a range. If the range names one row that does not exist, it may return another row. */
 function readRows(
   store: CleanStore,
   range: ScrubRange,

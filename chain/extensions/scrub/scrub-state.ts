@@ -3,7 +3,7 @@ import type { ScrubDifference, ScrubRange, ScrubRowId, ScrubSummary } from '../.
 import type { Replica } from '../../state.ts'
 import type { CleanStore } from '../../store/clean-store.ts'
 
-/** What the members' summaries of one row show. */
+/** The result of comparing the members' summaries of one row. */
 export type RowVerdict = { readonly difference: ScrubDifference } & (
   | { readonly type: 'agreed' | 'undecided' }
   | { readonly type: 'newest-wins' | 'majority-wins'; readonly outvoted: readonly ServerId[] }

@@ -15,10 +15,10 @@ import { ResultRanges } from '../../store/result-ranges.ts'
 const NO_RESULTS = new ResultRanges()
 
 /**
- * An index of what uncommitted entries do to client sessions: which sessions they open or expire, and which
+ * An index of what dirty entries do to client sessions: which sessions they open or expire, and which
  * requests they answer. Only the head needs it, to recognize retries. So it is updated only when it is used.
  */
-export class UncommittedSessionIndex {
+export class DirtySessionIndex {
   /** The dirty entries up to this seq are in the index. */
   #upTo = 0
   readonly #requests = new ShortLivedEntryMap<SessionId, ResultRanges>()

@@ -15,7 +15,7 @@ import type { Replica } from '../../state.ts'
 import { appendAtHead, deferReplyUntilCommit } from '../../write-path.ts'
 import { holdWriteWhileLeaving } from '../leaving/leaving.ts'
 import { validateSessionNotFull } from './quotas.ts'
-import { getUncommittedSessionIndex } from './session-state.ts'
+import { dirtySessionIndex } from './session-state.ts'
 
 /**
  * Answers a write that the client has sent before, so that it is not executed twice (docs/internals/PROTOCOL.md, trap
@@ -30,7 +30,7 @@ export function answerWriteIfRetried(
 ): boolean {
   const { request, owner } = write
   const { session, requestNumber } = identity
-  const dirtySessions = getUncommittedSessionIndex(replica)
+  const dirtySessions = dirtySessionIndex(replica)
   const results = replica.store.results(session)
   // Mutant: borrowed-sessions
   const sessionOwner = results?.owner ?? dirtySessions.openerOf(session)

@@ -5,7 +5,7 @@ import type { CleanStore, ClientSessionRecord } from '../../store/clean-store.ts
 import { appendAtHead } from '../../write-path.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
 import { sessionIdleTimeoutMs } from './quotas.ts'
-import { getUncommittedSessionIndex } from './session-state.ts'
+import { dirtySessionIndex } from './session-state.ts'
 import {
   appendTimeMark,
   readTimeMarks,
@@ -91,7 +91,7 @@ export function expireIdleSessions(replica: Replica, out: ReplicaOutbox): boolea
   const marks = readTimeMarks(replica)
   // Mutant: sessions-outlive-heads
   const idleUpTo = seqAtTime(marks, wallMs - limits.sessionIdleMs)
-  const dirty = getUncommittedSessionIndex(replica)
+  const dirty = dirtySessionIndex(replica)
   for (const { session, lastSeq } of others) {
     if (silenceMs(search, session) < sessionSearchIntervalMs(limits)) continue
     clientSessions.needsTimeMark ||= lastSeq > (marks?.lastSeq ?? NO_SEQ)

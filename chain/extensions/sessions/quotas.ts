@@ -12,7 +12,7 @@ import { newFailure } from '../../commands/validation.ts'
 import type { ChainLimits } from '../../limits.ts'
 import type { Replica } from '../../state.ts'
 import type { CleanStore, SessionWriteResults } from '../../store/clean-store.ts'
-import { getUncommittedSessionIndex } from './session-state.ts'
+import { dirtySessionIndex } from './session-state.ts'
 
 /**
  * A user's quota is one tenth of the capacity that the other users leave free. So some capacity always
@@ -44,16 +44,16 @@ export function sessionIdleTimeoutMs(owner: string, store: CleanStore, limits: C
   const isCrowded =
     own.count * 2 > sessionOwnerQuota(owner, own.count, all.count, limits.sessionsMax) ||
     own.bytes * 2 > sessionOwnerQuota(owner, own.bytes, all.bytes, limits.resultBytesMax)
-  return isCrowded ? limits.sessionIdleMs / CROWDED : limits.sessionIdleMs
+  return isCrowded ? limits.sessionIdleMs / CROWDED_TIMEOUT_DIVISOR : limits.sessionIdleMs
 }
 
-const CROWDED = 60
+const CROWDED_TIMEOUT_DIVISOR = 60
 
 /** Refuses to open a session if the owner's quota is used up. */
 export function validateSessionQuota(replica: Replica, command: WriteCommand, owner: string): Failure | null {
   if (command.type !== 'open-session') return null
   const { chain, store, limits } = replica
-  const dirty = getUncommittedSessionIndex(replica)
+  const dirty = dirtySessionIndex(replica)
   const own = store.sessionUse(owner).count + dirty.openingCountOf(owner)
   const all = store.sessionCount + dirty.openingCount
   if (own < sessionOwnerQuota(owner, own, all, limits.sessionsMax)) return null
@@ -76,7 +76,7 @@ export function validateSessionNotFull(
   clean: SessionWriteResults | null,
 ): Failure | null {
   const { limits, chain } = replica
-  const dirty = getUncommittedSessionIndex(replica).resultsOf(session)
+  const dirty = dirtySessionIndex(replica).resultsOf(session)
   const count = (clean?.count ?? 0) + dirty.count
   const bytes = (clean?.bytes ?? 0) + dirty.bytes
   const isFull = count >= limits.sessionResultsMax || bytes >= limits.sessionResultBytesMax

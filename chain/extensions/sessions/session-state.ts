@@ -1,14 +1,14 @@
 import { asMillis, asSessionId, type Millis, type SessionId } from '../../../protocol/ids.ts'
 import type { Replica } from '../../state.ts'
-import { UncommittedSessionIndex } from './dirty-sessions.ts'
+import { DirtySessionIndex } from './dirty-sessions.ts'
 
-/** What a head knows of client sessions, beyond the results in its store. */
+/** A head's state of client sessions, beyond the results in its store. */
 interface ClientSessions {
   /**
-   * What uncommitted entries do to client sessions. Read it through `getUncommittedSessionIndex`, which first brings it
-   * up to date.
+   * The index of what dirty entries do to client sessions. Read it through `dirtySessionIndex`, which first
+   * brings it up to date.
    */
-  readonly dirty: UncommittedSessionIndex
+  readonly dirty: DirtySessionIndex
   /** When the head last received a request of each session. */
   readonly heard: Map<SessionId, Millis>
   /** When a search first met each session that the head has not heard. */
@@ -30,7 +30,7 @@ declare module '../../state.ts' {
 }
 
 export const newClientSessionsState = (): ClientSessions => ({
-  dirty: new UncommittedSessionIndex(),
+  dirty: new DirtySessionIndex(),
   heard: new Map(),
   firstMet: new Map(),
   // Start with a fraction, not an integer. Otherwise the first real time would change the object's layout,
@@ -41,5 +41,5 @@ export const newClientSessionsState = (): ClientSessions => ({
   needsTimeMark: false,
 })
 
-export const getUncommittedSessionIndex = ({ clientSessions, log }: Replica): UncommittedSessionIndex =>
+export const dirtySessionIndex = ({ clientSessions, log }: Replica): DirtySessionIndex =>
   clientSessions.dirty.catchUp(log)

@@ -12,7 +12,7 @@ import type { Replica } from '../../state.ts'
 import type { ClientSessionRecord } from '../../store/clean-store.ts'
 import { appendAtHead } from '../../write-path.ts'
 import { newSessionOpeningChange } from './exactly-once.ts'
-import { getUncommittedSessionIndex } from './session-state.ts'
+import { dirtySessionIndex } from './session-state.ts'
 
 /** No client has this name, because that of a user contains a slash (see `sessionOwnerName`). */
 export const TIME_MARKS_OWNER = 'time marks'
@@ -36,7 +36,7 @@ export const seqAtTime = (marks: ClientSessionRecord | null, wallMs: number): Se
 export function appendTimeMark(replica: Replica, out: ReplicaOutbox): void {
   const seq = asSeq(replica.log.last + 1)
   const marks = readTimeMarks(replica)
-  const isOpen = marks !== null && !getUncommittedSessionIndex(replica).isExpiring(marks.session)
+  const isOpen = marks !== null && !dirtySessionIndex(replica).isExpiring(marks.session)
   const session = isOpen ? marks.session : asSessionId(seq)
   const oldestKept = isOpen ? (marks.origins.at(-SEARCHES_PER_TIMEOUT) ?? marks.origins[0])?.seq : seq
   replica.clientSessions.heard.set(session, replica.nowMs)

@@ -9,7 +9,7 @@ import type { Failure, WriteResult } from '../../../protocol/commands.ts'
 import type { SessionRequestNumber } from '../../../protocol/ids.ts'
 import { newFailure } from '../../commands/validation.ts'
 import type { Replica } from '../../state.ts'
-import { getUncommittedSessionIndex } from './session-state.ts'
+import { dirtySessionIndex } from './session-state.ts'
 
 /** Refuses a write unless this head has all writes that must precede it, committed or not. */
 // Mutant: write-overtakes
@@ -18,7 +18,7 @@ export function validateWriteOrder(replica: Replica, identity: ExactlyOnceWriteI
   const { log, store } = replica
   const { session } = identity
   return validateEarlierWritesExecuted(identity, (earlier) => {
-    const dirty = getUncommittedSessionIndex(replica).seqOf(session, earlier)
+    const dirty = dirtySessionIndex(replica).seqOf(session, earlier)
     const result =
       dirty === null ? store.results(session)?.result(earlier) : log.headerAt(dirty)?.origin?.result
     return result ?? null

@@ -196,7 +196,7 @@ export function ownedKeyFilter(replica: Replica): ((key: Key) => boolean) | null
 }
 
 /**
- * Counts the committed keys that this chain owns. Returns null while the cleanup after a slot move is
+ * Counts the committed keys that this chain owns. Returns null while the sweep after a slot move is
  * unfinished, because the store then holds an unknown number of other chains' keys.
  */
 export function countOwnedKeys({ config, store }: Replica): number | null {

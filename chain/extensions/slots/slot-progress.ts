@@ -1,7 +1,7 @@
 /**
- * What the two heads tell the manager while keys are copied between their chains. The target's head reports
- * its progress, so that the manager can tell a slow copy from a stalled one. The source's head reports when
- * the copy has caught up, so that the manager can order the handover.
+ * Decides what the two heads tell the manager while keys are copied between their chains. The target's head
+ * reports its progress, so that the manager can tell a slow copy from a stalled one. The source's head
+ * reports when the copy has caught up, so that the manager can order the handover.
  */
 
 import type { ReplicaReport } from '../../../protocol/cluster.ts'

@@ -21,7 +21,7 @@ export function flushMovedSlots(replica: Replica, out: ReplicaOutbox): void {
   const { slots } = replica
   // Mutant: deleted-before-durable
   const isOnDisk = out.isSynced?.() === true
-  const part = wholePart(replica, isOnDisk)
+  const part = completeMoveData(replica, isOnDisk)
   if (part?.move === slots.kept?.move && part?.epoch === slots.kept?.epoch) return
   slots.kept = part === undefined ? null : { ...part, isOnDisk }
   if (part === undefined || isOnDisk) return
@@ -29,7 +29,7 @@ export function flushMovedSlots(replica: Replica, out: ReplicaOutbox): void {
   out.flushStore()
 }
 
-function wholePart(replica: Replica, isSynced: boolean): ReplicaReport['took'] {
+function completeMoveData(replica: Replica, isSynced: boolean): ReplicaReport['took'] {
   const { config, store, log, slots } = replica
   if (config?.moving === undefined || !replica.serving) return undefined
   const { number: move, from } = config.moving

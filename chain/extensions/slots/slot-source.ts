@@ -179,7 +179,7 @@ function pageFor(
 ): SlotsPage {
   const { log, config } = replica
   const items = new Map<Key, SlotMoveKeyValue>()
-  const isOf = (key: Key): boolean => {
+  const isMoving = (key: Key): boolean => {
     const slot = slotOfStoredKey(key)
     return slot !== null && rangesContainSlot(slots, slot)
   }
@@ -194,7 +194,7 @@ function pageFor(
   } as const
   const name = recountName(move)
   if (isChecked) replica.recounts.delete(name)
-  else if (upTo === null || !replica.recounts.has(name)) beginRecount(replica, name, isOf)
+  else if (upTo === null || !replica.recounts.has(name)) beginRecount(replica, name, isMoving)
   const recount = replica.recounts.get(name)
   const movingRows = () => (recount?.isComplete ? (recount.part?.rows ?? null) : null)
   const from = upTo ?? log.commit
@@ -204,7 +204,7 @@ function pageFor(
   if (from.seq > log.commit.seq || from.seq < log.base.seq || !log.has(from) || mayBeWrong)
     return { ...base, items: [], upTo: null, after: null, hasAll: false }
   const isCopied = (key: Key) => hasAll || (after !== null && key <= after)
-  const reached = addChanges(replica, from.seq, (key) => isCopied(key) && isOf(key), items)
+  const reached = addChanges(replica, from.seq, (key) => isCopied(key) && isMoving(key), items)
   const position = log.positionAt(reached) ?? from
   if (hasAll || reached < log.commit.seq) {
     const rowCount = reached < log.commit.seq ? null : movingRows()
@@ -216,7 +216,7 @@ function pageFor(
     limit: KEYS_LOOKED_AT,
     bytesMax: replica.limits.snapshotPageBytes,
   })
-  for (const item of found) if (isOf(item.key)) items.set(item.key, item)
+  for (const item of found) if (isMoving(item.key)) items.set(item.key, item)
   const last = found.at(-1)?.key ?? null
   if (recount !== undefined) addScannedRows(replica, recount, after, found, out)
   const progress = { upTo: position, after: last ?? after, hasAll: last === null }

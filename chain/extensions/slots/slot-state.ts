@@ -42,7 +42,7 @@ interface SlotMoveState {
     readonly broughtKeys: boolean
   } | null
   /**
-   * The progress of the cleanup after a slot move, which deletes the keys that belong to other chains.
+   * The progress of the sweep after a slot move, which deletes the keys that belong to other chains.
    * `ended` is the number of that move. `upTo` is the last key that was scanned.
    */
   sweep: {
@@ -50,7 +50,7 @@ interface SlotMoveState {
     readonly upTo: Key | null
     readonly isOver: boolean
     /**
-     * The log's last seq after the previous cleanup step. If the log has grown since, clients are writing.
+     * The log's last seq after the previous sweep step. If the log has grown since, clients are writing.
      */
     readonly last: Seq
     /** Whether the last step has appended deletions. */
@@ -67,8 +67,7 @@ interface SlotMoveState {
    */
   queries: number
   /**
-   * The cached difference between version and seq at the commit point (see `version-clock.ts`), or null if it
-   * must be read from the store.
+   * The cached shift at the commit point (see `version-clock.ts`), or null if it must be read from the store.
    */
   cleanShift: number | null
 }

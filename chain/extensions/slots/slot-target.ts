@@ -29,7 +29,7 @@ import {
   type StoredSlotMoveState,
   slotOfStoredKey,
 } from './slot-records.ts'
-import { newestSeqToVersionOffset } from './version-clock.ts'
+import { newestShift } from './version-clock.ts'
 
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 
@@ -42,6 +42,9 @@ const DIRTY_BYTES_MAX = 4 * 1024 * 1024
  * One step deletes at most this many keys of other chains, because clients' writes wait behind the deletions.
  */
 const SWEPT_AT_ONCE = 512
+
+/** No move has this number. So with it as `swept`, the keys that were copied so far are deleted. */
+const NEEDS_SWEEP = -1
 
 const newestState = (replica: Replica): StoredSlotMoveState =>
   decodeStoredSlotMoveState(newestVersionOfKey(replica, SLOT_MOVE_STATE_KEY))
@@ -109,7 +112,7 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
   if (!isServingHead(replica)) return
   if (page.upTo === null) {
     out.note(`${move.from} no longer has the changes that move ${move.number} lacks: it begins again`)
-    return writeState(replica, { ...state, swept: -1, copy: null }, [], out)
+    return writeState(replica, { ...state, swept: NEEDS_SWEEP, copy: null }, [], out)
   }
   const wholeIn = page.isLast ? page.epoch : null
   if (state.copy !== null && state.copy.wholeIn === wholeIn && wholeIn !== null) return
@@ -120,7 +123,7 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
       `has ${rows} rows of move ${move.number}, but ${move.from} has ${page.rowCount}: it begins again`,
     )
     beginRecount(replica, WHOLE_STORE)
-    return writeState(replica, { ...state, swept: -1, copy: null }, [], out)
+    return writeState(replica, { ...state, swept: NEEDS_SWEEP, copy: null }, [], out)
   }
   if (broughtKeys) recordSlotCopyStep(replica)
   const copy: SlotCopyProgress = {
@@ -137,12 +140,10 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
     bytes: (state.copy?.bytes ?? 0) + growth.bytes,
     wholeIn,
   }
-  // After the last page, raise the offset between seqs and versions. Every new write must get a higher
-  // version than the copied keys had in their old chain.
+  // After the last page, raise the shift. Every new write must get a higher version than the copied keys
+  // had in their old chain.
   // Mutant: versions-go-back
-  const shift = page.isLast
-    ? Math.max(newestSeqToVersionOffset(replica), page.version)
-    : newestSeqToVersionOffset(replica)
+  const shift = page.isLast ? Math.max(newestShift(replica), page.version) : newestShift(replica)
   writeState(replica, { ...state, shift, copy }, page.items, out)
   if (page.isLast) out.note(`holds all of move ${move.number} from ${move.from}: ${copy.keys} keys`)
 }
@@ -197,17 +198,17 @@ function appendCopies(
 }
 
 /**
- * At the head, cleans up after a move, a few keys in each step. It deletes the keys that now belong to
+ * At the head, sweeps the store after a move, a few keys in each step. It deletes the keys that now belong to
  * another chain, or that an aborted move has copied. A chain that has received slots has nothing to delete.
  */
-export function cleanUpAfterSlotMove(replica: Replica, out: ReplicaOutbox): void {
+export function sweepAfterSlotMove(replica: Replica, out: ReplicaOutbox): void {
   const { config, slots, log } = replica
   if (config === null || !hasPastOrCurrentSlotMove(config) || !isServingHead(replica)) {
     slots.sweep = null
     return
   }
   if (isDrainingWrites(replica)) return
-  // The cleanup scans only committed keys. So wait until the uncommitted entries of the move have committed:
+  // The sweep scans only committed keys. So wait until the uncommitted entries of the move have committed:
   // the pages of copied keys, or the entry that stopped writes to the slots and all writes before it.
   if (log.isDirty(SLOT_MOVE_STATE_KEY) || log.isDirty(SLOT_HANDOVER_KEY)) return
   const state = newestState(replica)
@@ -229,16 +230,16 @@ export function cleanUpAfterSlotMove(replica: Replica, out: ReplicaOutbox): void
     const slot = slotOfStoredKey(key)
     return slot !== null && !rangesContainSlot(owned, slot)
   }
-  const { gone, upTo } = search(replica, sweep.upTo, log.last === sweep.last, isForeign)
-  recordSlotCopyStep(replica) // the next copy to this chain waits for the cleanup, which may take long
-  const own = log.last + 1 + newestSeqToVersionOffset(replica)
-  const deletes = gone.map(({ key, version }) => ({
+  const { foreign, upTo } = findForeignItems(replica, sweep.upTo, log.last === sweep.last, isForeign)
+  recordSlotCopyStep(replica) // the next copy to this chain waits for the sweep, which may take long
+  const own = log.last + 1 + newestShift(replica)
+  const deletes = foreign.map(({ key, version }) => ({
     key,
     value: null,
     version: asSeq(Math.max(version, own)),
     expiresAtWallMs: asMillis(0),
   }))
-  if (deletes.length > 0) appendCopies(replica, deletes, newestSeqToVersionOffset(replica), out)
+  if (deletes.length > 0) appendCopies(replica, deletes, newestShift(replica), out)
   slots.sweep = { ended, upTo, isOver: upTo === null, last: log.last, hasDeleted: deletes.length > 0 }
 }
 
@@ -247,7 +248,7 @@ export function cleanUpAfterSlotMove(replica: Replica, out: ReplicaOutbox): void
  * is null at the end of the store. It scans one page. If that page has no such key and no client is writing,
  * it scans further pages until its budget is spent.
  */
-function search(
+function findForeignItems(
   replica: Replica,
   after: Key | null,
   isIdle: boolean,
@@ -260,9 +261,9 @@ function search(
     // A key of another chain is deleted whatever it holds, and no client could overwrite it here.
     const found = replica.store.unguarded.scan({ prefix: asKey(''), after: upTo, ...bounds })
     for (const { key } of found) budget.skip(key.length)
-    const gone = found.filter(isForeign)
+    const foreign = found.filter(isForeign)
     upTo = found.at(-1)?.key ?? null
-    if (gone.length > 0 || upTo === null || !isIdle || budget.isSpent) return { gone, upTo }
+    if (foreign.length > 0 || upTo === null || !isIdle || budget.isSpent) return { foreign, upTo }
   }
 }
 
@@ -271,10 +272,10 @@ function search(
  * waiting for the timer, if the last step has committed and no client has written since. Larger steps would
  * be faster too, but they would delay the server's other chains.
  */
-export function continueSlotCleanupIfIdle(replica: Replica, out: ReplicaOutbox): void {
+export function continueSweepIfIdle(replica: Replica, out: ReplicaOutbox): void {
   const { slots, log } = replica
   if (slots.sweep?.hasDeleted && slots.sweep.last === log.last && log.dirtyCount === 0)
-    cleanUpAfterSlotMove(replica, out)
+    sweepAfterSlotMove(replica, out)
 }
 
 /**

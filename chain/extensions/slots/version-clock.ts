@@ -10,19 +10,16 @@ function cleanShift({ slots, store }: Replica): number {
 }
 
 /**
- * Updates the cached offset between seqs and versions from the entry at the commit point. If the log no
- * longer has that entry, the offset is read from the store when it is next needed.
+ * Updates the cached shift from the entry at the commit point. If the log no longer has that entry, the shift
+ * is read from the store when it is next needed.
  */
-export function refreshCleanSeqToVersionOffset({ slots, log }: Replica): void {
+export function refreshCleanShift({ slots, log }: Replica): void {
   const entry = log.headerAt(log.commit.seq)
   slots.cleanShift = entry === null ? null : (entry.shift ?? 0)
 }
 
-/**
- * Returns the offset between seq and version (the *shift*) of the newest entry, dirty or not. The next entry
- * gets the same offset.
- */
-export function newestSeqToVersionOffset(replica: Replica): number {
+/** Returns the shift of the newest entry, dirty or not. The next entry gets the same shift. */
+export function newestShift(replica: Replica): number {
   const { log } = replica
   if (log.dirtyCount === 0) return cleanShift(replica)
   return log.headerAt(log.last)?.shift ?? 0
@@ -32,8 +29,7 @@ export function newestSeqToVersionOffset(replica: Replica): number {
 export const versionAtCommitPoint = (replica: Replica): Seq =>
   asSeq(replica.log.commit.seq + cleanShift(replica))
 
-export const versionOfLastEntry = (replica: Replica): Seq =>
-  asSeq(replica.log.last + newestSeqToVersionOffset(replica))
+export const versionOfLastEntry = (replica: Replica): Seq => asSeq(replica.log.last + newestShift(replica))
 
 /**
  * Converts a client's position, which is a version, to a position in the log, which is a seq. The result is
@@ -45,7 +41,7 @@ export function clientPositionToLogPosition(
   { epoch, seq: version }: LogPosition,
 ): LogPosition {
   const { log } = replica
-  const shift = newestSeqToVersionOffset(replica)
+  const shift = newestShift(replica)
   const direct = asSeq(version - shift)
   if (shift === 0 || direct >= log.last || log.shiftAt(direct) === shift) return { epoch, seq: direct }
   let [low, high] = [log.start.seq as number, log.last as number]
@@ -61,7 +57,7 @@ export function clientPositionToLogPosition(
 /** Converts a log position to the version that clients see. */
 export function logPositionToClientPosition(replica: Replica, { epoch, seq }: LogPosition): LogPosition {
   const { log } = replica
-  const shift = newestSeqToVersionOffset(replica)
+  const shift = newestShift(replica)
   if (shift === 0 || seq >= log.last) return { epoch, seq: asSeq(seq + shift) }
   const version = Math.min(versionAt(replica, seq), versionAt(replica, seq + 1) - 1)
   return { epoch, seq: asSeq(Number.isFinite(version) ? version : seq) }

@@ -27,7 +27,7 @@ import {
 import { failureForDamagedRow, runUnlessDamaged } from '../../recovery/damage.ts'
 import { timeoutWithRoundTripMs } from '../../round-trip.ts'
 import { isHead, isLeaseValid, ownMemberRecord, type Replica } from '../../state.ts'
-import { isSteppingDownAsHead } from '../leaving/leaving.ts'
+import { isYieldingHead } from '../leaving/leaving.ts'
 import { scanPageWithDirtyVersions } from '../scans/newest-page.ts'
 import { SCAN_SKIPPED_KEYS_MAX } from '../scans/visible-keys.ts'
 import { refuseOrHoldIfNotSlotOwner, usesHandedOverSlots } from '../slots/slot-owner.ts'
@@ -67,7 +67,7 @@ export function onWeakRead(replica: Replica, read: ClientRead, out: ReplicaOutbo
  */
 export function hasVersionSeenByClient(replica: Replica, atLeast: Seq): boolean {
   if (atLeast <= versionAtCommitPoint(replica)) return true
-  if (isSteppingDownAsHead(replica)) return false
+  if (isYieldingHead(replica)) return false
   return (
     atLeast <= versionOfLastEntry(replica) &&
     isLeaseValid(replica) &&

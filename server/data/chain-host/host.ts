@@ -4,7 +4,7 @@ import type { ListenEvent } from '../../../chain/extensions/early-answers/listen
 import { isHeadWithKeyExpiringSoon } from '../../../chain/extensions/expiry/expiry.ts'
 import { countOwnedKeys, newestSlotHandover } from '../../../chain/extensions/slots/slot-owner.ts'
 import { isReplicaIdle, replicaStatus } from '../../../chain/extensions/status/replica-status.ts'
-import { queuedWriteCount } from '../../../chain/extensions/waiting-requests.ts'
+import { blockingWriteCount } from '../../../chain/extensions/waiting-requests.ts'
 import { orIfDamaged } from '../../../chain/recovery/damage.ts'
 import { downstreamBytesInFlight, endOfSnapshotPause } from '../../../chain/recovery/snapshot-pace.ts'
 import type { Replica } from '../../../chain/state.ts'
@@ -147,7 +147,7 @@ export class ChainHost extends ChainOutboxHost {
 
   newestSize(key: Key): number | null {
     const { replica } = this
-    if (!isServingHead(replica) || queuedWriteCount(replica) > 0 || replica.damage !== null) return null
+    if (!isServingHead(replica) || blockingWriteCount(replica) > 0 || replica.damage !== null) return null
     return orIfDamaged(() => newestVersionOfKey(replica, key)?.value.length ?? -1, null)
   }
 }

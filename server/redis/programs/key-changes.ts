@@ -27,7 +27,7 @@ interface Change {
 
 /**
  * The changes that a batch of Redis commands has made so far, and that become the writes of one entry. For a
- * member of a collection, what is stored can differ from what watchers are shown (see the notes in
+ * member of a collection, what is stored can differ from what watchers are shown (see the hints in
  * `protocol/collections.ts`).
  */
 export class PendingKeyChanges {
@@ -124,7 +124,7 @@ export class PendingKeyChanges {
   }
 
   /**
-   * Returns the writes and notes that are needed. A part that was created and deleted again is left out. The
+   * Returns the writes and hints that are needed. A part that was created and deleted again is left out. The
    * deletion of such a key stays, because it aborts a WATCH.
    */
   mutations(isStored: (key: Key) => boolean): Mutation[] {

@@ -196,7 +196,7 @@ function rulesAt(nowMs: number): CanonicalRules {
       expiryFrom: 'skip',
       hasExpiringKeys: 'skip',
       deletions: 'skip', // only Redis's WATCH asks for them
-      readsAwaitingCheck: 'skip',
+      readsAwaitingVerdict: 'skip',
       changefeed: 'skip', // no client watches here
     },
     open: (value) => {

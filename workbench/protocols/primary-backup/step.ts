@@ -203,7 +203,7 @@ function onMessage(
     case 'expiry-query':
       return onExpiryQuery(replica, from, message, out)
     case 'expiry-verdict':
-      return replica.expiry.readsAwaitingCheck.decide(message)
+      return replica.expiry.readsAwaitingVerdict.decide(message)
     case 'scrub-request':
     case 'scrub-reply':
     case 'scrub-verdict':

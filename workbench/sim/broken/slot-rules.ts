@@ -3,7 +3,7 @@
 import type { ClientRequest, ClientWrite, ReplicaOutbox } from '../../../chain/events.ts'
 import { isAboutToOwnMovedKeys } from '../../../chain/extensions/slots/slot-owner.ts'
 import { SLOT_HANDOVER_KEY } from '../../../chain/extensions/slots/slot-records.ts'
-import { newestSeqToVersionOffset } from '../../../chain/extensions/slots/version-clock.ts'
+import { newestShift } from '../../../chain/extensions/slots/version-clock.ts'
 import type { Replica } from '../../../chain/state.ts'
 import { appendAtHead } from '../../../chain/write-path.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
@@ -46,7 +46,7 @@ export const SLOT_MOVE_RULES_FOR_MUTANTS = {
   'versions-go-back': {
     rule: 'versions in slots that a chain takes over are greater than all that the old chain gave',
     mutant: {
-      change: (_real: unknown, replica: Replica) => newestSeqToVersionOffset(replica),
+      change: (_real: unknown, replica: Replica) => newestShift(replica),
       noticed: { profile: 'slots' },
     },
   },
