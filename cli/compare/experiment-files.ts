@@ -1,7 +1,7 @@
 /** Finds and reads the files of experiments: the user's own, and those that come with Catenary. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, join, sep } from 'node:path'
-import { resolvePackageFilePath } from '../../server/node/process/package-file.ts'
+import { resolvePackageFilePath } from '../../runtime/package-file.ts'
 import {
   type ExperimentDescription,
   parseExperimentDescription,

@@ -1,9 +1,9 @@
 /** Listens for the live page, but loads it only at the first visit. So it delays no start. */
 import { pathToFileURL } from 'node:url'
 import type { Logger } from '../../runtime/logger.ts'
+import { resolvePackageFilePath } from '../../runtime/package-file.ts'
 import type { DevStore } from '../../server/node/local/dev-store.ts'
 import { openPortForwarder } from '../../server/node/local/forwarder.ts'
-import { resolvePackageFilePath } from '../../server/node/process/package-file.ts'
 import type * as DevPage from './page.ts'
 
 /** @throws if the port is taken. */

@@ -5,9 +5,9 @@ import { existsSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { Redis } from 'ioredis'
 import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { resolvePackageFilePath } from '../../runtime/package-file.ts'
 import { dialLoopback } from '../../server/node/local/forwarder.ts'
 import { startStore } from '../../server/node/local/testing.ts'
-import { resolvePackageFilePath } from '../../server/node/process/package-file.ts'
 import { builtEntry } from '../support/cluster.ts'
 
 beforeAll(() => void builtEntry())

@@ -11,7 +11,7 @@
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
-import { resolvePackageFilePath } from '../../server/node/process/package-file.ts'
+import { resolvePackageFilePath } from '../../runtime/package-file.ts'
 
 export const NEXT_VERSION = SUPPORTED_PROTOCOL_VERSIONS.newest + 1
 

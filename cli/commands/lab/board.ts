@@ -1,4 +1,4 @@
-import { resolvePackageFilePath } from '../../../server/node/process/package-file.ts'
+import { resolvePackageFilePath } from '../../../runtime/package-file.ts'
 import { defineCommand } from '../../command.ts'
 import { parseDurationMs } from '../../options/parse-values.ts'
 import { labPortOption, serveLabPageUntilInterrupt } from './serve.ts'

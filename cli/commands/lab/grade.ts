@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises'
 import { pathToFileURL } from 'node:url'
-import { resolvePackageFilePath } from '../../../server/node/process/package-file.ts'
+import { resolvePackageFilePath } from '../../../runtime/package-file.ts'
 import { NotGradableError } from '../../../workbench/learn/grade/contract.ts'
 import type { LinearizabilityVerdict } from '../../../workbench/sim/checker/verdict.ts'
 import { defineCommand } from '../../command.ts'

@@ -5,7 +5,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { type Client, type ConnectOptions, connect } from '../../../client/index.ts'
-import { resolvePackageFilePath } from '../process/package-file.ts'
+import { resolvePackageFilePath } from '../../../runtime/package-file.ts'
 import {
   LOCAL_STORE_REPLICAS_MAX,
   type TestMember,

@@ -12,6 +12,7 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import { asChainId, type ChainId } from '../../../protocol/ids.ts'
 import type { Logger } from '../../../runtime/logger.ts'
+import { resolvePackageFilePath } from '../../../runtime/package-file.ts'
 import { DamageFiles } from '../../../storage/damage-files.ts'
 import { namesIn } from '../../../storage/files/directories.ts'
 import { diskSpaceAt } from '../../../storage/files/disk-space.ts'
@@ -19,7 +20,6 @@ import { nodeFiles, nodeStorage } from '../../../storage/files/node-storage.ts'
 import { checkFileLength } from '../../../storage/lmdb/file-length.ts'
 import { lmdbStoreFiles } from '../../../storage/lmdb/file-replacement.ts'
 import { beginNotingKeys, type LastKey, takeLastKeys } from '../../../storage/lmdb/last-keys.ts'
-import { resolvePackageFilePath } from './package-file.ts'
 
 /** `unknown` means that the store was not read, for a reason that does not blame its file. */
 type Verdict =

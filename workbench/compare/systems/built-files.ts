@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
-import { resolvePackageFilePath } from '../../../server/node/process/package-file.ts'
+import { resolvePackageFilePath } from '../../../runtime/package-file.ts'
 
 /** A file of the built program: `buildOutputPath('cli/main.js')`. */
 export const buildOutputPath = (path: string): string => resolvePackageFilePath(`dist/${path}`)

@@ -18,9 +18,9 @@ import { encodePeerPayloads } from '../../../../protocol/codec/chain-codec.ts'
 import { unreachable } from '../../../../protocol/invariants.ts'
 import { NO_CHAIN_ID, type WorkSign } from '../../../../protocol/peer-messages.ts'
 import type { Address } from '../../../../protocol/transport.ts'
+import { resolvePackageFilePath } from '../../../../runtime/package-file.ts'
 import type { TlsOptions } from '../../../../transport/tls-options.ts'
 import type { WorkSignCarrier } from '../../../data/environment.ts'
-import { resolvePackageFilePath } from '../package-file.ts'
 import type { FromSignThread, SignThreadOptions, ToSignThread } from './messages.ts'
 
 export class SignThread {

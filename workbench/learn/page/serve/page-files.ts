@@ -1,7 +1,7 @@
 /** Serves the files of the built page, and no other file on this machine. */
 import { readdir, readFile } from 'node:fs/promises'
 import { extname, join } from 'node:path'
-import { resolvePackageFilePath } from '../../../../server/node/process/package-file.ts'
+import { resolvePackageFilePath } from '../../../../runtime/package-file.ts'
 
 export interface PageFileResponse {
   readonly status: number
