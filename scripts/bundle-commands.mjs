@@ -18,9 +18,11 @@ const PROGRAMS = {
   preload: 'workbench/compare/preload.ts',
   'relay-process': 'workbench/compare/links/relay-process.ts',
   'sign-thread-main': 'server/node/process/signs/sign-thread-main.ts',
+  'start-listener-main': 'server/node/process/start-listener-main.ts',
   'store-check-process': 'server/node/process/store-check-process.ts',
   'test-store-process': 'server/node/local/test-store-process.ts',
   worker: 'workbench/sim/soak/worker.ts',
+  'writer-thread-main': 'storage/lmdb/writer-thread-main.ts',
 }
 /** The only file of its package that we use. The bundle gets a copy, so that users need not install it. */
 const LUA = 'wasmoon-lua5.1/dist/liblua5.1.wasm'

@@ -15,7 +15,8 @@
  * keeps half-empty pages as they are.
  */
 import type * as Lmdb from 'lmdb'
-import type { RawRowChecksums } from './row-checksums.ts'
+import { DamagedRowError } from '../../chain/store/clean-store.ts'
+import { findDamagedPart } from './row-checksums.ts'
 
 export type RawLmdbDatabase = Lmdb.Database<Buffer, Buffer>
 
@@ -45,8 +46,8 @@ export interface IncrementalFileCopy {
   /**
    * Copies the next rows in one durable transaction.
    * @param onRow - gets the key of each row that was read.
-   * @throws if the copy cannot be written, or has missed a batch. If the source is damaged, the error has the
-   * code `damaged`.
+   * @throws if the copy cannot be written, or has missed a batch.
+   * @throws {DamagedRowError} if the source is damaged.
    */
   step(onRow: (database: number, key: Buffer) => void): CopyProgress
   /**
@@ -55,24 +56,19 @@ export interface IncrementalFileCopy {
   follow(changes: readonly RowChange[], clears: boolean): void
 }
 
-/**
- * Begins a copy into an empty file. The writer thread is started from this function's source text, so the
- * function must not refer to anything else in this file.
- */
+/** The most that one step copies, as a multiple of `stepBytes`. */
+const STEPS_AT_ONCE_MAX = 16
+
+/** Begins a copy into an empty file. */
 export function beginFileCopy(
   source: RawLmdbFile,
   target: RawLmdbFile,
   stepBytes: number,
-  checksums: RawRowChecksums,
 ): IncrementalFileCopy {
-  /** The most that one step copies, as a multiple of `stepBytes`. */
-  const STEPS_AT_ONCE_MAX = 16
   let cursor: { readonly database: number; readonly key: Buffer | null } = { database: 0, key: null }
   /** What batches have put after the cursor since the last step. The next step must outrun it. */
   let addedBytes = 0
   let failure: unknown = null
-
-  const damage = (message: string) => Object.assign(new Error(message), { code: 'damaged' })
 
   function isCopied({ database, key }: RowChange): boolean {
     if (database !== cursor.database) return database < cursor.database
@@ -104,7 +100,7 @@ export function beginFileCopy(
       let previous = start
       for (const row of (source.databases[database] as RawLmdbDatabase).getRange(range)) {
         const key = Buffer.from(row.key)
-        const part = checksums.damageIn(database, key, row.value)
+        const part = findDamagedPart(database, key, row.value)
         if (part === 'key') throw new Error('a key does not match its checksum')
         if (part === 'value') damaged.push({ database, key: key.toString('latin1', 1) })
         if (previous !== null && key.compare(previous) <= 0) throw new Error('the rows are out of order')
@@ -134,14 +130,15 @@ export function beginFileCopy(
       rows = nextRows(Math.min(stepBytes + 2 * addedBytes, STEPS_AT_ONCE_MAX * stepBytes), onRow, damaged)
     } catch (error) {
       source.root.resetReadTxn()
-      throw damage(`the store cannot be copied: ${(error as Error).message}`)
+      throw new DamagedRowError(`the store cannot be copied: ${(error as Error).message}`)
     }
     addedBytes = 0
     const all = rowCountOf(source)
     if (rows.length > 0) write(rows, { clears: false, append: true })
     const copied = rowCountOf(target)
     const isComplete = cursor.database === source.databases.length
-    if (isComplete && copied !== all) throw damage(`a copy of the store has ${copied} rows instead of ${all}`)
+    if (isComplete && copied !== all)
+      throw new DamagedRowError(`a copy of the store has ${copied} rows instead of ${all}`)
     return { share: copied / Math.max(all, 1), isComplete, damaged }
   }
 

@@ -16,7 +16,8 @@ export interface LastKey {
   readonly key: PhysicalKey
 }
 
-export const LAST_KEYS = { file: 'last-keys', slotBytes: 2048 } as const
+const FILE_NAME = 'last-keys'
+const SLOT_BYTES = 2048
 const SLOT_TABLES = [...SUB_DATABASE_NAMES, ...SUB_DATABASE_NAMES]
 /** The longest key that LMDB accepts, without its constant first byte. */
 const KEY_BYTES_MAX = 1977
@@ -25,16 +26,16 @@ const CHECK_EVERY_NOTES = 1024
 
 /** Makes a store note its keys from when it is opened next. */
 export const beginNotingKeys = (path: string): void =>
-  fs.writeFileSync(join(path, LAST_KEYS.file), Buffer.alloc(SLOT_TABLES.length * LAST_KEYS.slotBytes))
+  fs.writeFileSync(join(path, FILE_NAME), Buffer.alloc(SLOT_TABLES.length * SLOT_BYTES))
 
 /** Returns the keys that a store has noted last, and makes it note no more. */
 export function takeLastKeys(path: string): LastKey[] {
-  const file = join(path, LAST_KEYS.file)
+  const file = join(path, FILE_NAME)
   if (!fs.existsSync(file)) return []
   const bytes = fs.readFileSync(file)
   fs.rmSync(file)
   return SLOT_TABLES.flatMap((table, slot) => {
-    const at = slot * LAST_KEYS.slotBytes + 2
+    const at = slot * SLOT_BYTES + 2
     const length = at > bytes.length ? -1 : bytes.readUInt16LE(at - 2) - 1
     return length < 0 || length > KEY_BYTES_MAX
       ? []
@@ -42,17 +43,14 @@ export function takeLastKeys(path: string): LastKey[] {
   })
 }
 
-/**
- * Opens the file, or returns null if the store does not note its keys. No failure reaches the caller. The
- * writer thread is started from this function's source text, so it must not refer to anything else in this
- * file.
- */
-export function createKeyWriter(files: typeof fs, { file, slotBytes }: typeof LAST_KEYS, path: string) {
-  if (!files.existsSync(`${path}/${file}`)) return null
-  const slot = Buffer.alloc(slotBytes)
+/** Opens the file, or returns null if the store does not note its keys. No failure reaches the caller. */
+export function createKeyWriter(path: string) {
+  const file = join(path, FILE_NAME)
+  if (!fs.existsSync(file)) return null
+  const slot = Buffer.alloc(SLOT_BYTES)
   let fd: number
   try {
-    fd = files.openSync(`${path}/${file}`, 'r+')
+    fd = fs.openSync(file, 'r+')
   } catch {
     return null
   }
@@ -60,12 +58,12 @@ export function createKeyWriter(files: typeof fs, { file, slotBytes }: typeof LA
     write(index: number, key: Buffer): void {
       slot.writeUInt16LE(key.length + 1)
       try {
-        files.writeSync(fd, slot, 0, 2 + key.copy(slot, 2), index * slotBytes)
+        fs.writeSync(fd, slot, 0, 2 + key.copy(slot, 2), index * SLOT_BYTES)
       } catch {
         // A read must not fail because the disk is full or read-only.
       }
     },
-    close: () => files.closeSync(fd),
+    close: () => fs.closeSync(fd),
   }
 }
 
@@ -81,8 +79,8 @@ export class LastKeys {
   }
 
   private constructor(path: string) {
-    this.#file = join(path, LAST_KEYS.file)
-    this.#writer = createKeyWriter(fs, LAST_KEYS, path)
+    this.#file = join(path, FILE_NAME)
+    this.#writer = createKeyWriter(path)
   }
 
   /** @param database - an index in `SUB_DATABASE_NAMES`. */

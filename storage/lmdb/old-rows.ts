@@ -2,9 +2,9 @@
  * The writer thread's part of a snapshot (see `file-snapshot.ts`): before a batch changes a row for the first
  * time, the row is copied into the snapshot's own file.
  */
-import type * as Fs from 'node:fs'
+import fs from 'node:fs'
 import type { RawLmdbDatabase, RawLmdbFile, RowChange } from './file-copy.ts'
-import type { RawRowChecksums } from './row-checksums.ts'
+import { sealRow } from './row-checksums.ts'
 
 /** Why a snapshot has ended. Its state is the index in this list plus one, or 0 while it is whole. */
 export const SNAPSHOT_PROBLEMS = [
@@ -12,6 +12,10 @@ export const SNAPSHOT_PROBLEMS = [
   'the old values of the keys that are being changed cannot be written',
   'the store was emptied',
 ] as const
+const [NO_ROOM, FAILED, CLEARED] = [1, 2, 3]
+
+/** One batch may delete gigabytes, so its old rows are written in transactions of this size. */
+const PENDING_BYTES_MAX = 4 * 1024 * 1024
 
 export interface OldRowsOptions {
   /** The directory of the snapshot's file. */
@@ -36,18 +40,10 @@ export interface OldRowsWriter {
   onCleared(): void
 }
 
-/**
- * The writer thread is started from this function's source text, so it must use nothing else of this file.
- */
 export function createOldRowsWriter(
   target: RawLmdbFile,
   { path, databases, absentRow, freelyUsedBytes, spareBytes, state }: OldRowsOptions,
-  checksums: RawRowChecksums,
-  fs: typeof Fs,
 ): OldRowsWriter {
-  const [NO_ROOM, FAILED, CLEARED] = [1, 2, 3]
-  /** One batch may delete gigabytes, so its old rows are written in transactions of this size. */
-  const PENDING_BYTES_MAX = 4 * 1024 * 1024
   let pending: (RowChange & { readonly value: Buffer })[] = []
   let pendingBytes = 0
   const end = (problem: number) => void Atomics.compareExchange(state, 0, 0, problem)
@@ -58,7 +54,7 @@ export function createOldRowsWriter(
       let value = (source.databases[database] as RawLmdbDatabase).getBinary(key)
       if (value === undefined) {
         value = Buffer.from(absentRow)
-        checksums.seal(database, key, value)
+        sealRow(database, key, value)
       }
       pending.push({ database, key, value })
       pendingBytes += key.length + value.length

@@ -19,14 +19,14 @@ export interface LongKeyMarkerRow {
 }
 
 const CHUNK_BYTES = 256 * 1024
-const HEADER_BYTES = 7
+export const HEADER_BYTES = 7
 const REMOVAL = -1
 /**
  * A flag in the first byte of an encoded write. The other bits hold the number of the database. The flag says
  * that the write updates a *marker*: a row that stands in for keys that are too long for LMDB (see
  * `LongKeyMarkerRow`).
  */
-const MARKER_FLAG = 0x80
+export const MARKER_FLAG = 0x80
 
 /**
  * The puts and removals of one transaction, as bytes that can be handed to another thread without a copy.

@@ -15,48 +15,32 @@ import { FIRST_KEY_BYTE, type PhysicalKey } from './physical-keys.ts'
 export const ROW_LAYOUT = { checksumBytes: 8, largeRowBytes: 4096, headBytes: 16 } as const
 export const PAYLOAD_OFFSET = ROW_LAYOUT.checksumBytes
 
-/** Computes and checks the checksums of rows whose keys are bytes. `database` indexes `SUB_DATABASE_NAMES`. */
-export interface RawRowChecksums {
-  /** Returns a row without a payload, which is still to be sealed. */
-  emptyRow(): Buffer
-  /** Writes the checksums into the first bytes of `row`. */
-  seal(database: number, key: Uint8Array, row: Buffer): void
-  /** Returns which of the row's two checksums fails first, or null if the row is sound. */
-  damageIn(database: number, key: Uint8Array, row: Buffer): 'key' | 'value' | null
-}
-
-/**
- * The writer thread is started from this function's source text, so the function must not refer to anything
- * else in this file.
- */
-export function createRawRowChecksums(crc: typeof crc32, layout: typeof ROW_LAYOUT): RawRowChecksums {
-  const { checksumBytes, largeRowBytes, headBytes } = layout
-  function checksumsFor(database: number, key: Uint8Array, row: Buffer): [number, number] {
-    const isLarge = row.length >= largeRowBytes
-    const restAt = checksumBytes + (isLarge ? headBytes : 0)
-    let first = crc(key, database)
-    if (isLarge) first = crc(row.subarray(checksumBytes, restAt), first)
-    return [first, restAt === row.length ? first : crc(row.subarray(restAt), first)]
-  }
-  return {
-    emptyRow: () => Buffer.alloc(checksumBytes),
-    seal(database, key, row) {
-      const [first, second] = checksumsFor(database, key, row)
-      row.writeUInt32LE(first, 0)
-      row.writeUInt32LE(second, 4)
-    },
-    damageIn(database, key, row) {
-      if (row.length < checksumBytes) return 'key'
-      const [first, second] = checksumsFor(database, key, row)
-      if (first !== row.readUInt32LE(0)) return 'key'
-      return second === row.readUInt32LE(4) ? null : 'value'
-    },
-  }
-}
-
 export const isLargeRow = (row: Buffer): boolean => row.length >= ROW_LAYOUT.largeRowBytes
 
 const restOffset = (row: Buffer): number => PAYLOAD_OFFSET + (isLargeRow(row) ? ROW_LAYOUT.headBytes : 0)
+
+/** Computes both checksums of a row from LMDB's own key. `database` is an index in `SUB_DATABASE_NAMES`. */
+function computeChecksums(database: number, key: Uint8Array, row: Buffer): { ofKey: number; ofRow: number } {
+  const restAt = restOffset(row)
+  let ofKey = crc32(key, database)
+  if (isLargeRow(row)) ofKey = crc32(row.subarray(PAYLOAD_OFFSET, restAt), ofKey)
+  return { ofKey, ofRow: restAt === row.length ? ofKey : crc32(row.subarray(restAt), ofKey) }
+}
+
+/** Writes the checksums into the first bytes of `row`. */
+export function sealRow(database: number, key: Uint8Array, row: Buffer): void {
+  const { ofKey, ofRow } = computeChecksums(database, key, row)
+  row.writeUInt32LE(ofKey, 0)
+  row.writeUInt32LE(ofRow, 4)
+}
+
+/** Returns the first part of a row that fails its checksum, or null if the row is sound. */
+export function findDamagedPart(database: number, key: Uint8Array, row: Buffer): 'key' | 'value' | null {
+  if (row.length < PAYLOAD_OFFSET) return 'key'
+  const { ofKey, ofRow } = computeChecksums(database, key, row)
+  if (ofKey !== row.readUInt32LE(0)) return 'key'
+  return ofRow === row.readUInt32LE(4) ? null : 'value'
+}
 
 /** Returns the checksum of a key alone, with which both checksums of its row begin. */
 export function checksumOfKey(database: number, key: PhysicalKey): number {

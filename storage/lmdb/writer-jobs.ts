@@ -1,0 +1,54 @@
+/** The messages between the main thread (`writer-thread.ts`) and the writer thread (`writer-thread-main.ts`). */
+import type { StatsFs } from 'node:fs'
+import type { RootDatabaseOptionsWithPath } from 'lmdb'
+import type { CopyProgress } from './file-copy.ts'
+import type { OldRowsOptions } from './old-rows.ts'
+
+/** The options of a store's file. The library shares an open file between threads. */
+export type FileOptions = RootDatabaseOptionsWithPath & { readonly path: string }
+
+export type Job =
+  | {
+      readonly type: 'write'
+      readonly file: FileOptions
+      /** Whether the transaction begins by emptying all databases. */
+      readonly clears: boolean
+      /** The chunks of an `EncodedWriteBatch`. */
+      readonly chunks: readonly Uint8Array<ArrayBuffer>[]
+    }
+  | { readonly type: 'close'; readonly file: FileOptions }
+  // The jobs of a compaction: begin an `IncrementalFileCopy`, do one step of it, write to it alone from now on, close it.
+  | {
+      readonly type: 'begin-copy'
+      readonly file: FileOptions
+      readonly target: FileOptions
+      readonly stepBytes: number
+    }
+  | { readonly type: 'copy' | 'adopt-copy' | 'drop-copy'; readonly file: FileOptions }
+  // The jobs of a snapshot: keep the old rows of `file` in `target` from now on, and close that second file.
+  | {
+      readonly type: 'begin-snapshot'
+      readonly file: FileOptions
+      readonly target: FileOptions
+      readonly options: OldRowsOptions
+    }
+  | { readonly type: 'drop-snapshot'; readonly file: FileOptions }
+
+export type JobOutcome =
+  | { readonly type: 'done'; readonly progress: CopyProgress | null }
+  | {
+      readonly type: 'failed'
+      readonly message: string
+      readonly isFileDamaged: boolean
+      /** The file system right after the failure. Soon afterwards, the retained log may have made room. */
+      readonly disk: StatsFs | null
+    }
+
+export interface WriterThreadOptions {
+  /** A flag in shared memory. It is 1 from when a job is sent to the thread until the job has finished. */
+  readonly busy: Int32Array<SharedArrayBuffer>
+}
+
+/** Returns the buffers of a job that move between the threads without a copy. */
+export const transferredBuffers = (job: Job): ArrayBuffer[] =>
+  job.type === 'write' ? job.chunks.map(({ buffer }) => buffer) : []

@@ -1,0 +1,203 @@
+/** The program of the writer thread. It runs the jobs that `writer-thread.ts` sends, one after another. */
+import { type StatsFs, statfsSync } from 'node:fs'
+import os from 'node:os'
+import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
+import { open } from 'lmdb'
+import { DamagedRowError } from '../../chain/store/clean-store.ts'
+import { unreachable } from '../../protocol/invariants.ts'
+import { asError } from '../../runtime/as-error.ts'
+import {
+  beginFileCopy,
+  type CopyProgress,
+  type IncrementalFileCopy,
+  type RawLmdbDatabase,
+  type RawLmdbFile,
+  type RowChange,
+} from './file-copy.ts'
+import { isDamageErrorCode } from './file-options.ts'
+import { createKeyWriter } from './last-keys.ts'
+import { createOldRowsWriter, type OldRowsWriter } from './old-rows.ts'
+import { HEADER_BYTES, MARKER_FLAG, SUB_DATABASE_NAMES } from './prepared-writes.ts'
+import { PAYLOAD_OFFSET, sealRow } from './row-checksums.ts'
+import {
+  type FileOptions,
+  type Job,
+  type JobOutcome,
+  transferredBuffers,
+  type WriterThreadOptions,
+} from './writer-jobs.ts'
+
+const port = parentPort as MessagePort
+const { busy }: WriterThreadOptions = workerData
+/** The open files of the stores, by their paths. */
+const files = new Map<string, RawLmdbFile>()
+/** The copies of running compactions, by the path of their source. */
+const copies = new Map<string, IncrementalFileCopy>()
+/** The open snapshots, by the path of their own file. */
+const snapshots = new Map<string, OldRowsWriter & { readonly source: string }>()
+
+lowerPriority()
+port.on('message', (job: Job) => {
+  const outcome = attempt(job)
+  Atomics.store(busy, 0, 0)
+  Atomics.notify(busy, 0)
+  // Hand the chunks back to be freed. This thread allocates little, so its own collector runs too seldom.
+  port.postMessage(outcome, transferredBuffers(job))
+})
+
+function attempt(job: Job): JobOutcome {
+  const lastKeys = createKeyWriter(job.file.path)
+  // The thread's slots follow those of the main thread. Its keys begin with a constant byte.
+  const noteKey = (database: number, key: Buffer) =>
+    lastKeys?.write(SUB_DATABASE_NAMES.length + database, key.subarray(1))
+  try {
+    return { type: 'done', progress: run(job, noteKey) }
+  } catch (thrown) {
+    const error: NodeJS.ErrnoException = asError(thrown)
+    const isFileDamaged = error instanceof DamagedRowError || isDamageErrorCode(error.code)
+    return { type: 'failed', message: error.message, isFileDamaged, disk: measureDisk(job.file.path) }
+  } finally {
+    lastKeys?.close()
+  }
+}
+
+function run(job: Job, noteKey: (database: number, key: Buffer) => void): CopyProgress | null {
+  const { path } = job.file
+  switch (job.type) {
+    case 'write': {
+      const file = storeFile(job.file)
+      const { root, databases } = file
+      const kept = [...snapshots.values()].filter(({ source }) => source === path)
+      const beforeChange = (database: number, key: Buffer) => {
+        noteKey(database, key)
+        for (const snapshot of kept) snapshot.beforeChange(file, database, key)
+      }
+      if (job.clears) for (const snapshot of kept) snapshot.onCleared()
+      const changes: RowChange[] | undefined = copies.has(path) ? [] : undefined
+      root.transactionSync(() => {
+        if (job.clears) for (const database of databases) database.clearSync()
+        writeChunks(databases, job.chunks, beforeChange, changes)
+        for (const snapshot of kept) snapshot.commit()
+      })
+      if (changes !== undefined) copyOf(job.file).follow(changes, job.clears)
+      return null
+    }
+    case 'close':
+      void files.get(path)?.root.close()
+      files.delete(path)
+      return null
+    case 'begin-copy':
+      copies.set(path, beginFileCopy(storeFile(job.file), openFile(job.target), job.stepBytes))
+      return null
+    case 'copy':
+      return copyOf(job.file).step(noteKey)
+    case 'adopt-copy': {
+      const { target } = copyOf(job.file)
+      void files.get(path)?.root.close()
+      files.set(path, target)
+      copies.delete(path)
+      return null
+    }
+    case 'drop-copy':
+      void copies.get(path)?.target.root.close()
+      copies.delete(path)
+      return null
+    case 'begin-snapshot':
+      snapshots.set(job.target.path, {
+        ...createOldRowsWriter(openFile(job.target), job.options),
+        source: path,
+      })
+      return null
+    case 'drop-snapshot':
+      void snapshots.get(path)?.target.root.close()
+      snapshots.delete(path)
+      return null
+    default:
+      return unreachable(job)
+  }
+}
+
+/**
+ * Carries out prepared writes within a transaction. `EncodedWriteBatch` describes their layout.
+ *
+ * @param databases - those of `SUB_DATABASE_NAMES`, opened with binary keys.
+ * @param beforeChange - is called before each row is put or removed.
+ * @param changes - if given, it gets every row that is put or removed.
+ */
+function writeChunks(
+  databases: readonly RawLmdbDatabase[],
+  chunks: readonly Uint8Array<ArrayBuffer>[],
+  beforeChange: (database: number, key: Buffer) => void,
+  changes?: RowChange[],
+): void {
+  const tails = databases.at(-1) as RawLmdbDatabase
+  for (const { buffer, length } of chunks) {
+    const chunk = Buffer.from(buffer, 0, length)
+    for (let at = 0; at < length; ) {
+      const kind = chunk.readUInt8(at)
+      const index = kind & ~MARKER_FLAG
+      const database = databases[index] as RawLmdbDatabase
+      const valueAt = at + HEADER_BYTES + chunk.readUInt16LE(at + 1)
+      const valueBytes = chunk.readInt32LE(at + 3)
+      const key = chunk.subarray(at + HEADER_BYTES, valueAt)
+      at = valueAt + Math.max(valueBytes, 0)
+      let value: Buffer | null = valueBytes < 0 ? null : chunk.subarray(valueAt, at)
+      if (value !== null && (kind & MARKER_FLAG) !== 0) {
+        const [next] = tails.getKeys({ start: value, limit: 1 })
+        value =
+          next !== undefined && value.equals(next.subarray(0, valueBytes))
+            ? Buffer.alloc(PAYLOAD_OFFSET)
+            : null
+      }
+      if (value !== null) sealRow(index, key, value)
+      beforeChange(index, key)
+      if (value === null) database.removeSync(key)
+      else database.putSync(key, value)
+      changes?.push({ database: index, key, value })
+    }
+  }
+}
+
+function openFile(file: FileOptions): RawLmdbFile {
+  const root = open(file)
+  try {
+    const databases = SUB_DATABASE_NAMES.map(
+      (name): RawLmdbDatabase => root.openDB({ name, keyEncoding: 'binary' }),
+    )
+    return { root, databases }
+  } catch (error) {
+    void root.close() // creating the databases of a new file needs room on the disk
+    throw error
+  }
+}
+
+/** Returns the file of a store, which stays open from its first job on. */
+function storeFile(file: FileOptions): RawLmdbFile {
+  const found = files.get(file.path) ?? openFile(file)
+  files.set(file.path, found)
+  return found
+}
+
+function copyOf({ path }: FileOptions): IncrementalFileCopy {
+  const found = copies.get(path)
+  if (found === undefined) throw new Error('the writer thread has lost the copy')
+  return found
+}
+
+function measureDisk(path: string): StatsFs | null {
+  try {
+    return statfsSync(path)
+  } catch {
+    return null
+  }
+}
+
+function lowerPriority(): void {
+  try {
+    // On other systems this would change the priority of the whole process. A nice value of +5 still leaves
+    // the thread a quarter of a busy core.
+    if (os.platform() === 'linux') os.setPriority(Math.min(os.getPriority() + 5, 19))
+  } catch {
+    // A sandbox may forbid changing the priority. The thread then keeps its normal priority.
+  }
+}
