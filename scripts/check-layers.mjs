@@ -2,6 +2,7 @@
 // file is named for one concept. It also reports long files and functions.
 // Usage: node scripts/check-layers.mjs [--root <folder>]
 
+import { isBuiltin } from 'node:module'
 import { posix } from 'node:path'
 import { impureWords } from './purity.mjs'
 import { filesBelow, readArguments, readSource, report } from './source-files.mjs'
@@ -130,12 +131,6 @@ const USES_NODE = {
   'server/redis/lua/web-assembly.ts': ['node:fs', 'node:module', 'globalThis'],
   'workbench/sim/redis/drain-microtasks.ts': ['process'],
 }
-
-/**
- * The npm packages that pure code may import, because they have no side effects. The value is the only folder
- * that may import the package, or null if any folder may.
- */
-const PURE_PACKAGES = { msgpackr: 'protocol', valibot: null }
 
 /**
  * Folders in which a variable may be named `process`, because there it can mean a simulated process and not
@@ -276,25 +271,16 @@ function checkPurity(source, reachedFrom, folders) {
   const ofNode = folders === PORTABLE_IN_NODE ? ['Buffer', ...(USES_NODE[source.path] ?? [])] : []
   for (const { line, name, what } of impureWords(source.syntax, allowed))
     if (!ofNode.includes(name)) offend(source.path, line, `${what} inside ${place}`)
-  for (const { specifier, target, line, typeOnly } of source.edges) {
-    if (target !== null || typeOnly || ofNode.includes(specifier) || mayUsePackage(source.path, specifier))
-      continue
-    offend(source.path, line, `imports '${specifier}' inside ${place}: ${whyNotPackage(specifier)}`)
-  }
+  // Any pure package may be imported. Whether a package is pure is decided in review, when it is added.
+  const why = 'a core has no files, sockets or clock; it tells its runtime what to do'
+  for (const { specifier, line, typeOnly } of source.edges)
+    if (isNodeModule(specifier) && !typeOnly && !ofNode.includes(specifier))
+      offend(source.path, line, `imports '${specifier}' inside ${place}: ${why}`)
 }
 
-function mayUsePackage(path, specifier) {
-  if (!Object.hasOwn(PURE_PACKAGES, specifier)) return false
-  return PURE_PACKAGES[specifier] === null || path.startsWith(`${PURE_PACKAGES[specifier]}/`)
-}
-
-function whyNotPackage(specifier) {
-  if (specifier.startsWith('node:'))
-    return 'a core has no files, sockets or clock; it tells its runtime what to do'
-  const home = PURE_PACKAGES[specifier]
-  return home
-    ? `only ${home}/ uses this package`
-    : `packages allowed in cores: ${Object.keys(PURE_PACKAGES).join(', ')}`
+/** The prefix also catches the modules of a newer Node.js than the one that runs this script. */
+function isNodeModule(specifier) {
+  return specifier.startsWith('node:') || isBuiltin(specifier)
 }
 
 function homeOf(path, folders) {

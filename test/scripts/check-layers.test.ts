@@ -239,16 +239,11 @@ describe('pure cores', () => {
     expect(await offencesOf({ 'chain/a.ts': text })).toEqual([])
   })
 
-  test('Node’s modules and packages are refused, except the pure ones in protocol', async () => {
-    const text =
-      "import 'msgpackr'\nimport { pack } from 'msgpackr'\nimport 'node:fs'\nimport 'fs'\nimport 'pino'"
-    expect((await offencesOf({ 'protocol/a.ts': text })).map((line) => line.split(' inside ')[0])).toEqual([
-      "protocol/a.ts:3: imports 'node:fs'",
-      "protocol/a.ts:4: imports 'fs'",
-      "protocol/a.ts:5: imports 'pino'",
-    ])
-    expect(await offencesOf({ 'chain/a.ts': "import 'msgpackr'" })).toEqual([
-      "chain/a.ts:1: imports 'msgpackr' inside a core (chain/): only protocol/ uses this package",
+  test('a core may import packages, but no module of Node.js', async () => {
+    const text = "import 'msgpackr'\nimport '@noble/hashes/legacy.js'\nimport 'node:fs'\nimport 'fs'"
+    expect((await offencesOf({ 'chain/a.ts': text })).map((line) => line.split(' inside ')[0])).toEqual([
+      "chain/a.ts:3: imports 'node:fs'",
+      "chain/a.ts:4: imports 'fs'",
     ])
   })
 
