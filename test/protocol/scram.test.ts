@@ -174,6 +174,6 @@ test('base64: as Node writes it, and nothing but that is read', () => {
       expect(fromBase64(text)).toEqual(new Uint8Array(bytes))
     }),
   )
-  for (const text of ['A', 'AB', 'AB=', 'AB==CD==', 'A B=', 'AB-_', '====', 'AR=='])
+  for (const text of ['A', 'AB', 'AB=', 'AB==CD==', 'A B=', 'AB-_', '====', 'AR==', 'AQ', 'AQ==\n', 'AQé='])
     expect(fromBase64(text), text).toBeNull()
 })
