@@ -51,10 +51,7 @@ export default defineConfig(({ mode }) => ({
     cssCodeSplit: false,
     reportCompressedSize: false,
     rolldownOptions: {
-      // The minifier inlines a `const` that is used once, but not a `var`.
-      output: { format: 'iife', codeSplitting: false, topLevelVar: false },
-      // No code of the page reads a property only for the effect of its getter.
-      treeshake: { propertyReadSideEffects: false },
+      output: { format: 'iife', codeSplitting: false },
       optimization: { inlineConst: { mode: 'all', pass: 3 } },
     },
   },
