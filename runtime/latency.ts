@@ -1,11 +1,7 @@
 import { type CumulativeLatencyHistogram, LATENCY_BUCKET_BOUNDS_MS } from '../protocol/status.ts'
 
-/**
- * The histogram divides the range between two powers of two into 2^SUB_BITS = 16 buckets. So a percentile is
- * off by at most one sixteenth of its value.
- */
-const SUB_BITS = 4
-const BUCKETS = 32 << SUB_BITS
+/** The buckets of a histogram reach from 1 to e^23 microseconds, which is more than two hours. */
+const EXPONENT_MAX = 23
 
 /** The minimum, maximum and mean of latencies, in milliseconds. */
 export class LatencyStats {
@@ -20,6 +16,14 @@ export class LatencyStats {
     this.#sumMs += ms * count
     if (ms > this.maxMs) this.maxMs = ms
     if (ms < this.#minMs) this.#minMs = ms
+  }
+
+  /** Adds all samples of `other`. */
+  addAll(other: this): void {
+    this.count += other.count
+    this.#sumMs += other.#sumMs
+    this.maxMs = Math.max(this.maxMs, other.maxMs)
+    this.#minMs = Math.min(this.#minMs, other.#minMs)
   }
 
   /** The smallest latency, or 0 if there are no samples. */
@@ -44,14 +48,32 @@ export class LatencyStats {
   }
 }
 
-/** Like `LatencyStats`, but also gives percentiles. It takes 2 KiB of memory, however many samples it has. */
+/** Adds percentiles to `LatencyStats`. Its buckets have a logarithmic scale, so its size is constant. */
 export class LatencyHistogram extends LatencyStats {
-  readonly #buckets = new Uint32Array(BUCKETS)
+  readonly #bucketsPerE: number
+  readonly #buckets: Uint32Array
+
+  /**
+   * @param options.bucketsPerE - the number of buckets for each factor of e. With the default, a bucket is about
+   * 3 % wide, a percentile is off by at most half of that, and the histogram takes 3 KB.
+   */
+  constructor({ bucketsPerE = 32 } = {}) {
+    super()
+    this.#bucketsPerE = bucketsPerE
+    this.#buckets = new Uint32Array(EXPONENT_MAX * bucketsPerE)
+  }
 
   override add(ms: number, count = 1): void {
     super.add(ms, count)
-    const bucket = bucketOf(Math.min(0x7fffffff, Math.max(0, ms * 1000)) | 0)
+    const bucket = this.#bucketOf(ms)
     this.#buckets[bucket] = (this.#buckets[bucket] ?? 0) + count
+  }
+
+  /** Adds all samples of `other`, which must have the same `bucketsPerE`. */
+  override addAll(other: this): void {
+    super.addAll(other)
+    for (let bucket = 0; bucket < this.#buckets.length; bucket++)
+      this.#buckets[bucket] = (this.#buckets[bucket] ?? 0) + (other.#buckets[bucket] ?? 0)
   }
 
   /**
@@ -59,10 +81,12 @@ export class LatencyHistogram extends LatencyStats {
    * @param part - for example 0.99 for the 99th percentile.
    */
   percentileMs(part: number): number {
-    let left = this.count * part
-    for (const [bucket, count] of this.#buckets.entries()) {
-      left -= count
-      if (left <= 0 && count > 0) return Math.min(this.maxMs, (topOf(bucket) + 1) / 1000)
+    let left = Math.ceil(this.count * part)
+    for (let bucket = 0; bucket < this.#buckets.length; bucket++) {
+      left -= this.#buckets[bucket] ?? 0
+      if (left > 0) continue
+      const middleMs = Math.exp(bucket / this.#bucketsPerE) / 1000
+      return Math.min(this.maxMs, Math.max(this.minMs, middleMs))
     }
     return this.maxMs
   }
@@ -73,8 +97,8 @@ export class LatencyHistogram extends LatencyStats {
     let count = 0
     let bucket = 0
     for (const boundMs of boundsMs) {
-      for (; bucket < BUCKETS && topOf(bucket) <= boundMs * 1000; bucket++)
-        count += this.#buckets[bucket] ?? 0
+      // The bucket of the bound itself is left out, because it may hold longer latencies.
+      for (const end = this.#bucketOf(boundMs); bucket < end; bucket++) count += this.#buckets[bucket] ?? 0
       counts.push(count)
     }
     return counts
@@ -89,18 +113,9 @@ export class LatencyHistogram extends LatencyStats {
     super.reset()
     this.#buckets.fill(0)
   }
-}
 
-/** Finds the bucket of a number of microseconds. Each number below 16 has its own bucket. */
-function bucketOf(micros: number): number {
-  const shift = Math.max(0, 31 - SUB_BITS - Math.clz32(micros))
-  return (shift << SUB_BITS) + (micros >> shift)
-}
-
-/** The largest number in a bucket. */
-function topOf(bucket: number): number {
-  if (bucket < 2 << SUB_BITS) return bucket
-  const shift = (bucket >> SUB_BITS) - 1
-  const leading = bucket - (shift << SUB_BITS)
-  return (leading + 1) * 2 ** shift - 1
+  #bucketOf(ms: number): number {
+    const us = ms * 1000
+    return us <= 1 ? 0 : Math.min(this.#buckets.length - 1, Math.round(Math.log(us) * this.#bucketsPerE))
+  }
 }

@@ -5,9 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '../../../client/index.ts'
+import type { LatencyHistogram } from '../../../runtime/latency.ts'
 import { startLocalNodes } from '../../../server/node/local/local-nodes.ts'
 import { type CpuQuotaGroups, openCpuQuotaGroups } from '../../../workbench/compare/cpu-quota.ts'
-import { LatencyHistogram } from '../../../workbench/compare/load/latencies.ts'
+import { createPreciseHistogram, summarizeLatencies } from '../../../workbench/compare/load/latencies.ts'
 import { readFileOrEmpty } from '../../../workbench/compare/process-cpu.ts'
 import { ZipfianGenerator } from '../../../workbench/compare/workload/zipfian.ts'
 import { cpuUsOf } from '../slices.ts'
@@ -92,7 +93,7 @@ function nextKey(keys: number): string {
 }
 
 function newTally() {
-  const [reads, writes] = [new LatencyHistogram(), new LatencyHistogram()]
+  const [reads, writes] = [createPreciseHistogram(), createPreciseHistogram()]
   return { reads, writes, done: 0, loadedMs: 0, beganMs: performance.now(), cpuBeforeUs: serversCpuUs() }
 }
 
@@ -110,7 +111,7 @@ async function slice({ workload, ms }: Order): Promise<Figures> {
       await (isWrite ? client.put(key(), value) : client.get(key()))
       nowMs = performance.now()
       const latencies = isWrite ? writes : reads
-      latencies.record(nowMs - sentMs)
+      latencies.add(nowMs - sentMs)
     }
   }
   const loops = clients.flatMap((client) => Array.from({ length: outstanding }, () => loop(client)))
@@ -141,7 +142,7 @@ function total({ workload }: Order): Figures {
 }
 
 function latencyFigures(kind: string, latencies: LatencyHistogram): Figures {
-  const { count, p50Us, p99Us } = latencies.summary() ?? { count: 0, p50Us: 0, p99Us: 0 }
+  const { count, p50Us, p99Us } = summarizeLatencies(latencies) ?? { count: 0, p50Us: 0, p99Us: 0 }
   return count === 0 ? {} : { [`${kind} median, us`]: p50Us, [`${kind} p99, us`]: p99Us }
 }
 

@@ -1,5 +1,5 @@
 import type { TimelineIntervalStatistics, TimeSliceResult } from '../results.ts'
-import { LatencyHistogram } from './latencies.ts'
+import { createPreciseHistogram, summarizeLatencies } from './latencies.ts'
 import type { LoadSpec } from './load-spec.ts'
 
 /** The figures of a slice that the load generator finds out by itself. */
@@ -20,18 +20,23 @@ const INTERVAL_MS = 250
 const INTERVALS_MAX = 400
 
 class Outcomes {
-  readonly reads = new LatencyHistogram()
-  readonly writes = new LatencyHistogram()
+  readonly reads = createPreciseHistogram()
+  readonly writes = createPreciseHistogram()
   errors = 0
 
   add(isWrite: boolean, latencyMs: number | null, isError: boolean): void {
     if (isError) this.errors++
-    if (latencyMs !== null) (isWrite ? this.writes : this.reads).record(latencyMs)
+    if (latencyMs !== null) (isWrite ? this.writes : this.reads).add(latencyMs)
   }
 
   summary(): Omit<TimelineIntervalStatistics, 'atMs'> {
     const { errors, reads, writes } = this
-    return { errors, all: reads.plus(writes).summary(), reads: reads.summary(), writes: writes.summary() }
+    return {
+      errors,
+      all: summarizeLatencies(reads, writes),
+      reads: summarizeLatencies(reads),
+      writes: summarizeLatencies(writes),
+    }
   }
 }
 

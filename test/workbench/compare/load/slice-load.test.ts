@@ -1,6 +1,6 @@
 /** The load of a slice, in virtual time. */
 import { describe, expect, test } from 'vitest'
-import { LatencyHistogram } from '../../../../workbench/compare/load/latencies.ts'
+import { createPreciseHistogram, summarizeLatencies } from '../../../../workbench/compare/load/latencies.ts'
 import type { LoadSpec } from '../../../../workbench/compare/load/load-spec.ts'
 import { TimeSliceLoadRunner } from '../../../../workbench/compare/load/slice-load.ts'
 import type { LoadTarget, SingleRequestLoadOperation } from '../../../../workbench/compare/load/target.ts'
@@ -96,10 +96,10 @@ describe.each([{ type: 'closed', outstanding: 1 } as const, open(100)])('a slice
 })
 
 test('percentiles are right to 0.2 %', () => {
-  const latencies = new LatencyHistogram()
-  expect(latencies.summary()).toBeNull()
-  for (let i = 1; i <= 10_000; i++) latencies.record(i / 1000)
-  const { count, p50Us = 0, p99Us = 0, maxUs } = latencies.summary() ?? {}
+  const latencies = createPreciseHistogram()
+  expect(summarizeLatencies(latencies)).toBeNull()
+  for (let i = 1; i <= 10_000; i++) latencies.add(i / 1000)
+  const { count, p50Us = 0, p99Us = 0, maxUs } = summarizeLatencies(latencies) ?? {}
   expect({ count, maxUs }).toEqual({ count: 10_000, maxUs: 10_000 })
   expect(Math.abs(p50Us / 5000 - 1)).toBeLessThan(0.002)
   expect(Math.abs(p99Us / 9900 - 1)).toBeLessThan(0.002)
