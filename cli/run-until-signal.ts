@@ -1,4 +1,4 @@
-import { type DestinationStream, type Logger, pino } from 'pino'
+import type { DestinationStream, Logger } from 'pino'
 import { exitDespiteWaitingOutput, serverOutput } from '../runtime/server-output.ts'
 
 /** A server or another process that a command has started. */
@@ -17,6 +17,8 @@ export async function runServerUntilSignal(
   start: (logger: Logger) => Promise<Stoppable>,
   destination: DestinationStream = serverOutput().stdout,
 ): Promise<void> {
+  // Commands such as `node list` load this file too, and need no logger.
+  const { pino } = await import('pino')
   const logger = pino({ level, base: null, timestamp: pino.stdTimeFunctions.isoTime }, destination)
   const die = (error: unknown) => {
     logger.fatal({ err: error }, 'stopping: this is a bug')

@@ -11,3 +11,5 @@ export interface Logger {
   readonly warn: LogLine
   readonly error: LogLine
 }
+
+export const SILENT_LOGGER: Logger = { debug() {}, info() {}, warn() {}, error() {} }

@@ -24,6 +24,14 @@ const PROGRAMS = {
   worker: 'workbench/sim/soak/worker.ts',
   'writer-thread-main': 'storage/lmdb/writer-thread-main.ts',
 }
+const { dependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
+/**
+ * The packages that are loaded from node_modules, where a user's updates reach them. Only yargs is bundled all
+ * the same, because short commands would start much more slowly (docs/internals/ARCHITECTURE.md).
+ */
+const INSTALLED = Object.keys(dependencies).filter((name) => name !== 'yargs')
+/** The pages contain these packages. Users do not install them, so their licences are shipped with the bundle's. */
+const PAGE_PACKAGES = ['preact', 'uplot'].map((name) => join(ROOT, 'node_modules', name))
 /** The only file of its package that we use. The bundle gets a copy, so that users need not install it. */
 const LUA = 'wasmoon-lua5.1/dist/liblua5.1.wasm'
 const luaFile = createRequire(import.meta.url).resolve(LUA)
@@ -32,8 +40,7 @@ await build({
   cwd: ROOT,
   input: PROGRAMS,
   platform: 'node',
-  // lmdb and msgpackr have native parts. The client library needs nats installed anyway.
-  external: ['lmdb', 'msgpackr', 'nats'],
+  external: (specifier) => INSTALLED.some((name) => specifier === name || specifier.startsWith(`${name}/`)),
   treeshake: { moduleSideEffects: 'no-external' },
   plugins: [
     {
@@ -46,7 +53,7 @@ await build({
     {
       name: 'licenses',
       generateBundle() {
-        const source = licensesOf([...this.getModuleIds(), luaFile])
+        const source = licensesOf([...this.getModuleIds(), luaFile, ...PAGE_PACKAGES])
         this.emitFile({ type: 'asset', fileName: 'licenses.txt', source })
       },
     },

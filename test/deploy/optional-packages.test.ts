@@ -16,3 +16,14 @@ test('ioredis is not installed with the program, and no command needs it in orde
     /^import (?!type ).* from 'ioredis'/m.test(readFileSync(join(ROOT, path), 'utf8'))
   expect(sources.filter(importsIt)).toEqual([])
 })
+
+test('the bundle imports each dependency but yargs, so that updates reach them', () => {
+  const { dependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
+  const bundle = join(ROOT, 'dist', 'bundle')
+  const code = readdirSync(bundle)
+    .filter((name) => name.endsWith('.js'))
+    .map((name) => readFileSync(join(bundle, name), 'utf8'))
+    .join('\n')
+  const isImported = (name: string) => new RegExp(`(from |import\\()"${name}["/]`).test(code)
+  expect(Object.keys(dependencies).filter((name) => !isImported(name))).toEqual(['yargs'])
+})

@@ -1,4 +1,3 @@
-import { pino } from 'pino'
 import type { InferredOptionTypes } from 'yargs'
 import { chainConfigSummary } from '../../../chain/configuration.ts'
 import {
@@ -8,6 +7,7 @@ import {
 import { parseMemberAddresses } from '../../../coordinator/process/member-addresses.ts'
 import { createEnsembleFromDataDirectory } from '../../../coordinator/process/new-ensemble.ts'
 import { formatAddress } from '../../../protocol/address.ts'
+import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 import { findRunningNode, recoverAtRunningNode } from '../../../server/node/coordinator-pause.ts'
 import { coordinatorIdForNode } from '../../../server/node/roster.ts'
 import { defineCommand } from '../../command.ts'
@@ -139,7 +139,7 @@ async function forceNewCluster(args: Arguments): Promise<void> {
         restoreRights = actAsDirectoryOwner(dataPath)
       },
     })
-  const recovery = node === null ? recover() : recoverAtRunningNode(node, pino({ level: 'silent' }), recover)
+  const recovery = node === null ? recover() : recoverAtRunningNode(node, SILENT_LOGGER, recover)
   const founded = await recovery.finally(() => restoreRights())
   if (args.json) return printJson(founded)
   const { member, left, znodes } = founded

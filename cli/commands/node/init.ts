@@ -1,4 +1,4 @@
-import { pino } from 'pino'
+import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 import { NodeDirectory } from '../../../server/node/node-directory.ts'
 import { openNodeTls } from '../../../server/node/node-tls.ts'
 import { foundAmongPeers, foundCluster } from '../../../server/node/prepare.ts'
@@ -32,7 +32,7 @@ export const initNodeCommand = defineCommand({
     const files = parseServerTlsOptions(args)
     if (args.insecure && files !== null) throw new UsageError('give --insecure or --tls-cert, not both')
     const directory = new NodeDirectory(args.data)
-    const options = { ...address, isPlain: args.insecure, logger: pino({ level: 'silent' }) }
+    const options = { ...address, isPlain: args.insecure, logger: SILENT_LOGGER }
     const tls = files && (await openNodeTls(directory, { ...options, tls: files }))
     if (args.peers !== undefined) {
       if (args.insecure) throw new UsageError('nodes with --peers always use TLS: leave out --insecure')

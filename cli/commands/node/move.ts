@@ -1,5 +1,5 @@
-import { pino } from 'pino'
 import { unbracketedHost } from '../../../protocol/address.ts'
+import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 import { type MovedNode, moveNode } from '../../../server/node/move-node.ts'
 import { NodeDirectory } from '../../../server/node/node-directory.ts'
 import { openNodeTls } from '../../../server/node/node-tls.ts'
@@ -34,7 +34,7 @@ export const moveNodeCommand = defineCommand({
     const address = parseNodeAddressOptions(args)
     const nodes = parseMovedNodes(args.nodes ?? '')
     const directory = new NodeDirectory(args.data)
-    const logger = pino({ level: 'silent' })
+    const logger = SILENT_LOGGER
     const tls = await openNodeTls(directory, { ...address, tls: parseServerTlsOptions(args), logger })
     await moveNode(directory, { ...address, nodes }, tls)
     directory.close()

@@ -1,4 +1,4 @@
-import { pino } from 'pino'
+import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 import { makeJoinToken } from '../../../server/node/make-token.ts'
 import { NodeDirectory } from '../../../server/node/node-directory.ts'
 import { removedNodeText } from '../../../server/node/prepare.ts'
@@ -28,7 +28,7 @@ const createTokenCommand = defineCommand({
     if (ttlMs > JOIN_TOKEN_TTL_MS_MAX) throw new UsageError(`--ttl ${args.ttl}: a token lasts 7d at most`)
     const directory = new NodeDirectory(args.data)
     if (directory.state.isRemoved) throw new Error(removedNodeText(directory))
-    printToStdout(await makeJoinToken(directory, pino({ level: 'silent' }), ttlMs))
+    printToStdout(await makeJoinToken(directory, SILENT_LOGGER, ttlMs))
   },
 })
 
