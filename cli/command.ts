@@ -1,5 +1,6 @@
 /** A helper for defining yargs commands, so that each command's file needs no boilerplate. */
 import type { Argv, CommandModule, InferredOptionTypes, Options } from 'yargs'
+import { refuseStoreOnWindows } from '../runtime/supported-systems.ts'
 import { COLLAPSED_HELP_GROUPS, HELP_ALL_FLAG } from './options/option-groups.ts'
 
 type Table = Readonly<Record<string, Options>>
@@ -16,6 +17,8 @@ interface Definition<Positionals extends Table, Given extends Table> {
   readonly epilogue?: string
   /** Subcommands. The user must name one, unless there is a `handler` or one of them has the alias `$0`. */
   readonly commands?: readonly CommandModule[]
+  /** Whether the command runs a part of the store, or changes its directory. Windows refuses such a command. */
+  readonly hostsStore?: boolean
   readonly handler?: (args: InferredOptionTypes<Positionals & Given>) => void | Promise<void>
 }
 
@@ -30,7 +33,10 @@ export function defineCommand<
   const builder = (yargs: Argv) => build(yargs, definition as unknown as Definition<Table, Table>)
   // yargs reports the error of a rejected promise, but lets one that is thrown end the process with a stack
   // trace.
-  const run: CommandModule['handler'] = async (args) => handler(args as Parameters<typeof handler>[0])
+  const run: CommandModule['handler'] = async (args) => {
+    if (definition.hostsStore) refuseStoreOnWindows()
+    return handler(args as Parameters<typeof handler>[0])
+  }
   return { command, aliases, describe, builder, handler: run }
 }
 

@@ -26,3 +26,19 @@ jobs:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
       - run: bash .ci/run
+
+  # This job has not run yet. Until it has passed once, its failure blocks neither a commit nor a release.
+  macos:
+    name: macOS (not yet run)
+    runs-on: macos-latest
+    continue-on-error: true
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      # .ci/run needs Debian's packages, so this job runs only the commands of README.
+      - run: npm ci --no-audit --no-fund
+      - run: npm start -- --exit
+      - run: npm test

@@ -22,6 +22,7 @@ import {
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { isatty } from 'node:tty'
+import { isWindows } from '../../runtime/supported-systems.ts'
 import {
   BACKUP_MAGIC_BYTES,
   type BackupHeader,
@@ -240,6 +241,7 @@ function syncIfPossible(fd: number): void {
 }
 
 function syncDirectory(path: string): void {
+  if (isWindows()) return // Node.js cannot sync a directory there
   let fd: number
   try {
     fd = openSync(path, 'r')

@@ -23,6 +23,7 @@ export const demoCommand = defineCommand({
     '$0 demo --exit': 'for scripts: status 0 if nothing was lost',
     '$0 demo --data ./demo': 'keeps the data afterwards',
   },
+  hostsStore: true,
   handler: async ({ data, exit, cities }) => {
     const { runDemo } = await import('../demo/demo.ts')
     // Exit here: if the user interrupted the demo, its clients still wait for a cluster that is gone.

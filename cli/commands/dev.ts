@@ -51,6 +51,7 @@ export const devCommand = defineCommand({
     'Port 0 takes a free one. If a default port is taken, the next free one is used.',
     'It listens on 127.0.0.1 only, and asks for no password. For other machines, use catenary node.',
   ].join('\n'),
+  hostsStore: true,
   handler: async (args) => {
     if (args.data === '') throw new UsageError('--data: name a folder')
     if (args.replicas !== undefined)

@@ -89,6 +89,7 @@ export const serverCommand = defineCommand({
     '$0 server --id n2 --data ./n2 --port 7002 --http-port 8002': 'the second',
     '$0 server --id n1 --data ./n1 --transport nats://127.0.0.1:4222': 'over a NATS broker',
   },
+  hostsStore: true,
   handler: async (args) => {
     if (args['redis-port'] === undefined)
       refuseOptionsIfGiven(['redis-proxy', 'redis-replica-port'], 'needs --redis-port')

@@ -7,6 +7,7 @@ import { createHmac, randomBytes, X509Certificate } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { inspect } from 'node:util'
 import { hasFormOfGeneratedSecret } from '../../protocol/generated-password.ts'
+import { isWindows } from '../supported-systems.ts'
 
 const BYTES_MIN = 16
 const BYTES_MAX = 4096
@@ -128,7 +129,8 @@ export function readSecretFile(path: string): ClusterSecret {
   const { mode, uid, text } = read(path)
   // Root can give a file to a service only through its group. Kubernetes mounts a secret in this way.
   const isGivenByRoot = uid === 0 && process.geteuid?.() !== 0
-  if ((mode & OPEN_TO_OTHERS & ~(isGivenByRoot ? GROUP_READS : 0)) !== 0)
+  // Windows keeps permissions in ACLs, and gives every file a mode that is open to all.
+  if (!isWindows() && (mode & OPEN_TO_OTHERS & ~(isGivenByRoot ? GROUP_READS : 0)) !== 0)
     throw new Error(`--secret-file ${path}: other users of this machine can read it: run chmod 600 ${path}`)
   const { word, tls } = parseSecretFileText(text)
   const secret = Buffer.from(word, 'utf8')

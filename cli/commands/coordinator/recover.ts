@@ -8,6 +8,7 @@ import { parseMemberAddresses } from '../../../coordinator/process/member-addres
 import { createEnsembleFromDataDirectory } from '../../../coordinator/process/new-ensemble.ts'
 import { formatAddress } from '../../../protocol/address.ts'
 import { SILENT_LOGGER } from '../../../runtime/logger.ts'
+import { refuseStoreOnWindows } from '../../../runtime/supported-systems.ts'
 import { findRunningNode, recoverAtRunningNode } from '../../../server/node/coordinator-pause.ts'
 import { coordinatorIdForNode } from '../../../server/node/roster.ts'
 import { defineCommand } from '../../command.ts'
@@ -115,6 +116,7 @@ async function fromServers(args: Arguments): Promise<void> {
 }
 
 async function forceNewCluster(args: Arguments): Promise<void> {
+  refuseStoreOnWindows()
   const { data: dataPath, 'from-servers': servers } = args
   if (dataPath === undefined)
     throw new UsageError('--force-new-cluster needs the --id and the --data of the coordinator that is left')

@@ -127,6 +127,7 @@ export const runCoordinatorCommand = defineCommand({
     '$0 coordinator run --id coordinator-1 --data ./c1 --members coordinator-1=127.0.0.1:2881:2181':
       'a single one',
   },
+  hostsStore: true,
   handler: async (args) => {
     if (!args.manager)
       refuseOptionsIfGiven(

@@ -27,6 +27,7 @@ export const initNodeCommand = defineCommand({
   },
   epilogue:
     'Never put this into a service or a start script: after a lost disk, it would create a second cluster.',
+  hostsStore: true,
   handler: async (args) => {
     const address = parseNodeAddressOptions(args)
     const files = parseServerTlsOptions(args)

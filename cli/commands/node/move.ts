@@ -30,6 +30,7 @@ export const moveNodeCommand = defineCommand({
       'several: stop all nodes, and run this on each, with its own --host',
   },
   epilogue: 'Ports that are not given stay as they are. To correct a mistake, repeat the command.',
+  hostsStore: true,
   handler: async (args) => {
     const address = parseNodeAddressOptions(args)
     const nodes = parseMovedNodes(args.nodes ?? '')

@@ -60,6 +60,7 @@ export const runNodeCommand = defineCommand({
   },
   epilogue:
     'Port 0 takes a free port. A node remembers its ports and that it uses TLS, but not --bind, --bind-ports and --tls-names.',
+  hostsStore: true,
   handler: async (args) => {
     const { join: token, 'join-file': file, 'token-file': tokenFile = null, 'log-level': level } = args
     if ([token, file, args.peers].filter((one) => one !== undefined).length > 1)

@@ -6,6 +6,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { type Client, type ConnectOptions, connect } from '../../../client/index.ts'
 import { resolvePackageFilePath } from '../../../runtime/package-file.ts'
+import { refuseStoreOnWindows } from '../../../runtime/supported-systems.ts'
 import {
   LOCAL_STORE_REPLICAS_MAX,
   type TestMember,
@@ -85,6 +86,7 @@ export interface TestStore extends AsyncDisposable {
  * assert.equal((await client.get('greeting'))?.text(), 'hello')
  */
 export async function startStore(options: StartStoreOptions = {}): Promise<TestStore> {
+  refuseStoreOnWindows()
   const replicas = replicasOf(options)
   const child = new StoreProcess()
   const facts = await child.call('start', replicas).catch(async (error) => {
