@@ -31,19 +31,19 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The disk of {{ $labels.instance }} has failed
-          action: Follow "Disk full or failing" in docs/operating/OPERATIONS.md.
+          action: Follow "Disk full or failing" in docs/operating/CAPACITY.md.
       - alert: CatenaryDiskHung
         expr: catenary_disk_hung == 1
         labels: { severity: critical }
         annotations:
           summary: The disk of {{ $labels.instance }} hangs
-          action: Follow "Disk full or failing" in docs/operating/OPERATIONS.md.
+          action: Follow "Disk full or failing" in docs/operating/CAPACITY.md.
       - alert: CatenaryDiskFull
         expr: catenary_disk_full == 1
         labels: { severity: critical }
         annotations:
           summary: The disk of {{ $labels.instance }} has hardly any room
-          action: Delete keys, or enlarge the disk. See "Disk full or failing" in docs/operating/OPERATIONS.md.
+          action: Delete keys, or enlarge the disk. See "Disk full or failing" in docs/operating/CAPACITY.md.
       - alert: CatenaryDiskShort
         expr: catenary_disk_short == 1
         for: 5m
@@ -111,13 +111,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} cannot read an entry of {{ $labels.chain }}'
-          action: Follow "An entry that cannot be read" in docs/operating/OPERATIONS.md.
+          action: Follow "An entry that cannot be read" in docs/operating/DAMAGED-FILES.md.
       - alert: CatenaryReplicaDamaged
         expr: catenary_replica_damaged == 1
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} has damaged data of {{ $labels.chain }}'
-          action: catenary health says what was found, and whether it is being rebuilt. See "Damaged data" in docs/operating/OPERATIONS.md.
+          action: catenary health says what was found, and whether it is being rebuilt. See "Damaged data" in docs/operating/DAMAGED-FILES.md.
       - alert: CatenaryReplicaRepaired
         expr: increase(catenary_repairs_total[1d]) > 0
         labels: { severity: warning }
@@ -130,7 +130,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The members of {{ $labels.chain }} have different data
-          action: catenary health says whether the scrub can decide. See "Damaged data" in docs/operating/OPERATIONS.md.
+          action: catenary health says whether the scrub can decide. See "Damaged data" in docs/operating/DAMAGED-FILES.md.
       - alert: CatenaryFilesAside
         expr: catenary_aside_folders > 0
         for: 1h

@@ -1,6 +1,6 @@
 /**
  * Lets this build work beside release 0.4.0. Until an operator finishes the upgrade, no process writes
- * anything that 0.4.0 refuses or misreads, so every node can go back (PROTOCOL, "Versions").
+ * anything that 0.4.0 refuses or misreads, so every node can go back (docs/internals/wire.md).
  *
  * Every file with this name exists only for 0.4.0. The release after the next one deletes them all.
  */
@@ -27,7 +27,7 @@ export const describeWaitForUpgrade = (feature: string): string =>
 /** Tells an operator what to do about a cluster that still has the formats of the release before 0.4.0. */
 export const FINISH_EARLIER_UPGRADE =
   'The upgrade from 0.3.0 to 0.4.0 must be finished first: run 0.4.0 on all nodes, and then its `catenary upgrade finish`. ' +
-  '"Upgrading" in docs/operating/OPERATIONS.md has the steps.'
+  '"Upgrading" in docs/operating/UPGRADING.md has the steps.'
 
 /**
  * Checks the cluster that an empty directory is about to join. Other directories are refused by their format.

@@ -1,6 +1,6 @@
 /**
  * The data of a scrub, which reads all rows of a chain and compares its members
- * (docs/internals/damage.md). Messages and the store's metadata carry it as JSON.
+ * (docs/internals/scrub.md). Messages and the store's metadata carry it as JSON.
  */
 import * as v from 'valibot'
 import type { Entry } from './entry.ts'

@@ -1,5 +1,5 @@
 /**
- * The login that a data server gives a user for the other listeners (docs/operating/SECURITY.md, "Tickets").
+ * The login that a data server gives a user for the other listeners (docs/operating/USERS.md, "Tickets").
  */
 import * as v from 'valibot'
 import type { SchemaOutput } from './json.ts'

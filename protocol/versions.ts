@@ -46,7 +46,7 @@ export function describeVersionMismatch(
   const name = JSON.stringify(peer)
   const older = theirs.newest < ours.oldest ? name : 'this process'
   const ranges = `${name} speaks ${rangeText(theirs)}, and this process speaks ${rangeText(ours)}`
-  return `no common protocol version: ${ranges}. Upgrade ${older}, as "Upgrading" in docs/operating/OPERATIONS.md says`
+  return `no common protocol version: ${ranges}. Upgrade ${older}, as "Upgrading" in docs/operating/UPGRADING.md says`
 }
 
 const rangeText = ({ oldest, newest }: ProtocolVersionRange): string =>

@@ -1,6 +1,6 @@
 /**
  * One end of a byte stream that passes through a link of a transport. A command reaches all processes of a
- * cluster in this way, if only one port is forwarded to it (docs/internals/PROTOCOL.md, "Tunnels").
+ * cluster in this way, if only one port is forwarded to it (docs/internals/wire.md).
  */
 import { Duplex } from 'node:stream'
 import { FrameError } from '../protocol/frame.ts'

@@ -1,6 +1,6 @@
 /**
- * Gives the messages that Redis clients publish one order at all servers (docs/internals/PROTOCOL.md, "Published
- * messages"). It is chain replication of a short log in memory, along the members of the first chain.
+ * Gives the messages that Redis clients publish one order at all servers
+ * (docs/internals/pubsub.md). It is chain replication of a short log in memory, along the members of the first chain.
  *
  * 1. A server submits a batch to the head, which gives it the next seq.
  * 2. The entry passes each member, and commits at the tail. Members in different epochs pass nothing on.

@@ -89,7 +89,7 @@ export function failureForDamagedRow(replica: Replica, error: unknown): Failure 
       : newFailure(
           'DAMAGED',
           `the members of ${replica.chain} differ in a key that this request needs, and no serving member is known to be right. ` +
-            `See "Damaged data" in docs/operating/OPERATIONS.md`,
+            `See "Damaged data" in docs/operating/DAMAGED-FILES.md`,
         )
   // The head expires a lost session, so a retry gets an answer then, too.
   if (typeof error.row === 'number' || !isRowLost(replica, error.row)) return distrustedStoreFailure(replica)
@@ -98,7 +98,7 @@ export function failureForDamagedRow(replica: Replica, error: unknown): Failure 
   return newFailure(
     'DAMAGED',
     `a row that this request needs is damaged on ${replica.self}, and ${others} of ${replica.chain}. ` +
-      `See "Damaged data" in docs/operating/OPERATIONS.md`,
+      `See "Damaged data" in docs/operating/DAMAGED-FILES.md`,
   )
 }
 

@@ -1,6 +1,6 @@
 /**
  * The store as a replica uses it. It refuses the keys in which a scrub has found the members to differ
- * (docs/internals/damage.md). Every request and every copy reads through it, so none needs a rule of its own.
+ * (docs/internals/scrub.md). Every request and every copy reads through it, so none needs a rule of its own.
  */
 import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'

@@ -124,7 +124,7 @@ export const compareCommand = defineCommand({
     '$0 compare --url catenary://10.0.0.1 --ycsb B --rate 1k..50k': 'your own cluster',
   },
   epilogue:
-    'A number can be a list (3,5,7) or a range (1k..50k), which becomes the horizontal axis. A flag overrides the field of the same name in a file. docs/comparing/COMPARISON.md has more.\nExit status 0: everything was measured. 1: something was not, and the report says why. 130: interrupted; what was measured is kept.',
+    'A number can be a list (3,5,7) or a range (1k..50k), which becomes the horizontal axis. A flag overrides the field of the same name in a file. docs/comparing/EXPERIMENTS.md has more.\nExit status 0: everything was measured. 1: something was not, and the report says why. 130: interrupted; what was measured is kept.',
   handler: async (args) => {
     const { printExperimentsAndProtocols, regenerateReports, runComparisonExperiments } = await import(
       '../compare/run-compare.ts'

@@ -18,7 +18,7 @@ interface ReportedCluster {
 const DAY_MS = 86_400_000
 /** deploy/prometheus-rules.yaml has the same limit. */
 const DAYS_WITHOUT_SCRUB_MAX = 7
-const GUIDE = '"Damaged data" in docs/operating/OPERATIONS.md'
+const GUIDE = '"Damaged data" in docs/operating/DAMAGED-FILES.md'
 
 /** Returns one sentence per problem, with its remedy. */
 export function describeDamageProblems(cluster: ReportedCluster, wallMs: number): string[] {

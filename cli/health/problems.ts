@@ -133,7 +133,7 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
     ),
     ...(statusesOfAnsweringServers(servers).some((status) => status.hasGuessableSecret)
       ? [
-          'the secret was not made by `catenary secret`, so whoever reaches a port can try to guess it offline: replace it, as "Introducing or changing the secret" in docs/operating/SECURITY.md says',
+          'the secret was not made by `catenary secret`, so whoever reaches a port can try to guess it offline: replace it, as "Introducing or changing the secret" in docs/operating/SECRET.md says',
         ]
       : []),
   ]

@@ -1,6 +1,6 @@
 /**
- * A lane is a queue of unfinished writes that must be applied in the order of their calls (PROTOCOL, "The
- * order of writes"). Each slot is a lane, unless the caller chooses other lanes. A write with keys in several
+ * A lane is a queue of unfinished writes that must be applied in the order of their calls
+ * (docs/internals/sessions.md). Each slot is a lane, unless the caller chooses other lanes. A write with keys in several
  * slots is in several lanes.
  */
 import { keysOfCommand } from '../../protocol/command-keys.ts'

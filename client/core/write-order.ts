@@ -1,5 +1,5 @@
 /**
- * The client's part in applying writes in the order of their calls (PROTOCOL, "The order of writes"). Writes
+ * The client's part in applying writes in the order of their calls (docs/internals/sessions.md). Writes
  * that must stay in order, such as those to one key, are in the same queue, called a lane.
  *
  * Safety depends on one rule: each attempt of a write lists the request numbers of the unfinished writes just

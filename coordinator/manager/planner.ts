@@ -320,7 +320,7 @@ function planChange(context: ChainContext, draft: Draft): void {
   if (ahead.length > 0) {
     // Some servers have seen a newer epoch, so our configuration is outdated. Change nothing: the members
     // that it lists may lack recent writes. They would serve stale data, or overwrite the newer data.
-    const reason = `${config.chain}: ${formatServerIds(ahead)} ${ahead.length > 1 ? 'have' : 'has'} seen a newer epoch than the configuration (${config.epoch}): the coordinators have lost changes. ${RECOVER}. For nodes, see "A node was set back" in docs/operating/OPERATIONS.md`
+    const reason = `${config.chain}: ${formatServerIds(ahead)} ${ahead.length > 1 ? 'have' : 'has'} seen a newer epoch than the configuration (${config.epoch}): the coordinators have lost changes. ${RECOVER}. For nodes, see "A node was set back" in docs/operating/OUTAGES.md`
     draft.waiting.push({ chain: config.chain, reason })
     return
   }

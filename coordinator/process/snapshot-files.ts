@@ -32,7 +32,7 @@ export class SnapshotCorruptError extends DamagedFilesError {
     super(
       `snapshot ${file} ${what}`,
       'The entries that it replaced are no longer in the log, so this member cannot continue. ' +
-        'Keep its directory: it may hold the last copy. "Corrupt log" in docs/operating/OPERATIONS.md says how to replace it.',
+        'Keep its directory: it may hold the last copy. "Corrupt log" in docs/operating/DAMAGED-FILES.md says how to replace it.',
     )
     this.name = 'SnapshotCorruptError'
   }

@@ -1,6 +1,6 @@
 /**
  * The two messages with which a new node exchanges a token for the cluster's secret
- * (docs/operating/SECURITY.md, "Joining with a token"). The token's key is never sent. The request is sealed
+ * (docs/operating/SECRET.md, "Joining with a token"). The token's key is never sent. The request is sealed
  * with it. The reply is sealed with it and the result of a key exchange, so a token that leaks later does not
  * decrypt a recorded reply.
  */

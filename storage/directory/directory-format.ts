@@ -61,6 +61,6 @@ function adviceFor(format: number): string {
   if (format === READABLE_DIRECTORY_FORMATS[0] - 1) return FINISH_EARLIER_UPGRADE
   return (
     'Start the cluster with the build that used it last, and run its `catenary backup take`. Then start this build on empty ' +
-    'directories, and run `catenary restore`. "Upgrading" in docs/operating/OPERATIONS.md has the steps.'
+    'directories, and run `catenary restore`. "Upgrading" in docs/operating/UPGRADING.md has the steps.'
   )
 }

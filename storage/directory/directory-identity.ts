@@ -15,7 +15,7 @@ import { directoryFormatFor, READABLE_DIRECTORY_FORMATS } from './directory-form
 export const IDENTITY_FILE = 'identity.json'
 
 export const KEEP_DIRECTORY_ADVICE =
-  'Keep the directory: it may hold the last copy. "A small file is damaged" in docs/operating/OPERATIONS.md has the steps.'
+  'Keep the directory: it may hold the last copy. "A small file is damaged" in docs/operating/DAMAGED-FILES.md has the steps.'
 
 /** The content of `identity.json`. */
 type Identity = SchemaOutput<typeof identitySchema>

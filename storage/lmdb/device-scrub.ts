@@ -1,5 +1,5 @@
 /**
- * The part of a scrub that reads a store's file from the device (docs/internals/damage.md). The rows are
+ * The part of a scrub that reads a store's file from the device (docs/internals/scrub.md). The rows are
  * read through the page cache, which may hide damage on the device until the next reboot. So the file is also
  * read with `O_DIRECT`, and compared with ordinary reads. No page is parsed.
  *

@@ -10,7 +10,7 @@ export class WalCorruptError extends DamagedFilesError {
       `log segment ${file} is corrupt at byte ${offset}: ${what}`,
       'Acknowledged records may be lost, so this process refuses to start. Keep its directory: ' +
         'it may hold the last copy. Do not start the process empty under the same id, because it would forget ' +
-        'what it has promised. "Corrupt log" in docs/operating/OPERATIONS.md says how to replace it.',
+        'what it has promised. "Corrupt log" in docs/operating/DAMAGED-FILES.md says how to replace it.',
     )
     this.name = 'WalCorruptError'
     this.file = file

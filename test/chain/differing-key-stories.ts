@@ -1,5 +1,5 @@
 /**
- * A scrub finds keys in which the members differ (docs/internals/damage.md). scrub.test.ts runs these
+ * A scrub finds keys in which the members differ (docs/internals/scrub.md). scrub.test.ts runs these
  * stories, and the mutants of workbench/sim/broken/scrub-rules.ts must fail them.
  */
 import assert from 'node:assert/strict'

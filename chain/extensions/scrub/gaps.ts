@@ -1,6 +1,6 @@
 /**
  * Notes which ranges of a scrub each member has missed, so that only those are read again when it is back
- * (docs/internals/damage.md).
+ * (docs/internals/scrub.md).
  */
 import type { ServerId } from '../../../protocol/ids.ts'
 import { isCursorBefore, SCRUB_START, type ScrubProgress, type ScrubSpan } from '../../../protocol/scrub.ts'

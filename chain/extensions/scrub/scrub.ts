@@ -1,6 +1,6 @@
 /**
  * Lets all serving members read a range at the same position of the log, so that they can be compared
- * (docs/internals/damage.md). The head leads, and `steps.ts` chooses the ranges.
+ * (docs/internals/scrub.md). The head leads, and `steps.ts` chooses the ranges.
  *
  * Departs: CockroachDB orders such a comparison with a log entry. Ours writes none, so that a scrub costs no
  * sync of the log while the members agree. The head names its newest entry instead. The request takes the way

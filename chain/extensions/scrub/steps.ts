@@ -1,5 +1,5 @@
 /**
- * The course of a scrub, at the member that leads it (docs/internals/damage.md):
+ * The course of a scrub, at the member that leads it (docs/internals/scrub.md):
  * 1. It goes through all tables, range by range.
  * 2. If the members differ in a range, it halves the range until one row is left, and lists that row.
  *    The members refuse a listed key. A stale one is repaired before the scrub goes on.

@@ -1,5 +1,5 @@
 /**
- * Keeps a client's pipelined writes in order (PROTOCOL, "The order of writes"). A write names the writes of
+ * Keeps a client's pipelined writes in order (docs/internals/sessions.md). A write names the writes of
  * its session that must precede it, and is appended only after them. This works whatever the reason why an
  * earlier write is missing: it may have been refused, held, lost, or sent to another head.
  */

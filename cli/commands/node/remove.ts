@@ -63,7 +63,7 @@ const halfDoneText = (name: string) =>
 
 const keptSecretText = ({ name }: ClusterNode) =>
   `${name} has not confirmed that it has deleted the secret, so its directory may still open the whole cluster. ` +
-  `Start ${name} once more, or destroy its disk. Otherwise the secret must be replaced: see "A disk was stolen" in docs/operating/OPERATIONS.md.`
+  `Start ${name} once more, or destroy its disk. Otherwise the secret must be replaced: see "A disk was stolen" in docs/operating/SECRET.md.`
 
 /**
  * How long a node gets to confirm that it has deleted the secret. One without a session gets as long, because

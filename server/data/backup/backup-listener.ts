@@ -115,7 +115,7 @@ export function backupRoute(options: {
       if (error instanceof DamagedRowError && !response.headersSent)
         return refuse(
           503,
-          `the data of ${name} on ${server.id} is damaged: ${error.message}. See "Damaged data" in docs/operating/OPERATIONS.md`,
+          `the data of ${name} on ${server.id} is damaged: ${error.message}. See "Damaged data" in docs/operating/DAMAGED-FILES.md`,
         )
       logger.warn({ event: 'backup', ...head, err: error }, `the copy of ${name} was aborted`)
       const why = asError(error).message
@@ -169,7 +169,7 @@ function requireSource(server: DataServer, chain: ChainId): ReplicaHost {
     throw new Error(`the data of ${chain} on ${server.id} is damaged; ask another member`)
   if (hosted.status.refusedKeys)
     throw new Error(
-      `the members of ${chain} differ in a key, and ${server.id} is not known to be right. See "Damaged data" in docs/operating/OPERATIONS.md`,
+      `the members of ${chain} differ in a key, and ${server.id} is not known to be right. See "Damaged data" in docs/operating/DAMAGED-FILES.md`,
     )
   // Slots are moving from this chain to another one. That chain may already own them and have acknowledged
   // writes to them, which this backup would lack.

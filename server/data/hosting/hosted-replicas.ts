@@ -237,6 +237,6 @@ export function logIfEntryUndecodable({ chain, status: { unreadable } }: Replica
   if (!unreadable) return
   logger.error(
     { event: 'unreadable', chain, seq: unreadable.seq },
-    `${chain}: ${unreadable.text}. See "An entry that cannot be read" in docs/operating/OPERATIONS.md`,
+    `${chain}: ${unreadable.text}. See "An entry that cannot be read" in docs/operating/DAMAGED-FILES.md`,
   )
 }

@@ -1,5 +1,5 @@
 /**
- * The server's part in scrubs (docs/internals/damage.md). It tells the replicas how fast they may scrub,
+ * The server's part in scrubs (docs/internals/scrub.md). It tells the replicas how fast they may scrub,
  * and it scrubs those that nobody compares: they are out of their chain, or their protocol cannot compare.
  */
 

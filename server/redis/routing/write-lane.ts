@@ -1,5 +1,5 @@
 /**
- * Keeps the writes of one connection in order (PROTOCOL, "The order of writes"). Writes are pipelined only
+ * Keeps the writes of one connection in order (docs/internals/sessions.md). Writes are pipelined only
  * while none of them can be overtaken. Otherwise the next write waits until all earlier ones have finished.
  */
 

@@ -1,4 +1,4 @@
-/** Holds the formulas of docs/comparing/COMPARISON.md against the real protocols on simulated links. */
+/** Holds the formulas of docs/comparing/FORMULAS.md against the real protocols on simulated links. */
 import { describe, expect, test } from 'vitest'
 import { CONTENDERS } from '../../../workbench/compare/description/contenders.ts'
 import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'

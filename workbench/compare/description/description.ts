@@ -1,6 +1,6 @@
 /**
  * The description of an experiment: a JSON file, the flags of `catenary compare`, or both. A flag has the
- * name of its field. `catenary compare --help` and docs/comparing/COMPARISON.md explain the fields.
+ * name of its field. `catenary compare --help` and docs/comparing/EXPERIMENTS.md explain the fields.
  */
 import * as v from 'valibot'
 import {

@@ -1,4 +1,4 @@
-/** The rules of the order of writes (PROTOCOL, "The order of writes"), and how to disable each. */
+/** The rules of the order of writes (docs/internals/sessions.md), and how to disable each. */
 
 import type { ClientState, PendingRequest } from '../../../client/core/state.ts'
 import { unblockNextWrites } from '../../../client/core/write-order.ts'

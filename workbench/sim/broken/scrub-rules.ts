@@ -1,4 +1,4 @@
-/** The rules of scrubs (docs/internals/damage.md), and how to disable each. */
+/** The rules of scrubs (docs/internals/scrub.md), and how to disable each. */
 
 import type { BreakableRule } from './rule.ts'
 

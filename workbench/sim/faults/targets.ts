@@ -100,7 +100,7 @@ function memberAt(
 
 /**
  * Whether an old backup of the coordinators' disks may be restored now. All data servers must be present for
- * that (docs/operating/OPERATIONS.md, Data directories), for two reasons:
+ * that (docs/operating/DAMAGED-FILES.md, Data directories), for two reasons:
  * - The backup brings back old sessions and members. A server that was removed since then, and does not know
  *   it, would get its lease back.
  * - An absent server may be the only one with the newest data.

@@ -1,5 +1,5 @@
 /**
- * A server with a bad row is away during a scrub (docs/internals/damage.md). damaged-rows.full.test.ts
+ * A server with a bad row is away during a scrub (docs/internals/scrub.md). damaged-rows.full.test.ts
  * runs these stories, and the mutants of workbench/sim/broken/scrub-rules.ts must fail them.
  */
 import assert from 'node:assert/strict'
