@@ -4,8 +4,8 @@
 
 import type { CoordinatorClient, CoordinatorOptions } from '../client/coordinator/api.ts'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
-import { createNodejsSessionEnvironment } from '../client/coordinator/node-platform.ts'
-import type { CoordinatorSessionEnvironment } from '../client/coordinator/platform.ts'
+import { createNodePlatform } from '../client/coordinator/node-platform.ts'
+import type { SessionPlatform } from '../client/coordinator/platform.ts'
 import { openCoordinatorClient } from '../client/coordinator/session-client.ts'
 import { formatAddress } from '../protocol/address.ts'
 import { CLUSTER_ZNODE_PATHS, clusterIdInZnodeData } from './cluster-znodes.ts'
@@ -20,10 +20,10 @@ import { CLUSTER_ZNODE_PATHS, clusterIdInZnodeData } from './cluster-znodes.ts'
 export function openClusterSession(
   options: CoordinatorOptions,
   refusalOf: (clusterId: string | null, address: string, isClosed: boolean) => string | null,
-  dial?: CoordinatorSessionEnvironment['dial'],
+  dial?: SessionPlatform['dial'],
 ): CoordinatorClient {
   return openCoordinatorClient(options, {
-    ...createNodejsSessionEnvironment(options.tls ?? null),
+    ...createNodePlatform(options.tls ?? null),
     ...(dial && { dial }),
     ensembleCheck: {
       path: CLUSTER_ZNODE_PATHS.cluster,

@@ -1,7 +1,7 @@
 import { parseCoordinatorAddresses } from '../client/coordinator/addresses.ts'
 import type { CoordinatorOptions } from '../client/coordinator/api.ts'
 import { coordinator } from '../client/coordinator/client.ts'
-import type { CoordinatorSessionEnvironment } from '../client/coordinator/platform.ts'
+import type { SessionPlatform } from '../client/coordinator/platform.ts'
 import { crashOnBug } from '../client/crash-on-bug.ts'
 import { formatAddress } from '../protocol/address.ts'
 import { nodeTimers } from '../transport/node-timers.ts'
@@ -54,7 +54,7 @@ export const nodeControlPlaneEnvironment = (
   logger: Logger,
   access: CoordinatorSecurityOptions = {},
   source?: CoordinatorSource,
-  dial?: CoordinatorSessionEnvironment['dial'],
+  dial?: SessionPlatform['dial'],
 ): ControlPlaneEnvironment => ({
   openSession: (options) =>
     source === undefined

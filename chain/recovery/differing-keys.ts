@@ -1,5 +1,5 @@
 /**
- * What each member does about the keys that a scrub has listed (docs/internals/scrub.md). It stores the
+ * Says what each member does about the keys that a scrub has listed (docs/internals/scrub.md). It stores the
  * list, so that `GuardedStore` refuses them, and it replaces a stale row by the version that has won.
  *
  * The list names the right row by its digest. So a copy may come from any server and at any time: it is right

@@ -2,7 +2,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
-import type { CoordinatorSessionEnvironment } from './platform.ts'
+import type { SessionPlatform } from './platform.ts'
 
 export interface CoordinatorOptions {
   /**
@@ -297,7 +297,7 @@ export interface CoordinatorClient {
    * Timers and a generator of unique ids. Recipes, such as locks and elections, use these instead of Node's
    * own, so that they also run in the simulator.
    */
-  readonly platform: Pick<CoordinatorSessionEnvironment, 'timers' | 'uniqueId'>
+  readonly platform: Pick<SessionPlatform, 'timers' | 'uniqueId'>
   /** Opens a new session after the old one expired. */
   renew(): void
   /**

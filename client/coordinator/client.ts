@@ -1,6 +1,6 @@
 import { TLS_OPTION_FIELDS } from '../fields.ts'
 import type { CoordinatorClient, CoordinatorOptions } from './api.ts'
-import { createNodejsSessionEnvironment } from './node-platform.ts'
+import { createNodePlatform } from './node-platform.ts'
 import {
   COORDINATOR_OPTION_FIELDS,
   checkCoordinatorOptionFields,
@@ -49,5 +49,5 @@ export function coordinator(options: CoordinatorOptions): CoordinatorClient {
     checkCoordinatorOptionFields('coordinator: tls', options.tls, TLS_OPTION_FIELDS)
   for (const login of options.auth ?? [])
     checkCoordinatorOptionFields('coordinator: auth', login, LOGIN_OPTION_FIELDS)
-  return openCoordinatorClient(options, createNodejsSessionEnvironment(options.tls ?? null))
+  return openCoordinatorClient(options, createNodePlatform(options.tls ?? null))
 }

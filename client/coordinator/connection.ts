@@ -3,7 +3,7 @@ import type { Address } from '../../protocol/transport.ts'
 import { PacketSplitter } from '../../protocol/zookeeper/packet-splitter.ts'
 import { decodeConnectResponse, encodeConnectRequest } from '../../protocol/zookeeper/packets.ts'
 import type { ConnectRequest, ConnectResponse } from '../../protocol/zookeeper/records.ts'
-import type { CoordinatorSessionEnvironment, CoordinatorSocket } from './platform.ts'
+import type { CoordinatorSocket, SessionPlatform } from './platform.ts'
 
 export interface CoordinatorConnectionEvents {
   /**
@@ -36,7 +36,7 @@ export class CoordinatorConnection {
   sentAtMs: number
 
   constructor(options: {
-    readonly platform: CoordinatorSessionEnvironment
+    readonly platform: SessionPlatform
     readonly address: Address
     readonly request: ConnectRequest
     /**

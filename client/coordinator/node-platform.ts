@@ -5,13 +5,13 @@ import { nodeTimers } from '../../transport/node-timers.ts'
 import { adviceIfPeerUsesTls, outboundTlsFailureText } from '../../transport/tls-mistakes.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { crashOnBug } from '../crash-on-bug.ts'
-import type { CoordinatorSessionEnvironment, CoordinatorSocket, CoordinatorSocketEvents } from './platform.ts'
+import type { CoordinatorSocket, CoordinatorSocketEvents, SessionPlatform } from './platform.ts'
 
 /**
  * The session platform for Node.js, with real sockets and timers.
  * @param tls - the TLS settings, or null for plain TCP.
  */
-export const createNodejsSessionEnvironment = (tls: TlsSource | null): CoordinatorSessionEnvironment => ({
+export const createNodePlatform = (tls: TlsSource | null): SessionPlatform => ({
   timers: nodeTimers,
   random: () => Math.random(),
   uniqueId: () => crypto.randomUUID(),

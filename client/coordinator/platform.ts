@@ -36,7 +36,7 @@ export interface EnsembleCheck {
 }
 
 /** The environment of a session: sockets and clock, from Node.js or from the simulator. */
-export interface CoordinatorSessionEnvironment {
+export interface SessionPlatform {
   readonly timers: Timers
   /** Returns a random number from 0 to below 1. */
   random(): number

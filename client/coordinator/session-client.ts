@@ -34,7 +34,7 @@ import {
   ZNODE_CREATE_OPTION_FIELDS,
   ZNODE_WATCH_OPTION_FIELDS,
 } from './option-fields.ts'
-import type { CoordinatorSessionEnvironment } from './platform.ts'
+import type { SessionPlatform } from './platform.ts'
 import { readOnEveryChange } from './read-on-change.ts'
 import { type CallNameAndSignal, CoordinatorSession } from './session.ts'
 import type { OneShotWatchKind, PersistentWatchKind } from './watch-table.ts'
@@ -52,7 +52,7 @@ const encoder = new TextEncoder()
  */
 export function openCoordinatorClient(
   options: CoordinatorOptions,
-  platform: CoordinatorSessionEnvironment,
+  platform: SessionPlatform,
 ): CoordinatorClient {
   const { servers } = options
   const parsed = () => parseCoordinatorAddresses(typeof servers === 'function' ? servers() : servers)
@@ -81,13 +81,13 @@ class SessionClient implements CoordinatorClient {
   readonly #session: CoordinatorSession
   readonly #chroot: string
   readonly #acl: readonly Acl[]
-  readonly platform: CoordinatorSessionEnvironment
+  readonly platform: SessionPlatform
 
   constructor(options: {
     readonly session: CoordinatorSession
     readonly chroot: string
     readonly acl: readonly Acl[]
-    readonly platform: CoordinatorSessionEnvironment
+    readonly platform: SessionPlatform
   }) {
     this.#session = options.session
     this.#chroot = options.chroot

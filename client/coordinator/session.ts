@@ -33,7 +33,7 @@ import {
   type CoordinatorErrorCode,
   coordinatorErrorFromWireCode,
 } from './errors.ts'
-import type { CoordinatorSessionEnvironment, EnsembleCheck } from './platform.ts'
+import type { EnsembleCheck, SessionPlatform } from './platform.ts'
 import { ClientWatchTable, type WatchPathsByKind } from './watch-table.ts'
 
 /** A call of the application. `what` names it in errors. */
@@ -63,7 +63,7 @@ const PENDING_CALLS_MAX = 100_000
 export class CoordinatorSession {
   readonly watches: ClientWatchTable
   readonly #auths = new AuthList()
-  readonly #platform: CoordinatorSessionEnvironment
+  readonly #platform: SessionPlatform
   readonly #addresses: () => readonly Address[]
   readonly #askedTimeoutMs: number
   readonly #renewExpired: boolean
@@ -101,7 +101,7 @@ export class CoordinatorSession {
   readonly #chroot: string
 
   constructor(options: {
-    readonly platform: CoordinatorSessionEnvironment
+    readonly platform: SessionPlatform
     readonly addresses: () => readonly Address[]
     readonly sessionTimeoutMs: number
     readonly renewExpired: boolean

@@ -1,7 +1,7 @@
 import type {
-  CoordinatorSessionEnvironment,
   CoordinatorSocket,
   CoordinatorSocketEvents,
+  SessionPlatform,
 } from '../../client/coordinator/platform.ts'
 import type { ZnodeChange } from '../../coordinator/znodes/tree.ts'
 import type { ZkRequest } from '../../protocol/zookeeper/ops.ts'
@@ -34,7 +34,7 @@ interface Watch {
 export class WatchTranscript {
   readonly connections: Heard[][] = []
 
-  over(platform: CoordinatorSessionEnvironment): CoordinatorSessionEnvironment {
+  over(platform: SessionPlatform): SessionPlatform {
     return {
       ...platform,
       dial: (address, events) => this.#listen((inner) => platform.dial(address, inner), events),

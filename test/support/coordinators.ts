@@ -8,8 +8,8 @@ import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
-import { createNodejsSessionEnvironment } from '../../client/coordinator/node-platform.ts'
-import type { CoordinatorSessionEnvironment } from '../../client/coordinator/platform.ts'
+import { createNodePlatform } from '../../client/coordinator/node-platform.ts'
+import type { SessionPlatform } from '../../client/coordinator/platform.ts'
 import { openCoordinatorClient } from '../../client/coordinator/session-client.ts'
 import { type LocalCluster, prepareLocalCluster } from '../../server/node/local/local-cluster.ts'
 import { builtEntry, checkLogs, until } from './cluster.ts'
@@ -65,12 +65,12 @@ export async function withCoordinators(
       const servers = [...cluster.coordinatorAddresses]
       if (first !== undefined) servers.unshift(...servers.splice(servers.indexOf(cluster.address(first)), 1))
       let dialed = 0
-      const platform: CoordinatorSessionEnvironment = {
-        ...createNodejsSessionEnvironment(null),
+      const platform: SessionPlatform = {
+        ...createNodePlatform(null),
         random: () => (first === undefined ? Math.random() : 0),
         dial: (address, events) => {
           dialed = address.port
-          return createNodejsSessionEnvironment(null).dial(address, events)
+          return createNodePlatform(null).dial(address, events)
         },
       }
       const client = openCoordinatorClient({ servers, sessionTimeoutMs }, platform)

@@ -5,7 +5,7 @@
 import { expect, vi } from 'vitest'
 import type { CoordinatorClient, Stop } from '../../client/coordinator/api.ts'
 import { coordinator } from '../../client/coordinator/client.ts'
-import { createNodejsSessionEnvironment } from '../../client/coordinator/node-platform.ts'
+import { createNodePlatform } from '../../client/coordinator/node-platform.ts'
 import type { CoordinatorSocket } from '../../client/coordinator/platform.ts'
 import { openCoordinatorClient } from '../../client/coordinator/session-client.ts'
 
@@ -74,9 +74,9 @@ function cuttable(servers: readonly string[]): { client: CoordinatorClient; cut(
   const client = openCoordinatorClient(
     { servers, sessionTimeoutMs: 10_000 },
     {
-      ...createNodejsSessionEnvironment(null),
+      ...createNodePlatform(null),
       dial: (address, events) => {
-        const link = createNodejsSessionEnvironment(null).dial(address, events)
+        const link = createNodePlatform(null).dial(address, events)
         links.add(link)
         return link
       },

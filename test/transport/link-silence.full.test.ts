@@ -4,9 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'vitest'
 import { openTcpServerTransport } from '../../transport/tcp.ts'
 import { openTcpClientTransport } from '../../transport/tcp-outbound.ts'
-import { EventRecorder } from './fabrics.ts'
-import { PATIENT_HANDSHAKE } from './fabrics.ts'
-import { numbered } from './fabrics.ts'
+import { EventRecorder, numbered, PATIENT_HANDSHAKE } from './fabrics.ts'
 
 /** Longer than a connection on loopback may stay silent. */
 const WAIT_MS = 5000

@@ -25,10 +25,7 @@ import {
   type TcpServerTransportOptions,
 } from '../../transport/tcp.ts'
 import { openTcpClientTransport } from '../../transport/tcp-outbound.ts'
-import { EventRecorder } from './fabrics.ts'
-import { PATIENT_HANDSHAKE } from './fabrics.ts'
-import { numberOf } from './fabrics.ts'
-import { numbered } from './fabrics.ts'
+import { EventRecorder, numbered, numberOf, PATIENT_HANDSHAKE } from './fabrics.ts'
 
 const open: { close(): unknown }[] = []
 afterEach(async () => {

@@ -6,7 +6,7 @@ import type {
 } from '../../../client/coordinator/api.ts'
 import { coordinator } from '../../../client/coordinator/client.ts'
 import { CoordinatorError } from '../../../client/coordinator/errors.ts'
-import { createNodejsSessionEnvironment } from '../../../client/coordinator/node-platform.ts'
+import { createNodePlatform } from '../../../client/coordinator/node-platform.ts'
 import { openCoordinatorClient } from '../../../client/coordinator/session-client.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
@@ -419,7 +419,7 @@ describe('subscriptions', () => {
     const bugs: unknown[] = []
     const client = openCoordinatorClient(
       { servers: first().address },
-      { ...createNodejsSessionEnvironment(null), onBug: (error) => bugs.push(error) },
+      { ...createNodePlatform(null), onBug: (error) => bugs.push(error) },
     )
     clients.push(client)
     const connection = await first().accept()
@@ -467,7 +467,7 @@ describe('close', () => {
 
 test('each silent address costs a second at first, and a slow coordinator then gets its full time', async () => {
   const deadlines: { ms: number; fire: () => void }[] = []
-  const real = createNodejsSessionEnvironment(null)
+  const real = createNodePlatform(null)
   const client = openCoordinatorClient(
     { servers: 'a:1,b:1,c:1', sessionTimeoutMs: 30_000 },
     {
@@ -494,7 +494,7 @@ test('an unknown server that refuses the login costs neither the login nor the s
   const [unknown, real] = members as [FakeMember, FakeMember]
   const client = openCoordinatorClient(
     { servers: [unknown.address, real.address], auth: [{ scheme: 'digest', auth: 'ann:secret' }] },
-    { ...createNodejsSessionEnvironment(null), random: () => 0 },
+    { ...createNodePlatform(null), random: () => 0 },
   )
   clients.push(client)
   const foreign = await unknown.accept({ sessionId: 0x666n })

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
-import { createNodejsSessionEnvironment } from '../../../client/coordinator/node-platform.ts'
+import { createNodePlatform } from '../../../client/coordinator/node-platform.ts'
 import { openCoordinatorClient } from '../../../client/coordinator/session-client.ts'
 import {
   acquireLock,
@@ -88,7 +88,7 @@ test.each(Object.entries(WAITING))(
   async (_, recipe) => {
     const client = openCoordinatorClient(
       { servers: '127.0.0.1:1', sessionTimeoutMs: 3_600_000 },
-      { ...createNodejsSessionEnvironment(null), dial: () => ({ write: () => {}, destroy: () => {} }) },
+      { ...createNodePlatform(null), dial: () => ({ write: () => {}, destroy: () => {} }) },
     )
     const giveUp = new AbortController()
     const working = recipe(client, giveUp.signal)

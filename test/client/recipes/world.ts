@@ -1,11 +1,11 @@
 /** An ensemble in this process, with clients that a test can disconnect, kill, or make lose a reply. */
 
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
-import { createNodejsSessionEnvironment } from '../../../client/coordinator/node-platform.ts'
+import { createNodePlatform } from '../../../client/coordinator/node-platform.ts'
 import type {
-  CoordinatorSessionEnvironment,
   CoordinatorSocket,
   CoordinatorSocketEvents,
+  SessionPlatform,
 } from '../../../client/coordinator/platform.ts'
 import { openCoordinatorClient } from '../../../client/coordinator/session-client.ts'
 import type { Address } from '../../../protocol/transport.ts'
@@ -23,8 +23,8 @@ class Mortal {
   #atReply = () => {}
 
   constructor(servers: readonly string[], sessionTimeoutMs: number) {
-    const platform: CoordinatorSessionEnvironment = {
-      ...createNodejsSessionEnvironment(null),
+    const platform: SessionPlatform = {
+      ...createNodePlatform(null),
       dial: (address, events) => this.#dial(address, events),
     }
     this.client = openCoordinatorClient({ servers, sessionTimeoutMs }, platform)
@@ -57,7 +57,7 @@ class Mortal {
       setImmediate(() => events.onClose('the network is cut'))
       return { write: () => {}, destroy: () => {} }
     }
-    const link = createNodejsSessionEnvironment(null).dial(address, {
+    const link = createNodePlatform(null).dial(address, {
       onConnect: () => events.onConnect(),
       onData: (chunk) => {
         if (this.#dead) return

@@ -1,8 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type {
-  CoordinatorSessionEnvironment,
-  CoordinatorSocketEvents,
-} from '../../../client/coordinator/platform.ts'
+import type { CoordinatorSocketEvents, SessionPlatform } from '../../../client/coordinator/platform.ts'
 import type { ZkRequest, ZkResponse } from '../../../protocol/zookeeper/ops.ts'
 import { WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
 import {
@@ -42,7 +39,7 @@ class Story {
   readonly observer = new SessionGuaranteeObserver('shell', this.#tree())
   #member: CoordinatorSocketEvents | null = null
   #link: { write(bytes: Uint8Array): void } | null = null
-  readonly #platform: CoordinatorSessionEnvironment = this.observer.watching({
+  readonly #platform: SessionPlatform = this.observer.watching({
     timers: { nowMs: () => 0, after: () => ({ cancel: () => {} }), every: () => ({ cancel: () => {} }) },
     random: () => 0.5,
     uniqueId: () => 'id',

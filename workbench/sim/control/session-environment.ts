@@ -1,7 +1,7 @@
 import type {
-  CoordinatorSessionEnvironment,
   CoordinatorSocket,
   CoordinatorSocketEvents,
+  SessionPlatform,
 } from '../../../client/coordinator/platform.ts'
 import type { TimerHandle, Timers } from '../../../protocol/timers.ts'
 import type { SimConnectionEndpoint } from '../kernel/connection.ts'
@@ -103,7 +103,7 @@ export class SimIncarnationTimersAndLinks {
 export function createSimSessionEnvironment(
   processAndNetwork: SimProcessAndNetwork,
   incarnation = new SimIncarnationTimersAndLinks(processAndNetwork),
-): CoordinatorSessionEnvironment {
+): SessionPlatform {
   return {
     timers: {
       ...incarnation.timers,

@@ -1,7 +1,7 @@
 import type {
-  CoordinatorSessionEnvironment,
   CoordinatorSocket,
   CoordinatorSocketEvents,
+  SessionPlatform,
 } from '../../../client/coordinator/platform.ts'
 import { RESERVED_XIDS, WATCH_EVENT_TYPES, type ZkRequest } from '../../../protocol/zookeeper/ops.ts'
 import { PacketSplitter } from '../../../protocol/zookeeper/packet-splitter.ts'
@@ -79,7 +79,7 @@ export class SessionGuaranteeObserver {
    * Wraps the client's network interface, so that this observer reads every packet before it is passed on. A
    * violation is thrown from the code that receives the packet.
    */
-  watching(platform: CoordinatorSessionEnvironment): CoordinatorSessionEnvironment {
+  watching(platform: SessionPlatform): SessionPlatform {
     return {
       ...platform,
       dial: (address, events) => {

@@ -1,7 +1,7 @@
 import type {
-  CoordinatorSessionEnvironment,
   CoordinatorSocket,
   CoordinatorSocketEvents,
+  SessionPlatform,
 } from '../../../client/coordinator/platform.ts'
 
 /**
@@ -12,7 +12,7 @@ export class SimNetworkCable {
   #present: { readonly link: CoordinatorSocket; readonly events: CoordinatorSocketEvents } | null = null
   #silent = false
 
-  over(platform: CoordinatorSessionEnvironment): CoordinatorSessionEnvironment {
+  over(platform: SessionPlatform): SessionPlatform {
     return {
       ...platform,
       dial: (address, events) => {

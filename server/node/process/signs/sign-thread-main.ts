@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { parentPort, workerData } from 'node:worker_threads'
-import { createNodejsSessionEnvironment } from '../../../../client/coordinator/node-platform.ts'
+import { createNodePlatform } from '../../../../client/coordinator/node-platform.ts'
 import type { CoordinatorSocket } from '../../../../client/coordinator/platform.ts'
 import { unreachable } from '../../../../protocol/invariants.ts'
 import type { Address, Transport } from '../../../../protocol/transport.ts'
@@ -19,7 +19,7 @@ const REPEAT_CPU_MS_MIN = 10
 const { tls: firstTls, ticks, ...options }: SignThreadOptions = workerData
 let tls = firstTls ?? {}
 const tlsSource = firstTls === null ? null : () => tls
-const coordinators = createNodejsSessionEnvironment(tlsSource)
+const coordinators = createNodePlatform(tlsSource)
 const sockets = new Map<number, CoordinatorSocket>()
 /** The timers that will repeat the last sign to each server, and the ping on each socket. */
 const repeats = new Map<string | number, NodeJS.Timeout>()

@@ -9,10 +9,7 @@
  */
 
 import { Worker } from 'node:worker_threads'
-import type {
-  CoordinatorSessionEnvironment,
-  CoordinatorSocketEvents,
-} from '../../../../client/coordinator/platform.ts'
+import type { CoordinatorSocketEvents, SessionPlatform } from '../../../../client/coordinator/platform.ts'
 import { crashOnBug } from '../../../../client/crash-on-bug.ts'
 import { encodePeerPayloads } from '../../../../protocol/codec/chain-codec.ts'
 import { unreachable } from '../../../../protocol/invariants.ts'
@@ -57,7 +54,7 @@ export class SignThread {
   }
 
   /** Opens a connection to a coordinator. */
-  readonly dial: CoordinatorSessionEnvironment['dial'] = (address, events) => {
+  readonly dial: SessionPlatform['dial'] = (address, events) => {
     const socket = ++this.#lastSocket
     this.#sockets.set(socket, events)
     this.#post({ type: 'dial', socket, address })
