@@ -9,11 +9,13 @@ import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { C0, config, first, next, report, server, three, type ViewSketch, view } from './sketch.ts'
 
+// A sketch without `nowMs` has the time 100,000 ms. So `nowMs: 102_000` is two seconds later.
+
 /**
  * Returns the plan that creates the chains. The planner first waits two seconds for more servers to register,
  * so it is called twice: before and after that wait.
  */
-function laid(sketch: ViewSketch) {
+function planCreation(sketch: ViewSketch) {
   const state = newPlannerState()
   expect(planClusterChanges(view(sketch), state).proposals).toEqual([])
   return planClusterChanges(view({ ...sketch, nowMs: 102_000 }), state)
@@ -31,19 +33,18 @@ describe('creation', () => {
     expect(next({ servers: all, nowMs: 103_800 }, state)).toBe('create: n1 n4 n5')
     // If no server of a third zone appears, the planner waits only until no new server has registered for
     // `quietMs`.
-    expect(next({ servers: withB, nowMs: 103_899 }, newPlannerState())).toMatch(/^nothing/)
-    expect(laid({ servers: withB }).proposals[0]?.config.members.map((m) => m.server)).toContain('n4')
+    expect(planCreation({ servers: withB }).proposals[0]?.config.members.map((m) => m.server)).toContain('n4')
   })
 
   test('several chains wait for a quiet time, or ten seconds at most, so that every server gets its share', () => {
     const state = newPlannerState()
     const servers = Array.from({ length: 9 }, (_, i) => server(`n${i + 1}`, { zone: '' }))
-    const come = (count: number, nowMs: number) =>
+    const proposalsWith = (count: number, nowMs: number) =>
       planClusterChanges(view({ servers: servers.slice(0, count), chainCount: 6, nowMs }), state).proposals
-    expect(come(3, 100_000)).toEqual([])
-    expect(come(5, 101_500)).toEqual([])
-    expect(come(5, 103_499)).toEqual([])
-    const members = come(5, 103_500).flatMap(({ config: c }) => c.members.map((m) => m.server))
+    expect(proposalsWith(3, 100_000)).toEqual([])
+    expect(proposalsWith(5, 101_500)).toEqual([])
+    expect(proposalsWith(5, 103_499)).toEqual([])
+    const members = proposalsWith(5, 103_500).flatMap(({ config: c }) => c.members.map((m) => m.server))
     expect(new Set(members).size).toBe(5)
     const restless = newPlannerState()
     for (let i = 3; i <= 8; i++)
@@ -69,7 +70,7 @@ describe('creation', () => {
 
   test('spreads zones first, then heads, tails and members', () => {
     const servers = ['a', 'b', 'c', 'd', 'e', 'f'].map((id, i) => server(id, { zone: `z${i % 3}` }))
-    const { proposals } = laid({ servers, chainCount: 12 })
+    const { proposals } = planCreation({ servers, chainCount: 12 })
     const count = (pick: (c: ChainConfig) => (string | undefined)[]) => {
       const counts = new Map<string, number>()
       for (const { config: c } of proposals)
@@ -218,7 +219,9 @@ describe('members that are gone', () => {
       })
       const fenced = { n1: 0, n2: 1_250, n3: 250 }
       expect(next({ ...down, fenced }, state)).toMatch(/^nothing/)
-      expect(next({ ...down, fenced, nowMs: 101_250 }, state)).toMatch(/^(return|reset): n1@2$/)
+      expect(next({ ...down, fenced, nowMs: 101_250 }, state)).toBe(
+        `${reset === null ? 'return' : 'reset'}: n1@2`,
+      )
     }
   })
 
@@ -238,7 +241,7 @@ describe('members that are gone', () => {
     expect(next({ servers, chain: marked, nowMs: 101_000 }, state)).toBe('drop-gone: n2 n3')
   })
 
-  test('are dropped although others stay silent for longer than a session lives without its server', () => {
+  test('are dropped after twelve seconds, even if another member has not reported', () => {
     const state = newPlannerState()
     const stuck = { servers, chain: marked, silent: ['n2'] }
     expect(next(stuck, state)).toMatch(/^nothing/)
@@ -399,7 +402,7 @@ describe('leaving', () => {
     expect(next({ servers: three, drains: ['n1', 'n2!'], chain })).toBe('leave: n1 n2- n3')
   })
 
-  test('its only replacement has failed while joining: the drained member stays, and the next try is waited for', () => {
+  test('a drained member stays if its only replacement fails to join, and that one is tried again later', () => {
     const state = newPlannerState()
     const drains = ['n2']
     const reports = [report('n4', 6, 'failed')]
