@@ -19,7 +19,7 @@ export function createFaultInjectorClusterAccess(cluster: SimCluster) {
   const server = (name: string) => cluster.servers.find((one) => one.name === name)
   const coordinator = (name: string) => cluster.coordinators.find((one) => one.name === name)
   const reserves = new ReserveChecker()
-  let other: ForeignSimCluster | null = null
+  let foreignCluster: ForeignSimCluster | null = null
   return {
     scheduler: cluster.scheduler,
     network: cluster.network,
@@ -86,9 +86,9 @@ export function createFaultInjectorClusterAccess(cluster: SimCluster) {
      * different cluster. If it is false, they reach our coordinators again.
      */
     giveAddressesAway: (away: boolean): void => {
-      if (!away) return other?.giveAddressesBack()
-      other ??= new ForeignSimCluster(cluster)
-      other.takeAddresses()
+      if (!away) return foreignCluster?.giveAddressesBack()
+      foreignCluster ??= new ForeignSimCluster(cluster)
+      foreignCluster.takeAddresses()
     },
     checkReserves: () => {
       try {
@@ -153,21 +153,24 @@ function createOperatorCommands(cluster: SimCluster) {
 function copyCoordinators(cluster: SimCluster, what: 'disks' | 'nothing', except?: string): () => void {
   const coordinators = cluster.coordinators.filter(({ name }) => name !== except)
   const copies = what === 'nothing' ? [] : coordinators.map((one) => one.copy())
-  const kept = what === 'nothing' ? 0 : cluster.observer.raft.committed.length
+  const backupLogIndex = what === 'nothing' ? 0 : cluster.observer.raft.committed.length
   return () => {
     cluster.messageFaults.dropLate()
     for (const one of coordinators) one.wipe()
-    for (const putBack of copies) putBack()
+    for (const restore of copies) restore()
     if (what === 'nothing') cluster.clusterId = 'founded-anew'
     // The coordinator that keeps its disk may have taken a snapshot since the copies were made.
-    const known = Math.max(kept, cluster.coordinators.find(({ name }) => name === except)?.snapshotIndex ?? 0)
-    cluster.observer.coordinatorsSetBack(known, (chain) => newestRemembered(cluster, chain))
+    const knownLogIndex = Math.max(
+      backupLogIndex,
+      cluster.coordinators.find(({ name }) => name === except)?.snapshotIndex ?? 0,
+    )
+    cluster.observer.coordinatorsSetBack(knownLogIndex, (chain) => newestConfigOnServers(cluster, chain))
     cluster.operator.recover(cluster.servers)
   }
 }
 
 /** The newest configuration of a chain that a data server has on its disk, or would report to an operator. */
-function newestRemembered({ servers }: SimCluster, chain: string): ChainConfig | null {
+function newestConfigOnServers({ servers }: SimCluster, chain: string): ChainConfig | null {
   const all = servers
     .flatMap(({ savedState, server }) => [
       ...savedState.configurations,
@@ -186,7 +189,7 @@ function override(cluster: SimCluster, chain: string): boolean {
   if (config === null) return false
   const isUp = (name: string) => cluster.process(name)?.alive === true
   if (config.members.some(({ server, serving }) => serving && isUp(server))) return false
-  const held = cluster.servers
+  const candidates = cluster.servers
     .filter(({ name }) => isUp(name))
     .map((server) => ({
       server,
@@ -194,7 +197,7 @@ function override(cluster: SimCluster, chain: string): boolean {
     }))
     .filter(({ last }) => last >= 0)
     .sort((a, b) => b.last - a.last)
-  const best = held[0]?.server
+  const best = candidates[0]?.server
   if (best === undefined) return false
   cluster.observer.overridden(chain)
   cluster.operator.reset(config, best.name)

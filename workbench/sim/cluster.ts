@@ -105,7 +105,7 @@ export interface SimClusterOptions {
   readonly rng: Rng
   /** Missing fields default to those of `SMALL_CLUSTER_SHAPE`. */
   readonly shape?: Partial<SimClusterShape>
-  /** Default: `CALM`. */
+  /** Default: `FAULT_FREE_ENVIRONMENT`. */
   readonly environment?: SimNetworkDiskClockSettings
   readonly trace?: HashedEventTrace
   /**
@@ -146,7 +146,7 @@ export interface SimClusterOptions {
  * The invariant checker of each replication protocol. Null means that `ChainInvariantObserver` does the
  * checks. A protocol that is not listed gets `GenericGroupObserver`.
  */
-const GROUPS: {
+const GROUP_OBSERVERS: {
   readonly [Name in ReplicationProtocolName]?:
     | (new (
         ...args: ConstructorParameters<typeof ReplicaGroupObserver>
@@ -164,7 +164,9 @@ const GROUPS: {
   'primary-backup-local': PrimaryBackupInvariantObserver,
 }
 
-/** The part of a wait in which copies go on with the small pages that let faults meet them. */
+/**
+ * How long `waitWithSmallCopies` keeps pages small. Small pages prolong a copy, so that faults can hit it.
+ */
 export const SMALL_COPIES_S = 30
 
 /**
@@ -182,10 +184,7 @@ export const SMALL_COPIES_S = 30
 export class SimCluster extends SimWorld {
   readonly shape: SimClusterShape
   readonly observer: ClusterInvariantObserver
-  /**
-   * Checks the invariants if the cluster runs the quorum or the primary/backup protocol. Null for chain
-   * replication.
-   */
+  /** Checks the invariants of the other replication protocols. Null for CRAQ and chain replication. */
   readonly groupObserver: ReplicaGroupObserver | null
   readonly coordinators: SimCoordinator[]
   readonly managers = new Map<string, SimChainManager>()
@@ -298,8 +297,8 @@ export class SimCluster extends SimWorld {
   }
 
   #createGroupObserver(): ReplicaGroupObserver | null {
-    const { [this.shape.replication]: Groups = GenericGroupObserver } = GROUPS
-    return Groups === null ? null : new Groups(this.servers, this.chains)
+    const { [this.shape.replication]: Observer = GenericGroupObserver } = GROUP_OBSERVERS
+    return Observer === null ? null : new Observer(this.servers, this.chains)
   }
 
   /** Adds a coordinator with a new id that waits to be added to the ensemble, but does not start it. */
@@ -324,7 +323,7 @@ export class SimCluster extends SimWorld {
   }
 
   /**
-   * Waits `SMALL_COPIES_S` for a condition. If that is in vain, the pages of snapshots and slot moves get
+   * Waits `SMALL_COPIES_S` for a condition. After that time, the pages of snapshots and slot moves get
    * their real size, and so do the batches of the stores. Small ones hold a few rows, so a copy over a slow
    * network or to a slow disk can take longer than any time limit.
    */
@@ -393,7 +392,7 @@ export class SimCluster extends SimWorld {
     return server
   }
 
-  #caches(client: number): boolean {
+  #clientHasCache(client: number): boolean {
     const { cachingClients, clients } = this.shape
     return clients - client <= cachingClients * clients
   }
@@ -407,7 +406,7 @@ export class SimCluster extends SimWorld {
     return this.shape.mirroredPrefix ?? asKey(rank === 2 ? '{1' : '{')
   }
 
-  #pipelines(client: number): boolean {
+  #clientPipelines(client: number): boolean {
     return this.shape.clients - client <= this.shape.pipeliningClients
   }
 
@@ -417,10 +416,10 @@ export class SimCluster extends SimWorld {
       network: this.network,
       process: this.addProcess(`client-${index + 1}`),
       servers: this.servers.map(({ name }) => name),
-      exactlyOnce: index >= plainClients * clients || this.#pipelines(index),
-      ...(this.#pipelines(index) && { limits: { sessionWindowMax: 2 * SESSION_RESULTS_FEW } }),
+      exactlyOnce: index >= plainClients * clients || this.#clientPipelines(index),
+      ...(this.#clientPipelines(index) && { limits: { sessionWindowMax: 2 * SESSION_RESULTS_FEW } }),
       mayLoseMessages: index % 3 === 2,
-      caches: this.#caches(index),
+      caches: this.#clientHasCache(index),
       mirrors: this.#mirroredPrefix(index),
       lostRecalls,
       hasFastPath: this.shape.hasFastPath,
@@ -444,7 +443,7 @@ export class SimCluster extends SimWorld {
       protocol: REPLICATION_PROTOCOLS[replication],
       committed: hasOneLog ? this.#committed : null,
       programs: this.#options.extend === undefined,
-      caches: this.#caches(index) || this.#mirroredPrefix(index) !== undefined,
+      caches: this.#clientHasCache(index) || this.#mirroredPrefix(index) !== undefined,
     })
   }
 
@@ -566,15 +565,15 @@ export class SimCluster extends SimWorld {
    * Runs an invariant check while this process handles an event. A violation is thrown inside the process and
    * ends it, unless `onFailure` is set.
    */
-  #runCheck(process: SimProcess, look: () => void): void {
-    if (this.#options.onFailure === undefined) look()
-    else this.#guarded(process, look)
+  #runCheck(process: SimProcess, check: () => void): void {
+    if (this.#options.onFailure === undefined) check()
+    else this.#guarded(process, check)
   }
 
-  #guarded(process: SimProcess, look: () => void): void {
+  #guarded(process: SimProcess, check: () => void): void {
     if (this.failure !== null) return
     try {
-      look()
+      check()
     } catch (error) {
       this.onBug(process, error)
     }
@@ -607,7 +606,7 @@ export class SimCluster extends SimWorld {
     // The failure's text begins with the name of the process, so remove that name from the error's message.
     const what = error instanceof Error ? error.message.replace(`: ${process.name}: `, ': ') : String(error)
     this.fail(
-      kindOf(error),
+      failureKindOf(error),
       `${process.name}: ${what}`,
       error instanceof Error ? stackWithoutMessage(error) : '',
     )
@@ -635,7 +634,7 @@ export class SimCluster extends SimWorld {
   }
 }
 
-function kindOf(error: unknown): SimulationFailure['kind'] {
+function failureKindOf(error: unknown): SimulationFailure['kind'] {
   if (error instanceof InvariantViolation) return 'invariant'
   if (error instanceof RuleViolation) return 'rule'
   return error instanceof WeakReadViolation ? 'history' : 'bug'

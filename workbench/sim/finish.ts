@@ -11,7 +11,7 @@ import { sessionsOwningEphemerals } from './znode-client/ephemerals.ts'
 const ANSWERED_WITHIN_S = 30
 const READ_WITHIN_S = 60
 /**
- * Greatest number of search states that the linearizability checker may visit for one group of keys. Nearly
+ * Greatest number of configurations that the linearizability checker may visit for one group of keys. Nearly
  * all groups need fewer than a thousand.
  */
 const CONFIGURATIONS_MAX = 300_000
@@ -24,8 +24,8 @@ export async function advanceTimeUntilOrFail(
   holds: () => boolean,
 ): Promise<void> {
   if ((await cluster.until(holds, seconds)) || cluster.failure !== null) return
-  const words = typeof what === 'string' ? what : what()
-  cluster.fail('stuck', `waited ${seconds} s in vain: ${words}`, describeChains(cluster))
+  const description = typeof what === 'string' ? what : what()
+  cluster.fail('stuck', `waited ${seconds} s in vain: ${description}`, describeChains(cluster))
 }
 
 /**
@@ -40,18 +40,18 @@ export async function stopClientsAndRunFinalChecks(cluster: SimCluster): Promise
   )
   await finishZnodes(cluster)
   const { workloads, groups } = cluster
-  let read = 0
+  let finishedReaders = 0
   workloads.forEach((workload, i) => {
     const share = groups.all.filter((_, index) => index % workloads.length === i)
     workload.readAll(share, () => {
-      read++
+      finishedReaders++
     })
   })
   await advanceTimeUntilOrFail(
     cluster,
     'every key can be read',
     READ_WITHIN_S,
-    () => read === workloads.length,
+    () => finishedReaders === workloads.length,
   )
   // A late order may have begun a slot move meanwhile, which copies parts before their root.
   await cluster.until(() => cluster.slotsRest, READ_WITHIN_S)
@@ -107,7 +107,7 @@ function describeChains(cluster: SimCluster): string {
 /** Checks the history of the store's clients. Returns null if the run has already failed. */
 export function checkKvClientHistory(cluster: SimCluster): LinearizabilityVerdict | null {
   if (cluster.failure !== null) return null
-  return failWhereWrong(cluster, 'keys', checkGroups(eventsToOperations(cluster.history.events)))
+  return failIfNotLinearizable(cluster, 'keys', checkGroups(eventsToOperations(cluster.history.events)))
 }
 
 /** Checks the history of the coordinators' clients. Returns null if the run has already failed. */
@@ -118,7 +118,11 @@ export function checkZnodeClientHistory(
   if (cluster.failure !== null) return null
   const limits = { configurationsMax: CONFIGURATIONS_MAX }
   const operations = eventsToOperations(history.events)
-  return failWhereWrong(cluster, 'znodes', checkLinearizability(operations, { model: 'znodes', limits }))
+  return failIfNotLinearizable(
+    cluster,
+    'znodes',
+    checkLinearizability(operations, { model: 'znodes', limits }),
+  )
 }
 
 /** Checks each key group with its own search limit, so that a hard group does not starve the others. */
@@ -131,7 +135,7 @@ function checkGroups(operations: readonly HistoryOperation[]): LinearizabilityVe
   )
 }
 
-function failWhereWrong(
+function failIfNotLinearizable(
   cluster: SimCluster,
   what: 'keys' | 'znodes',
   verdict: LinearizabilityVerdict,

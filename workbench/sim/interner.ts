@@ -1,3 +1,7 @@
+/** An estimate of the memory that a map entry and its value use. */
+const ENTRY_OVERHEAD_BYTES = 100
+const BYTES_PER_CHARACTER = 2
+
 /**
  * Gives each distinct text a small number. A search can then store and compare a serialized state as one
  * number.
@@ -19,7 +23,7 @@ export class StringInterner<Value> {
     const id = this.#values.length
     this.#ids.set(text, id)
     this.#values.push(value)
-    this.bytes += 100 + 2 * text.length
+    this.bytes += ENTRY_OVERHEAD_BYTES + BYTES_PER_CHARACTER * text.length
     return id
   }
 

@@ -1,7 +1,7 @@
 /**
- * The liveness check for faults that last. When the time of the faults is over, those that are active stay
- * so. Each chain that *can* go on must then acknowledge a write, and become as good as it can be
- * (docs/internals/SIMULATOR.md, Progress).
+ * The liveness check for permanent faults. The faults that are active at the end of the fault phase are kept.
+ * Each chain with a viable member must then acknowledge a write, and reach the best membership that these
+ * faults allow (docs/internals/SIMULATOR.md, Progress).
  */
 
 import { CLIENT_TICK_MS } from '../../client/core/limits.ts'
@@ -46,29 +46,29 @@ const KEYS_TRIED = 200
 /** A server that is cut off must say so in this time, also if it has only just started. */
 const CUT_OFF_WITHIN_S = 30
 
-/** A chain must become as good as it can be, unless a probation or a slow member's wait is longer than this. */
+/** The check waits this long for a probation or a slow member's backoff. It is skipped if one is longer. */
 const PROBATION_AWAITED_S = 60
 /** A disk counts as plainly slow if each sync takes this much longer. */
 const SLOW_SYNC_US_MIN = 150_000
 
-/** One part of the check. */
-interface Demand {
+/** Requires each chain to acknowledge a write within a time limit. */
+interface WriteRequirement {
   /** The name of the writer's process. */
   readonly client: string
   readonly withinS: number
-  /** Returns the slots in which a chain owes a write. */
+  /** Returns the slots in which a chain must acknowledge a write. */
   readonly slotsOf: (config: ChainConfig) => readonly SlotRange[]
 }
 
 /**
- * Fails the run with `stuck` if a chain has a carrier for the whole bound, and acknowledges no write. Slots
- * that are moving away get more time, because the manager may first have to take a stalled handover back.
+ * Fails the run with `stuck` if a chain has a viable member until the time limit, but acknowledges no write.
+ * Slots that are moving away get more time, because the manager may first have to cancel a stalled handover.
  */
 export async function checkLiveness(cluster: SimCluster): Promise<void> {
   const syncUs = Math.max(...cluster.coordinators.map(({ disk }) => disk.model.fsyncUs[1]))
   const roundTripS = (2 * cluster.network.model.latencyUs[1] + syncUs) / 1e6
   const withinS = PROGRESS_WITHIN_S + Math.floor(PROGRESS_ROUND_TRIPS * roundTripS)
-  await demand(cluster, {
+  await requireWrites(cluster, {
     client: 'progress-client',
     withinS,
     slotsOf: ({ slots, moving }) => subtractRanges(slots, moving?.slots ?? []),
@@ -76,7 +76,7 @@ export async function checkLiveness(cluster: SimCluster): Promise<void> {
   const moving = mergeRanges(cluster.chains.flatMap((chain) => cluster.config(chain)?.moving?.slots ?? []))
   const longestHandoverMs =
     slotMoveTimeouts(cluster.shape.pace).handoverDeadlineMs * 2 ** SLOT_MOVE_BACKOFF_DOUBLINGS_MAX
-  await demand(cluster, {
+  await requireWrites(cluster, {
     client: 'progress-client-2',
     withinS: withinS + longestHandoverMs / 1000,
     slotsOf: ({ slots }) => intersectRanges(slots, moving),
@@ -100,21 +100,23 @@ function whyChainCouldBeBetter(cluster: SimCluster, chain: ChainId): string | nu
   const [host, manager] = [...managers].find(([, one]) => one.status().leads) ?? []
   const view = manager?.lastView
   if (!view?.chains.get(chain)?.config) return null
-  const isHostWell = coordinators.some((one) => one.name === host && isHealthy(one))
+  const isManagerHealthy = coordinators.some((one) => one.name === host && isHealthy(one))
   const waitsLong = view.probations?.some(
     (one) =>
       Math.max(one.isOver ? 0 : one.lengthMs, waitAfterStreakMs(DEFAULT_PLANNER_LIMITS, one)) >
       1000 * PROBATION_AWAITED_S,
   )
-  if (!isHostWell || waitsLong) return null
+  if (!isManagerHealthy || waitsLong) return null
   const isCut = (a: string, b: string) => network.isCut(a, b) || network.isCut(b, a)
   const members: string[] = toServerIds(config.members)
   const working: WorkingServer[] = []
   for (const server of cluster.servers) {
     const { name } = server
-    const fault = plainFaultOf(cluster, server)
-    const hasPlainLinks = members.every((other) => network.isHealthy(name, other) || isCut(name, other))
-    const isInDoubt = fault === 'unclear' || !hasPlainLinks || cluster.atlas.isDamaged(server, chain)
+    const fault = classifyFault(cluster, server)
+    const areLinksHealthyOrCut = members.every(
+      (other) => network.isHealthy(name, other) || isCut(name, other),
+    )
+    const isInDoubt = fault === 'unclear' || !areLinksHealthyOrCut || cluster.atlas.isDamaged(server, chain)
     if (isInDoubt && fault !== 'down' && members.includes(name)) return null
     if (isInDoubt || fault === 'down') continue
     const isSlow = fault === 'slow'
@@ -126,7 +128,7 @@ function whyChainCouldBeBetter(cluster: SimCluster, chain: ChainId): string | nu
       isSlow ||
       members.some(
         (other) =>
-          other !== name && isCut(name, other) && plainFaultOf(cluster, cluster.server(other)) !== 'down',
+          other !== name && isCut(name, other) && classifyFault(cluster, cluster.server(other)) !== 'down',
       )
     working.push({ name, isSlow, isFull, isDrained, site, cannotJoin })
   }
@@ -141,7 +143,7 @@ function whyChainCouldBeBetter(cluster: SimCluster, chain: ChainId): string | nu
 /**
  * Names the fault of a server, if it has at most one, and that is far beyond the thresholds of the sensors.
  */
-function plainFaultOf(
+function classifyFault(
   cluster: SimCluster,
   { name, disk, server }: SimCluster['servers'][number],
 ): 'none' | 'down' | 'slow' | 'full' | 'unclear' {
@@ -152,12 +154,14 @@ function plainFaultOf(
   if (!process.isHealthy || server?.storageError !== null || !reachesCoordinators(cluster, name))
     return 'unclear'
   if (disk.isHealthy) return 'none'
-  const isLow = space !== null && space.freeBytes < 3 * space.reserveBytes
-  if (disk.isHung || disk.full || disk.slowness !== 1 || isLow === extraUs > 0) return 'unclear'
-  if (isLow) return space.freeBytes < space.reserveBytes ? 'full' : 'unclear'
+  const isLowOnSpace = space !== null && space.freeBytes < 3 * space.reserveBytes
+  const hasSlowSyncs = extraUs > 0
+  const isEitherLowOrSlow = isLowOnSpace !== hasSlowSyncs
+  if (disk.isHung || disk.full || disk.slowness !== 1 || !isEitherLowOrSlow) return 'unclear'
+  if (isLowOnSpace) return space.freeBytes < space.reserveBytes ? 'full' : 'unclear'
   // A late message takes up to ten times the usual latency.
-  const isFar = extraUs >= Math.max(SLOW_SYNC_US_MIN, 8 * (model.fsyncUs[1] + 20 * latencyUs[1]))
-  return isFar && isSync && cluster.shape.sites === undefined ? 'slow' : 'unclear'
+  const isClearlySlow = extraUs >= Math.max(SLOW_SYNC_US_MIN, 8 * (model.fsyncUs[1] + 20 * latencyUs[1]))
+  return isClearlySlow && isSync && cluster.shape.sites === undefined ? 'slow' : 'unclear'
 }
 
 /** Fails the run with `stuck` if a server that needs others, and reaches nobody, lets its clients wait. */
@@ -177,30 +181,30 @@ async function checkCutOffServers(cluster: SimCluster): Promise<void> {
   await advanceTimeUntilOrFail(cluster, what, CUT_OFF_WITHIN_S, () => !servers.some(letsClientsWait))
 }
 
-async function demand(cluster: SimCluster, demanded: Demand): Promise<void> {
-  const owing = new Set(cluster.chains)
+async function requireWrites(cluster: SimCluster, requirement: WriteRequirement): Promise<void> {
+  const pendingChains = new Set(cluster.chains)
   const isDone = () => {
-    for (const chain of owing) {
+    for (const chain of pendingChains) {
       const config = cluster.config(chain)
       if (
         config === null ||
         findViableMember(cluster, config) === null ||
-        keyIn(demanded.slotsOf(config)) === null
+        keyIn(requirement.slotsOf(config)) === null
       )
-        owing.delete(chain)
+        pendingChains.delete(chain)
     }
-    return owing.size === 0
+    return pendingChains.size === 0
   }
   if (cluster.failure !== null || isDone()) return
-  const writer = startWriter(cluster, owing, demanded)
+  const writer = startWriter(cluster, pendingChains, requirement)
   const what = () => {
-    const configs = [...owing].flatMap((chain) => cluster.config(chain) ?? [])
-    const carriers = configs.map(
+    const configs = [...pendingChains].flatMap((chain) => cluster.config(chain) ?? [])
+    const descriptions = configs.map(
       (config) => `${findViableMember(cluster, config)} could carry ${config.chain}`,
     )
-    return `a write is acknowledged while the faults last: ${carriers.join(', ')}`
+    return `a write is acknowledged while the faults last: ${descriptions.join(', ')}`
   }
-  await advanceTimeUntilOrFail(cluster, what, demanded.withinS, isDone)
+  await advanceTimeUntilOrFail(cluster, what, requirement.withinS, isDone)
   writer.process.crash('stop')
 }
 
@@ -213,7 +217,7 @@ function findViableMember(cluster: SimCluster, config: ChainConfig): string | nu
   const { chain, members } = config
   // A member may have died before it heard of a new chain. It then looks like one whose disk was emptied.
   const mayLackData = ({ leaving }: Member) => leaving || hasNeverOwnedSlots(config)
-  const carrier = members.find(
+  const viable = members.find(
     (member) =>
       member.serving &&
       !cluster.atlas.isDamaged(cluster.server(member.server), chain) &&
@@ -221,7 +225,7 @@ function findViableMember(cluster: SimCluster, config: ChainConfig): string | nu
       (!mayLackData(member) || hasItsData(cluster, chain, member)) &&
       reachesCoordinators(cluster, member.server),
   )
-  return carrier?.server ?? null
+  return viable?.server ?? null
 }
 
 const isHealthy = ({ disk }: SimCluster['coordinators' | 'servers'][number]): boolean =>
@@ -252,11 +256,18 @@ function hasItsData(cluster: SimCluster, chain: ChainId, { server, incarnation }
   return replicas?.incarnation === incarnation || cluster.shape.durability === 'sync'
 }
 
-/** Starts a client that no fault hits. It writes to each chain of `owing`, and deletes those that answer. */
-function startWriter(cluster: SimCluster, owing: Set<ChainId>, demanded: Demand): SimClient {
+/**
+ * Starts a client that no fault hits. It writes to each pending chain, and removes those that answer from the
+ * set.
+ */
+function startWriter(
+  cluster: SimCluster,
+  pendingChains: Set<ChainId>,
+  requirement: WriteRequirement,
+): SimClient {
   const client = new SimClient({
     network: cluster.network,
-    process: cluster.addProcess(demanded.client),
+    process: cluster.addProcess(requirement.client),
     servers: cluster.servers.map(({ name }) => name),
     exactlyOnce: true,
     caches: false,
@@ -265,9 +276,9 @@ function startWriter(cluster: SimCluster, owing: Set<ChainId>, demanded: Demand)
     tickMs: CLIENT_TICK_MS,
   })
   const write = () => {
-    for (const chain of owing) {
+    for (const chain of pendingChains) {
       const config = cluster.config(chain)
-      const key = config === null ? null : keyIn(demanded.slotsOf(config))
+      const key = config === null ? null : keyIn(requirement.slotsOf(config))
       if (key === null) continue
       const expiry = { type: 'set', atWallMs: asMillis(0) } as const
       client.submit(
@@ -275,10 +286,10 @@ function startWriter(cluster: SimCluster, owing: Set<ChainId>, demanded: Demand)
           type: 'write',
           command: { type: 'put', key, value: new TextEncoder().encode('x'), expiry, condition: null },
           destination: { type: 'slot', slot: slotOfKey(key) },
-          timeoutMs: demanded.withinS * 1000,
+          timeoutMs: requirement.withinS * 1000,
           bytes: 64,
         },
-        { done: () => owing.delete(chain), failed: () => {} },
+        { done: () => pendingChains.delete(chain), failed: () => {} },
       )
     }
   }

@@ -25,7 +25,7 @@ import type { SimProcess } from './kernel/process.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
 /** A failed order is retried after this time. */
-const AGAIN_MS = 500
+const RETRY_MS = 500
 const SESSION_TIMEOUT_MS = 4000
 /** Range of the time that an operator needs to notice that the coordinators have lost data. */
 const NOTICED_MS = [2_000, 30_000] as const
@@ -92,7 +92,7 @@ export class SimHumanOperator {
       await changeClusterOptions(this.#session, () => ({ replicationFactor: this.#replicas ?? replicas }))
     } catch (error) {
       if (!isCoordinatorError(error)) throw error
-      this.process.promiseTimers.after(AGAIN_MS, () => void this.#scale(replicas))
+      this.process.promiseTimers.after(RETRY_MS, () => void this.#scale(replicas))
     }
   }
 
@@ -152,27 +152,24 @@ export class SimHumanOperator {
     } catch (error) {
       if (!isCoordinatorError(error)) throw error
     }
-    this.process.promiseTimers.after(AGAIN_MS, () => void this.#recover(servers))
+    this.process.promiseTimers.after(RETRY_MS, () => void this.#recover(servers))
   }
 
-  #order(path: string, what: 'create' | 'delete', data: string | null = null): void {
-    this.#orders.set(path, what)
+  #order(path: string, action: 'create' | 'delete', data: string | null = null): void {
+    this.#orders.set(path, action)
     this.process.kernel.scheduler.promised()
-    void this.#carryOut(path, what, data)
+    void this.#carryOut(path, action, data)
   }
 
-  async #carryOut(path: string, what: 'create' | 'delete', data: string | null): Promise<void> {
+  async #carryOut(path: string, action: 'create' | 'delete', data: string | null): Promise<void> {
     try {
-      if (what === 'create') await this.#session?.create(path, data)
+      if (action === 'create') await this.#session?.create(path, data)
       else await this.#session?.delete(path)
     } catch (error) {
-      if (
-        isCoordinatorError(error, 'NODE_EXISTS', 'NO_NODE') &&
-        (what === 'create') === isCoordinatorError(error, 'NODE_EXISTS')
-      )
-        return
-      this.process.promiseTimers.after(AGAIN_MS, () => {
-        if (this.#orders.get(path) === what) void this.#carryOut(path, what, data)
+      const isAlreadyDone = isCoordinatorError(error, action === 'create' ? 'NODE_EXISTS' : 'NO_NODE')
+      if (isAlreadyDone) return
+      this.process.promiseTimers.after(RETRY_MS, () => {
+        if (this.#orders.get(path) === action) void this.#carryOut(path, action, data)
       })
     }
   }

@@ -203,11 +203,11 @@ export class RaftNode {
   step(event: RaftEvent): RaftEffectRecorder {
     if (!this.up) return new RaftEffectRecorder([])
     const { broken } = this.#options
-    const recorder = new Recorder()
+    const recorder = new RecordingOutbox()
     const before = this.pending.length
     step(
       this.raft,
-      deepFreeze(broken?.hears === undefined ? event : heard(broken.hears, this.raft, event)),
+      deepFreeze(broken?.hears === undefined ? event : withRewrittenMessage(broken.hears, this.raft, event)),
       recorder,
     )
     for (const effect of recorder.effects) this.#perform(effect)
@@ -215,7 +215,7 @@ export class RaftNode {
     const last = this.pending.at(-1)
     if (broken?.diskLies !== true || last === undefined || this.pending.length === before)
       return new RaftEffectRecorder(recorder.effects)
-    return new RaftEffectRecorder([...recorder.effects, ...this.#reported(last.write).all])
+    return new RaftEffectRecorder([...recorder.effects, ...this.#reportDurable(last.write).all])
   }
 
   #perform(effect: RaftEffect): void {
@@ -256,7 +256,7 @@ export class RaftNode {
     if (last === undefined) return new RaftEffectRecorder([])
     this.pending = this.pending.slice(count)
     for (const write of done) this.#store(write)
-    return last.write > this.lastDurable ? this.#reported(last.write) : new RaftEffectRecorder([])
+    return last.write > this.lastDurable ? this.#reportDurable(last.write) : new RaftEffectRecorder([])
   }
 
   #store(write: RaftWrite): void {
@@ -265,11 +265,11 @@ export class RaftNode {
     this.disk = { ...rest, hardState: forgets ? { ...hardState, votedFor: null } : hardState }
   }
 
-  #reported(write: DiskWriteId): RaftEffectRecorder {
+  #reportDurable(write: DiskWriteId): RaftEffectRecorder {
     this.lastDurable = write
-    const free = this.held.filter(({ after }) => after <= write)
+    const released = this.held.filter(({ after }) => after <= write)
     this.held = this.held.filter(({ after }) => after > write)
-    for (const { to, message } of free) this.#options.send?.(to, message)
+    for (const { to, message } of released) this.#options.send?.(to, message)
     return this.step({ type: 'durable', write })
   }
 
@@ -316,7 +316,7 @@ export class RaftNode {
   }
 }
 
-function heard(
+function withRewrittenMessage(
   hears: NonNullable<BrokenRaftBehaviour['hears']>,
   raft: RaftNodeState,
   event: RaftEvent,
@@ -351,7 +351,7 @@ const printEntries = (entries: readonly LogEntry[]): string =>
   `[${entries.map(({ index, term }) => `${index}t${term}`).join(' ')}]`
 
 /** An outbox that records the effects of the core. */
-class Recorder implements RaftOutbox {
+class RecordingOutbox implements RaftOutbox {
   readonly effects: RaftEffect[] = []
 
   #add(effect: RaftEffect): void {

@@ -156,13 +156,13 @@ function withProfile(rng: Rng, options: SimulationOptions): SimulationOptions {
 }
 
 /** Pauses of clients while the cluster recovers, which may take minutes. */
-const REST_MS = [10, 300] as const
+const RECOVERY_THINK_MS = [10, 300] as const
 /**
  * Range of the pause between two operations of a very busy client, in ms. Such clients fill the servers'
  * batches and queues. A run with them is expensive, so it is shorter.
  */
-const HASTE = [1, 20] as const
-const HASTE_IS_SHORT = 4
+const BUSY_THINK_MS = [1, 20] as const
+const BUSY_RUN_DURATION_DIVISOR = 4
 
 /** Share of the runs in which scrubs run all the time, and repair a row at the end. */
 const SCRUB_SHARE = 0.25
@@ -179,7 +179,7 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterShape {
     replicationFactor: rng.pick([2, 3, 3, Math.min(4, servers)]),
     clients: options.clients ?? 8,
     sessionTimeoutMs: rng.pick([1000, 2000, 2000, 4000]),
-    thinkMs: rng.pick([HASTE, [10, 300], [20, 600], [50, 1500]] as const),
+    thinkMs: rng.pick([BUSY_THINK_MS, [10, 300], [20, 600], [50, 1500]] as const),
     plainClients: rng.pick([0, 0.25, 1]),
     pipeliningClients: rng.fork('pipelines').pick([0, 2]),
     cachingClients: rng.fork('caches').pick([0, 0, 0, 1]),
@@ -216,7 +216,7 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterShape {
 const SITES_SHARE = 0.15
 
 function withSites(rng: Rng, shape: SimClusterShape, options: SimulationOptions): SimClusterShape {
-  if (isDescribed(options) || shape.servers === 0 || !rng.chance(SITES_SHARE)) return shape
+  if (isClusterSpecified(options) || shape.servers === 0 || !rng.chance(SITES_SHARE)) return shape
   return { ...shape, sites: generateSiteLayout(rng, shape.replicationFactor) }
 }
 
@@ -260,13 +260,13 @@ function isStorm(rng: Rng, options: SimulationOptions): boolean {
   if (plan !== undefined) return plan.storm === true
   // An election storm uses a special cluster without data servers. So no storm is drawn if the caller has
   // specified the cluster or asked for Redis clients.
-  if (isDescribed(options) || options.redis === true) return false
+  if (isClusterSpecified(options) || options.redis === true) return false
   if (faults !== undefined && !faults.includes('elections')) return false
   return faults?.length === 1 || rng.fork('storm').chance(STORM_SHARE)
 }
 
-const isDescribed = ({ servers, clients, chains, shape, replication }: SimulationOptions): boolean =>
-  [servers, clients, chains, shape, replication].some((said) => said !== undefined)
+const isClusterSpecified = ({ servers, clients, chains, shape, replication }: SimulationOptions): boolean =>
+  [servers, clients, chains, shape, replication].some((option) => option !== undefined)
 
 /**
  * Share of the runs that have Redis clients. Election storms, and runs whose cluster the caller has
@@ -287,7 +287,10 @@ function hasRedis(rng: Rng, options: SimulationOptions): boolean {
     throw new RangeError('Redis clients need the replication craq, and no fault beyond the promises')
   return (
     redis ??
-    (isPossible && !isDescribed(options) && !isStorm(rng, options) && rng.fork('redis').chance(REDIS_SHARE))
+    (isPossible &&
+      !isClusterSpecified(options) &&
+      !isStorm(rng, options) &&
+      rng.fork('redis').chance(REDIS_SHARE))
   )
 }
 
@@ -347,9 +350,10 @@ function drawPlan(
 ): FaultPlan {
   const names = (prefix: string, count: number) =>
     Array.from({ length: count }, (_, i) => `${prefix}${i + 1}`)
-  const long = rng.fork('duration').between(10, 30)
-  const isHasty = shape.thinkMs === HASTE && shape.clients > 0
-  const seconds = options.faultSeconds ?? (isHasty ? long / HASTE_IS_SHORT : long)
+  const usualSeconds = rng.fork('duration').between(10, 30)
+  const hasBusyClients = shape.thinkMs === BUSY_THINK_MS && shape.clients > 0
+  const seconds =
+    options.faultSeconds ?? (hasBusyClients ? usualSeconds / BUSY_RUN_DURATION_DIVISOR : usualSeconds)
   const drawn = {
     seed: options.seed,
     durationMs: seconds * 1000,
@@ -371,15 +375,15 @@ function drawPlan(
 }
 
 function drawKinds({ faults, replication = 'craq' }: SimulationOptions): { kinds?: readonly FaultKind[] } {
-  const lacking = [
+  const unsupported = [
     ...(supportsFeature(REPLICATION_PROTOCOLS[replication], 'slot-moves') ? [] : SLOT_MOVE_FAULT_KINDS),
     ...(hasFixedMembers(replication) ? MEMBERSHIP_FAULT_KINDS : []),
     ...(rebuildsDamagedMembers(replication) ? [] : ['lost-files', 'node-set-back']),
     // Only the observer of chains can follow a history that has lost its end.
     ...(replication === 'craq' || replication === 'chain' ? [] : ['lossy-power-cut']),
   ]
-  if (lacking.length === 0) return faults === undefined ? {} : { kinds: faults }
-  return { kinds: (faults ?? DEFAULT_FAULT_KINDS).filter((kind) => !lacking.includes(kind)) }
+  if (unsupported.length === 0) return faults === undefined ? {} : { kinds: faults }
+  return { kinds: (faults ?? DEFAULT_FAULT_KINDS).filter((kind) => !unsupported.includes(kind)) }
 }
 
 type FaultsDone = { -readonly [Field in 'faultsDone' | 'faultsFromSeconds']: SimulationResult[Field] }
@@ -413,7 +417,7 @@ async function runPhases(
     const lastedMs = Math.ceil((cluster.scheduler.nowUs - beganUs) / 1000) // the run may have ended early
     done.faultsDone = plan.actions.filter(({ atMs }) => atMs <= lastedMs).length
   }
-  for (const workload of cluster.workloads) workload.rest(REST_MS)
+  for (const workload of cluster.workloads) workload.rest(RECOVERY_THINK_MS)
   // Only a manager can take a faulty member out, and it needs the tree. The members of a quorum are fixed.
   const { treeStays, writesStay } = guaranteesUnderFaultPlan(plan)
   if (treeStays && writesStay && !hasFixedMembers(cluster.shape.replication)) {

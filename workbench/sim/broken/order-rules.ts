@@ -12,11 +12,12 @@ export const BREAKABLE_WRITE_ORDER_RULES = {
   },
   'order-ends-at-chain': {
     rule: 'a write keeps its position in its lanes when it goes to another chain',
-    mutant: { change: leavingItsLanes, noticed: { profile: 'slots' } },
+    mutant: { change: dropLanePositions, noticed: { profile: 'slots' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 
-function leavingItsLanes(
+/** Removes a write from its lanes when it is routed again, so that later writes can overtake it. */
+function dropLanePositions(
   real: (state: ClientState, request: PendingRequest, chain: ChainId) => void,
   state: ClientState,
   request: PendingRequest,

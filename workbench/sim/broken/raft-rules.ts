@@ -36,7 +36,7 @@ export const BREAKABLE_RAFT_RULES = {
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 
-/** Only a mutant can leave these rules out. They have a table of their own, which the page does not carry. */
+/** Only a mutant can disable these rules. They are in a separate table, which the teaching page omits. */
 export const RAFT_RULES_FOR_MUTANTS = {
   'truncates-what-matches': {
     rule: 'an old message truncates nothing that it does not contradict (Raft §5.3)',

@@ -15,18 +15,18 @@ type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
 
 /** Options of the exploration of a move that give each of the two chains only one member. */
-const ALONE = '--members 1 --targets 1'
-const POWER_CUT = `${ALONE} --writes 0 --power-cuts 1`
+const ONE_MEMBER_EACH = '--members 1 --targets 1'
+const POWER_CUT = `${ONE_MEMBER_EACH} --writes 0 --power-cuts 1`
 
 export const BREAKABLE_SLOT_MOVE_RULES = {
   'writes-after-giving-up': {
     rule: 'a chain takes no writes in slots that it has given up',
     replica: { step: stepIgnoringSlotMove },
-    mutant: { change: orGivingUp, noticed: { profile: 'slots' } },
+    mutant: { change: ignoreUncommittedHandover, noticed: { profile: 'slots' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 
-/** Only a mutant can leave these rules out. They have a table of their own, which the page does not carry. */
+/** Only a mutant can disable these rules. They are in a separate table, which the teaching page omits. */
 export const SLOT_MOVE_RULES_FOR_MUTANTS = {
   'moved-before-whole': {
     rule: 'a chain gets slots only once all of its members hold them as they were given up',
@@ -40,7 +40,7 @@ export const SLOT_MOVE_RULES_FOR_MUTANTS = {
     rule: 'a chain deletes slots that it has given up only once they belong to another chain',
     mutant: {
       change: (real: () => unknown, { config }: Replica) => (config?.moving === undefined ? real() : []),
-      noticed: { exploring: `${ALONE} --moves 2 --writes 0 --crashes 0` },
+      noticed: { exploring: `${ONE_MEMBER_EACH} --moves 2 --writes 0 --crashes 0` },
     },
   },
   'versions-go-back': {
@@ -52,20 +52,26 @@ export const SLOT_MOVE_RULES_FOR_MUTANTS = {
   },
   'takes-early': {
     rule: 'a chain serves slots only once its configuration has them',
-    mutant: { change: orToCome, noticed: { exploring: `${ALONE} --writes 0` } },
+    mutant: { change: ownIncomingKeys, noticed: { exploring: `${ONE_MEMBER_EACH} --writes 0` } },
   },
   'reads-after-giving-up': {
     rule: 'a member asks the new chain before it answers a read in slots that it has given up',
-    mutant: { change: () => ({ isConfirmed: true }), noticed: { exploring: `${ALONE} --writes 0` } },
+    mutant: {
+      change: () => ({ isConfirmed: true }),
+      noticed: { exploring: `${ONE_MEMBER_EACH} --writes 0` },
+    },
   },
   'unwritten-after-taking': {
     rule: 'the new chain says that it has not written slots only while they are not its own',
-    mutant: { change: asIfMoving, noticed: { exploring: `${ALONE} --reads 1 --retries 0` } },
+    mutant: {
+      change: pretendMoveIsActive,
+      noticed: { exploring: `${ONE_MEMBER_EACH} --reads 1 --retries 0` },
+    },
   },
   'give-up-is-clean': {
     rule: 'the entry that gives slots up counts for reads before a member knows that it has committed',
     mutant: {
-      change: orGivingUp,
+      change: ignoreUncommittedHandover,
       noticed: { exploring: '--members 3 --targets 1 --reads 1 --retries 0 --crashes 0' },
     },
   },
@@ -82,7 +88,7 @@ export const SLOT_MOVE_RULES_FOR_MUTANTS = {
   },
   'trusts-its-log': {
     rule: 'the configuration decides who owns a slot, and not what the log has left in the store',
-    mutant: { change: orStored, noticed: { exploring: POWER_CUT } },
+    mutant: { change: ownStoredKeys, noticed: { exploring: POWER_CUT } },
   },
   'deleted-before-durable': {
     rule: 'the old chain keeps its copy until the new one has the slots on every disk',
@@ -90,7 +96,7 @@ export const SLOT_MOVE_RULES_FOR_MUTANTS = {
   },
   'results-not-durable': {
     rule: 'a move ends only once the old chain has the results of its writes on every disk',
-    mutant: { change: orOfTheOldChain, noticed: { exploring: `${ALONE} --power-cuts 1` } },
+    mutant: { change: reportSourceDoneEarly, noticed: { exploring: `${ONE_MEMBER_EACH} --power-cuts 1` } },
   },
   'page-of-another-incarnation': {
     rule: 'a page of slots counts only in the epoch in which it was asked for',
@@ -98,11 +104,11 @@ export const SLOT_MOVE_RULES_FOR_MUTANTS = {
   },
   'take-twice': {
     rule: 'each page of slots is taken once, and only while they move',
-    mutant: { change: takingAnyPage, noticed: { exploring: '--targets 1 --writes 0 --hasty 1' } },
+    mutant: { change: appendOutdatedPage, noticed: { exploring: '--targets 1 --writes 0 --hasty 1' } },
   },
   'gives-up-by-itself': {
     rule: 'a head gives slots up only when the manager orders it',
-    mutant: { change: whenCaughtUp, noticed: { profile: 'slots' } },
+    mutant: { change: handOverWhenCaughtUp, noticed: { profile: 'slots' } },
   },
   'handover-before-caught-up': {
     rule: 'the manager orders the handover of slots only when their copy has caught up',
@@ -110,22 +116,22 @@ export const SLOT_MOVE_RULES_FOR_MUTANTS = {
   },
   'stalled-move-stays': {
     rule: 'the manager takes a move back that has stalled',
-    mutant: { change: () => null, noticed: { exploring: `${ALONE} --writes 0 --cuts 1` } },
+    mutant: { change: () => null, noticed: { exploring: `${ONE_MEMBER_EACH} --writes 0 --cuts 1` } },
   },
   'retry-elsewhere': {
     rule: 'a write in doubt goes to the new chain only once the old one has refused it',
-    mutant: { change: () => false, noticed: { exploring: ALONE } },
+    mutant: { change: () => false, noticed: { exploring: ONE_MEMBER_EACH } },
   },
   'forgets-never': {
     rule: 'a chain remembers that it has refused a write in doubt',
     mutant: {
       change: (real: () => unknown, { command }: ClientWrite) => (command.type === 'settle' ? null : real()),
-      noticed: { exploring: `${ALONE} --moves 2` },
+      noticed: { exploring: `${ONE_MEMBER_EACH} --moves 2` },
     },
   },
   'refuses-before-commit': {
     rule: 'a chain says that it refuses a write in doubt only once that has committed',
-    mutant: { change: settlingAtOnce, noticed: { exploring: '--targets 1 --crashes 0' } },
+    mutant: { change: answerSettleBeforeCommit, noticed: { exploring: '--targets 1 --crashes 0' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 
@@ -133,40 +139,49 @@ export const SLOT_MOVE_RULES_FOR_MUTANTS = {
  * Ignores an uncommitted log entry that gives the slots to another chain, so the replica acts as if it still
  * owned them.
  */
-function orGivingUp(isUntouched: () => boolean, { log }: Replica): boolean {
+function ignoreUncommittedHandover(isUntouched: () => boolean, { log }: Replica): boolean {
   return isUntouched() || log.isDirty(SLOT_HANDOVER_KEY)
 }
 
-function whenCaughtUp(isOrdered: () => boolean, { slots, config }: Replica): boolean {
+function handOverWhenCaughtUp(isOrdered: () => boolean, { slots, config }: Replica): boolean {
   return isOrdered() || slots.caughtUp?.move === config?.moving?.number
 }
 
-function orToCome(ownsKeys: () => boolean, replica: Replica, { command }: ClientRequest): boolean {
+function ownIncomingKeys(ownsKeys: () => boolean, replica: Replica, { command }: ClientRequest): boolean {
   return ownsKeys() || isAboutToOwnMovedKeys(replica, keysOfCommand(command))
 }
 
-function orStored(ownsKeys: () => boolean, { config, store }: Replica, { command }: ClientRequest): boolean {
+function ownStoredKeys(
+  ownsKeys: () => boolean,
+  { config, store }: Replica,
+  { command }: ClientRequest,
+): boolean {
   return ownsKeys() || (!config?.moving && keysOfCommand(command).every((key) => store.get(key) !== null))
 }
 
-function asIfMoving(_real: unknown, { chain }: Replica, _from: unknown, asked: SlotsQuery): object {
-  return { number: asked.move, from: 'c0', to: chain }
+function pretendMoveIsActive(_real: unknown, { chain }: Replica, _from: unknown, query: SlotsQuery): object {
+  return { number: query.move, from: 'c0', to: chain }
 }
 
 /**
  * Makes the source chain of a slot move report its part as done too early, before that part is on disk. Only
  * at the source chain does `kept` have no `version`.
  */
-function orOfTheOldChain(real: () => unknown, { slots: { kept } }: Replica): unknown {
+function reportSourceDoneEarly(real: () => unknown, { slots: { kept } }: Replica): unknown {
   return kept !== null && kept.version === undefined ? { move: kept.move, epoch: kept.epoch } : real()
 }
 
-function takingAnyPage(isOld: () => boolean, replica: Replica, page: SlotsPage, out: ReplicaOutbox): boolean {
+function appendOutdatedPage(
+  isOld: () => boolean,
+  replica: Replica,
+  page: SlotsPage,
+  out: ReplicaOutbox,
+): boolean {
   if (isOld()) appendAtHead(replica, { origin: null, writes: page.items, sessions: null }, out)
   return isOld()
 }
 
-function settlingAtOnce(
+function answerSettleBeforeCommit(
   answerOnCommit: () => void,
   { log, writesAwaitingCommit }: Replica,
   write: ClientWrite,

@@ -62,29 +62,26 @@ export function checkLinearizability(
 function checkParts(
   model: SequentialModel,
   operations: readonly HistoryOperation[],
-  how: { readonly partition: boolean; readonly initial: string | null; readonly budget: SearchBudget },
+  settings: { readonly partition: boolean; readonly initial: string | null; readonly budget: SearchBudget },
 ): readonly HistoryPartitionVerdict[] {
-  const parts = how.partition ? model.partition(operations) : [{ name: 'all', operations }]
-  const trials = parts.map((part) => new PartitionSearch(model, part, how.initial, how.budget))
-  const smallestFirst = [...trials].sort((a, b) => a.part.operations.length - b.part.operations.length)
-  checkInSlices(smallestFirst)
-  return trials.map((trial) => trial.verdict())
+  const parts = settings.partition ? model.partition(operations) : [{ name: 'all', operations }]
+  const searches = parts.map((part) => new PartitionSearch(model, part, settings.initial, settings.budget))
+  const smallestFirst = [...searches].sort((a, b) => a.part.operations.length - b.part.operations.length)
+  searchRoundRobin(smallestFirst)
+  return searches.map((search) => search.verdict())
 }
 
 /**
  * Searches the independent parts of a history round-robin, for a limited number of steps each. Stops as soon
  * as one part is found not to be linearizable.
  */
-function checkInSlices(trials: readonly PartitionSearch[]): void {
-  for (let budget = FIRST_BUDGET; trials.some(({ found }) => found === null); budget *= 2)
-    for (const trial of trials) if (trial.advance(budget)?.outcome === 'not-linearizable') return
+function searchRoundRobin(searches: readonly PartitionSearch[]): void {
+  for (let quota = FIRST_ROUND_CONFIGURATIONS; searches.some(({ result }) => result === null); quota *= 2)
+    for (const search of searches) if (search.advance(quota)?.outcome === 'not-linearizable') return
 }
 
-/**
- * Number of search states (configurations) that each part of the history may visit in the first round. Later
- * rounds are longer.
- */
-const FIRST_BUDGET = 4096
+/** Number of configurations that each search may visit in the first round. It doubles with each round. */
+const FIRST_ROUND_CONFIGURATIONS = 4096
 
 /**
  * The search for a valid order of one independent part of the history, such as one key. It takes turns with
@@ -93,7 +90,7 @@ const FIRST_BUDGET = 4096
 class PartitionSearch {
   readonly part: HistoryPartition
   /** The result, or null while the search is unfinished. */
-  found: LinearizationSearchResult | null = null
+  result: LinearizationSearchResult | null = null
   readonly #model: SequentialModel
   readonly #initial: string | null
   readonly #budget: SearchBudget
@@ -112,35 +109,35 @@ class PartitionSearch {
   }
 
   advance(configurationsMax: number): LinearizationSearchResult | null {
-    this.found ??= this.#search.advance(configurationsMax)
-    return this.found
+    this.result ??= this.#search.advance(configurationsMax)
+    return this.result
   }
 
   verdict(): HistoryPartitionVerdict {
     const { part } = this
-    const found = this.found ?? this.#search.giveUp(SKIPPED_PARTITION_REASON)
-    const isWrong = found.outcome === 'not-linearizable'
+    const result = this.result ?? this.#search.giveUp(SKIPPED_PARTITION_REASON)
+    const isWrong = result.outcome === 'not-linearizable'
     const explained = isWrong ? explain(this.#model, part, this.#initial, this.#budget) : null
     return {
       name: part.name,
-      conclusion: found.outcome,
-      reason: found.limit ?? explained?.reason ?? null,
+      conclusion: result.outcome,
+      reason: result.limit ?? explained?.reason ?? null,
       operations: part.operations,
-      longestPrefix: found.path.map((index) => this.#indexedHistory.operations[index]?.id ?? -1),
-      stateAfter: this.#machine.describe(found.stateAfter),
+      longestPrefix: result.path.map((index) => this.#indexedHistory.operations[index]?.id ?? -1),
+      stateAfter: this.#machine.describe(result.stateAfter),
       smallest: explained?.smallest ?? null,
-      configurationsVisited: found.configurations,
+      configurationsVisited: result.configurations,
     }
   }
 }
 
 /**
- * Greatest number of search states for one attempt to shrink a failing history. An attempt that needs more is
- * discarded.
+ * An attempt to shrink a failing history is discarded after this many configurations. For a long history, the
+ * limit is four for each operation.
  */
-const TRY_CONFIGURATIONS_MAX = 20_000
-const TRY_CACHE_BYTES_MAX = 64 * 1024 ** 2
-/** Greatest total number of search states for all attempts to shrink a failing history. */
+const ATTEMPT_CONFIGURATIONS_MAX = 20_000
+const ATTEMPT_CACHE_BYTES_MAX = 64 * 1024 ** 2
+/** Greatest total number of configurations for all attempts to shrink a failing history. */
 const SHRINK_CONFIGURATIONS_MAX = 2_000_000
 
 function explain(
@@ -151,18 +148,18 @@ function explain(
 ): { reason: string; smallest: readonly HistoryOperation[] } {
   let spent = 0
   const fails = (operations: readonly HistoryOperation[]): boolean => {
-    if (spent > SHRINK_CONFIGURATIONS_MAX || budget.isOver) return false
+    if (spent > SHRINK_CONFIGURATIONS_MAX || budget.isTimeUp) return false
     const indexedHistory = indexHistory(operations)
-    const configurationsMax = Math.max(TRY_CONFIGURATIONS_MAX, 4 * operations.length)
-    const limits = { configurationsMax, cacheBytesMax: TRY_CACHE_BYTES_MAX }
-    const found = searchLinearization(
+    const configurationsMax = Math.max(ATTEMPT_CONFIGURATIONS_MAX, 4 * operations.length)
+    const limits = { configurationsMax, cacheBytesMax: ATTEMPT_CACHE_BYTES_MAX }
+    const result = searchLinearization(
       indexedHistory,
       model.machine(indexedHistory.operations, initial),
       new SearchBudget(limits),
       part.name,
     )
-    spent += found.configurations
-    return found.outcome === 'not-linearizable'
+    spent += result.configurations
+    return result.outcome === 'not-linearizable'
   }
   // With `partition: false`, this part of the history may hold several independent keys. One failing key is
   // enough to explain the failure, so find one.

@@ -51,7 +51,8 @@ export function indexHistory(history: readonly HistoryOperation[]): IndexedHisto
   const returns = new Int32Array(operations.length)
   const events = new Int32Array(timed.length + 1)
   for (const [i, { isReturn, operation }] of timed.entries()) {
-    ;(isReturn ? returns : calls)[operation] = i + 1
+    if (isReturn) returns[operation] = i + 1
+    else calls[operation] = i + 1
     events[i + 1] = isReturn ? -1 - operation : operation
   }
   return {
@@ -60,34 +61,34 @@ export function indexHistory(history: readonly HistoryOperation[]): IndexedHisto
     calls,
     returns,
     events,
-    predecessors: predecessorsOf(operations),
-    twins: twinsOf(operations),
+    predecessors: findPredecessors(operations),
+    twins: findTwins(operations),
   }
 }
 
 export const isOperationCompleted = (operation: HistoryOperation): boolean =>
   operation.return !== Number.POSITIVE_INFINITY
 
-function predecessorsOf(operations: readonly HistoryOperation[]): Int32Array {
+function findPredecessors(operations: readonly HistoryOperation[]): Int32Array {
   const ends = new Map<string, number>()
   for (const [i, operation] of operations.entries())
-    if (operation.call < operation.return) ends.set(momentOf(operation, operation.return), i)
-  return Int32Array.from(operations, (operation) => ends.get(momentOf(operation, operation.call)) ?? -1)
+    if (operation.call < operation.return) ends.set(processTimeKey(operation, operation.return), i)
+  return Int32Array.from(operations, (operation) => ends.get(processTimeKey(operation, operation.call)) ?? -1)
 }
 
-const momentOf = (operation: HistoryOperation, time: number): string => `${time} ${operation.process}`
+const processTimeKey = (operation: HistoryOperation, time: number): string => `${time} ${operation.process}`
 
 /**
  * Finds twins: operations with an unknown outcome that have the same effect. If one of two twins takes
  * effect, we may assume that it is the one that was called first.
  */
-function twinsOf(operations: readonly HistoryOperation[]): Int32Array {
+function findTwins(operations: readonly HistoryOperation[]): Int32Array {
   const last = new Map<string, number>()
   return Int32Array.from(operations, (operation, i) => {
     if (isOperationCompleted(operation)) return -1
-    const print = JSON.stringify(operation.input)
-    const twin = last.get(print) ?? -1
-    last.set(print, i)
+    const inputJson = JSON.stringify(operation.input)
+    const twin = last.get(inputJson) ?? -1
+    last.set(inputJson, i)
     return twin
   })
 }

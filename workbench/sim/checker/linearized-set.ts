@@ -11,6 +11,7 @@ export class LinearizedOperationSet {
   readonly #completed: Uint32Array
   readonly #open: Uint32Array
   readonly #completedCount: number
+  /** A pseudo-random number for each operation. The set's hash is the XOR of those of its members. */
   readonly #salts: Int32Array
   /** Index of the highest 32-bit word that may have the bit of a completed operation set. */
   #top = 0
@@ -43,8 +44,12 @@ export class LinearizedOperationSet {
   }
 
   /**
-   * Writes the cache key for this set and a model state into `key`. `low` is the first completed operation
-   * that is not in the set. @returns the key's length in 32-bit words.
+   * Writes the cache key for this set and a model state into `key`. Its words are: the three arguments, the
+   * bits of the completed operations, the position where those end, and the bits of the open operations.
+   *
+   * @param low - the first completed operation that is not in the set.
+   * @param unnoticed - if the operation taken last is open, its index plus one. Otherwise 0.
+   * @returns the key's length in 32-bit words.
    */
   writeKey({ low, state, unnoticed }: { low: number; state: number; unnoticed: number }): number {
     const key = this.key

@@ -57,13 +57,14 @@ export class LinearizationSearch {
   // operations would overflow the call stack.
   readonly #path: Int32Array
   readonly #states: Int32Array
+  /** Holds 1 for each read that was taken at once. Backtracking tries no alternative to it. */
   readonly #isForced: Uint8Array
   readonly #boundaries: Int32Array
   /**
-   * Where the search resumes. `#at` is the next event to try. `#boundary` is the first return event in the
-   * list, or 0 until the search has reached it.
+   * Where the search resumes. `#nextEvent` is the next event to try. `#boundary` is the first return event in
+   * the list, or 0 until the search has reached it.
    */
-  #at: number
+  #nextEvent: number
   #boundary = 0
   #depth = 0
   #completedTaken = 0
@@ -77,7 +78,7 @@ export class LinearizationSearch {
    */
   readonly #best: Int32Array
   #bestDepth = 0
-  #inCommon = 0
+  #sharedPrefixLength = 0
   #bestCompleted = -1
   #bestState: number
 
@@ -101,31 +102,31 @@ export class LinearizationSearch {
     this.#boundaries = new Int32Array(count)
     this.#best = new Int32Array(count)
     this.#bestState = machine.start
-    this.#at = this.#list.after(this.#list.completed)
+    this.#nextEvent = this.#list.after(this.#list.completed)
   }
 
-  /** Continues the search for at most this many search states. Returns null if the search is not finished. */
+  /** Continues the search for at most this many configurations. Returns null if the search is not finished. */
   advance(configurationsMax: number): LinearizationSearchResult | null {
     const { events, completedCount } = this.#indexedHistory
     const pauseAt = this.#configurations + configurationsMax
     while (this.#completedTaken < completedCount) {
       // An operation may come next only if it was called before any remaining operation returned. Operations
       // with an unknown outcome are tried last. If no candidate is left, backtrack.
-      if (this.#at === this.#list.open || (this.#boundary > 0 && this.#at > this.#boundary)) {
-        if (!this.#back()) return this.#result('not-linearizable', null)
+      if (this.#nextEvent === this.#list.open || (this.#boundary > 0 && this.#nextEvent > this.#boundary)) {
+        if (!this.#backtrack()) return this.#result('not-linearizable', null)
         continue
       }
-      const operation = events[this.#at] ?? 0
+      const operation = events[this.#nextEvent] ?? 0
       if (operation < 0) {
-        this.#boundary = this.#at
-        this.#at = this.#list.after(this.#list.open)
-      } else if (this.#take(operation)) {
-        this.#at = this.#list.after(this.#list.completed)
+        this.#boundary = this.#nextEvent
+        this.#nextEvent = this.#list.after(this.#list.open)
+      } else if (this.#tryTake(operation)) {
+        this.#nextEvent = this.#list.after(this.#list.completed)
         this.#boundary = 0
         const limit = this.#spend()
         if (limit !== null) return this.#result('unknown', limit)
         if (this.#configurations >= pauseAt) return null
-      } else this.#at = this.#list.after(this.#at)
+      } else this.#nextEvent = this.#list.after(this.#nextEvent)
     }
     return this.#result('linearizable', null)
   }
@@ -137,27 +138,31 @@ export class LinearizationSearch {
 
   #spend(): string | null {
     const bytes = this.#cache.bytes + this.#machine.bytes
-    if (bytes !== this.#chargedBytes) this.#hold(bytes)
+    if (bytes !== this.#chargedBytes) this.#chargeCacheBytes(bytes)
     return this.#budget.spend(this.#progress)
   }
 
-  #hold(bytes: number): void {
-    this.#budget.heldBytes += bytes - this.#chargedBytes
+  #chargeCacheBytes(bytes: number): void {
+    this.#budget.cacheBytes += bytes - this.#chargedBytes
     this.#chargedBytes = bytes
   }
 
   /**
    * Makes this operation the next one in the order. Returns false if its answer is impossible there, or if
-   * the resulting search state was visited before.
+   * the resulting configuration was visited before.
    */
-  #take(operation: number): boolean {
+  #tryTake(operation: number): boolean {
     const { predecessors, twins, completedCount } = this.#indexedHistory
     const before = predecessors[operation] ?? -1
     const twin = twins[operation] ?? -1
     if ((before >= 0 && !this.#taken.has(before)) || (twin >= 0 && !this.#taken.has(twin))) return false
     const after = this.#machine.after(operation)
     if (after >= 0 && !this.#taken.has(after)) return false
-    if (this.#unnoticed >= 0 && !this.#machine.mayNotice(operation, this.#unnoticed)) return false
+    if (
+      this.#unobservedOpenOperation >= 0 &&
+      !this.#machine.mayNotice(operation, this.#unobservedOpenOperation)
+    )
+      return false
     const state = this.#states[this.#depth] ?? 0
     const next = this.#machine.step(state, operation)
     const isOpen = operation >= completedCount
@@ -165,7 +170,7 @@ export class LinearizationSearch {
     this.#list.lift(operation)
     this.#taken.add(operation)
     const isForced = next === state && this.#machine.isRead(operation)
-    if (!isForced && !this.#isNew(next, isOpen ? operation + 1 : 0)) {
+    if (!isForced && !this.#markVisited(next, isOpen ? operation + 1 : 0)) {
       this.#taken.delete(operation)
       this.#list.unlift(operation)
       return false
@@ -184,12 +189,13 @@ export class LinearizationSearch {
    * The last operation of the current order, if that operation has an unknown outcome; otherwise -1. The
    * search may follow it only with an operation that can observe its effect.
    */
-  get #unnoticed(): number {
+  get #unobservedOpenOperation(): number {
     const last = this.#depth === 0 ? -1 : (this.#path[this.#depth - 1] ?? -1)
     return last >= this.#indexedHistory.completedCount ? last : -1
   }
 
-  #isNew(state: number, unnoticed: number): boolean {
+  /** Adds the current configuration to the cache. Returns false if it was visited before. */
+  #markVisited(state: number, unnoticed: number): boolean {
     const first = this.#list.after(this.#list.completed)
     const low =
       first === this.#list.completed
@@ -203,18 +209,18 @@ export class LinearizationSearch {
    * Backtracks: undoes the newest choice and moves to the next candidate. @returns false if no choice is
    * left.
    */
-  #back(): boolean {
+  #backtrack(): boolean {
     this.#keepBest()
     for (;;) {
       if (this.#depth === 0) return false
       this.#depth--
-      if (this.#depth < this.#inCommon) this.#inCommon = this.#depth
+      if (this.#depth < this.#sharedPrefixLength) this.#sharedPrefixLength = this.#depth
       const operation = this.#path[this.#depth] ?? 0
       this.#list.unlift(operation)
       this.#taken.delete(operation)
       if (operation < this.#indexedHistory.completedCount) this.#completedTaken--
       if (this.#isForced[this.#depth] === 1) continue
-      this.#at = this.#list.after(this.#indexedHistory.calls[operation] ?? 0)
+      this.#nextEvent = this.#list.after(this.#indexedHistory.calls[operation] ?? 0)
       this.#boundary = this.#boundaries[this.#depth] ?? 0
       return true
     }
@@ -223,15 +229,15 @@ export class LinearizationSearch {
   #keepBest(): void {
     if (this.#completedTaken <= this.#bestCompleted) return
     this.#bestCompleted = this.#completedTaken
-    this.#best.set(this.#path.subarray(this.#inCommon, this.#depth), this.#inCommon)
+    this.#best.set(this.#path.subarray(this.#sharedPrefixLength, this.#depth), this.#sharedPrefixLength)
     this.#bestDepth = this.#depth
-    this.#inCommon = this.#depth
+    this.#sharedPrefixLength = this.#depth
     this.#bestState = this.#states[this.#depth] ?? 0
   }
 
   #result(outcome: LinearizationSearchResult['outcome'], limit: string | null): LinearizationSearchResult {
     this.#keepBest()
-    this.#hold(0)
+    this.#chargeCacheBytes(0)
     const path = [...this.#best.subarray(0, this.#bestDepth)]
     return { outcome, limit, path, stateAfter: this.#bestState, configurations: this.#configurations }
   }

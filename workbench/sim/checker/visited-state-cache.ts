@@ -1,5 +1,7 @@
-const TABLE_START = 1 << 10
-const ARENA_START = 1 << 13
+const INITIAL_TABLE_SLOTS = 1 << 10
+const INITIAL_ARENA_WORDS = 1 << 13
+/** The words before each key in the arena: its hash and its length. */
+const HEADER_WORDS = 2
 /** The hash table is doubled when more than this share of its slots is in use. */
 const FILL_MAX = 0.6
 
@@ -10,9 +12,9 @@ const FILL_MAX = 0.6
 export class VisitedStateCache {
   #count = 0
   /** The hash table. Each slot holds the position of a key in `#arena` plus one, or 0 if the slot is free. */
-  #table = new Uint32Array(TABLE_START)
+  #table = new Uint32Array(INITIAL_TABLE_SLOTS)
   /** All keys, one after the other. Each is stored as its hash, its length, and its 32-bit words. */
-  #arena = new Uint32Array(ARENA_START)
+  #arena = new Uint32Array(INITIAL_ARENA_WORDS)
   #used = 0
 
   get bytes(): number {
@@ -37,21 +39,21 @@ export class VisitedStateCache {
   #equals(at: number, hash: number, key: Uint32Array, length: number): boolean {
     const arena = this.#arena
     if (arena[at] !== hash || arena[at + 1] !== length) return false
-    for (let i = 0; i < length; i++) if (arena[at + 2 + i] !== key[i]) return false
+    for (let i = 0; i < length; i++) if (arena[at + HEADER_WORDS + i] !== key[i]) return false
     return true
   }
 
   #append(hash: number, key: Uint32Array, length: number): number {
     const at = this.#used
-    if (at + 2 + length > this.#arena.length) {
+    if (at + HEADER_WORDS + length > this.#arena.length) {
       const larger = new Uint32Array(this.#arena.length * 2 + length)
       larger.set(this.#arena)
       this.#arena = larger
     }
     this.#arena[at] = hash
     this.#arena[at + 1] = length
-    for (let i = 0; i < length; i++) this.#arena[at + 2 + i] = key[i] ?? 0
-    this.#used = at + 2 + length
+    for (let i = 0; i < length; i++) this.#arena[at + HEADER_WORDS + i] = key[i] ?? 0
+    this.#used = at + HEADER_WORDS + length
     return at
   }
 

@@ -41,13 +41,13 @@ const READS_MAX = 5
  * The longest pause before the client reads its key again or writes the next key. A read that waits for the
  * key's expiry may be delayed for longer.
  */
-const REST_MS = 300
+const PAUSE_MS_MAX = 300
 const TIMEOUT_MS = 5_000
 
 export class ExpiryWorkload {
   readonly #options: ExpiringKeysOptions
   readonly #rng: Rng
-  #keys = 0
+  #keyCount = 0
   #finishing = false
 
   constructor(options: ExpiringKeysOptions) {
@@ -73,17 +73,23 @@ export class ExpiryWorkload {
 
   #put(): void {
     const rng = this.#rng
-    const key = asKey(`expiring ${++this.#keys}.`)
+    const key = asKey(`expiring ${++this.#keyCount}.`)
     const inHash = rng.chance(0.3)
     const expiry = { type: 'span', ms: asMillis(Math.round(rng.scale(...TTL_RANGE_MS))) } as const
-    const plain: WriteCommand = { type: 'put', key, value: Uint8Array.of(49), expiry, condition: null }
+    const plain: WriteCommand = {
+      type: 'put',
+      key,
+      value: Uint8Array.of('1'.charCodeAt(0)),
+      expiry,
+      condition: null,
+    }
     const drawn: GeneratedKvOperation = {
       type: 'write',
       input: { f: 'put', key, value: '1' },
       command: plain,
     }
     const { command } = inHash ? operationToProgram(drawn, true) : drawn
-    const followed = {
+    const tracked = {
       key,
       inHash,
       readsLeft: rng.below(READS_MAX + 1),
@@ -91,8 +97,11 @@ export class ExpiryWorkload {
       wasAbsent: false,
     }
     this.#options.client.submit(
-      { type: 'write', command, ...sending(key) },
-      { done: () => this.#goOn(followed), failed: () => this.#goOn({ ...followed, readsLeft: 0 }) },
+      { type: 'write', command, ...requestOptions(key) },
+      {
+        done: () => this.#scheduleNext(tracked),
+        failed: () => this.#scheduleNext({ ...tracked, readsLeft: 0 }),
+      },
     )
   }
 
@@ -100,36 +109,40 @@ export class ExpiryWorkload {
    * Schedules the next read of the key. Half of the reads are timed for the moment when the slowest server
    * clock reaches the key's expiry time.
    */
-  #goOn(followed: TrackedKey): void {
-    const restMs = this.#rng.fraction() * REST_MS
-    if (followed.readsLeft === 0) return this.#after(restMs, () => this.#put())
-    const leftMs = (followed.expiresAtWallMs ?? 0) - this.#slowestClock()()
-    const waits = leftMs > 0 && leftMs < 5 * REST_MS && this.#rng.chance(0.5)
-    this.#after(waits ? leftMs * 1.1 + 2 : restMs / 10, () => this.#read(followed))
+  #scheduleNext(tracked: TrackedKey): void {
+    const pauseMs = this.#rng.fraction() * PAUSE_MS_MAX
+    if (tracked.readsLeft === 0) return this.#after(pauseMs, () => this.#put())
+    const leftMs = (tracked.expiresAtWallMs ?? 0) - this.#slowestClock()()
+    const waitsForExpiry = leftMs > 0 && leftMs < 5 * PAUSE_MS_MAX && this.#rng.chance(0.5)
+    this.#after(waitsForExpiry ? leftMs * 1.1 + 2 : pauseMs / 10, () => this.#read(tracked))
   }
 
-  #read(followed: TrackedKey): void {
-    const { key, inHash } = followed
-    const way = this.#rng.pick(['get', 'get', 'several', 'scan', 'program'] as const)
-    const plain = buildGetOperation(way === 'several' ? [key, asKey(`{${key}}`)] : [key])
-    const drawn = way === 'program' ? operationToProgram(plain, inHash) : plain
+  #read(tracked: TrackedKey): void {
+    const { key, inHash } = tracked
+    const readKind = this.#rng.pick(['get', 'get', 'several', 'scan', 'program'] as const)
+    const plain = buildGetOperation(readKind === 'several' ? [key, asKey(`{${key}}`)] : [key])
+    const drawn = readKind === 'program' ? operationToProgram(plain, inHash) : plain
     const command: ReadCommand =
-      way === 'scan' ? { type: 'scan', prefix: key, after: null, limit: 2 } : drawn.command
-    const began = this.#slowestClock()
-    const next = { ...followed, readsLeft: followed.readsLeft - 1 }
+      readKind === 'scan' ? { type: 'scan', prefix: key, after: null, limit: 2 } : drawn.command
+    const slowestClockAtStart = this.#slowestClock()
+    const next = { ...tracked, readsLeft: tracked.readsLeft - 1 }
     const policy = this.#rng.pick(READ_POLICIES)
     const done = (result: OperationResult) => {
       const answer = programResultToOperationResult(drawn, result)
       const found = answer.type === 'values' || answer.type === 'page' ? (answer.values[0] ?? null) : null
       // A scan that misses the key does not prove that the key has expired. It may have moved out of the
       // scanned chain.
-      if (found === null && way === 'scan') return this.#goOn(next)
-      this.#check(followed, found, began())
-      this.#goOn({ ...next, expiresAtWallMs: found?.expiresAtWallMs ?? null, wasAbsent: found === null })
+      if (found === null && readKind === 'scan') return this.#scheduleNext(next)
+      this.#check(tracked, found, slowestClockAtStart())
+      this.#scheduleNext({
+        ...next,
+        expiresAtWallMs: found?.expiresAtWallMs ?? null,
+        wasAbsent: found === null,
+      })
     }
     this.#options.client.submit(
-      { type: 'read', command, consistency: { type: 'strong' }, policy, ...sending(key) },
-      { done, failed: () => this.#goOn(next) },
+      { type: 'read', command, consistency: { type: 'strong' }, policy, ...requestOptions(key) },
+      { done, failed: () => this.#scheduleNext(next) },
     )
   }
 
@@ -157,7 +170,7 @@ export class ExpiryWorkload {
   }
 }
 
-const sending = (key: Key) => ({
+const requestOptions = (key: Key) => ({
   destination: { type: 'slot', slot: slotOfKey(key) } as const,
   timeoutMs: TIMEOUT_MS,
   bytes: 64,

@@ -15,7 +15,7 @@ import type { SimClient } from './sim-client.ts'
 const KEY_COUNT = 6
 const OPEN_MAX = 60
 /** Ranges for the number of writes in a burst, and for the pause after it in ms. */
-const ROW_LENGTH = [1, 6] as const
+const BURST_LENGTH = [1, 6] as const
 const PAUSE_MS = [1, 400] as const
 /**
  * Range of a write's timeout. It is wide, so that some writes time out while earlier and later ones are still
@@ -54,20 +54,20 @@ export class PipelinedWriteWorkload {
     this.#client.process.onCrash(() => {
       this.open = 0
     })
-    this.#writeRow()
+    this.#writeBurst()
   }
 
   finish(): void {
     this.#finishing = true
   }
 
-  #writeRow(): void {
+  #writeBurst(): void {
     if (this.#finishing) return
     const rng = this.#rng
     const key = rng.pick(this.#keys)
-    for (let left = rng.between(...ROW_LENGTH); left > 0 && this.open < OPEN_MAX; left--)
+    for (let left = rng.between(...BURST_LENGTH); left > 0 && this.open < OPEN_MAX; left--)
       this.#write(key, this.#draw(key))
-    this.#client.process.timers.after(rng.scale(...PAUSE_MS), () => this.#writeRow())
+    this.#client.process.timers.after(rng.scale(...PAUSE_MS), () => this.#writeBurst())
   }
 
   #draw(key: Key): WriteCommand {
@@ -112,12 +112,12 @@ export class PipelinedWriteWorkload {
     this.#client.process.note('ok', () => `pipelined ${call}: version ${version}`)
     for (const key of keysOfCommand(command)) {
       const others = this.#written.get(key) ?? []
-      const wrong = others.find((other) => other.call < call !== other.version < version)
+      const outOfOrder = others.find((other) => other.call < call !== other.version < version)
       invariant(
         'WriteOrder',
-        wrong === undefined,
+        outOfOrder === undefined,
         () =>
-          `"${key}": call ${call} wrote version ${version}, call ${wrong?.call} version ${wrong?.version}`,
+          `"${key}": call ${call} wrote version ${version}, call ${outOfOrder?.call} version ${outOfOrder?.version}`,
       )
       others.push({ call, version })
       this.#written.set(key, others)

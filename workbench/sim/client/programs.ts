@@ -47,13 +47,13 @@ export function operationToProgram<D extends GeneratedKvOperation>(drawn: D, inH
   const keys = keysOfCommand(drawn.command)
   const command: WriteCommand | ReadCommand =
     drawn.type === 'write' ? drawn.command : { type: 'transaction', compares: [], reads: keys, writes: [] }
-  const to = beginPayload()
-  to.flag(inHashes)
-  writeWriteCommand(to, command as WriteCommand)
+  const writer = beginPayload()
+  writer.flag(inHashes)
+  writeWriteCommand(writer, command as WriteCommand)
   // A program normally declares all its keys. A read declares only the first, to imitate a Redis script that
   // uses undeclared keys.
   const declared = drawn.type === 'write' ? keys : keys.slice(0, 1)
-  return { ...drawn, command: { type: 'call', keys: declared, payload: to.end() } satisfies ProgramCall }
+  return { ...drawn, command: { type: 'call', keys: declared, payload: writer.end() } satisfies ProgramCall }
 }
 
 /** Runs a program from `operationToProgram` on a replica. */
@@ -71,13 +71,13 @@ export function runKvOperationProgram(
   const newest: ProgramStoreView['newest'] = (key) => (hashes ?? state).newest(key)
   const context = { newest, seq, wallMs, limits: CHAIN_LIMITS, keepsResult: true, call: noOpProgramRunner }
   const { writes, result } = evaluateWriteCommand(command, context)
-  const to = beginPayload()
-  writeWriteResult(to, result)
-  const changes = writes.flatMap((write) => hashes?.changesOf(write) ?? [mutationOf(write)])
-  return { writes: changes, reply: to.end() }
+  const writer = beginPayload()
+  writeWriteResult(writer, result)
+  const changes = writes.flatMap((write) => hashes?.changesOf(write) ?? [toMutation(write)])
+  return { writes: changes, reply: writer.end() }
 }
 
-const mutationOf = ({ key, value, expiresAtWallMs }: KeyWrite): Mutation =>
+const toMutation = ({ key, value, expiresAtWallMs }: KeyWrite): Mutation =>
   value === null
     ? { type: 'delete', key }
     : { type: 'put', key, value, expiry: { type: 'set', atWallMs: expiresAtWallMs } }
@@ -97,7 +97,7 @@ class RegistersInHashes {
     const found = this.#state.newest(key)
     const root = this.#rootOf(key)
     if (found !== null && root?.body !== undefined) return { ...found, value: root.body }
-    const field = root === null ? null : this.#state.newest(fieldOf(key, root.born, sideOf(root)))
+    const field = root === null ? null : this.#state.newest(fieldKey(key, root.born, currentFieldIndex(root)))
     return found === null || field === null ? null : { ...found, value: field.value }
   }
 
@@ -117,17 +117,21 @@ class RegistersInHashes {
         body: value,
         isPacked: true,
       })
-      const note = mutationOf({ key: changefeedHintKey(fieldOf(key, seq, 0)), value, expiresAtWallMs: NEVER })
-      return [note, mutationOf({ key, value: packed, expiresAtWallMs })]
+      const changefeedHint = toMutation({
+        key: changefeedHintKey(fieldKey(key, seq, 0)),
+        value,
+        expiresAtWallMs: NEVER,
+      })
+      return [changefeedHint, toMutation({ key, value: packed, expiresAtWallMs })]
     }
     const old = seq % 2 === 0 ? null : this.#rootOf(key)
-    const [born, side] = old === null ? [seq, 0] : [old.born, 1 - sideOf(old)]
-    const root = encodeCollectionRoot({ type: 'hash', born, counts: [1, side] })
+    const [born, fieldIndex] = old === null ? [seq, 0] : [old.born, 1 - currentFieldIndex(old)]
+    const root = encodeCollectionRoot({ type: 'hash', born, counts: [1, fieldIndex] })
     const record = { key: trimRecordKey(key, born), value: new Uint8Array(0), expiresAtWallMs: NEVER }
     return [
-      mutationOf({ key: fieldOf(key, born, side), value, expiresAtWallMs: NEVER }),
-      mutationOf({ key, value: root, expiresAtWallMs }),
-      ...(old === null ? [] : [mutationOf(record)]),
+      toMutation({ key: fieldKey(key, born, fieldIndex), value, expiresAtWallMs: NEVER }),
+      toMutation({ key, value: root, expiresAtWallMs }),
+      ...(old === null ? [] : [toMutation(record)]),
     ]
   }
 
@@ -137,7 +141,7 @@ class RegistersInHashes {
     const deletion = { type: 'delete', key } as const
     if (root?.body === undefined) return [deletion]
     return [
-      mutationOf({ key: fieldOf(key, root.born, 0), value: root.body, expiresAtWallMs: NEVER }),
+      toMutation({ key: fieldKey(key, root.born, 0), value: root.body, expiresAtWallMs: NEVER }),
       deletion,
     ]
   }
@@ -146,7 +150,7 @@ class RegistersInHashes {
   cleanupOf(key: Key): readonly Mutation[] {
     const root = this.#rootOf(key)
     if (root === null) return []
-    const keys = [fieldOf(key, root.born, 1 - sideOf(root)), trimRecordKey(key, root.born)]
+    const keys = [fieldKey(key, root.born, 1 - currentFieldIndex(root)), trimRecordKey(key, root.born)]
     return keys.map((each) => ({ type: 'delete', key: each }))
   }
 
@@ -158,10 +162,11 @@ class RegistersInHashes {
 
 const NEVER = asMillis(0)
 
-const sideOf = (root: CollectionRoot): number => root.counts[1] ?? 0
+/** Returns which of the two field names is in use, 0 or 1. The root's second count stores it. */
+const currentFieldIndex = (root: CollectionRoot): number => root.counts[1] ?? 0
 
-const fieldOf = (key: Key, born: Seq, side: number): Key =>
-  asKey(`${collectionPartKeyPrefix(key, born)}${MEMBER_KEY_TYPE_TAGS.hash}1234value${side}`)
+const fieldKey = (key: Key, born: Seq, fieldIndex: number): Key =>
+  asKey(`${collectionPartKeyPrefix(key, born)}${MEMBER_KEY_TYPE_TAGS.hash}1234value${fieldIndex}`)
 
 /** Converts a program's result into the result that the plain command would have returned. */
 export function programResultToOperationResult(

@@ -90,7 +90,7 @@ export interface OperationCallbacks {
 export class SimClient implements FastPathOutbox<OperationCallbacks> {
   readonly process: SimProcess
   readonly #options: SimClientOptions
-  readonly #losses: Rng
+  readonly #recallLossRng: Rng
   #state: ClientState | null = null
   #fastPath: FastPath<OperationCallbacks> | null = null
   #mirror: MirrorHandle | null = null
@@ -111,14 +111,14 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
   constructor(options: SimClientOptions) {
     this.process = options.process
     this.#options = options
-    this.#losses = options.process.rng.fork('lost recalls')
+    this.#recallLossRng = options.process.rng.fork('lost recalls')
   }
 
   /** Starts a new incarnation, with no state from earlier ones. */
   boot(): void {
     const { network, process, servers, exactlyOnce, caches } = this.#options
     process.start(() => {
-      process.onCrash(() => this.#ended())
+      process.onCrash(() => this.#onCrash())
       this.#clock = caches || this.#options.mirrors !== undefined ? process.newClock() : null
       this.#state = createClientState({
         bootstrap: servers,
@@ -171,7 +171,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     })
   }
 
-  #ended(): void {
+  #onCrash(): void {
     this.#mirror = null
     this.#state = null
     this.#fastPath = null
@@ -199,7 +199,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     if (this.#state === null) return false
     const id = asRequestId(this.#nextId++)
     const [submitted, callbacks] = this.#throughMirror({ ...operation, id }, caller)
-    if (this.#beginsOnFastPath(submitted, callbacks)) this.#deliverAnswers()
+    if (this.#tryFastPath(submitted, callbacks)) this.#deliverAnswers()
     else {
       this.#waiters.set(id, callbacks)
       this.#step({ type: 'submit', nowMs: this.#now(), operation: submitted })
@@ -236,8 +236,12 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     return this.#mirror !== null || this.#waiters.size + (this.#fastPath?.count ?? 0) > 0
   }
 
-  /** Tries what a real `get` tries first. @returns false if the state machine must take it. */
-  #beginsOnFastPath(operation: SubmittedOperation, callbacks: OperationCallbacks): boolean {
+  /**
+   * Tries the mirror, the cache and the fast path, as a real `get` does.
+   *
+   * @returns false if the state machine must handle the operation.
+   */
+  #tryFastPath(operation: SubmittedOperation, callbacks: OperationCallbacks): boolean {
     const state = this.#state
     const fastPath = this.#fastPath
     if (state === null || fastPath === null || this.#options.hasFastPath === false) return false
@@ -299,7 +303,8 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
   }
 
   #deliverAnswers(): void {
-    for (let tell = this.#answers.shift(); tell !== undefined; tell = this.#answers.shift()) tell()
+    for (let deliver = this.#answers.shift(); deliver !== undefined; deliver = this.#answers.shift())
+      deliver()
   }
 
   #now() {
@@ -313,7 +318,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     this.process.note('server', () => `${from}: ${batch.messages.map(({ type }) => type).join(', ')}`)
     const nowMs = this.#now()
     for (const message of batch.messages) {
-      const isLost = message.type === 'recall' && this.#losses.chance(this.#options.lostRecalls)
+      const isLost = message.type === 'recall' && this.#recallLossRng.chance(this.#options.lostRecalls)
       if (!isLost) this.#step({ type: 'message', nowMs, from, message })
     }
   }

@@ -73,7 +73,7 @@ const PROGRAM_SHARE = 0.1
  * A client with a cache reads some keys repeatedly, to get cache hits. `share`: the share of operations that
  * are followed by repeated reads. `times`: the number of reads. `withinMs`: the longest pause between them.
  */
-const AGAIN = { share: 0.4, times: 8, withinMs: 300 } as const
+const REPEATED_READS = { share: 0.4, times: 8, withinMs: 300 } as const
 /**
  * Without a leader, this share of the echoes are any operation on the key, so that writes race each other.
  */
@@ -88,7 +88,7 @@ const TIMEOUT_MS = [2_000, 8_000] as const
 interface LogicalProcess {
   readonly number: number
   name: string
-  names: number
+  nameCount: number
   open: { readonly op: number; readonly isRead: boolean; readonly group: WorkloadKeyGroup } | null
   /**
    * The client's incarnation (number of its run) when the operation began. Results and timers from before a
@@ -107,14 +107,14 @@ export class KvClientWorkload {
   readonly #rng: Rng
   readonly #history: HistoryRecorder
   readonly #processes: LogicalProcess[]
-  /** Logical clients that do nothing but use keys while another client is writing them. */
+  /** Logical processes that do nothing but use keys while another client is writing them. */
   readonly #echoes: LogicalProcess[] = []
   readonly #protocol: ReplicationProtocolTraits
   readonly #kinds: readonly KvOperationKind[]
   readonly #echoRng: Rng
   readonly #edgeRng: Rng
   readonly #programRng: Rng
-  readonly #againRng: Rng
+  readonly #repeatRng: Rng
   #thinkMs: readonly [number, number]
   #checker: WeakReadChecker | null = null
   #values = 0
@@ -131,11 +131,11 @@ export class KvClientWorkload {
     this.#echoRng = options.rng.fork('echoes')
     this.#edgeRng = options.rng.fork('edges')
     this.#programRng = options.rng.fork('procedures') // keep this label: it is part of the rng's seed
-    this.#againRng = options.rng.fork('again')
+    this.#repeatRng = options.rng.fork('again')
     this.#history = options.history
     this.#thinkMs = options.thinkMs
     const { name } = options.client.process
-    this.#processes = [{ number: 0, name: `${name}/0`, names: 1, open: null, incarnation: 0 }]
+    this.#processes = [{ number: 0, name: `${name}/0`, nameCount: 1, open: null, incarnation: 0 }]
   }
 
   /** Boots the client and starts the workload. It is called again after a crash of the client's process. */
@@ -147,15 +147,15 @@ export class KvClientWorkload {
     this.#checker =
       committed === null ? null : new WeakReadChecker(`${process.name}.${process.incarnation}`, committed)
     this.#incarnation++
-    for (const one of this.#processes) {
-      one.incarnation = this.#incarnation
-      this.#think(one)
+    for (const caller of this.#processes) {
+      caller.incarnation = this.#incarnation
+      this.#scheduleNext(caller)
     }
   }
 
   /**
-   * Makes the pauses between operations at least as long as `thinkMs`, and lets only one logical client go
-   * on. Those of a burst begin again at each restart, so there may be hundreds.
+   * Makes the pauses between operations at least as long as `thinkMs`, and stops all logical processes but
+   * the first. There may be hundreds, because each restart of the client also starts those of earlier bursts.
    */
   rest(thinkMs: readonly [number, number]): void {
     this.#isResting = true
@@ -174,11 +174,17 @@ export class KvClientWorkload {
     for (let i = 0; i < operations; i++) {
       const number = this.#processes.length
       const name = `${this.#client.process.name}/${number}`
-      const one: LogicalProcess = { number, name, names: 1, open: null, incarnation: this.#incarnation }
-      this.#processes.push(one)
+      const caller: LogicalProcess = {
+        number,
+        name,
+        nameCount: 1,
+        open: null,
+        incarnation: this.#incarnation,
+      }
+      this.#processes.push(caller)
       const { groups } = this.#options
       const group = groups.of(this.#rng.pick(groups.chains))
-      this.#run(one, group, this.#draw(group, this.#newValue(one)), () => {})
+      this.#run(caller, group, this.#draw(group, this.#newValue(caller)), () => {})
     }
   }
 
@@ -192,8 +198,8 @@ export class KvClientWorkload {
    * read until it is answered.
    */
   readAll(groups: readonly WorkloadKeyGroup[], done: () => void): void {
-    const [one] = this.#processes
-    if (one === undefined) return
+    const [caller] = this.#processes
+    if (caller === undefined) return
     const reads = groups.flatMap((group) => {
       const keys = [...group.registers, group.counter]
       return supportsFeature(this.#protocol, 'multi-get')
@@ -203,7 +209,7 @@ export class KvClientWorkload {
     const next = (at: number): void => {
       const read = reads[at]
       if (read === undefined) return done()
-      this.#run(one, read.group, buildGetOperation(read.keys), (answered) => next(answered ? at + 1 : at))
+      this.#run(caller, read.group, buildGetOperation(read.keys), (answered) => next(answered ? at + 1 : at))
     }
     next(0)
   }
@@ -213,29 +219,29 @@ export class KvClientWorkload {
    * answer.
    */
   #abandon(): void {
-    for (const one of [...this.#processes, ...this.#echoes])
-      if (one.open !== null) this.#endUnknown(one, 'the client crashed')
+    for (const caller of [...this.#processes, ...this.#echoes])
+      if (caller.open !== null) this.#endUnknown(caller, 'the client crashed')
     this.#checker = null
   }
 
-  #think(one: LogicalProcess): void {
-    if (this.#finishing || (this.#isResting && one.number > 0)) return
+  #scheduleNext(caller: LogicalProcess): void {
+    if (this.#finishing || (this.#isResting && caller.number > 0)) return
     const [from, to] = this.#thinkMs
-    const { incarnation } = one
+    const { incarnation } = caller
     this.#client.process.timers.after(from + this.#rng.fraction() * (to - from), () => {
-      if (!this.#finishing && one.incarnation === incarnation && one.open === null) this.#next(one)
+      if (!this.#finishing && caller.incarnation === incarnation && caller.open === null) this.#next(caller)
     })
   }
 
-  #next(one: LogicalProcess): void {
+  #next(caller: LogicalProcess): void {
     const { groups } = this.#options
     const group = groups.of(this.#rng.pick(groups.chains))
-    if (this.#rng.chance(WEAK_SHARE)) return this.#readWeakly(one, group)
-    const drawn = this.#draw(group, this.#newValue(one))
+    if (this.#rng.chance(WEAK_SHARE)) return this.#readWeakly(caller, group)
+    const drawn = this.#draw(group, this.#newValue(caller))
     if (drawn.type === 'write') this.#echo(group, keyOf(drawn))
-    if (this.#options.caches && this.#againRng.chance(AGAIN.share))
-      this.#readAgain(group, keyOf(drawn), AGAIN.times)
-    this.#run(one, group, drawn, () => this.#think(one))
+    if (this.#options.caches && this.#repeatRng.chance(REPEATED_READS.share))
+      this.#readAgain(group, keyOf(drawn), REPEATED_READS.times)
+    this.#run(caller, group, drawn, () => this.#scheduleNext(caller))
   }
 
   #draw(group: WorkloadKeyGroup, value: string): GeneratedKvOperation {
@@ -248,10 +254,10 @@ export class KvClientWorkload {
       this.#kinds,
     )
     const extreme = edges.chance(share) ? withBoundaryValues(edges, drawn) : drawn
-    const shown = findUnsupportedFeature(this.#protocol, extreme.command) === null ? extreme : drawn
+    const supported = findUnsupportedFeature(this.#protocol, extreme.command) === null ? extreme : drawn
     const hasPrograms = this.#options.programs && supportsFeature(this.#protocol, 'call')
     const isProgram = hasPrograms && this.#programRng.chance(PROGRAM_SHARE)
-    return isProgram && !group.inHashes ? operationToProgram(shown, false) : shown
+    return isProgram && !group.inHashes ? operationToProgram(supported, false) : supported
   }
 
   /** Schedules an operation, by another process, on the key that is about to be written. */
@@ -261,13 +267,13 @@ export class KvClientWorkload {
     const [from, to] = afterMs
     this.#client.process.timers.after(from + this.#echoRng.fraction() * (to - from), () => {
       if (this.#finishing) return
-      const one = this.#idleEcho()
+      const caller = this.#idleEcho()
       const isRival = this.#protocol.writers === 'any' && this.#echoRng.chance(RIVAL_SHARE)
       const registers = key === group.counter ? group.registers : [key]
       const drawn = isRival
-        ? this.#draw({ ...group, registers }, this.#newValue(one))
+        ? this.#draw({ ...group, registers }, this.#newValue(caller))
         : buildGetOperation([key])
-      this.#run(one, group, drawn, () => {})
+      this.#run(caller, group, drawn, () => {})
     })
   }
 
@@ -276,7 +282,7 @@ export class KvClientWorkload {
    * expiry.
    */
   #readAgain(group: WorkloadKeyGroup, key: Key, times: number): void {
-    this.#client.process.timers.after(this.#againRng.fraction() * AGAIN.withinMs, () => {
+    this.#client.process.timers.after(this.#repeatRng.fraction() * REPEATED_READS.withinMs, () => {
       if (this.#finishing || times === 0) return
       this.#run(this.#idleEcho(), group, buildGetOperation([key]), () =>
         this.#readAgain(group, key, times - 1),
@@ -289,14 +295,14 @@ export class KvClientWorkload {
     if (idle !== undefined) return idle
     const number = this.#echoes.length
     const name = `${this.#client.process.name}/echo-${number}`
-    const one: LogicalProcess = { number, name, names: 1, open: null, incarnation: this.#incarnation }
-    this.#echoes.push(one)
-    return one
+    const caller: LogicalProcess = { number, name, nameCount: 1, open: null, incarnation: this.#incarnation }
+    this.#echoes.push(caller)
+    return caller
   }
 
   /** Creates a value that no other write of the run uses. */
-  #newValue(one: LogicalProcess): string {
-    return `${this.#client.process.name.replace(/\D+/g, '')}.${one.number}.${++this.#values}`
+  #newValue(caller: LogicalProcess): string {
+    return `${this.#client.process.name.replace(/\D+/g, '')}.${caller.number}.${++this.#values}`
   }
 
   #timeoutMs(): number {
@@ -304,7 +310,7 @@ export class KvClientWorkload {
   }
 
   #run(
-    one: LogicalProcess,
+    caller: LogicalProcess,
     group: WorkloadKeyGroup,
     wanted: GeneratedKvOperation,
     then: (answered: boolean) => void,
@@ -312,12 +318,12 @@ export class KvClientWorkload {
     const drawn = group.inHashes ? operationToProgram(wanted, true) : wanted
     const { process } = this.#client
     if (!process.alive) return
-    const op = this.#history.invoke(one.name, drawn.input)
+    const op = this.#history.invoke(caller.name, drawn.input)
     const isRead = drawn.type === 'read'
-    one.open = { op, isRead, group }
+    caller.open = { op, isRead, group }
     group.operations++
     group.open++
-    process.note('invoke', () => `${op} ${one.name} ${JSON.stringify(drawn.input)}`)
+    process.note('invoke', () => `${op} ${caller.name} ${JSON.stringify(drawn.input)}`)
     const key = keyOf(drawn)
     const common = {
       destination: { type: 'slot', slot: slotOfKey(key) } as const,
@@ -326,7 +332,7 @@ export class KvClientWorkload {
     }
     const waiter = {
       done: (result: Parameters<typeof toCheckerOutput>[1]) => {
-        close(one)
+        closeOperation(caller)
         // Without a leader, a delete may store a tombstone even if the key is absent. The checker's model
         // gives such a delete no version.
         const isBlind = this.#protocol.writers === 'any' && drawn.input.f === 'delete'
@@ -339,16 +345,16 @@ export class KvClientWorkload {
         if (output === null) this.#history.fail(op, result.type)
         else {
           this.#history.ok(op, output)
-          remember(group, drawn, output)
+          rememberVersions(group, drawn, output)
         }
         then(true)
       },
       failed: (error: { readonly code: string; readonly outcome: 'definite' | 'indefinite' }) => {
         process.note('failed', () => `${op} ${error.code}`)
         if (isRead || error.outcome === 'definite') {
-          close(one)
+          closeOperation(caller)
           this.#history.fail(op, error.code)
-        } else this.#endUnknown(one, error.code)
+        } else this.#endUnknown(caller, error.code)
         then(false)
       },
     }
@@ -364,17 +370,17 @@ export class KvClientWorkload {
     )
   }
 
-  #endUnknown(one: LogicalProcess, reason: string): void {
-    const { open } = one
+  #endUnknown(caller: LogicalProcess, reason: string): void {
+    const { open } = caller
     if (open === null) return
-    close(one)
+    closeOperation(caller)
     if (open.isRead) return this.#history.fail(open.op, reason)
     this.#history.info(open.op, reason)
     open.group.unknown++
-    one.name = `${one.name.replace(/\.\d+$/, '')}.${++one.names}`
+    caller.name = `${caller.name.replace(/\.\d+$/, '')}.${++caller.nameCount}`
   }
 
-  #readWeakly(one: LogicalProcess, group: WorkloadKeyGroup): void {
+  #readWeakly(caller: LogicalProcess, group: WorkloadKeyGroup): void {
     const { chain } = group
     const checker = this.#checker
     const read = generateRandomGet(this.#rng, group)
@@ -394,17 +400,17 @@ export class KvClientWorkload {
           if (result.type === 'values' && read.command.type === 'get')
             checker?.check({ chain, keys: read.command.keys, floor, result })
           checker?.saw(chain, result)
-          this.#think(one)
+          this.#scheduleNext(caller)
         },
-        failed: () => this.#think(one),
+        failed: () => this.#scheduleNext(caller),
       },
     )
   }
 }
 
-function close(one: LogicalProcess): void {
-  if (one.open !== null) one.open.group.open--
-  one.open = null
+function closeOperation(caller: LogicalProcess): void {
+  if (caller.open !== null) caller.open.group.open--
+  caller.open = null
 }
 
 function keyOf({ command }: GeneratedKvOperation): Key {
@@ -413,7 +419,7 @@ function keyOf({ command }: GeneratedKvOperation): Key {
 }
 
 /** Remembers the returned values and versions, for the conditions of later writes. */
-function remember(
+function rememberVersions(
   group: WorkloadKeyGroup,
   drawn: GeneratedKvOperation,
   output: ReturnType<typeof toCheckerOutput>,

@@ -24,25 +24,31 @@ export async function rebuildZnodeTreeFromServers(
   servers: readonly SimDataServer[],
 ): Promise<boolean> {
   const old = await readZnodesBeforeRecovery(client)
-  const heard = servers.flatMap(({ server }) => (server === null ? [] : [server.status()]))
-  const there = old.cluster?.options ?? null
-  const newest = newestClusterOptions(heard.flatMap(({ cluster }) => cluster ?? []))
+  const statuses = servers.flatMap(({ server }) => (server === null ? [] : [server.status()]))
+  const optionsInTree = old.cluster?.options ?? null
+  const newest = newestClusterOptions(statuses.flatMap(({ cluster }) => cluster ?? []))
   if (newest === null) return false
-  const reports = heard.map(toCoordinatorRecoveryReport)
+  const reports = statuses.map(toCoordinatorRecoveryReport)
   const options = withChainCountCoveringKnownChains(newest, reports)
-  const kept = there?.clusterId === options.clusterId ? old.chains.flatMap(({ config }) => config ?? []) : []
-  const found = recoverChainConfigs(chainIdsForCount(options.chainCount), reports, kept)
-  if (found.unknown.length > 0 && heard.length < servers.length) return false
+  const configsInTree =
+    optionsInTree?.clusterId === options.clusterId ? old.chains.flatMap(({ config }) => config ?? []) : []
+  const recovered = recoverChainConfigs(chainIdsForCount(options.chainCount), reports, configsInTree)
+  if (recovered.unknown.length > 0 && statuses.length < servers.length) return false
   // A server may have been assigned to a new chain without knowing it yet. Recovery then suspects that the
   // server has lost its disk, and retrying does not help. So once all servers have answered, ignore this
   // suspicion for chains that own no slots, as an operator would with `--force`.
-  const used = found.configurations.filter(({ slots }) => slots.length > 0).map(({ chain }) => chain)
-  const { doubts } = heard.length < servers.length ? found : recoverChainConfigs(used, reports, kept)
+  const chainsWithSlots = recovered.configurations
+    .filter(({ slots }) => slots.length > 0)
+    .map(({ chain }) => chain)
+  const { doubts } =
+    statuses.length < servers.length
+      ? recovered
+      : recoverChainConfigs(chainsWithSlots, reports, configsInTree)
   if (doubts.length > 0) return false
   const generation = (options.generation ?? 0) + 1
   await writeRecoveredClusterState(client, old, {
     options: { ...options, generation },
-    configurations: found.configurations,
+    configurations: recovered.configurations,
   })
   return true
 }

@@ -5,7 +5,7 @@ import { openSimCoordinatorSession } from './sim-session.ts'
 
 /** The name of the operator's process. Without a login, only a client on the same machine may reconfigure. */
 const LOOPBACK = '127.0.0.1'
-const AGAIN_MS = 500
+const RETRY_MS = 500
 const SESSION_TIMEOUT_MS = 4000
 
 /**
@@ -34,10 +34,10 @@ export function replaceCoordinator(cluster: SimCluster, old: string): () => bool
         isDone = true
       } catch (error) {
         if (!isCoordinatorError(error)) throw error
-        process.promiseTimers.after(AGAIN_MS, () => void attempt())
+        process.promiseTimers.after(RETRY_MS, () => void attempt())
       }
     }
-    process.promiseTimers.after(AGAIN_MS, () => void attempt())
+    process.promiseTimers.after(RETRY_MS, () => void attempt())
   })
   return () => isDone
 }

@@ -20,7 +20,7 @@ export function acceptCoordinatorClient(
   socket.connection = connection
   return {
     onReceive: (payload) => socket.onReceive(payload as Uint8Array),
-    onDown: () => socket.onGone(),
+    onDown: () => socket.onClosed(),
   }
 }
 
@@ -37,7 +37,7 @@ class SimSocket implements ClientSocket {
   #paused = false
   /** Bytes that arrived while the socket was paused. */
   #chunks: Uint8Array[] = []
-  #gone = false
+  #isClosed = false
 
   constructor(process: SimProcess, link: SimConnectionEndpoint, from: string) {
     this.#process = process
@@ -66,11 +66,11 @@ class SimSocket implements ClientSocket {
   resume(): void {
     if (!this.#paused) return
     this.#paused = false
-    if (this.#chunks.length > 0) this.#later(() => this.#goOn())
+    if (this.#chunks.length > 0) this.#later(() => this.#deliverBufferedChunks())
   }
 
-  #goOn(): void {
-    while (!this.#paused && !this.#gone) {
+  #deliverBufferedChunks(): void {
+    while (!this.#paused && !this.#isClosed) {
       const chunk = this.#chunks.shift()
       if (chunk === undefined) return
       this.connection?.onData(chunk)
@@ -84,12 +84,12 @@ class SimSocket implements ClientSocket {
 
   destroy(): void {
     this.#link.close()
-    this.#later(() => this.onGone())
+    this.#later(() => this.onClosed())
   }
 
-  onGone(): void {
-    if (this.#gone) return
-    this.#gone = true
+  onClosed(): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
     this.connection?.onClosed()
   }
 

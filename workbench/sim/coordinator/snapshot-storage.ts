@@ -16,7 +16,7 @@ import type { SimDisk } from '../kernel/disk.ts'
  * follower.
  */
 const SNAPSHOTS_KEPT = 2
-const SUM_BYTES = 4
+const CHECKSUM_BYTES = 4
 /** Bytes that a disk writes in a microsecond. */
 const BYTES_PER_US = 200
 
@@ -51,13 +51,13 @@ export class SimSnapshotStorage implements SnapshotStore {
   load(): OpenedRaftStorageAndSnapshot['snapshot'] {
     this.#staged = null
     const [newest] = this.#stored
-    return newest === undefined ? null : { meta: newest.meta, payload: verified(newest.bytes) }
+    return newest === undefined ? null : { meta: newest.meta, payload: verifiedPayload(newest.bytes) }
   }
 
   /** Calls `done` once the snapshot would survive a crash, or with the disk's error. */
   write(meta: SnapshotMeta, parts: readonly Uint8Array[], done: (error: Error | null) => void): void {
     const { process } = this.#disk
-    const bytes = withSum(parts)
+    const bytes = withChecksum(parts)
     const us = this.#disk.fsyncUs() + (bytes.length / BYTES_PER_US) * this.#disk.slowness
     process.timers.after(us / 1000, () => {
       try {
@@ -71,7 +71,7 @@ export class SimSnapshotStorage implements SnapshotStore {
   }
 
   #publish(snapshot: StoredSnapshot): void {
-    this.#needRoom()
+    this.#throwIfDiskFull()
     const others = this.#stored.filter(({ meta }) => !isSame(meta, snapshot.meta))
     this.#stored = [snapshot, ...others]
       .sort((a, b) => b.meta.lastIndex - a.meta.lastIndex || b.meta.lastTerm - a.meta.lastTerm)
@@ -92,7 +92,7 @@ export class SimSnapshotStorage implements SnapshotStore {
   }
 
   stage({ offset, bytes }: SnapshotChunkFromDisk): void {
-    this.#needRoom()
+    this.#throwIfDiskFull()
     if (offset === 0) this.#staged = []
     const staged = this.#staged?.reduce((sum, part) => sum + part.length, 0)
     if (this.#staged === null || staged !== offset)
@@ -103,12 +103,12 @@ export class SimSnapshotStorage implements SnapshotStore {
   finishStaged(meta: SnapshotMeta): Uint8Array {
     const bytes = concatBytes(this.#staged ?? [])
     this.#staged = null
-    const payload = verified(bytes)
+    const payload = verifiedPayload(bytes)
     this.#publish({ meta, bytes })
     return payload
   }
 
-  #needRoom(): void {
+  #throwIfDiskFull(): void {
     if (this.#disk.full) throw new DiskFullError('no space left on device')
   }
 
@@ -142,18 +142,18 @@ class DiskFullError extends Error {}
 
 const isSame = (a: SnapshotMeta, b: SnapshotMeta) => a.lastIndex === b.lastIndex && a.lastTerm === b.lastTerm
 
-function withSum(parts: readonly Uint8Array[]): Uint8Array {
-  const bytes = concatBytes([new Uint8Array(SUM_BYTES), ...parts])
-  new DataView(bytes.buffer).setUint32(0, computeChecksum(bytes.subarray(SUM_BYTES)))
+function withChecksum(parts: readonly Uint8Array[]): Uint8Array {
+  const bytes = concatBytes([new Uint8Array(CHECKSUM_BYTES), ...parts])
+  new DataView(bytes.buffer).setUint32(0, computeChecksum(bytes.subarray(CHECKSUM_BYTES)))
   return bytes
 }
 
-function verified(bytes: Uint8Array): Uint8Array {
-  const payload = bytes.slice(SUM_BYTES)
-  const holds =
-    bytes.length >= SUM_BYTES &&
+function verifiedPayload(bytes: Uint8Array): Uint8Array {
+  const payload = bytes.slice(CHECKSUM_BYTES)
+  const isValid =
+    bytes.length >= CHECKSUM_BYTES &&
     new DataView(bytes.buffer, bytes.byteOffset).getUint32(0) === computeChecksum(payload)
-  if (!holds) throw new CorruptSimSnapshotError('a snapshot does not match its checksum')
+  if (!isValid) throw new CorruptSimSnapshotError('a snapshot does not match its checksum')
   return payload
 }
 

@@ -20,7 +20,7 @@ interface Damage {
 }
 
 export class DamagedRows {
-  /** Set when the faults are over. Damage that nobody has met is then found, as the next scrub would. */
+  /** Set when the faults are over. Undetected damage is then reported, as the next scrub would do. */
   isHealing = false
   readonly #cluster: FaultInjectorClusterAccess
 
@@ -38,9 +38,9 @@ export class DamagedRows {
   }
 
   /**
-   * Damages a row of one of the server's stores. Unless it is met earlier, it is found after `hiddenMs`. In a
-   * chain that repairs single rows, half of the damaged values come with one at every other member. That is
-   * sometimes the same row.
+   * Damages a row in one of the server's stores. The server detects it when it reads the row, or after
+   * `hiddenMs` at the latest. If the chain repairs single rows, half of the calls also damage a row at every
+   * other member. That is sometimes the same row.
    *
    * @returns false if the server has no such row, or may not be damaged now.
    */
@@ -68,18 +68,21 @@ export class DamagedRows {
     const mayAdd = store.damage === 'item' && this.#cluster.atlas.isRepairedAlone(kind)
     if (rows.length === 0 || (store.damage !== null && !mayAdd)) return null
     const records = rows.filter((one) => one === SLOT_HANDOVER_KEY || one === SLOT_MOVE_STATE_KEY)
-    const likely =
+    const rowsInUse =
       kind === 'item' && records.length > 0 && rng.chance(0.5) ? records : rows.slice(0, NEWEST_ROWS)
-    const row = rows.find((one) => one === wanted) ?? rng.pick(rng.chance(0.5) ? likely : rows)
+    const row = rows.find((one) => one === wanted) ?? rng.pick(rng.chance(0.5) ? rowsInUse : rows)
     server.process.note('damaged row', () => `${chain} ${kind} ${JSON.stringify(row)}`)
     store.wasTamperedWith = true
     if (kind === 'position') store.damageRow(kind)
     else store.damageRow(kind, row)
-    this.#follow(damage, row)
+    this.#pollUntilRepaired(damage, row)
     return row
   }
 
-  #follow(damage: Damage, row: RowId): void {
+  /**
+   * Reports the damage to its server when that is due, and acts as the operator if no member can repair it.
+   */
+  #pollUntilRepaired(damage: Damage, row: RowId): void {
     const { server, chain, foundAtUs } = damage
     const { scheduler, atlas } = this.#cluster
     const store = server.stores.get(chain)
@@ -90,19 +93,20 @@ export class DamagedRows {
     if (store.damage === null && !isMarked && !store.hasUnflushedRepairs) return
     if (store.damage === 'skipped' && typeof row === 'string')
       atlas.onRowMissing(row, scheduler.nowUs + POLL_US)
-    const isFound = this.isHealing || scheduler.nowUs >= foundAtUs
+    const isDetectionDue = this.isHealing || scheduler.nowUs >= foundAtUs
     const replica = server.replicas?.get(chain)
     const isValue = store.damagedValues.has(row)
-    const isUnknown = isValue ? replica?.damagedRows.has(row) !== true : (store.damage ?? 'item') !== 'item'
-    if (isFound && isUnknown && !isMarked && server.process.alive)
+    const isUnnoticed = isValue ? replica?.damagedRows.has(row) !== true : (store.damage ?? 'item') !== 'item'
+    if (isDetectionDue && isUnnoticed && !isMarked && server.process.alive)
       server.process.run(() => store.onDamage('a row is damaged', { key: null, row: isValue ? row : null }))
-    // No sound copy may be left. An operator can then overwrite keys, but no missing row.
+    // There may be no intact copy left. An operator can then overwrite a key, but cannot restore a missing
+    // row.
     if (lastMembersOf(config).join() === server.id) {
       if (replica?.lacksRows)
         atlas.suspension ??= `${server.name} lacks a row, and is the only last member of ${chain}`
-      else if (isFound && store.damage !== 'position') store.mend()
-    } else if (isFound && typeof row === 'string' && replica?.serving && findMember(config, server.id))
+      else if (isDetectionDue && store.damage !== 'position') store.mend()
+    } else if (isDetectionDue && typeof row === 'string' && replica?.serving && findMember(config, server.id))
       if (isRowLost(replica, row)) store.damagedValues.delete(row)
-    scheduler.after(POLL_US, () => this.#follow(damage, row))
+    scheduler.after(POLL_US, () => this.#pollUntilRepaired(damage, row))
   }
 }

@@ -21,19 +21,34 @@ export function generateElectionStormPlan(rng: Rng, options: FaultGeneratorOptio
     durationMs: options.durationMs,
   }
   const { seed, durationMs, clients } = options
-  const scenes = rng.fork('scenes')
-  const type = scenes.pick(['scenes', 'scenes', 'scenes', 'echoes', 'trouble'] as const)
+  const scenarioRng = rng.fork('scenes')
+  const type = scenarioRng.pick(['scenes', 'scenes', 'scenes', 'echoes', 'trouble'] as const)
   const actions =
-    type === 'scenes' ? drawScenes(scenes, durationMs) : type === 'echoes' ? drawEchoes(scenes, options) : []
+    type === 'scenes'
+      ? drawScenarios(scenarioRng, durationMs)
+      : type === 'echoes'
+        ? drawDuplicatedMessages(scenarioRng, options)
+        : []
   // Scripted scenarios need quiet periods, so random faults are rare in a run that has them.
-  actions.push(...drawTrouble(context, actions.length > 0 ? [2_000, 20_000] : [60, 1_500]))
+  actions.push(...drawRandomFaults(context, actions.length > 0 ? [2_000, 20_000] : [60, 1_500]))
   actions.sort((a, b) => a.atMs - b.atMs)
   const environment = drawEnvironment(rng.fork('environment'))
   return { seed, durationMs, clients, kinds: KINDS, storm: true, environment, actions }
 }
 
-const TROUBLE = ['crash', 'partition', 'one-way', 'link-break', 'slow-disk', 'pause', 'harsh-raft'] as const
-const KINDS: readonly FaultKind[] = [...TROUBLE, 'elections']
+const RANDOM_FAULT_KINDS = [
+  'crash',
+  'partition',
+  'one-way',
+  'link-break',
+  'slow-disk',
+  'pause',
+  'harsh-raft',
+] as const
+const KINDS: readonly FaultKind[] = [...RANDOM_FAULT_KINDS, 'elections']
+
+/** Faults begin only in this share of a run. The rest is left for recovery. */
+const FAULT_PERIOD_SHARE = 0.95
 
 interface DrawContext {
   readonly rng: Rng
@@ -42,16 +57,16 @@ interface DrawContext {
 }
 
 /** Time between the starts of two scenarios. A scenario is skipped if another is still running. */
-const SCENE_MS = [500, 4_000] as const
+const SCENARIO_GAP_MS = [500, 4_000] as const
 
-function drawScenes(rng: Rng, durationMs: number): ScheduledFault[] {
+function drawScenarios(rng: Rng, durationMs: number): ScheduledFault[] {
   const actions: ScheduledFault[] = []
-  for (let atMs = 500; atMs < durationMs * 0.95; atMs += rng.scale(...SCENE_MS))
-    actions.push(...drawScene(rng, Math.round(atMs)))
+  for (let atMs = 500; atMs < durationMs * FAULT_PERIOD_SHARE; atMs += rng.scale(...SCENARIO_GAP_MS))
+    actions.push(...drawScenario(rng, Math.round(atMs)))
   return actions
 }
 
-function drawScene(rng: Rng, atMs: number): ScheduledFault[] {
+function drawScenario(rng: Rng, atMs: number): ScheduledFault[] {
   if (rng.chance(0.7)) return [{ kind: 'elections', atMs, fault: generateOldTermLeaderFault(rng) }]
   // Pause the Raft leader, so that a new leader is elected and commits entries. When the old leader resumes,
   // its clients' requests reach it before it learns of the new leader (Raft §8).
@@ -70,7 +85,7 @@ function drawScene(rng: Rng, atMs: number): ScheduledFault[] {
  * the next. So a request that was forwarded to the leader may arrive again after its client has moved to
  * another connection.
  */
-function drawEchoes(
+function drawDuplicatedMessages(
   rng: Rng,
   { coordinators, clients, durationMs }: FaultGeneratorOptions,
 ): ScheduledFault[] {
@@ -81,7 +96,7 @@ function drawEchoes(
     { kind: 'harsh-raft', atMs: 500, fault: { type: 'harsh-raft', model, forMs: durationMs } },
   ]
   const gapMs = rng.scale(50, 500)
-  for (let at = 1_000; at < durationMs * 0.95; at += 2 * gapMs * rng.fraction()) {
+  for (let at = 1_000; at < durationMs * FAULT_PERIOD_SHARE; at += 2 * gapMs * rng.fraction()) {
     const a: FaultTargetSelector = { role: 'client', index: rng.below(clients) }
     for (const name of coordinators)
       actions.push({ kind, atMs: Math.round(at), fault: { type: kind, a, b: { role: 'process', name } } })
@@ -89,15 +104,15 @@ function drawEchoes(
   return actions
 }
 
-function drawTrouble(context: DrawContext, gaps: readonly [number, number]): ScheduledFault[] {
+function drawRandomFaults(context: DrawContext, gaps: readonly [number, number]): ScheduledFault[] {
   const { rng, durationMs } = context
   const gapMs = rng.scale(...gaps)
-  const kinds = TROUBLE.filter(() => rng.chance(0.6))
+  const kinds = RANDOM_FAULT_KINDS.filter(() => rng.chance(0.6))
   const actions: ScheduledFault[] = []
   if (kinds.length === 0) return actions
   for (let atMs = 0; ; ) {
     atMs += -Math.log(1 - rng.fraction()) * gapMs
-    if (atMs > durationMs * 0.95) return actions
+    if (atMs > durationMs * FAULT_PERIOD_SHARE) return actions
     const kind = rng.pick(kinds)
     actions.push({ kind, atMs: Math.round(atMs), fault: FAULTS[kind](context) })
   }
@@ -109,9 +124,9 @@ function drawTargetCoordinator({ rng, names }: DrawContext): FaultTargetSelector
 }
 
 /** Draws the duration of a fault: from less than one election to a few elections. */
-const forMs = ({ rng }: DrawContext) => rng.scale(20, 3_000)
+const drawDurationMs = ({ rng }: DrawContext) => rng.scale(20, 3_000)
 
-const FAULTS: { readonly [K in (typeof TROUBLE)[number]]: (context: DrawContext) => Fault } = {
+const FAULTS: { readonly [K in (typeof RANDOM_FAULT_KINDS)[number]]: (context: DrawContext) => Fault } = {
   crash: (context) => ({
     type: 'crash',
     targets: [drawTargetCoordinator(context)],
@@ -122,14 +137,14 @@ const FAULTS: { readonly [K in (typeof TROUBLE)[number]]: (context: DrawContext)
     shape: context.rng.chance(0.7)
       ? { type: 'alone', target: drawTargetCoordinator(context), clientsToo: false }
       : { type: 'halves', share: 0.5, order: context.rng.below(1_000_000) },
-    forMs: forMs(context),
+    forMs: drawDurationMs(context),
   }),
   'one-way': (context) => ({
     type: 'one-way',
     target: drawTargetCoordinator(context),
     mute: context.rng.pick(['out', 'in'] as const),
     share: context.rng.pick([0.5, 1]),
-    forMs: forMs(context),
+    forMs: drawDurationMs(context),
   }),
   'link-break': (context) => ({
     type: 'link-break',
@@ -140,7 +155,7 @@ const FAULTS: { readonly [K in (typeof TROUBLE)[number]]: (context: DrawContext)
     type: 'slow-disk',
     target: drawTargetCoordinator(context),
     factor: context.rng.scale(5, 300),
-    forMs: forMs(context),
+    forMs: drawDurationMs(context),
   }),
   pause: (context) => ({
     type: 'pause',

@@ -1,11 +1,11 @@
 /**
- * Decides whose files may be damaged, like TigerBeetle's fault atlas. The store promises to survive one damaged
- * server at a time. So the next one's turn comes when the last one serves again and is whole, or when no chain
- * relies on it any more. Only values may be damaged at several servers at once, if their chains repair single
- * rows.
+ * Decides whose files may be damaged, like TigerBeetle's fault atlas. The store promises to survive one
+ * damaged server at a time. So a second server may be damaged only when the first is repaired and serves
+ * again, or when no chain relies on it. The exception: values may be damaged at several servers at once, if
+ * their chains repair single rows.
  *
- * A member that goes on alone suspends the promise (docs/using/GUARANTEES.md). The atlas damages no such member. But a
- * member may go on alone after it was damaged, and then nothing more can be checked.
+ * The promise is suspended while a chain runs with a single member (docs/using/GUARANTEES.md), so the atlas
+ * never damages such a member. If a damaged member later becomes the only one, the run cannot be checked.
  */
 import {
   type ChainConfig,
@@ -25,7 +25,7 @@ interface AtlasCluster {
   config(chain: string): ChainConfig | null
 }
 
-/** Thrown out of a run when a member goes on alone whose files may lack acknowledged writes. */
+/** Ends a run in which the only member of a chain may have lost acknowledged writes. */
 export class PromiseSuspended extends Error {}
 
 export class FaultAtlas {
@@ -33,8 +33,8 @@ export class FaultAtlas {
   suspension: string | null = null
   readonly #cluster: AtlasCluster
   /** The servers that have lost files, each with the chains that it has not joined again since. */
-  readonly #lacking = new Map<SimDataServer, Set<ChainId>>()
-  /** The keys that some store has left out of its ranges, each with the time by which that had ended. */
+  readonly #chainsToRejoin = new Map<SimDataServer, Set<ChainId>>()
+  /** Maps each key that a store has skipped in its scans to the latest time at which it was missing. */
   readonly #missingUntilUs = new Map<Key, number>()
 
   constructor(cluster: AtlasCluster) {
@@ -45,7 +45,10 @@ export class FaultAtlas {
     this.#missingUntilUs.set(key, untilUs)
   }
 
-  /** Whether a scan that began then may lack this key. No checksum shows a missing row (docs/using/GUARANTEES.md). */
+  /**
+   * Whether a scan that began at `sinceUs` may lack this key. Checksums cannot detect a missing row
+   * (docs/using/GUARANTEES.md).
+   */
   wasMissingSince(key: Key, sinceUs: number): boolean {
     return (this.#missingUntilUs.get(key) ?? -1) >= sinceUs
   }
@@ -79,18 +82,22 @@ export class FaultAtlas {
     const store = server.stores.get(chain)
     const damage = store?.damage ?? (store?.hasUnflushedRepairs ? 'item' : null)
     const hasDamagedRow = damage !== null && !(ignoresValues && damage === 'item')
-    return hasDamagedRow || this.#lacking.get(server)?.has(chain) === true || server.damage.marks().has(chain)
+    return (
+      hasDamagedRow ||
+      this.#chainsToRejoin.get(server)?.has(chain) === true ||
+      server.damage.marks().has(chain)
+    )
   }
 
   /** Notes that a server that is down has lost some of its files, or has got old ones. */
   onFilesLost(server: SimDataServer): void {
-    this.#lacking.set(server, new Set(this.#cluster.chains))
+    this.#chainsToRejoin.set(server, new Set(this.#cluster.chains))
     this.#cluster.observer.wiped(server.name)
   }
 
-  /** Follows the configurations. Call it after each step of a process. */
+  /** Notes which servers have rejoined their chains, and sets `suspension`. Call it after each step. */
   look(): void {
-    for (const [server, chains] of this.#lacking) {
+    for (const [server, chains] of this.#chainsToRejoin) {
       for (const chain of chains) {
         const config = this.#cluster.config(chain)
         if (config === null) continue
@@ -100,7 +107,7 @@ export class FaultAtlas {
         else if (lastMembersOf(config).join() === server.id)
           this.suspension ??= `${server.name} has lost files, and is the only last member of ${chain}`
       }
-      if (chains.size === 0) this.#lacking.delete(server)
+      if (chains.size === 0) this.#chainsToRejoin.delete(server)
     }
   }
 }

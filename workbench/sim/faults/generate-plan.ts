@@ -54,6 +54,8 @@ interface DrawContext extends FaultGeneratorOptions {
 
 /** One clock may run faster than another by this share. */
 const DRIFT_BOUND = 0.1
+/** Faults begin only in this share of a run. The rest is left for recovery. */
+const FAULT_PERIOD_SHARE = 0.95
 
 /**
  * Draws the faults of a run by swarm testing (Groce et al., 2012). A run with all kinds of faults at once
@@ -80,7 +82,7 @@ export function generateFaultPlan(rng: Rng, options: FaultGeneratorOptions): Fau
   const actions: ScheduledFault[] = []
   for (const kind of kinds) actions.push(...drawKind({ ...context, rng: rng.fork(kind) }, kind, kinds.length))
   if (kinds.includes('crash') || kinds.includes('pause'))
-    actions.push(...aftershocks({ ...context, rng: rng.fork('aftershocks') }, kinds, actions))
+    actions.push(...drawFollowUpFaults({ ...context, rng: rng.fork('aftershocks') }, kinds, actions))
   if (kinds.includes('full-disk'))
     actions.push(...fullDisksAtReturns({ ...context, rng: rng.fork('returns') }, actions))
   actions.push(...lastingFaults({ ...context, rng: rng.fork('lasting') }, kinds))
@@ -111,7 +113,7 @@ function withoutConflictingKinds(
 }
 
 /** Range of the mean time between two faults of a kind, in milliseconds. */
-const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
+const MEAN_GAP_RANGES_MS: { readonly [K in FaultKind]: readonly [number, number] } = {
   crash: [3_000, 40_000],
   'crash-pair': [8_000, 60_000],
   'crash-with-leader': [10_000, 90_000],
@@ -173,14 +175,16 @@ const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
 function drawKind(context: DrawContext, kind: FaultKind, kindCount: number): ScheduledFault[] {
   const { rng, durationMs, faultsPerSecond } = context
   const gapMs =
-    faultsPerSecond === undefined ? rng.scale(...GAPS[kind]) : (1000 * kindCount) / faultsPerSecond
+    faultsPerSecond === undefined
+      ? rng.scale(...MEAN_GAP_RANGES_MS[kind])
+      : (1000 * kindCount) / faultsPerSecond
   const actions: ScheduledFault[] = []
   // In half of the runs, faults begin only after the cluster has had time to start. No faults are scheduled
   // near the end of a run, which leaves time for recovery.
   let atMs = rng.chance(0.5) ? 0 : Math.min(3_000, durationMs * 0.1)
   for (;;) {
     atMs += -Math.log(1 - rng.fraction()) * gapMs
-    if (atMs > durationMs * 0.95) return actions
+    if (atMs > durationMs * FAULT_PERIOD_SHARE) return actions
     actions.push({ kind, atMs: Math.round(atMs), fault: FAULTS[kind](context) })
   }
 }
@@ -189,7 +193,7 @@ function drawKind(context: DrawContext, kind: FaultKind, kindCount: number): Sch
  * Draws follow-up faults: shortly after some faults, an important process crashes or pauses. Real faults also
  * often come together.
  */
-function aftershocks(
+function drawFollowUpFaults(
   context: DrawContext,
   kinds: readonly FaultKind[],
   actions: readonly ScheduledFault[],
@@ -197,12 +201,12 @@ function aftershocks(
   const { rng, durationMs } = context
   const share = rng.pick([0, 0.1, 0.3])
   const scheduled: ScheduledFault[] = []
-  const may = (['crash', 'pause'] as const).filter((kind) => kinds.includes(kind))
+  const followUpKinds = (['crash', 'pause'] as const).filter((kind) => kinds.includes(kind))
   for (const { atMs } of actions) {
     if (!rng.chance(share)) continue
-    const kind = rng.pick(may)
+    const kind = rng.pick(followUpKinds)
     const at = Math.round(atMs + rng.scale(1, 3_000))
-    if (at < durationMs * 0.95) scheduled.push({ kind, atMs: at, fault: FAULTS[kind](context) })
+    if (at < durationMs * FAULT_PERIOD_SHARE) scheduled.push({ kind, atMs: at, fault: FAULTS[kind](context) })
   }
   return scheduled
 }
@@ -218,8 +222,8 @@ function fullDisksAtReturns(context: DrawContext, actions: readonly ScheduledFau
     const returnMs = atMs + fault.forMs
     // A role would name another process by then.
     if (!('target' in absent) || absent.target.role !== 'process') return []
-    if (returnMs > context.durationMs * 0.95 || !context.rng.chance(0.5)) return []
-    const times = { forMs: forMs(context, 1_000, 10_000), downMs: forMs(context, 10, 3_000) }
+    if (returnMs > context.durationMs * FAULT_PERIOD_SHARE || !context.rng.chance(0.5)) return []
+    const times = { forMs: drawMs(context, 1_000, 10_000), downMs: drawMs(context, 10, 3_000) }
     return [
       {
         kind: 'full-disk',
@@ -245,7 +249,7 @@ function lastingFaults(context: DrawContext, kinds: readonly FaultKind[]): Sched
   })
 }
 
-const forMs = ({ rng }: DrawContext, from: number, to: number) => rng.scale(from, to)
+const drawMs = ({ rng }: DrawContext, from: number, to: number) => rng.scale(from, to)
 
 /**
  * Draws a coordinator or a data server. Half of the time it is chosen by name, and otherwise by role, such as
@@ -317,21 +321,21 @@ function anyPair(context: DrawContext): readonly [FaultTargetSelector, FaultTarg
 const fromTo = ([from, to]: readonly [FaultTargetSelector, FaultTargetSelector]) => ({ from, to })
 
 const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
-  crash: (context) => ({ type: 'crash', targets: [anyNode(context)], downMs: [forMs(context, 5, 15_000)] }),
+  crash: (context) => ({ type: 'crash', targets: [anyNode(context)], downMs: [drawMs(context, 5, 15_000)] }),
   'crash-pair': (context) => ({
     type: 'crash',
     targets: [anyNode(context), context.rng.chance(0.6) ? anyServer(context) : anyNode(context)],
-    downMs: [forMs(context, 5, 15_000), forMs(context, 5, 15_000)],
+    downMs: [drawMs(context, 5, 15_000), drawMs(context, 5, 15_000)],
   }),
   'crash-with-leader': (context) => ({
     type: 'crash',
     targets: [inChain(context), { role: 'leader' }],
-    downMs: [forMs(context, 200, 15_000), forMs(context, 200, 15_000)],
+    downMs: [drawMs(context, 200, 15_000), drawMs(context, 200, 15_000)],
   }),
-  vanish: (context) => ({ type: 'vanish', target: anyNode(context), forMs: forMs(context, 200, 15_000) }),
+  vanish: (context) => ({ type: 'vanish', target: anyNode(context), forMs: drawMs(context, 200, 15_000) }),
   'power-cut': powerCut,
   'lossy-power-cut': powerCut,
-  pause: (context) => ({ type: 'pause', target: anyNode(context), forMs: forMs(context, 10, 500) }),
+  pause: (context) => ({ type: 'pause', target: anyNode(context), forMs: drawMs(context, 10, 500) }),
   'long-pause': (context) => ({
     type: 'pause',
     target: context.rng.chance(0.4) ? inChain(context, 'asker') : anyNode(context),
@@ -340,46 +344,46 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   stalls: (context) => ({
     type: 'stalls',
     targets: [...twoMembers(context), ...(context.rng.chance(0.3) ? [anyServer(context)] : [])],
-    pauseMs: forMs(context, 600, 3_000),
-    runMs: forMs(context, 500, 4_000),
+    pauseMs: drawMs(context, 600, 3_000),
+    runMs: drawMs(context, 500, 4_000),
     times: context.rng.between(2, 6),
   }),
-  suspend: (context) => ({ type: 'suspend', target: anyNode(context), forMs: forMs(context, 20, 8_000) }),
+  suspend: (context) => ({ type: 'suspend', target: anyNode(context), forMs: drawMs(context, 20, 8_000) }),
   partition: (context) => ({
     type: 'partition',
     shape: drawShape(context),
-    forMs: forMs(context, 50, 20_000),
+    forMs: drawMs(context, 50, 20_000),
   }),
   'one-way': (context) => ({
     type: 'one-way',
     target: anyNode(context),
     mute: context.rng.pick(['out', 'in'] as const),
     share: context.rng.chance(0.5) ? 1 : roundForReading(context.rng.fraction()),
-    forMs: forMs(context, 50, 20_000),
+    forMs: drawMs(context, 50, 20_000),
   }),
   'server-cut': (context) => ({
     type: 'server-cut',
     target: anyServer(context),
     ...(context.rng.chance(0.5) && { peer: inChain(context) }),
     mute: context.rng.pick(['out', 'in', 'both', 'both'] as const),
-    forMs: forMs(context, 300, 20_000),
+    forMs: drawMs(context, 300, 20_000),
   }),
   distance: (context) => ({
     type: 'distance',
     target: anyServer(context),
     extraMs: context.rng.pick([20, 80, 100, 400]),
-    forMs: forMs(context, 1_000, 20_000),
+    forMs: drawMs(context, 1_000, 20_000),
   }),
   'held-acks': (context) => ({
     type: 'held-acks',
     target: inChain(context, context.rng.pick(['head', 'head', 'middle'] as const)),
-    extraMs: forMs(context, 20, 600),
-    forMs: forMs(context, 200, 5_000),
+    extraMs: drawMs(context, 20, 600),
+    forMs: drawMs(context, 200, 5_000),
   }),
   'cut-off': (context) => ({
     type: 'partition',
     shape: { type: 'alone', target: anyServer(context), clientsToo: false },
-    forMs: forMs(context, 2_000, 20_000),
+    forMs: drawMs(context, 2_000, 20_000),
   }),
   'forgotten-connections': (context) => ({
     type: 'forgotten-connections',
@@ -388,7 +392,7 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   'dead-name': (context) => ({
     type: 'dead-name',
     target: anyNode(context),
-    forMs: forMs(context, 1_000, 30_000),
+    forMs: drawMs(context, 1_000, 30_000),
   }),
   'link-break': (context) => {
     const [a, b] = anyPair(context)
@@ -398,86 +402,86 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
     ...fromTo(anyPair(context)),
     type: 'slow-link',
     factor: context.rng.scale(3, 1_000),
-    forMs: forMs(context, 100, 20_000),
+    forMs: drawMs(context, 100, 20_000),
   }),
   'narrow-link': (context) => ({
     type: 'narrow-link',
     from: context.rng.chance(0.5) ? anyClient(context) : inChain(context),
     to: inChain(context),
     bytesPerSecond: context.rng.scale(500, 50_000),
-    forMs: forMs(context, 1_000, 20_000),
+    forMs: drawMs(context, 1_000, 20_000),
   }),
   'slow-process': (context) => ({
     type: 'slow-process',
     target: anyNode(context),
     costUs: context.rng.scale(100, 20_000),
-    forMs: forMs(context, 200, 15_000),
+    forMs: drawMs(context, 200, 15_000),
   }),
   'slow-disk': (context) => ({
     type: 'slow-disk',
     target: anyNode(context),
     factor: context.rng.scale(3, 500),
-    forMs: forMs(context, 100, 20_000),
+    forMs: drawMs(context, 100, 20_000),
   }),
   throttle: (context) => ({
     type: 'throttle',
     target: anyNode(context),
     runMs: 10,
     everyMs: context.rng.pick([50, 200, 200, 600]),
-    forMs: forMs(context, 1_000, 20_000),
+    forMs: drawMs(context, 1_000, 20_000),
   }),
   'slow-sync': (context) => ({
     type: 'slow-sync',
     target: anyNode(context),
     extraMs: context.rng.scale(20, 500),
-    forMs: forMs(context, 1_000, 20_000),
+    forMs: drawMs(context, 1_000, 20_000),
   }),
   'slow-pair': (context) => ({
     type: 'slow-pair',
-    slow: twoMembers(context).map((target) => ({ target, extraMs: forMs(context, 100, 500) })),
-    forMs: forMs(context, 3_000, 20_000),
+    slow: twoMembers(context).map((target) => ({ target, extraMs: drawMs(context, 100, 500) })),
+    forMs: drawMs(context, 3_000, 20_000),
   }),
   'hung-disk': (context) => ({
     type: 'hung-disk',
     target: anyNode(context),
-    forMs: forMs(context, 500, 20_000),
+    forMs: drawMs(context, 500, 20_000),
   }),
   'filling-disk': (context) => ({
     type: 'filling-disk',
     target: anyServer(context),
     isEverywhere: context.rng.chance(0.5),
-    fillMs: forMs(context, 200, 5_000),
+    fillMs: drawMs(context, 200, 5_000),
     leftReserves: context.rng.pick([1.1, 0.9, 0.9, 0.7, 0.4]),
-    forMs: forMs(context, 1_000, 15_000),
+    forMs: drawMs(context, 1_000, 15_000),
   }),
   'full-disk': (context) => ({
     type: 'full-disk',
     target: anyNode(context),
-    forMs: forMs(context, 200, 10_000),
-    downMs: forMs(context, 10, 3_000),
+    forMs: drawMs(context, 200, 10_000),
+    downMs: drawMs(context, 10, 3_000),
   }),
   'bit-rot': (context) => ({
     type: 'bit-rot',
     target: context.rng.chance(0.6) ? anyServer(context) : inEnsemble(context),
     // The server must stay down long enough to be replaced in its chains. Until it is replaced, the chains
     // may still need its disk, so the corruption would be skipped.
-    downMs: forMs(context, context.sessionTimeoutMs * 1.2, context.sessionTimeoutMs * 6),
+    downMs: drawMs(context, context.sessionTimeoutMs * 1.2, context.sessionTimeoutMs * 6),
   }),
   'damaged-row': (context) => ({
     type: 'damaged-row',
     target: anyServer(context),
     row: context.rng.pick(['item', 'item', 'item', 'skipped', ...ROW_DAMAGE_KINDS] as const),
-    forMs: forMs(context, 1_000, 15_000),
+    forMs: drawMs(context, 1_000, 15_000),
   }),
   'lost-files': (context) => ({
     type: 'lost-files',
     target: anyServer(context),
     loss: context.rng.pick(FILE_LOSSES),
     dying: context.rng.pick(['target', 'servers', 'servers', 'all'] as const),
-    copyAgeMs: forMs(context, 100, 8_000),
-    downMs: forMs(context, 10, 3_000),
+    copyAgeMs: drawMs(context, 100, 8_000),
+    downMs: drawMs(context, 10, 3_000),
     // Often the sessions end before the last processes return.
-    spreadMs: forMs(context, context.sessionTimeoutMs / 2, context.sessionTimeoutMs * 3),
+    spreadMs: drawMs(context, context.sessionTimeoutMs / 2, context.sessionTimeoutMs * 3),
   }),
   'clock-rate': (context) => ({
     type: 'clock-rate',
@@ -489,39 +493,39 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
     target: anyNode(context),
     ms: context.rng.scale(10, 86_400_000) * (context.rng.chance(0.5) ? 1 : -1),
   }),
-  'coordinator-outage': (context) => ({ type: 'coordinator-outage', downMs: forMs(context, 1_000, 30_000) }),
-  'other-coordinators': (context) => ({ type: 'other-coordinators', forMs: forMs(context, 3_000, 30_000) }),
+  'coordinator-outage': (context) => ({ type: 'coordinator-outage', downMs: drawMs(context, 1_000, 30_000) }),
+  'other-coordinators': (context) => ({ type: 'other-coordinators', forMs: drawMs(context, 3_000, 30_000) }),
   'coordinators-emptied': (context) => ({
     type: 'coordinators-emptied',
-    downMs: forMs(context, 100, 10_000),
+    downMs: drawMs(context, 100, 10_000),
   }),
   'coordinators-restored': (context) => ({
     type: 'coordinators-restored',
-    copyAgeMs: forMs(context, 500, 20_000),
-    downMs: forMs(context, 100, 10_000),
+    copyAgeMs: drawMs(context, 500, 20_000),
+    downMs: drawMs(context, 100, 10_000),
   }),
   'node-set-back': (context) => ({
     type: 'node-set-back',
     firstMember: context.rng.below(3),
-    absentMs: forMs(context, 2_000, 12_000),
+    absentMs: drawMs(context, 2_000, 12_000),
     // The chains of a simulation wait 8 s for their last members.
-    lateMs: forMs(context, 3_000, 7_500),
+    lateMs: drawMs(context, 3_000, 7_500),
   }),
   'harsh-raft': (context) => ({
     type: 'harsh-raft',
     model: drawMessageFaultRates(context.rng),
-    forMs: forMs(context, 500, 20_000),
+    forMs: drawMs(context, 500, 20_000),
   }),
   elections: ({ rng }) => generateOldTermLeaderFault(rng),
   operator: (context) =>
     context.rng.chance(0.2)
       ? { type: 'add-server' }
-      : { type: 'drain', target: whomToDrain(context), forMs: forMs(context, 300, 10_000) },
+      : { type: 'drain', target: drawServerToDrain(context), forMs: drawMs(context, 300, 10_000) },
   reshape: (context) => {
     const scale: Fault = {
       type: 'scale',
       replicas: context.rng.pick([1, 2, 3, 3, 4, 5]),
-      forMs: forMs(context, 300, 15_000),
+      forMs: drawMs(context, 300, 15_000),
     }
     return context.rng.pick([scale, moveHead(context), moveHead(context), { type: 'balance' }])
   },
@@ -530,27 +534,27 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
     to: context.rng.pick(context.chains),
     from: roundForReading(context.rng.fraction()),
     share: roundForReading(context.rng.pick([0.1, 0.3, 0.6])),
-    forMs: context.rng.chance(0.3) ? forMs(context, 20, 3_000) : 120_000,
+    forMs: context.rng.chance(0.3) ? drawMs(context, 20, 3_000) : 120_000,
   }),
   'scale-chains': ({ rng, chains }) => ({ type: 'scale-chains', chains: 1 + rng.below(chains.length + 1) }),
   'crash-in-move': (context) => ({
     type: 'ambush',
     target: { role: 'mover', part: context.rng.pick(['manager', 'manager', 'from', 'to'] as const) },
-    afterMs: forMs(context, 1, 200),
-    downMs: forMs(context, 5, 8_000),
+    afterMs: drawMs(context, 1, 200),
+    downMs: drawMs(context, 5, 8_000),
   }),
-  'outage-in-move': (context) => inMove(context, 'outage', forMs(context, 1_000, 15_000)),
-  'cut-in-move': (context) => inMove(context, 'cut', forMs(context, 500, 15_000)),
+  'outage-in-move': (context) => inMove(context, 'outage', drawMs(context, 1_000, 15_000)),
+  'cut-in-move': (context) => inMove(context, 'cut', drawMs(context, 500, 15_000)),
   'crash-in-snapshot': (context) => ({
     type: 'ambush',
     target: { role: 'copier', part: context.rng.pick(['sender', 'receiver', 'receiver'] as const) },
-    afterMs: forMs(context, 1, 10),
-    downMs: forMs(context, 5, 1_000),
+    afterMs: drawMs(context, 1, 10),
+    downMs: drawMs(context, 5, 1_000),
   }),
   'client-crash': (context) => ({
     type: 'client-crash',
     client: context.rng.below(Math.max(1, context.clients)),
-    downMs: forMs(context, 5, 5_000),
+    downMs: drawMs(context, 5, 5_000),
   }),
   'client-burst': (context) => ({
     type: 'client-burst',
@@ -560,12 +564,12 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   'client-pause': (context) => ({
     type: 'pause',
     target: anyClient(context),
-    forMs: forMs(context, 50, 4_000),
+    forMs: drawMs(context, 50, 4_000),
   }),
   'client-suspend': (context) => ({
     type: 'suspend',
     target: anyClient(context),
-    forMs: forMs(context, 20, 8_000),
+    forMs: drawMs(context, 20, 8_000),
   }),
   'client-clock': (context) => ({
     type: 'clock-rate',
@@ -588,7 +592,7 @@ const inMove = ({ rng }: DrawContext, what: 'outage' | 'cut', forMs: number): Fa
 })
 
 function powerCut(context: DrawContext): Fault {
-  return { type: 'power-cut', downMs: forMs(context, 10, 10_000), spreadMs: forMs(context, 1, 5_000) }
+  return { type: 'power-cut', downMs: drawMs(context, 10, 10_000), spreadMs: drawMs(context, 1, 5_000) }
 }
 
 function moveHead({ rng, chains, servers }: DrawContext): Fault {
@@ -607,7 +611,7 @@ function moveHead({ rng, chains, servers }: DrawContext): Fault {
  * Draws the server to remove from its chains. Prefers the tail, because all other replicas send their version
  * queries to it.
  */
-const whomToDrain = (context: DrawContext): FaultTargetSelector =>
+const drawServerToDrain = (context: DrawContext): FaultTargetSelector =>
   context.rng.chance(0.6) ? inChain(context, 'tail') : anyServer(context)
 
 function drawShape(context: DrawContext): NetworkPartitionShape {

@@ -6,8 +6,8 @@ import type { Network } from '../kernel/network.ts'
  */
 export class LinkFaultTracker {
   readonly #network: Network
-  readonly #cuts = new Map<string, number>()
-  readonly #slow = new Map<string, number>()
+  readonly #cutCounts = new Map<string, number>()
+  readonly #slowdownCounts = new Map<string, number>()
   readonly #extraUs = new Map<string, number>()
 
   constructor(network: Network) {
@@ -17,8 +17,8 @@ export class LinkFaultTracker {
   /** Messages from the first process of each pair do not reach the second from now on. */
   cut(pairs: readonly (readonly [string, string])[]): void {
     for (const [a, b] of pairs) {
-      const count = this.#cuts.get(`${a}>${b}`) ?? 0
-      this.#cuts.set(`${a}>${b}`, count + 1)
+      const count = this.#cutCounts.get(`${a}>${b}`) ?? 0
+      this.#cutCounts.set(`${a}>${b}`, count + 1)
       if (count === 0) this.#network.cut(a, b)
     }
   }
@@ -26,25 +26,25 @@ export class LinkFaultTracker {
   /** Ends one cut of each pair. */
   restore(pairs: readonly (readonly [string, string])[]): void {
     for (const [a, b] of pairs) {
-      const left = (this.#cuts.get(`${a}>${b}`) ?? 1) - 1
-      if (left > 0) this.#cuts.set(`${a}>${b}`, left)
+      const left = (this.#cutCounts.get(`${a}>${b}`) ?? 1) - 1
+      if (left > 0) this.#cutCounts.set(`${a}>${b}`, left)
       else {
-        this.#cuts.delete(`${a}>${b}`)
+        this.#cutCounts.delete(`${a}>${b}`)
         this.#network.heal(a, b)
       }
     }
   }
 
   slow(from: string, to: string, factor: number): void {
-    this.#slow.set(`${from}>${to}`, (this.#slow.get(`${from}>${to}`) ?? 0) + 1)
+    this.#slowdownCounts.set(`${from}>${to}`, (this.#slowdownCounts.get(`${from}>${to}`) ?? 0) + 1)
     this.#network.slow(from, to, factor)
   }
 
   endSlow(from: string, to: string): void {
-    const left = (this.#slow.get(`${from}>${to}`) ?? 1) - 1
-    if (left > 0) this.#slow.set(`${from}>${to}`, left)
+    const left = (this.#slowdownCounts.get(`${from}>${to}`) ?? 1) - 1
+    if (left > 0) this.#slowdownCounts.set(`${from}>${to}`, left)
     else {
-      this.#slow.delete(`${from}>${to}`)
+      this.#slowdownCounts.delete(`${from}>${to}`)
       this.#network.slow(from, to, 1)
     }
   }
@@ -60,8 +60,8 @@ export class LinkFaultTracker {
 
   /** Ends all cuts and delays. */
   end(): void {
-    this.#cuts.clear()
-    this.#slow.clear()
+    this.#cutCounts.clear()
+    this.#slowdownCounts.clear()
     this.#extraUs.clear()
     this.#network.healAll()
   }

@@ -25,18 +25,18 @@ import {
 } from './targets.ts'
 
 /** Interval at which the simulated operator checks whether an old copy may be restored. */
-const OPERATOR_MS = 200
+const OPERATOR_POLL_MS = 200
 /**
  * Some faults target a replica that is waiting for the tail's reply to a version query. The wait is brief, so
  * the fault injector polls for such a replica at this interval, for at most `ASKER_WITHIN_MS`.
  */
-const ASKER_MS = 0.5
+const ASKER_POLL_MS = 0.5
 const ASKER_WITHIN_MS = 2_000
 /**
  * An `ambush` fault waits until some process has a given role, for example in a slot move. This is its poll
- * interval. It is longer than `ASKER_MS`, because a slot move lasts longer than a version query.
+ * interval. It is longer than `ASKER_POLL_MS`, because a slot move lasts longer than a version query.
  */
-const AMBUSH_MS = 10
+const AMBUSH_POLL_MS = 10
 /** Snapshots are rare, so a fault waits longer for one. */
 const COPIER_WITHIN_MS = 15_000
 const FILL_STEPS = 10
@@ -63,6 +63,7 @@ export class Nemesis {
   readonly #timers = new Set<TimerHandle>()
   /** Processes that a fault has stopped, with the time at which they may start again. */
   readonly #downUntilUs = new Map<string, number>()
+  // The following maps count the active faults of one type for each target (see `#keepActive`).
   readonly #paused = new Map<string, number>()
   readonly #slow = new Map<string, number>()
   readonly #suspended = new Map<string, number>()
@@ -76,18 +77,18 @@ export class Nemesis {
   #isCheckingReserves = false
   readonly #drained = new Map<string, number>()
   readonly #scaled = new Map<string, number>()
-  readonly #away = new Map<string, number>()
-  readonly #rotten = new Set<string>()
+  readonly #reassignedAddresses = new Map<string, number>()
+  readonly #corruptDisks = new Set<string>()
   /** Old copies of the files of each data server. One from a crash may have entries that never committed. */
   readonly #copies = new Map<string, CopyOfFiles[]>()
-  #play: OldTermLeaderScenario | null = null
+  #oldLeaderScenario: OldTermLeaderScenario | null = null
   /** The coordinator that has lost its disk. `isReplaced` is null until its replacement begins. */
   #emptied: { readonly name: string; isReplaced: (() => boolean) | null } | null = null
   #hasLostCoordinators = false
   #hasOldCopy = false
   /** The time until which coordinators stay down after they have got an old copy of their disks. */
   #leasesEndUs = 0
-  #messageFaults = 0
+  #lastMessageFaultId = 0
   #healing = false
 
   constructor(cluster: FaultInjectorClusterAccess, plan: FaultPlan) {
@@ -115,12 +116,12 @@ export class Nemesis {
     this.#cluster.note(describeScheduledFault(action))
     const { fault } = action
     if (fault.type === 'ambush' || ('target' in fault && fault.target.role === 'asker'))
-      this.#whenAsked(
+      this.#applyWhenRoleExists(
         fault,
         fault.target,
         fault.target.role === 'copier' ? COPIER_WITHIN_MS : ASKER_WITHIN_MS,
       )
-    else this.#act(fault)
+    else this.#apply(fault)
   }
 
   /** Lets the faults that are active now last until `heal`, and begins no new one. */
@@ -161,7 +162,7 @@ export class Nemesis {
     // that were restored from an old backup may still list a drain that had already ended.
     for (const { name } of this.#cluster.view.servers) this.#cluster.undrain(name)
     this.#cluster.scale(null)
-    const beyond = this.#plan.kinds.includes('drift-beyond')
+    const hasExcessDrift = this.#plan.kinds.includes('drift-beyond')
     for (const name of this.#allProcessNames()) {
       const process = this.#cluster.process(name)
       const disk = this.#cluster.disk(name)
@@ -173,15 +174,15 @@ export class Nemesis {
         disk.release()
       }
       if (this.#slow.has(name)) process?.slowDown(0)
-      if (beyond) process?.setClockRate(1)
+      if (hasExcessDrift) process?.setClockRate(1)
       process?.unthrottle()
       process?.wake()
       process?.resume()
       if (this.#full.has(name)) process?.crash('restart by the operator')
-      if (process?.alive === false && !this.#rotten.has(name)) this.#cluster.start(name)
+      if (process?.alive === false && !this.#corruptDisks.has(name)) this.#cluster.start(name)
     }
     this.#downUntilUs.clear()
-    for (const name of [...this.#rotten]) this.#wipeDisk(name)
+    for (const name of [...this.#corruptDisks]) this.#wipeDisk(name)
     this.#replaceEmptied()
   }
 
@@ -199,27 +200,29 @@ export class Nemesis {
     this.#timers.add(timer)
   }
 
-  #whenAsked(fault: Fault, asker: FaultTargetSelector, leftMs: number): void {
-    const everyMs = asker.role === 'mover' || asker.role === 'copier' ? AMBUSH_MS : ASKER_MS
-    if (this.#who(asker) !== null) this.#act(fault)
-    else if (leftMs > 0) this.#after(everyMs, () => this.#whenAsked(fault, asker, leftMs - everyMs))
+  #applyWhenRoleExists(fault: Fault, awaited: FaultTargetSelector, leftMs: number): void {
+    const everyMs = awaited.role === 'mover' || awaited.role === 'copier' ? AMBUSH_POLL_MS : ASKER_POLL_MS
+    if (this.#resolve(awaited) !== null) this.#apply(fault)
+    else if (leftMs > 0)
+      this.#after(everyMs, () => this.#applyWhenRoleExists(fault, awaited, leftMs - everyMs))
   }
 
-  #who(target: FaultTargetSelector): string | null {
+  #resolve(target: FaultTargetSelector): string | null {
     return resolveFaultTarget(this.#cluster, target)
   }
 
-  #act(fault: Fault): void {
+  #apply(fault: Fault): void {
     switch (fault.type) {
       case 'crash':
         return this.#crashAll(
-          fault.targets.map((target) => this.#who(target)),
+          fault.targets.map((target) => this.#resolve(target)),
           fault.downMs,
         )
       case 'stalls':
         return this.#stalls(fault)
       case 'slow-pair':
-        for (const slow of fault.slow) this.#toOne({ type: 'slow-sync', forMs: fault.forMs, ...slow })
+        for (const slow of fault.slow)
+          this.#applyToProcess({ type: 'slow-sync', forMs: fault.forMs, ...slow })
         return
       case 'power-cut':
         return this.#powerCut(fault)
@@ -228,7 +231,9 @@ export class Nemesis {
       case 'other-coordinators':
         this.#coordinatorOutage(fault.forMs)
         this.#cluster.giveAddressesAway(true)
-        return this.#hold(this.#away, 'addresses', fault.forMs, () => this.#cluster.giveAddressesAway(false))
+        return this.#keepActive(this.#reassignedAddresses, 'addresses', fault.forMs, () =>
+          this.#cluster.giveAddressesAway(false),
+        )
       case 'coordinators-emptied':
         return this.#loseCoordinators('nothing', 0, fault.downMs)
       case 'coordinators-restored':
@@ -246,7 +251,7 @@ export class Nemesis {
       case 'link-break':
       case 'slow-link':
       case 'narrow-link':
-        return this.#oneLink(fault)
+        return this.#applyToLink(fault)
       case 'harsh-raft':
         return this.#harshRaft(fault)
       case 'old-leader':
@@ -258,7 +263,7 @@ export class Nemesis {
       }
       case 'scale':
         this.#cluster.scale(fault.replicas)
-        return this.#hold(this.#scaled, 'replicas', fault.forMs, () => this.#cluster.scale(null))
+        return this.#keepActive(this.#scaled, 'replicas', fault.forMs, () => this.#cluster.scale(null))
       case 'scale-chains':
         return this.#cluster.scaleChains(fault.chains)
       case 'balance':
@@ -280,7 +285,7 @@ export class Nemesis {
         return
       }
       default:
-        return this.#toOne(fault)
+        return this.#applyToProcess(fault)
     }
   }
 
@@ -289,7 +294,8 @@ export class Nemesis {
     const heads = findChainHeadsOfSlotMove(this.#cluster, stage)
     if (heads === null) {
       // A handover may last only a few milliseconds, so look for it more often while slots move.
-      const everyMs = findChainHeadsOfSlotMove(this.#cluster, 'copy') === null ? AMBUSH_MS : 2 * ASKER_MS
+      const everyMs =
+        findChainHeadsOfSlotMove(this.#cluster, 'copy') === null ? AMBUSH_POLL_MS : 2 * ASKER_POLL_MS
       if (leftMs > 0) this.#after(everyMs, () => this.#inMove(fault, leftMs - everyMs))
     } else if (what === 'outage') this.#coordinatorOutage(forMs)
     else if (heads[0] !== heads[1]) {
@@ -300,18 +306,18 @@ export class Nemesis {
   }
 
   #stalls({ targets, pauseMs, runMs, times }: Extract<Fault, { type: 'stalls' }>): void {
-    const names = targets.flatMap((target) => this.#who(target) ?? [])
+    const names = targets.flatMap((target) => this.#resolve(target) ?? [])
     for (const [i, name] of names.entries())
       for (let time = 0; time < times; time++)
         this.#after(Math.round((time + i / names.length) * (pauseMs + runMs)), () =>
-          this.#toOne({ type: 'pause', target: { role: 'process', name }, forMs: pauseMs }),
+          this.#applyToProcess({ type: 'pause', target: { role: 'process', name }, forMs: pauseMs }),
         )
   }
 
   /** Runs the `OldTermLeaderScenario` scenario. Only one runs at a time, because it has several steps. */
   #oldLeader(fault: OldTermLeaderFault): void {
-    if (this.#play?.over === false) return
-    this.#play = new OldTermLeaderScenario(
+    if (this.#oldLeaderScenario?.over === false) return
+    this.#oldLeaderScenario = new OldTermLeaderScenario(
       {
         cluster: this.#cluster,
         after: (ms, run) => this.#after(ms, run),
@@ -321,7 +327,7 @@ export class Nemesis {
       },
       fault,
     )
-    this.#play.begin()
+    this.#oldLeaderScenario.begin()
   }
 
   #client(index: number): string | null {
@@ -330,26 +336,26 @@ export class Nemesis {
   }
 
   /** Applies a fault to one process. */
-  #toOne(fault: Extract<Fault, { readonly target: FaultTargetSelector }>): void {
-    const name = this.#who(fault.target)
+  #applyToProcess(fault: Extract<Fault, { readonly target: FaultTargetSelector }>): void {
+    const name = this.#resolve(fault.target)
     const process = name === null ? null : this.#cluster.process(name)
     if (name === null || process === null) return
     switch (fault.type) {
       case 'pause':
         process.pause()
-        return this.#hold(this.#paused, name, fault.forMs, () => process.resume())
+        return this.#keepActive(this.#paused, name, fault.forMs, () => process.resume())
       case 'suspend':
         process.suspend()
-        return this.#hold(this.#suspended, name, fault.forMs, () => process.wake())
+        return this.#keepActive(this.#suspended, name, fault.forMs, () => process.wake())
       case 'throttle':
         process.throttle(fault.runMs, fault.everyMs)
-        return this.#hold(this.#throttled, name, fault.forMs, () => process.unthrottle())
+        return this.#keepActive(this.#throttled, name, fault.forMs, () => process.unthrottle())
       case 'vanish':
         this.#partition({ type: 'alone', target: { role: 'process', name }, clientsToo: true }, fault.forMs)
         return this.#crash(name, fault.forMs)
       case 'dead-name':
         this.#cluster.network.deadNames.add(name)
-        return this.#hold(this.#deadNames, name, fault.forMs, () =>
+        return this.#keepActive(this.#deadNames, name, fault.forMs, () =>
           this.#cluster.network.deadNames.delete(name),
         )
       case 'distance':
@@ -360,14 +366,14 @@ export class Nemesis {
         return this.#after(fault.afterMs, () => this.#crash(name, fault.downMs))
       case 'slow-process':
         process.slowDown(fault.costUs)
-        return this.#hold(this.#slow, name, fault.forMs, () => process.slowDown(0))
+        return this.#keepActive(this.#slow, name, fault.forMs, () => process.slowDown(0))
       case 'slow-disk':
         return this.#slowDisk(name, fault)
       case 'slow-sync':
         return this.#slowSync(name, fault)
       case 'hung-disk':
         this.#cluster.disk(name)?.hang()
-        return this.#hold(this.#hung, name, fault.forMs, () => this.#cluster.disk(name)?.release())
+        return this.#keepActive(this.#hung, name, fault.forMs, () => this.#cluster.disk(name)?.release())
       case 'filling-disk':
         return this.#fillingDisk(name, fault)
       case 'full-disk':
@@ -386,7 +392,7 @@ export class Nemesis {
       case 'move-head': {
         const { chain, cutMs: forMs, crashes } = fault
         const target = { role: 'yielder', chain } as const
-        const atRotation = (then: Fault) => this.#whenAsked(then, target, ASKER_WITHIN_MS)
+        const atRotation = (then: Fault) => this.#applyWhenRoleExists(then, target, ASKER_WITHIN_MS)
         if (forMs)
           atRotation({ type: 'partition', shape: { type: 'alone', target, clientsToo: false }, forMs })
         if (crashes) atRotation({ type: 'crash', targets: [crashes], downMs: [500] })
@@ -395,7 +401,7 @@ export class Nemesis {
       case 'drain':
         if (!this.#isServer(name)) return
         this.#cluster.drain(name)
-        return this.#hold(this.#drained, name, fault.forMs, () => this.#cluster.undrain(name))
+        return this.#keepActive(this.#drained, name, fault.forMs, () => this.#cluster.undrain(name))
       default:
         return // `one-way` and `server-cut` affect links, not a process
     }
@@ -405,15 +411,15 @@ export class Nemesis {
    * Keeps a fault active for `forMs`, and then calls `end`. If faults on the same target overlap, `end` is
    * called only when the last of them is over.
    */
-  #hold(holds: Map<string, number>, name: string, forMs: number, end: () => void): void {
-    holds.set(name, (holds.get(name) ?? 0) + 1)
+  #keepActive(activeCounts: Map<string, number>, name: string, forMs: number, end: () => void): void {
+    activeCounts.set(name, (activeCounts.get(name) ?? 0) + 1)
     this.#after(forMs, () => {
-      const left = (holds.get(name) ?? 1) - 1
+      const left = (activeCounts.get(name) ?? 1) - 1
       if (left > 0) {
-        holds.set(name, left)
+        activeCounts.set(name, left)
         return
       }
-      holds.delete(name)
+      activeCounts.delete(name)
       end()
     })
   }
@@ -438,9 +444,10 @@ export class Nemesis {
     const [chain] = this.#cluster.chains
     // Drain a server, so that the chains change and the backup becomes outdated.
     if (copied === 'disks' && chain !== undefined)
-      this.#toOne({ type: 'drain', target: { role: 'tail', chain }, forMs: copyAgeMs / 2 })
+      this.#applyToProcess({ type: 'drain', target: { role: 'tail', chain }, forMs: copyAgeMs / 2 })
     const lose = () => {
-      if (copied === 'disks' && !mayRestoreStaleBackup(this.#cluster)) return this.#after(OPERATOR_MS, lose)
+      if (copied === 'disks' && !mayRestoreStaleBackup(this.#cluster))
+        return this.#after(OPERATOR_POLL_MS, lose)
       this.#hasOldCopy = copied === 'disks'
       // An old copy has forgotten the leases, so the operator lets them run out first
       // (docs/internals/leases.md).
@@ -519,7 +526,7 @@ export class Nemesis {
    * Spares the connections of Redis clients, whose listeners are named by ports. Those clients are not ours.
    */
   #forgetConnections(target: FaultTargetSelector | undefined): void {
-    const name = target === undefined ? undefined : this.#who(target)
+    const name = target === undefined ? undefined : this.#resolve(target)
     if (name === null) return
     this.#cluster.network.forgetConnections(
       (ends, listener) => Number.isNaN(Number(listener)) && (name === undefined || ends.includes(name)),
@@ -536,27 +543,27 @@ export class Nemesis {
   /** Returns the pairs (sender, receiver) of processes between which the partition blocks messages. */
   #pairsOf(shape: NetworkPartitionShape, names: readonly string[]): [string, string][] {
     if (shape.type === 'control') {
-      const alone = this.#who(shape.target)
+      const alone = this.#resolve(shape.target)
       const { coordinators } = this.#cluster.view
       return alone === null
         ? []
         : coordinators.flatMap(({ name }) => (name === alone ? [] : bothWays(alone, name)))
     }
     if (shape.type === 'alone') {
-      const alone = this.#who(shape.target)
+      const alone = this.#resolve(shape.target)
       if (alone === null) return []
       const { clients } = this.#cluster
       const others = names.filter((name) => name !== alone && (shape.clientsToo || !clients.includes(name)))
       return others.flatMap((other) => bothWays(alone, other))
     }
-    const over = shape.type === 'bridge' ? this.#who(shape.over) : null
+    const over = shape.type === 'bridge' ? this.#resolve(shape.over) : null
     const shuffled = new Rng(shape.order).shuffled(names.filter((name) => name !== over))
     const left = shuffled.splice(0, Math.max(1, Math.round(shuffled.length * shape.share)))
     return left.flatMap((a) => shuffled.flatMap((b) => bothWays(a, b)))
   }
 
   #oneWay({ target, mute, share, forMs }: Extract<Fault, { type: 'one-way' }>): void {
-    const name = this.#who(target)
+    const name = this.#resolve(target)
     if (name === null) return
     const rng = this.#rng(`one-way ${name}`)
     const others = this.#allProcessNames().filter((other) => other !== name && rng.chance(share))
@@ -566,10 +573,10 @@ export class Nemesis {
   }
 
   #serverCut({ target, peer, mute, forMs }: Extract<Fault, { type: 'server-cut' }>): void {
-    const name = this.#who(target)
+    const name = this.#resolve(target)
     if (name === null) return
-    const pairs = this.#serversBut(name)
-      .filter((other) => peer === undefined || other === this.#who(peer))
+    const pairs = this.#otherServers(name)
+      .filter((other) => peer === undefined || other === this.#resolve(peer))
       .flatMap((other) => bothWays(name, other))
       .filter(([from]) => mute === 'both' || (from === name) === (mute === 'out'))
     this.#links.cut(pairs)
@@ -577,7 +584,7 @@ export class Nemesis {
   }
 
   #distance(name: string, { extraMs, forMs }: Extract<Fault, { type: 'distance' }>): void {
-    const pairs = this.#serversBut(name).flatMap((other) => bothWays(name, other))
+    const pairs = this.#otherServers(name).flatMap((other) => bothWays(name, other))
     const oneWayUs = Math.round(extraMs * 500)
     this.#links.delay(pairs, oneWayUs)
     this.#after(forMs, () => this.#links.delay(pairs, -oneWayUs))
@@ -594,15 +601,15 @@ export class Nemesis {
     this.#after(forMs, () => this.#links.delay(pairs, -extraUs))
   }
 
-  #serversBut(name: string): string[] {
+  #otherServers(name: string): string[] {
     return this.#cluster.view.servers.map((server) => server.name).filter((other) => other !== name)
   }
 
-  #oneLink(fault: Extract<Fault, { type: 'link-break' | 'slow-link' | 'narrow-link' }>): void {
+  #applyToLink(fault: Extract<Fault, { type: 'link-break' | 'slow-link' | 'narrow-link' }>): void {
     const [a, b] =
       fault.type === 'link-break'
-        ? [this.#who(fault.a), this.#who(fault.b)]
-        : [this.#who(fault.from), this.#who(fault.to)]
+        ? [this.#resolve(fault.a), this.#resolve(fault.b)]
+        : [this.#resolve(fault.from), this.#resolve(fault.to)]
     if (a === null || b === null || a === b) return
     if (fault.type === 'link-break') return this.#cluster.network.break(a, b)
     if (fault.type === 'narrow-link') {
@@ -616,10 +623,10 @@ export class Nemesis {
   }
 
   #harshRaft({ model, forMs }: Extract<Fault, { type: 'harsh-raft' }>): void {
-    const mine = ++this.#messageFaults
+    const faultId = ++this.#lastMessageFaultId
     this.#cluster.harshRaft(model)
     this.#after(forMs, () => {
-      if (this.#messageFaults === mine) this.#cluster.harshRaft(null)
+      if (this.#lastMessageFaultId === faultId) this.#cluster.harshRaft(null)
     })
   }
 
@@ -629,7 +636,7 @@ export class Nemesis {
     const disk = this.#cluster.disk(name)
     if (disk === null) return
     disk.slowness = factor
-    this.#hold(this.#slowDisks, name, forMs, () => {
+    this.#keepActive(this.#slowDisks, name, forMs, () => {
       disk.slowness = 1
     })
   }
@@ -638,7 +645,7 @@ export class Nemesis {
     const disk = this.#cluster.disk(name)
     if (disk === null) return
     disk.extraUs = extraMs * 1000
-    this.#hold(this.#slowSyncs, name, forMs, () => {
+    this.#keepActive(this.#slowSyncs, name, forMs, () => {
       disk.extraUs = 0
     })
   }
@@ -652,7 +659,7 @@ export class Nemesis {
         const share = step / FILL_STEPS
         this.#after(share * fillMs, () => disk?.fill(3 + share * (leftReserves - 3)))
       }
-      this.#hold(this.#filling, name, fillMs + forMs + 1, () => disk?.free())
+      this.#keepActive(this.#filling, name, fillMs + forMs + 1, () => disk?.free())
     }
     if (!this.#isCheckingReserves) this.#checkReserves()
   }
@@ -671,7 +678,7 @@ export class Nemesis {
     const disk = this.#cluster.disk(name)
     if (disk === null) return
     disk.full = true
-    this.#hold(this.#full, name, forMs, () => {
+    this.#keepActive(this.#full, name, forMs, () => {
       disk.full = false
       this.#crash(name, downMs)
     })
@@ -681,7 +688,7 @@ export class Nemesis {
     const server = this.#cluster.repairableServer(name)
     if (server === undefined) return
     if (!guaranteesUnderFaultPlan(this.#plan).treeStays || !this.#cluster.atlas.mayDamage(server, row))
-      return this.#spare(name)
+      return this.#noteSkipped(name)
     if (!this.#rows.damage(server, row, forMs, this.#rng('damaged-row'))) return
     if (row !== 'session' && row !== 'position') return
     this.#crash(name, forMs / 10)
@@ -705,7 +712,7 @@ export class Nemesis {
       const others = { target: [], servers, all: [...coordinators, ...servers] }[dying].map((one) => one.name)
       // A tree that was lost is rebuilt from what the servers remember, so their files must be whole for that.
       if (!guaranteesUnderFaultPlan(this.#plan).treeStays || !this.#cluster.atlas.mayDamage(server))
-        return this.#spare(name)
+        return this.#noteSkipped(name)
       const returnsFirst = rng.chance(0.5)
       for (const one of new Set([name, ...others])) {
         const share = returnsFirst ? Number(one !== name && this.#isServer(one)) : rng.fraction()
@@ -736,31 +743,32 @@ export class Nemesis {
     }
     if (!this.#isServer(name)) {
       const isFirstLoss = this.#emptied === null && !this.#hasLostCoordinators
-      if (!isFirstLoss || !isDiskLossTolerable(this.#cluster, name, this.#rotten)) return this.#spare(name)
+      if (!isFirstLoss || !isDiskLossTolerable(this.#cluster, name, this.#corruptDisks))
+        return this.#noteSkipped(name)
       const emptyAfterMs = Math.ceil(this.#rng('bit-rot').scale(1, downMs + 1))
       this.#crash(name, emptyAfterMs / 2)
       this.#emptied = { name, isReplaced: null }
-      this.#rotten.add(name)
+      this.#corruptDisks.add(name)
       this.#cluster.rot(name)
       this.#after(emptyAfterMs, () => this.#wipeDisk(name))
       return this.#after(emptyAfterMs + downMs, () => this.#replaceEmptied())
     }
     this.#crash(name, downMs + 1)
     this.#after(downMs, () => {
-      if (!isDiskLossTolerable(this.#cluster, name, this.#rotten)) return this.#spare(name)
-      this.#rotten.add(name)
+      if (!isDiskLossTolerable(this.#cluster, name, this.#corruptDisks)) return this.#noteSkipped(name)
+      this.#corruptDisks.add(name)
       this.#cluster.rot(name)
       this.#after(downMs, () => this.#wipeDisk(name))
     })
   }
 
-  #spare(name: string): void {
+  #noteSkipped(name: string): void {
     this.#cluster.note(`the fault spares ${name}: what it holds is held by nobody else for certain`)
   }
 
   /** Wipes a disk, after its process has detected the corruption and refused to start. */
   #wipeDisk(name: string): void {
-    if (!this.#rotten.delete(name)) return
+    if (!this.#corruptDisks.delete(name)) return
     this.#cluster.process(name)?.crash()
     this.#cluster.note(`the operator empties ${name}`)
     this.#cluster.wipe(name)

@@ -24,7 +24,7 @@ interface OldLeaderTools {
 const POLL_MS = 0.2
 const TAIL_WITHIN_MS = 600
 const ELECTED_WITHIN_MS = 6_000
-const HELD_WITHIN_MS = 1_000
+const STEP_WITHIN_MS = 1_000
 const STALL_FACTOR = 10_000
 
 /**
@@ -64,12 +64,12 @@ export class OldTermLeaderScenario {
     this.#when(
       hasTail,
       TAIL_WITHIN_MS,
-      () => this.#elect(a, term),
-      () => this.#elect(a, term),
+      () => this.#awaitNewLeader(a, term),
+      () => this.#awaitNewLeader(a, term),
     )
   }
 
-  #elect(a: string, term: number): void {
+  #awaitNewLeader(a: string, term: number): void {
     const isReady = () => {
       const c = this.#leaderAbove(term)
       if (c === null) return false
@@ -108,9 +108,9 @@ export class OldTermLeaderScenario {
     this.#slow(a, STALL_FACTOR)
     this.#when(
       () => this.#leaderAbove(term) === a,
-      HELD_WITHIN_MS,
+      STEP_WITHIN_MS,
       () => this.#crashOnceReplicated(a, majority),
-      () => this.#strike(a, majority),
+      () => this.#crashOldLeader(a, majority),
     )
   }
 
@@ -119,17 +119,17 @@ export class OldTermLeaderScenario {
    * own disk is stalled, and does not hold that entry yet.
    */
   #crashOnceReplicated(a: string, majority: readonly string[]): void {
-    const isSpread = () => {
+    const isReplicated = () => {
       const raft = this.#raft(a)
       if (raft?.role.type !== 'leader') return true
       const { noopIndex, progress } = raft.role
       return [...progress].every(([name, { match }]) => !majority.includes(name) || match >= noopIndex)
     }
-    const strike = () => this.#strike(a, majority)
-    this.#when(isSpread, HELD_WITHIN_MS, strike, strike)
+    const crashOldLeader = () => this.#crashOldLeader(a, majority)
+    this.#when(isReplicated, STEP_WITHIN_MS, crashOldLeader, crashOldLeader)
   }
 
-  #strike(a: string, majority: readonly string[]): void {
+  #crashOldLeader(a: string, majority: readonly string[]): void {
     const { cluster } = this.#tools
     cluster.note(`old leader ${a} crashes`)
     const term = this.#raft(a)?.term ?? 0
@@ -186,9 +186,9 @@ export class OldTermLeaderScenario {
     return name !== null && (this.#raft(name)?.term ?? 0) > term ? name : null
   }
 
-  #when(holds: () => boolean, leftMs: number, then: () => void, inVain = () => this.#end()): void {
+  #when(holds: () => boolean, leftMs: number, then: () => void, onTimeout = () => this.#end()): void {
     if (holds()) then()
-    else if (leftMs <= 0) inVain()
-    else this.#tools.after(POLL_MS, () => this.#when(holds, leftMs - POLL_MS, then, inVain))
+    else if (leftMs <= 0) onTimeout()
+    else this.#tools.after(POLL_MS, () => this.#when(holds, leftMs - POLL_MS, then, onTimeout))
   }
 }

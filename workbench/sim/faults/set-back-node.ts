@@ -1,13 +1,13 @@
 /**
- * Sets back a whole node, which is a data server and a coordinator, beside a node that was absent
- * (coordinator/manager/restore/set-back.ts).
+ * Restores a node (a data server and a coordinator) from an old copy, and starts it together with a node that
+ * has missed the newest writes (coordinator/manager/restore/set-back.ts).
  * 1. The disks of one node are copied, and a second node stores a later commit.
  * 2. The second node dies. The chains drop it, and go on.
  * 3. All processes die. The two nodes return first, one with its old disks.
  * 4. The others return before the chains give up waiting for them, and an operator recovers the tree.
  *
  * The other coordinators get old disks, too. That stands for the operator, who replaces them because they
- * have entries that the majority has lost. Nothing is set back if that could not be noticed
+ * have entries that the majority has lost. The fault is skipped if the cluster could not detect it
  * (docs/using/GUARANTEES.md).
  */
 import { servingMembers } from '../../../protocol/chain-config.ts'
@@ -41,7 +41,7 @@ export function setBackNode(
   const when = (holds: () => boolean, run: () => void): void =>
     holds() ? run() : injector.after(POLL_MS, () => when(holds, run))
   const isUp = (name: string) => cluster.process(name)?.alive === true
-  const haveChains = (count: number) =>
+  const allChainsHaveMembers = (count: number) =>
     cluster.chains.every((chain) => {
       const config = cluster.config(chain)
       return config !== null && servingMembers(config).filter(({ server }) => isUp(server)).length >= count
@@ -51,7 +51,8 @@ export function setBackNode(
       ...cluster.chains.map((chain) => cluster.config(chain)?.epoch),
       ...coordinators.map(({ raft }) => raft?.term),
     ].join()
-  const isCalm = () => cluster.isWhole && cluster.slotsRest && haveChains(3) && processes.every(isUp)
+  const isCalm = () =>
+    cluster.isWhole && cluster.slotsRest && allChainsHaveMembers(3) && processes.every(isUp)
 
   const begin = () => {
     const [chain] = cluster.chains
@@ -61,19 +62,19 @@ export function setBackNode(
     if (chain === undefined || !old || !absent || absentCoordinator === undefined) return
     const files = old.copyFiles()
     const putCoordinatorsBack = copyCoordinators(absentCoordinator)
-    const copied = epochsAndTerms()
+    const epochsAndTermsAtCopy = epochsAndTerms()
     const whenCommitted = (server: typeof old, run: () => void) => {
       const last = server.hosted(chain)?.held?.last ?? 0
       when(() => (absent.hosted(chain)?.held?.commit ?? 0) > last, run)
     }
     const setBack = () => {
       // Without a second copy of the newer writes, nothing is promised.
-      if (!haveChains(2)) return
-      const first = [old.name, absent.name, absentCoordinator, ...rest.slice(0, rest.length >> 1)]
+      if (!allChainsHaveMembers(2)) return
+      const returningFirst = [old.name, absent.name, absentCoordinator, ...rest.slice(0, rest.length >> 1)]
       // An old copy has forgotten the leases, so they run out first (docs/internals/leases.md).
       injector.delayHealing(LEASE_MS_MAX + lateMs)
       for (const { name } of [...coordinators, ...servers])
-        injector.crash(name, LEASE_MS_MAX + (first.includes(name) ? 0 : lateMs))
+        injector.crash(name, LEASE_MS_MAX + (returningFirst.includes(name) ? 0 : lateMs))
       cluster.trace.add(cluster.scheduler.nowUs, 'nemesis', `sets back ${old.name} beside ${absent.name}`)
       files.machine()
       cluster.atlas.onFilesLost(old)
@@ -82,7 +83,7 @@ export function setBackNode(
     // The record of the first commit is synced together with the entry of the second.
     whenCommitted(old, () =>
       whenCommitted(absent, () => {
-        if (!isCalm() || epochsAndTerms() !== copied) return when(isCalm, begin)
+        if (!isCalm() || epochsAndTerms() !== epochsAndTermsAtCopy) return when(isCalm, begin)
         for (const name of [absent.name, absentCoordinator]) injector.crash(name, absentMs + 1)
         injector.delayHealing(absentMs + 1)
         injector.after(absentMs, setBack)

@@ -5,6 +5,7 @@ interface ShrinkOptions {
   readonly runsMax?: number
 }
 
+const DEFAULT_RUNS_MAX = 400
 /** Minimum duration of a run. */
 const DURATION_MS_MIN = 500
 
@@ -31,18 +32,18 @@ export async function shrinkFaultPlan(
   stillFails: (plan: FaultPlan) => Promise<boolean>,
   options: ShrinkOptions = {},
 ): Promise<ShrinkResult> {
-  const trial = new Trial(plan, stillFails, options.runsMax ?? 400)
+  const shrinker = new PlanShrinker(plan, stillFails, options.runsMax ?? DEFAULT_RUNS_MAX)
   for (;;) {
-    const before = trial.best
-    await dropActions(trial)
-    await shorten(trial)
-    await dropClients(trial)
-    if (trial.best === before || trial.over) break
+    const before = shrinker.best
+    await dropActions(shrinker)
+    await shorten(shrinker)
+    await dropClients(shrinker)
+    if (shrinker.best === before || shrinker.isExhausted) break
   }
-  return { plan: trial.best, runs: trial.runs, smallest: !trial.over }
+  return { plan: shrinker.best, runs: shrinker.runs, smallest: !shrinker.isExhausted }
 }
 
-class Trial {
+class PlanShrinker {
   best: FaultPlan
   runs = 0
   readonly #stillFails: (plan: FaultPlan) => Promise<boolean>
@@ -54,7 +55,7 @@ class Trial {
     this.#runsMax = runsMax
   }
 
-  get over(): boolean {
+  get isExhausted(): boolean {
     return this.runs >= this.#runsMax
   }
 
@@ -62,8 +63,8 @@ class Trial {
    * Runs the smallest failing plan so far with these changes. If the run still fails, the changed plan
    * replaces it.
    */
-  async with(changes: Partial<FaultPlan>): Promise<boolean> {
-    if (this.over || this.best.actions.length === 0) return false
+  async tryChanges(changes: Partial<FaultPlan>): Promise<boolean> {
+    if (this.isExhausted || this.best.actions.length === 0) return false
     this.runs++
     const candidate = { ...this.best, ...changes }
     if (!(await this.#stillFails(candidate))) return false
@@ -76,19 +77,19 @@ class Trial {
  * Splits the plan's actions into n parts, and tries to remove each part (the ddmin algorithm). If the failure
  * needs every part, it doubles n.
  */
-async function dropActions(trial: Trial): Promise<void> {
+async function dropActions(shrinker: PlanShrinker): Promise<void> {
   let parts = 1
-  while (trial.best.actions.length > 0 && !trial.over) {
-    const size = Math.ceil(trial.best.actions.length / parts)
+  while (shrinker.best.actions.length > 0 && !shrinker.isExhausted) {
+    const size = Math.ceil(shrinker.best.actions.length / parts)
     let dropped = false
-    for (let start = 0; start < trial.best.actions.length; ) {
-      const without: ScheduledFault[] = [...trial.best.actions]
+    for (let start = 0; start < shrinker.best.actions.length; ) {
+      const without: ScheduledFault[] = [...shrinker.best.actions]
       without.splice(start, size)
-      if (await trial.with({ actions: without })) dropped = true
+      if (await shrinker.tryChanges({ actions: without })) dropped = true
       else start += size
     }
     if (size === 1 && !dropped) return
-    parts = dropped ? Math.max(1, parts - 1) : Math.min(parts * 2, trial.best.actions.length)
+    parts = dropped ? Math.max(1, parts - 1) : Math.min(parts * 2, shrinker.best.actions.length)
   }
 }
 
@@ -96,19 +97,19 @@ async function dropActions(trial: Trial): Promise<void> {
  * Shortens the run as long as it still fails: first by half at a time, then by a tenth. Actions after the new
  * end are dropped.
  */
-async function shorten(trial: Trial): Promise<void> {
+async function shorten(shrinker: PlanShrinker): Promise<void> {
   for (const share of [0.5, 0.9]) {
     for (;;) {
-      const durationMs = Math.floor(trial.best.durationMs * share)
+      const durationMs = Math.floor(shrinker.best.durationMs * share)
       if (durationMs < DURATION_MS_MIN) break
-      const actions = trial.best.actions.filter(({ atMs }) => atMs <= durationMs)
-      if (!(await trial.with({ durationMs, actions }))) break
+      const actions = shrinker.best.actions.filter(({ atMs }) => atMs <= durationMs)
+      if (!(await shrinker.tryChanges({ durationMs, actions }))) break
     }
   }
 }
 
-async function dropClients(trial: Trial): Promise<void> {
+async function dropClients(shrinker: PlanShrinker): Promise<void> {
   for (const clients of [1, 2, 3, 4, 6]) {
-    if (clients < trial.best.clients && (await trial.with({ clients }))) return
+    if (clients < shrinker.best.clients && (await shrinker.tryChanges({ clients }))) return
   }
 }

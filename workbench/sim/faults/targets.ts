@@ -24,16 +24,16 @@ export function resolveFaultTarget(
     case 'manager':
       return cluster.manager()
     case 'mover':
-      return moverOf(cluster, target.part)
+      return findSlotMoveParticipant(cluster, target.part)
     case 'copier':
-      return copierOf(cluster.view, target.part)
+      return findSnapshotParticipant(cluster.view, target.part)
     case 'client':
       return cluster.clients[target.index % Math.max(1, cluster.clients.length)] ?? null
     case 'asker':
-      return replicaThat(cluster.view, target.chain, ({ query }) => query?.kind === 'version')
+      return findServerWithReplica(cluster.view, target.chain, ({ query }) => query?.kind === 'version')
     case 'yielder':
       if (cluster.config(target.chain)?.yielding) return null
-      return replicaThat(cluster.view, target.chain, ({ reportState }) => reportState === 'yielded')
+      return findServerWithReplica(cluster.view, target.chain, ({ reportState }) => reportState === 'yielded')
     default: {
       const config = cluster.config(resolveFaultTargetChain(cluster, target.chain))
       return config === null ? null : memberAt(config, target.role)
@@ -41,7 +41,10 @@ export function resolveFaultTarget(
   }
 }
 
-function moverOf(cluster: FaultInjectorClusterAccess, part: 'manager' | 'from' | 'to'): string | null {
+function findSlotMoveParticipant(
+  cluster: FaultInjectorClusterAccess,
+  part: 'manager' | 'from' | 'to',
+): string | null {
   const [move] = cluster.chains.flatMap((chain) => cluster.config(chain)?.moving ?? [])
   if (move === undefined) return null
   return part === 'manager'
@@ -56,8 +59,8 @@ export function findChainHeadsOfSlotMove(
 ): [string, string] | null {
   const moves = cluster.chains.flatMap((chain) => cluster.config(chain)?.moving ?? [])
   if (moves.some(({ handover }) => handover) !== (stage === 'handover')) return null
-  const from = moverOf(cluster, 'from')
-  const to = moverOf(cluster, 'to')
+  const from = findSlotMoveParticipant(cluster, 'from')
+  const to = findSlotMoveParticipant(cluster, 'to')
   return from === null || to === null ? null : [from, to]
 }
 
@@ -70,7 +73,7 @@ export function findRaftLeader({ coordinators }: ObservedCluster): string | null
   return best?.name ?? null
 }
 
-function copierOf({ servers }: ObservedCluster, part: 'sender' | 'receiver'): string | null {
+function findSnapshotParticipant({ servers }: ObservedCluster, part: 'sender' | 'receiver'): string | null {
   for (const { name, replicas } of servers)
     for (const { incoming } of replicas?.values() ?? [])
       if (incoming?.state === 'copying' && incoming.nextPage > 0)
@@ -78,13 +81,14 @@ function copierOf({ servers }: ObservedCluster, part: 'sender' | 'receiver'): st
   return null
 }
 
-function replicaThat(
+function findServerWithReplica(
   { servers }: ObservedCluster,
   chain: string,
-  fits: (replica: Replica) => boolean,
+  matches: (replica: Replica) => boolean,
 ): string | null {
   for (const { name, replicas } of servers)
-    for (const replica of replicas?.values() ?? []) if (replica.chain === chain && fits(replica)) return name
+    for (const replica of replicas?.values() ?? [])
+      if (replica.chain === chain && matches(replica)) return name
   return null
 }
 
@@ -142,12 +146,13 @@ function hasMissedItsDrop(
 export function isDiskLossTolerable(
   cluster: FaultInjectorClusterAccess,
   name: string,
-  rotten: ReadonlySet<string>,
+  corruptDisks: ReadonlySet<string>,
 ): boolean {
   const { coordinators, servers } = cluster.view
   if (coordinators.some((one) => one.name === name))
     return coordinators.length > 2 && cluster.areCoordinatorsAdmitted()
-  if (servers.some((one) => rotten.has(one.name)) || cluster.process(name)?.alive !== false) return false
+  if (servers.some((one) => corruptDisks.has(one.name)) || cluster.process(name)?.alive !== false)
+    return false
   return cluster.chains.every((chain) => {
     const config = cluster.config(chain)
     return config !== null && !config.members.some(({ server }) => server === name)

@@ -75,9 +75,9 @@ interface End {
    * Number of overdue messages at the front of `coming`. They should have arrived already, but a user of the
    * teaching page was holding the first of them back.
    */
-  missed: number
+  overdueCount: number
   /** Number of scheduled arrivals to ignore, because their messages were already delivered early. */
-  ahead: number
+  arrivalsToSkip: number
 }
 
 /** Both ends of a connection, and the messages between them. */
@@ -85,9 +85,11 @@ export class SimConnection {
   readonly dialler: SimConnectionEndpoint
   readonly #network: Medium
   readonly #scheduler: VirtualTimeScheduler
+  /** The end that has dialled. */
   readonly #near: End
   readonly #to: string
   readonly #listener: string
+  /** The end that has accepted the connection, or null until then. */
   #far: End | null = null
   readonly #arriveNear = () => this.#arrive(this.#near)
   readonly #arriveFar = () => this.#arrive(this.#far as End)
@@ -144,24 +146,24 @@ export class SimConnection {
       this.#scheduler.after(this.#network.model.dialTimeoutUs, () => this.break('no answer'))
       return
     }
-    const there = this.#network.latencyUs(name, this.#to)
-    this.#scheduler.after(there, () => {
+    const outboundUs = this.#network.latencyUs(name, this.#to)
+    this.#scheduler.after(outboundUs, () => {
       if (this.#broken) return
       const found = find()
       const far = found === null ? null : newEnd(found.process, null)
       far?.process.onCrash(() => this.#endCrashed(far))
       const events = far === null ? null : (found?.accept(this.#linkOf(far, name), as) ?? null)
-      const back = this.#network.latencyUs(this.#to, name)
+      const returnUs = this.#network.latencyUs(this.#to, name)
       if (far === null || events === null) {
-        this.#scheduler.after(back, () => this.break('refused'))
+        this.#scheduler.after(returnUs, () => this.break('refused'))
         return
       }
       far.events = events
       this.#far = far
       this.#announceOpening(far)
       far.lastArrivalUs = this.#scheduler.nowUs
-      this.#near.lastArrivalUs = this.#scheduler.nowUs + back
-      this.#scheduler.after(back, () => this.#open())
+      this.#near.lastArrivalUs = this.#scheduler.nowUs + returnUs
+      this.#scheduler.after(returnUs, () => this.#open())
     })
   }
 
@@ -169,7 +171,7 @@ export class SimConnection {
     if (this.#broken) return
     this.#opened = true
     this.#announceOpening(this.#near)
-    if (this.#isCut()) this.#losePatience()
+    if (this.#isCut()) this.#startCutTimeout()
     this.#sendHeld(this.#near)
   }
 
@@ -210,14 +212,14 @@ export class SimConnection {
   }
 
   cutBegan(a: string, b: string): void {
-    if (!this.#broken && this.joins(a, b)) this.#losePatience()
+    if (!this.#broken && this.joins(a, b)) this.#startCutTimeout()
   }
 
   /**
    * Starts the timeout of a cut link. TCP retransmits for a while and then closes the connection, even if
    * only the acknowledgements are blocked.
    */
-  #losePatience(): void {
+  #startCutTimeout(): void {
     const cut = ++this.#cutNumber
     this.#scheduler.after(this.#network.patienceUs(), () => {
       if (this.#cutNumber === cut && this.#isCut()) this.break('timed out')
@@ -230,7 +232,7 @@ export class SimConnection {
     this.#sendHeld(this.#near)
     if (this.#far !== null) this.#sendHeld(this.#far)
     // If one end closed the link during the network cut, the other end could not be notified. Notify it now.
-    for (const end of [this.#near, this.#far]) if (end?.closed) this.#endOther(end, 'reset', true)
+    for (const end of [this.#near, this.#far]) if (end?.closed) this.#notifyPeerOfClose(end, 'reset', true)
   }
 
   #send(from: End, payload: unknown): void {
@@ -262,14 +264,14 @@ export class SimConnection {
 
   #transmit(from: End, to: End, inFlight: InFlightMessage): void {
     const { transit } = this.#network
-    if (transit === null) this.#leave(from, to, inFlight)
+    if (transit === null) this.#scheduleArrival(from, to, inFlight)
     else
       inFlight.onHandled = transit.carry(this.#viewOf(from, inFlight, null), () =>
-        this.#leave(from, to, inFlight),
+        this.#scheduleArrival(from, to, inFlight),
       )
   }
 
-  #leave(from: End, to: End, inFlight: InFlightMessage): void {
+  #scheduleArrival(from: End, to: End, inFlight: InFlightMessage): void {
     const arrivalUs = this.#scheduler.nowUs + this.#network.latencyUs(from.process.name, to.process.name)
     to.lastArrivalUs = Math.max(to.lastArrivalUs + 1, arrivalUs)
     to.coming.push(inFlight)
@@ -279,8 +281,8 @@ export class SimConnection {
 
   #arrive(to: End): void {
     if (this.#broken || to.closed) return
-    if (to.ahead > 0) to.ahead--
-    else if (to.coming[0]?.stopped) to.missed++
+    if (to.arrivalsToSkip > 0) to.arrivalsToSkip--
+    else if (to.coming[0]?.stopped) to.overdueCount++
     else this.#take(to)
   }
 
@@ -366,7 +368,12 @@ export class SimConnection {
     return views
   }
 
-  /** @returns undefined if the message does not belong to this connection. */
+  /**
+   * Applies a user's action to a message in flight.
+   *
+   * @returns null on success, the reason if it is impossible, or undefined if the message is not on this
+   * link.
+   */
   byHand(id: number, fault: InFlightMessageAction): string | null | undefined {
     if (this.#broken) return undefined
     for (const end of [this.#near, this.#far]) {
@@ -382,8 +389,8 @@ export class SimConnection {
       else if (fault.type === 'drop') this.#drop(inFlight)
       else if (fault.type === 'deliver') this.#deliverUpTo(end, index)
       else if (fault.type === 'delay') this.#delay(inFlight, fault.byUs)
-      this.#goOn(this.#near)
-      if (this.#far !== null) this.#goOn(this.#far)
+      this.#deliverOverdue(this.#near)
+      if (this.#far !== null) this.#deliverOverdue(this.#far)
       return null
     }
     return undefined
@@ -400,8 +407,8 @@ export class SimConnection {
     this.#scheduler.at(Math.max(inFlight.dueUs, nowUs) + byUs, () => {
       if (inFlight.stops !== stops) return
       inFlight.stopped = false
-      this.#goOn(this.#near)
-      if (this.#far !== null) this.#goOn(this.#far)
+      this.#deliverOverdue(this.#near)
+      if (this.#far !== null) this.#deliverOverdue(this.#far)
     })
   }
 
@@ -411,16 +418,16 @@ export class SimConnection {
       const first = to.coming[0]
       if (first === undefined) return
       first.stopped = false
-      if (to.missed > 0) to.missed--
-      else to.ahead++
+      if (to.overdueCount > 0) to.overdueCount--
+      else to.arrivalsToSkip++
       this.#take(to)
     }
   }
 
   /** Delivers the messages that are overdue because a user of the teaching page held them back. */
-  #goOn(to: End): void {
-    while (to.missed > 0 && to.coming[0]?.stopped === false && !this.#broken && !to.closed) {
-      to.missed--
+  #deliverOverdue(to: End): void {
+    while (to.overdueCount > 0 && to.coming[0]?.stopped === false && !this.#broken && !to.closed) {
+      to.overdueCount--
       this.#take(to)
     }
   }
@@ -429,12 +436,12 @@ export class SimConnection {
     return end === this.#near ? this.#far : this.#near
   }
 
-  #notify(end: End, tell: (events: ConnectionEndpointHandlers) => void): void {
+  #notify(end: End, callHandler: (events: ConnectionEndpointHandlers) => void): void {
     const { process, incarnation } = end
     if (!process.alive || process.incarnation !== incarnation) return
     process.run(() => {
       if (!end.closed) this.#finishOpening(end)
-      if (!end.closed && end.events !== null) tell(end.events)
+      if (!end.closed && end.events !== null) callHandler(end.events)
     })
   }
 
@@ -442,7 +449,7 @@ export class SimConnection {
   #close(end: End): void {
     if (end.closed) return
     end.closed = true
-    this.#endOther(end, 'closed by the peer', true)
+    this.#notifyPeerOfClose(end, 'closed by the peer', true)
   }
 
   /**
@@ -452,10 +459,10 @@ export class SimConnection {
   #endCrashed(end: End): void {
     if (end.closed) return
     end.closed = true
-    this.#endOther(end, 'reset', this.#network.chance(0.5))
+    this.#notifyPeerOfClose(end, 'reset', this.#network.chance(0.5))
   }
 
-  #endOther(end: End, reason: string, afterWhatWasSent: boolean): void {
+  #notifyPeerOfClose(end: End, reason: string, afterWhatWasSent: boolean): void {
     const other = this.#otherOf(end)
     if (other === null || this.#broken) {
       this.#broken = true
@@ -467,7 +474,7 @@ export class SimConnection {
     const finish = () => {
       if (!this.#network.isCut(from, to)) this.break(reason)
     }
-    if (this.#network.isCut(from, to)) this.#losePatience()
+    if (this.#network.isCut(from, to)) this.#startCutTimeout()
     else if (afterWhatWasSent) {
       const arrivalUs = this.#scheduler.nowUs + this.#network.latencyUs(from, to)
       this.#scheduler.at(Math.max(other.lastArrivalUs + 1, arrivalUs), finish)
@@ -504,6 +511,6 @@ const newEnd = (process: SimProcess, events: ConnectionEndpointHandlers | null):
   received: 0,
   early: new Map(),
   closed: false,
-  missed: 0,
-  ahead: 0,
+  overdueCount: 0,
+  arrivalsToSkip: 0,
 })

@@ -11,7 +11,7 @@ import type { Rng } from './rng.ts'
 import type { VirtualTimeScheduler } from './scheduler.ts'
 
 /** Greatest latency, however much a link is slowed down. */
-const SLOWEST_US = 5_000_000
+const LATENCY_US_MAX = 5_000_000
 /** A slow message takes up to this many times the usual latency. */
 export const SLOW_MESSAGE_FACTOR_MAX = 10
 
@@ -25,7 +25,7 @@ export class Network {
   readonly #rng: Rng
   readonly #acceptors = new Map<string, { process: SimProcess; accept: ConnectionAcceptor }>()
   readonly #cuts = new Set<string>()
-  readonly #slow = new Map<string, number>()
+  readonly #slowFactors = new Map<string, number>()
   readonly #extraUs = new Map<string, number>()
   /** The processes whose names get no answer from the name servers. */
   readonly deadNames = new Set<string>()
@@ -38,7 +38,7 @@ export class Network {
   watcher: NetworkEventListener | null = null
   /** If null, messages cost nothing but their latency. */
   transit: TransmissionCostModel | null = null
-  #messagesInFlight = 0
+  #lastMessageId = 0
 
   constructor(scheduler: VirtualTimeScheduler, rng: Rng, model: NetworkTimingModel = LAN_TIMING_MODEL) {
     this.#scheduler = scheduler
@@ -111,14 +111,14 @@ export class Network {
       this.heal(a, b)
     }
     this.deadNames.clear()
-    this.#slow.clear()
+    this.#slowFactors.clear()
     this.#extraUs.clear()
   }
 
   /** Makes messages from `a` to `b` take this many times as long. 1: as usual. */
   slow(a: string, b: string, factor: number): void {
-    if (factor === 1) this.#slow.delete(`${a}>${b}`)
-    else this.#slow.set(`${a}>${b}`, factor)
+    if (factor === 1) this.#slowFactors.delete(`${a}>${b}`)
+    else this.#slowFactors.set(`${a}>${b}`, factor)
   }
 
   /** Makes messages from `a` to `b` take this much longer. 0: as usual. */
@@ -130,7 +130,7 @@ export class Network {
   /** Whether messages between `a` and `b` arrive in both directions, and in the usual time. */
   isHealthy(a: string, b: string): boolean {
     if (this.deadNames.has(a) || this.deadNames.has(b)) return false
-    const faults = [this.#cuts, this.#slow, this.#extraUs]
+    const faults = [this.#cuts, this.#slowFactors, this.#extraUs]
     return faults.every((pairs) => !pairs.has(`${a}>${b}`) && !pairs.has(`${b}>${a}`))
   }
 
@@ -153,9 +153,9 @@ export class Network {
 
   /** Ordered pairs of processes that are cut or slower than usual. */
   faults(): { from: string; to: string; cut: boolean; slow: number }[] {
-    return [...new Set([...this.#cuts, ...this.#slow.keys()])].sort().map((pair) => {
+    return [...new Set([...this.#cuts, ...this.#slowFactors.keys()])].sort().map((pair) => {
       const [from = '', to = ''] = pair.split('>')
-      return { from, to, cut: this.#cuts.has(pair), slow: this.#slow.get(pair) ?? 1 }
+      return { from, to, cut: this.#cuts.has(pair), slow: this.#slowFactors.get(pair) ?? 1 }
     })
   }
 
@@ -183,10 +183,10 @@ export class Network {
     let us = from + this.#rng.fraction() * (to - from)
     if (this.#rng.chance(this.model.slowShare)) us *= 1 + (SLOW_MESSAGE_FACTOR_MAX - 1) * this.#rng.fraction()
     const extraUs = this.#extraUs.size === 0 ? 0 : (this.#extraUs.get(`${a}>${b}`) ?? 0)
-    if (this.#slow.size === 0) return us + extraUs
+    if (this.#slowFactors.size === 0) return us + extraUs
     // Limit the latency of a slowed link. A message in flight keeps its arrival time when the link becomes
     // fast again, so one very slow message would block all later ones long after the fault.
-    return extraUs + Math.max(us, Math.min(us * (this.#slow.get(`${a}>${b}`) ?? 1), SLOWEST_US))
+    return extraUs + Math.max(us, Math.min(us * (this.#slowFactors.get(`${a}>${b}`) ?? 1), LATENCY_US_MAX))
   }
 
   /** How long a cut or a silence must last before an end closes the link. */
@@ -200,7 +200,7 @@ export class Network {
   }
 
   nextMessageId(): number {
-    return ++this.#messagesInFlight
+    return ++this.#lastMessageId
   }
 
   forget(connection: SimConnection): void {

@@ -50,7 +50,8 @@ export class SimProcess {
   usesPromises = false
   #alive = false
   #crashListeners: (() => void)[] = []
-  #held: (() => void)[] | null = null
+  /** The actions that wait for `resume`, or null if the process is not paused. */
+  #pausedActions: (() => void)[] | null = null
   readonly #stoppedBy = new Set<StopReason>()
   #throttle: { readonly runUs: number; readonly everyUs: number } | null = null
   #cpuUs = 0
@@ -76,7 +77,7 @@ export class SimProcess {
    * True while the process runs an action. If `iterationUs` is 0, the event-loop iteration ends
    * as soon as that action returns.
    */
-  #acting = false
+  #isInAction = false
 
   constructor(kernel: SimKernelServices, name: string, rng: Rng) {
     this.kernel = kernel
@@ -90,7 +91,7 @@ export class SimProcess {
   }
 
   get paused(): boolean {
-    return this.#held !== null
+    return this.#pausedActions !== null
   }
 
   /** Additional time that it takes the process to handle anything. */
@@ -100,7 +101,7 @@ export class SimProcess {
 
   /** Whether the process runs, and at its full speed. */
   get isHealthy(): boolean {
-    return this.#alive && this.#held === null && this.#costUs === 0 && this.#throttle === null
+    return this.#alive && this.#pausedActions === null && this.#costUs === 0 && this.#throttle === null
   }
 
   /** The CPU time that the process has used. Only `slowDown` and `occupy` make its work take any. */
@@ -127,7 +128,7 @@ export class SimProcess {
     if (!this.#alive) return
     this.note(why)
     this.#alive = false
-    this.#held = null
+    this.#pausedActions = null
     this.#stoppedBy.clear()
     this.wake()
     this.suspendedAtMs = null
@@ -148,16 +149,16 @@ export class SimProcess {
     if (!this.#alive || this.#stoppedBy.has(reason)) return
     this.note(reason)
     this.#stoppedBy.add(reason)
-    this.#held ??= []
+    this.#pausedActions ??= []
   }
 
   /** Ends one reason for a stop. The process continues if no other reason is left. */
   resume(reason: StopReason = 'pause'): void {
-    const held = this.#held
+    const held = this.#pausedActions
     this.#stoppedBy.delete(reason)
     if (held === null || this.#stoppedBy.size > 0) return
     this.note('resume')
-    this.#held = null
+    this.#pausedActions = null
     for (const run of held) this.run(run)
   }
 
@@ -218,7 +219,8 @@ export class SimProcess {
   inWork(action: () => void): void {
     const { incarnation } = this
     this.kernel.scheduler.after(this.busyForUs, () => {
-      if (this.incarnation === incarnation && this.#alive && this.#held === null) this.#guarded(action)
+      if (this.incarnation === incarnation && this.#alive && this.#pausedActions === null)
+        this.#guarded(action)
     })
   }
 
@@ -255,8 +257,8 @@ export class SimProcess {
    */
   run(action: () => void): void {
     if (!this.#alive) return
-    if (this.#held !== null) {
-      this.#held.push(action)
+    if (this.#pausedActions !== null) {
+      this.#pausedActions.push(action)
       return
     }
     const { nowUs } = this.kernel.scheduler
@@ -274,14 +276,14 @@ export class SimProcess {
     this.kernel.scheduler.at(this.#busyUntilUs, () => {
       if (this.incarnation !== incarnation || !this.#alive) return
       this.#cpuUs += costUs
-      if (this.#held !== null) this.#held.push(action)
+      if (this.#pausedActions !== null) this.#pausedActions.push(action)
       else this.#guarded(action)
     })
   }
 
   #guarded(action: () => void): void {
-    const outermost = !this.#acting
-    this.#acting = true
+    const outermost = !this.#isInAction
+    this.#isInAction = true
     if (this.usesPromises) this.kernel.scheduler.promised()
     try {
       action()
@@ -290,7 +292,7 @@ export class SimProcess {
     } catch (error) {
       this.bug(error)
     } finally {
-      if (outermost) this.#acting = false
+      if (outermost) this.#isInAction = false
     }
   }
 
@@ -307,7 +309,7 @@ export class SimProcess {
   atIterationEnd(run: () => void): void {
     if (!this.#alive || this.#iterationEnds.includes(run)) return
     this.#iterationEnds.push(run)
-    if (this.#iterationEnds.length > 1 || (this.#acting && this.#iterationUs === 0)) return
+    if (this.#iterationEnds.length > 1 || (this.#isInAction && this.#iterationUs === 0)) return
     const { incarnation } = this
     this.kernel.scheduler.after(this.#iterationUs, () => {
       if (this.incarnation === incarnation) this.run(this.#endIteration)
@@ -387,12 +389,12 @@ export class SimProcess {
    * Timers of this incarnation for synchronous code. They end with the incarnation, wait while the process is
    * paused, and run by its own clock.
    */
-  readonly timers: Timers = this.#timersThat(false)
+  readonly timers: Timers = this.#createTimers({ settles: false })
 
   /** Timers of this incarnation for code that works with promises. */
-  readonly promiseTimers: Timers = this.#timersThat(true)
+  readonly promiseTimers: Timers = this.#createTimers({ settles: true })
 
-  #timersThat(settles: boolean): Timers {
+  #createTimers({ settles }: Pick<TimerOptions, 'settles'>): Timers {
     return {
       nowMs: () => this.nowMs(),
       after: (ms, run) => new ProcessTimer(this, { ms, run, repeats: false, settles }),
@@ -441,7 +443,7 @@ class ProcessTimer implements TimerHandle {
     this.#process = process
     this.#incarnation = process.incarnation
     this.#options = options
-    this.#pending = this.#plan()
+    this.#pending = this.#schedule()
   }
 
   cancel(): void {
@@ -449,7 +451,7 @@ class ProcessTimer implements TimerHandle {
     this.#pending.cancel()
   }
 
-  #plan(): TimerHandle {
+  #schedule(): TimerHandle {
     const { kernel, clockRate, awakeUs } = this.#process
     const us = Math.max(1, (this.#options.ms * 1000) / clockRate)
     this.#dueUs = awakeUs + us
@@ -471,7 +473,7 @@ class ProcessTimer implements TimerHandle {
     const { run, repeats, settles } = this.#options
     // If the process was paused, the ticks that it missed are not repeated. The timer fires only once for all
     // of them.
-    if (repeats) this.#pending = this.#plan()
+    if (repeats) this.#pending = this.#schedule()
     run()
     if (settles) this.#process.kernel.scheduler.promised()
   }

@@ -53,9 +53,9 @@ export class VirtualTimeScheduler {
   }
 
   at(atUs: number, run: () => void): TimerHandle {
-    const occurrence = new ScheduledEvent(Math.max(this.#nowUs, Math.round(atUs)), this.#order++, run)
-    this.#push(occurrence)
-    return occurrence
+    const event = new ScheduledEvent(Math.max(this.#nowUs, Math.round(atUs)), this.#order++, run)
+    this.#push(event)
+    return event
   }
 
   after(us: number, run: () => void): TimerHandle {
@@ -132,18 +132,18 @@ export class VirtualTimeScheduler {
     this.#nowUs = Math.max(this.#nowUs, Math.min(untilUs, nextUs))
   }
 
-  #push(occurrence: ScheduledEvent): void {
+  #push(event: ScheduledEvent): void {
     const heap = this.#heap
     let i = heap.length
-    heap.push(occurrence)
+    heap.push(event)
     while (i > 0) {
       const parent = (i - 1) >> 1
       const above = heap[parent] as ScheduledEvent
-      if (!isBefore(occurrence, above)) break
+      if (!isBefore(event, above)) break
       heap[i] = above
       i = parent
     }
-    heap[i] = occurrence
+    heap[i] = event
   }
 
   #pop(): void {

@@ -15,12 +15,12 @@ import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
 import { deriveZnodeAuthAndAcl } from '../../../runtime/security/znode-access.ts'
 import type { LocalCluster } from '../../../server/node/local/local-cluster.ts'
 
-const AGAIN_MS = 500
+const RETRY_MS = 500
 /**
  * The poll interval. Polling more often would take noticeable CPU time from the cluster on a small machine.
  */
 const POLL_MS = 200
-const PATIENCE_MS = 120_000
+const TIMEOUT_MS = 120_000
 
 export class LocalOperator {
   readonly #client: CoordinatorClient
@@ -52,9 +52,9 @@ export class LocalOperator {
   }
 
   async #until(problem: string, holds: () => Promise<boolean>): Promise<void> {
-    for (const endMs = performance.now() + PATIENCE_MS; performance.now() < endMs; await sleep(POLL_MS))
+    for (const endMs = performance.now() + TIMEOUT_MS; performance.now() < endMs; await sleep(POLL_MS))
       if (await this.#retryOrder(holds)) return
-    throw new Error(`${problem} after ${PATIENCE_MS} ms`)
+    throw new Error(`${problem} after ${TIMEOUT_MS} ms`)
   }
 
   close(): Promise<void> {
@@ -63,7 +63,7 @@ export class LocalOperator {
 
   /** Retries an order while the coordinators are unavailable. */
   async #retryOrder<Result>(order: () => Promise<Result>): Promise<Result> {
-    for (const endMs = performance.now() + PATIENCE_MS; ; await sleep(AGAIN_MS)) {
+    for (const endMs = performance.now() + TIMEOUT_MS; ; await sleep(RETRY_MS)) {
       try {
         return await order()
       } catch (error) {

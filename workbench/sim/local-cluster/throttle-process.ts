@@ -25,7 +25,7 @@ export function throttleProcess(
   /** How long the process must still pause for the time that it has run. */
   let owedMs = 0
   const pause = (ranMs: number) => {
-    if (!signal(pid, 'SIGSTOP')) return cure()
+    if (!signal(pid, 'SIGSTOP')) return stopThrottling()
     const stoppedMs = performance.now()
     owedMs = Math.min(owedMs + ranMs * (times - 1), PAUSE_MS_MAX)
     timer = setTimeout(() => run(performance.now() - stoppedMs), Math.max(0, owedMs))
@@ -38,14 +38,14 @@ export function throttleProcess(
     const forMs = runMs + Math.max(0, -owedMs) / (times - 1)
     timer = setTimeout(() => pause(performance.now() - continuedMs), forMs)
   }
-  const cure = () => {
+  const stopThrottling = () => {
     clearTimeout(timer)
     if (guard.killed) return
     signal(pid, 'SIGCONT')
     guard.kill('SIGKILL')
   }
   pause(runMs)
-  return cure
+  return stopThrottling
 }
 
 /** @returns false if the process has exited. */

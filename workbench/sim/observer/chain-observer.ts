@@ -48,7 +48,7 @@ interface Chain {
   readonly log: CommittedLog
   /** Every configuration that the coordinators committed, by epoch. */
   readonly configs: Map<number, ChainConfig>
-  /** The configurations that coordinators committed in epochs which they had lost, in words. */
+  /** Descriptions of the configurations whose epochs the coordinators reused after they had lost data. */
   readonly inLostEpochs: Set<string>
   /** The newest configuration. */
   newest: ChainConfig | null
@@ -115,7 +115,7 @@ export class ChainInvariantObserver {
     this.#chain(config.chain).inLostEpochs.add(describeChainConfig(config))
   }
 
-  /** Without `sync`, the history goes on from what the member has kept that restores a chain. */
+  /** Without `sync`, an outage may lose entries. Resets the history to the log of the restoring member. */
   #followRestorer(chain: Chain, before: ChainConfig, config: ChainConfig): void {
     const restorer = config.members.find(
       (one) => one.serving && findMemberByIncarnation(before, one) === null,
@@ -136,32 +136,34 @@ export class ChainInvariantObserver {
   #checkMoved(before: ChainConfig | null, { chain, slots, moved }: ChainConfig): void {
     const gained = before === null ? [] : subtractRanges(slots, before.slots)
     if (gained.length === 0 || moved === undefined) return
-    const [had, has] = [moved.with, chain].map((one) => this.#chain(one).log.contentOf(gained))
+    const [oldOwnerContent, newOwnerContent] = [moved.with, chain].map((one) =>
+      this.#chain(one).log.contentOf(gained),
+    )
     assertInvariant(
       'OneOwner',
-      had === has,
+      oldOwnerContent === newOwnerContent,
       chain,
-      () => `${moved.with} has\n${had}\nin its slots; ${chain} got\n${has}`,
+      () => `${moved.with} has\n${oldOwnerContent}\nin its slots; ${chain} got\n${newOwnerContent}`,
     )
   }
 
   /** A server has written this record to its log. */
   wrote(server: string, name: string, record: WriteAheadLogRecord): void {
-    const { got, replica } = this.#chain(name).seen.get(server) ?? {}
+    const { receivedEntries, replica } = this.#chain(name).seen.get(server) ?? {}
     if (record.type === 'entries')
       for (const entry of record.entries) {
         if (replica !== undefined) checkRecalled(replica, entry)
         this.#checkHandover(name, entry)
-        got?.set(entry.seq, entry)
+        receivedEntries?.set(entry.seq, entry)
       }
-    else if (record.type === 'reset') got?.clear()
+    else if (record.type === 'reset') receivedEntries?.clear()
     else if (record.type === 'truncate')
-      for (const seq of got?.keys() ?? []) if (seq > record.to.seq) got?.delete(seq)
+      for (const seq of receivedEntries?.keys() ?? []) if (seq > record.to.seq) receivedEntries?.delete(seq)
   }
 
   /**
-   * HandoverOnOrder: the entry that gives slots up is of an epoch whose configuration orders that. So is the
-   * last page, with which the new chain takes its copy to be whole.
+   * Checks the invariant HandoverOnOrder. The old chain may give slots up only in an epoch whose
+   * configuration orders a handover. The last page of the new chain's copy must come from such an epoch, too.
    */
   #checkHandover(name: string, { epoch, writes }: Entry): void {
     const { key, value = null } = writes.at(-1) ?? {}
@@ -233,7 +235,7 @@ export class ChainInvariantObserver {
     }
     if (replica.config !== seen.config) this.#checkConfig(chain, seen, replica)
     if (replica.serving && (!seen.serving || replica.incarnation !== seen.incarnation))
-      this.#checkBegins(chain, replica)
+      this.#checkStartOfServing(chain, replica)
     if (replica.log.commit.seq !== seen.commit) this.#checkCommit(chain, seen, replica)
     if (chain.newest !== null && replica.config?.epoch === chain.newest.epoch) checkTail(chain.log, replica)
     this.#checkReads(chain, seen, replica)
@@ -277,7 +279,7 @@ export class ChainInvariantObserver {
   /**
    * HandoffBeforeServing: a replica that begins to serve durably holds every entry that was ever committed.
    */
-  #checkBegins(chain: Chain, replica: Replica): void {
+  #checkStartOfServing(chain: Chain, replica: Replica): void {
     const { log, self, config, incarnation } = replica
     // A joining replica may still receive its predecessor's data and begin to serve after the newest
     // configuration has removed it. That is harmless: it has no lease, and it commits only entries that the
@@ -305,7 +307,7 @@ export class ChainInvariantObserver {
     }
     const { last } = chain.log
     const newest = chain.log.at(last)
-    const holdsIt = newest === null || holds(replica, newest)
+    const holdsIt = newest === null || holdsEntry(replica, newest)
     assertInvariant(
       'HandoffBeforeServing',
       holdsIt && (!this.#sync || localDurableSeq(replica) >= last),
@@ -330,14 +332,14 @@ export class ChainInvariantObserver {
     )
     // A server that returns late may have committed what a power cut has taken from the others.
     if (!this.#sync && !replica.serving && chain.log.isLost(log.commit)) return
-    // Entries that the replica has already trimmed from its log can be taken from `seen.got`, the entries
-    // that it received. Do that only for a serving replica. A joining replica's commit point may be ahead of
+    // Entries that the replica has already trimmed from its log can be taken from `seen.receivedEntries`.
+    // Do that only for a serving replica. A joining replica's commit point may be ahead of
     // its log, and that log may still hold entries that the chain has discarded.
-    const got = replica.serving ? seen.got : null
+    const receivedEntries = replica.serving ? seen.receivedEntries : null
     const from = Math.min(seen.commit, upTo)
     let first: Entry | null = null
     for (let seq = from + 1; seq <= upTo; seq++) {
-      const entry = log.entryAt(asSeq(seq)) ?? got?.get(seq) ?? null
+      const entry = log.entryAt(asSeq(seq)) ?? receivedEntries?.get(seq) ?? null
       if (entry === null) continue
       if (seq > chain.log.last) {
         first ??= entry
@@ -346,7 +348,7 @@ export class ChainInvariantObserver {
       } else this.#checkSame(chain, entry, self)
     }
     this.#checkPosition(chain, log.commit, self)
-    if (first !== null) this.#checkNews(chain, seen, replica, first)
+    if (first !== null) this.#checkFirstCommit(chain, seen, replica, first)
   }
 
   #checkSame(chain: Chain, entry: Entry, self: string): void {
@@ -375,15 +377,15 @@ export class ChainInvariantObserver {
    * Checks the first replica that commits an entry. It must be a tail, and the whole chain must hold the
    * entry.
    */
-  #checkNews(chain: Chain, seen: ObservedReplicaState, replica: Replica, first: Entry): void {
+  #checkFirstCommit(chain: Chain, seen: ObservedReplicaState, replica: Replica, first: Entry): void {
     const { self } = replica
     const epochBefore = seen.config?.epoch ?? 0
     const epochNow = replica.config?.epoch ?? 0
-    const now = isTail(replica) && replica.serving ? replica.config : null
+    const tailConfigNow = isTail(replica) && replica.serving ? replica.config : null
     // Also consider the configuration at the previous check. The replica may have committed as the tail, and
     // then adopted an epoch in which it is no longer the tail, all in one event-loop iteration.
     const before = seen.serving && wasTail(seen, self) ? seen.config : null
-    const config = now ?? before
+    const config = tailConfigNow ?? before
     // Skip the check if we cannot know whether the replica was the tail. It may have passed through an epoch
     // between two of our checks, or may have been the tail until its disk failed just now.
     if (config === null && (epochNow > epochBefore + 1 || (replica.storageFailed && epochNow > epochBefore)))
@@ -396,11 +398,11 @@ export class ChainInvariantObserver {
     )
     const newest = chain.log.at(chain.log.last)
     if (newest === null) return
-    const unsure = epochNow !== epochBefore && before !== null && now !== null
+    const wasTailInBothEpochs = epochNow !== epochBefore && before !== null && tailConfigNow !== null
     const members = config.members.filter(
       (member) =>
         (member.serving || member.server === self) &&
-        (!unsure || (before !== null && findMemberByIncarnation(before, member) !== null)),
+        (!wasTailInBothEpochs || (before !== null && findMemberByIncarnation(before, member) !== null)),
     )
     if (this.#sync && !chain.isRemoved)
       checkEntrySurvivesPowerCut(newest, self, { members }, (member) =>
@@ -423,7 +425,7 @@ export class ChainInvariantObserver {
     if (movedOn) return true
     const view = this.#view.servers.find(({ name }) => name === server)
     return view?.durablyHolds === undefined
-      ? localDurableSeq(replica) >= entry.seq && holds(replica, entry)
+      ? localDurableSeq(replica) >= entry.seq && holdsEntry(replica, entry)
       : view.durablyHolds(replica.chain, entry) !== null
   }
 
@@ -438,7 +440,7 @@ export class ChainInvariantObserver {
       if (replica === undefined || !replica.serving || replica.incarnation !== incarnation) continue
       assertInvariant(
         'UpdatePropagation',
-        holds(replica, newest),
+        holdsEntry(replica, newest),
         self,
         () =>
           `commits ${newest.seq} of epoch ${newest.epoch}, which ${server} lacks (${replica.log.last}) and serves`,
@@ -454,7 +456,7 @@ export class ChainInvariantObserver {
     const { counters, query, self, incarnation } = replica
     const asked = seen.query
     const answered =
-      asked !== null && asked !== query && asked.kind === 'version' && tookAnswer(replica, asked)
+      asked !== null && asked !== query && asked.kind === 'version' && hasAnsweredReads(replica, asked)
     const waitsForAcks = findNewReadWaitingForTail(seen, replica)?.newestDirtySeq !== undefined
     if (counters.localReads === seen.localReads && !answered && !waitsForAcks) return
     if (!this.#leasesHold || chain.newest === null) return
@@ -509,7 +511,7 @@ export class ChainInvariantObserver {
     if (newest === null || !replica.serving || member?.incarnation !== replica.incarnation) return
     assertInvariant(
       'UpdatePropagation',
-      holds(replica, newest),
+      holdsEntry(replica, newest),
       self,
       () => `serves without ${newest.seq}, which is committed`,
     )
@@ -563,13 +565,14 @@ const wasTail = ({ config, incarnation }: ObservedReplicaState, self: string): b
 }
 
 /** Whether a log has this very entry, or has trimmed it. */
-const holds = ({ log }: Replica, entry: LogPosition): boolean => entry.seq < log.base.seq || log.has(entry)
+const holdsEntry = ({ log }: Replica, entry: LogPosition): boolean =>
+  entry.seq < log.base.seq || log.has(entry)
 
 /** Returns the seq of the newest committed entry that a replica has. Its empty entry may have replaced one. */
 function newestSharedSeq(committed: CommittedLog, replica: Replica): number {
   for (let seq = Math.min(committed.last, replica.log.last); seq > 0; seq--) {
     const entry = committed.at(seq)
-    if (entry === null || holds(replica, entry)) return seq
+    if (entry === null || holdsEntry(replica, entry)) return seq
   }
   return 0
 }
@@ -579,7 +582,7 @@ function newestSharedSeq(committed: CommittedLog, replica: Replica): number {
  * are no longer waiting and the replica still serves. If it has stopped serving, it has refused the reads
  * instead.
  */
-function tookAnswer(replica: Replica, query: ReadQueryInFlight): boolean {
+function hasAnsweredReads(replica: Replica, query: ReadQueryInFlight): boolean {
   // Acks may have answered the other reads, for which no lease is needed any more.
   const read = query.reads.find(
     ({ newestDirtySeq }) => newestDirtySeq === undefined || newestDirtySeq > replica.log.commit.seq,

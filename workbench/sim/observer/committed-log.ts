@@ -18,7 +18,7 @@ export class CommittedLog {
   #requests = new Map<number, Map<number, Seq>>()
   #store = new MemoryStore()
   /** The history as it was before each loss. */
-  readonly #earlier: Entry[][] = []
+  readonly #historiesBeforeLoss: Entry[][] = []
 
   constructor(chain: string) {
     this.chain = chain
@@ -39,7 +39,7 @@ export class CommittedLog {
 
   /** Whether any committed entries were ever lost. */
   get hasLosses(): boolean {
-    return this.#earlier.length > 0
+    return this.#historiesBeforeLoss.length > 0
   }
 
   /**
@@ -86,7 +86,10 @@ export class CommittedLog {
 
   /** Whether this position was committed once, and is no longer part of the history. */
   isLost(position: LogPosition): boolean {
-    return !hasPosition(this.#entries, position) && this.#earlier.some((one) => hasPosition(one, position))
+    return (
+      !hasPosition(this.#entries, position) &&
+      this.#historiesBeforeLoss.some((one) => hasPosition(one, position))
+    )
   }
 
   /**
@@ -95,13 +98,13 @@ export class CommittedLog {
    * @returns false, and changes nothing, if the position was never committed.
    */
   returnTo(position: LogPosition): boolean {
-    const history = [this.#entries, ...this.#earlier].find((one) => hasPosition(one, position))
+    const history = [this.#entries, ...this.#historiesBeforeLoss].find((one) => hasPosition(one, position))
     if (history !== undefined) this.#replaceBy(history.slice(0, position.seq))
     return history !== undefined
   }
 
   #replaceBy(kept: readonly Entry[]): void {
-    this.#earlier.push(this.#entries)
+    this.#historiesBeforeLoss.push(this.#entries)
     this.#entries = []
     this.#requests = new Map()
     this.#store = new MemoryStore()
@@ -133,27 +136,27 @@ export class CommittedLog {
    * times. The store must have applied the newest entry. This is slow.
    */
   checkStore(store: CleanStore, who: string): void {
-    const words = (key: Key) => () =>
+    const describeMismatch = (key: Key) => () =>
       `${this.chain}: its clean ${JSON.stringify(key)} differs at seq ${this.last}`
     const all = { prefix: '' as Key, after: null, limit: Number.MAX_SAFE_INTEGER }
-    const mine = this.#store.scan(all)
+    const expected = this.#store.scan(all)
     const clean = store.scan(all)
     assertInvariant(
       'CleanMeansCommitted',
-      clean.length === mine.length && store.sessionCount === this.#store.sessionCount,
+      clean.length === expected.length && store.sessionCount === this.#store.sessionCount,
       who,
       () =>
         `${this.chain}: ${clean.length} items and ${store.sessionCount} sessions are clean at seq ${this.last}; ` +
-        `committed are ${mine.length} and ${this.#store.sessionCount}`,
+        `committed are ${expected.length} and ${this.#store.sessionCount}`,
     )
-    for (const { key, version, value, expiresAtWallMs } of mine) {
+    for (const { key, version, value, expiresAtWallMs } of expected) {
       const held = store.get(key)
       const same =
         held !== null &&
         held.version === version &&
         held.expiresAtWallMs === expiresAtWallMs &&
         sameBytes(held.value, value)
-      assertInvariant('CleanMeansCommitted', same, who, words(key))
+      assertInvariant('CleanMeansCommitted', same, who, describeMismatch(key))
     }
   }
 }

@@ -22,25 +22,28 @@ interface CommittedTreeQueries {
  */
 export class LeaseInvariantObserver {
   readonly #view: ObservedCluster
-  readonly #known: CommittedTreeQueries
+  readonly #tree: CommittedTreeQueries
   readonly #leasesHold: boolean
-  /** Maps each server to the time on its own clock by which its last committed statement lets its lease end. */
+  /** The latest time at which each server's lease may end, by that server's own clock. */
   readonly #statedUntilMs = new Map<string, number>()
   readonly #leaseUntil = new WeakMap<Replica, number>()
 
-  constructor(view: ObservedCluster, known: CommittedTreeQueries, options: InvariantObserverOptions = {}) {
+  constructor(view: ObservedCluster, tree: CommittedTreeQueries, options: InvariantObserverOptions = {}) {
     this.#view = view
-    this.#known = known
+    this.#tree = tree
     this.#leasesHold = options.leasesHold ?? true
   }
 
-  /** Checks that a committed statement covers all that rests on the lease, and does not pass the fence. */
+  /**
+   * Called when the coordinators commit the lease length that a server has stated. Checks that no replica's
+   * lease outlasts it, that a length of 0 leaves no delegation, and that a fenced server does not renew.
+   */
   onStated(name: string, ms: number, isRenewal: boolean): void {
     const server = this.#view.servers.find((one) => one.name === name)
     if (server === undefined || !this.#leasesHold) return
     const nowMs = server.nowMs()
     this.#statedUntilMs.set(name, nowMs + ms * (1 - DRIFT_BOUND))
-    const passesFence = isRenewal && ms > 0 && this.#known.isFenced(name)
+    const passesFence = isRenewal && ms > 0 && this.#tree.isFenced(name)
     assertInvariant(
       'ReadUnderLease',
       !passesFence,
@@ -87,8 +90,9 @@ export class LeaseInvariantObserver {
   }
 
   /**
-   * Checks a renewed lease. It counts from the sending of the renewal, which was before the commit. And a
-   * replica that was dropped has heard of that.
+   * Checks a renewed lease. A server counts its lease from when it sent the renewal, so the lease must end no
+   * later than if it were counted from the commit. A replica that was dropped must not get a lease while it
+   * still serves in its old configuration.
    */
   #checkRenewed(name: string, replica: Replica): void {
     const endMs = this.#statedUntilMs.get(name) ?? 0
@@ -100,7 +104,7 @@ export class LeaseInvariantObserver {
         `by its own clock, its lease ends at ${replica.leaseUntil} ms, but must end by ${endMs.toFixed(3)} ms: ` +
         `it may use ${1 - DRIFT_BOUND} of the length that it has stated`,
     )
-    const newest = this.#known.config(replica.chain)
+    const newest = this.#tree.config(replica.chain)
     const member = ownMemberRecord(replica)
     if (
       newest === null ||

@@ -19,7 +19,7 @@ export interface ObservedReplicaState {
    * The uncommitted entries that the replica has received, by seq. The observer keeps them, because the
    * replica's log may already have dropped an entry when the observer sees its commit.
    */
-  readonly got: Map<number, Entry>
+  readonly receivedEntries: Map<number, Entry>
   last: number
   /**
    * The replica's view of its neighbours. `sent`: the last seq that it has sent to its successor. `received`:
@@ -39,7 +39,7 @@ export const createObservedReplicaState = (replica: Replica): ObservedReplicaSta
   localReads: replica.counters.localReads,
   query: null,
   waitingSince: -1,
-  got: uncommittedEntries(replica),
+  receivedEntries: uncommittedEntries(replica),
   last: -1,
   sent: 0,
   received: 0,
@@ -68,7 +68,7 @@ export function updateObservedState(seen: ObservedReplicaState, replica: Replica
   seen.localReads = replica.counters.localReads
   seen.query = replica.query
   seen.waitingSince = findNewReadWaitingForTail(seen, replica)?.since ?? seen.waitingSince
-  for (const seq of seen.got.keys()) if (seq <= seen.commit) seen.got.delete(seq)
+  for (const seq of seen.receivedEntries.keys()) if (seq <= seen.commit) seen.receivedEntries.delete(seq)
   seen.last = replica.log.last
   seen.sent = replica.downstream?.sent ?? 0
   seen.received = replica.downstream?.received ?? 0

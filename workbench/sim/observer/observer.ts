@@ -26,7 +26,7 @@ export class ClusterInvariantObserver {
   readonly replicas: ReplicaRuleObserver
   readonly leases: LeaseInvariantObserver
   /** The check function of each process, by process name. */
-  readonly #looks = new Map<string, () => void>()
+  readonly #checksByProcess = new Map<string, () => void>()
 
   constructor(view: ObservedCluster, options: InvariantObserverOptions = {}) {
     this.#view = view
@@ -52,10 +52,10 @@ export class ClusterInvariantObserver {
 
   /** Checks one process after it has handled an event. Unknown names are ignored. */
   look(name: string): void {
-    let look = this.#looks.get(name)
+    let look = this.#checksByProcess.get(name)
     if (look === undefined) {
-      look = this.#lookAt(name)
-      this.#looks.set(name, look)
+      look = this.#createCheck(name)
+      this.#checksByProcess.set(name, look)
     }
     look()
   }
@@ -65,10 +65,10 @@ export class ClusterInvariantObserver {
    * of that process.
    */
   watch(name: string, look: () => void): void {
-    this.#looks.set(name, look)
+    this.#checksByProcess.set(name, look)
   }
 
-  #lookAt(name: string): () => void {
+  #createCheck(name: string): () => void {
     const server = this.#view.servers.find((one) => one.name === name)
     if (server !== undefined) return () => this.lookAtServer(server)
     const coordinator = this.#view.coordinators.find((one) => one.name === name)
@@ -137,13 +137,13 @@ export class ClusterInvariantObserver {
     const entries = this.raft.committed.slice(0, kept)
     const { onStated, onConfig } = this.#treeListener
     const newest = new Map<string, ChainConfig>()
-    let replays = true
+    let isReplaying = true
     this.tree = new CommittedZnodeTreeObserver(this.#view, {
       onStated: (server, ms, isRenewal) => {
-        if (!replays) onStated?.(server, ms, isRenewal)
+        if (!isReplaying) onStated?.(server, ms, isRenewal)
       },
       onConfig: (_, config) => {
-        if (replays) return
+        if (isReplaying) return
         const known = [newest.get(config.chain) ?? null, remembered(config.chain)]
         const before = known.reduce((a, b) => ((a?.epoch ?? 0) >= (b?.epoch ?? 0) ? a : b))
         if (before !== null && config.epoch <= before.epoch) return this.chains.onConfigInLostEpoch(config)
@@ -152,7 +152,7 @@ export class ClusterInvariantObserver {
       },
     })
     for (const entry of entries) this.tree.commit(entry, 'an old copy')
-    replays = false
+    isReplaying = false
     this.raft = new RaftInvariantObserver(this.#view, (entry, who) => this.tree.commit(entry, who), entries)
   }
 

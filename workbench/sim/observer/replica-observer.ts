@@ -44,7 +44,7 @@ interface ChainQueries {
  */
 export class ReplicaRuleObserver {
   readonly #view: ObservedCluster
-  readonly #known: ChainQueries
+  readonly #chains: ChainQueries
   readonly #sync: boolean
   readonly #leasesHold: boolean
   readonly #seen = new WeakMap<Replica, LastSeenReplica>()
@@ -53,7 +53,7 @@ export class ReplicaRuleObserver {
 
   constructor(view: ObservedCluster, known: ChainQueries, options: InvariantObserverOptions = {}) {
     this.#view = view
-    this.#known = known
+    this.#chains = known
     this.#sync = (options.durability ?? 'sync') === 'sync'
     this.#leasesHold = options.leasesHold ?? true
   }
@@ -69,7 +69,7 @@ export class ReplicaRuleObserver {
   #lookAt(server: ObservedServer, replica: Replica): void {
     let seen = this.#seen.get(replica)
     if (seen === undefined) {
-      seen = newSeen(replica)
+      seen = createLastSeen(replica)
       this.#seen.set(replica, seen)
     }
     seen.leaseUntil = replica.leaseUntil
@@ -81,11 +81,11 @@ export class ReplicaRuleObserver {
         checkServes(replica)
       seen.servesBy = replica.config
       seen.servesAs = replica.incarnation
-      this.#checkHeir(replica)
-      if (server.wasSuspended) this.#checkWoken(server, replica)
+      this.#checkCanBecomeTail(replica)
+      if (server.wasSuspended) this.#checkLeaseAfterSuspension(server, replica)
     }
     checkQuery(replica)
-    checkMet(replica)
+    checkReadAwaitsDirtyVersions(replica)
     if (replica.downstream !== seen.downstream) {
       seen.downstream = replica.downstream
       seen.heldAtLink = Math.min(seen.last, replica.log.last)
@@ -97,9 +97,9 @@ export class ReplicaRuleObserver {
    * Checks the invariant ReadUnderLease after a suspension: a replica that was dropped meanwhile has no
    * lease, although its clock has stood still.
    */
-  #checkWoken(server: ObservedServer, replica: Replica): void {
+  #checkLeaseAfterSuspension(server: ObservedServer, replica: Replica): void {
     const { chain, self, incarnation, leaseUntil } = replica
-    const newest = this.#known.config(chain)
+    const newest = this.#chains.config(chain)
     if (newest === null || newest.removed || newest.epoch <= (replica.config?.epoch ?? 0)) return
     if (!this.#leasesHold || this.#overridden.has(chain)) return
     if (findMemberByIncarnation(newest, { server: self, incarnation }) !== null) return
@@ -158,11 +158,11 @@ export class ReplicaRuleObserver {
    * new tail commits only entries that it knows to be durable. Its commit point must not be below the old
    * tail's.
    */
-  #checkHeir(replica: Replica): void {
+  #checkCanBecomeTail(replica: Replica): void {
     const { chain, self, incarnation } = replica
-    const committed = this.#known.committed(chain)
+    const committed = this.#chains.committed(chain)
     if (durableSeqFromHeadToHere(replica) >= committed || this.#overridden.has(chain)) return
-    const newest = this.#known.config(chain)
+    const newest = this.#chains.config(chain)
     if (newest === null || findMemberByIncarnation(newest, { server: self, incarnation }) === null) return
     assertInvariant(
       'CleanMeansCommitted',
@@ -219,7 +219,7 @@ export class ReplicaRuleObserver {
   }
 }
 
-const newSeen = (replica: Replica): LastSeenReplica => ({
+const createLastSeen = (replica: Replica): LastSeenReplica => ({
   last: replica.log.last,
   walDurable: replica.walDurable,
   incoming: null,
@@ -249,7 +249,7 @@ function checkServes({ chain, self, incarnation, alive, config }: Replica): void
   )
 }
 
-const SHARE_THE_NEXT = {
+const FRESH_QUERY_RULE = {
   rule: 'reads that arrive while a version query is in flight share the next one',
   page: 'docs/internals/chain.md',
 }
@@ -262,7 +262,7 @@ function checkQuery({ query, chain, self }: Replica): void {
   if (query === null || read === undefined || read.since <= query.askedAt) return
   const [arrivedMs, sentMs] = [read.since, query.askedAt].map((ms) => ms.toFixed(3))
   throw new RuleViolation(
-    SHARE_THE_NEXT,
+    FRESH_QUERY_RULE,
     `${chain}: a read that arrived at ${arrivedMs} ms joined a version query sent at ${sentMs} ms, by the clock of ${self}`,
   )
 }
@@ -271,7 +271,7 @@ function checkQuery({ query, chain, self }: Replica): void {
  * Checks that the newest read which acks may answer waits for every version of its keys that was here before
  * it. The tail may have committed such a version, and shown it to a client, before the read began.
  */
-function checkMet({ waitingReads, query, log, chain, self }: Replica): void {
+function checkReadAwaitsDirtyVersions({ waitingReads, query, log, chain, self }: Replica): void {
   const read = waitingReads.at(-1) ?? query?.reads.at(-1)
   if (read?.newestDirtySeq === undefined || read.command.type === 'scan') return
   const { newestDirtySeq, since } = read

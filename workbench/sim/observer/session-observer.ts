@@ -49,7 +49,7 @@ export class SessionGuaranteeObserver {
   /** Newest zxid that this session has seen. */
   #zxid = 0
   /** Zxid of the newest successful setData. The writes of a session take effect in their order. */
-  #written = 0
+  #lastWriteZxid = 0
   /**
    * Maps each kind of watch and each path to the zxid at which the client set its oldest watch that has not
    * fired yet.
@@ -60,7 +60,7 @@ export class SessionGuaranteeObserver {
   /** Reply headers that `takeReply` has not returned yet, by xid. */
   readonly #replies = new Map<number, ReplyHeader>()
   /** Maps each path to the `mzxid` (zxid of the znode's last change) that this client has read last. */
-  readonly #read = new Map<string, number>()
+  readonly #lastReadMzxids = new Map<string, number>()
 
   constructor(name: string, tree: CommittedZnodeTreeHistory) {
     this.name = name
@@ -116,9 +116,9 @@ export class SessionGuaranteeObserver {
     if (session === this.#session) return
     this.#session = session
     this.#zxid = 0
-    this.#written = 0
+    this.#lastWriteZxid = 0
     this.#previousWatches = { data: new Map(), child: new Map() }
-    this.#read.clear()
+    this.#lastReadMzxids.clear()
   }
 
   /**
@@ -187,7 +187,7 @@ export class SessionGuaranteeObserver {
       () => `sync is answered at ${zxid}, and ${sent.committed} was committed when it was sent`,
     )
     this.#checkWatches(sent, zxid)
-    this.#remember(sent, err, zxid)
+    this.#recordWatch(sent, err, zxid)
     if (err === 0 && answer.stat !== null) this.#checkStat(sent, answer.stat, zxid)
   }
 
@@ -210,7 +210,7 @@ export class SessionGuaranteeObserver {
     }
   }
 
-  #remember({ request }: SentRequest, err: number, zxid: number): void {
+  #recordWatch({ request }: SentRequest, err: number, zxid: number): void {
     const reads =
       request.type === 'getData' || request.type === 'getChildren' || request.type === 'getChildren2'
     if (!reads && request.type !== 'exists') return
@@ -224,20 +224,21 @@ export class SessionGuaranteeObserver {
   #checkStat({ request }: SentRequest, { path, mzxid }: StatSeen, zxid: number): void {
     assertInvariant(
       'ZxidMonotone',
-      mzxid <= zxid && mzxid >= (this.#read.get(path) ?? 0),
+      mzxid <= zxid && mzxid >= (this.#lastReadMzxids.get(path) ?? 0),
       this.name,
       () =>
-        `${request.type} of ${path} at ${zxid} shows its change ${mzxid} after ${this.#read.get(path) ?? 0}`,
+        `${request.type} of ${path} at ${zxid} shows its change ${mzxid} after ${this.#lastReadMzxids.get(path) ?? 0}`,
     )
-    this.#read.set(path, mzxid)
+    this.#lastReadMzxids.set(path, mzxid)
     if (request.type !== 'setData') return
     assertInvariant(
       'SessionFifo',
-      mzxid > this.#written,
+      mzxid > this.#lastWriteZxid,
       this.name,
-      () => `setData of ${path} took effect at ${mzxid}, an earlier one of the session at ${this.#written}`,
+      () =>
+        `setData of ${path} took effect at ${mzxid}, an earlier one of the session at ${this.#lastWriteZxid}`,
     )
-    this.#written = mzxid
+    this.#lastWriteZxid = mzxid
   }
 
   /** SessionFifo: replies come in the order of the requests. */
@@ -267,8 +268,8 @@ class ObservedConnection {
   readonly #absent: string[][] = []
   readonly #out = new PacketSplitter()
   readonly #in = new PacketSplitter(64 * 1024 * 1024)
-  #asked = false
-  #answered = false
+  #hasSentConnect = false
+  #hasConnectResponse = false
 
   constructor(observer: SessionGuaranteeObserver) {
     this.#observer = observer
@@ -282,22 +283,22 @@ class ObservedConnection {
       onConnect: () => events.onConnect(),
       onClose: (reason) => events.onClose(reason),
       onData: (chunk) => {
-        for (const packet of this.#in.push(chunk)) this.#received(packet)
+        for (const packet of this.#in.push(chunk)) this.#onPacketReceived(packet)
         events.onData(chunk)
       },
     })
     return {
       write: (bytes) => {
-        for (const packet of this.#out.push(bytes)) this.#sends(packet)
+        for (const packet of this.#out.push(bytes)) this.#onPacketSent(packet)
         link.write(bytes)
       },
       destroy: () => link.destroy(),
     }
   }
 
-  #sends(packet: Uint8Array): void {
-    if (!this.#asked) {
-      this.#asked = true
+  #onPacketSent(packet: Uint8Array): void {
+    if (!this.#hasSentConnect) {
+      this.#hasSentConnect = true
       const { sessionId, lastZxidSeen } = decodeConnectRequest(packet)
       this.#observer.offered(sessionId, lastZxidSeen)
       return
@@ -314,9 +315,9 @@ class ObservedConnection {
     if (decoded.xid >= 0) this.#sent.push({ xid: decoded.xid, request: decoded.request, committed })
   }
 
-  #received(packet: Uint8Array): void {
-    if (!this.#answered) {
-      this.#answered = true
+  #onPacketReceived(packet: Uint8Array): void {
+    if (!this.#hasConnectResponse) {
+      this.#hasConnectResponse = true
       const { sessionId, timeoutMs } = decodeConnectResponse(packet)
       if (timeoutMs > 0) this.#observer.opened(sessionId)
       return

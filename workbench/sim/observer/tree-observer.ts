@@ -120,29 +120,29 @@ export class CommittedZnodeTreeObserver {
     for (const session of result.closed) this.#owners.delete(session)
     if (owner === null || result.status !== 'applied' || result.err === ZK_ERRORS.SessionMoved) return
     if (result.opened !== 0n) return this.#checkOwner(result.opened, owner, who)
-    const now = this.#owners.get(command.session)
-    if (now === undefined || result.err === ZK_ERRORS.SessionExpired) return
+    const current = this.#owners.get(command.session)
+    if (current === undefined || result.err === ZK_ERRORS.SessionExpired) return
     assertInvariant(
       'SessionFifo',
-      isSame(now.owner, owner) && order === now.order + 1,
+      isSameConnection(current.owner, owner) && order === current.order + 1,
       who,
       () =>
-        `write ${order} of ${nameOf(owner)} takes effect after write ${now.order} of ${nameOf(now.owner)}`,
+        `write ${order} of ${describeConnection(owner)} takes effect after write ${current.order} of ${describeConnection(current.owner)}`,
     )
-    now.order = order
+    current.order = order
   }
 
   #checkOwner(session: bigint, owner: SessionOwnerConnection, who: string): void {
-    const now = this.#owners.get(session)
-    if (now !== undefined && isSame(now.owner, owner)) return // this connection already owns the session
-    const newest = now?.newest ?? new Map<number, number>()
+    const current = this.#owners.get(session)
+    if (current !== undefined && isSameConnection(current.owner, owner)) return // this connection already owns the session
+    const newest = current?.newest ?? new Map<number, number>()
     const before = newest.get(owner.member) ?? -1
     assertInvariant(
       'SessionFifo',
       owner.connection > before,
       who,
       () =>
-        `${nameOf(owner)} gets session ${session.toString(16)} back, which went on to its connection ${before}`,
+        `${describeConnection(owner)} gets session ${session.toString(16)} back, which went on to its connection ${before}`,
     )
     newest.set(owner.member, owner.connection)
     this.#owners.set(session, { owner, order: 0, newest })
@@ -153,9 +153,10 @@ export class CommittedZnodeTreeObserver {
   }
 
   #onChange({ type, path }: ZnodeChange, zxid: number): void {
-    this.#note('data', path, zxid)
-    if (type === 'deleted') this.#note('child', path, zxid)
-    if (type !== 'data-changed') this.#note('child', path.slice(0, path.lastIndexOf('/')) || '/', zxid)
+    this.#recordChange('data', path, zxid)
+    if (type === 'deleted') this.#recordChange('child', path, zxid)
+    if (type !== 'data-changed')
+      this.#recordChange('child', path.slice(0, path.lastIndexOf('/')) || '/', zxid)
     if (type === 'deleted') return
     if (path.startsWith(LEASES))
       this.#listener.onStated?.(
@@ -172,7 +173,7 @@ export class CommittedZnodeTreeObserver {
     this.#listener.onConfig(before, config)
   }
 
-  #note(kind: WatchKind, path: string, zxid: number): void {
+  #recordChange(kind: WatchKind, path: string, zxid: number): void {
     const zxids = this.#changes[kind].get(path)
     if (zxids === undefined) this.#changes[kind].set(path, [zxid])
     else if (zxids.at(-1) !== zxid) zxids.push(zxid)
@@ -192,15 +193,15 @@ export class CommittedZnodeTreeObserver {
   /** Compares the trees of all members that have applied the newest zxid, byte by byte. This is slow. */
   check(): void {
     checkEphemeralOwners(this.tree, 'the committed log')
-    let mine: string | null = null
+    let expected: string | null = null
     for (const { name, tree } of this.#view.coordinators) {
       if (tree === null) continue
       checkEphemeralOwners(tree, name)
       if (tree.zxid !== this.tree.zxid) continue
-      mine ??= String(encodeTreeSnapshot(this.tree))
+      expected ??= String(encodeTreeSnapshot(this.tree))
       assertInvariant(
         'StateMachineSafety',
-        String(encodeTreeSnapshot(tree)) === mine,
+        String(encodeTreeSnapshot(tree)) === expected,
         name,
         () => `its tree differs at ${tree.zxid}`,
       )
@@ -208,9 +209,9 @@ export class CommittedZnodeTreeObserver {
   }
 }
 
-const isSame = (a: SessionOwnerConnection, b: SessionOwnerConnection) =>
+const isSameConnection = (a: SessionOwnerConnection, b: SessionOwnerConnection) =>
   a.member === b.member && a.connection === b.connection
-const nameOf = ({ member, connection }: SessionOwnerConnection) =>
+const describeConnection = ({ member, connection }: SessionOwnerConnection) =>
   `connection ${connection} of member ${member}`
 
 /** EphemeralOwner: in every committed state, the session that owns an ephemeral exists. */

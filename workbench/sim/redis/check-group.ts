@@ -10,7 +10,7 @@ export type KeyGroupVerdict =
   | { readonly outcome: 'not-linearizable'; readonly details: string }
 
 /**
- * Greatest number of search states that the linearizability checker may visit for one group of keys. Nearly
+ * Greatest number of configurations that the linearizability checker may visit for one group of keys. Nearly
  * all groups need fewer than two hundred.
  */
 const CONFIGURATIONS_MAX = 30_000
@@ -24,11 +24,11 @@ export function checkKeyGroupHistory(
   history: readonly RedisOperation[],
   clockErrorUs: number,
 ): KeyGroupVerdict {
-  const counts = ({ outcome, commands }: RedisOperation) =>
+  const isRelevant = ({ outcome, commands }: RedisOperation) =>
     outcome === 'done' || (outcome === 'open' && commands.some(({ writes }) => writes))
-  const counted = history.filter(counts)
-  const plan = indexHistory(
-    counted.map(({ client, callUs, returnUs }, id) => ({
+  const relevant = history.filter(isRelevant)
+  const indexedHistory = indexHistory(
+    relevant.map(({ client, callUs, returnUs }, id) => ({
       id,
       process: `${client} ${id}`,
       input: id,
@@ -37,17 +37,17 @@ export function checkKeyGroupHistory(
       return: returnUs,
     })),
   )
-  const operations = plan.operations.flatMap(({ id }) => counted[id] ?? [])
+  const operations = indexedHistory.operations.flatMap(({ id }) => relevant[id] ?? [])
   const machine = new KeyGroupStateMachine(model, operations, clockErrorUs)
   const found = searchLinearization(
-    plan,
+    indexedHistory,
     machine,
     new SearchBudget({ configurationsMax: CONFIGURATIONS_MAX }),
     'redis',
   )
   if (found.outcome !== 'not-linearizable') return { outcome: found.outcome }
   const explained = found.path.flatMap((index) => operations[index] ?? [])
-  const rest = counted.filter((operation) => !explained.includes(operation))
+  const rest = relevant.filter((operation) => !explained.includes(operation))
   const details = [
     'the longest order that explains the replies:',
     ...explained.map(describeRedisOperation),

@@ -13,7 +13,7 @@ import {
 } from './resp.ts'
 
 /** Range of the time without a reply after which a client closes its connection. */
-const PATIENCE_MS = [1_000, 15_000] as const
+const REPLY_TIMEOUT_MS = [1_000, 15_000] as const
 /** Clients pause this many times longer while the cluster recovers, which may take minutes. */
 const SLOWER_WHEN_HEALED = 4
 export const SIM_REDIS_RETRY_DELAY_MS = 200
@@ -26,7 +26,7 @@ export abstract class SimRedisClient implements PluggableSimClient {
   protected readonly context: RedisWorkloadContext
   protected readonly rng: Rng
   readonly #processAndNetwork: SimProcessAndNetwork
-  readonly #patienceMs: number
+  readonly #replyTimeoutMs: number
   #incarnation: SimIncarnationTimersAndLinks
   #connections = new Map<string, SimRedisClientConnection>()
   #wake: (() => void) | null = null
@@ -40,8 +40,8 @@ export abstract class SimRedisClient implements PluggableSimClient {
     this.rng = process.rng.fork('work')
     this.#processAndNetwork = { process, network: cluster.network }
     this.#incarnation = new SimIncarnationTimersAndLinks(this.#processAndNetwork)
-    this.#patienceMs = this.rng.scale(...PATIENCE_MS)
-    context.reconfigurationListeners.push(() => this.#hurry())
+    this.#replyTimeoutMs = this.rng.scale(...REPLY_TIMEOUT_MS)
+    context.reconfigurationListeners.push(() => this.#endPauseSoon())
   }
 
   protected abstract round(): Promise<void>
@@ -90,7 +90,7 @@ export abstract class SimRedisClient implements PluggableSimClient {
     })
   }
 
-  #hurry(): void {
+  #endPauseSoon(): void {
     if (this.#wake !== null) this.after(this.rng.scale(1, 200), this.#wake)
     this.#wake = null
   }
@@ -108,7 +108,7 @@ export abstract class SimRedisClient implements PluggableSimClient {
     if (known?.isOpen) return known
     const connection = new SimRedisClientConnection(this.#processAndNetwork, {
       address,
-      patienceMs: () => (this.context.phase === 'faults' ? this.#patienceMs : null),
+      patienceMs: () => (this.context.phase === 'faults' ? this.#replyTimeoutMs : null),
       onSent: ([name = '']) => this.context.sent.add(name),
     })
     this.#connections.set(address, connection)

@@ -45,11 +45,11 @@ export class KeyGroupStateMachine implements ModelStateMachine {
    */
   readonly #windows = new Map<number, ExpiryWindow>()
   readonly #states: (readonly Content[])[] = []
-  readonly #numbers = new Map<string, number>()
+  readonly #stateIds = new Map<string, number>()
   readonly #steps: ModelTransitionCache
 
   /**
-   * @param operations - in the order of the search's plan.
+   * @param operations - in the order of `IndexedHistory.operations`.
    * @param clockErrorUs - an upper bound on the error of any server's wall clock.
    */
   constructor(model: RedisReferenceModel, operations: readonly RedisOperation[], clockErrorUs: number) {
@@ -70,7 +70,7 @@ export class KeyGroupStateMachine implements ModelStateMachine {
           latestUs: returnUs + ms * 1000 + 2 * clockErrorUs,
         })
     this.#steps = new ModelTransitionCache(operations.length, (state, index) => this.#step(state, index))
-    this.start = this.#numberOf([new Map()])
+    this.start = this.#stateId([new Map()])
   }
 
   step(state: number, index: number): number {
@@ -81,16 +81,17 @@ export class KeyGroupStateMachine implements ModelStateMachine {
     const operation = this.#operations[index]
     if (operation === undefined) return ILLEGAL_MODEL_TRANSITION
     const { commands, outcome } = operation
-    const seen = outcome === 'open' ? null : formatRepliesForComparison(commands, operation.replies)
+    const recordedReplies =
+      outcome === 'open' ? null : formatRepliesForComparison(commands, operation.replies)
     const next: Content[] = []
     for (const before of this.#states[state] ?? [])
       for (const content of this.#withExpiries(before, operation, this.#keys[index] ?? []))
         for (const variant of possibleOutcomes(operation)) {
-          const { replies, writes } = this.#model.run(variant, keysOf(content), index + 1)
-          if (seen === null || seen === formatRepliesForComparison(commands, replies))
-            next.push(changed(content, writes))
+          const { replies, writes } = this.#model.run(variant, asKeyspace(content), index + 1)
+          if (recordedReplies === null || recordedReplies === formatRepliesForComparison(commands, replies))
+            next.push(applyWrites(content, writes))
         }
-    return next.length === 0 ? ILLEGAL_MODEL_TRANSITION : this.#numberOf(next)
+    return next.length === 0 ? ILLEGAL_MODEL_TRANSITION : this.#stateId(next)
   }
 
   /**
@@ -102,17 +103,17 @@ export class KeyGroupStateMachine implements ModelStateMachine {
     for (const key of keys) {
       const window = this.#windows.get(content.get(key)?.expiresAtWallMs ?? 0)
       if (window === undefined || returnUs < window.earliestUs) continue
-      const without = contents.map((each) => changed(each, [{ type: 'delete', key }]))
+      const without = contents.map((each) => applyWrites(each, [{ type: 'delete', key }]))
       contents = callUs > window.latestUs ? without : [...contents, ...without]
     }
     return contents
   }
 
-  #numberOf(contents: readonly Content[]): number {
-    const distinct = new Map(contents.map((content) => [textOf(content), content]))
+  #stateId(contents: readonly Content[]): number {
+    const distinct = new Map(contents.map((content) => [serializeContent(content), content]))
     const text = [...distinct.keys()].sort().join(' or ')
-    const number = this.#numbers.get(text) ?? this.#states.push([...distinct.values()]) - 1
-    this.#numbers.set(text, number)
+    const number = this.#stateIds.get(text) ?? this.#states.push([...distinct.values()]) - 1
+    this.#stateIds.set(text, number)
     return number
   }
 
@@ -133,7 +134,7 @@ export class KeyGroupStateMachine implements ModelStateMachine {
   }
 
   describe(state: number): string {
-    return (this.#states[state] ?? []).map(textOf).join(' or ')
+    return (this.#states[state] ?? []).map(serializeContent).join(' or ')
   }
 }
 
@@ -156,7 +157,7 @@ function possibleOutcomes(operation: RedisOperation): RedisOperation[] {
 
 const sorted = (content: Content) => [...content].sort(([a], [b]) => (a < b ? -1 : 1))
 
-const keysOf = (content: Content): RedisModelKeyspace => ({
+const asKeyspace = (content: Content): RedisModelKeyspace => ({
   newest: (key) => content.get(key) ?? null,
   newestFrom: ({ prefix, after, limit }) =>
     sorted(content)
@@ -165,7 +166,7 @@ const keysOf = (content: Content): RedisModelKeyspace => ({
       .map(([key, item]) => ({ key, ...item })),
 })
 
-const textOf = (content: Content): string =>
+const serializeContent = (content: Content): string =>
   JSON.stringify(
     sorted(content).map(([key, { value, expiresAtWallMs }]) => [
       key,
@@ -178,7 +179,7 @@ const textOf = (content: Content): string =>
  * Applies writes to the keys. When a collection (a hash, a set and so on) no longer exists, its elements are
  * dropped too.
  */
-function changed(before: Content, writes: readonly Mutation[]): Content {
+function applyWrites(before: Content, writes: readonly Mutation[]): Content {
   if (writes.length === 0) return before
   const content = new Map(before)
   for (const write of writes) {

@@ -34,14 +34,14 @@ const OPERATIONS_MAX = 80
  * have to try too many orders of them.
  */
 const OPEN_MAX = 7
-const NAMES = ['a', 'b', 's', 'n']
+const KEY_NAMES = ['a', 'b', 's', 'n']
 const TYPES = Object.keys(COMMAND_TEMPLATES_BY_KEY_TYPE) as (keyof typeof COMMAND_TEMPLATES_BY_KEY_TYPE)[]
 /**
  * The clock of the reference model stands still, so the model replaces each short time to live with a unique
  * number of seconds, its code (see `TtlWithModelPlaceholder`). This is the first code. It is far above the run's real
  * times to live, but a key with it still expires before the year 2100.
  */
-const FIRST_CODE = 1_000_000
+const FIRST_TTL_CODE = 1_000_000
 
 /** The keys that the Redis clients of a run use, and the commands on them. */
 export class RedisKeyGroupPool {
@@ -49,7 +49,7 @@ export class RedisKeyGroupPool {
   readonly #current = new Map<number, RedisKeyGroup>()
   readonly #rng: Rng
   readonly #dump: string
-  #numbers = 0
+  #nextUniqueNumber = 0
 
   /** @param dump - a serialized value, as DUMP returns it. Clients use it in RESTORE commands. */
   constructor(rng: Rng, dump: string) {
@@ -89,13 +89,13 @@ export class RedisKeyGroupPool {
       if (token.startsWith('evalsha')) return [token, token.replace('sha', '')]
       if (!token.startsWith('$')) return [token]
       if (name === 'ms' || name === 'seconds') {
-        const code = FIRST_CODE + this.#numbers++
+        const code = FIRST_TTL_CODE + this.#nextUniqueNumber++
         const ms = name === 'ms' ? rng.scale(5, 2000) : 1000
         timesToLive.push({ ms, codeMs: code * 1000 })
         return name === 'ms' ? [`${ms}`, `${code * 1000}`] : ['1', `${code}`]
       }
-      if (name !== 'k' && !NAMES.includes(name)) return [this.#plainWord(rng, name)]
-      const key = rng.pick(tags) + (name === 'k' ? rng.pick(NAMES) : name)
+      if (name !== 'k' && !KEY_NAMES.includes(name)) return [this.#plainWord(rng, name)]
+      const key = rng.pick(tags) + (name === 'k' ? rng.pick(KEY_NAMES) : name)
       keys.push(asKey(databaseKeyPrefix(database) + key))
       return [key]
     }
@@ -110,7 +110,7 @@ export class RedisKeyGroupPool {
   }
 
   #plainWord(rng: Rng, name: string): string {
-    if (name === 'v') return `v${this.#numbers++}`
+    if (name === 'v') return `v${this.#nextUniqueNumber++}`
     if (name === 'm') return `m${rng.between(1, 4)}`
     if (name === 'i') return `${rng.between(-2, 3)}`
     if (name === 'c') return `${rng.between(1, 3)}`

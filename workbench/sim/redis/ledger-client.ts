@@ -13,21 +13,25 @@ import {
   stringsInArrayReply,
 } from './resp.ts'
 
-const LEDGER = '{ledger}'
-const MOVES = '{ledger}moves'
-const LOCK = '{ledger}lock'
+const LEDGER_KEY = '{ledger}'
+const MOVE_COUNT_KEY = '{ledger}moves'
+const LOCK_KEY = '{ledger}lock'
 /** One key with this prefix exists at any time. Its name ends with the number of moves so far. */
-const MARK = '{ledger}mark:'
+const MARK_PREFIX = '{ledger}mark:'
 /** More fields than one page of a long read holds. */
 const FIELDS = 300
 
-const MOVE = `
+/**
+ * Makes one move: it adds 1 and -1 alternately to the fields in ARGV, so that their sum stays 0. It also
+ * counts the move and replaces the mark. The first move creates the ledger.
+ */
+const MOVE_SCRIPT = `
   local moves = redis.call('incr', KEYS[2])
   for field = 1, moves == 1 and ${FIELDS} or 0 do redis.call('hset', KEYS[1], field, 0) end
   for i, field in ipairs(ARGV) do redis.call('hincrby', KEYS[1], field, i % 2 * 2 - 1) end
   redis.call('hset', KEYS[1], 'moves', moves)
-  redis.call('del', '${MARK}' .. moves - 1) redis.call('set', '${MARK}' .. moves, '')`
-const LIST_MARKS = `return redis.call('keys', '${MARK}*')`
+  redis.call('del', '${MARK_PREFIX}' .. moves - 1) redis.call('set', '${MARK_PREFIX}' .. moves, '')`
+const LIST_MARKS_SCRIPT = `return redis.call('keys', '${MARK_PREFIX}*')`
 /**
  * The longest loop takes 2.4 s at the slowest simulated server, which is longer than most session timeouts.
  */
@@ -39,7 +43,7 @@ export class LedgerClient extends SimRedisClient {
 
   constructor(context: RedisWorkloadContext, name: string) {
     super(context, name)
-    context.changeListeners.push(({ key }) => key === MOVES && this.after(0, this.#onMoved))
+    context.changeListeners.push(({ key }) => key === MOVE_COUNT_KEY && this.after(0, this.#onMoved))
   }
 
   protected greet(connection: SimRedisClientConnection): void {
@@ -49,7 +53,7 @@ export class LedgerClient extends SimRedisClient {
   protected async round(): Promise<void> {
     await this.rest([200, 3_000])
     if (this.context.phase !== 'faults') return
-    const step = this.rng.pick([this.#calculate, this.#readLedger, this.#listMarks, this.#watchLock])
+    const step = this.rng.pick([this.#runLongScript, this.#readLedger, this.#listMarks, this.#watchLock])
     await step.call(this)
   }
 
@@ -58,7 +62,9 @@ export class LedgerClient extends SimRedisClient {
   }
 
   get #committedMoves(): number {
-    return Number(Buffer.from(this.context.committed.now.newest(asKey(MOVES))?.value ?? []).toString())
+    return Number(
+      Buffer.from(this.context.committed.now.newest(asKey(MOVE_COUNT_KEY))?.value ?? []).toString(),
+    )
   }
 
   /** Sends a request, and follows one redirect. */
@@ -74,7 +80,7 @@ export class LedgerClient extends SimRedisClient {
 
   #move(): Promise<unknown> {
     const fields = Array.from({ length: 16 }, () => `${this.rng.between(1, FIELDS)}`)
-    return this.#ask(['eval', MOVE, '2', LEDGER, MOVES, ...fields])
+    return this.#ask(['eval', MOVE_SCRIPT, '2', LEDGER_KEY, MOVE_COUNT_KEY, ...fields])
   }
 
   /** Waits until a move has committed, or until these moves have ended. */
@@ -85,9 +91,9 @@ export class LedgerClient extends SimRedisClient {
     })
   }
 
-  async #calculate(): Promise<void> {
+  async #runLongScript(): Promise<void> {
     const loop = `for i = 1, ${Math.round(LOOPS_MAX * this.rng.fraction())} do end`
-    await this.#ask([this.rng.pick(['eval', 'eval_ro']), loop, '1', LOCK], this.anyAddress('any port'))
+    await this.#ask([this.rng.pick(['eval', 'eval_ro']), loop, '1', LOCK_KEY], this.anyAddress('any port'))
   }
 
   async #readLedger(): Promise<void> {
@@ -96,7 +102,7 @@ export class LedgerClient extends SimRedisClient {
     const moving = [0, 1, 2, 3].map((i) => this.sleep(i * this.rng.scale(1, 20)).then(() => this.#move()))
     await this.#untilMoved(Promise.all(moving))
     const leastMoves = this.#committedMoves
-    const reply = await this.#ask(['hgetall', LEDGER], address)
+    const reply = await this.#ask(['hgetall', LEDGER_KEY], address)
     const words = stringsInArrayReply(reply)
     const moves = Number(words[words.indexOf('moves') + 1] ?? 0)
     const sum = words.reduce((total, word, i) => (i % 2 === 1 ? total + Number(word) : total), -moves)
@@ -115,8 +121,8 @@ export class LedgerClient extends SimRedisClient {
     const moving = this.#move()
     await this.#untilMoved(moving)
     const leastMoves = this.#committedMoves
-    const reply = await this.#ask(['eval_ro', LIST_MARKS, '1', LOCK], address)
-    const marks = stringsInArrayReply(reply).map((key) => Number(key.slice(MARK.length)))
+    const reply = await this.#ask(['eval_ro', LIST_MARKS_SCRIPT, '1', LOCK_KEY], address)
+    const marks = stringsInArrayReply(reply).map((key) => Number(key.slice(MARK_PREFIX.length)))
     if (Array.isArray(reply) && (marks.length > 1 || (marks[0] ?? 0) < leastMoves))
       this.fail(
         'a script lists the newest keys',
@@ -127,15 +133,15 @@ export class LedgerClient extends SimRedisClient {
 
   async #watchLock(): Promise<void> {
     const watcher = this.connectionTo(this.#master ?? this.anyAddress('master'))
-    if ((await watcher.ask(['watch', LOCK])) !== '+OK') return
+    if ((await watcher.ask(['watch', LOCK_KEY])) !== '+OK') return
     const watchedAtUs = this.context.nowUs
-    await this.#ask(['set', LOCK, 'held'])
-    await this.#ask(['del', LOCK])
+    await this.#ask(['set', LOCK_KEY, 'held'])
+    await this.#ask(['del', LOCK_KEY])
     await this.sleep(this.rng.scale(1, 3_000))
-    const hasChanged = this.context.committed.changedSince(asKey(LOCK), watchedAtUs)
+    const hasChanged = this.context.committed.changedSince(asKey(LOCK_KEY), watchedAtUs)
     watcher.send(['multi'])
-    watcher.send(['del', LOCK])
+    watcher.send(['del', LOCK_KEY])
     if (Array.isArray(await watcher.ask(['exec'])) && hasChanged)
-      this.fail('a change of a watched key aborts the transaction', `${LOCK} was set and deleted`)
+      this.fail('a change of a watched key aborts the transaction', `${LOCK_KEY} was set and deleted`)
   }
 }

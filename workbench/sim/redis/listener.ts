@@ -20,7 +20,7 @@ import { SimRedisServerSocket } from './socket.ts'
 
 export const SIM_REDIS_PORT = 6379
 export const SIM_REDIS_REPLICA_PORT = 16_379
-const PROXY = 'proxy-'
+const PROXY_NAME_PREFIX = 'proxy-'
 
 /** Makes the Redis parts of one incarnation of a server. */
 export function createSimRedisServerExtension(
@@ -30,22 +30,22 @@ export function createSimRedisServerExtension(
   processAndNetwork.process.usesPromises = true
   const programs = new SharedProgramServices(createSimRedisListenerEnvironment(processAndNetwork))
   const { process } = processAndNetwork
-  // A unit of work takes as long as on a warm server, on a quarter of a core, or on a cold one with less.
+  // The three speeds imitate a warmed-up server, one with a quarter of a core, and a cold one with less CPU.
   const usPerUnit = process.rng.fork('work').pick([1, 4, 40, 40])
   programs.readSliceUnits = 1 // A long read pauses after each page.
   // Other work takes no time. To make requests queue, the stopwatch also jumps ahead each time that it is
   // read.
-  const msPerLook = process.rng.fork('stopwatch').pick([0, 0, 0.5, 3])
-  let looks = 0
+  const msPerReading = process.rng.fork('stopwatch').pick([0, 0, 0.5, 3])
+  let readingCount = 0
   return {
-    stopwatchMs: () => process.nowMs() + process.busyForUs / 1000 + ++looks * msPerLook,
+    stopwatchMs: () => process.nowMs() + process.busyForUs / 1000 + ++readingCount * msPerReading,
     programRunner: createProgramRunner(programs),
     registration: {
       redisPort: SIM_REDIS_PORT,
       redisReplicaPort: SIM_REDIS_REPLICA_PORT,
       isRedisProxy: proxies,
     },
-    isMember: (client) => client.startsWith(PROXY),
+    isMember: (client) => client.startsWith(PROXY_NAME_PREFIX),
     open: (server) => {
       programs.onWork = (units) => {
         process.occupy(Math.round(units * usPerUnit))
@@ -66,7 +66,7 @@ function listen(
   const { environment } = programs
   const local = new LocalReplicaRedisStore(server)
   const dial = (self: string, events: TransportEvents) =>
-    proxyTransport(processAndNetwork, PROXY + self, events)
+    proxyTransport(processAndNetwork, PROXY_NAME_PREFIX + self, events)
   const listener = new RedisListenerCore({
     store: proxies ? new ProxyingRedisStore({ local, environment, address: null, dial }) : local,
     programs,

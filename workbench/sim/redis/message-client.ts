@@ -7,7 +7,7 @@ import { isErrorReply, isOutcomeUnknown, type RespReply, stringsInArrayReply } f
 
 const CHANNEL = 'ordered'
 const SCRIPT = `return redis.call('publish', '${CHANNEL}', ARGV[1])`
-const ORDER = 'a message that is published after another was acknowledged arrives after it'
+const ORDER_RULE = 'a message that is published after another was acknowledged arrives after it'
 
 export class MessageCheckingClient extends NotificationClient {
   protected readonly rule = 'a subscriber that stays connected hears every acknowledged message'
@@ -15,8 +15,8 @@ export class MessageCheckingClient extends NotificationClient {
   protected readonly pingsMax = 40
   /** The time at which the present subscription was confirmed. */
   #subscribedUs = Number.POSITIVE_INFINITY
-  #heard = new Set<PublishedMessageRecord>()
-  #owed = new Map<PublishedMessageRecord, ExpectedNotification>()
+  #received = new Set<PublishedMessageRecord>()
+  #expected = new Map<PublishedMessageRecord, ExpectedNotification>()
   /** The message that began last, among those that were heard. */
   #newest: PublishedMessageRecord | null = null
   #publisher: SimRedisClientConnection | null = null
@@ -25,8 +25,8 @@ export class MessageCheckingClient extends NotificationClient {
 
   protected override onListening(connection: SimRedisClientConnection): void {
     this.#subscribedUs = Number.POSITIVE_INFINITY
-    this.#heard = new Set()
-    this.#owed = new Map()
+    this.#received = new Set()
+    this.#expected = new Map()
     this.#newest = null
     connection.onPush = (message) => this.#onMessage(stringsInArrayReply(message).at(-1) ?? '')
     connection.send(['hello', '3'])
@@ -39,8 +39,8 @@ export class MessageCheckingClient extends NotificationClient {
   protected work(): Promise<readonly ExpectedNotification[]> {
     if (this.context.phase !== 'ending' && this.rng.chance(0.5)) this.#publishSome()
     for (const message of this.#missing(Number.POSITIVE_INFINITY))
-      if (!this.#owed.has(message)) this.#owed.set(message, { pings: 0, what: message.text })
-    return Promise.resolve([...this.#owed.values()])
+      if (!this.#expected.has(message)) this.#expected.set(message, { pings: 0, what: message.text })
+    return Promise.resolve([...this.#expected.values()])
   }
 
   protected override async lastRound(): Promise<void> {
@@ -79,7 +79,7 @@ export class MessageCheckingClient extends NotificationClient {
    */
   #missing(beforeUs: number): PublishedMessageRecord[] {
     return [...this.context.messages.values()].filter(
-      (each) => each.beganUs > this.#subscribedUs && each.ackedUs < beforeUs && !this.#heard.has(each),
+      (each) => each.beganUs > this.#subscribedUs && each.ackedUs < beforeUs && !this.#received.has(each),
     )
   }
 
@@ -87,14 +87,15 @@ export class MessageCheckingClient extends NotificationClient {
     const message = this.context.messages.get(text)
     if (message === undefined || message.isRefused)
       return this.fail('a refused message does not arrive', text)
-    if (this.#heard.has(message))
+    if (this.#received.has(message))
       return this.fail('a message arrives at most once', `${text} has arrived twice`)
     const [missing] = this.#missing(message.beganUs)
-    if (missing !== undefined) return this.fail(ORDER, `${text} has arrived, and ${missing.text} has not`)
+    if (missing !== undefined)
+      return this.fail(ORDER_RULE, `${text} has arrived, and ${missing.text} has not`)
     if (this.#newest !== null && message.ackedUs < this.#newest.beganUs)
-      return this.fail(ORDER, `${text} has arrived after ${this.#newest.text}`)
+      return this.fail(ORDER_RULE, `${text} has arrived after ${this.#newest.text}`)
     if (this.#newest === null || message.beganUs > this.#newest.beganUs) this.#newest = message
-    this.#heard.add(message)
-    this.#owed.delete(message)
+    this.#received.add(message)
+    this.#expected.delete(message)
   }
 }

@@ -57,14 +57,14 @@ export abstract class NotificationClient extends SimRedisClient {
     }
     const connection = this.#connection
     if ((await connection.ask(['ping'])) === null) return 0
-    const debts = await this.work(connection)
+    const expected = await this.work(connection)
     if (!connection.isOpen) return 0
-    const late = debts.find((debt) => ++debt.pings > this.pingsMax)
+    const late = expected.find((notification) => ++notification.pings > this.pingsMax)
     if (late !== undefined)
       this.fail(
         this.rule,
         `${connection.address} has answered ${this.pingsMax} pings and not told ${late.what}`,
       )
-    return debts.length
+    return expected.length
   }
 }

@@ -18,7 +18,7 @@ export interface GeneratedRedisCommand {
 
 /**
  * A time to live that ends during the run. The clock of the reference model stands still, so the model cannot
- * use the real value. It stores a unique number (`code`) instead, which identifies the operation that set the
+ * use the real value. It stores a unique number (`codeMs`) instead, which identifies the operation that set the
  * time to live.
  */
 export interface TtlWithModelPlaceholder {

@@ -10,8 +10,11 @@ export type RedisCommandWithArguments = readonly string[]
 export type RespReply = string | readonly RespReply[]
 
 export const RESP_NULL = '_'
-/** A proxy puts the name of its request before the error about a damaged row. */
-const REFUSAL =
+/**
+ * Matches the errors of requests that had no effect. The last alternative is the error about a damaged row,
+ * before which a proxy puts the name of its request.
+ */
+const RETRYABLE_ERROR =
   /^-(MOVED|TRYAGAIN|CLUSTERDOWN|CROSSSLOT|EXECABORT|NOSCRIPT|OOM|READONLY|ERR WAIT cannot|ERR (.+: )?a row that) /
 
 export const encodeRequest = (words: RedisCommandWithArguments): string =>
@@ -48,7 +51,7 @@ export const isErrorReply = (reply: RespReply | null | undefined): reply is `-${
 
 /** Whether an error says that nothing has happened, and that a later try may succeed. */
 export const isRetryableError = (reply: RespReply | null): boolean =>
-  isErrorReply(reply) && REFUSAL.test(reply)
+  isErrorReply(reply) && RETRYABLE_ERROR.test(reply)
 
 /** Whether a request's outcome is unknown. A null reply means that the connection closed first. */
 export const isOutcomeUnknown = (reply: RespReply | null): boolean =>

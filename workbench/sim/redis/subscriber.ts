@@ -16,7 +16,7 @@ import type { RedisWorkloadContext } from './context.ts'
 import { type ExpectedNotification, NotificationClient } from './notification-client.ts'
 import { isErrorReply, type RespReply, stringsInArrayReply } from './resp.ts'
 
-interface OwedEvent extends ExpectedNotification {
+interface ExpectedEvent extends ExpectedNotification {
   readonly event: string
 }
 
@@ -35,8 +35,8 @@ export class KeyspaceEventCheckingSubscriber extends NotificationClient {
    */
   #slots: readonly SlotRange[] = []
   /** The events that are committed but not received yet, by channel, oldest first. */
-  #owed = new Map<string, OwedEvent[]>()
-  #heard = new Set<string>()
+  #expected = new Map<string, ExpectedEvent[]>()
+  #receivedMessages = new Set<string>()
 
   constructor(context: RedisWorkloadContext, name: string) {
     super(context, name)
@@ -44,18 +44,18 @@ export class KeyspaceEventCheckingSubscriber extends NotificationClient {
   }
 
   protected greet(connection: SimRedisClientConnection): void {
-    this.#owed = new Map()
-    this.#heard = new Set()
+    this.#expected = new Map()
+    this.#receivedMessages = new Set()
     this.#subscribed = null
     connection.onPush = (message) => this.#onMessage(message)
     connection.send(['hello', this.rng.pick(['2', '3'])])
     connection.send(['subscribe', 'news'])
     connection.send(['ssubscribe', 'shard-news'])
-    const before = this.#reportedBy(connection.server)
+    const before = this.#slotsPublishedBy(connection.server)
     connection.send(['psubscribe', '__keyspace@*'], (reply) => {
       if (reply === null || isErrorReply(reply)) return connection.close()
       this.#subscribed = connection
-      this.#slots = intersectRanges(before, this.#reportedBy(connection.server))
+      this.#slots = intersectRanges(before, this.#slotsPublishedBy(connection.server))
     })
   }
 
@@ -65,7 +65,7 @@ export class KeyspaceEventCheckingSubscriber extends NotificationClient {
       connection.send([`${prefix}subscribe`, 'other'])
       await connection.ask([`${prefix}unsubscribe`, 'other'])
     }
-    return [...this.#owed.values()].flat()
+    return [...this.#expected.values()].flat()
   }
 
   /**
@@ -73,7 +73,7 @@ export class KeyspaceEventCheckingSubscriber extends NotificationClient {
    * slots. Any other server publishes those of the chains of which it is the head. If it is not a head, it
    * publishes those of the chains in which it serves.
    */
-  #reportedBy(name: string): readonly SlotRange[] {
+  #slotsPublishedBy(name: string): readonly SlotRange[] {
     if (this.context.isProxy(name)) return [[0, SLOT_COUNT - 1]]
     const chains = this.context.cluster.server(name).server?.view.map.chains ?? []
     const leadsAny = chains.some(({ members }) => members[0]?.server === name)
@@ -100,15 +100,16 @@ export class KeyspaceEventCheckingSubscriber extends NotificationClient {
     const channel = `__keyspace@${database}__:${name}`
     const event = named ?? (value !== null ? 'set' : expiresAtWallMs === 0 ? 'del' : 'expired')
     const what = `the ${event} of ${key}, which ${chain} has committed at ${(atUs / 1e6).toFixed(6)}`
-    this.#owed.set(channel, [...(this.#owed.get(channel) ?? []), { event, what, pings: 0 }])
+    this.#expected.set(channel, [...(this.#expected.get(channel) ?? []), { event, what, pings: 0 }])
   }
 
   #onMessage(message: readonly RespReply[]): void {
     const [channel = '', text = ''] = stringsInArrayReply(message).slice(-2)
     if (message[0] === '$pmessage') {
-      const owed = this.#owed.get(channel)
-      if (owed?.[0]?.event === text) owed.shift()
-    } else if (this.#heard.has(text)) this.fail('a message arrives at most once', `${text} has arrived twice`)
-    else this.#heard.add(text)
+      const expected = this.#expected.get(channel)
+      if (expected?.[0]?.event === text) expected.shift()
+    } else if (this.#receivedMessages.has(text))
+      this.fail('a message arrives at most once', `${text} has arrived twice`)
+    else this.#receivedMessages.add(text)
   }
 }

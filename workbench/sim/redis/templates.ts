@@ -8,7 +8,7 @@
  *   values, or with scores;
  * - `$i`: a small integer; `$c`: a small positive one;
  * - `$ms`, `$seconds`: a time to live that ends during the run;
- * - `@name`: a script of `SCRIPTS`; `#name`: its hash.
+ * - `@name`: a script of `LUA_SCRIPT_TEMPLATES`; `#name`: its hash.
  */
 
 const lines = (text: string): readonly string[] => text.split(/[;\n]/).flatMap((line) => line.trim() || [])

@@ -51,7 +51,7 @@ const stalls = ({ working, isCut }: TrueCluster, names: readonly string[], name:
 
 /**
  * Searches all chains that safe steps can reach from `start`. A step is safe in these cases:
- * - A member leaves that does not work, or that is cut off from the most members, and another one works.
+ * - A failed member leaves while another one works, or the member with the most cut links leaves.
  * - A member leaves a chain that has too many, or a slow or full one leaves while two without that flaw stay.
  * - A server joins a chain that commits, and reaches all its members.
  *
@@ -63,11 +63,14 @@ export function findBetterChain(
   end: readonly string[],
 ): string | null {
   const { working, wanted, isCut } = cluster
-  const present = Object.entries(flawsOf(cluster, end))
+  const presentFlaws = Object.entries(flawsOf(cluster, end))
   const reached = new Map([[start.toSorted().join(), start]])
+  // This is a breadth-first search: the loop also visits the chains that it adds to the map.
   for (const names of reached.values()) {
     const flaws = flawsOf(cluster, names)
-    const [flaw, count = 0] = present.find(([what, count]) => Number(count) !== Number(flaws[what])) ?? []
+    // The most important flaw in which the two chains differ decides which is better.
+    const [flaw, count = 0] =
+      presentFlaws.find(([what, count]) => Number(count) !== Number(flaws[what])) ?? []
     if (
       flaw !== undefined &&
       Number(count) > Number(flaws[flaw]) &&

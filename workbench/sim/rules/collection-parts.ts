@@ -26,23 +26,22 @@ const RULE = {
 export function checkNoLeakedCollectionParts(store: CleanStore, who: string): void {
   if (!store.hasParts) return
   const all = { after: null, limit: Number.MAX_SAFE_INTEGER }
-  const dead = new Set(
+  const prefixesToDelete = new Set(
     store.scan({ ...all, prefix: TOMBSTONE_KEY_PREFIX }).map(({ key }) => partPrefixOfTombstoneOrTrim(key)),
   )
   const checked = new Set<Key>()
   for (const { key } of store.scan({ ...all, prefix: RESERVED_KEYS_START })) {
     if (isChangefeedHintKey(key)) throw new RuleViolation(RULE, `${who}: a note was stored`)
     const part = decodeCollectionPartKey(key)
-    if (part === null || dead.has(part.siblings) || checked.has(part.siblings)) continue
+    if (part === null || prefixesToDelete.has(part.siblings) || checked.has(part.siblings)) continue
     checked.add(part.siblings)
     const root = decodeCollectionRoot(store.get(part.key)?.value ?? new Uint8Array())
     const isAlive =
       root !== null && !root.isPacked && collectionPartKeyPrefix(part.key, root.born) === part.siblings
-    if (
+    const isLeaked =
       !isAlive ||
       (hasUnusedParts(store, root, part.siblings) && !store.get(trimRecordKey(part.key, root.born)))
-    )
-      throw new RuleViolation(RULE, `${who}: a part of ${JSON.stringify(part.key)} is lost`)
+    if (isLeaked) throw new RuleViolation(RULE, `${who}: a part of ${JSON.stringify(part.key)} is lost`)
   }
 }
 
@@ -58,6 +57,7 @@ function hasUnusedParts(store: CleanStore, root: CollectionRoot, prefix: Key): b
     used++
     return store.get(asKey(prefix + suffix))?.value ?? null
   }
+  // The items are not needed. Iterating over them counts the parts that the list uses.
   for (const _ of iterateListItems(root, partAt));
   return parts.length > used
 }

@@ -21,46 +21,51 @@ export function checkConfigTransition(
   overridden = false,
 ): void {
   const who = after.chain
-  const words = () => `${describeChainConfig(before)} is followed by ${describeChainConfig(after)}`
+  const describe = () => `${describeChainConfig(before)} is followed by ${describeChainConfig(after)}`
   if (after.removed) {
     assertInvariant(
       'OneOwner',
       before === null || (before.slots.length === 0 && before.moving === undefined),
       who,
-      words,
+      describe,
     )
     return
   }
-  assertInvariant('ServingNeverEmpty', servingMembers(after).length > 0, who, words)
+  assertInvariant('ServingNeverEmpty', servingMembers(after).length > 0, who, describe)
   if (before === null) return
   // Epochs normally grow by one. They may jump when the operator forces the recovery of a chain that owns no
   // slots, and when a chain gives up waiting for its last members.
   const mayJump = after.slots.length === 0 || after.wentOnAlone?.epoch === after.epoch
   const isForced = mayJump && after.epoch >= before.epoch + FORCED_RECOVERY_EPOCH_JUMP
   const isNext = overridden || isForced ? after.epoch > before.epoch : after.epoch === before.epoch + 1
-  assertInvariant('EpochFence', isNext, who, words)
+  assertInvariant('EpochFence', isNext, who, describe)
   if (overridden) return
-  const servesOn = servingMembers(before).some(
+  const hasServingSurvivor = servingMembers(before).some(
     (member) => findMemberByIncarnation(after, member)?.serving === true,
   )
-  assertInvariant('ServingNeverEmpty', servesOn || isReturn(before, after), who, words)
+  assertInvariant(
+    'ServingNeverEmpty',
+    hasServingSurvivor || isRestoredByLastMember(before, after),
+    who,
+    describe,
+  )
   const history = after.histories?.at(-1)
   const isNewHistory = history?.since === after.epoch && history.id !== before.histories?.at(-1)?.id
   assertInvariant(
     'NewHistoryAfterOutage',
-    servesOn || isNewHistory || mayGoBackToRelease04(after),
+    hasServingSurvivor || isNewHistory || mayGoBackToRelease04(after),
     who,
-    words,
+    describe,
   )
   for (const member of servingMembers(after)) {
-    const was = findMemberByIncarnation(before, member)
+    const previous = findMemberByIncarnation(before, member)
     // A server may serve only if it was already a member in the previous epoch, so that it could receive the
     // data from its predecessor. The exception is a chain's only member that returns after a restart.
     assertInvariant(
       'HandoffBeforeServing',
-      was !== null || (!servesOn && isReturn(before, after)),
+      previous !== null || (!hasServingSurvivor && isRestoredByLastMember(before, after)),
       who,
-      words,
+      describe,
     )
   }
   const isListKept = !awaitsSecondMember(after) || `${after.lastMembers}` === `${lastMembersOf(before)}`
@@ -69,22 +74,22 @@ export function checkConfigTransition(
     'SecondCopyFirst',
     isListKept && (!endsWait || servingMembers(after).length > 1),
     who,
-    words,
+    describe,
   )
-  const stayed = before.members.filter((member) => findMemberByIncarnation(after, member) !== null)
-  const kept = after.members.filter((member) => findMemberByIncarnation(before, member) !== null)
-  const inOrder = stayed.every((member, i) => kept[i]?.server === member.server)
+  const inOldOrder = before.members.filter((member) => findMemberByIncarnation(after, member) !== null)
+  const inNewOrder = after.members.filter((member) => findMemberByIncarnation(before, member) !== null)
+  const inOrder = inOldOrder.every((member, i) => inNewOrder[i]?.server === member.server)
   const isRotation =
     before.yielding === true &&
-    rotateHeadToTail(before.members).every((member, i) => kept[i]?.server === member.server)
-  assertInvariant('UpdatePropagation', inOrder || isRotation, who, words)
+    rotateHeadToTail(before.members).every((member, i) => inNewOrder[i]?.server === member.server)
+  assertInvariant('UpdatePropagation', inOrder || isRotation, who, describe)
 }
 
 /**
  * Whether one of the last members has restarted and is now the only member. This is the only case in
  * which a restarted server may serve without first receiving the data from a predecessor.
  */
-function isReturn(before: ChainConfig, after: ChainConfig): boolean {
+function isRestoredByLastMember(before: ChainConfig, after: ChainConfig): boolean {
   const [alone, ...others] = servingMembers(after)
   return alone !== undefined && others.length === 0 && lastMembersOf(before).includes(alone.server)
 }

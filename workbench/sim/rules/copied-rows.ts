@@ -16,22 +16,23 @@ export function checkCopiedRows(
 ): void {
   const { applied, snapshotProgress } = meta
   if (!snapshotProgress || committedAt(applied.seq)?.epoch !== applied.epoch) return
-  const chain = new MemoryStore()
-  for (let seq = 1; seq <= applied.seq; seq++) chain.apply(committedAt(seq) as Entry)
+  const reference = new MemoryStore()
+  for (let seq = 1; seq <= applied.seq; seq++) reference.apply(committedAt(seq) as Entry)
   const describe = (rows: readonly StoredItem[]) =>
     rows
       .filter(({ key }) => key <= snapshotProgress.rightUpTo)
       .map(
         ({ key, version, expiresAtWallMs, value }) => `${key}@${version}/${expiresAtWallMs}=${value.join()}`,
       )
-  const held = describe(items)
-  const right = describe(chain.scan({ prefix: asKey(''), after: null, limit: Infinity }))
-  const at = [...held, ''].findIndex((row, index) => row !== (right[index] ?? ''))
+  const actual = describe(items)
+  const expected = describe(reference.scan({ prefix: asKey(''), after: null, limit: Infinity }))
+  // The empty string at the end detects rows that are missing after the last one.
+  const firstMismatch = [...actual, ''].findIndex((row, index) => row !== (expected[index] ?? ''))
   assertInvariant(
     'CopiedRowsAreRight',
-    at === -1,
+    firstMismatch === -1,
     who,
     () =>
-      `at seq ${applied.seq}, its snapshot has ${held[at] ?? 'nothing'} in place of ${right[at] ?? 'nothing'}`,
+      `at seq ${applied.seq}, its snapshot has ${actual[firstMismatch] ?? 'nothing'} in place of ${expected[firstMismatch] ?? 'nothing'}`,
   )
 }

@@ -10,8 +10,9 @@ import { describeChainConfig } from './configurations.ts'
 import { assertInvariant } from './violation.ts'
 
 /**
- * Checks a plan that leaves a chain with one copy as it is. The planner is asked again without that chain's
- * probations. If a server would then join, its probes are good, and only its probation has kept it out.
+ * Checks the invariant RedundancyFirst: a probation must not keep a chain at a single copy. If the plan
+ * proposes nothing for such a chain, the planner is run again without the chain's probations. No server may
+ * join in that second plan.
  */
 export function checkRedundancyFirst(
   view: ManagerClusterView,
@@ -23,10 +24,10 @@ export function checkRedundancyFirst(
     if (!config || proposals.some((one) => one.chain === chain)) continue
     const copies = config.members.filter((member) => member.serving && isMemberAlive(view, member))
     if (copies.length !== 1 || desiredChainLength(view.options, chain) < 2) continue
-    const pardoned = structuredClone(state)
-    for (const [key, { record }] of pardoned.probations)
-      if (record.chain === chain) pardoned.probations.delete(key)
-    const join = planClusterChanges(view, pardoned).proposals.find(
+    const withoutProbations = structuredClone(state)
+    for (const [key, { record }] of withoutProbations.probations)
+      if (record.chain === chain) withoutProbations.probations.delete(key)
+    const join = planClusterChanges(view, withoutProbations).proposals.find(
       (one) => one.chain === chain && one.step === 'join',
     )
     assertInvariant(

@@ -26,12 +26,12 @@ interface StoreSize {
 }
 
 export class ReserveChecker {
-  #watches = new Map<string, FullDiskEpisode>()
+  #episodes = new Map<string, FullDiskEpisode>()
 
   /** Call it more often than a disk can be emptied and filled again. */
   check(servers: readonly SimDataServer[], chains: readonly ChainId[]): void {
-    const before = this.#watches
-    this.#watches = new Map()
+    const before = this.#episodes
+    this.#episodes = new Map()
     for (const server of servers)
       for (const chain of chains) {
         const member = isFull(server, chain) ? replicaOf(server, chain) : null
@@ -42,25 +42,25 @@ export class ReserveChecker {
         if (member === null || epoch === undefined || !head) continue
         const name = `${server.name} ${chain}`
         const old = before.get(name)
-        const watch =
+        const episode =
           old?.head === head && old.epoch === epoch
             ? old
             : { head, epoch, lastBefore: member.log.last, lastGrowing: null, size: null }
-        this.#watches.set(name, watch)
-        checkNoGrowth(watch, name)
+        this.#episodes.set(name, episode)
+        checkNoGrowth(episode, name)
       }
   }
 }
 
-function checkNoGrowth(watch: FullDiskEpisode, who: string): void {
-  const { log, downstream } = watch.head
+function checkNoGrowth(episode: FullDiskEpisode, who: string): void {
+  const { log, downstream } = episode.head
   // A head may also learn of a commit from a version reply, which says nothing about disks.
   const acked = Math.min(log.commit.seq, downstream?.commit ?? log.commit.seq)
-  if (watch.lastGrowing === null && acked > watch.lastBefore) watch.lastGrowing = log.last
-  if (watch.lastGrowing === null || log.commit.seq < watch.lastGrowing) return
-  const old = watch.size
-  const size = sizeOfStore(watch.head)
-  watch.size = size
+  if (episode.lastGrowing === null && acked > episode.lastBefore) episode.lastGrowing = log.last
+  if (episode.lastGrowing === null || log.commit.seq < episode.lastGrowing) return
+  const old = episode.size
+  const size = sizeOfStore(episode.head)
+  episode.size = size
   assertInvariant(
     'ReserveKept',
     old === null || old.collections !== size.collections || size.bytes <= old.bytes,

@@ -3,8 +3,8 @@ import { INVARIANTS, type InvariantName, InvariantViolation } from '../../../pro
 /** An invariant violation that an observer has detected. It ends the run. Only the runner catches it. */
 export class Violation extends InvariantViolation {
   /** @param who - the process that violated the invariant, and the chain if that matters. */
-  constructor(invariant: InvariantName, who: string, words: string) {
-    super(invariant, `${INVARIANTS[invariant]}: ${who}: ${words}`)
+  constructor(invariant: InvariantName, who: string, detail: string) {
+    super(invariant, `${INVARIANTS[invariant]}: ${who}: ${detail}`)
     this.name = 'Violation'
   }
 }
@@ -14,18 +14,18 @@ export class Violation extends InvariantViolation {
  * `page` is the file of the docs that states the rule.
  */
 export class RuleViolation extends Error {
-  constructor({ rule, page }: { readonly rule: string; readonly page: string }, words: string) {
-    super(`${rule} (${page}): ${words}`)
+  constructor({ rule, page }: { readonly rule: string; readonly page: string }, detail: string) {
+    super(`${rule} (${page}): ${detail}`)
     this.name = 'RuleViolation'
   }
 }
 
-/** Throws a `Violation` unless `holds`. `words` is a function, so that a passing check builds no string. */
+/** Throws a `Violation` unless `holds`. `detail` is a function, so that a passing check builds no string. */
 export function assertInvariant(
   invariant: InvariantName,
   holds: boolean,
   who: string,
-  words: () => string,
+  detail: () => string,
 ): asserts holds {
-  if (!holds) throw new Violation(invariant, who, words())
+  if (!holds) throw new Violation(invariant, who, detail())
 }

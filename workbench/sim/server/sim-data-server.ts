@@ -149,7 +149,7 @@ export class SimDataServer {
   readonly #hooks: ServerHooks
   readonly #directory: SimDataDirectory
   readonly #index: DurableEntryIndex
-  readonly #guesses: Rng
+  readonly #forgeryRng: Rng
   /** The newest epoch of each chain that was found on the disk in this incarnation. */
   readonly #storedEpochs = new Map<ChainId, number>()
   #savedState: SavedClusterState | null = null
@@ -175,7 +175,7 @@ export class SimDataServer {
     this.#hooks = options.hooks ?? {}
     this.#directory = new SimDataDirectory(this.disk, 'server', options.segmentBytes)
     this.#index = new DurableEntryIndex(this.#directory)
-    this.#guesses = options.process.rng.fork('guesses')
+    this.#forgeryRng = options.process.rng.fork('guesses')
   }
 
   // Operator actions and faults. Crashes, pauses and slowness are in `process`; a full disk is in the disk.
@@ -186,7 +186,7 @@ export class SimDataServer {
    */
   boot(): void {
     this.process.start(() => {
-      this.process.onCrash(() => this.#ended())
+      this.process.onCrash(() => this.#onCrash())
       try {
         this.#begin()
       } catch (error) {
@@ -269,7 +269,7 @@ export class SimDataServer {
     return this.#savedState ?? openSavedClusterState(this.#directory.inspect())
   }
 
-  /** The damage marks on the disk, and the files that lie aside. */
+  /** The damage marks on the disk, and the damaged files that were set aside. */
   get damage(): Pick<DamageFiles, 'marks' | 'listAside'> {
     const { environment, path } = this.#directory.atRest
     const disk = () => ({ freeBytes: 0, reserveBytes: 0 })
@@ -331,7 +331,7 @@ export class SimDataServer {
   durablyHolds(chain: ChainId, position: LogPosition): 'entry' | 'state' | null {
     const held = this.#index.holds(chain, position)
     if (held !== null) return held
-    const { applied, receivingSnapshot } = this.stores.get(chain)?.flushed.meta ?? NOTHING
+    const { applied, receivingSnapshot } = this.stores.get(chain)?.flushed.meta ?? EMPTY_STORE_META
     return !receivingSnapshot && applied.seq >= position.seq ? 'state' : null
   }
 
@@ -411,7 +411,7 @@ export class SimDataServer {
     this.#membership = wiring.agent
   }
 
-  #ended(): void {
+  #onCrash(): void {
     this.#versionAnswers.clear()
     this.#server = null
     this.#membership = null
@@ -497,12 +497,12 @@ export class SimDataServer {
   /** Handles each message of a batch separately, so that observers see the effect of each. */
   #onItem(server: DataServer, from: string, item: PeerMessageWithChainId, cluster?: string): void {
     const replica = getChainReplica(server.hosted(item.chain))
-    const handled =
+    const checkAfterHandling =
       replica === null || !isChainMessage(item.message)
         ? null
         : (this.#hooks.fence?.(replica, item.message) ?? null)
     server.incoming.onBatch(from, { type: 'chain', cluster, items: [item] })
-    handled?.()
+    checkAfterHandling?.()
     if (replica !== null && item.message.type === 'version-query')
       this.#checkVersion(replica, from, item.chain, item.message)
   }
@@ -514,9 +514,9 @@ export class SimDataServer {
    */
   #checkVersion(replica: Replica, from: string, chain: ChainId, message: VersionQuery): void {
     if (this.#hooks.onVersionAnswered === undefined) return
-    const asked = versionQueryKey(chain, from, message)
-    const answers = this.#versionAnswers.get(asked) ?? { allowedCount: 0 }
-    this.#versionAnswers.set(asked, answers)
+    const queryKey = versionQueryKey(chain, from, message)
+    const answers = this.#versionAnswers.get(queryKey) ?? { allowedCount: 0 }
+    this.#versionAnswers.set(queryKey, answers)
     try {
       this.#hooks.onVersionAnswered(this, replica, message.epoch)
       answers.allowedCount++
@@ -530,8 +530,8 @@ export class SimDataServer {
    * client's session, to test that the server refuses that.
    */
   #onRequest(server: DataServer, client: string, message: ClientToServerMessage, cluster?: string): void {
-    const guessed =
-      this.#options.hasIntruder === false ? null : maybeForgeRequestInOthersSession(this.#guesses, message)
+    const forged =
+      this.#options.hasIntruder === false ? null : maybeForgeRequestInOthersSession(this.#forgeryRng, message)
     const pass = (from: string, request: ClientToServerMessage, principal: Principal) => {
       if (request.type === 'listen')
         this.#listens.set(`${from} ${request.call}`, { ...request, owner: sessionOwnerName(principal) })
@@ -539,9 +539,10 @@ export class SimDataServer {
       server.incoming.onBatch(from, { type: 'client', cluster: named, messages: [request] }, principal)
     }
     const intrude = () =>
-      guessed && pass(INTRUDER_USER_NAME, guessed, createSimUserPrincipal(INTRUDER_USER_NAME))
+      forged && pass(INTRUDER_USER_NAME, forged, createSimUserPrincipal(INTRUDER_USER_NAME))
     const isMember = this.#options.trustsClients === true || this.#extension?.isMember(client) === true
-    // The first write with a number wins, but the last listener does.
+    // The intruder sends at the moment when it could do harm. Of two writes with one request number the first
+    // wins, but of two `listen` requests the last wins.
     if (message.type !== 'listen') intrude()
     pass(client, message, isMember ? CLUSTER_MEMBER_PRINCIPAL : createSimUserPrincipal(client))
     if (message.type === 'listen') intrude()
@@ -559,14 +560,14 @@ export class SimDataServer {
     const codec = this.#options.codec ?? false
     const cluster = this.clusterId
     const { network } = this.#options
-    const tell = (to: ServerId, items: readonly PeerMessageWithChainId[]) => {
+    const sendToPeer = (to: ServerId, items: readonly PeerMessageWithChainId[]) => {
       const payloads = codec ? encodePeerPayloads(items, cluster) : [{ type: 'chain', cluster, items }]
       for (const payload of payloads) transport.send(to, payload)
     }
     return {
       toServer: (to, items) => {
-        this.#watchVersions(to, items)
-        tell(to, items)
+        this.#checkVersionReplies(to, items)
+        sendToPeer(to, items)
       },
       toClient: (to, messages) => {
         this.#watchEarlyAnswers(to, messages)
@@ -575,13 +576,13 @@ export class SimDataServer {
       },
       waitingBytes: (to) => network.transit?.waitingBytes(this.id, to) ?? 0,
       receivedBytes: (from) => network.transit?.passedBytes(from, this.id) ?? 0,
-      flush: () => this.#checkStored(),
+      flush: () => this.#checkConfigsStored(),
       setAddress: () => {},
       close: () => Promise.resolve(),
     }
   }
 
-  #checkStored(): void {
+  #checkConfigsStored(): void {
     for (const [chain, { config }] of this.replicas ?? []) {
       if (config === null || findMember(config, this.id) === null) continue
       const isStored = () => config.epoch <= (this.#storedEpochs.get(chain) ?? -1)
@@ -592,7 +593,7 @@ export class SimDataServer {
     }
   }
 
-  #watchVersions(to: string, items: readonly PeerMessageWithChainId[]): void {
+  #checkVersionReplies(to: string, items: readonly PeerMessageWithChainId[]): void {
     for (const { chain, message } of items) {
       if (message.type !== 'version-reply' || message.commit === null) continue
       const answers = this.#versionAnswers.get(versionQueryKey(chain, to, message))
@@ -612,4 +613,4 @@ const versionQueryKey = (chain: ChainId, asker: string, { epoch, query }: Versio
 
 /** Time that a stopping server gets to close its session, if a coordinator is reachable. */
 const STOP_MS = 200
-const NOTHING = { applied: { epoch: 0, seq: 0 }, receivingSnapshot: false } as const
+const EMPTY_STORE_META = { applied: { epoch: 0, seq: 0 }, receivingSnapshot: false } as const

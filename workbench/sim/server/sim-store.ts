@@ -13,6 +13,8 @@ import { type AtomicStoreWriteBatch, CrashableStore, type DeferredStoreWrite } f
 const BATCH_DELAY_MS = 5_000
 /** A batch also ends after this many rows of a snapshot, as a real one does when it is large. */
 const BATCH_SNAPSHOT_ROWS = 3
+/** Writing a batch takes as long as this many syncs. */
+const SYNCS_PER_BATCH = 2
 
 /**
  * A replica's store of committed values, on a simulated disk. Batches are written in virtual time, one after
@@ -105,7 +107,7 @@ export class SimStore extends CrashableStore implements DurableStore {
       this.flushSealed(1)
       process.run(() => this.#onFlushed(batch))
       this.#writeOldest()
-    }, 2)
+    }, SYNCS_PER_BATCH)
   }
 
   #onFlushed({ number, meta }: AtomicStoreWriteBatch): void {

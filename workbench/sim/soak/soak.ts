@@ -23,23 +23,22 @@ interface SoakOptions {
 /**
  * Runs one simulation for each seed on several threads, until the seeds or the time are used up or something
  * fails. `stop` ends it early.
- *
- * @returns when the last thread has ended.
  */
 export class SoakRunner {
   readonly #options: SoakOptions
-  #next: number
+  #nextSeed: number
   #stopped = false
   readonly #workers = new Set<Worker>()
 
   constructor(options: SoakOptions) {
     this.#options = options
-    this.#next = options.fromSeed
+    this.#nextSeed = options.fromSeed
   }
 
+  /** Resolves when the last thread has ended. */
   async run(): Promise<void> {
     const { workers } = this.#options
-    await Promise.all(Array.from({ length: workers }, () => this.#work()))
+    await Promise.all(Array.from({ length: workers }, () => this.#runWorker()))
   }
 
   stop(): void {
@@ -47,18 +46,18 @@ export class SoakRunner {
     for (const worker of this.#workers) void worker.terminate()
   }
 
-  #task(): SoakWorkerTask | null {
+  #nextTask(): SoakWorkerTask | null {
     const { fromSeed, seeds, untilMs, options } = this.#options
-    if (this.#stopped || this.#next >= fromSeed + seeds || performance.now() >= untilMs) return null
-    return { seed: this.#next++, options }
+    if (this.#stopped || this.#nextSeed >= fromSeed + seeds || performance.now() >= untilMs) return null
+    return { seed: this.#nextSeed++, options }
   }
 
-  #work(): Promise<void> {
+  #runWorker(): Promise<void> {
     return new Promise((resolve, reject) => {
       const worker = new Worker(new URL('./worker.js', import.meta.url), { resourceLimits: LIMITS })
       this.#workers.add(worker)
-      const give = () => {
-        const task = this.#task()
+      const sendNextTask = () => {
+        const task = this.#nextTask()
         if (task === null) void worker.terminate()
         else worker.postMessage(task)
       }
@@ -66,14 +65,14 @@ export class SoakRunner {
         if (this.#stopped) return
         this.#options.onReport(report)
         if (report.failure !== null && !this.#options.goOn) this.stop()
-        else give()
+        else sendNextTask()
       })
       worker.on('error', reject)
       worker.on('exit', () => {
         this.#workers.delete(worker)
         resolve()
       })
-      give()
+      sendNextTask()
     })
   }
 }

@@ -32,10 +32,16 @@ type MakeElement<Node> = (
 /** The approximate width of a character, in pixels. */
 export const CHARACTER_WIDTH_PX = 7
 const ROW_HEIGHT_PX = 46
+const DEFAULT_WIDTH_PX = 666
+const BAR_HEIGHT_PX = 10
+/** The distances from the top of a row to its bars, its time axis and the baseline of its client's name. */
+const BAR_TOP_PX = 24
+const AXIS_PX = BAR_TOP_PX + BAR_HEIGHT_PX / 2
+const NAME_BASELINE_PX = 33
 
 /** Draws operations as bars from call to answer, with a row for each client. */
 export function renderHistoryChart<Node>(h: MakeElement<Node>, chart: Chart): Node {
-  const { operations, culprits, until = -Infinity, width = 666 } = chart
+  const { operations, culprits, until = -Infinity, width = DEFAULT_WIDTH_PX } = chart
   const clients = [...new Set(operations.map(({ client }) => client))]
   clients.sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
   const left = Math.max(70, ...clients.map((client) => client.length * CHARACTER_WIDTH_PX + 14))
@@ -47,16 +53,16 @@ export function renderHistoryChart<Node>(h: MakeElement<Node>, chart: Chart): No
   const x = (at: number) => left + ((at - first) / Math.max(1, last - first)) * width
 
   const rows = clients.flatMap((client, row) => [
-    h('text', { x: 4, y: row * ROW_HEIGHT_PX + 33 }, client),
-    h('line', { x1: left, x2: right, y1: row * ROW_HEIGHT_PX + 29, y2: row * ROW_HEIGHT_PX + 29 }),
+    h('text', { x: 4, y: row * ROW_HEIGHT_PX + NAME_BASELINE_PX }, client),
+    h('line', { x1: left, x2: right, y1: row * ROW_HEIGHT_PX + AXIS_PX, y2: row * ROW_HEIGHT_PX + AXIS_PX }),
   ])
   const bars = operations.map(({ id, client, text, from, to }) => {
-    const y = clients.indexOf(client) * ROW_HEIGHT_PX + 24
+    const y = clients.indexOf(client) * ROW_HEIGHT_PX + BAR_TOP_PX
     const length = Math.max(4, (to === null ? right : x(to)) - x(from))
     return h(
       'g',
       { class: `${culprits.has(id) ? 'bad' : ''} ${to === null ? 'open' : ''}` },
-      h('rect', { x: x(from), y, width: length, height: 10, rx: 2 }),
+      h('rect', { x: x(from), y, width: length, height: BAR_HEIGHT_PX, rx: 2 }),
       h('text', { x: x(from) + 1, y: y - 5 }, text),
     )
   })

@@ -4,8 +4,8 @@ import { SessionGuaranteeObserver } from '../observer/session-observer.ts'
 import { SharedZnodeWorkloadState, ZnodeWorkload } from './znode-workload.ts'
 
 /**
- * Gives a cluster that has not started the clients of the tree that its shape names. The cluster does not
- * create them itself, so that the teaching page need not carry their code.
+ * Adds `shape.znodeClients` clients of the znode tree to a cluster that has not started yet. The cluster does
+ * not create them itself, so that the teaching page need not bundle their code.
  *
  * @returns the state that they share, with their history.
  */

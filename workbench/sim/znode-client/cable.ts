@@ -9,39 +9,40 @@ import type {
  * coordinator. It can also stay unplugged for a while.
  */
 export class SimNetworkCable {
-  #present: { readonly link: CoordinatorSocket; readonly events: CoordinatorSocketEvents } | null = null
-  #silent = false
+  #connection: { readonly link: CoordinatorSocket; readonly events: CoordinatorSocketEvents } | null = null
+  #isUnplugged = false
 
+  /** Returns a platform whose connections go through this cable. */
   over(platform: SessionPlatform): SessionPlatform {
     return {
       ...platform,
       dial: (address, events) => {
-        if (this.#silent) {
+        if (this.#isUnplugged) {
           platform.timers.after(1, () => events.onClose('nobody hears'))
           return { write: () => {}, destroy: () => {} }
         }
         const link = platform.dial(address, events)
-        this.#present = { link, events }
+        this.#connection = { link, events }
         return link
       },
     }
   }
 
   /** Breaks the connection. Call it only from a timer of the client's process. */
-  move(): void {
-    const present = this.#present
-    this.#present = null
-    present?.link.destroy()
-    present?.events.onClose('the client moves on')
+  breakConnection(): void {
+    const connection = this.#connection
+    this.#connection = null
+    connection?.link.destroy()
+    connection?.events.onClose('the client moves on')
   }
 
   /** Cuts the client off from all coordinators from now on. */
-  silence(): void {
-    this.#silent = true
-    this.move()
+  unplug(): void {
+    this.#isUnplugged = true
+    this.breakConnection()
   }
 
-  speak(): void {
-    this.#silent = false
+  plugIn(): void {
+    this.#isUnplugged = false
   }
 }

@@ -10,7 +10,7 @@ import type { AutoRenewingZnodeSession } from './znode-session.ts'
  * Errors that the checker's tree predicts (workbench/sim/checker/znodes/tree.ts). Other refusals tell nothing
  * about the tree.
  */
-const FORETOLD = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION', 'NOT_EMPTY'] as const
+const PREDICTED_ERRORS = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION', 'NOT_EMPTY'] as const
 
 /** The client's answer without the zxid. */
 type OutputWithoutZxid = Omit<ZnodeOutput, 'zxid'>
@@ -21,7 +21,7 @@ export interface ZnodeInputWithClientCall {
   readonly call: (client: CoordinatorClient) => Promise<OutputWithoutZxid>
 }
 
-const DONE = { error: null }
+const SUCCESS = { error: null }
 const TEXT = new TextDecoder()
 
 const isRead = ({ f }: ZnodeInput) => f === 'read' || f === 'children' || f === 'sync'
@@ -52,7 +52,7 @@ export function generateZnodeOperation(
 /** ZooKeeper's `sync`, which makes the client's coordinator catch up with the leader before the next read. */
 export const znodeSyncOperation = (): ZnodeInputWithClientCall => ({
   input: { f: 'sync' },
-  call: (client) => client.sync('/').then(() => DONE),
+  call: (client) => client.sync('/').then(() => SUCCESS),
 })
 
 export function generateZnodeRead(rng: Rng, subtree: WorkloadSubtree): ZnodeInputWithClientCall {
@@ -62,17 +62,19 @@ export function generateZnodeRead(rng: Rng, subtree: WorkloadSubtree): ZnodeInpu
 
 const create = (path: string, data: string): ZnodeInputWithClientCall => ({
   input: { f: 'create', path, data },
-  call: (client) => client.create(path, data).then((made) => ({ ...DONE, path: made })),
+  call: (client) => client.create(path, data).then((made) => ({ ...SUCCESS, path: made })),
 })
 
 const createSequential = (path: string, data: string): ZnodeInputWithClientCall => ({
   input: { f: 'create', path, data, sequential: true },
-  call: (client) => client.create(path, data, { sequential: true }).then((made) => ({ ...DONE, path: made })),
+  call: (client) =>
+    client.create(path, data, { sequential: true }).then((made) => ({ ...SUCCESS, path: made })),
 })
 
 const set = (path: string, data: string, version: number): ZnodeInputWithClientCall => ({
   input: { f: 'set', path, data, version },
-  call: (client) => client.setData(path, data, version).then((stat) => ({ ...DONE, version: stat.version })),
+  call: (client) =>
+    client.setData(path, data, version).then((stat) => ({ ...SUCCESS, version: stat.version })),
 })
 
 /**
@@ -89,14 +91,14 @@ const checkedSet = (path: string, data: string, version: number): ZnodeInputWith
       ])
       .then(([, written]) =>
         written !== null && written !== undefined && 'stat' in written
-          ? { ...DONE, version: written.stat.version }
-          : DONE,
+          ? { ...SUCCESS, version: written.stat.version }
+          : SUCCESS,
       ),
 })
 
 const remove = (path: string, version: number): ZnodeInputWithClientCall => ({
   input: { f: 'remove', path, version },
-  call: (client) => client.delete(path, version).then(() => DONE),
+  call: (client) => client.delete(path, version).then(() => SUCCESS),
 })
 
 type WatchOption = { readonly watch?: WatchCallback }
@@ -106,7 +108,7 @@ const read = (path: string, watching: WatchOption): ZnodeInputWithClientCall => 
   call: (client) =>
     client
       .getData(path, watching)
-      .then(({ data, stat }) => ({ ...DONE, data: TEXT.decode(data), version: stat.version })),
+      .then(({ data, stat }) => ({ ...SUCCESS, data: TEXT.decode(data), version: stat.version })),
 })
 
 const exists = (path: string, watching: WatchOption): ZnodeInputWithClientCall => ({
@@ -114,12 +116,12 @@ const exists = (path: string, watching: WatchOption): ZnodeInputWithClientCall =
   call: (client) =>
     client
       .exists(path, watching)
-      .then((stat) => (stat === null ? { error: 'NO_NODE' } : { ...DONE, version: stat.version })),
+      .then((stat) => (stat === null ? { error: 'NO_NODE' } : { ...SUCCESS, version: stat.version })),
 })
 
 const children = (path: string, watching: WatchOption): ZnodeInputWithClientCall => ({
   input: { f: 'children', path },
-  call: (client) => client.getChildren(path, watching).then((names) => ({ ...DONE, children: names })),
+  call: (client) => client.getChildren(path, watching).then((names) => ({ ...SUCCESS, children: names })),
 })
 
 /** An operation that has begun and not ended. It is given up when its client crashes. */
@@ -132,12 +134,12 @@ export interface PendingZnodeOperation {
 /**
  * Runs the operation with the client, and records the answer.
  *
- * @param stillOpen - removes the operation from the pending ones, and returns whether its client is still
- * alive.
+ * @param context.begins - adds the operation to the pending ones.
+ * @param context.ends - removes it from them. It returns false if the client has crashed meanwhile.
  */
 export async function runAndRecordZnodeOperation(
   { input, call }: ZnodeInputWithClientCall,
-  at: {
+  context: {
     readonly session: AutoRenewingZnodeSession
     readonly subtree: WorkloadSubtree
     readonly history: HistoryRecorder
@@ -145,9 +147,9 @@ export async function runAndRecordZnodeOperation(
     readonly ends: (open: PendingZnodeOperation) => boolean
   },
 ): Promise<void> {
-  const { session, subtree, history } = at
+  const { session, subtree, history } = context
   const open = { op: history.invoke(session.process, input), input, subtree }
-  at.begins(open)
+  context.begins(open)
   subtree.count++
   const { xid, result } = session.ask(call)
   let received: OutputWithoutZxid
@@ -156,8 +158,8 @@ export async function runAndRecordZnodeOperation(
   } catch (error) {
     if (!isCoordinatorError(error)) throw error
     const zxid = session.observer.takeReply(xid)?.zxid ?? null
-    if (!at.ends(open)) return
-    if (zxid !== null && isCoordinatorError(error, ...FORETOLD)) {
+    if (!context.ends(open)) return
+    if (zxid !== null && isCoordinatorError(error, ...PREDICTED_ERRORS)) {
       history.ok(open.op, { zxid, error: error.code })
       return
     }
@@ -166,7 +168,7 @@ export async function runAndRecordZnodeOperation(
     return
   }
   const zxid = session.observer.takeReply(xid)?.zxid ?? null
-  if (!at.ends(open)) return
+  if (!context.ends(open)) return
   if (zxid === null) throw new Error(`${session.name}: request ${xid} has a result, and no reply came`)
   history.ok(open.op, { ...received, zxid })
   subtree.learn(input, received)

@@ -10,9 +10,9 @@ import type { AutoRenewingZnodeSession } from './znode-session.ts'
  */
 const ROOT = '/config'
 const READY = `${ROOT}/ready`
-const ZNODES = 3
+const VALUE_ZNODE_COUNT = 3
 /** How long a reader of the configuration pauses between reading two of its znodes. */
-const BETWEEN_MS = 30
+const READ_PAUSE_MS_MAX = 30
 const TEXT = new TextDecoder()
 
 /** Counts the outcomes of all reads of the configuration in a run. */
@@ -48,7 +48,7 @@ export const emptyConfigReadOutcomeCounts = (): ConfigReadOutcomeCounts => ({
 export class ReadyZnodeConfigWriter {
   readonly #session: AutoRenewingZnodeSession
   readonly #directory: string
-  #laidOut = false
+  #hasCreatedZnodes = false
   #generation = 0
 
   constructor(session: AutoRenewingZnodeSession) {
@@ -58,8 +58,8 @@ export class ReadyZnodeConfigWriter {
 
   /** Writes the next version of the configuration, either as pipelined requests or in one transaction. */
   async write(rng: Rng): Promise<void> {
-    if (!this.#laidOut) await this.#layOut()
-    if (!this.#laidOut) return
+    if (!this.#hasCreatedZnodes) await this.#createZnodes()
+    if (!this.#hasCreatedZnodes) return
     const generation = `${++this.#generation}`
     const paths = znodesOf(this.#directory)
     const ready = `${this.#directory} ${generation}`
@@ -80,16 +80,19 @@ export class ReadyZnodeConfigWriter {
     ])
   }
 
-  async #layOut(): Promise<void> {
+  async #createZnodes(): Promise<void> {
     const paths = [ROOT, this.#directory, ...znodesOf(this.#directory)]
     const made = await Promise.all(
       paths.map((path) => this.#session.attempt((client) => client.create(path, '0'))),
     )
-    this.#laidOut = made.every(({ error }) => error === null || isCoordinatorError(error, 'NODE_EXISTS'))
+    this.#hasCreatedZnodes = made.every(
+      ({ error }) => error === null || isCoordinatorError(error, 'NODE_EXISTS'),
+    )
   }
 }
 
-const znodesOf = (directory: string) => Array.from({ length: ZNODES }, (_, i) => `${directory}/c${i}`)
+const znodesOf = (directory: string) =>
+  Array.from({ length: VALUE_ZNODE_COUNT }, (_, i) => `${directory}/c${i}`)
 
 /**
  * Reads the configuration once: it looks for `ready` with a watch, and then reads every znode. If the watch
@@ -108,7 +111,7 @@ export async function readConfigGuardedByReadyZnode(
   const watch = () => {
     fired = true
   }
-  const ready = await textOf(session, (client) => client.getData(READY, { watch }))
+  const ready = await readText(session, (client) => client.getData(READY, { watch }))
   if (ready === null) {
     // `ready` does not exist. The watch fires when it is created.
     await session.attempt((client) => client.exists(READY, { watch }))
@@ -118,11 +121,11 @@ export async function readConfigGuardedByReadyZnode(
   const [directory = '', generation = ''] = ready.split(' ')
   const paths = znodesOf(directory)
   const values: (string | null)[] = []
-  const readOne = (path: string) => textOf(session, (client) => client.getData(path))
+  const readOne = (path: string) => readText(session, (client) => client.getData(path))
   if (rng.chance(0.5)) values.push(...(await Promise.all(paths.map(readOne))))
   else
     for (const path of paths) {
-      if (rng.chance(0.5)) await session.pass(rng.scale(1, BETWEEN_MS))
+      if (rng.chance(0.5)) await session.pass(rng.scale(1, READ_PAUSE_MS_MAX))
       values.push(await readOne(path))
     }
   if (values.includes(null) || session.process !== process || session.closed) {
@@ -144,7 +147,7 @@ export async function readConfigGuardedByReadyZnode(
     )
 }
 
-async function textOf(
+async function readText(
   session: AutoRenewingZnodeSession,
   call: (client: CoordinatorClient) => Promise<{ readonly data: Uint8Array }>,
 ): Promise<string | null> {

@@ -58,7 +58,7 @@ const RAISE_SHARE = 0.02
  * Range of the time for which a client may be cut off from all coordinators, as a multiple of its session
  * timeout.
  */
-const SILENCE = [0.5, 2] as const
+const UNPLUGGED_TIMEOUTS = [0.5, 2] as const
 
 /**
  * The workload of one client of the znode tree. It draws random operations, runs them with the real client,
@@ -68,7 +68,7 @@ export class ZnodeWorkload {
   readonly #options: ZnodeWorkloadOptions
   readonly #rng: Rng
   /** Decides when this client raises the zxid. Null if it never does. */
-  readonly #raises: Rng | null
+  readonly #raiseRng: Rng | null
   readonly #open = new Set<PendingZnodeOperation>()
   #session: AutoRenewingZnodeSession | null = null
   #writer: ReadyZnodeConfigWriter | null = null
@@ -78,7 +78,7 @@ export class ZnodeWorkload {
    */
   #isReader = false
   #finishing = false
-  #busy = 0
+  #runningActionCount = 0
   #sessions = 0
   #values = 0
 
@@ -86,7 +86,7 @@ export class ZnodeWorkload {
     this.#options = options
     this.#rng = options.process.rng.fork('znodes')
     const raises = options.process.rng.fork('zxid floor')
-    this.#raises = raises.chance(RAISER_SHARE) ? raises : null
+    this.#raiseRng = raises.chance(RAISER_SHARE) ? raises : null
   }
 
   get name(): string {
@@ -106,19 +106,19 @@ export class ZnodeWorkload {
   /** Starts no new actions, and reconnects the client if it is cut off. */
   finish(): void {
     this.#finishing = true
-    this.#session?.cable.speak()
+    this.#session?.cable.plugIn()
   }
 
   /** Number of actions in progress. */
   get open(): number {
-    return this.#busy
+    return this.#runningActionCount
   }
 
   /** Sends this many requests together, without waiting for replies. */
   burst(requests: number): void {
     const { process } = this.#options
     if (this.#finishing || !process.alive) return
-    process.promiseTimers.after(0, () => this.#begin((session) => this.#manyAtOnce(session, requests)))
+    process.promiseTimers.after(0, () => this.#runAction((session) => this.#pipeline(session, requests)))
   }
 
   /**
@@ -128,7 +128,7 @@ export class ZnodeWorkload {
   readAtLast(done: () => void): void {
     const { process } = this.#options
     const again = () =>
-      this.#begin(async (session) => {
+      this.#runAction(async (session) => {
         const { error } = await session.attempt((client) => client.sync('/'))
         if (error === null) await this.#options.run.ephemerals.look(session)
         if (error === null) done()
@@ -160,7 +160,7 @@ export class ZnodeWorkload {
     for (const open of this.#open) recordUnknownOutcome(open, this.#options.run.history, 'the client crashed')
     this.#open.clear()
     this.#session = null
-    this.#busy = 0
+    this.#runningActionCount = 0
   }
 
   #think(): void {
@@ -170,38 +170,38 @@ export class ZnodeWorkload {
 
   #next(): void {
     if (this.#finishing) return
-    this.#begin((session) => this.#doSomething(session)).then(() => this.#think())
+    this.#runAction((session) => this.#runRandomAction(session)).then(() => this.#think())
   }
 
   /** Runs one action, from its first request to its last answer. An exception is a violation or a bug. */
-  async #begin(thing: (session: AutoRenewingZnodeSession) => Promise<unknown>): Promise<void> {
+  async #runAction(action: (session: AutoRenewingZnodeSession) => Promise<unknown>): Promise<void> {
     const session = this.#session
     if (session === null) return
-    this.#busy++
+    this.#runningActionCount++
     try {
-      await thing(session)
+      await action(session)
     } catch (error) {
       session.incarnation.onBug(error)
     }
-    if (!session.incarnation.isOver) this.#busy--
+    if (!session.incarnation.isOver) this.#runningActionCount--
   }
 
-  #doSomething(session: AutoRenewingZnodeSession): Promise<unknown> {
+  #runRandomAction(session: AutoRenewingZnodeSession): Promise<unknown> {
     const { run } = this.#options
-    if (this.#raises?.chance(RAISE_SHARE)) return this.#raiseZxid(session)
+    if (this.#raiseRng?.chance(RAISE_SHARE)) return this.#raiseZxid(session)
     if (this.#isReader && this.#rng.chance(0.98))
       return this.#writer === null && this.#rng.chance(0.3)
-        ? this.#configuration(session)
+        ? this.#readOrWriteConfig(session)
         : this.#syncAndRead(session)
-    const rng = this.#rng.below(1000)
-    if (rng < 550) return this.#perform(session, this.#draw())
-    if (rng < 680) return this.#manyAtOnce(session, this.#rng.between(2, BURST_MAX))
-    if (rng < 780) return this.#syncAndRead(session)
-    if (rng < 890) return this.#configuration(session)
-    if (rng < 915) return run.ephemerals.create(session)
-    if (rng < 935) return run.ephemerals.look(session)
-    if (rng < 980) return this.#switchCoordinator(session)
-    return rng < 988 ? this.#beSilent(session) : this.#close(session)
+    const perMille = this.#rng.below(1000)
+    if (perMille < 550) return this.#perform(session, this.#draw())
+    if (perMille < 680) return this.#pipeline(session, this.#rng.between(2, BURST_MAX))
+    if (perMille < 780) return this.#syncAndRead(session)
+    if (perMille < 890) return this.#readOrWriteConfig(session)
+    if (perMille < 915) return run.ephemerals.create(session)
+    if (perMille < 935) return run.ephemerals.look(session)
+    if (perMille < 980) return this.#switchCoordinator(session)
+    return perMille < 988 ? this.#unplugForAWhile(session) : this.#close(session)
   }
 
   #draw(): ZnodeInputWithClientCall {
@@ -222,7 +222,7 @@ export class ZnodeWorkload {
   }
 
   /** Sends many requests without waiting. They must take effect in the order in which they were sent. */
-  #manyAtOnce(session: AutoRenewingZnodeSession, count: number): Promise<unknown> {
+  #pipeline(session: AutoRenewingZnodeSession, count: number): Promise<unknown> {
     return Promise.all(Array.from({ length: count }, () => this.#perform(session, this.#draw())))
   }
 
@@ -234,7 +234,7 @@ export class ZnodeWorkload {
     await Promise.all([synced, read()])
   }
 
-  #configuration(session: AutoRenewingZnodeSession): Promise<unknown> {
+  #readOrWriteConfig(session: AutoRenewingZnodeSession): Promise<unknown> {
     if (this.#writer !== null) return this.#writer.write(this.#rng)
     return readConfigGuardedByReadyZnode(session, this.#rng, this.#options.run.readings)
   }
@@ -249,9 +249,9 @@ export class ZnodeWorkload {
 
   /** Reconnects to another coordinator, perhaps with requests in flight. */
   async #switchCoordinator(session: AutoRenewingZnodeSession): Promise<void> {
-    const underWay = this.#rng.chance(0.5) ? this.#manyAtOnce(session, this.#rng.between(1, 3)) : null
+    const underWay = this.#rng.chance(0.5) ? this.#pipeline(session, this.#rng.between(1, 3)) : null
     await session.pass(underWay === null ? 0 : this.#rng.scale(1, 20))
-    session.cable.move()
+    session.cable.breakConnection()
     await Promise.all([underWay, this.#syncOrRead(session)])
   }
 
@@ -264,18 +264,18 @@ export class ZnodeWorkload {
   }
 
   /** Cuts the client off from all coordinators until its session has expired, or nearly so. */
-  async #beSilent(session: AutoRenewingZnodeSession): Promise<void> {
-    session.cable.silence()
-    const [least, most] = SILENCE
+  async #unplugForAWhile(session: AutoRenewingZnodeSession): Promise<void> {
+    session.cable.unplug()
+    const [least, most] = UNPLUGGED_TIMEOUTS
     const share = least + this.#rng.fraction() * (most - least)
     await session.pass(this.#options.sessionTimeoutMs * share)
-    session.cable.speak()
+    session.cable.plugIn()
     await this.#perform(session, this.#draw())
   }
 
   /** Closes the session gracefully, perhaps with requests in flight, and opens a new one. */
   async #close(session: AutoRenewingZnodeSession): Promise<void> {
-    const underWay = this.#rng.chance(0.5) ? this.#manyAtOnce(session, this.#rng.between(1, 3)) : null
+    const underWay = this.#rng.chance(0.5) ? this.#pipeline(session, this.#rng.between(1, 3)) : null
     await Promise.all([session.close(), underWay])
     if (!session.incarnation.isOver) this.#openSession()
   }

@@ -46,7 +46,7 @@ export interface OperationFacts {
   readonly vague: readonly string[]
 }
 
-const NOTHING: OperationFacts = { isRead: false, writes: [], shows: [], misses: [], vague: [] }
+const NO_FACTS: OperationFacts = { isRead: false, writes: [], shows: [], misses: [], vague: [] }
 
 /**
  * Converts an operation on a single register into a key-value operation on the key ''. Values become text, so
@@ -57,16 +57,16 @@ export function toKeyValueOperation(operation: HistoryOperation): HistoryOperati
   if (input.f !== 'read' && input.f !== 'write' && (input.f !== 'cas' || 'key' in input))
     return operation as HistoryOperation<KvInput, KvOutput>
   const { value, matched } = (operation.output ?? {}) as RegisterOutput
-  const of = (kvInput: KvInput, output: KvOutput) => ({
+  const convert = (kvInput: KvInput, output: KvOutput) => ({
     ...operation,
     input: kvInput,
     output: operation.output === null ? null : output,
   })
-  if (input.f === 'write') return of({ f: 'put', key: '', value: String(input.value) }, {})
+  if (input.f === 'write') return convert({ f: 'put', key: '', value: String(input.value) }, {})
   if (input.f === 'read')
-    return of({ f: 'get', key: '' }, { found: value == null ? null : { value: String(value) } })
+    return convert({ f: 'get', key: '' }, { found: value == null ? null : { value: String(value) } })
   const expect = { value: String(input.expect) }
-  return of(
+  return convert(
     { f: 'cas', key: '', expect, value: String(input.value) },
     matched === undefined ? {} : { matched },
   )
@@ -75,68 +75,79 @@ export function toKeyValueOperation(operation: HistoryOperation): HistoryOperati
 export function extractOperationFacts(operation: HistoryOperation): OperationFacts {
   const { input, output } = toKeyValueOperation(operation)
   const version = output?.version
-  const tag = version === undefined ? {} : { version }
+  const versionField = version === undefined ? {} : { version }
   switch (input.f) {
     case 'get':
-      return { ...NOTHING, isRead: true, shows: observedValues([input.key], [output?.found]) }
+      return { ...NO_FACTS, isRead: true, shows: observedValues([input.key], [output?.found]) }
     case 'multi-get':
-      return { ...NOTHING, isRead: true, shows: observedValues(input.keys, output?.values) }
+      return { ...NO_FACTS, isRead: true, shows: observedValues(input.keys, output?.values) }
     case 'put':
     case 'append': {
       const isAppend = input.f === 'append'
-      return { ...NOTHING, writes: [{ key: input.key, value: input.value, isAppend, ...tag }] }
+      return { ...NO_FACTS, writes: [{ key: input.key, value: input.value, isAppend, ...versionField }] }
     }
     case 'delete':
-      if (version === 0) return { ...NOTHING, isRead: true, shows: [{ key: input.key, value: null }] }
+      if (version === 0) return { ...NO_FACTS, isRead: true, shows: [{ key: input.key, value: null }] }
       return {
-        ...NOTHING,
-        writes: [{ key: input.key, value: null, isAppend: false, ...tag }],
+        ...NO_FACTS,
+        writes: [{ key: input.key, value: null, isAppend: false, ...versionField }],
         vague: version === undefined ? [] : [input.key],
       }
     case 'increment': {
       const value = output?.number === undefined ? undefined : String(output.number)
-      return { ...NOTHING, writes: [{ key: input.key, value, isAppend: false, ...tag }], vague: [input.key] }
+      return {
+        ...NO_FACTS,
+        writes: [{ key: input.key, value, isAppend: false, ...versionField }],
+        vague: [input.key],
+      }
     }
     case 'cas':
-      return casFacts(input, output, tag)
+      return casFacts(input, output, versionField)
     case 'txn':
-      return transactionFacts(input, output, tag)
+      return transactionFacts(input, output, versionField)
   }
 }
 
 function casFacts(
   input: Extract<KvInput, { f: 'cas' }>,
   output: KvOutput | null,
-  tag: { version?: number },
+  versionField: { version?: number },
 ): OperationFacts {
   const { key, expect, value } = input
   if (output?.matched !== false)
-    return { ...NOTHING, ...expected(key, expect), writes: [{ key, value, isAppend: false, ...tag }] }
+    return {
+      ...NO_FACTS,
+      ...factsOfHeldCondition(key, expect),
+      writes: [{ key, value, isAppend: false, ...versionField }],
+    }
   if (output.current !== undefined)
-    return { ...NOTHING, isRead: true, shows: observedValues([key], [output.current]) }
-  if ('version' in expect) return { ...NOTHING, isRead: true, vague: [key] }
-  return { ...NOTHING, isRead: true, misses: [{ key, value: expect.value }] }
+    return { ...NO_FACTS, isRead: true, shows: observedValues([key], [output.current]) }
+  if ('version' in expect) return { ...NO_FACTS, isRead: true, vague: [key] }
+  return { ...NO_FACTS, isRead: true, misses: [{ key, value: expect.value }] }
 }
 
 function transactionFacts(
   input: Extract<KvInput, { f: 'txn' }>,
   output: KvOutput | null,
-  tag: { version?: number },
+  versionField: { version?: number },
 ): OperationFacts {
-  const compares = input.compares.map(({ key, expect }) => expected(key, expect))
+  const compares = input.compares.map(({ key, expect }) => factsOfHeldCondition(key, expect))
   const reads = observedValues(input.reads, output?.reads)
   if (output?.applied === false)
-    return { ...NOTHING, isRead: true, shows: reads, vague: input.compares.map(({ key }) => key) }
+    return { ...NO_FACTS, isRead: true, shows: reads, vague: input.compares.map(({ key }) => key) }
   return {
     isRead: input.writes.length === 0,
-    writes: input.writes.map(({ key, value }) => ({ key, value, isAppend: false, ...tag })),
+    writes: input.writes.map(({ key, value }) => ({ key, value, isAppend: false, ...versionField })),
     shows: [...reads, ...compares.flatMap(({ shows }) => shows)],
     misses: [],
     vague: compares.flatMap(({ vague }) => vague),
   }
 }
 
-function expected(key: string, expect: KvWriteCondition): Pick<OperationFacts, 'shows' | 'vague'> {
+function factsOfHeldCondition(
+  key: string,
+  expect: KvWriteCondition,
+): Pick<OperationFacts, 'shows' | 'vague'> {
   return 'version' in expect
     ? { shows: [], vague: [key] }
     : { shows: [{ key, value: expect.value }], vague: [] }

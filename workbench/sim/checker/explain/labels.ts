@@ -23,7 +23,7 @@ export function operationLabel(operation: HistoryOperation): string {
     case 'read':
       return 'path' in input ? znodeLabel(input, output) : `read → ${registerAnswer(output)}`
     case 'write':
-      return `write ${formatLabelValue(input.value)}${unanswered(output)}`
+      return `write ${formatLabelValue(input.value)}${missingAnswerText(output)}`
     case 'get':
     case 'put':
     case 'append':
@@ -34,7 +34,7 @@ export function operationLabel(operation: HistoryOperation): string {
       return keyValueLabel(input, output as KvOutput | null)
     case 'cas':
       if ('key' in input) return keyValueLabel(input, output as KvOutput | null)
-      return `cas ${formatLabelValue(input.expect)}→${formatLabelValue(input.value)}${outcome(output)}`
+      return `cas ${formatLabelValue(input.expect)}→${formatLabelValue(input.value)}${outcomeText(output)}`
     case 'create':
     case 'set':
     case 'remove':
@@ -51,19 +51,19 @@ function keyValueLabel(input: KvInput, output: KvOutput | null): string {
   const end = output === null ? ' → ?' : versionText(answer.version)
   switch (input.f) {
     case 'get':
-      return `get ${name(input.key)} → ${output === null ? '?' : versioned(answer.found ?? null)}`
+      return `get ${keyText(input.key)} → ${output === null ? '?' : versionedText(answer.found ?? null)}`
     case 'put':
-      return `put ${name(input.key)}=${formatLabelValue(input.value)}${end}`
+      return `put ${keyText(input.key)}=${formatLabelValue(input.value)}${end}`
     case 'append':
-      return `append ${name(input.key)}+=${formatLabelValue(input.value)}${end}`
+      return `append ${keyText(input.key)}+=${formatLabelValue(input.value)}${end}`
     case 'delete':
-      return `delete ${name(input.key)}${end}`
+      return `delete ${keyText(input.key)}${end}`
     case 'increment': {
       const sum = answer.number === undefined ? '' : ` → ${answer.number}`
-      return `increment ${name(input.key)} by ${input.by}${sum}${end}`
+      return `increment ${keyText(input.key)} by ${input.by}${sum}${end}`
     }
     case 'cas':
-      return `cas ${name(input.key)} ${expectText(input.expect)}→${formatLabelValue(input.value)}${outcome(output)}${versionText(answer.version)}`
+      return `cas ${keyText(input.key)} ${expectText(input.expect)}→${formatLabelValue(input.value)}${outcomeText(output)}${versionText(answer.version)}`
     case 'multi-get':
       return `get ${keyList(input.keys, answer.values)}${output === null ? ' → ?' : ''}`
     case 'txn':
@@ -80,25 +80,27 @@ function transactionLabel(
     input.compares
       .map(({ key, expect }) =>
         'version' in expect
-          ? `${name(key)}@v${expect.version}`
-          : `${name(key)}=${formatLabelValue(expect.value)}`,
+          ? `${keyText(key)}@v${expect.version}`
+          : `${keyText(key)}=${formatLabelValue(expect.value)}`,
       )
       .join(' '),
     input.reads.length === 0 ? '' : `read ${keyList(input.reads, reads)}`,
     input.writes
       .map(({ key, value }) =>
-        value === null ? `delete ${name(key)}` : `${name(key)}:=${formatLabelValue(value)}`,
+        value === null ? `delete ${keyText(key)}` : `${keyText(key)}:=${formatLabelValue(value)}`,
       )
       .join(' '),
   ]
   const [compares, ...actions] = parts
   const payload = actions.filter((part) => part !== '').join('; ')
-  return `txn ${compares === '' ? '' : `if ${compares}: `}${payload}${outcome(output)}`
+  return `txn ${compares === '' ? '' : `if ${compares}: `}${payload}${outcomeText(output)}`
 }
 
 function keyList(keys: readonly string[], values: readonly (KvVersionedValue | null)[] | undefined): string {
   return keys
-    .map((key, i) => (values === undefined ? name(key) : `${name(key)}→${versioned(values[i] ?? null)}`))
+    .map((key, i) =>
+      values === undefined ? keyText(key) : `${keyText(key)}→${versionedText(values[i] ?? null)}`,
+    )
     .join(', ')
 }
 
@@ -125,7 +127,7 @@ function registerAnswer(output: unknown): string {
 }
 
 /** Returns the part of a chart label that shows whether a conditional operation succeeded. */
-function outcome(output: unknown): string {
+function outcomeText(output: unknown): string {
   if (output === null) return ' → ?'
   const answer = output as KvOutput
   return (answer.matched ?? answer.applied) === false ? ' ✗' : ' ✓'
@@ -135,11 +137,11 @@ function expectText(expect: KvWriteCondition): string {
   return 'version' in expect ? `v${expect.version}` : formatLabelValue(expect.value)
 }
 
-function unanswered(output: unknown): string {
+function missingAnswerText(output: unknown): string {
   return output === null ? ' → ?' : ''
 }
 
-function versioned(found: KvVersionedValue | null): string {
+function versionedText(found: KvVersionedValue | null): string {
   return found === null ? 'absent' : `${formatLabelValue(found.value)}${versionText(found.version)}`
 }
 
@@ -147,6 +149,6 @@ function versionText(version: number | undefined): string {
   return version === undefined ? '' : ` (v${version})`
 }
 
-function name(key: string): string {
+function keyText(key: string): string {
   return formatLabelValue(key, 24)
 }

@@ -18,39 +18,39 @@ export function explainLinearizabilityViolation(
   smallest: readonly HistoryOperation[],
   initial: string | null,
 ): string {
-  const all = part.map(known)
-  const few = smallest.map(known)
-  for (const reader of few) {
+  const all = part.map(withFacts)
+  const shrunk = smallest.map(withFacts)
+  for (const reader of shrunk) {
     if (!isOperationCompleted(reader.operation)) continue
     for (const shown of reader.facts.shows) {
       const found =
-        nothingWrote(reader, shown, all, initial) ??
-        staleRead(reader, shown, few) ??
-        missedAppend(reader, shown, few) ??
-        wentBack(reader, shown, few)
+        explainUnwrittenValue(reader, shown, all, initial) ??
+        explainStaleRead(reader, shown, shrunk) ??
+        explainMissedAppend(reader, shown, shrunk) ??
+        explainNonMonotonicRead(reader, shown, shrunk)
       if (found !== null) return found
     }
   }
   return (
-    oppositeOrders(few) ??
-    sameBase(few, all) ??
-    versionOrder(few) ??
-    sameNumber(few) ??
+    explainOppositeOrders(shrunk) ??
+    explainLostUpdate(shrunk, all) ??
+    explainVersionOrder(shrunk) ??
+    explainLostIncrement(shrunk) ??
     'no order of these operations explains them'
   )
 }
 
-const known = (operation: HistoryOperation): OperationWithFacts => ({
+const withFacts = (operation: HistoryOperation): OperationWithFacts => ({
   operation,
   facts: extractOperationFacts(operation),
 })
-const ended = (a: HistoryOperation, b: HistoryOperation) => a.return < b.call
-const time = (value: number) => String(Math.round(value * 1000) / 1000)
+const endedBefore = (a: HistoryOperation, b: HistoryOperation) => a.return < b.call
+const formatTime = (value: number) => String(Math.round(value * 1000) / 1000)
 /** Describes an operation without its answer. The callers add the answer in their own words. */
-const words = ({ operation }: OperationWithFacts) =>
-  `${operationLabel(operation).split(' → ')[0]} (process ${operation.process}, ${times(operation)})`
-const times = ({ call, return: end }: HistoryOperation) =>
-  end === Number.POSITIVE_INFINITY ? `from ${time(call)}` : `${time(call)} to ${time(end)}`
+const describeCall = ({ operation }: OperationWithFacts) =>
+  `${operationLabel(operation).split(' → ')[0]} (process ${operation.process}, ${formatInterval(operation)})`
+const formatInterval = ({ call, return: end }: HistoryOperation) =>
+  end === Number.POSITIVE_INFINITY ? `from ${formatTime(call)}` : `${formatTime(call)} to ${formatTime(end)}`
 
 /**
  * Finds the operations that can have written this value. Returns null if that cannot be determined, because
@@ -69,7 +69,7 @@ function writersOf(
   )
 }
 
-function nothingWrote(
+function explainUnwrittenValue(
   reader: OperationWithFacts,
   shown: ObservedKeyValue,
   all: readonly OperationWithFacts[],
@@ -81,111 +81,112 @@ function nothingWrote(
     reader,
   )
   if (writers === null || shown.value === initial) return null
-  const what = `${words(reader)} found ${describeObserved(shown)}`
+  const what = `${describeCall(reader)} found ${describeObserved(shown)}`
   if (writers.length === 0) return `${what}, which nothing wrote`
   const [first] = [...writers].sort((a, b) => a.operation.call - b.operation.call)
-  if (first === undefined || !ended(reader.operation, first.operation)) return null
-  return `${what} before anything wrote it: ${words(first)} began later`
+  if (first === undefined || !endedBefore(reader.operation, first.operation)) return null
+  return `${what} before anything wrote it: ${describeCall(first)} began later`
 }
 
 /**
  * Describes a stale read: its value was overwritten before the read began. The text names the overwriting
  * write.
  */
-function staleRead(
+function explainStaleRead(
   reader: OperationWithFacts,
   shown: ObservedKeyValue,
-  few: readonly OperationWithFacts[],
+  shrunk: readonly OperationWithFacts[],
 ): string | null {
-  // `few` is the shrunk history. It includes the write of this value, because shrinking never drops a write
+  // `shrunk` is the shrunk history. It includes the write of this value, because shrinking never drops a write
   // while it keeps a read of that write.
-  const writers = writersOf(shown, few, reader)
+  const writers = writersOf(shown, shrunk, reader)
   if (writers === null) return null
-  const newer = few.find(({ operation, facts }) => {
-    const isOther = facts.writes.some(({ key, value }) => key === shown.key && value !== shown.value)
+  const newer = shrunk.find(({ operation, facts }) => {
+    const writesOtherValue = facts.writes.some(({ key, value }) => key === shown.key && value !== shown.value)
     return (
-      isOther &&
-      ended(operation, reader.operation) &&
-      writers.every((writer) => ended(writer.operation, operation))
+      writesOtherValue &&
+      endedBefore(operation, reader.operation) &&
+      writers.every((writer) => endedBefore(writer.operation, operation))
     )
   })
   if (newer === undefined) return null
-  return `${words(reader)} found ${describeObserved(shown)}, although ${words(newer)} had ended before and nothing wrote ${describeObserved(shown)} again`
+  return `${describeCall(reader)} found ${describeObserved(shown)}, although ${describeCall(newer)} had ended before and nothing wrote ${describeObserved(shown)} again`
 }
 
 /**
  * Describes a read that misses an append. If a key is only appended to, a read must return what earlier reads
  * returned, followed by every other append that completed before the read.
  */
-function missedAppend(
+function explainMissedAppend(
   reader: OperationWithFacts,
   shown: ObservedKeyValue,
-  few: readonly OperationWithFacts[],
+  shrunk: readonly OperationWithFacts[],
 ): string | null {
   const value = shown.value ?? ''
-  const earlier = few.filter(({ operation }) => ended(operation, reader.operation))
-  const writes = few.flatMap(({ facts }) => facts.writes.filter(({ key }) => key === shown.key))
+  const earlier = shrunk.filter(({ operation }) => endedBefore(operation, reader.operation))
+  const writes = shrunk.flatMap(({ facts }) => facts.writes.filter(({ key }) => key === shown.key))
   if (writes.length === 0 || writes.some(({ isAppend }) => !isAppend)) return null
   for (const each of earlier) {
     for (const write of each.facts.writes)
       if (write.key === shown.key && !value.includes(write.value ?? ''))
-        return `${words(reader)} does not show what ${words(each)} had appended before`
+        return `${describeCall(reader)} does not show what ${describeCall(each)} had appended before`
     for (const before of each.facts.shows)
       if (before.key === shown.key && !value.startsWith(before.value ?? ''))
-        return `${words(reader)} does not begin with what ${words(each)} had found before`
+        return `${describeCall(reader)} does not begin with what ${describeCall(each)} had found before`
   }
   return null
 }
 
 /** Describes a read that returns an older state than an earlier read did. */
-function wentBack(
+function explainNonMonotonicRead(
   reader: OperationWithFacts,
   shown: ObservedKeyValue,
-  few: readonly OperationWithFacts[],
+  shrunk: readonly OperationWithFacts[],
 ): string | null {
-  for (const earlier of few) {
-    if (!ended(earlier.operation, reader.operation)) continue
+  for (const earlier of shrunk) {
+    if (!endedBefore(earlier.operation, reader.operation)) continue
     for (const before of earlier.facts.shows) {
       if (before.key !== shown.key || before.version === undefined || shown.version === undefined) continue
       if (shown.version < before.version)
-        return `${words(reader)} found version ${shown.version}, although ${words(earlier)} had found version ${before.version} before`
+        return `${describeCall(reader)} found version ${shown.version}, although ${describeCall(earlier)} had found version ${before.version} before`
     }
-    const isNewer = earlier.facts.shows.find(
-      (before) => before.key === shown.key && before.value !== shown.value && isOrdered(few, shown, before),
+    const newerValue = earlier.facts.shows.find(
+      (before) =>
+        before.key === shown.key && before.value !== shown.value && isOrdered(shrunk, shown, before),
     )
-    if (isNewer !== undefined)
-      return `${words(reader)} found ${describeObserved(shown)}, although ${words(earlier)} had found the newer ${describeObserved(isNewer)} before`
+    if (newerValue !== undefined)
+      return `${describeCall(reader)} found ${describeObserved(shown)}, although ${describeCall(earlier)} had found the newer ${describeObserved(newerValue)} before`
   }
   return null
 }
 
 /** Whether every write of the value `older` had ended before any write of the value `newer` began. */
 function isOrdered(
-  few: readonly OperationWithFacts[],
+  shrunk: readonly OperationWithFacts[],
   older: ObservedKeyValue,
   newer: ObservedKeyValue,
 ): boolean {
-  const wrote = (describeObserved: ObservedKeyValue) =>
-    few.filter(({ facts }) =>
-      facts.writes.some(({ key, value }) => key === describeObserved.key && value === describeObserved.value),
+  const wrote = (observed: ObservedKeyValue) =>
+    shrunk.filter(({ facts }) =>
+      facts.writes.some(({ key, value }) => key === observed.key && value === observed.value),
     )
   const before = wrote(older)
   const after = wrote(newer)
-  return after.length > 0 && before.every((a) => after.every((b) => ended(a.operation, b.operation)))
+  return after.length > 0 && before.every((a) => after.every((b) => endedBefore(a.operation, b.operation)))
 }
 
 /**
  * Describes the case that one client read the value A and then B, while another read B and then A, although
  * each value was written only once.
  */
-function oppositeOrders(few: readonly OperationWithFacts[]): string | null {
-  const steps = few.flatMap((first) =>
-    few.flatMap((second) => {
-      if (!ended(first.operation, second.operation)) return []
+function explainOppositeOrders(shrunk: readonly OperationWithFacts[]): string | null {
+  const steps = shrunk.flatMap((first) =>
+    shrunk.flatMap((second) => {
+      if (!endedBefore(first.operation, second.operation)) return []
       const from = first.facts.shows[0]
       const to = second.facts.shows[0]
       const isStep = from !== undefined && to !== undefined && from.key === to.key && from.value !== to.value
-      return isStep && [from, to].every((each) => writersOf(each, few, first)?.length === 1)
+      return isStep && [from, to].every((each) => writersOf(each, shrunk, first)?.length === 1)
         ? [{ first, second, from, to }]
         : []
     }),
@@ -196,7 +197,7 @@ function oppositeOrders(few: readonly OperationWithFacts[]): string | null {
         from.key === one.from.key && from.value === one.to.value && to.value === one.from.value,
     )
     if (other !== undefined)
-      return `${words(one.first)} and then ${words(one.second)} found ${describeObserved(one.from)} and then ${describeObserved(one.to)}, but ${words(other.first)} and then ${words(other.second)} found them the other way round`
+      return `${describeCall(one.first)} and then ${describeCall(one.second)} found ${describeObserved(one.from)} and then ${describeObserved(one.to)}, but ${describeCall(other.first)} and then ${describeCall(other.second)} found them the other way round`
   }
   return null
 }
@@ -205,8 +206,11 @@ function oppositeOrders(few: readonly OperationWithFacts[]): string | null {
  * Describes a lost update: two conditional writes expected the same old value and both succeeded, although
  * that value was written only once.
  */
-function sameBase(few: readonly OperationWithFacts[], all: readonly OperationWithFacts[]): string | null {
-  const conditional = few.filter(
+function explainLostUpdate(
+  shrunk: readonly OperationWithFacts[],
+  all: readonly OperationWithFacts[],
+): string | null {
+  const conditional = shrunk.filter(
     ({ operation, facts }) => isOperationCompleted(operation) && facts.writes.length > 0,
   )
   for (const [i, one] of conditional.entries())
@@ -216,28 +220,29 @@ function sameBase(few: readonly OperationWithFacts[], all: readonly OperationWit
         const replaced = (each: OperationWithFacts) =>
           each.facts.writes.some((w) => w.key === base.key && w.value !== base.value)
         const writers = writersOf(base, all, one)
-        if (isSame && replaced(one) && replaced(two) && (writers?.length ?? 2) <= 1)
-          return `both ${words(one)} and ${words(two)} replaced ${describeObserved(base)}, which was there only once: one of the two updates is lost`
+        if (isSame && replaced(one) && replaced(two) && writers !== null && writers.length <= 1)
+          return `both ${describeCall(one)} and ${describeCall(two)} replaced ${describeObserved(base)}, which was there only once: one of the two updates is lost`
       }
   return null
 }
 
 /** Describes writes of one key whose versions contradict the order in which they were made. */
-function versionOrder(few: readonly OperationWithFacts[]): string | null {
-  for (const one of few)
-    for (const two of few)
+function explainVersionOrder(shrunk: readonly OperationWithFacts[]): string | null {
+  for (const one of shrunk)
+    for (const two of shrunk)
       for (const a of one.facts.writes)
         for (const b of two.facts.writes) {
           if (one === two || a.key !== b.key || a.version === undefined || b.version === undefined) continue
-          if (a.version === b.version) return `${words(one)} and ${words(two)} were given the same version`
-          if (ended(one.operation, two.operation) && b.version < a.version)
-            return `${words(two)} was given an older version than ${words(one)}, which had ended before`
+          if (a.version === b.version)
+            return `${describeCall(one)} and ${describeCall(two)} were given the same version`
+          if (endedBefore(one.operation, two.operation) && b.version < a.version)
+            return `${describeCall(two)} was given an older version than ${describeCall(one)}, which had ended before`
         }
   return null
 }
 
-function sameNumber(few: readonly OperationWithFacts[]): string | null {
-  const increments = few.filter(
+function explainLostIncrement(shrunk: readonly OperationWithFacts[]): string | null {
+  const increments = shrunk.filter(
     ({ operation, facts }) =>
       isOperationCompleted(operation) &&
       (operation.input as { f: string }).f === 'increment' &&
@@ -247,9 +252,9 @@ function sameNumber(few: readonly OperationWithFacts[]): string | null {
     for (const two of increments.slice(i + 1)) {
       const a = one.facts.writes[0]
       const b = two.facts.writes[0]
-      const isUp = [one, two].every(({ operation }) => (operation.input as { by: number }).by > 0)
-      if (isUp && a?.key === b?.key && a?.value === b?.value)
-        return `${words(one)} and ${words(two)} both made ${describeObserved({ key: '', value: a?.value ?? null })}: one of the two is lost`
+      const areBothPositive = [one, two].every(({ operation }) => (operation.input as { by: number }).by > 0)
+      if (areBothPositive && a?.key === b?.key && a?.value === b?.value)
+        return `${describeCall(one)} and ${describeCall(two)} both made ${describeObserved({ key: '', value: a?.value ?? null })}: one of the two is lost`
     }
   return null
 }

@@ -30,8 +30,9 @@ export class TruncatedEdnError extends HistoryError {}
 // Matches what the reader skips: whitespace, commas, comments and `#name` tags. `#{` begins a set and is not
 // skipped.
 const BLANK = /(?:[\s,]|;[^\n]*|#[a-zA-Z][\w./*+!?$%&=<>-]*)*/y
+// Matches a bracket, a string (whose content is group 1), or an atom such as a number or a keyword.
 const TOKEN = /#?[{[(]|[}\])]|"((?:[^"\\]|\\[\s\S])*)"|[^\s,;"{}[\]()]+/y
-const ENDS: Readonly<Record<string, string>> = { '{': '}', '#{': '}', '[': ']', '(': ')' }
+const CLOSING_BRACKETS: Readonly<Record<string, string>> = { '{': '}', '#{': '}', '[': ']', '(': ')' }
 const CONSTANTS: ReadonlyMap<string, EdnValue> = new Map<string, EdnValue>([
   ['nil', null],
   ['true', true],
@@ -41,7 +42,7 @@ const ESCAPES: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r' }
 
 export class EdnReader {
   readonly #text: string
-  #at = 0
+  #offset = 0
   #line = 1
   #countedTo = 0
 
@@ -55,7 +56,7 @@ export class EdnReader {
    * @throws {HistoryError} the text is not valid EDN; `TruncatedEdnError` if it ends too early.
    */
   next(): Form | null {
-    return this.#form(this.#token())
+    return this.#readForm(this.#readToken())
   }
 
   /**
@@ -63,48 +64,48 @@ export class EdnReader {
    * like `{a} {b}`.
    */
   nextInside(): Form | null {
-    let token = this.#token()
-    while (token !== null && /^[[\]()]$/.test(token[0])) token = this.#token()
-    return this.#form(token)
+    let token = this.#readToken()
+    while (token !== null && /^[[\]()]$/.test(token[0])) token = this.#readToken()
+    return this.#readForm(token)
   }
 
-  #form(token: RegExpExecArray | null): Form | null {
-    return token === null ? null : { line: this.#lineAt(token.index), value: this.#value(token) }
+  #readForm(token: RegExpExecArray | null): Form | null {
+    return token === null ? null : { line: this.#lineAt(token.index), value: this.#readValue(token) }
   }
 
-  #token(): RegExpExecArray | null {
-    BLANK.lastIndex = this.#at
+  #readToken(): RegExpExecArray | null {
+    BLANK.lastIndex = this.#offset
     BLANK.exec(this.#text)
     TOKEN.lastIndex = BLANK.lastIndex
     const token = TOKEN.exec(this.#text)
-    if (token !== null) this.#at = TOKEN.lastIndex
-    else if (BLANK.lastIndex < this.#text.length) throw this.#unfinished()
+    if (token !== null) this.#offset = TOKEN.lastIndex
+    else if (BLANK.lastIndex < this.#text.length) throw this.#truncationError()
     return token
   }
 
-  #value([token, string]: RegExpExecArray): EdnValue {
+  #readValue([token, string]: RegExpExecArray): EdnValue {
     if (string !== undefined) return string.replace(/\\([\s\S])/g, (_, char: string) => ESCAPES[char] ?? char)
-    const end = ENDS[token]
-    if (end !== undefined) return this.#items(token, end)
+    const end = CLOSING_BRACKETS[token]
+    if (end !== undefined) return this.#readCollection(token, end)
     const constant = CONSTANTS.get(token)
     if (constant !== undefined) return constant
-    if (/^[-+]?\d/.test(token)) return numberOf(token)
+    if (/^[-+]?\d/.test(token)) return parseNumber(token)
     if (/^[}\])]$/.test(token))
-      throw new HistoryError({ line: this.#lineAt(this.#at) }, `${token} ends nothing`)
+      throw new HistoryError({ line: this.#lineAt(this.#offset) }, `${token} ends nothing`)
     return new EdnSymbol(token.replace(/^:/, ''))
   }
 
-  #items(start: string, end: string): EdnValue {
+  #readCollection(start: string, end: string): EdnValue {
     const items: EdnValue[] = []
     for (;;) {
-      const token = this.#token()
-      if (token === null) throw this.#unfinished()
+      const token = this.#readToken()
+      if (token === null) throw this.#truncationError()
       if (token[0] === end) break
-      items.push(this.#value(token))
+      items.push(this.#readValue(token))
     }
     if (start !== '{') return items
     if (items.length % 2 !== 0)
-      throw new HistoryError({ line: this.#lineAt(this.#at) }, 'a map has a key without a value')
+      throw new HistoryError({ line: this.#lineAt(this.#offset) }, 'a map has a key without a value')
     const entries = new Map<string, EdnValue>()
     for (let i = 0; i < items.length; i += 2) {
       const key = items[i]
@@ -113,8 +114,8 @@ export class EdnReader {
     return entries
   }
 
-  #unfinished(): TruncatedEdnError {
-    const line = this.#lineAt(this.#at)
+  #truncationError(): TruncatedEdnError {
+    const line = this.#lineAt(this.#offset)
     return new TruncatedEdnError(
       { line },
       `no whole EDN: ${truncateForErrorMessage(this.#text.split('\n', line)[line - 1] ?? '')}`,
@@ -132,7 +133,7 @@ export class EdnReader {
   }
 }
 
-function numberOf(token: string): number | string {
+function parseNumber(token: string): number | string {
   const number = Number(token.replace(/[MN]$/, ''))
   return Number.isInteger(number) && !Number.isSafeInteger(number) ? token : number
 }

@@ -30,6 +30,7 @@ interface Event {
  * optional error. The logger's prefix varies and is skipped.
  */
 const OPERATION = /(?:^|\s)(\d+|:nemesis)\s+:(invoke|ok|fail|info)\s+:(\S+)(?:\s+(.*))?$/
+/** Matches a line that ends in the middle of an operation, before its function. */
 const CUT_OFF = /\s(?:\d+|:nemesis)(?:\s+:\w*)?$/
 
 export const isJepsenLog = (lines: readonly HistoryLine[]): boolean =>
@@ -47,7 +48,7 @@ export function parseJepsenLog(lines: readonly HistoryLine[], nil: JepsenNilRead
   }
   const last = lines.at(-1)
   const isTruncated = last?.isUnfinished === true && !OPERATION.test(last.text) && CUT_OFF.test(last.text)
-  return { ...historyOf(events, null, nil), format: 'jepsen', isTruncated }
+  return { ...buildHistory(events, null, nil), format: 'jepsen', isTruncated }
 }
 
 /**
@@ -64,40 +65,40 @@ export function parseEdnHistory(text: string, nil: JepsenNilReadMeaning): Parsed
       if (!(form.value instanceof Map))
         throw new HistoryError({ line: form.line }, 'an event of a history is a map of keywords')
       if (form.value.has('key')) initial = ''
-      const event = eventOf(form.line, form.value)
+      const event = parseEvent(form.line, form.value)
       if (event !== null) events.push(event)
     }
   } catch (error) {
     if (!(error instanceof TruncatedEdnError)) throw error
     isTruncated = true
   }
-  return { ...historyOf(events, initial, nil), format: 'edn', isTruncated }
+  return { ...buildHistory(events, initial, nil), format: 'edn', isTruncated }
 }
 
-function eventOf(line: number, fields: EdnMap): Event | null {
-  const need = (name: string): EdnValue => {
+function parseEvent(line: number, fields: EdnMap): Event | null {
+  const requireField = (name: string): EdnValue => {
     const value = fields.get(name)
     if (value === undefined) throw new HistoryError({ line, field: name }, 'is missing')
     return value
   }
-  const word = (name: string): string => {
-    const value = need(name)
+  const requireKeyword = (name: string): string => {
+    const value = requireField(name)
     if (value instanceof EdnSymbol) return value.name
-    throw new HistoryError({ line, field: name }, `${shown(value)} is no keyword`)
+    throw new HistoryError({ line, field: name }, `${describeValue(value)} is no keyword`)
   }
-  const process = need('process')
+  const process = requireField('process')
   if (process instanceof EdnSymbol) return null // an event of Jepsen's fault injector, not of a client
   if (typeof process !== 'number')
-    throw new HistoryError({ line, field: 'process' }, `${shown(process)} is not a number`)
+    throw new HistoryError({ line, field: 'process' }, `${describeValue(process)} is not a number`)
   const event = {
     line,
     process: String(process),
-    type: word('type'),
-    f: word('f'),
+    type: requireKeyword('type'),
+    f: requireKeyword('f'),
     value: fields.get('value') ?? null,
   }
   const key = fields.get('key')
-  return key === undefined ? withKey({ ...event, key: null }) : { ...event, key: textOf(line, key) }
+  return key === undefined ? withKey({ ...event, key: null }) : { ...event, key: valueToText(line, key) }
 }
 
 /**
@@ -107,12 +108,13 @@ function eventOf(line: number, fields: EdnMap): Event | null {
 function withKey(event: Event): Event {
   const { f, value, line } = event
   if (!Array.isArray(value) || value.length !== 2) return event
-  const [key, own] = value as readonly EdnValue[]
-  if (key === undefined || own === undefined || (f === 'cas' && !Array.isArray(own))) return event
-  return { ...event, key: textOf(line, key), value: own }
+  const [key, innerValue] = value as readonly EdnValue[]
+  if (key === undefined || innerValue === undefined || (f === 'cas' && !Array.isArray(innerValue)))
+    return event
+  return { ...event, key: valueToText(line, key), value: innerValue }
 }
 
-function historyOf(events: readonly Event[], initial: string | null, nil: JepsenNilReadMeaning) {
+function buildHistory(events: readonly Event[], initial: string | null, nil: JepsenNilReadMeaning) {
   const matcher = new CallResponseMatcher('process')
   const calls = events.filter(({ type }) => type === 'invoke')
   const isKeyed = calls.some(({ key }) => key !== null)
@@ -122,10 +124,15 @@ function historyOf(events: readonly Event[], initial: string | null, nil: Jepsen
     if (type === 'invoke') {
       if (isKeyed && key === null)
         throw new HistoryError({ line }, 'has no key, but other operations have one')
-      matcher.invoke(line, process, { id: matcher.count, process, input: inputOf(event), call: line }, false)
+      matcher.invoke(
+        line,
+        process,
+        { id: matcher.count, process, input: parseInput(event), call: line },
+        false,
+      )
       continue
     }
-    const answer = answerOf(event, matcher.invocationOf(line, process).input as KvInput | RegisterInput)
+    const answer = parseAnswer(event, matcher.invocationOf(line, process).input as KvInput | RegisterInput)
     const isNil = event.value === null && answer.type === 'ok' && FUNCTIONS[event.f] === 'read'
     if (isNil) nilReads++
     // A read with an unknown result constrains nothing, so drop it like a failed operation.
@@ -149,23 +156,23 @@ const FUNCTIONS: Readonly<Record<string, 'read' | 'write' | 'append' | 'cas'>> =
   cas: 'cas',
 }
 
-function inputOf({ line, f, key, value }: Event): KvInput | RegisterInput {
+function parseInput({ line, f, key, value }: Event): KvInput | RegisterInput {
   switch (FUNCTIONS[f]) {
     case 'read':
       return key === null ? { f: 'read' } : { f: 'get', key }
     case 'write': {
-      const written = textOf(line, value)
+      const written = valueToText(line, value)
       return key === null ? { f: 'write', value: written } : { f: 'put', key, value: written }
     }
     case 'append':
-      if (key !== null) return { f: 'append', key, value: textOf(line, value) }
+      if (key !== null) return { f: 'append', key, value: valueToText(line, value) }
       break
     case 'cas': {
       const [old, next] = Array.isArray(value) ? (value as readonly EdnValue[]) : []
       if (old === undefined || next === undefined)
-        throw new HistoryError({ line, field: 'value' }, `a cas has [old new], not ${shown(value)}`)
-      const expect = textOf(line, old)
-      const wanted = textOf(line, next)
+        throw new HistoryError({ line, field: 'value' }, `a cas has [old new], not ${describeValue(value)}`)
+      const expect = valueToText(line, old)
+      const wanted = valueToText(line, next)
       return key === null
         ? { f: 'cas', expect, value: wanted }
         : { f: 'cas', key, expect: { value: expect }, value: wanted }
@@ -179,7 +186,10 @@ function inputOf({ line, f, key, value }: Event): KvInput | RegisterInput {
  * Converts a Jepsen event into an answer. An operation marked as failed is treated as if it had never
  * happened. That includes a failed compare-and-set, which does not prove that the register had another value.
  */
-function answerOf({ line, type, f, key, value }: Event, input: KvInput | RegisterInput): OperationCompletion {
+function parseAnswer(
+  { line, type, f, key, value }: Event,
+  input: KvInput | RegisterInput,
+): OperationCompletion {
   if (FUNCTIONS[f] !== FUNCTIONS[input.f])
     throw new HistoryError(
       { line, field: 'f' },
@@ -194,7 +204,7 @@ function answerOf({ line, type, f, key, value }: Event, input: KvInput | Registe
   switch (type) {
     case 'ok': {
       if (input.f === 'cas') return ok({ matched: true })
-      const found = value === null ? null : textOf(line, value)
+      const found = value === null ? null : valueToText(line, value)
       if (input.f === 'read') return ok({ value: found })
       return input.f === 'get' ? ok({ found: found === null ? null : { value: found } }) : ok({})
     }
@@ -210,14 +220,14 @@ function answerOf({ line, type, f, key, value }: Event, input: KvInput | Registe
 }
 
 /** Converts a value to text for comparison, so that the number 5 and the string "5" are equal. */
-function textOf(line: number, value: EdnValue): string {
+function valueToText(line: number, value: EdnValue): string {
   if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean')
     return String(value)
   if (value instanceof EdnSymbol) return value.name
-  throw new HistoryError({ line, field: 'value' }, `${shown(value)} is no value of a register`)
+  throw new HistoryError({ line, field: 'value' }, `${describeValue(value)} is no value of a register`)
 }
 
-function shown(value: EdnValue): string {
+function describeValue(value: EdnValue): string {
   if (value === null) return 'nil'
   if (value instanceof EdnSymbol) return truncateForErrorMessage(value.name)
   if (value instanceof Map) return 'a map'

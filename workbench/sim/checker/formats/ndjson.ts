@@ -30,14 +30,14 @@ export const CHECKER_MODEL_NAMES: readonly CheckerModelName[] = [
 
 export const isNdjson = (line: string): boolean => /^\s*\{\s*("|\})/.test(line)
 
-const CALLS = {
+const SCHEMAS_BY_MODEL = {
   register: { input: registerInputSchema, answers: REGISTER_OUTPUT_SCHEMAS },
   'key-value': { input: kvInputSchema, answers: KV_OUTPUT_SCHEMAS },
   transactions: { input: kvInputSchema, answers: KV_OUTPUT_SCHEMAS },
   znodes: { input: znodeInputSchema, answers: ZNODE_OUTPUT_SCHEMAS },
 } as const
 
-const headerLine = v.object({
+const headerSchema = v.object({
   format: v.literal('catenary-history', 'catenary-history'),
   version: v.literal(1, '1, the only version that is known here'),
   model: v.picklist(CHECKER_MODEL_NAMES),
@@ -45,7 +45,7 @@ const headerLine = v.object({
   about: v.exactOptional(recordSchema(stringOrNumberSchema)),
 })
 const common = { op: countSchema, time: finiteNumberSchema }
-const event = v.variant('type', [
+const eventSchema = v.variant('type', [
   v.object({ type: v.literal('invoke'), ...common, process: stringSchema, input: v.unknown() }),
   v.object({ type: v.literal('ok'), ...common, output: v.unknown() }),
   v.object({ type: v.literal('fail'), ...common }),
@@ -56,19 +56,19 @@ const event = v.variant('type', [
 export function parseNdjsonHistory(lines: readonly HistoryLine[]): ParsedHistory {
   const [first, ...rest] = lines
   if (first === undefined) throw new HistoryError({ line: 1 }, 'nothing is there')
-  const header = readLine(first, () => validateFields(headerLine, parsed(first)))
+  const header = withLineNumber(first, () => validateFields(headerSchema, parseJsonLine(first)))
   const matcher = new CallResponseMatcher('op')
   let isTruncated = false
   for (const line of rest) {
     let json: unknown
     try {
-      json = parsed(line)
+      json = parseJsonLine(line)
     } catch (error) {
       if (!line.isUnfinished) throw error
       isTruncated = true
       continue
     }
-    readLine(line, () => onEvent(matcher, line, json, header.model))
+    withLineNumber(line, () => onEvent(matcher, line, json, header.model))
   }
   return {
     format: 'catenary',
@@ -81,7 +81,7 @@ export function parseNdjsonHistory(lines: readonly HistoryLine[]): ParsedHistory
   }
 }
 
-function parsed(line: HistoryLine): unknown {
+function parseJsonLine(line: HistoryLine): unknown {
   try {
     return JSON.parse(line.text)
   } catch {
@@ -90,7 +90,7 @@ function parsed(line: HistoryLine): unknown {
 }
 
 /** Runs a schema's parser, and adds the line number to its errors. */
-function readLine<Value>(line: HistoryLine, read: () => Value): Value {
+function withLineNumber<Value>(line: HistoryLine, read: () => Value): Value {
   try {
     return read()
   } catch (error) {
@@ -106,11 +106,11 @@ function onEvent(
   json: unknown,
   model: CheckerModelName,
 ): void {
-  const read = validateFields(event, json)
+  const read = validateFields(eventSchema, json)
   const { op, time } = read
   if (read.type === 'invoke') {
     const input = validateFields<RegisterInput | KvInput | ZnodeInput>(
-      CALLS[model].input,
+      SCHEMAS_BY_MODEL[model].input,
       read.input,
       'input',
     )
@@ -125,14 +125,14 @@ function onEvent(
   const input = matcher.invocationOf(number, op).input as KvInput
   if (read.type !== 'ok') return matcher.answer(number, op, time, { type: read.type })
   const output = validateFields(
-    (CALLS[model].answers as typeof KV_OUTPUT_SCHEMAS)[input.f],
+    (SCHEMAS_BY_MODEL[model].answers as typeof KV_OUTPUT_SCHEMAS)[input.f],
     read.output,
     'output',
   )
   checkCount('values', output.values, input.f === 'multi-get' ? input.keys : [])
   // The answer of a transaction whose conditions failed need not list the values that it read.
-  const isShort = output.applied === false && output.reads?.length === 0
-  checkCount('reads', output.reads, input.f === 'txn' && !isShort ? input.reads : [])
+  const omitsReads = output.applied === false && output.reads?.length === 0
+  checkCount('reads', output.reads, input.f === 'txn' && !omitsReads ? input.reads : [])
   matcher.answer(number, op, time, { type: 'ok', output })
 }
 

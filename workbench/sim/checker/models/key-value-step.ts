@@ -9,7 +9,7 @@ import {
 } from './key-state.ts'
 
 /** The state (value and version) of each key that one operation uses. */
-type Cells = ReadonlyMap<string, ModelKeyState>
+type KeyStates = ReadonlyMap<string, ModelKeyState>
 
 /** The keys that an operation reads or writes. */
 export function kvOperationKeys(input: KvInput): readonly string[] {
@@ -25,25 +25,26 @@ export function kvOperationKeys(input: KvInput): readonly string[] {
  * that it failed, by leaving the operation out.
  */
 export function applyToKeyValueModel(
-  cells: Cells,
+  keyStates: KeyStates,
   input: KvInput,
   output: KvOutput | null,
   isVersioned: boolean,
-): Cells | null {
-  if (input.f === 'multi-get') return seenAll(cells, input.keys, output?.values ?? [])
-  if (input.f === 'txn') return stepTransaction(cells, input, output, isVersioned)
-  const keyState = cells.get(input.key)
+): KeyStates | null {
+  if (input.f === 'multi-get') return applyReads(keyStates, input.keys, output?.values ?? [])
+  if (input.f === 'txn') return stepTransaction(keyStates, input, output, isVersioned)
+  const keyState = keyStates.get(input.key)
   if (keyState === undefined) return null
   const write: Write = (from, value, version) =>
     isVersioned ? stateAfterWrite(from, value, version) : stateAfterUnversionedWrite(value)
-  const next = stepCell(keyState, input, output, write)
-  return next === null ? null : next === keyState ? cells : new Map([[input.key, next]])
+  const next = stepKey(keyState, input, output, write)
+  if (next === null) return null
+  return next === keyState ? keyStates : new Map([[input.key, next]])
 }
 
 type Write = (from: ModelKeyState, value: string | null, version: number | undefined) => ModelKeyState | null
 type OneKeyInput = Exclude<KvInput, { f: 'multi-get' | 'txn' }>
 
-function stepCell(
+function stepKey(
   keyState: ModelKeyState,
   input: OneKeyInput,
   output: KvOutput | null,
@@ -61,7 +62,9 @@ function stepCell(
       if (keyState.value === null) return version === undefined || version === 0 ? keyState : null
       return version === 0 ? null : write(keyState, null, version)
     case 'increment': {
-      const sum = NUMBER.test(keyState.value ?? '0') ? Number(keyState.value ?? '0') + input.by : null
+      const sum = INTEGER_PATTERN.test(keyState.value ?? '0')
+        ? Number(keyState.value ?? '0') + input.by
+        : null
       const reported = output?.number ?? sum
       return sum === null || reported !== sum ? null : write(keyState, String(sum), version)
     }
@@ -76,35 +79,35 @@ function stepCell(
   }
 }
 
-const NUMBER = /^-?\d{1,16}$/
+const INTEGER_PATTERN = /^-?\d{1,16}$/
 
 function stepTransaction(
-  cells: Cells,
+  keyStates: KeyStates,
   input: Extract<KvInput, { f: 'txn' }>,
   output: KvOutput | null,
   isVersioned: boolean,
-): Cells | null {
-  let after: Cells | null = seenAll(cells, input.reads, output?.reads ?? [])
+): KeyStates | null {
+  let after: KeyStates | null = applyReads(keyStates, input.reads, output?.reads ?? [])
   if (after === null) return null
   if (output?.applied === false) {
-    const seenCells = after
+    const afterReads = after
     const canFail = input.compares.some(({ key, expect }) => {
-      const keyState = seenCells.get(key)
+      const keyState = afterReads.get(key)
       return keyState !== undefined && canWriteConditionFail(keyState, expect)
     })
     return canFail ? after : null
   }
   for (const { key, expect } of input.compares) {
-    after = changed(after, key, (keyState) => stateIfWriteConditionHeld(keyState, expect))
+    after = updateKey(after, key, (keyState) => stateIfWriteConditionHeld(keyState, expect))
     if (after === null) return null
   }
   // If a key is written several times, the last write wins. All writes get the transaction's version. Even if
   // that version is unknown, it is newer than each key's previous one.
   const writes = new Map(input.writes.map((write) => [write.key, write.value]))
-  const newest = Math.max(0, ...[...writes.keys()].map((key) => cells.get(key)?.version ?? 0))
+  const newest = Math.max(0, ...[...writes.keys()].map((key) => keyStates.get(key)?.version ?? 0))
   const version = output?.version
   for (const [key, value] of writes) {
-    after = changed(after, key, (keyState) => {
+    after = updateKey(after, key, (keyState) => {
       if (!isVersioned) return stateAfterUnversionedWrite(value)
       return stateAfterWrite(
         version === undefined ? { ...keyState, version: newest } : keyState,
@@ -117,28 +120,28 @@ function stepTransaction(
   return after
 }
 
-function seenAll(
-  cells: Cells,
+function applyReads(
+  keyStates: KeyStates,
   keys: readonly string[],
   shown: readonly (KvVersionedValue | null)[],
-): Cells | null {
-  let after: Cells | null = cells
+): KeyStates | null {
+  let after: KeyStates | null = keyStates
   for (const [i, key] of keys.entries()) {
     const value = shown[i]
     if (value === undefined) continue // a transaction that was not applied may omit its reads
-    after = changed(after, key, (keyState) => stateAfterRead(keyState, value))
+    after = updateKey(after, key, (keyState) => stateAfterRead(keyState, value))
     if (after === null) return null
   }
   return after
 }
 
-function changed(
-  cells: Cells,
+function updateKey(
+  keyStates: KeyStates,
   key: string,
   change: (keyState: ModelKeyState) => ModelKeyState | null,
-): Cells | null {
-  const keyState = cells.get(key)
+): KeyStates | null {
+  const keyState = keyStates.get(key)
   const next = keyState === undefined ? null : change(keyState)
   if (next === null) return null
-  return next === keyState ? cells : new Map(cells).set(key, next)
+  return next === keyState ? keyStates : new Map(keyStates).set(key, next)
 }

@@ -14,7 +14,7 @@ type KvOperation = HistoryOperation<KvInput, KvOutput>
  * multi-key operations connect them.
  */
 export const keyValueModel: SequentialModel = {
-  partition: (operations) => partsOf(operations as readonly KvOperation[]),
+  partition: (operations) => partitionByKeys(operations as readonly KvOperation[]),
   machine: (operations, initial) => new KeyValueMachine(operations.map(toKeyValueOperation), initial),
 }
 
@@ -28,7 +28,8 @@ export const registerModel: SequentialModel = {
  * Splits a history into parts that can be checked independently. Operations that share a key, directly or
  * through other operations, are in the same part.
  */
-function partsOf(operations: readonly KvOperation[]): readonly HistoryPartition[] {
+function partitionByKeys(operations: readonly KvOperation[]): readonly HistoryPartition[] {
+  // This is a union-find structure over the keys, with path compression.
   const parents = new Map<string, string>()
   const rootOf = (key: string): string => {
     let root = key
@@ -70,13 +71,14 @@ class KeyValueMachine implements ModelStateMachine {
   readonly step: (state: number, operation: number) => number
   readonly #operations: readonly KvOperation[]
   readonly #keys: readonly string[]
+  /** The keys of each operation, as indices into `#keys`. */
   readonly #positions: readonly (readonly number[])[]
   readonly #reads: readonly boolean[]
   readonly #after: Int32Array
   readonly #isVersioned: boolean
-  readonly #joinsKeys: boolean
-  readonly #seen: ValuesObservedInHistory
-  readonly #cells = new StringInterner<ModelKeyState>()
+  readonly #hasMultiKeyOperations: boolean
+  readonly #observedValues: ValuesObservedInHistory
+  readonly #keyStates = new StringInterner<ModelKeyState>()
   readonly #states = new StringInterner<Int32Array>()
 
   constructor(operations: readonly KvOperation[], initial: string | null) {
@@ -88,12 +90,12 @@ class KeyValueMachine implements ModelStateMachine {
     )
     this.#reads = operations.map((operation) => extractOperationFacts(operation).isRead)
     this.#after = versionOrder(operations)
-    this.#seen = new ValuesObservedInHistory(operations)
-    this.#joinsKeys = this.#positions.some((each) => each.length > 1)
-    this.#isVersioned = operations.some(speaksOfVersions)
+    this.#observedValues = new ValuesObservedInHistory(operations)
+    this.#hasMultiKeyOperations = this.#positions.some((each) => each.length > 1)
+    this.#isVersioned = operations.some(mentionsVersions)
     const isExact = this.#isVersioned && initial === null
-    const cell = this.#cellId({ value: initial, version: 0, isExact })
-    this.start = this.#stateId(new Int32Array(this.#keys.length).fill(cell))
+    const initialId = this.#keyStateId({ value: initial, version: 0, isExact })
+    this.start = this.#stateId(new Int32Array(this.#keys.length).fill(initialId))
     const cache = new ModelTransitionCache(operations.length, (state, operation) =>
       this.#step(state, operation),
     )
@@ -101,7 +103,7 @@ class KeyValueMachine implements ModelStateMachine {
   }
 
   get bytes(): number {
-    return this.#cells.bytes + this.#states.bytes
+    return this.#keyStates.bytes + this.#states.bytes
   }
 
   isRead(index: number): boolean {
@@ -110,12 +112,12 @@ class KeyValueMachine implements ModelStateMachine {
 
   mayNotice(next: number, open: number): boolean {
     const positions = this.#positions[open] ?? []
-    if (!this.#joinsKeys && this.#operations[next]?.input.f === 'put') return false
+    if (!this.#hasMultiKeyOperations && this.#operations[next]?.input.f === 'put') return false
     if (positions.some((position) => this.#positions[next]?.includes(position))) return true
     // Normally an operation with an unknown outcome is tried only just before an operation that can observe
     // it. But a multi-key operation may observe several of them, so allow several in a row, even on different
     // keys.
-    return this.#joinsKeys && this.#operations[next]?.output === null
+    return this.#hasMultiKeyOperations && this.#operations[next]?.output === null
   }
 
   after(index: number): number {
@@ -123,9 +125,9 @@ class KeyValueMachine implements ModelStateMachine {
   }
 
   describe(state: number): string {
-    const cells = this.#states.value(state)
+    const keyStateIds = this.#states.value(state)
     const words = this.#keys.map((key, i) => {
-      const value = describeKeyState(this.#cells.value(cells[i] ?? 0))
+      const value = describeKeyState(this.#keyStates.value(keyStateIds[i] ?? 0))
       return key === '' ? `value ${value}` : `${key} = ${value}`
     })
     return words.join(', ')
@@ -137,7 +139,7 @@ class KeyValueMachine implements ModelStateMachine {
     if (operation === undefined || positions === undefined) return ILLEGAL_MODEL_TRANSITION
     const now = this.#states.value(state)
     const before = new Map(
-      positions.map((position) => [this.#keys[position] ?? '', this.#cells.value(now[position] ?? 0)]),
+      positions.map((position) => [this.#keys[position] ?? '', this.#keyStates.value(now[position] ?? 0)]),
     )
     const after = applyToKeyValueModel(before, operation.input, operation.output, this.#isVersioned)
     if (after === null) return ILLEGAL_MODEL_TRANSITION
@@ -147,22 +149,23 @@ class KeyValueMachine implements ModelStateMachine {
       const key = this.#keys[position] ?? ''
       const keyState = after.get(key)
       if (keyState !== undefined && keyState !== before.get(key))
-        next[position] = this.#cellId(this.#told(key, keyState))
+        next[position] = this.#keyStateId(this.#canonicalize(key, keyState))
     }
     return this.#stateId(next)
   }
 
-  #told(key: string, keyState: ModelKeyState): ModelKeyState {
-    const value = keyState.value === null ? null : this.#seen.told(key, keyState.value)
+  /** Replaces a value that no answer shows with a placeholder, so that equivalent states get the same id. */
+  #canonicalize(key: string, keyState: ModelKeyState): ModelKeyState {
+    const value = keyState.value === null ? null : this.#observedValues.canonicalValue(key, keyState.value)
     return value === keyState.value ? keyState : { ...keyState, value }
   }
 
-  #cellId(keyState: ModelKeyState): number {
-    return this.#cells.id(keyStateFingerprint(keyState), keyState)
+  #keyStateId(keyState: ModelKeyState): number {
+    return this.#keyStates.id(keyStateFingerprint(keyState), keyState)
   }
 
-  #stateId(cells: Int32Array): number {
-    return this.#states.id(cells.join(','), cells)
+  #stateId(keyStateIds: Int32Array): number {
+    return this.#states.id(keyStateIds.join(','), keyStateIds)
   }
 }
 
@@ -172,25 +175,28 @@ class KeyValueMachine implements ModelStateMachine {
  * and are not ordered.
  */
 function versionOrder(operations: readonly KvOperation[]): Int32Array {
-  const chains = new Map<string, { operation: number; version: number; isRead: boolean; call: number }[]>()
+  const accessesByKey = new Map<
+    string,
+    { operation: number; version: number; isRead: boolean; call: number }[]
+  >()
   for (const [i, operation] of operations.entries()) {
     const { isRead, shows, writes } = extractOperationFacts(operation)
-    const [told] = isRead ? shows : writes
-    const isAlone = kvOperationKeys(operation.input).length === 1
-    if (!isAlone || operation.output === null || told?.version === undefined || told.version === 0) continue
-    const chain = chains.get(told.key) ?? []
-    chains.set(told.key, chain)
-    chain.push({ operation: i, version: told.version, isRead, call: operation.call })
+    const [fact] = isRead ? shows : writes
+    const hasOneKey = kvOperationKeys(operation.input).length === 1
+    if (!hasOneKey || operation.output === null || fact?.version === undefined || fact.version === 0) continue
+    const accesses = accessesByKey.get(fact.key) ?? []
+    accessesByKey.set(fact.key, accesses)
+    accesses.push({ operation: i, version: fact.version, isRead, call: operation.call })
   }
   const after = new Int32Array(operations.length).fill(-1)
-  for (const chain of chains.values()) {
-    chain.sort((a, b) => a.version - b.version || Number(a.isRead) - Number(b.isRead) || a.call - b.call)
-    for (const [i, { operation }] of chain.entries()) after[operation] = chain[i - 1]?.operation ?? -1
+  for (const accesses of accessesByKey.values()) {
+    accesses.sort((a, b) => a.version - b.version || Number(a.isRead) - Number(b.isRead) || a.call - b.call)
+    for (const [i, { operation }] of accesses.entries()) after[operation] = accesses[i - 1]?.operation ?? -1
   }
   return after
 }
 
-function speaksOfVersions({ input, output }: KvOperation): boolean {
+function mentionsVersions({ input, output }: KvOperation): boolean {
   if (JSON.stringify(input).includes('"version":')) return true
   return output !== null && /"version":[1-9]/.test(JSON.stringify(output))
 }

@@ -18,12 +18,12 @@ export class ValuesObservedInHistory {
 
   constructor(operations: readonly HistoryOperation<KvInput, KvOutput>[]) {
     const seen = new Map<string, Set<string>>()
-    const counted = new Set<string>()
+    const incrementedKeys = new Set<string>()
     for (const operation of operations) {
       const { input } = operation
       // An increment reveals something about the old value without returning it, so this key's values must
       // not be merged.
-      if (input.f === 'increment') counted.add(input.key)
+      if (input.f === 'increment') incrementedKeys.add(input.key)
       const { shows, misses } = extractOperationFacts(operation)
       for (const { key, value } of [...shows, ...misses, ...conditionsOf(input)]) {
         if (value === null) continue
@@ -32,15 +32,15 @@ export class ValuesObservedInHistory {
       }
     }
     for (const { input } of operations)
-      if ('key' in input && !counted.has(input.key)) this.#seen.set(input.key, [])
-    for (const [key, values] of seen) if (!counted.has(key)) this.#seen.set(key, [...values].sort())
+      if ('key' in input && !incrementedKeys.has(input.key)) this.#seen.set(input.key, [])
+    for (const [key, values] of seen) if (!incrementedKeys.has(key)) this.#seen.set(key, [...values].sort())
   }
 
   /**
    * Returns `value` if some value of this key in the history begins with it, and otherwise
    * `UNOBSERVED_VALUE_PLACEHOLDER`.
    */
-  told(key: string, value: string): string {
+  canonicalValue(key: string, value: string): string {
     const seen = this.#seen.get(key)
     if (seen === undefined) return value
     let low = 0

@@ -25,7 +25,11 @@ export function findZxidOrderViolation(
   bounds: ZxidLowerBounds,
 ): ZxidOrderViolation | null {
   const completed = operations.filter(isOperationCompleted)
-  return sameZxid(completed) ?? sessionFault(completed) ?? timeFault(completed, bounds)
+  return (
+    findDuplicateZxid(completed) ??
+    findSessionOrderViolation(completed) ??
+    findRealTimeViolation(completed, bounds)
+  )
 }
 
 /**
@@ -48,12 +52,12 @@ export function computeZxidLowerBounds(operations: readonly ZnodeOperation[]): Z
   return bounds
 }
 
-function sameZxid(completed: readonly ZnodeOperation[]): ZxidOrderViolation | null {
+function findDuplicateZxid(completed: readonly ZnodeOperation[]): ZxidOrderViolation | null {
   const writes = new Map<number, ZnodeOperation>()
   for (const write of completed.filter(isSuccessfulWrite)) {
     const other = writes.get(operationZxid(write))
     if (other !== undefined)
-      return fault(
+      return violation(
         `${describeZnodeOperation(other)} and ${describeZnodeOperation(write)} were given the same zxid ${operationZxid(write)}`,
         other,
         write,
@@ -63,13 +67,13 @@ function sameZxid(completed: readonly ZnodeOperation[]): ZxidOrderViolation | nu
   return null
 }
 
-function sessionFault(completed: readonly ZnodeOperation[]): ZxidOrderViolation | null {
+function findSessionOrderViolation(completed: readonly ZnodeOperation[]): ZxidOrderViolation | null {
   const newest = new Map<string, ZnodeOperation>()
   for (const operation of [...completed].sort(byCall)) {
     const before = newest.get(operation.process)
     const isOld = before !== undefined && operationZxid(operation) < operationZxid(before)
     if (isOld)
-      return fault(
+      return violation(
         `${describeZnodeOperation(operation)} was answered at zxid ${operationZxid(operation)}, although its session had seen zxid ${operationZxid(before)} by ${describeZnodeOperation(before)}`,
         before,
         operation,
@@ -80,16 +84,19 @@ function sessionFault(completed: readonly ZnodeOperation[]): ZxidOrderViolation 
 }
 
 /** Checks real-time order: a write or a sync must come after everything that was observed before its call. */
-function timeFault(completed: readonly ZnodeOperation[], bounds: ZxidLowerBounds): ZxidOrderViolation | null {
+function findRealTimeViolation(
+  completed: readonly ZnodeOperation[],
+  bounds: ZxidLowerBounds,
+): ZxidOrderViolation | null {
   for (const operation of completed) {
     if (!isZnodeWrite(operation) && operation.input.f !== 'sync') continue
     const before = bounds.get(operation.id)
     if (before === undefined) continue
-    const isLate = isSuccessfulWrite(operation)
+    const isZxidTooLow = isSuccessfulWrite(operation)
       ? operationZxid(operation) <= operationZxid(before)
       : operationZxid(operation) < operationZxid(before)
-    if (isLate)
-      return fault(
+    if (isZxidTooLow)
+      return violation(
         `${describeZnodeOperation(operation)} has zxid ${operationZxid(operation)}, although zxid ${operationZxid(before)} had been seen before it began, by ${describeZnodeOperation(before)}`,
         before,
         operation,
@@ -98,7 +105,7 @@ function timeFault(completed: readonly ZnodeOperation[], bounds: ZxidLowerBounds
   return null
 }
 
-const fault = (reason: string, ...operations: readonly ZnodeOperation[]): ZxidOrderViolation => ({
+const violation = (reason: string, ...operations: readonly ZnodeOperation[]): ZxidOrderViolation => ({
   reason,
   operations,
 })

@@ -23,7 +23,7 @@ export const INITIAL_MODEL_ZNODE_TREE: ModelZnodeTree = new Map(
 
 const ANY_VERSION = -1
 /** Errors that this model predicts. Other errors, about permissions or arguments, are accepted as no-ops. */
-const FORETOLD = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION', 'NOT_EMPTY']
+const PREDICTED_ERRORS = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION', 'NOT_EMPTY']
 
 /** The effect of an operation on a tree: a new tree and an answer, or the errors that it may end with. */
 export interface ModelZnodeOutcome {
@@ -42,7 +42,7 @@ export function applyToZnodeModel(tree: ModelZnodeTree, input: ZnodeInput): Mode
     case 'set': {
       const node = tree.get(input.path)
       if (node === undefined) return failed(tree, ['NO_NODE'])
-      if (!fits(input.version, node)) return failed(tree, ['BAD_VERSION'])
+      if (!versionMatches(input.version, node)) return failed(tree, ['BAD_VERSION'])
       const dataVersion = node.dataVersion + 1
       const next = new Map(tree).set(input.path, { ...node, data: input.data, dataVersion })
       return { tree: next, errors: [], answer: { version: dataVersion } }
@@ -63,7 +63,7 @@ export function applyToZnodeModel(tree: ModelZnodeTree, input: ZnodeInput): Mode
 /** Whether the model's outcome matches the answer that the client received. */
 export function modelOutcomeMatchesResponse(outcome: ModelZnodeOutcome, reported: ZnodeOutput): boolean {
   if (reported.error !== null)
-    return !FORETOLD.includes(reported.error) || outcome.errors.includes(reported.error)
+    return !PREDICTED_ERRORS.includes(reported.error) || outcome.errors.includes(reported.error)
   if (outcome.errors.length > 0) return false
   const { path, version, data, children } = outcome.answer
   if (reported.path !== undefined && path !== undefined && reported.path !== path) return false
@@ -102,7 +102,7 @@ function remove(
   const node = tree.get(path)
   if (node === undefined) return failed(tree, ['NO_NODE'])
   const errors = [
-    ...(fits(version, node) ? [] : ['BAD_VERSION']),
+    ...(versionMatches(version, node) ? [] : ['BAD_VERSION']),
     ...(childrenOf(tree, path).length === 0 ? [] : ['NOT_EMPTY']),
   ]
   if (errors.length > 0) return failed(tree, errors)
@@ -120,7 +120,8 @@ function childrenOf(tree: ModelZnodeTree, path: string): readonly string[] {
   return sortedNames(names)
 }
 
-const fits = (version: number, node: ModelZnode) => version === ANY_VERSION || version === node.dataVersion
+const versionMatches = (version: number, node: ModelZnode) =>
+  version === ANY_VERSION || version === node.dataVersion
 const failed = (tree: ModelZnodeTree, errors: readonly string[]): ModelZnodeOutcome => ({
   tree,
   errors,
