@@ -18,7 +18,7 @@ import { checkIsNewestCopy, readEnsembleAndRoster, serverIdForNode } from './ros
 import { coordinatorClientAddresses } from './sessions.ts'
 
 /** The longest wait for a session. Each of three silent coordinators takes a second. */
-const CONNECT_MS = 3500
+const CONNECT_TIMEOUT_MS = 3500
 
 /**
  * Asks the cluster whether this node runs elsewhere. If no coordinator serves, the node may start, because
@@ -42,21 +42,27 @@ export async function refuseIfClone(
     ...(tls && { tls: tls.dial }),
   }
   directory.lock()
-  const former = movedFrom ?? (isMoving ? { host: directory.state.host, port: ports.port } : null)
+  const formerAddress = movedFrom ?? (isMoving ? { host: directory.state.host, port: ports.port } : null)
   // If all directories were copied, the original cluster may still run at the former addresses.
-  const members = [...coordinators, ...(former === null ? [] : movedCoordinators.map(({ from }) => from))]
+  const members = [
+    ...coordinators,
+    ...(formerAddress === null ? [] : movedCoordinators.map(({ from }) => from)),
+  ]
   const client = openClusterSession({ servers: coordinatorClientAddresses(members), ...access }, (theirs) =>
     foreignCoordinatorRefusal(clusterId, theirs),
   )
-  const patience = setTimeout(() => client.state === 'connecting' && void client.close(), CONNECT_MS)
+  const connectTimer = setTimeout(
+    () => client.state === 'connecting' && void client.close(),
+    CONNECT_TIMEOUT_MS,
+  )
   try {
-    if (former !== null && (await runsAt(directory, former, tls)))
-      throw new Error(markAsClone(serverPath, { server: serverIdForNode(number), host: former.host }))
+    if (formerAddress !== null && (await isServerRunningAt(directory, formerAddress, tls)))
+      throw new Error(markAsClone(serverPath, { server: serverIdForNode(number), host: formerAddress.host }))
     await refuseIfClusterHasOtherCopy(client, directory, host)
   } catch (error) {
     if (!isCoordinatorError(error)) throw error
   } finally {
-    clearTimeout(patience)
+    clearTimeout(connectTimer)
     await client.close()
     directory.close()
   }
@@ -83,7 +89,7 @@ export async function refuseIfClusterHasOtherCopy(
  * Whether this node's server answers at an address. That needs no coordinators: an original that was not
  * stopped with the other nodes may be the only member of its chain, and still take writes.
  */
-async function runsAt(
+async function isServerRunningAt(
   { state, secretFile }: NodeDirectory,
   address: Address,
   tls: ProcessTlsCertificates | null,
@@ -97,7 +103,7 @@ async function runsAt(
   const maps = await surveyAddresses(
     new Map([[serverIdForNode(state.number ?? 0), address]]),
     (events) => openTcpClientTransport({ events, ...options }),
-    { timeoutMs: CONNECT_MS },
+    { timeoutMs: CONNECT_TIMEOUT_MS },
   )
   return [...maps.values()].some((map) => map.clusterId === state.clusterId)
 }

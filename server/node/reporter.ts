@@ -24,8 +24,8 @@ interface ReporterParts extends WelcomeOptions {
   readonly say: (text: string) => void
 }
 
-const STARTING_MS = 50
-const RUNNING_MS = 1000
+const STARTING_POLL_MS = 50
+const RUNNING_POLL_MS = 1000
 /** A node that is not ready after this time says what it waits for. */
 export const NOT_READY_REPORT_DELAY_MS = 10_000
 
@@ -37,16 +37,16 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
   let isReady = false
   let lastMessage = ''
   let isStopped = false
-  const sayOnce = (line: string) => {
+  const sayIfChanged = (line: string) => {
     if (line !== lastMessage && !isStopped) say(line)
     lastMessage = line
   }
-  const look = async () => {
+  const poll = async () => {
     if (directory.state.isRemoved) return
     const status = parts.status()
     const reason = isReady ? null : whyNodeServerNotSynced(status)
     if (reason !== null && performance.now() - startedMs > NOT_READY_REPORT_DELAY_MS)
-      sayOnce(`Not ready yet: ${reason}.`)
+      sayIfChanged(`Not ready yet: ${reason}.`)
     if (reason === null && !isReady) {
       isReady = true
       const { host, ports, isNew } = directory.state
@@ -60,18 +60,21 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
       }
     }
     const { seen } = parts.reconciler
-    if (isReady && !status.hearsCoordinators) sayOnce('Cluster: this node does not reach the coordinators.')
+    if (isReady && !status.hearsCoordinators)
+      sayIfChanged('Cluster: this node does not reach the coordinators.')
     else if (isReady && seen !== null && registered.includes(status.server)) {
       const known = registered
       if (redundancyText(status, seen, known) !== lastMessage)
-        sayOnce(redundancyText(status, seen, known, await findIdleCoordinators(seen.rows, known, parts.tls)))
+        sayIfChanged(
+          redundancyText(status, seen, known, await findIdleCoordinators(seen.rows, known, parts.tls)),
+        )
     }
-    if (!isStopped) timer = setTimeout(look, isReady ? RUNNING_MS : STARTING_MS)
+    if (!isStopped) timer = setTimeout(poll, isReady ? RUNNING_POLL_MS : STARTING_POLL_MS)
   }
   client.watchChildren(CLUSTER_ZNODE_PATHS.servers, (servers) => {
     registered = servers ?? []
   })
-  let timer = setTimeout(look)
+  let timer = setTimeout(poll)
   return () => {
     isStopped = true
     clearTimeout(timer)
@@ -79,8 +82,8 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
 }
 
 /**
- * Returns the numbers of the coordinators that follow no leader although their node runs. An emptied one is
- * among them from its start, when it does not know yet that the others refuse it.
+ * Returns the numbers of the coordinators that follow no leader although their node runs. This also finds a
+ * coordinator that has lost its data, even before it learns that the others refuse it.
  */
 async function findIdleCoordinators(
   rows: readonly EnsembleConfigLine[],
@@ -110,11 +113,11 @@ export function whyNodeServerNotSynced(status: DataServerStatus): string | null 
 }
 
 /**
- * Whether the server reaches no working coordinator, and lacks nothing else. `/syncedz?or-serving` accepts
- * that, because it happens to all nodes at once, and a Service would lose all its pods.
+ * Whether the server's only problem is that it reaches no working coordinator. `/syncedz?or-serving` accepts
+ * that, because it happens to all nodes at once, and a Kubernetes Service would lose all its pods.
  *
- * While the coordinators work, a node whose own coordinator fails is not accepted. That keeps a disruption
- * budget from giving up a second coordinator.
+ * While the ensemble works, a node whose own coordinator fails is not accepted. So the pod disruption budget
+ * does not let Kubernetes evict a second coordinator.
  */
 export const servesWithoutCoordinators = (status: DataServerStatus): boolean =>
   !status.hearsCoordinators &&

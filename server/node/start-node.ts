@@ -63,7 +63,7 @@ interface NodeOptions extends Omit<NodeSetupOptions, 'logger'>, CoordinatorChild
 }
 
 /** How long a removed node tries to confirm that it has deleted the secret. */
-const CONFIRM_MS = 10_000
+const CONFIRM_TIMEOUT_MS = 10_000
 
 /**
  * Starts a node, which first joins a cluster if its directory is empty. Resolves once the data server
@@ -80,7 +80,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   if (options.peers !== null) adoptGivenSecret(directory, options.peers.secretFile, change)
   checkSecret(directory, change)
   const knownTls = await openNodeTls(directory, options)
-  await answerChecksDuring(directory, options, async () => {
+  await answerHealthChecksDuring(directory, options, async () => {
     await waitForInodes({ path: directory.path, logger })
     await refuseIfClone(directory, { host }, knownTls)
   })
@@ -107,19 +107,19 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     { servers: source.addresses, renewExpired: true, ...access },
     source.refusalOf,
   )
-  const patience = setTimeout(() => say(waitingText(directory)), NOT_READY_REPORT_DELAY_MS)
+  const waitingReportTimer = setTimeout(() => say(waitingText(directory)), NOT_READY_REPORT_DELAY_MS)
   if (directory.state.movedFrom !== null)
-    await answerChecksDuring(directory, options, () => finishMove(client, directory))
+    await answerHealthChecksDuring(directory, options, () => finishMove(client, directory))
   if (role === 'founding')
-    await answerChecksDuring(directory, options, () => finishFounding(client, directory))
+    await answerHealthChecksDuring(directory, options, () => finishFounding(client, directory))
   const number =
     directory.state.number ??
     (await retryOnSessionLossOrMissingZnode(() => addToRoster(client, directory.state)))
-  clearTimeout(patience)
+  clearTimeout(waitingReportTimer)
   directory.update({ number })
   const onRemoved = async () => {
     await child.stop() // it would need the secret for a restart
-    await giveUpSecret(client, directory, options)
+    await deleteSecretAndConfirm(client, directory, options)
     say(`${removedNodeText(directory)}.`)
     options.requestStop()
   }
@@ -145,7 +145,8 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     port: ports.port,
     httpPort: ports['http-port'],
     posts: { [JOIN_HTTP_PATH]: admission },
-    // A node that has just started gets no exception, so a rolling update waits for its coordinator.
+    // `?or-serving` applies only once the node's coordinator has caught up, so a rolling update waits for
+    // that.
     unsynced: (status, query) =>
       query.has('or-serving') &&
       reconciler.seen !== null &&
@@ -171,7 +172,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     logger,
     onClone: options.onClone,
   })
-  const stopTokens = keepTokenFile(directory, client, options)
+  const stopTokenRenewal = startTokenFileRenewal(directory, client, options)
   const { status } = server
   // systemd sets this variable if the output goes to its journal.
   const showsToken = options.tokenFile === null && process.env['JOURNAL_STREAM'] === undefined
@@ -186,7 +187,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   return {
     stop: async () => {
       stopReports()
-      stopTokens()
+      stopTokenRenewal()
       reconciler.stop()
       // The server leaves its chains first, for which it may need this node's coordinator.
       await Promise.all([server.stop(), client.close()])
@@ -202,7 +203,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
  * Answers `/healthz` while a step of the start waits. A new node does so only once it has its number, so that
  * a script which starts the next node after that answer knows the names that the nodes get.
  */
-async function answerChecksDuring(
+async function answerHealthChecksDuring(
   directory: NodeDirectory,
   options: NodeOptions,
   step: () => Promise<void>,
@@ -227,8 +228,11 @@ function coordinatorSourceOf(directory: NodeDirectory, { logger }: NodeOptions):
   }
 }
 
-/** Deletes the secret of a removed node, and tells `catenary node remove` so, which waits for that. */
-async function giveUpSecret(
+/**
+ * Deletes the secret of a removed node, and records that in the roster, where `catenary node remove` waits
+ * for it.
+ */
+async function deleteSecretAndConfirm(
   client: CoordinatorClient,
   directory: NodeDirectory,
   { tokenFile, say }: NodeOptions,
@@ -248,7 +252,7 @@ async function giveUpSecret(
     markRemovedInRoster(client, directory.state.number ?? 0, { hasDeletedSecret: true }),
   )
   // Without the confirmation, the operator is only told to replace the secret.
-  await Promise.race([confirmed.catch(() => {}), sleep(CONFIRM_MS, null, { ref: false })])
+  await Promise.race([confirmed.catch(() => {}), sleep(CONFIRM_TIMEOUT_MS, null, { ref: false })])
 }
 
 function waitingText({ state }: NodeDirectory): string {
@@ -305,7 +309,7 @@ async function finishFounding(client: CoordinatorClient, directory: NodeDirector
 /**
  * Writes a token to `tokenFile` now, and again long before it expires. Returns the function that stops this.
  */
-function keepTokenFile(
+function startTokenFileRenewal(
   directory: NodeDirectory,
   client: CoordinatorClient,
   { tokenFile, host, logger }: NodeOptions,

@@ -14,7 +14,7 @@ import {
 } from '../connection/client-state.ts'
 import { DATABASE_COUNT, databaseKeyPrefix } from '../keys/databases.ts'
 import { globLiteralPrefix } from '../keys/glob.ts'
-import { isOfSentinel } from '../peers/sentinel-channels.ts'
+import { isSentinelSubscription } from '../peers/sentinel-channels.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 
 /** The reason why a command is not allowed. */
@@ -25,16 +25,19 @@ interface Refusal {
   readonly dryRun: string
 }
 
-const EVERYTHING = asKey('')
+const ALL_KEYS_PREFIX = asKey('')
 /** The prefix of the per-key event channels, for each database number. */
-const KEYSPACES = Array.from({ length: DATABASE_COUNT }, (_, database) => `__keyspace@${database}__:`)
+const KEYSPACE_CHANNEL_PREFIXES = Array.from(
+  { length: DATABASE_COUNT },
+  (_, database) => `__keyspace@${database}__:`,
+)
 /** The channel that carries the invalidations of client-side caching in RESP2. */
 export const CACHE_INVALIDATION_CHANNEL = '__redis__:invalidate'
 /** The prefix of all channels of keyspace events. */
-const EVENTS = '__key'
+const EVENT_CHANNEL_PREFIX = '__key'
 
 /** Commands that show other users or change the server. */
-const FOR_ADMINS = new Set([
+const ADMIN_COMMANDS = new Set([
   'acl|deluser',
   'acl|dryrun',
   'acl|getuser',
@@ -69,7 +72,12 @@ const AUDITED_NAMES = new Set([...AUDITED].map((name) => name.split('|')[0]))
 /**
  * Commands that need the right to read every key. KEYS and SCAN do not, because they omit unreadable keys.
  */
-const OVER_EVERYTHING = new Set(['dbsize', 'randomkey', 'cluster|countkeysinslot', 'cluster|getkeysinslot'])
+const WHOLE_KEYSPACE_READS = new Set([
+  'dbsize',
+  'randomkey',
+  'cluster|countkeysinslot',
+  'cluster|getkeysinslot',
+])
 
 /**
  * Checks whether a user may run a command.
@@ -82,21 +90,21 @@ export function findPermissionRefusal(
 ): Refusal | null {
   if (isAdmin(principal)) return null
   const name = fullCommandName(command, args)
-  if (FOR_ADMINS.has(name)) return refusedCommand(name)
-  if (OVER_EVERYTHING.has(name))
-    return hasRoleOnPrefix(principal, 'read', EVERYTHING) ? null : refusedCommand(name)
+  if (ADMIN_COMMANDS.has(name)) return refusedCommand(name)
+  if (WHOLE_KEYSPACE_READS.has(name))
+    return hasRoleOnPrefix(principal, 'read', ALL_KEYS_PREFIX) ? null : refusedCommand(name)
   if (name === 'flushall' || name === 'flushdb')
-    return hasRoleOnPrefix(principal, 'write', name === 'flushdb' ? asKey(args.area) : EVERYTHING)
+    return hasRoleOnPrefix(principal, 'write', name === 'flushdb' ? asKey(args.area) : ALL_KEYS_PREFIX)
       ? null
       : refusedCommand(name)
-  if (command.flags.includes('pubsub')) return refusalOfChannels(principal, command, args)
+  if (command.flags.includes('pubsub')) return findChannelRefusal(principal, command, args)
   const keys = extractCommandKeys(command, args)
   if (keys.length === 0) return null
   const role: Role = command.flags.includes('write') ? 'write' : 'read'
   const key = keys.find((each) => !hasRoleOnPrefix(principal, role, each))
   if (key === undefined) return null
   // If the user has this role on no key at all, the error names the command instead of the key.
-  return holds(principal, role) ? refusedKey(key) : refusedCommand(name)
+  return hasRoleOnAnyKey(principal, role) ? refusedKey(key) : refusedCommand(name)
 }
 
 /**
@@ -109,10 +117,10 @@ export function auditedCommandName(command: RedisCommand, args: RespRequestArgum
   return AUDITED.has(name) ? name.replace('|', ' ').toUpperCase() : null
 }
 
-const holds = (principal: Principal, role: Role): boolean =>
+const hasRoleOnAnyKey = (principal: Principal, role: Role): boolean =>
   principal.grants.some(({ prefix }) => hasRoleOnPrefix(principal, role, prefix))
 
-function refusalOfChannels(
+function findChannelRefusal(
   principal: Principal,
   command: RedisCommand,
   args: RespRequestArguments,
@@ -127,9 +135,11 @@ function refusalOfChannels(
 }
 
 /** Whether a request only asks a sentinel, or subscribes to its events. */
-export function isSentinelQuestion({ name }: RedisCommand, args: RespRequestArguments): boolean {
+export function isSentinelRequest({ name }: RedisCommand, args: RespRequestArguments): boolean {
   const kind = SUBSCRIPTION_KIND_BY_COMMAND[name]
-  return kind === undefined ? name === 'sentinel' : args.texts(1).every((each) => isOfSentinel(kind, each))
+  return kind === undefined
+    ? name === 'sentinel'
+    : args.texts(1).every((each) => isSentinelSubscription(kind, each))
 }
 
 /**
@@ -141,27 +151,36 @@ export const mayPublish = (principal: Principal, channel: string): boolean =>
   hasRoleOnPrefix(
     principal,
     'write',
-    channel.startsWith(EVENTS) || channel === CACHE_INVALIDATION_CHANNEL ? EVERYTHING : asKey(channel),
+    channel.startsWith(EVENT_CHANNEL_PREFIX) || channel === CACHE_INVALIDATION_CHANNEL
+      ? ALL_KEYS_PREFIX
+      : asKey(channel),
   )
 
 export function maySubscribe(principal: Principal, kind: SubscriptionKind, channel: string): boolean {
   // Every user may subscribe to invalidations, because a client receives them only for keys that it may read.
   if (kind === 'channels' && channel === CACHE_INVALIDATION_CHANNEL) return true
-  if (isOfSentinel(kind, channel)) return true
-  const begins = kind === 'patterns' ? globLiteralPrefix(channel) : channel
-  return hasRoleOnPrefix(principal, 'read', areaOfEvents(begins, kind === 'patterns') ?? asKey(begins))
+  if (isSentinelSubscription(kind, channel)) return true
+  const channelPrefix = kind === 'patterns' ? globLiteralPrefix(channel) : channel
+  return hasRoleOnPrefix(
+    principal,
+    'read',
+    keyPrefixRevealedByEvents(channelPrefix, kind === 'patterns') ?? asKey(channelPrefix),
+  )
 }
 
 /**
- * Finds out which keys a subscription could reveal through keyspace events. `begins` is the channel name, or
- * the literal beginning of a pattern.
+ * Finds out which keys a subscription could reveal through keyspace events. `channelPrefix` is the channel
+ * name, or the literal beginning of a pattern.
  * @returns the common prefix of these keys, or null if the subscription gets no keyspace events.
  */
-function areaOfEvents(begins: string, isPattern: boolean): Key | null {
-  for (const [database, keyspace] of KEYSPACES.entries())
-    if (begins.startsWith(keyspace)) return asKey(databaseKeyPrefix(database) + begins.slice(keyspace.length))
-  const mayBeOne = begins.startsWith(EVENTS) || (isPattern && EVENTS.startsWith(begins))
-  return mayBeOne ? EVERYTHING : null
+function keyPrefixRevealedByEvents(channelPrefix: string, isPattern: boolean): Key | null {
+  for (const [database, keyspace] of KEYSPACE_CHANNEL_PREFIXES.entries())
+    if (channelPrefix.startsWith(keyspace))
+      return asKey(databaseKeyPrefix(database) + channelPrefix.slice(keyspace.length))
+  const mayMatchEventChannel =
+    channelPrefix.startsWith(EVENT_CHANNEL_PREFIX) ||
+    (isPattern && EVENT_CHANNEL_PREFIX.startsWith(channelPrefix))
+  return mayMatchEventChannel ? ALL_KEYS_PREFIX : null
 }
 
 /** Whether a user may keep the subscriptions of a client. */

@@ -30,7 +30,7 @@ export interface UndeclaredKeyPolicy {
 /** Checks which keys one run of a Lua script may use, and records those that it reads. */
 export class ScriptKeyGuard {
   readonly #declared: ReadonlySet<Key>
-  readonly #reach: UndeclaredKeyPolicy | null
+  readonly #policy: UndeclaredKeyPolicy | null
   #tracked: Set<Key> | null
   #slots: ReadonlySet<number> | null = null
 
@@ -43,7 +43,7 @@ export class ScriptKeyGuard {
     program: { readonly reach: UndeclaredKeyPolicy | null; readonly read: Set<Key> | null },
   ) {
     this.#declared = new Set(declared)
-    this.#reach = program.reach
+    this.#policy = program.reach
     this.#tracked = program.read
   }
 
@@ -59,17 +59,17 @@ export class ScriptKeyGuard {
       this.#tracked = null
     }
     if (this.#declared.has(key)) return
-    const reach = this.#reach
-    if (reach === null)
+    const policy = this.#policy
+    if (policy === null)
       throw new ReplyError('ERR Script attempted to access a key that is not among its KEYS')
-    if (!reach.users.every((user) => hasRoleOnPrefix(user, role, key)))
+    if (!policy.users.every((user) => hasRoleOnPrefix(user, role, key)))
       throw new ReplyError(
         "ERR The user executing the script can't access at least one of the keys mentioned in the command arguments",
       )
     const refusal = validateKey(key, KEY_BYTES_MAX)
     if (refusal !== null) throw new ReplyError(`ERR ${refusal.message}`)
-    if (!reach.isOfProxy) this.#checkSlot(key, reach)
-    reach.undeclared.use(key)
+    if (!policy.isOfProxy) this.#checkSlot(key, policy)
+    policy.undeclared.use(key)
   }
 
   #checkSlot(key: Key, { undeclared }: UndeclaredKeyPolicy): void {

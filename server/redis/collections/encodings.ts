@@ -5,6 +5,9 @@ import { decodeLatin1, parseInt64OrNull } from '../resp/numbers.ts'
 const LISTPACK_MEMBERS_MAX = 128
 const LISTPACK_BYTES_MAX = 64
 const INTSET_MEMBERS_MAX = 512
+const EMBSTR_BYTES_MAX = 44
+/** The length of the longest 64-bit integer in decimal, with its sign. */
+const INT64_TEXT_BYTES_MAX = 20
 
 interface AddedMember {
   /** Number of members, the new one included. */
@@ -16,12 +19,14 @@ interface AddedMember {
 /** Whether Redis would still store a collection in its compact form once this member has been added. */
 export function fitsCompactEncoding(type: CollectionType, { size, name, value }: AddedMember): boolean {
   if (type === 'set')
-    return size <= INTSET_MEMBERS_MAX && name.length <= 20 && parseInt64OrNull(name) !== null
+    return (
+      size <= INTSET_MEMBERS_MAX && name.length <= INT64_TEXT_BYTES_MAX && parseInt64OrNull(name) !== null
+    )
   return size <= LISTPACK_MEMBERS_MAX && Math.max(name.length, value.length) <= LISTPACK_BYTES_MAX
 }
 
 /** The compact and the general encoding of each type. */
-const FORMS: Readonly<Record<CollectionType, readonly [string, string]>> = {
+const ENCODINGS_BY_TYPE: Readonly<Record<CollectionType, readonly [string, string]>> = {
   hash: ['listpack', 'hashtable'],
   set: ['intset', 'hashtable'],
   zset: ['listpack', 'skiplist'],
@@ -31,7 +36,8 @@ const FORMS: Readonly<Record<CollectionType, readonly [string, string]>> = {
 /** Returns the encoding that Redis would use for this value. */
 export function redisEncodingName(value: Uint8Array): string {
   const root = decodeCollectionRoot(value)
-  if (root !== null) return FORMS[root.type][root.counts[1] === 0 ? 0 : 1]
-  if (value.length <= 20 && parseInt64OrNull(decodeLatin1(value)) !== null) return 'int'
-  return value.length <= 44 ? 'embstr' : 'raw'
+  // The second count of a hash, a set or a sorted set is 0 while Redis would use the compact encoding.
+  if (root !== null) return ENCODINGS_BY_TYPE[root.type][root.counts[1] === 0 ? 0 : 1]
+  if (value.length <= INT64_TEXT_BYTES_MAX && parseInt64OrNull(decodeLatin1(value)) !== null) return 'int'
+  return value.length <= EMBSTR_BYTES_MAX ? 'embstr' : 'raw'
 }

@@ -28,7 +28,7 @@ export type HashOrSetType = 'hash' | 'set'
 export type MemberReplyContent = 'names' | 'values' | 'both'
 
 /** If a command removes all members, and they are more than this, the head deletes their parts later. */
-const DELETED_MAX = 1000
+const DELETED_AT_ONCE_MAX = 1000
 /** To pick random members, a collection up to this size is read completely. */
 const SHUFFLED_MAX = 256
 /** To pick a random member, we read this many members from a random position on, and choose one of them. */
@@ -39,15 +39,16 @@ const NEIGHBOURS = 16
  */
 const RUNS_MAX = 1000
 /** If at least one in this many members is wanted, all are read. Random positions would often repeat. */
-const WHOLE_SHARE = 3
+const READ_ALL_RATIO = 3
 
 /**
  * A hash or a set, as one command reads and changes it. Call `close` after any change.
  *
- * It begins packed (`protocol/packed-members.ts`). Once it outgrows its root, each member is a part, for
- * good. In both forms, members are ordered by a numeric hash of their names, called their position. A
- * position is the cursor of a scan, which so survives the change of form, and a random position leads to a
- * random member.
+ * A small collection is packed: its members are stored in its root (`protocol/packed-members.ts`). Once they
+ * no longer fit, each member is stored as a separate part, and the collection is never packed again.
+ *
+ * In both forms, members are ordered by a numeric hash of their names, called their position. The cursor of a
+ * scan is a position, so it stays valid when the form changes. A random position leads to a random member.
  */
 export class HashOrSetCollection {
   readonly type: HashOrSetType
@@ -61,7 +62,7 @@ export class HashOrSetCollection {
   #packed: PackedCollectionMembers | null
   /** Whether Redis would still use its compact encoding. It never switches back. */
   #isCompact: boolean
-  #deleted = 0
+  #deletedPartCount = 0
 
   constructor(keyspace: ProgramKeyspace, key: Key, root: CollectionRoot) {
     this.type = root.type === 'hash' ? 'hash' : 'set'
@@ -114,7 +115,7 @@ export class HashOrSetCollection {
     const bytes = packed.bytesWith(found, member)
     if (bytes > PACKED_COLLECTION_BYTES_MAX || (found < 0 && packed.size === PACKED_COLLECTION_MEMBERS_MAX)) {
       for (const each of this.members())
-        this.#keyspace.moveItem(this.#keyOfMember(each.name), new Uint8Array(each.value))
+        this.#keyspace.putItemSilently(this.#keyOfMember(each.name), new Uint8Array(each.value))
       this.#packed = null
       return null
     }
@@ -136,7 +137,7 @@ export class HashOrSetCollection {
     const key = this.#keyOfMember(name)
     if (packed === null) {
       if (this.#keyspace.item(key) === null) return false
-      this.#deleted++
+      this.#deletedPartCount++
       this.#keyspace.deleteItem(key)
     } else {
       const found = packed.find(name, hashMemberName(name))
@@ -192,25 +193,25 @@ export class HashOrSetCollection {
    * Writes all members into a reply, without its header.
    * @returns the steps that are left to do, between which a long read can pause.
    */
-  list(listed: MemberReplyContent, reply: ReplyWriter): IterableIterator<void> {
+  list(content: MemberReplyContent, reply: ReplyWriter): IterableIterator<void> {
     const packed = this.#packed
-    if (packed === null) return this.#listParts(listed, reply)
+    if (packed === null) return this.#listParts(content, reply)
     const { body, size } = packed
     this.#keyspace.spendOnEachByte(body.length)
-    if (listed === 'both' || this.type === 'set') reply.rawOf(body, packed.startOf(0), body.length)
+    if (content === 'both' || this.type === 'set') reply.rawOf(body, packed.startOf(0), body.length)
     else
       for (let i = 0; i < size; i++)
-        if (listed === 'names') reply.rawOf(body, packed.startOf(i), packed.nameEndOf(i))
+        if (content === 'names') reply.rawOf(body, packed.startOf(i), packed.nameEndOf(i))
         else reply.rawOf(body, packed.nameEndOf(i), packed.startOf(i + 1))
     return FINISHED_COMMAND_ITERATOR
   }
 
-  *#listParts(listed: MemberReplyContent, reply: ReplyWriter): Generator<void, void> {
+  *#listParts(content: MemberReplyContent, reply: ReplyWriter): Generator<void, void> {
     const nameAt = this.#parts.prefix.length + 1 + MEMBER_NAME_HASH_BYTES
     for (const page of this.#pages(0, this.size)) {
       for (const { key, value } of page) {
-        if (listed !== 'values') reply.text(key.slice(nameAt))
-        if (listed !== 'names') reply.bulk(value)
+        if (content !== 'values') reply.text(key.slice(nameAt))
+        if (content !== 'names') reply.bulk(value)
       }
       yield
     }
@@ -238,7 +239,7 @@ export class HashOrSetCollection {
       return drawFrom(indexes, count, random, repeats).map((index) => packed.at(index))
     }
     const runs = Math.min(count, RUNS_MAX)
-    if (this.size <= Math.max(SHUFFLED_MAX, runs * NEIGHBOURS, count * WHOLE_SHARE))
+    if (this.size <= Math.max(SHUFFLED_MAX, runs * NEIGHBOURS, count * READ_ALL_RATIO))
       return drawFrom([...this.members()], count, random, repeats)
     const drawn: PackedCollectionMember[] = []
     const names = new Set<string>()
@@ -268,7 +269,7 @@ export class HashOrSetCollection {
    */
   removeAll(names: readonly string[]): void {
     if (names.length === 0) return
-    if (names.length === this.size && this.size > DELETED_MAX) return this.#keyspace.delete(this.#key)
+    if (names.length === this.size && this.size > DELETED_AT_ONCE_MAX) return this.#keyspace.delete(this.#key)
     for (const name of names) this.delete(name)
     this.close()
   }
@@ -277,7 +278,7 @@ export class HashOrSetCollection {
   close(): void {
     if (this.size === 0) {
       this.#keyspace.delete(this.#key)
-      if (this.#deleted > DELETED_MAX) this.#keyspace.forgetParts(this.#parts.prefix)
+      if (this.#deletedPartCount > DELETED_AT_ONCE_MAX) this.#keyspace.forgetParts(this.#parts.prefix)
       return
     }
     const { type, born } = this.#root

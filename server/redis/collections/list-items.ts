@@ -22,23 +22,28 @@ import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { CollectionPartKeys, checkCollectionPartKeyLength, EMPTY_MEMBER_VALUE } from './parts.ts'
 
 /**
- * The usual size of a full chunk. Every push writes a chunk again, and a read looks up one for each few
- * items. How many items that is depends on those that the list has when it outgrows its root.
+ * The target size of a full chunk. Larger chunks would slow down pushes, which rewrite a whole chunk. Smaller
+ * chunks would slow down reads, which look up each chunk.
  */
 const CHUNK_BYTES = 2048
-/**
- * No chunk has more bytes of items than this, because an item that exceeds its share is a part of its own.
- */
+/** The most bytes of items in a chunk. Items that could exceed it are stored separately (see `inlineMax`). */
 const CHUNK_BYTES_MAX = 8192
 const CHUNK_ITEMS_MIN = 4
 const CHUNK_ITEMS_MAX = 64
-/** The units of work for passing an item in a chunk, and for decoding or encoding one. */
-const COST_OF_PASSED = 1 / 64
-const COST_OF_CODED = 1 / 8
+/** A chunk begins with one byte: the number of its first stored item, relative to the start of the chunk. */
+const CHUNK_HEADER_BYTES = 1
+/** The units of work for skipping an item in a chunk, and for decoding or encoding one. */
+const COST_PER_SKIPPED_ITEM = 1 / 64
+const COST_PER_COPIED_ITEM = 1 / 8
 
 /**
- * The stored items of one list, by their numbers (`protocol/list-layout.ts`). It shows watchers nothing,
- * except the trimmed items that it deletes.
+ * Stores the items of one list under consecutive numbers (`protocol/list-layout.ts`). There are two forms:
+ *
+ * - A small list is *packed*: all its items are in its root.
+ * - A larger list is split into *chunks*. Each chunk is a part that covers a fixed range of numbers.
+ *
+ * The caller reports changes to watchers, with `noteAdded`, `noteReplaced` and `noteRemoved`. Only
+ * `deleteTrimmed` does that by itself.
  */
 export class ListItemStorage {
   readonly key: Key
@@ -48,9 +53,9 @@ export class ListItemStorage {
   /** The number that follows the last item. */
   end: number
   readonly #keyspace: ProgramKeyspace
-  #chunkItems: number
-  /** The encoded items of a list without chunks. Until `close`, they may exceed the limits of a body. */
-  #body: Uint8Array
+  #itemsPerChunk: number
+  /** The encoded items of a packed list. Until `close`, they may be more than fits into a root. */
+  #packedItems: Uint8Array
   readonly #parts: CollectionPartKeys
 
   constructor(keyspace: ProgramKeyspace, key: Key, root: CollectionRoot) {
@@ -61,51 +66,58 @@ export class ListItemStorage {
     this.#parts = new CollectionPartKeys(key, root.born)
     this.first = first
     this.end = first + size
-    this.#chunkItems = chunkItems
-    this.#body = root.body ?? EMPTY_MEMBER_VALUE
+    this.#itemsPerChunk = chunkItems
+    this.#packedItems = root.body ?? EMPTY_MEMBER_VALUE
   }
 
   get isPacked(): boolean {
-    return this.#chunkItems === 0
+    return this.#itemsPerChunk === 0
   }
 
-  /** Larger items than this are parts of their own. */
+  /**
+   * The size in bytes above which an item is *large*. It is then stored as a separate part, outside its
+   * chunk.
+   */
   get inlineMax(): number {
-    return this.isPacked ? Number.POSITIVE_INFINITY : CHUNK_BYTES_MAX / this.#chunkItems
+    return this.isPacked ? Number.POSITIVE_INFINITY : CHUNK_BYTES_MAX / this.#itemsPerChunk
   }
 
-  /** Returns the first number of the chunk that covers `number`. The body counts as one chunk. */
+  /** Returns the first number of the chunk that covers `number`. A packed list counts as one chunk. */
   startOfChunk(number: number): number {
-    return this.isPacked ? this.first : number - (number % this.#chunkItems)
+    return this.isPacked ? this.first : number - (number % this.#itemsPerChunk)
   }
 
   /** Returns the number that follows the chunk that covers `number`. */
   endOfChunk(number: number): number {
-    return this.isPacked ? this.end : this.startOfChunk(number) + this.#chunkItems
+    return this.isPacked ? this.end : this.startOfChunk(number) + this.#itemsPerChunk
   }
 
-  /** Reads the chunk or the body that has an existing item. */
-  runAt(number: number): EncodedListItems {
-    this.#keyspace.spend((this.isPacked ? this.end - this.first : this.#chunkItems) * COST_OF_PASSED)
-    if (this.isPacked) return { bytes: this.#body, at: 0, first: this.first }
+  /** Returns the encoded items of the chunk that covers `number`, or all items of a packed list. */
+  encodedItemsAt(number: number): EncodedListItems {
+    this.#keyspace.spend(
+      (this.isPacked ? this.end - this.first : this.#itemsPerChunk) * COST_PER_SKIPPED_ITEM,
+    )
+    if (this.isPacked) return { bytes: this.#packedItems, at: 0, first: this.first }
     const start = this.startOfChunk(number)
-    return encodedItemsOfChunk(requireStoredListPart(this.#part(chunkKeySuffix(start))), start)
+    return encodedItemsOfChunk(requireStoredListPart(this.#readPart(chunkKeySuffix(start))), start)
   }
 
   largeItem(number: number): Uint8Array {
-    return requireStoredListPart(this.#part(largeItemKeySuffix(number)))
+    return requireStoredListPart(this.#readPart(largeItemKeySuffix(number)))
   }
 
   /** Reads the existing items from number `from` up to, but excluding, `to`. */
   read(from: number, to: number): Uint8Array[] {
-    this.#keyspace.spend((to - from) * COST_OF_CODED)
+    this.#keyspace.spend((to - from) * COST_PER_COPIED_ITEM)
     const items: Uint8Array[] = []
     for (let number = from; number < to; ) {
-      const run = this.runAt(number)
+      const encoded = this.encodedItemsAt(number)
       const stop = Math.min(to, this.endOfChunk(number))
-      for (let at = itemOffset(run, number); number < stop; number++) {
-        const next = itemEndOffset(run.bytes, at)
-        items.push(isLargeItemAt(run.bytes, at) ? this.largeItem(number) : sliceItem(run.bytes, at, next))
+      for (let at = itemOffset(encoded, number); number < stop; number++) {
+        const next = itemEndOffset(encoded.bytes, at)
+        items.push(
+          isLargeItemAt(encoded.bytes, at) ? this.largeItem(number) : sliceItem(encoded.bytes, at, next),
+        )
         at = next
       }
     }
@@ -115,10 +127,10 @@ export class ListItemStorage {
   /** Stores items under the numbers from `from` on. These must touch or overlap the existing numbers. */
   write(from: number, items: readonly Uint8Array[]): void {
     const to = from + items.length
-    this.#keyspace.spend(items.length * COST_OF_CODED)
+    this.#keyspace.spend(items.length * COST_PER_COPIED_ITEM)
     if (this.isPacked) {
-      this.#body = this.#merged(this.runAt(from), [this.first, this.end], from, items)
-      this.#keyspace.spendBytes(this.#body.length)
+      this.#packedItems = this.#mergeItems(this.encodedItemsAt(from), [this.first, this.end], from, items)
+      this.#keyspace.spendBytes(this.#packedItems.length)
     } else
       for (let number = from; number < to; number = this.endOfChunk(number))
         this.#writeChunk(number, items.slice(number - from, this.endOfChunk(number) - from))
@@ -129,20 +141,21 @@ export class ListItemStorage {
   #writeChunk(from: number, items: readonly Uint8Array[]): void {
     const start = this.startOfChunk(from)
     const to = from + items.length
-    const [low, high] = this.#existingIn(start)
-    const old = low < high ? this.runAt(start) : null
+    const [low, high] = this.#liveRangeInChunk(start)
+    const old = low < high ? this.encodedItemsAt(start) : null
     if (old === null) this.deleteTrimmed(start, [from, to])
-    else this.#deleteLarge(old, Math.max(from, low), Math.min(to, high))
-    const chunk = this.#merged(old, [low, high], from, items)
-    chunk[0] = (old === null ? from : Math.min(from, low)) - start
-    this.#keyspace.putItem(this.#keyOf(chunkKeySuffix(start)), chunk)
+    else this.#deleteLargeItems(old, Math.max(from, low), Math.min(to, high))
+    const chunk = this.#mergeItems(old, [low, high], from, items)
+    const firstStored = old === null ? from : Math.min(from, low)
+    chunk[0] = firstStored - start // the chunk's header
+    this.#keyspace.putItem(this.#partKey(chunkKeySuffix(start)), chunk)
     for (const [i, item] of items.entries())
       if (item.length > this.inlineMax)
-        this.#keyspace.moveItem(this.#keyOf(largeItemKeySuffix(from + i)), item)
+        this.#keyspace.putItemSilently(this.#partKey(largeItemKeySuffix(from + i)), item)
   }
 
   /** Encodes `items` between those of `old` that exist (from `low` to `high`) and are not overwritten. */
-  #merged(
+  #mergeItems(
     old: EncodedListItems | null,
     [low, high]: readonly [number, number],
     from: number,
@@ -151,7 +164,7 @@ export class ListItemStorage {
     const before = old === null ? EMPTY_MEMBER_VALUE : encodedBetween(old, low, Math.min(from, high))
     const after =
       old === null ? EMPTY_MEMBER_VALUE : encodedBetween(old, Math.max(from + items.length, low), high)
-    const at = this.isPacked ? 0 : 1
+    const at = this.isPacked ? 0 : CHUNK_HEADER_BYTES
     const bytes = new Uint8Array(at + before.length + encodedItemsBytes(items, this.inlineMax) + after.length)
     bytes.set(before, at)
     bytes.set(after, encodeListItems(items, this.inlineMax, bytes, at + before.length))
@@ -163,7 +176,7 @@ export class ListItemStorage {
    * their chunks to the background.
    */
   keep(first: number, end: number): void {
-    if (this.isPacked) this.#body = encodedBetween(this.runAt(first), first, end)
+    if (this.isPacked) this.#packedItems = encodedBetween(this.encodedItemsAt(first), first, end)
     this.first = first
     this.end = end
   }
@@ -173,9 +186,9 @@ export class ListItemStorage {
     if (this.isPacked) return
     for (let number = from; number < to; number = this.endOfChunk(number)) {
       const start = this.startOfChunk(number)
-      this.#deleteLarge(this.runAt(number), number, Math.min(to, this.endOfChunk(number)))
-      const [low, high] = this.#existingIn(start)
-      if (low >= high) this.#keyspace.deleteItem(this.#keyOf(chunkKeySuffix(start)))
+      this.#deleteLargeItems(this.encodedItemsAt(number), number, Math.min(to, this.endOfChunk(number)))
+      const [low, high] = this.#liveRangeInChunk(start)
+      if (low >= high) this.#keyspace.deleteItem(this.#partKey(chunkKeySuffix(start)))
     }
   }
 
@@ -188,75 +201,93 @@ export class ListItemStorage {
    * @returns how many items the chunk had.
    */
   deleteTrimmed(start: number, reused: readonly [number, number] = [0, 0]): number {
-    const [low, high] = this.#existingIn(start)
-    const chunk = low < high ? null : this.#part(chunkKeySuffix(start))
+    const [low, high] = this.#liveRangeInChunk(start)
+    const chunk = low < high ? null : this.#readPart(chunkKeySuffix(start))
     if (chunk === null) return 0
     const end = this.endOfChunk(start)
-    this.#deleteLarge(encodedItemsOfChunk(chunk, start), start, end)
-    this.#keyspace.deleteItem(this.#keyOf(chunkKeySuffix(start)))
+    this.#deleteLargeItems(encodedItemsOfChunk(chunk, start), start, end)
+    this.#keyspace.deleteItem(this.#partKey(chunkKeySuffix(start)))
     for (let number = start; number < end; number++)
-      if (number < reused[0] || number >= reused[1]) this.note(number, null, true)
-      else this.#keyspace.markKnown(this.#keyOf(largeItemKeySuffix(number)))
+      if (number < reused[0] || number >= reused[1]) this.noteRemoved(number)
+      else this.#keyspace.markKnown(this.#partKey(largeItemKeySuffix(number)))
     return end - start
   }
 
-  /** Shows watchers a new value of an item, or its removal. */
-  note(number: number, item: Uint8Array | null, existed: boolean): void {
-    this.#keyspace.note(this.#keyOf(largeItemKeySuffix(number)), item, existed)
+  /** Shows watchers an item whose number was not in use. */
+  noteAdded(number: number, item: Uint8Array): void {
+    this.#note(number, item, false)
   }
 
-  /** Writes the root, or deletes an empty list. A list that has outgrown the body moves into chunks. */
+  /** Shows watchers the new value of an existing item. */
+  noteReplaced(number: number, item: Uint8Array): void {
+    this.#note(number, item, true)
+  }
+
+  /** Shows watchers the removal of an item. */
+  noteRemoved(number: number): void {
+    this.#note(number, null, true)
+  }
+
+  #note(number: number, item: Uint8Array | null, existed: boolean): void {
+    this.#keyspace.note(this.#partKey(largeItemKeySuffix(number)), item, existed)
+  }
+
+  /** Writes the root, or deletes an empty list. A list that has outgrown its root moves into chunks. */
   close(): void {
     const size = this.end - this.first
     if (size === 0) return this.#keyspace.delete(this.key)
     if (
       this.isPacked &&
-      (size > PACKED_COLLECTION_MEMBERS_MAX || this.#body.length > PACKED_COLLECTION_BYTES_MAX)
+      (size > PACKED_COLLECTION_MEMBERS_MAX || this.#packedItems.length > PACKED_COLLECTION_BYTES_MAX)
     ) {
       const items = this.read(this.first, this.end)
-      this.#chunkItems = chunkItemsFor(items)
-      this.#body = EMPTY_MEMBER_VALUE
+      this.#itemsPerChunk = chooseItemsPerChunk(items)
+      this.#packedItems = EMPTY_MEMBER_VALUE
       this.end = this.first
       this.write(this.first, items)
     }
     const { born, isPacked } = this
-    const counts = [size, this.first, this.#chunkItems]
-    this.#keyspace.putRoot(this.key, { type: 'list', born, counts, body: this.#body, isPacked })
+    const counts = [size, this.first, this.#itemsPerChunk]
+    this.#keyspace.putRoot(this.key, { type: 'list', born, counts, body: this.#packedItems, isPacked })
   }
 
   /** Returns the range of the existing items in a chunk. It is empty or inverted if there are none. */
-  #existingIn(start: number): readonly [number, number] {
-    return [Math.max(this.first, start), Math.min(this.end, start + this.#chunkItems)]
+  #liveRangeInChunk(start: number): readonly [number, number] {
+    return [Math.max(this.first, start), Math.min(this.end, start + this.#itemsPerChunk)]
   }
 
-  #deleteLarge(run: EncodedListItems, from: number, to: number): void {
+  #deleteLargeItems(encoded: EncodedListItems, from: number, to: number): void {
     if (from >= to) return
     for (
-      let number = from, at = itemOffset(run, from);
+      let number = from, at = itemOffset(encoded, from);
       number < to;
-      number++, at = itemEndOffset(run.bytes, at)
+      number++, at = itemEndOffset(encoded.bytes, at)
     )
-      if (isLargeItemAt(run.bytes, at)) this.#keyspace.moveItem(this.#keyOf(largeItemKeySuffix(number)), null)
+      if (isLargeItemAt(encoded.bytes, at))
+        this.#keyspace.deleteItemSilently(this.#partKey(largeItemKeySuffix(number)))
   }
 
-  #part(suffix: string): Uint8Array | null {
-    return this.#keyspace.item(this.#keyOf(suffix))?.value ?? null
+  #readPart(suffix: string): Uint8Array | null {
+    return this.#keyspace.item(this.#partKey(suffix))?.value ?? null
   }
 
   /** @throws {ReplyError} the list's key leaves no room for the suffix. */
-  #keyOf(suffix: string): Key {
+  #partKey(suffix: string): Key {
     return checkCollectionPartKeyLength(this.#parts.of(suffix))
   }
 }
 
-function encodedBetween(run: EncodedListItems, from: number, to: number): Uint8Array {
+function encodedBetween(encoded: EncodedListItems, from: number, to: number): Uint8Array {
   if (from >= to) return EMPTY_MEMBER_VALUE
-  const { bytes } = run
-  const at = itemOffset(run, from)
+  const { bytes } = encoded
+  const at = itemOffset(encoded, from)
   return bytes.subarray(at, itemOffset({ bytes, at, first: from }, to))
 }
 
-function chunkItemsFor(items: readonly Uint8Array[]): number {
+/**
+ * Chooses how many items a chunk covers, from the average size of the items when the list outgrows its root.
+ */
+function chooseItemsPerChunk(items: readonly Uint8Array[]): number {
   const small = items.filter(({ length }) => length <= CHUNK_BYTES_MAX / CHUNK_ITEMS_MIN)
   if (small.length === 0) return CHUNK_ITEMS_MAX
   const count = Math.floor((CHUNK_BYTES * small.length) / encodedItemsBytes(small, Number.POSITIVE_INFINITY))

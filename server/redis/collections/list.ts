@@ -19,10 +19,12 @@ export type ListEnd = 'left' | 'right'
 /** The number of the first item of a new list. It leaves room to grow in both directions. */
 const FIRST_ITEM_NUMBER = 2 ** 52
 /**
- * The most items that are removed from an end, or renumbered, with a note for each in the command's entry. A
- * larger removal is finished in the background, and a larger renumbering is not shown to watchers.
+ * The most removed or renumbered items that one command reports to watchers. A larger removal is finished in
+ * the background, and a larger renumbering is not reported.
  */
 const NOTED_MAX = 1000
+/** Finding this many equal items counts as one unit of work. */
+const MATCHES_PER_UNIT = 8
 
 /**
  * A Redis list, as commands read and change it. Indices begin at 0, and a range excludes its `to`. Call
@@ -53,9 +55,9 @@ export class RedisList {
     const items = this.#items
     const number = items.first + from
     const count = Math.min(to - from, items.endOfChunk(number) - number)
-    const run = items.runAt(number)
-    const { bytes } = run
-    let at = itemOffset(run, number)
+    const encoded = items.encodedItemsAt(number)
+    const { bytes } = encoded
+    let at = itemOffset(encoded, number)
     let copied = at
     for (let i = 0; i < count; i++) {
       const next = itemEndOffset(bytes, at)
@@ -80,7 +82,7 @@ export class RedisList {
     for (let high = low + count; low < high; ) {
       const from = begin === 'left' ? low : Math.max(low, items.startOfChunk(high - 1))
       const to = Math.min(high, items.endOfChunk(from))
-      const found = this.#matches(wanted, from, to)
+      const found = this.#findInChunk(wanted, from, to)
       // A chunk knows only the length of a large item.
       for (const number of begin === 'left' ? found : found.reverse())
         if (item.length <= items.inlineMax || Buffer.compare(items.largeItem(number), item) === 0)
@@ -91,21 +93,21 @@ export class RedisList {
   }
 
   /** Returns the numbers, from a range within one chunk, whose items are encoded as `wanted`. */
-  #matches(wanted: Uint8Array, from: number, to: number): number[] {
-    const run = this.#items.runAt(from)
-    const { bytes } = run
+  #findInChunk(wanted: Uint8Array, from: number, to: number): number[] {
+    const encoded = this.#items.encodedItemsAt(from)
+    const { bytes } = encoded
     const found: number[] = []
     for (
-      let number = from, at = itemOffset(run, from);
+      let number = from, at = itemOffset(encoded, from);
       number < to;
       number++, at = itemEndOffset(bytes, at)
     ) {
-      let same = 0
-      while (same < wanted.length && bytes[at + same] === wanted[same]) same++
-      if (same === wanted.length) found.push(number)
+      let equalBytes = 0
+      while (equalBytes < wanted.length && bytes[at + equalBytes] === wanted[equalBytes]) equalBytes++
+      if (equalBytes === wanted.length) found.push(number)
     }
     this.#keyspace.spendOnEachByte(bytes.length)
-    this.#keyspace.spend(found.length / 8)
+    this.#keyspace.spend(found.length / MATCHES_PER_UNIT)
     return found
   }
 
@@ -114,7 +116,7 @@ export class RedisList {
     const items = this.#items
     if (this.size === 0) items.keep(FIRST_ITEM_NUMBER, FIRST_ITEM_NUMBER)
     const [next, step] = end === 'left' ? [items.first - 1, -1] : [items.end, 1]
-    for (const [i, item] of added.entries()) items.note(next + i * step, item, false)
+    for (const [i, item] of added.entries()) items.noteAdded(next + i * step, item)
     if (end === 'left') items.write(items.first - added.length, added.toReversed())
     else items.write(items.end, added)
   }
@@ -145,11 +147,11 @@ export class RedisList {
     const high = items.startOfChunk(to)
     this.#release(from, low)
     this.#release(high, to)
-    scheduleTrimCleanup(this.#keyspace, items.key, items.born, jobOf(low, high))
+    scheduleTrimCleanup(this.#keyspace, items.key, items.born, encodeTrimJob(low, high))
   }
 
   #release(from: number, to: number): void {
-    for (let number = from; number < to; number++) this.#items.note(number, null, true)
+    for (let number = from; number < to; number++) this.#items.noteRemoved(number)
     this.#items.release(from, to)
   }
 
@@ -157,7 +159,7 @@ export class RedisList {
   set(index: number, items: readonly Uint8Array[]): void {
     const from = this.#items.first + index
     if (items.length <= NOTED_MAX)
-      for (const [i, item] of items.entries()) this.#items.note(from + i, item, true)
+      for (const [i, item] of items.entries()) this.#items.noteReplaced(from + i, item)
     this.#items.write(from, items)
   }
 
@@ -168,7 +170,7 @@ export class RedisList {
     const all = isLeft ? [...this.between(0, index), item] : [item, ...this.between(index, this.size)]
     if (all.length > NOTED_MAX) {
       items.write(isLeft ? items.first - 1 : items.first + index, all)
-      return items.note(items.first + index, item, true)
+      return items.noteReplaced(items.first + index, item)
     }
     this.set(isLeft ? 0 : index, isLeft ? all.slice(1) : all.slice(0, -1))
     this.push(isLeft ? 'left' : 'right', isLeft ? all.slice(0, 1) : all.slice(-1))
@@ -180,15 +182,15 @@ export class RedisList {
     const high = (indices.at(-1) ?? 0) + 1
     const isLeft = high < this.size - low
     const from = isLeft ? 0 : low
-    let gone = 0
+    let removedCount = 0
     const kept = this.between(from, isLeft ? high : this.size).filter((_, i) => {
-      if (indices[gone] !== from + i) return true
-      gone++
+      if (indices[removedCount] !== from + i) return true
+      removedCount++
       return false
     })
-    if (isLeft) this.drop('left', gone)
+    if (isLeft) this.drop('left', removedCount)
     this.set(from, kept)
-    if (!isLeft) this.drop('right', gone)
+    if (!isLeft) this.drop('right', removedCount)
   }
 
   close(): void {
@@ -221,7 +223,7 @@ export function replaceKeyWithList(keyspace: ProgramKeyspace, key: Key, items: r
 }
 
 /** Encodes the job of a large trim: the range of numbers that its chunks cover. */
-const jobOf = (from: number, to: number): Uint8Array => encodeLatin1(`${from} ${to}`)
+const encodeTrimJob = (from: number, to: number): Uint8Array => encodeLatin1(`${from} ${to}`)
 
 export const deleteTrimmedListItems: TrimmedPartsDeleter = (keyspace, key, root, job, budget) => {
   const items = new ListItemStorage(keyspace, key, root)
@@ -231,5 +233,5 @@ export const deleteTrimmedListItems: TrimmedPartsDeleter = (keyspace, key, root,
     budget.spend(count * key.length, count)
     from = items.endOfChunk(from)
   } while (from < to && !budget.isSpent)
-  return from < to ? jobOf(from, to) : null
+  return from < to ? encodeTrimJob(from, to) : null
 }

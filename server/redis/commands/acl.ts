@@ -20,7 +20,7 @@ import {
 const GENERATED_BITS = 256
 const GENERATED_BITS_MAX = 4096
 
-const COMMANDS_OF = { read: '-@all +@read', write: '-@all +@read +@write', admin: '+@all' } as const
+const COMMANDS_BY_ROLE = { read: '-@all +@read', write: '-@all +@read +@write', admin: '+@all' } as const
 
 /** One grant of a user in Redis's ACL syntax: the allowed commands, keys and channels. */
 interface Rule {
@@ -31,21 +31,21 @@ interface Rule {
 
 const NO_RULE: Rule = { commands: '-@all', keys: '', channels: '' }
 
-function ruleOf({ role, prefix }: AccessGrant): Rule {
+function grantToRule({ role, prefix }: AccessGrant): Rule {
   const pattern = `${prefix.replace(/[*?[\]\\]/g, '\\$&')}*`
-  return { commands: COMMANDS_OF[role], keys: `~${pattern}`, channels: `&${pattern}` }
+  return { commands: COMMANDS_BY_ROLE[role], keys: `~${pattern}`, channels: `&${pattern}` }
 }
 
-const textOfRule = ({ commands, keys, channels }: Rule): string =>
+const formatRule = ({ commands, keys, channels }: Rule): string =>
   [keys, channels === '&*' ? channels : `resetchannels ${channels}`.trim(), commands]
     .filter((part) => part !== '')
     .join(' ')
 
 /** A user as a line of Redis's users.acl, without a password. */
-function lineOf({ name, grants }: Principal): string {
-  const [first = NO_RULE, ...others] = grants.map(ruleOf)
-  const selectors = others.map((rule) => `(${textOfRule(rule)})`)
-  return ['user', name, 'on', ...flagsOf(name), textOfRule(first), ...selectors].join(' ')
+function formatUserLine({ name, grants }: Principal): string {
+  const [first = NO_RULE, ...others] = grants.map(grantToRule)
+  const selectors = others.map((rule) => `(${formatRule(rule)})`)
+  return ['user', name, 'on', ...flagsOf(name), formatRule(first), ...selectors].join(' ')
 }
 
 const flagsOf = (name: string): readonly string[] => (name === UNRESTRICTED_PRINCIPAL.name ? ['nopass'] : [])
@@ -57,7 +57,7 @@ function userNamed(session: RedisSession, name: string): Principal | null {
 const getUser: SessionCommandHandler = (session, args, reply) => {
   const user = userNamed(session, args.text(2))
   if (user === null) return reply.null()
-  const [first = NO_RULE, ...others] = user.grants.map(ruleOf)
+  const [first = NO_RULE, ...others] = user.grants.map(grantToRule)
   const flags = ['on', ...(session.listener.access.initial === null ? [] : flagsOf(user.name))]
   reply.map(6)
   reply.text('flags')
@@ -92,7 +92,7 @@ const categories: SessionCommandHandler = ({ listener }, args, reply) => {
 }
 
 /** Generates a random password, for example for `catenary user add --password-file -`. */
-const generate: SessionCommandHandler = ({ listener }, args, reply) => {
+const generatePassword: SessionCommandHandler = ({ listener }, args, reply) => {
   const bits = args.count > 2 ? parseInt64Argument(args, 2) : BigInt(GENERATED_BITS)
   if (bits < 1n || bits > BigInt(GENERATED_BITS_MAX))
     throw new ReplyError(
@@ -102,7 +102,7 @@ const generate: SessionCommandHandler = ({ listener }, args, reply) => {
   reply.text(Buffer.from(listener.environment.randomBytes(digits)).toString('hex').slice(0, digits))
 }
 
-const keptElsewhere = alwaysFailingSubcommand(
+const refusedUserChange = alwaysFailingSubcommand(
   -2,
   'ERR users are kept by the coordinators: see `catenary user --help`',
 )
@@ -113,16 +113,19 @@ const ACL: SubcommandTable = {
     arity: 2,
     serve: ({ listener }, _, reply) => reply.texts(listener.access.users().map(({ name }) => name)),
   },
-  list: { arity: 2, serve: ({ listener }, _, reply) => reply.texts(listener.access.users().map(lineOf)) },
+  list: {
+    arity: 2,
+    serve: ({ listener }, _, reply) => reply.texts(listener.access.users().map(formatUserLine)),
+  },
   getuser: { arity: 3, serve: getUser },
   cat: { arity: -2, serve: categories },
   dryrun: { arity: -4, serve: dryRun },
-  genpass: { arity: -2, serve: generate },
+  genpass: { arity: -2, serve: generatePassword },
   log: { arity: -2, serve: replyEmptyArray },
-  setuser: keptElsewhere,
-  deluser: keptElsewhere,
-  load: keptElsewhere,
-  save: keptElsewhere,
+  setuser: refusedUserChange,
+  deluser: refusedUserChange,
+  load: refusedUserChange,
+  save: refusedUserChange,
 }
 
 export const ACL_COMMANDS: readonly SessionCommand[] = [

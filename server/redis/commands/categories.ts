@@ -22,7 +22,7 @@ export const ACL_CATEGORIES: readonly string[] = [
 ]
 
 /** Maps the `group` of a command to its ACL category in Redis. Some groups have no category. */
-const OF_GROUP: Readonly<Record<string, string>> = {
+const CATEGORY_BY_GROUP: Readonly<Record<string, string>> = {
   generic: '@keyspace',
   set: '@set',
   'sorted-set': '@sortedset',
@@ -40,7 +40,7 @@ export function commandAclCategories({ flags, group }: Pick<RedisCommand, 'flags
   const categories: string[] = []
   if (flags.includes('write')) categories.push('@write')
   if (flags.includes('readonly')) categories.push('@read')
-  if (OF_GROUP[group] !== undefined) categories.push(OF_GROUP[group])
+  if (CATEGORY_BY_GROUP[group] !== undefined) categories.push(CATEGORY_BY_GROUP[group])
   if (flags.includes('admin')) categories.push('@admin', '@dangerous')
   categories.push(flags.includes('fast') ? '@fast' : '@slow')
   return categories

@@ -29,7 +29,7 @@ import {
  */
 const BUS_OFFSET = 10_000
 
-function saySeat({ id, address }: ChainMemberRedisEndpoint, reply: ReplyWriter): void {
+function writeEndpoint({ id, address }: ChainMemberRedisEndpoint, reply: ReplyWriter): void {
   reply.array(4)
   reply.text(address.host)
   reply.integer(address.port)
@@ -39,17 +39,17 @@ function saySeat({ id, address }: ChainMemberRedisEndpoint, reply: ReplyWriter):
 
 const slots: SessionCommandHandler = ({ listener: { topology } }, _, reply) => {
   const ranges = topology.routes.flatMap(({ config }) => {
-    const seats = topology.seatsOf(config)
-    const headKnown = seats[0]?.server === config.members[0]?.server
-    return headKnown ? config.slots.map((range) => ({ range, seats })) : []
+    const endpoints = topology.endpointsOf(config)
+    const headKnown = endpoints[0]?.server === config.members[0]?.server
+    return headKnown ? config.slots.map((range) => ({ range, endpoints })) : []
   })
   ranges.sort((a, b) => a.range[0] - b.range[0])
   reply.array(ranges.length)
-  for (const { range, seats } of ranges) {
-    reply.array(2 + seats.length)
+  for (const { range, endpoints } of ranges) {
+    reply.array(2 + endpoints.length)
     reply.integer(range[0])
     reply.integer(range[1])
-    for (const seat of seats) saySeat(seat, reply)
+    for (const endpoint of endpoints) writeEndpoint(endpoint, reply)
   }
 }
 
@@ -58,7 +58,7 @@ const shards: SessionCommandHandler = (session, _, reply) => {
   const { routes } = topology
   reply.array(routes.length)
   for (const { config, chain } of routes) {
-    const seats = topology.seatsOf(config)
+    const endpoints = topology.endpointsOf(config)
     reply.map(2)
     reply.text('slots')
     reply.array(2 * config.slots.length)
@@ -67,8 +67,8 @@ const shards: SessionCommandHandler = (session, _, reply) => {
       reply.integer(last)
     }
     reply.text('nodes')
-    reply.array(seats.length)
-    for (const { server, id, address } of seats) {
+    reply.array(endpoints.length)
+    for (const { server, id, address } of endpoints) {
       reply.fields({
         id,
         port: address.port,
@@ -101,7 +101,7 @@ function nodeLine({ listener: { topology, store }, follows }: RedisSession, node
   ].join(' ')
 }
 
-function information({ listener: { topology } }: RedisSession): string {
+function formatClusterInfo({ listener: { topology } }: RedisSession): string {
   const { nodes, slotsAssigned, epoch } = topology
   return formatInfoFields({
     cluster_state: slotsAssigned === SLOT_COUNT ? 'ok' : 'fail',
@@ -119,7 +119,7 @@ function information({ listener: { topology } }: RedisSession): string {
   })
 }
 
-const replicasOf: SessionCommandHandler = (session, args, reply) => {
+const listReplicas: SessionCommandHandler = (session, args, reply) => {
   const { nodes } = session.listener.topology
   const master = nodes.find(({ id }) => id === args.text(2))
   if (master === undefined) throw new ReplyError(`ERR Unknown node ${args.text(2)}`)
@@ -129,12 +129,12 @@ const replicasOf: SessionCommandHandler = (session, args, reply) => {
   for (const node of replicas) reply.unicode(nodeLine(session, node))
 }
 
-const byManager = alwaysFailingSubcommand(
+const refusedClusterChange = alwaysFailingSubcommand(
   -2,
   'ERR the configuration manager decides about members and slots: use `catenary slots move`, `catenary rebalance`, `catenary scale` or `catenary chain`',
 )
 
-const OF_MANAGER = [
+const CLUSTER_CHANGE_SUBCOMMANDS = [
   'meet',
   'forget',
   'addslots',
@@ -159,23 +159,23 @@ const CLUSTER: SubcommandTable = {
     serve: (session, _, reply) =>
       reply.verbatim(session.listener.topology.nodes.map((node) => `${nodeLine(session, node)}\n`).join('')),
   },
-  info: { arity: 2, serve: (session, _, reply) => reply.verbatim(information(session)) },
+  info: { arity: 2, serve: (session, _, reply) => reply.verbatim(formatClusterInfo(session)) },
   keyslot: { arity: 3, serve: (_, args, reply) => reply.integer(slotOfKey(asKey(args.text(2)))) },
   myid: {
     arity: 2,
     serve: ({ listener, follows }, _, reply) =>
       reply.text(listener.topology.idOf(listener.store.id, follows)),
   },
-  replicas: { arity: 3, serve: replicasOf },
-  slaves: { arity: 3, serve: replicasOf },
+  replicas: { arity: 3, serve: listReplicas },
+  slaves: { arity: 3, serve: listReplicas },
   links: { arity: 2, serve: replyEmptyArray },
   'count-failure-reports': { arity: 3, serve: replyZero },
-  ...Object.fromEntries(OF_MANAGER.map((name) => [name, byManager])),
+  ...Object.fromEntries(CLUSTER_CHANGE_SUBCOMMANDS.map((name) => [name, refusedClusterChange])),
 }
 
 /** The two CLUSTER subcommands that count or list the keys of a slot, each with its number of arguments. */
-const OF_KEYS = { countkeysinslot: { arity: 3 }, getkeysinslot: { arity: 4 } }
-const ARITIES = new Map(Object.entries({ help: { arity: 2 }, ...CLUSTER, ...OF_KEYS }))
+const SLOT_KEY_SUBCOMMANDS = { countkeysinslot: { arity: 3 }, getkeysinslot: { arity: 4 } }
+const ARITIES = new Map(Object.entries({ help: { arity: 2 }, ...CLUSTER, ...SLOT_KEY_SUBCOMMANDS }))
 
 async function cluster(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
   const name = args.lower(1)
@@ -184,7 +184,7 @@ async function cluster(session: RedisSession, args: RespRequestArguments): Promi
     checkArity(known, args, `cluster|${name}`)
     requireClusterMode(session.listener)
   }
-  if (Object.hasOwn(OF_KEYS, name)) {
+  if (Object.hasOwn(SLOT_KEY_SUBCOMMANDS, name)) {
     const keys = await scanKeysInSlot(session, args)
     return (reply) => (args.count === 3 ? reply.integer(keys.length) : reply.texts(keys))
   }
@@ -201,7 +201,7 @@ export const CLUSTER_COMMANDS: readonly SessionCommand[] = [
     flags: ['admin', 'stale', 'loading'],
     group: 'cluster',
     summary: 'Shows the cluster: heads as masters, the other members as their replicas.',
-    subcommands: Object.keys({ ...CLUSTER, ...OF_KEYS }),
+    subcommands: Object.keys({ ...CLUSTER, ...SLOT_KEY_SUBCOMMANDS }),
     isQueued: () => false,
     serve: cluster,
   },

@@ -25,9 +25,9 @@ function describe(
   reply.text(name)
   reply.integer(arity)
   reply.lines(command.keysOf === undefined ? flags : [...flags, 'movablekeys'], 'set')
-  const movable =
+  const defaultKeySpec =
     command.keysOf === undefined ? { first: 0, last: 0, step: 0 } : { first: 2, last: 2, step: 1 }
-  const { first, last, step } = keys ?? movable
+  const { first, last, step } = keys ?? defaultKeySpec
   reply.integer(first)
   reply.integer(last)
   reply.integer(step)
@@ -41,13 +41,13 @@ function describe(
 /**
  * Returns the command names that a COMMAND request asks about, or the names of all commands if it gives none.
  */
-function namesIn(args: RespRequestArguments, { commands }: RedisListenerServices): string[] {
+function requestedNames(args: RespRequestArguments, { commands }: RedisListenerServices): string[] {
   if (args.count - 2 > NAMES_MAX) throw new ReplyError(`ERR COMMAND takes at most ${NAMES_MAX} names`)
   return args.count > 2 ? args.texts(2).map((name) => name.toLowerCase()) : [...commands.keys()]
 }
 
-const information: SessionCommandHandler = ({ listener }, args, reply) => {
-  const names = namesIn(args, listener)
+const commandInfo: SessionCommandHandler = ({ listener }, args, reply) => {
+  const names = requestedNames(args, listener)
   reply.array(names.length)
   for (const name of names) {
     const command = listener.commands.get(name)
@@ -56,8 +56,8 @@ const information: SessionCommandHandler = ({ listener }, args, reply) => {
   }
 }
 
-const documents: SessionCommandHandler = ({ listener }, args, reply) => {
-  const names = namesIn(args, listener)
+const commandDocs: SessionCommandHandler = ({ listener }, args, reply) => {
+  const names = requestedNames(args, listener)
   const known = names.flatMap((name) => listener.commands.get(name) ?? [])
   reply.map(known.length)
   for (const { name, summary, group } of known) {
@@ -96,8 +96,8 @@ function keysOfCommand({ listener }: RedisSession, args: RespRequestArguments) {
 const COMMAND: SubcommandTable = {
   count: { arity: 2, serve: ({ listener }, _, reply) => reply.integer(listener.commands.size) },
   list: { arity: -2, serve: list },
-  info: { arity: -2, serve: information },
-  docs: { arity: -2, serve: documents },
+  info: { arity: -2, serve: commandInfo },
+  docs: { arity: -2, serve: commandDocs },
   getkeys: { arity: -4, serve: (session, args, reply) => reply.texts(keysOfCommand(session, args).keys) },
   getkeysandflags: {
     arity: -4,
@@ -122,7 +122,7 @@ export const INTROSPECTION_COMMANDS: readonly SessionCommand[] = [
     summary: 'The commands that this server knows.',
     subcommands: Object.keys(COMMAND),
     serve: (session, args, reply) => {
-      if (args.count === 1) information(session, args, reply, false)
+      if (args.count === 1) commandInfo(session, args, reply, false)
       else createSubcommandDispatcher('command', COMMAND)(session, args, reply, false)
     },
   },

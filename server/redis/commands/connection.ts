@@ -82,10 +82,10 @@ async function hello(session: RedisSession, args: RespRequestArguments): Promise
     )
   if (name !== null) session.name = name
   session.protocol = protocol
-  return (reply) => sayHello(session, reply)
+  return (reply) => writeHelloReply(session, reply)
 }
 
-function sayHello(session: RedisSession, reply: ReplyWriter): void {
+function writeHelloReply(session: RedisSession, reply: ReplyWriter): void {
   reply.protocol = session.protocol
   reply.fields({
     server: 'redis',
@@ -106,7 +106,7 @@ function clientName(args: RespRequestArguments, index: number): string {
   return name
 }
 
-const onOff: SessionCommandHandler = (_, args, reply) => {
+const ignoreOnOffSetting: SessionCommandHandler = (_, args, reply) => {
   if (!/^(on|off)$/i.test(args.text(2))) throwSyntaxError()
   reply.ok()
 }
@@ -134,8 +134,8 @@ const CLIENT: SubcommandTable = {
   info: { arity: 2, serve: (session, _, reply) => reply.verbatim(`${describeClient(session)}\n`) },
   list: { arity: -2, serve: listClients },
   kill: { arity: -3, serve: killClients },
-  'no-evict': { arity: 3, serve: onOff },
-  'no-touch': { arity: 3, serve: onOff },
+  'no-evict': { arity: 3, serve: ignoreOnOffSetting },
+  'no-touch': { arity: 3, serve: ignoreOnOffSetting },
   reply: {
     arity: 3,
     serve: (session, args, reply) => {
@@ -153,7 +153,7 @@ const CLIENT: SubcommandTable = {
   unpause: { arity: 2, serve: replyOk },
 }
 
-const SERVED_ALONE =
+const WAIT_AT_REPLICA =
   'ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated.'
 
 /**
@@ -166,7 +166,7 @@ const wait: SessionCommandHandler = (session, args, reply) => {
   if (timeout === null) throw new ReplyError('ERR timeout is not an integer or out of range')
   if (timeout < 0n) throw new ReplyError('ERR timeout is negative')
   const routes = chainRoutesVisibleToSession(session)
-  if (routes.length === 0) throw new ReplyError(SERVED_ALONE)
+  if (routes.length === 0) throw new ReplyError(WAIT_AT_REPLICA)
   reply.integer(Math.min(...routes.map(({ config }) => servingMembers(config).length - 1)))
 }
 

@@ -42,7 +42,7 @@ const WRITE = { ...HASH, flags: ['write', 'denyoom', 'fast'] } as const
 
 const openStoredHash = (keyspace: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection | null =>
   openHashOrSet(keyspace, readKeyArgument(args, 1), 'hash')
-const opened = (keyspace: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection =>
+const openOrCreateHash = (keyspace: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection =>
   openOrCreateHashOrSet(keyspace, readKeyArgument(args, 1), 'hash')
 
 /**
@@ -51,7 +51,7 @@ const opened = (keyspace: ProgramKeyspace, args: RespRequestArguments): HashOrSe
  */
 function setFields(keyspace: ProgramKeyspace, args: RespRequestArguments, name: string): number {
   if (args.count % 2 !== 0) throw new ReplyError(wrongArityMessage(name))
-  const hash = opened(keyspace, args)
+  const hash = openOrCreateHash(keyspace, args)
   let added = 0
   for (let i = 2; i < args.count; i += 2) if (hash.set(args.text(i), args.bytes(i + 1))) added++
   hash.close()
@@ -59,7 +59,7 @@ function setFields(keyspace: ProgramKeyspace, args: RespRequestArguments, name: 
 }
 
 const setIfAbsent: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const hash = opened(keyspace, args)
+  const hash = openOrCreateHash(keyspace, args)
   if (hash.get(args.text(2)) !== null) return reply.integer(0)
   hash.set(args.text(2), args.bytes(3))
   hash.close()
@@ -68,7 +68,7 @@ const setIfAbsent: KeyspaceCommandHandler = (keyspace, args, reply) => {
 
 const increment: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const by = parseInt64Argument(args, 3)
-  const hash = opened(keyspace, args)
+  const hash = openOrCreateHash(keyspace, args)
   const sum = addToStoredInteger(hash.get(args.text(2)), by, 'ERR hash value is not an integer')
   hash.set(args.text(2), encodeLatin1(sum.toString()))
   hash.close()
@@ -79,7 +79,7 @@ const incrementFloat: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const by = args.text(3)
   if (Number.isNaN(parseFloatOrNaN(by))) throw new ReplyError(ERR_NOT_FLOAT)
   if (/inf/i.test(by)) throw new ReplyError('ERR value is NaN or Infinity')
-  const hash = opened(keyspace, args)
+  const hash = openOrCreateHash(keyspace, args)
   const sum = addToStoredDecimal(hash.get(args.text(2)), by, 'ERR hash value is not a float')
   hash.set(args.text(2), encodeLatin1(sum))
   hash.close()
@@ -109,7 +109,7 @@ const listAll =
     return hash?.list(listed, reply) ?? FINISHED_COMMAND_ITERATOR
   }
 
-const LOOK: CollectionTypeAdapter = {
+const HASH_ADAPTER: CollectionTypeAdapter = {
   open: (keyspace, key) => openHashOrSet(keyspace, key, 'hash'),
   option: 'WITHVALUES',
   show: (value, reply) => reply.bulk(value),
@@ -213,13 +213,13 @@ export const HASH_COMMANDS: readonly RedisCommand[] = [
     name: 'hrandfield',
     arity: -2,
     summary: 'Reads random fields.',
-    run: randomMembersHandler(LOOK),
+    run: randomMembersHandler(HASH_ADAPTER),
   },
   {
     ...READ_ALL,
     name: 'hscan',
     arity: -3,
     summary: 'Lists some fields at a time.',
-    run: scanMembersHandler(LOOK),
+    run: scanMembersHandler(HASH_ADAPTER),
   },
 ]

@@ -95,10 +95,10 @@ function stats({ listener }: RedisSession): Fields {
  * of the first chain of which it is the head. A proxy reports no replicas.
  */
 export function masterReplicationInfo({ topology, store, proxies }: RedisListenerServices) {
-  const led = topology.routes.find((route) => route.isHead)
-  if (led === undefined || proxies) return { replicas: [], offset: 0 }
-  const others = topology.seatsOf(led.config).filter(({ server }) => server !== store.id)
-  return { replicas: others.map(({ address }) => address), offset: store.committed(led.chain) }
+  const routeAsHead = topology.routes.find((route) => route.isHead)
+  if (routeAsHead === undefined || proxies) return { replicas: [], offset: 0 }
+  const others = topology.endpointsOf(routeAsHead.config).filter(({ server }) => server !== store.id)
+  return { replicas: others.map(({ address }) => address), offset: store.committed(routeAsHead.chain) }
 }
 
 /**
@@ -163,7 +163,7 @@ const COUNT_WAIT_MS = { plain: 200, all: 3000 }
 const mayCount = ({ principal }: RedisSession): boolean =>
   principal !== null && hasRoleOnPrefix(principal, 'read', asKey(''))
 
-function countsHere(session: RedisSession): KeyCounts {
+function localKeyCounts(session: RedisSession): KeyCounts {
   const total = mayCount(session) ? localKeyCount(session) : null
   return total === null ? null : new Map([['0', total]])
 }
@@ -207,7 +207,7 @@ const isWanted = (title: string, wanted: readonly string[]): boolean =>
 export function formatInfoReply(
   session: RedisSession,
   wanted: readonly string[],
-  counts = countsHere(session),
+  counts = localKeyCounts(session),
 ): string {
   const shown = Object.entries(SECTIONS).filter(([title]) => isWanted(title, wanted))
   return shown
@@ -228,16 +228,17 @@ export function answerInfoAfterKeyCount(
   const isKnown = localKeyCount(session) !== null
   if (isKnown && !isNamed) return null
   const isAll = wanted.some((name) => /^(all|everything)$/i.test(name))
-  const counted = isNamed && !isKnown ? countKeysByDatabase(session) : countSoon(session, isAll)
+  const counted = isNamed && !isKnown ? countKeysByDatabase(session) : countKeysWithTimeout(session, isAll)
   return counted.then(
-    (counts) => (reply) => reply.verbatim(formatInfoReply(session, wanted, counts ?? countsHere(session))),
+    (counts) => (reply) =>
+      reply.verbatim(formatInfoReply(session, wanted, counts ?? localKeyCounts(session))),
   )
 }
 
 /**
  * Counts the keys of each database for INFO. Resolves to null if that takes longer than `COUNT_WAIT_MS`.
  */
-function countSoon(session: RedisSession, isAll: boolean): Promise<KeyCounts> {
+function countKeysWithTimeout(session: RedisSession, isAll: boolean): Promise<KeyCounts> {
   return new Promise((resolve) => {
     const timer = session.listener.environment.timers.after(COUNT_WAIT_MS[isAll ? 'all' : 'plain'], () =>
       resolve(null),

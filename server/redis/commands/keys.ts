@@ -31,7 +31,7 @@ const remove: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.integer(found.length)
 }
 
-const count = (name: string): RedisCommand => ({
+const countExistingCommand = (name: string): RedisCommand => ({
   ...READ,
   name,
   arity: -2,
@@ -43,7 +43,10 @@ const count = (name: string): RedisCommand => ({
 })
 
 /** Implements TTL, PTTL, EXPIRETIME or PEXPIRETIME. `toReply` computes the reply from the time of expiry. */
-const timeOf = (name: string, toReply: (atWallMs: number, nowMs: number) => number): RedisCommand => ({
+const readExpiryCommand = (
+  name: string,
+  toReply: (atWallMs: number, nowMs: number) => number,
+): RedisCommand => ({
   ...READ,
   name,
   arity: 2,
@@ -60,7 +63,7 @@ const timeOf = (name: string, toReply: (atWallMs: number, nowMs: number) => numb
  * Parses the options of EXPIRE.
  * @returns a function that tells whether one expiry time may replace another.
  */
-function conditionIn(args: RespRequestArguments): (now: number, next: number) => boolean {
+function parseExpireCondition(args: RespRequestArguments): (current: number, next: number) => boolean {
   const given = new Set(args.texts(3).map((option) => option.toUpperCase()))
   for (const option of args.texts(3))
     if (!/^(NX|XX|GT|LT)$/i.test(option)) throw new ReplyError(`ERR Unsupported option ${option}`)
@@ -72,7 +75,11 @@ function conditionIn(args: RespRequestArguments): (now: number, next: number) =>
     throw new ReplyError('ERR NX and XX, GT or LT options at the same time are not compatible')
   if (gt && lt) throw new ReplyError('ERR GT and LT options at the same time are not compatible')
   // A key without a time to live (0) counts as one that expires last.
-  return (now, next) => (now === 0 ? !xx && !gt : !nx && !(gt && next <= now) && !(lt && next >= now))
+  return (current, next) => {
+    if (current === 0) return !xx && !gt
+    if (nx) return false
+    return !(gt && next <= current) && !(lt && next >= current)
+  }
 }
 
 const expire = (name: string, unitMs: number, relative: boolean): RedisCommand => ({
@@ -86,7 +93,7 @@ const expire = (name: string, unitMs: number, relative: boolean): RedisCommand =
     const { wallMs } = keyspace
     const key = readKeyArgument(args, 1)
     const expiry = parseExpiryArgument(args, 2, { unitMs, relative }, { wallMs, name })
-    const allows = args.count > 3 ? conditionIn(args) : () => true
+    const allows = args.count > 3 ? parseExpireCondition(args) : () => true
     const old = keyspace.item(key)
     const applies = old !== null && allows(old.expiresAtWallMs, absoluteExpiryTime(expiry, wallMs))
     if (applies) keyspace.expire(key, expiry)
@@ -184,7 +191,8 @@ const type: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.simple(found === null ? 'none' : (decodeCollectionRoot(found.value)?.type ?? 'string'))
 }
 
-const thirdIsKey = (args: RespRequestArguments): Key[] => (args.count > 2 ? [readKeyArgument(args, 2)] : [])
+const keyAfterSubcommand = (args: RespRequestArguments): Key[] =>
+  args.count > 2 ? [readKeyArgument(args, 2)] : []
 
 export const KEY_COMMANDS: readonly RedisCommand[] = [
   {
@@ -207,8 +215,8 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     events: replaces('del'),
     run: remove,
   },
-  count('exists'),
-  count('touch'),
+  countExistingCommand('exists'),
+  countExistingCommand('touch'),
   {
     ...READ,
     name: 'type',
@@ -217,10 +225,10 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     summary: 'Reads the type of a value.',
     run: type,
   },
-  timeOf('ttl', (at, now) => Math.floor((Math.max(0, at - now) + 500) / 1000)),
-  timeOf('pttl', (at, now) => Math.max(0, at - Math.floor(now))),
-  timeOf('expiretime', (at) => Math.floor((at + 500) / 1000)),
-  timeOf('pexpiretime', (at) => at),
+  readExpiryCommand('ttl', (at, now) => Math.floor((Math.max(0, at - now) + 500) / 1000)),
+  readExpiryCommand('pttl', (at, now) => Math.max(0, at - Math.floor(now))),
+  readExpiryCommand('expiretime', (at) => Math.floor((at + 500) / 1000)),
+  readExpiryCommand('pexpiretime', (at) => at),
   expire('expire', 1000, true),
   expire('pexpire', 1, true),
   expire('expireat', 1000, false),
@@ -234,9 +242,9 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     events: changes('persist'),
     run: (keyspace, args, reply) => {
       const old = keyspace.item(readKeyArgument(args, 1))
-      const had = old !== null && old.expiresAtWallMs !== 0
-      if (had) keyspace.expire(readKeyArgument(args, 1), EXPIRY_NEVER)
-      reply.integer(had ? 1 : 0)
+      const hadExpiry = old !== null && old.expiresAtWallMs !== 0
+      if (hadExpiry) keyspace.expire(readKeyArgument(args, 1), EXPIRY_NEVER)
+      reply.integer(hadExpiry ? 1 : 0)
     },
   },
   {
@@ -275,7 +283,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     name: 'object',
     arity: -2,
     flags: ['readonly'],
-    keysOf: thirdIsKey,
+    keysOf: keyAfterSubcommand,
     group: 'generic',
     summary: 'Reads how a value is stored.',
     subcommands: ['encoding', 'freq', 'idletime', 'refcount', 'help'],
@@ -285,7 +293,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     name: 'memory',
     arity: -2,
     flags: ['readonly'],
-    keysOf: thirdIsKey,
+    keysOf: keyAfterSubcommand,
     group: 'server',
     summary: 'Estimates the memory of a key.',
     subcommands: ['usage'],

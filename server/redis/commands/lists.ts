@@ -27,8 +27,8 @@ const CHANGE = { ...LIST, flags: ['write', 'denyoom'] } as const
 const openStoredList = (keyspace: ProgramKeyspace, args: RespRequestArguments): RedisList | null =>
   openList(keyspace, readKeyArgument(args, 1))
 
-/** Implements LPUSH and RPUSH and, with `onlyIfThere`, LPUSHX and RPUSHX. */
-const pushHandler = (name: string, end: ListEnd, onlyIfThere = false): RedisCommand => ({
+/** Implements LPUSH and RPUSH and, with `onlyIfExists`, LPUSHX and RPUSHX. */
+const pushCommand = (name: string, end: ListEnd, onlyIfExists = false): RedisCommand => ({
   ...ADD,
   name,
   arity: -3,
@@ -36,7 +36,7 @@ const pushHandler = (name: string, end: ListEnd, onlyIfThere = false): RedisComm
   events: changes(`${end[0]}push`),
   run: (keyspace, args, reply) => {
     const key = readKeyArgument(args, 1)
-    const list = onlyIfThere ? openList(keyspace, key) : openOrCreateList(keyspace, key)
+    const list = onlyIfExists ? openList(keyspace, key) : openOrCreateList(keyspace, key)
     if (list === null) return reply.integer(0)
     const items: Uint8Array[] = []
     for (let i = 2; i < args.count; i++) items.push(args.bytes(i))
@@ -47,7 +47,7 @@ const pushHandler = (name: string, end: ListEnd, onlyIfThere = false): RedisComm
 })
 
 /** Implements LPOP and RPOP: key [count]. */
-const popHandler = (name: string, end: ListEnd): RedisCommand => ({
+const popCommand = (name: string, end: ListEnd): RedisCommand => ({
   ...LIST,
   name,
   arity: -2,
@@ -142,7 +142,10 @@ const insert: KeyspaceCommandHandler = (keyspace, args, reply) => {
 }
 
 /** Skips some indices of a search, and then takes `count` of them, or all if it is 0. */
-function some(indices: Iterable<number>, { skipped, count }: { skipped: number; count: number }): number[] {
+function skipAndTake(
+  indices: Iterable<number>,
+  { skipped, count }: { skipped: number; count: number },
+): number[] {
   const found: number[] = []
   let seen = 0
   for (const index of indices) if (++seen > skipped && found.push(index) === count) break
@@ -155,7 +158,7 @@ const remove: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const list = openStoredList(keyspace, args)
   if (list === null) return reply.integer(0)
   const indices = list.indicesOf(args.bytes(3), count < 0 ? 'right' : 'left')
-  const found = some(indices, { skipped: 0, count: Math.abs(count) })
+  const found = skipAndTake(indices, { skipped: 0, count: Math.abs(count) })
   if (found.length > 0) {
     list.remove(count < 0 ? found.reverse() : found)
     list.close()
@@ -182,7 +185,7 @@ const position: KeyspaceCommandHandler = (keyspace, args, reply) => {
   }
   const list = openStoredList(keyspace, args)
   const indices = list?.indicesOf(args.bytes(2), rank < 0 ? 'right' : 'left', itemsMax || list.size) ?? []
-  const found = some(indices, { skipped: Math.abs(rank) - 1, count: count ?? 1 })
+  const found = skipAndTake(indices, { skipped: Math.abs(rank) - 1, count: count ?? 1 })
   if (count !== null) {
     reply.array(found.length)
     for (const index of found) reply.integer(index)
@@ -190,7 +193,7 @@ const position: KeyspaceCommandHandler = (keyspace, args, reply) => {
   else reply.integer(found[0])
 }
 
-function endAt(args: RespRequestArguments, index: number): ListEnd {
+function parseListEnd(args: RespRequestArguments, index: number): ListEnd {
   const end = args.lower(index)
   return end === 'left' || end === 'right' ? end : throwSyntaxError()
 }
@@ -227,12 +230,12 @@ function eventsOfMove(
 }
 
 export const LIST_COMMANDS: readonly RedisCommand[] = [
-  pushHandler('lpush', 'left'),
-  pushHandler('rpush', 'right'),
-  pushHandler('lpushx', 'left', true),
-  pushHandler('rpushx', 'right', true),
-  popHandler('lpop', 'left'),
-  popHandler('rpop', 'right'),
+  pushCommand('lpush', 'left'),
+  pushCommand('rpush', 'right'),
+  pushCommand('lpushx', 'left', true),
+  pushCommand('rpushx', 'right', true),
+  popCommand('lpop', 'left'),
+  popCommand('rpop', 'right'),
   {
     ...READ,
     name: 'llen',
@@ -284,8 +287,9 @@ export const LIST_COMMANDS: readonly RedisCommand[] = [
     arity: 5,
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Moves an item to an end of another list.',
-    events: (changed, args) => eventsOfMove(changed, args, [endAt(args, 3), endAt(args, 4)]),
-    run: (keyspace, args, reply) => move(keyspace, args, reply, [endAt(args, 3), endAt(args, 4)]),
+    events: (changed, args) => eventsOfMove(changed, args, [parseListEnd(args, 3), parseListEnd(args, 4)]),
+    run: (keyspace, args, reply) =>
+      move(keyspace, args, reply, [parseListEnd(args, 3), parseListEnd(args, 4)]),
   },
   {
     ...CHANGE,

@@ -44,9 +44,9 @@ export function untilSubscribable(
       const kind = SUBSCRIPTION_KIND_BY_COMMAND[command.name]
       return kind !== undefined && args.texts(1).some((name) => matches(kind, name))
     })
-  const begun = isAskedFor(canMatchKeyspaceEventChannel) ? changes.untilBegun() : null
-  const current = isAskedFor(canMatchPublishedChannel) ? channels.untilCurrent() : null
-  return begun === null && current === null ? null : Promise.all([begun, current])
+  const feedStarted = isAskedFor(canMatchKeyspaceEventChannel) ? changes.untilBegun() : null
+  const messagesArrive = isAskedFor(canMatchPublishedChannel) ? channels.untilCurrent() : null
+  return feedStarted === null && messagesArrive === null ? null : Promise.all([feedStarted, messagesArrive])
 }
 
 function confirm(
@@ -93,9 +93,9 @@ function subscribe(name: string, kind: SubscriptionKind): SessionCommand {
     summary: 'Subscribes to channels.',
     serve: (session, args, reply, mayWait) => {
       const { listener } = session
-      const begun = mayWait ? untilSubscribable(listener, [{ command: { name }, args }]) : null
-      if (begun === null) return subscribeAll(session, args, reply)
-      return begun.then(() => (later) => {
+      const ready = mayWait ? untilSubscribable(listener, [{ command: { name }, args }]) : null
+      if (ready === null) return subscribeAll(session, args, reply)
+      return ready.then(() => (later) => {
         listener.answer(later, () => subscribeAll(session, args, later))
         // The user may have lost the permission for these channels while we waited.
         if (session.principal === null || !mayStaySubscribed(session.principal, session)) session.kill()
@@ -127,7 +127,7 @@ const unsubscribe = (name: string, kind: SubscriptionKind): SessionCommand => ({
 const checkShard = (listener: RedisListenerServices, channel: string) =>
   listener.routeFor({ readOnly: true }, { flags: [] }, [asKey(channel)])
 
-const mayKnow = ({ principal }: RedisSession, kind: SubscriptionKind, name: string): boolean =>
+const maySeeChannel = ({ principal }: RedisSession, kind: SubscriptionKind, name: string): boolean =>
   principal !== null && maySubscribe(principal, kind, name)
 
 /** Counts subscribers. A cluster client sees each of a server's two ports as a node of its own. */
@@ -179,7 +179,7 @@ const listingSubcommand = (
     const input = { kind, pattern: args.count > 2 ? readGlobPatternArgument(args, 2) : '*' }
     return serveEverywhere(session, { task: LIST_NAMES, input, mayWait }, reply, (lists, to) =>
       show(
-        [...new Set(lists.flat())].filter((name) => mayKnow(session, kind, name)),
+        [...new Set(lists.flat())].filter((name) => maySeeChannel(session, kind, name)),
         to,
       ),
     )
@@ -191,7 +191,7 @@ const countingSubcommand = (kind: SubscriptionKind): Subcommand => ({
   serve: (session, args, reply, mayWait) => {
     const names = args.texts(2)
     // A name that the user may not know is not sent to the other servers.
-    const asked = names.map((name) => (mayKnow(session, kind, name) ? name : ''))
+    const asked = names.map((name) => (maySeeChannel(session, kind, name) ? name : ''))
     return serveEverywhere(
       session,
       { task: COUNT_SUBSCRIBERS, input: { kind, names: asked }, mayWait },
@@ -201,7 +201,7 @@ const countingSubcommand = (kind: SubscriptionKind): Subcommand => ({
         for (const [i, name] of names.entries()) {
           to.text(name)
           to.integer(
-            mayKnow(session, kind, name) ? lists.reduce((sum, counts) => sum + (counts[i] ?? 0), 0) : 0,
+            maySeeChannel(session, kind, name) ? lists.reduce((sum, counts) => sum + (counts[i] ?? 0), 0) : 0,
           )
         }
       },

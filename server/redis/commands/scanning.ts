@@ -1,5 +1,5 @@
 /**
- * Commands on the whole keyspace, such as KEYS and SCAN. keyspace.ts decides which keys a connection sees.
+ * Commands on the whole keyspace, such as KEYS and SCAN. key-listing.ts decides which keys a connection sees.
  */
 
 import type { RawChainScanItem } from '../../../client/scan.ts'
@@ -44,23 +44,25 @@ import type { RespRequestArguments } from '../resp/request-reader.ts'
 import { callStoreAsPromise } from '../routing/client-adapter.ts'
 import { countKeysInScript, listKeysInScript, scanInScript } from './script-listings.ts'
 
-const DELETE_KEYS = 500
+const KEYS_PER_DELETE = 500
 const DELETE_RETRY_MS = 50
 /**
  * The page size when searching for the key at which a SCAN continues. It is small, because that key is nearly
  * always close to the last position that this server remembers.
  */
-const NEAR_KEYS = 64
+const RESUME_SEARCH_PAGE_KEYS = 64
 /** Longest reply of KEYS. */
 const KEYS_BYTES_MAX = REDIS_LISTENER_LIMITS.outputBytesMax / 2
+/** An upper bound for the bytes that RESP adds to each key in a reply. */
+const KEY_FRAMING_BYTES = 16
 
-const nameOf = ({ area }: RedisSession, key: Key): string => key.slice(area.length)
+const withoutDatabasePrefix = ({ area }: RedisSession, key: Key): string => key.slice(area.length)
 
 /** A key and its chain, without the value, which may be large. */
 type FoundKey = Pick<RawChainScanItem, 'chain' | 'key'>
 
 /** Takes the first keys of a scan. */
-async function firstOf(scan: AsyncIterable<RawChainScanItem>, count: number): Promise<FoundKey[]> {
+async function takeFirstKeys(scan: AsyncIterable<RawChainScanItem>, count: number): Promise<FoundKey[]> {
   const found: FoundKey[] = []
   if (count > 0) for await (const { chain, key } of scan) if (found.push({ chain, key }) >= count) break
   return found
@@ -76,11 +78,11 @@ async function keys(session: RedisSession, args: RespRequestArguments): Promise<
     slots: slotsVisibleToSession(session),
     prefix: globLiteralPrefix(pattern),
   })) {
-    const name = nameOf(session, key)
+    const name = withoutDatabasePrefix(session, key)
     if (!matchesGlob(pattern, name) || !mayListKey(session.principal, key)) continue
     found.text(name)
     count++
-    bytes += key.length + 16
+    bytes += key.length + KEY_FRAMING_BYTES
     if (bytes > KEYS_BYTES_MAX) throw new ReplyError('ERR too many keys for one reply; use SCAN')
   }
   return (reply) => {
@@ -90,21 +92,21 @@ async function keys(session: RedisSession, args: RespRequestArguments): Promise<
 }
 
 /**
- * Searches for the key at which a SCAN continues. The cursor contains only a hash of that key, `anchor`.
+ * Searches for the key at which a SCAN continues. The cursor contains only a hash of that key, `resumeKeyHash`.
  * @returns the position before that key, or null if the key was deleted.
  */
-async function findAnchor(
+async function findResumePosition(
   session: RedisSession,
   start: ScanPosition,
-  anchor: number,
+  resumeKeyHash: number,
 ): Promise<ScanPosition | null> {
   let { after } = start
   for await (const { key } of scanKeysOfSelectedDatabase(session, {
     ...start,
     hasCursor: true,
-    count: after === null ? KEYS_PER_SCAN_PAGE : NEAR_KEYS,
+    count: after === null ? KEYS_PER_SCAN_PAGE : RESUME_SEARCH_PAGE_KEYS,
   })) {
-    if (hashScanResumeKey(key) === anchor) return { slots: start.slots, after }
+    if (hashScanResumeKey(key) === resumeKeyHash) return { slots: start.slots, after }
     after = key
   }
   return null
@@ -115,57 +117,61 @@ async function findAnchor(
  * page, and the key that the cursor points to has been deleted. It then returns some keys twice, which SCAN
  * allows, but misses none.
  */
-async function positionOf(
+async function resolveCursor(
   session: RedisSession,
   cursor: string,
   cursors: ScanCursorTable,
 ): Promise<ScanPosition> {
   const shown = slotsVisibleToSession(session)
   if (cursor === '0') return { slots: shown, after: null }
-  const last = cursors.lastOf(cursor)
+  const last = cursors.lastPosition(cursor)
   if (last?.isExact === true) return last.position
   // A failover may have made this server the head of more chains since the scan began. So also accept a
   // cursor that covers only one of its chains.
-  const ofChains = session.listener.proxies
+  const slotsByChain = session.listener.proxies
     ? []
     : chainRoutesVisibleToSession(session).map(({ config }) => mergeRanges(config.slots))
-  const fitting = [shown, ...ofChains].filter((slots) => cursors.isOf(cursor, slots))
+  const fitting = [shown, ...slotsByChain].filter((slots) => cursors.belongsToSlots(cursor, slots))
   if (fitting.length === 0) {
-    const hint = session.listener.topology.routes.length > 1 && !session.listener.proxies
+    const mayBeOtherShard = session.listener.topology.routes.length > 1 && !session.listener.proxies
     throw new ReplyError(
-      `ERR invalid cursor${hint ? ': it belongs to another shard. Scan each master by itself' : ''}`,
+      `ERR invalid cursor${mayBeOtherShard ? ': it belongs to another shard. Scan each master by itself' : ''}`,
     )
   }
   const start = { slots: mergeRanges(fitting.flat()), after: null }
   const near =
     last &&
-    (await findAnchor(session, { ...start, after: last.position.after }, resumeKeyHashInCursor(cursor)))
-  return near ?? (await findAnchor(session, start, resumeKeyHashInCursor(cursor))) ?? start
+    (await findResumePosition(
+      session,
+      { ...start, after: last.position.after },
+      resumeKeyHashInCursor(cursor),
+    ))
+  return near ?? (await findResumePosition(session, start, resumeKeyHashInCursor(cursor))) ?? start
 }
 
 async function scan(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
   const { listener, principal } = session
-  if (principal === null) return sayPage('0', [])
+  if (principal === null) return scanPageReply('0', [])
   const cursor = readScanCursor(args)
   const { pattern, count, type } = readScanOptions(args)
   const cursors = listener.cursorsOf(principal)
-  const position = await positionOf(session, cursor, cursors)
+  const position = await resolveCursor(session, cursor, cursors)
   const shown: string[] = []
   let { after } = position
   let left = Math.min(count, KEYS_PER_SCAN_PAGE)
   const range = { ...position, count: left + 1, hasCursor: true }
   for await (const { key, value } of scanKeysOfSelectedDatabase(session, range)) {
-    if (left-- === 0) return sayPage(cursors.add(cursor, { slots: position.slots, after }, key), shown)
+    if (left-- === 0) return scanPageReply(cursors.add(cursor, { slots: position.slots, after }, key), shown)
     after = key
-    const name = nameOf(session, key)
+    const name = withoutDatabasePrefix(session, key)
     const isWanted = type === null || type === (decodeCollectionRoot(value.value)?.type ?? 'string')
     if (isWanted && (pattern === null || matchesGlob(pattern, name)) && mayListKey(principal, key))
       shown.push(name)
   }
-  return sayPage('0', shown)
+  return scanPageReply('0', shown)
 }
 
-const sayPage =
+const scanPageReply =
   (cursor: string, shown: readonly string[]): DeferredReply =>
   (reply) => {
     reply.array(2)
@@ -175,12 +181,12 @@ const sayPage =
 
 /** Implements RANDOMKEY. It picks only among the first `KEYS_PER_SCAN_PAGE` keys. */
 async function randomKey(session: RedisSession): Promise<DeferredReply> {
-  const first = await firstOf(
+  const first = await takeFirstKeys(
     scanKeysOfSelectedDatabase(session, { slots: slotsVisibleToSession(session) }),
     KEYS_PER_SCAN_PAGE,
   )
   const picked = first[Math.floor(session.listener.environment.rng.next() * first.length)]
-  return (reply) => reply.textOrNull(picked === undefined ? null : nameOf(session, picked.key))
+  return (reply) => reply.textOrNull(picked === undefined ? null : withoutDatabasePrefix(session, picked.key))
 }
 
 async function countKeys(session: RedisSession): Promise<DeferredReply> {
@@ -207,7 +213,7 @@ async function flush(session: RedisSession, args: RespRequestArguments): Promise
   if (args.count > 2 || (args.count === 2 && !/^(a?sync)$/i.test(args.text(1)))) throwSyntaxError()
   if (!session.listener.proxies && reportsRedisReplicaRole(session))
     throw new ReplyError("READONLY You can't write against a read only replica.")
-  const keysOf = args.lower(0) === 'flushall' ? scanKeysOfAllDatabases : scanKeysOfSelectedDatabase
+  const scanKeys = args.lower(0) === 'flushall' ? scanKeysOfAllDatabases : scanKeysOfSelectedDatabase
   const slots = slotsVisibleToSession(session)
   const { timers } = session.listener.environment
   let after: Key | null = null
@@ -215,9 +221,9 @@ async function flush(session: RedisSession, args: RespRequestArguments): Promise
   let hasBegun = false
   try {
     for (;;) {
-      const page: FoundKey[] = await firstOf(
-        keysOf(session, { slots, after, count: DELETE_KEYS }),
-        DELETE_KEYS,
+      const page: FoundKey[] = await takeFirstKeys(
+        scanKeys(session, { slots, after, count: KEYS_PER_DELETE }),
+        KEYS_PER_DELETE,
       )
       if (page.length === 0) return withCacheFlush(session, (reply) => reply.ok())
       hasBegun = true
@@ -267,7 +273,7 @@ export async function scanKeysInSlot(session: RedisSession, args: RespRequestArg
   const most = args.count > 3 ? Number(parseInt64OrNull(args.text(3)) ?? -1n) : Number.POSITIVE_INFINITY
   if (most < 0) throw new ReplyError('ERR Invalid number of keys')
   const slots = intersectRanges(slotsVisibleToSession(session), [[slot, slot]])
-  return (await firstOf(scanKeysOfSelectedDatabase(session, { slots }), most)).map(({ key }) => key)
+  return (await takeFirstKeys(scanKeysOfSelectedDatabase(session, { slots }), most)).map(({ key }) => key)
 }
 
 const SCAN = { flags: ['readonly'], group: 'generic', isQueued: () => false } as const

@@ -32,15 +32,15 @@ interface Range {
  * Yields the keys of a database in byte order.
  * @throws {ReplyError} the script may not list keys.
  */
-function* keysOf(keyspace: ProgramKeyspace, range: Range): Generator<Key, void> {
+function* listKeys(keyspace: ProgramKeyspace, range: Range): Generator<Key, void> {
   const { area, pageKeys: limit = PAGE_KEYS } = range
   const { reach } = keyspace
-  // All keys that begin with a whole tag are in its slot, so that beginning stands for them.
-  const [tagged] = /^[^{]*\{[^}]+\}/.exec(area + (range.prefix ?? '')) ?? []
-  if (reach?.isOfProxy && tagged !== undefined) reach.undeclared.use(asKey(tagged))
+  // If the prefix contains a complete `{tag}`, all its keys are in one slot. So only the prefix is checked.
+  const [taggedPrefix] = /^[^{]*\{[^}]+\}/.exec(area + (range.prefix ?? '')) ?? []
+  if (reach?.isOfProxy && taggedPrefix !== undefined) reach.undeclared.use(asKey(taggedPrefix))
   else if (!reach?.undeclared.isOnlyChain) throw new ReplyError(NEEDS_ONE_CHAIN)
   reach.undeclared.useAll()
-  const skipsOthers = reach.isOfProxy && area === ''
+  const skipsOtherDatabases = reach.isOfProxy && area === ''
   for (const prefix of permittedReadPrefixesUnder(
     reach.users.at(-1) ?? null,
     asKey(area + (range.prefix ?? '')),
@@ -54,12 +54,14 @@ function* keysOf(keyspace: ProgramKeyspace, range: Range): Generator<Key, void> 
       const { keys, last } = keyspace.keysFrom({ prefix, after, limit })
       for (const key of keys)
         if (
-          !(skipsOthers && isOutsideDefaultDatabase(key)) &&
+          !(skipsOtherDatabases && isOutsideDefaultDatabase(key)) &&
           reach.users.every((user) => mayListKey(user, key))
         )
           yield key
       after =
-        last !== null && skipsOthers && isOutsideDefaultDatabase(last) ? greatestKeyInDatabase(last) : last
+        last !== null && skipsOtherDatabases && isOutsideDefaultDatabase(last)
+          ? greatestKeyInDatabase(last)
+          : last
     } while (after !== null)
   }
 }
@@ -77,7 +79,7 @@ function matches(
 export const listKeysInScript: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const { area } = args
   const pattern = splitGlob(readGlobPatternArgument(args, 1))
-  const names = Array.from(keysOf(keyspace, { area, prefix: pattern.prefix }), (key) =>
+  const names = Array.from(listKeys(keyspace, { area, prefix: pattern.prefix }), (key) =>
     key.slice(area.length),
   )
   reply.texts(names.filter((name) => matches(keyspace, pattern, name)))
@@ -85,12 +87,12 @@ export const listKeysInScript: KeyspaceCommandHandler = (keyspace, args, reply) 
 
 export const countKeysInScript: KeyspaceCommandHandler = (keyspace, { area }, reply) => {
   let count = 0
-  for (const _ of keysOf(keyspace, { area })) count++
+  for (const _ of listKeys(keyspace, { area })) count++
   reply.integer(count)
 }
 
 /** Returns the cursor that leads to a key. It has at most 14 digits, which Lua prints exactly. */
-function cursorOf(keyspace: ProgramKeyspace, key: Key): string {
+function cursorForKey(keyspace: ProgramKeyspace, key: Key): string {
   keyspace.spendOnItem(key.length, COST_OF_CURSOR)
   return String(1 + Number.parseInt(sha1(key).slice(0, 11), 16))
 }
@@ -99,12 +101,12 @@ function cursorOf(keyspace: ProgramKeyspace, key: Key): string {
  * Finds the key after which a scan goes on. A cursor that this server does not know is searched for. If its
  * key has been deleted, the scan begins again: it then shows keys twice, which SCAN allows, and misses none.
  */
-function positionOf(keyspace: ProgramKeyspace, cursor: string, range: Range): Key | null {
+function resolveCursor(keyspace: ProgramKeyspace, cursor: string, range: Range): Key | null {
   const known = cursor === '0' ? null : keyspace.programServices.scanCursors.get(cursor)
   if (known !== undefined) return known
   let after: Key | null = null
-  for (const key of keysOf(keyspace, range)) {
-    if (cursorOf(keyspace, key) === cursor) return after
+  for (const key of listKeys(keyspace, range)) {
+    if (cursorForKey(keyspace, key) === cursor) return after
     after = key
   }
   return null
@@ -116,13 +118,13 @@ export const scanInScript: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const { pattern, count, type } = readScanOptions(args)
   const glob = splitGlob(pattern ?? '*')
   const range = { area, prefix: glob.prefix }
-  let after = positionOf(keyspace, cursor, range)
+  let after = resolveCursor(keyspace, cursor, range)
   let next = '0'
   let left = count
   const shown: string[] = []
-  for (const key of keysOf(keyspace, { ...range, after, pageKeys: Math.min(count + 1, PAGE_KEYS) })) {
+  for (const key of listKeys(keyspace, { ...range, after, pageKeys: Math.min(count + 1, PAGE_KEYS) })) {
     if (left-- === 0) {
-      next = cursorOf(keyspace, key)
+      next = cursorForKey(keyspace, key)
       const { scanCursors } = keyspace.programServices
       scanCursors.delete(next)
       scanCursors.set(next, after)

@@ -35,10 +35,10 @@ import { RespRequestArguments } from '../resp/request-reader.ts'
 import { alwaysFailingSubcommand, commandWithSubcommands, type SubcommandTable } from './subcommands.ts'
 
 /** Finds the command that a request names; null if there is none. */
-type Find = (args: RespRequestArguments) => RedisCommand | null
+type CommandLookup = (args: RespRequestArguments) => RedisCommand | null
 
 /** The buffer for the replies to the commands that the running script calls. */
-const inner = new ReplyWriter(undefined, MULTI_GET_BYTES_MAX)
+const callReply = new ReplyWriter(undefined, MULTI_GET_BYTES_MAX)
 
 /**
  * The keys that a script was given.
@@ -78,30 +78,30 @@ function run(
   args: RespRequestArguments,
   reply: ReplyWriter,
   mayWrite: boolean,
-  find: Find,
+  find: CommandLookup,
 ): void {
   const { scripts } = keyspace.programServices
   const source = args.text(1)
   const given = keysGiven(args)
-  const allowed = new ScriptKeyGuard(keysDeclared(args), keyspace)
+  const keyGuard = new ScriptKeyGuard(keysDeclared(args), keyspace)
   const { area } = args
   const writes = mayWrite && parseScriptFlags(source)?.has('no-writes') !== true
   const call = (request: RespRequestArguments, protocol: 2 | 3): Uint8Array => {
     request.area = area
-    inner.rewind(0)
-    inner.protocol = protocol
+    callReply.rewind(0)
+    callReply.protocol = protocol
     try {
       runCommandInProgram(
         keyspace,
-        { command: checkCalledCommand(find(request), request, allowed, writes), args: request },
-        inner,
+        { command: checkCalledCommand(find(request), request, keyGuard, writes), args: request },
+        callReply,
       )
     } catch (error) {
       if (!(error instanceof ReplyError) || error instanceof BatchAbortedError) throw error
       keyspace.spend(COST_OF_REFUSAL)
-      inner.error(error.message)
+      callReply.error(error.message)
     }
-    return inner.memory
+    return callReply.memory
   }
   const isAllowed = (request: RespRequestArguments) => {
     request.area = area
@@ -123,7 +123,7 @@ function mayRun(
   args: RespRequestArguments,
 ): boolean | null {
   if (command === null) return null
-  if (user === null) return !isMessage(command)
+  if (user === null) return !isPubSubCommand(command)
   try {
     return findPermissionRefusal(user, command, args) === null
   } catch (error) {
@@ -148,16 +148,16 @@ function checkCalledCommand(
     throw new ReplyError('ERR Wrong number of args calling Redis command from script')
   if (command.flags.includes('noscript') || command.run === undefined)
     throw new ReplyError('ERR This Redis command is not allowed from script')
-  if ((isWriteCommand(command) || isMessage(command)) && !mayWrite)
+  if ((isWriteCommand(command) || isPubSubCommand(command)) && !mayWrite)
     throw new ReplyError('ERR Write commands are not allowed from read-only scripts.')
   for (const key of extractCommandKeys(command, args))
     keys.admit(key, isWriteCommand(command) ? 'write' : 'read')
   return command
 }
 
-const isMessage = ({ flags }: RedisCommand): boolean => flags.includes('pubsub')
+const isPubSubCommand = ({ flags }: RedisCommand): boolean => flags.includes('pubsub')
 
-function evaluation(name: string, find: Find): RedisCommand {
+function evalCommand(name: string, find: CommandLookup): RedisCommand {
   const isHash = name.includes('sha')
   const isReadOnly = name.endsWith('_ro')
   return {
@@ -198,12 +198,12 @@ const SCRIPT: SubcommandTable = {
         input.source,
         multi.meter ?? new WorkMeter(programServices, tooMuchLua),
       )
-      const isSent =
+      const shouldSendToProxies =
         listener.proxies &&
         input.source.length <= SENT_SCRIPT_BYTES_MAX &&
         programServices.scripts.sourceOf(sha1(args.bytes(2))) === undefined
       reply.text(programServices.scripts.keep(input.source, input.owner))
-      if (isSent) listener.peerRequests.tellProxies(KEEP_SCRIPT.name, input)
+      if (shouldSendToProxies) listener.peerRequests.tellProxies(KEEP_SCRIPT.name, input)
     },
   },
   exists: {
@@ -235,8 +235,8 @@ const SCRIPT: SubcommandTable = {
   kill: alwaysFailingSubcommand(2, 'NOTBUSY No scripts in execution right now.'),
 }
 
-export const createLuaScriptCommands = (find: Find): readonly SessionCommand[] => [
-  ...['eval', 'evalsha', 'eval_ro', 'evalsha_ro'].map((name) => evaluation(name, find)),
+export const createLuaScriptCommands = (find: CommandLookup): readonly SessionCommand[] => [
+  ...['eval', 'evalsha', 'eval_ro', 'evalsha_ro'].map((name) => evalCommand(name, find)),
   {
     ...commandWithSubcommands('script', SCRIPT),
     remember: (args, scripts) => {

@@ -6,14 +6,14 @@ import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { commandWithSubcommands, type Subcommand, type SubcommandTable } from './subcommands.ts'
 
 /** @throws {ReplyError} this server cannot name a master. */
-function masterOf(session: RedisSession): SentinelNode {
+function requireMaster(session: RedisSession): SentinelNode {
   const master = session.listener.sentinel.masterOf(session)
   if (master === null) throw new ReplyError('CLUSTERDOWN this server knows no ready node; ask another one')
   return master
 }
 
 /** Returns the fields that masters, replicas and sentinels have. Predis reads them by their positions. */
-const fieldsOf = (
+const commonFields = (
   { listener }: RedisSession,
   { server, address }: SentinelNode,
   name: string,
@@ -26,9 +26,9 @@ const fieldsOf = (
   flags,
 })
 
-function sayMaster(session: RedisSession, reply: ReplyWriter): void {
+function writeMaster(session: RedisSession, reply: ReplyWriter): void {
   reply.fields({
-    ...fieldsOf(session, masterOf(session), MASTER_NAME, 'master'),
+    ...commonFields(session, requireMaster(session), MASTER_NAME, 'master'),
     'role-reported': 'master',
     'num-slaves': String(session.listener.sentinel.replicas.length),
     'num-other-sentinels': String(session.listener.sentinel.others.length),
@@ -36,12 +36,13 @@ function sayMaster(session: RedisSession, reply: ReplyWriter): void {
   })
 }
 
-function sayReplicas(session: RedisSession, reply: ReplyWriter): void {
-  const [{ replicas }, master] = [session.listener.sentinel, masterOf(session).address]
+function writeReplicas(session: RedisSession, reply: ReplyWriter): void {
+  const master = requireMaster(session).address
+  const { replicas } = session.listener.sentinel
   reply.array(replicas.length)
   for (const replica of replicas)
     reply.fields({
-      ...fieldsOf(session, replica, nameOfReplica(replica.address), 'slave'),
+      ...commonFields(session, replica, nameOfReplica(replica.address), 'slave'),
       'role-reported': 'slave',
       'master-link-status': 'ok',
       'master-host': master.host,
@@ -49,14 +50,14 @@ function sayReplicas(session: RedisSession, reply: ReplyWriter): void {
     })
 }
 
-function saySentinels(session: RedisSession, reply: ReplyWriter): void {
+function writeSentinels(session: RedisSession, reply: ReplyWriter): void {
   const { others } = session.listener.sentinel
   reply.array(others.length)
   for (const other of others)
-    reply.fields(fieldsOf(session, other, other.server, other.isReady ? 'sentinel' : 's_down,sentinel'))
+    reply.fields(commonFields(session, other, other.server, other.isReady ? 'sentinel' : 's_down,sentinel'))
 }
 
-function subcommand(arity: 2 | 3, say: (session: RedisSession, reply: ReplyWriter) => void): Subcommand {
+function subcommand(arity: 2 | 3, write: (session: RedisSession, reply: ReplyWriter) => void): Subcommand {
   const serve: SessionCommandHandler = (session, args, reply, mayWait) => {
     if (!session.listener.proxies)
       throw new ReplyError(
@@ -65,26 +66,26 @@ function subcommand(arity: 2 | 3, say: (session: RedisSession, reply: ReplyWrite
     if (arity === 3 && args.text(2) !== MASTER_NAME)
       throw new ReplyError(`ERR No such master with that name; its name is '${MASTER_NAME}'`)
     const informed = mayWait ? session.listener.sentinel.untilInformed() : null
-    return informed?.then(() => (later: ReplyWriter) => say(session, later)) ?? say(session, reply)
+    return informed?.then(() => (later: ReplyWriter) => write(session, later)) ?? write(session, reply)
   }
   return { arity, serve }
 }
 
 const SENTINEL: SubcommandTable = {
   'get-master-addr-by-name': subcommand(3, (session, reply) => {
-    const { host, port } = masterOf(session).address
+    const { host, port } = requireMaster(session).address
     reply.texts([host, String(port)])
   }),
-  master: subcommand(3, sayMaster),
+  master: subcommand(3, writeMaster),
   masters: subcommand(2, (session, reply) => {
     // redis-py asks the next sentinel after an empty list, but not after an error.
     if (session.listener.sentinel.masterOf(session) === null) return reply.array(0)
     reply.array(1)
-    sayMaster(session, reply)
+    writeMaster(session, reply)
   }),
-  replicas: subcommand(3, sayReplicas),
-  slaves: subcommand(3, sayReplicas),
-  sentinels: subcommand(3, saySentinels),
+  replicas: subcommand(3, writeReplicas),
+  slaves: subcommand(3, writeReplicas),
+  sentinels: subcommand(3, writeSentinels),
 }
 
 export const SENTINEL_COMMAND: SessionCommand = {

@@ -50,18 +50,18 @@ const weightedScore = ({ weight }: Source, score: number): number => orZero(weig
  * Opens a plain set, whose members all have the score 1.
  * @throws {ReplyError} the key holds another type.
  */
-function plainAt(keyspace: ProgramKeyspace, key: Key): Operand | null {
+function openPlainSet(keyspace: ProgramKeyspace, key: Key): Operand | null {
   const set = openHashOrSet(keyspace, key, 'set')
   return (
     set && {
       size: set.size,
       score: (name) => (set.get(name) === null ? null : 1),
-      inOrder: (wanted) => scoredOf(set.members(0, wanted)),
+      inOrder: (wanted) => withScoreOne(set.members(0, wanted)),
     }
   )
 }
 
-function* scoredOf(members: Iterable<PackedCollectionMember>): Generator<ScoredMember, void> {
+function* withScoreOne(members: Iterable<PackedCollectionMember>): Generator<ScoredMember, void> {
   for (const { name } of members) yield { name, score: 1 }
 }
 
@@ -69,11 +69,11 @@ function* scoredOf(members: Iterable<PackedCollectionMember>): Generator<ScoredM
  * Opens a sorted or a plain set.
  * @throws {ReplyError} the key holds another type.
  */
-function operandAt(keyspace: ProgramKeyspace, key: Key): Operand | null {
+function openOperand(keyspace: ProgramKeyspace, key: Key): Operand | null {
   const found = keyspace.item(key)
   if (found === null) return null
   const root = decodeCollectionRoot(found.value)
-  return root?.type === 'zset' ? new SortedSet(keyspace, key, root) : plainAt(keyspace, key)
+  return root?.type === 'zset' ? new SortedSet(keyspace, key, root) : openPlainSet(keyspace, key)
 }
 
 /** A member's name and its score. */
@@ -107,9 +107,9 @@ function* intersection(
   for (const { name, score: own } of smallest.members?.inOrder(wanted) ?? []) {
     let score = weightedScore(smallest, own)
     const isCommon = others.every((other) => {
-      const held = other.members?.score(name) ?? null
-      if (held !== null) score = aggregate(score, weightedScore(other, held))
-      return held !== null
+      const otherScore = other.members?.score(name) ?? null
+      if (otherScore !== null) score = aggregate(score, weightedScore(other, otherScore))
+      return otherScore !== null
     })
     if (isCommon) yield [name, score]
   }
@@ -144,7 +144,7 @@ const sizeOf = ({ members }: Source): number => members?.size ?? 0
  * Reads a count of keys at argument `at`, and the keys after it.
  * @throws {ReplyError} the count is invalid.
  */
-function keysCounted(args: RespRequestArguments, at: number): Key[] {
+function readCountedKeys(args: RespRequestArguments, at: number): Key[] {
   const count = parseIntegerArgument(args, at)
   if (count < 1) throw new ReplyError(`ERR at least 1 input key is needed for '${args.lower(0)}' command`)
   if (count > args.count - at - 1) throwSyntaxError()
@@ -164,7 +164,7 @@ type OptionName = 'WEIGHTS' | 'AGGREGATE' | 'WITHSCORES' | 'LIMIT'
  * Reads the options from `at` on.
  * @throws {ReplyError} they are wrong, or not allowed here.
  */
-function optionsIn(
+function parseOptions(
   args: RespRequestArguments,
   at: number,
   count: number,
@@ -191,11 +191,11 @@ function optionsIn(
   return { weights, aggregate, withScores, limit }
 }
 
-const inOrderOf = (scores: ReadonlyMap<string, number>): ScoredMember[] =>
+const sortByScore = (scores: ReadonlyMap<string, number>): ScoredMember[] =>
   Array.from(scores, ([name, score]) => ({ name, score })).sort(compareByScore)
 
 /** The units of work that are counted for sorting and returning one member of the result. */
-const COST_OF_SORTED = 2
+const COST_PER_RESULT_MEMBER = 2
 
 /**
  * Opens the sorted or plain sets of a request, and reads its options. Argument `at` is the number of sets.
@@ -205,9 +205,9 @@ function sortedSources(
   args: RespRequestArguments,
   { at, allowed }: { at: number; allowed: readonly OptionName[] },
 ): { readonly sources: readonly Source[]; readonly options: Options } {
-  const keys = keysCounted(args, at)
-  const found = keys.map((key) => operandAt(keyspace, key))
-  const options = optionsIn(args, at + 1 + keys.length, keys.length, allowed)
+  const keys = readCountedKeys(args, at)
+  const found = keys.map((key) => openOperand(keyspace, key))
+  const options = parseOptions(args, at + 1 + keys.length, keys.length, allowed)
   return { sources: found.map((members, i) => ({ members, weight: options.weights[i] ?? 1 })), options }
 }
 
@@ -219,40 +219,41 @@ function combineSorted(
 ): { readonly scores: Map<string, number>; readonly options: Options } {
   const { sources, options } = sortedSources(keyspace, args, form)
   const scores = combine(operation, sources, options.aggregate)
-  keyspace.spend(scores.size * COST_OF_SORTED)
+  keyspace.spend(scores.size * COST_PER_RESULT_MEMBER)
   return { scores, options }
 }
 
-const MIXED: readonly OptionName[] = ['WEIGHTS', 'AGGREGATE']
+const SCORE_OPTIONS: readonly OptionName[] = ['WEIGHTS', 'AGGREGATE']
 
 /** Implements ZUNION, ZINTER or ZDIFF. */
-const sorted = (operation: Operation): RedisCommand => ({
+const sortedSetCommand = (operation: Operation): RedisCommand => ({
   name: `z${operation}`,
   arity: -3,
   flags: ['readonly'],
   group: 'sorted-set',
-  keysOf: (args) => keysCounted(args, 1),
+  keysOf: (args) => readCountedKeys(args, 1),
   summary: 'Combines sorted sets.',
   run: (keyspace, args, reply) => {
-    const allowed: readonly OptionName[] = operation === 'diff' ? ['WITHSCORES'] : [...MIXED, 'WITHSCORES']
+    const allowed: readonly OptionName[] =
+      operation === 'diff' ? ['WITHSCORES'] : [...SCORE_OPTIONS, 'WITHSCORES']
     const { scores, options } = combineSorted(keyspace, args, { operation, at: 1, allowed })
-    replyWithScoredMembers(inOrderOf(scores), reply, options)
+    replyWithScoredMembers(sortByScore(scores), reply, options)
   },
 })
 
 /** Implements ZUNIONSTORE, ZINTERSTORE or ZDIFFSTORE. */
-const sortedStore = (operation: Operation): RedisCommand => ({
+const sortedSetStoreCommand = (operation: Operation): RedisCommand => ({
   name: `z${operation}store`,
   arity: -4,
   flags: ['write', 'denyoom'],
   group: 'sorted-set',
-  keysOf: (args) => [readKeyArgument(args, 1), ...keysCounted(args, 2)],
+  keysOf: (args) => [readKeyArgument(args, 1), ...readCountedKeys(args, 2)],
   summary: 'Combines sorted sets and stores the result.',
   events: replaces(`z${operation}store`),
   run: (keyspace, args, reply) => {
-    const allowed = operation === 'diff' ? [] : MIXED
+    const allowed = operation === 'diff' ? [] : SCORE_OPTIONS
     const { scores } = combineSorted(keyspace, args, { operation, at: 2, allowed })
-    replaceKeyWithSortedSet(keyspace, readKeyArgument(args, 1), inOrderOf(scores))
+    replaceKeyWithSortedSet(keyspace, readKeyArgument(args, 1), sortByScore(scores))
     reply.integer(scores.size)
   },
 })
@@ -263,7 +264,7 @@ const countSorted: KeyspaceCommandHandler = (keyspace, args, reply) => {
 }
 
 const plainSources = (keyspace: ProgramKeyspace, keys: readonly Key[]): Source[] =>
-  keys.map((key) => ({ members: plainAt(keyspace, key), weight: 1 }))
+  keys.map((key) => ({ members: openPlainSet(keyspace, key), weight: 1 }))
 
 const combinePlain = (
   keyspace: ProgramKeyspace,
@@ -272,7 +273,7 @@ const combinePlain = (
 ): Map<string, number> => combine(operation, plainSources(keyspace, keys))
 
 /** Implements SUNION, SINTER or SDIFF. */
-const plain = (name: string, operation: Operation): RedisCommand => ({
+const plainSetCommand = (name: string, operation: Operation): RedisCommand => ({
   name,
   arity: -2,
   flags: ['readonly'],
@@ -284,7 +285,7 @@ const plain = (name: string, operation: Operation): RedisCommand => ({
 })
 
 /** Implements SUNIONSTORE, SINTERSTORE or SDIFFSTORE. */
-const plainStore = (operation: Operation): RedisCommand => ({
+const plainSetStoreCommand = (operation: Operation): RedisCommand => ({
   name: `s${operation}store`,
   arity: -3,
   flags: ['write', 'denyoom'],
@@ -304,7 +305,7 @@ const plainStore = (operation: Operation): RedisCommand => ({
 })
 
 /** Reads the keys of SINTERCARD, whose errors differ from those of ZINTERCARD. */
-function keysOfCount(args: RespRequestArguments): Key[] {
+function readSintercardKeys(args: RespRequestArguments): Key[] {
   const count = parseCountArgument(args, 1, 'ERR numkeys should be greater than 0')
   if (count === 0) throw new ReplyError('ERR numkeys should be greater than 0')
   if (count > args.count - 2) throw new ReplyError("ERR Number of keys can't be greater than number of args")
@@ -312,32 +313,32 @@ function keysOfCount(args: RespRequestArguments): Key[] {
 }
 
 const countPlain: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const keys = keysOfCount(args)
-  const { limit } = optionsIn(args, 2 + keys.length, 0, ['LIMIT'])
+  const keys = readSintercardKeys(args)
+  const { limit } = parseOptions(args, 2 + keys.length, 0, ['LIMIT'])
   reply.integer(countCommon(plainSources(keyspace, keys), limit))
 }
 
 const COUNT = { arity: -3, flags: ['readonly'], summary: 'Counts common members.' } as const
 
 export const SET_ALGEBRA_COMMANDS: readonly RedisCommand[] = [
-  plain('sinter', 'inter'),
-  plain('sunion', 'union'),
-  plain('sdiff', 'diff'),
-  plainStore('inter'),
-  plainStore('union'),
-  plainStore('diff'),
-  { ...COUNT, name: 'sintercard', group: 'set', keysOf: keysOfCount, run: countPlain },
-  sorted('inter'),
-  sorted('union'),
-  sorted('diff'),
-  sortedStore('inter'),
-  sortedStore('union'),
-  sortedStore('diff'),
+  plainSetCommand('sinter', 'inter'),
+  plainSetCommand('sunion', 'union'),
+  plainSetCommand('sdiff', 'diff'),
+  plainSetStoreCommand('inter'),
+  plainSetStoreCommand('union'),
+  plainSetStoreCommand('diff'),
+  { ...COUNT, name: 'sintercard', group: 'set', keysOf: readSintercardKeys, run: countPlain },
+  sortedSetCommand('inter'),
+  sortedSetCommand('union'),
+  sortedSetCommand('diff'),
+  sortedSetStoreCommand('inter'),
+  sortedSetStoreCommand('union'),
+  sortedSetStoreCommand('diff'),
   {
     ...COUNT,
     name: 'zintercard',
     group: 'sorted-set',
-    keysOf: (args) => keysCounted(args, 1),
+    keysOf: (args) => readCountedKeys(args, 1),
     run: countSorted,
   },
 ]

@@ -74,16 +74,16 @@ const move: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const source = openHashOrSet(keyspace, from, 'set')
   if (source === null) return reply.integer(0)
   const target = openOrCreateHashOrSet(keyspace, to, 'set')
-  const isThere = source.get(name) !== null
-  if (isThere && from !== to) {
+  const isMember = source.get(name) !== null
+  if (isMember && from !== to) {
     source.delete(name)
     source.close()
     if (target.get(name) === null && target.set(name, EMPTY_MEMBER_VALUE)) target.close()
   }
-  reply.integer(isThere ? 1 : 0)
+  reply.integer(isMember ? 1 : 0)
 }
 
-const LOOK: CollectionTypeAdapter = { open: (keyspace, key) => openHashOrSet(keyspace, key, 'set') }
+const SET_ADAPTER: CollectionTypeAdapter = { open: (keyspace, key) => openHashOrSet(keyspace, key, 'set') }
 
 const eventsOfMove: EventRule = (changed, args) => {
   const from = readKeyArgument(args, 1)
@@ -126,14 +126,14 @@ export const SET_COMMANDS: readonly RedisCommand[] = [
     name: 'srandmember',
     arity: -2,
     summary: 'Reads random members.',
-    run: randomMembersHandler(LOOK),
+    run: randomMembersHandler(SET_ADAPTER),
   },
   {
     ...READ_ALL,
     name: 'sscan',
     arity: -3,
     summary: 'Lists some members at a time.',
-    run: scanMembersHandler(LOOK),
+    run: scanMembersHandler(SET_ADAPTER),
   },
   {
     ...REMOVE,

@@ -40,13 +40,13 @@ interface Query extends RangeDirectionAndLimit {
   readonly withScores: boolean
 }
 
-const BY: Readonly<Record<string, SortedSetRangeType>> = { BYSCORE: 'score', BYLEX: 'name' }
+const RANGE_TYPE_BY_OPTION: Readonly<Record<string, SortedSetRangeType>> = { BYSCORE: 'score', BYLEX: 'name' }
 
 /**
  * Parses the arguments after the key.
  * @throws {ReplyError} they are invalid.
  */
-function queryIn(args: RespRequestArguments, form: Form): Query {
+function parseRangeQuery(args: RespRequestArguments, form: Form): Query {
   let { type, isReverse } = form
   let withScores = false
   let offset = 0
@@ -58,7 +58,8 @@ function queryIn(args: RespRequestArguments, form: Form): Query {
       offset = parseIntegerArgument(args, ++i)
       count = parseIntegerArgument(args, ++i)
     } else if (option === 'REV' && form.isReverse === undefined) isReverse = true
-    else if (BY[option] !== undefined && type === undefined) type = BY[option]
+    else if (RANGE_TYPE_BY_OPTION[option] !== undefined && type === undefined)
+      type = RANGE_TYPE_BY_OPTION[option]
     else throwSyntaxError()
   }
   type ??= 'rank'
@@ -81,7 +82,7 @@ function queryIn(args: RespRequestArguments, form: Form): Query {
 }
 
 const store: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const query = queryIn(args, { source: 2 })
+  const query = parseRangeQuery(args, { source: 2 })
   const zset = openSortedSet(keyspace, readKeyArgument(args, 2))
   const found =
     zset === null
@@ -103,7 +104,7 @@ function readRangeCommand(name: string, implied: Omit<Form, 'source'> = {}): Red
     flags: ['readonly'],
     summary: 'Reads a range of members.',
     run: (keyspace, args, reply) => {
-      const query = queryIn(args, form)
+      const query = parseRangeQuery(args, form)
       const zset = openSortedSet(keyspace, readKeyArgument(args, 1))
       if (zset === null) return reply.array(0)
       const selection = selectSortedSetRange(zset, query.range, query)
@@ -125,8 +126,10 @@ const countRangeCommand = (name: string, type: SortedSetRangeType): RedisCommand
     const zset = openSortedSet(keyspace, readKeyArgument(args, 1))
     if (zset === null) return reply.integer(0)
     const selection = selectSortedSetRange(zset, range)
-    const isChecked = selection.admits !== undefined && zset.size <= LINEAR_SEARCH_MEMBERS_MAX
-    reply.integer(isChecked ? readSelectedMembers(zset, selection).length : selection.to - selection.from)
+    const testsEachMember = selection.admits !== undefined && zset.size <= LINEAR_SEARCH_MEMBERS_MAX
+    reply.integer(
+      testsEachMember ? readSelectedMembers(zset, selection).length : selection.to - selection.from,
+    )
   },
 })
 
@@ -142,11 +145,11 @@ const removeRangeCommand = (name: string, type: SortedSetRangeType): RedisComman
     const zset = openSortedSet(keyspace, readKeyArgument(args, 1))
     if (zset === null) return reply.integer(0)
     const selection = selectSortedSetRange(zset, range)
-    const ranked = selection.to - selection.from
+    const rankCount = selection.to - selection.from
     const admitted = selection.admits === undefined ? null : readSelectedMembers(zset, selection)
-    if (admitted === null || admitted.length === ranked) zset.removeRanks(selection)
+    if (admitted === null || admitted.length === rankCount) zset.removeRanks(selection)
     else if (admitted.filter(({ name }) => zset.delete(name)).length > 0) zset.close()
-    reply.integer(admitted?.length ?? ranked)
+    reply.integer(admitted?.length ?? rankCount)
   },
 })
 

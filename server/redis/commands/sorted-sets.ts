@@ -40,7 +40,7 @@ const OPTIONS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'] as const
 type Option = (typeof OPTIONS)[number]
 const isOption = (text: string): text is Option => (OPTIONS as readonly string[]).includes(text)
 
-interface Addition {
+interface ZaddArguments {
   readonly options: ReadonlySet<Option>
   readonly pairs: readonly ScoredMember[]
 }
@@ -49,7 +49,7 @@ interface Addition {
  * Reads the arguments of ZADD from the third on.
  * @throws {ReplyError} they contradict each other.
  */
-function additionIn(args: RespRequestArguments, given: readonly Option[]): Addition {
+function parseZaddArguments(args: RespRequestArguments, given: readonly Option[]): ZaddArguments {
   const options = new Set(given)
   let at = 2
   for (let option = args.upper(at); at < args.count && isOption(option); option = args.upper(++at))
@@ -64,11 +64,11 @@ function additionIn(args: RespRequestArguments, given: readonly Option[]): Addit
   if (has('INCR') && count > 2)
     throw new ReplyError('ERR INCR option supports a single increment-element pair')
   const pairs: ScoredMember[] = []
-  for (; at < args.count; at += 2) pairs.push({ score: scoreIn(args.text(at)), name: args.text(at + 1) })
+  for (; at < args.count; at += 2) pairs.push({ score: parseScore(args.text(at)), name: args.text(at + 1) })
   return { options, pairs }
 }
 
-function scoreIn(text: string): number {
+function parseScore(text: string): number {
   const score = parseScoreOrNaN(text)
   if (Number.isNaN(score)) throw new ReplyError(ERR_NOT_FLOAT)
   return score
@@ -87,24 +87,24 @@ function scoreAfter(old: number | null, score: number, options: ReadonlySet<Opti
 const add =
   (...given: readonly Option[]): KeyspaceCommandHandler =>
   (keyspace, args, reply) => {
-    const { options, pairs } = additionIn(args, given)
+    const { options, pairs } = parseZaddArguments(args, given)
     const zset = openStoredSortedSet(keyspace, args) ?? newSortedSet(keyspace, readKeyArgument(args, 1))
     if (!options.has('XX')) for (const { name } of pairs) zset.checkName(name)
     let added = 0
     let changed = 0
-    let last: number | null = null
+    let newScore: number | null = null
     for (const { name, score } of pairs) {
       const old = zset.score(name)
-      last = scoreAfter(old, score, options)
-      if (last === null || last === old) continue
-      zset.set(name, last, old)
+      newScore = scoreAfter(old, score, options)
+      if (newScore === null || newScore === old) continue
+      zset.set(name, newScore, old)
       if (old === null) added++
       else changed++
     }
     if (added + changed > 0) zset.close()
     if (!options.has('INCR')) reply.integer(options.has('CH') ? added + changed : added)
-    else if (last === null) reply.null()
-    else reply.double(last)
+    else if (newScore === null) reply.null()
+    else reply.double(newScore)
   }
 
 const showScore = (score: number | null, reply: ReplyWriter): void =>
@@ -189,7 +189,7 @@ export function replyWithRankRange(
   })
 }
 
-const LOOK: CollectionTypeAdapter = {
+const SORTED_SET_ADAPTER: CollectionTypeAdapter = {
   open: openSortedSet,
   option: 'WITHSCORES',
   show: (value, reply) => reply.double(parseStoredScore(value)),
@@ -199,9 +199,12 @@ const LOOK: CollectionTypeAdapter = {
 const isIncr = (word: string, i: number, words: readonly string[]): boolean =>
   /^incr$/i.test(word) && words.slice(0, i).every((option) => /^(nx|xx|gt|lt|ch)$/i.test(option))
 
+/** The name, the key, five options, a score and a member. */
+const INCR_ARGUMENTS_MAX = 9
+
 /** INCR is an option only in a request with one score and one member. */
 const eventsOfAdd = eachKey((_, args) => [
-  args.count <= 9 && args.texts(2).slice(0, -2).some(isIncr) ? 'zincr' : 'zadd',
+  args.count <= INCR_ARGUMENTS_MAX && args.texts(2).slice(0, -2).some(isIncr) ? 'zincr' : 'zadd',
 ])
 
 export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
@@ -248,13 +251,13 @@ export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
     name: 'zrandmember',
     arity: -2,
     summary: 'Reads random members.',
-    run: randomMembersHandler(LOOK),
+    run: randomMembersHandler(SORTED_SET_ADAPTER),
   },
   {
     ...READ_ALL,
     name: 'zscan',
     arity: -3,
     summary: 'Lists some members at a time.',
-    run: scanMembersHandler(LOOK),
+    run: scanMembersHandler(SORTED_SET_ADAPTER),
   },
 ]

@@ -52,17 +52,16 @@ const set: KeyspaceCommandHandler = (keyspace, args, reply) => {
   else reply.null()
 }
 
-/** Implements SETEX and PSETEX. */
 /** A value whose time has passed already is never stored. Redis stores it, and finds it expired later. */
 const eventsOfSetWithExpiry = eachKey(({ exists }) =>
   exists ? ['set', 'expire'] : ['set', 'expire', 'expired'],
 )
 
-const eventsOfSet: EventRule = (changed, args) =>
-  (args.texts(3).some((word) => /^[EP]X(AT)?$/i.test(word)) ? eventsOfSetWithExpiry : changes('set'))(
-    changed,
-    args,
-  )
+const eventsOfSet: EventRule = (changed, args) => {
+  const hasExpiry = args.texts(3).some((word) => /^[EP]X(AT)?$/i.test(word))
+  const rule = hasExpiry ? eventsOfSetWithExpiry : changes('set')
+  return rule(changed, args)
+}
 
 const eventsOfGetEx: EventRule = (changed, args) =>
   replaces(args.upper(2) === 'PERSIST' ? 'persist' : 'expire')(changed, args)
@@ -71,6 +70,7 @@ const eventsOfGetEx: EventRule = (changed, args) =>
 const eventsOfSetAll: EventRule = (_, args) =>
   Array.from({ length: (args.count - 1) / 2 }, (_, i) => [readKeyArgument(args, 1 + 2 * i), ['set']])
 
+/** Implements SETEX and PSETEX. */
 const setWithTime = (name: string, unitMs: number): RedisCommand => ({
   ...WRITE,
   name,
@@ -98,13 +98,14 @@ const getAndDelete: KeyspaceCommandHandler = (keyspace, args, reply) => {
  * Finds the positions of the keys of MSET and MSETNX.
  * @throws {ReplyError} a key has no value.
  */
-function pairsIn(args: RespRequestArguments): number[] {
+function keyIndexesOfPairs(args: RespRequestArguments): number[] {
   if (args.count % 2 === 0) throw new ReplyError(wrongArityMessage(args.lower(0)))
   return Array.from({ length: (args.count - 1) / 2 }, (_, i) => 1 + 2 * i)
 }
 
 function putAll(keyspace: ProgramKeyspace, args: RespRequestArguments): void {
-  for (const i of pairsIn(args)) keyspace.put(readKeyArgument(args, i), args.bytes(i + 1), EXPIRY_NEVER)
+  for (const i of keyIndexesOfPairs(args))
+    keyspace.put(readKeyArgument(args, i), args.bytes(i + 1), EXPIRY_NEVER)
 }
 
 const setAll: KeyspaceCommandHandler = (keyspace, args, reply) => {
@@ -113,7 +114,7 @@ const setAll: KeyspaceCommandHandler = (keyspace, args, reply) => {
 }
 
 const setAllIfAbsent: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const applies = pairsIn(args).every((i) => keyspace.item(readKeyArgument(args, i)) === null)
+  const applies = keyIndexesOfPairs(args).every((i) => keyspace.item(readKeyArgument(args, i)) === null)
   if (applies) putAll(keyspace, args)
   reply.integer(applies ? 1 : 0)
 }

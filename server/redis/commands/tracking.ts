@@ -12,13 +12,14 @@ import type { SubcommandTable } from './subcommands.ts'
 const PREFIXES_MAX = 1000
 const PREFIX_BYTES_MAX = 4 * 1024 * 1024
 
-const AT_THIS_NODE = ' at this node; open both connections at the same node, or use RESP3 without REDIRECT'
+const PROXY_REDIRECT_HINT =
+  ' at this node; open both connections at the same node, or use RESP3 without REDIRECT'
 
 /**
  * Reads the options of CLIENT TRACKING ON.
  * @throws {ReplyError} they exclude each other.
  */
-function modeOf(session: RedisSession, args: RespRequestArguments): ClientTrackingOptions {
+function parseTrackingOptions(session: RedisSession, args: RespRequestArguments): ClientTrackingOptions {
   let redirect: number | null = null
   const prefixes: string[] = []
   const given = new Set<string>()
@@ -30,7 +31,7 @@ function modeOf(session: RedisSession, args: RespRequestArguments): ClientTracki
       const { principal, listener } = session
       if (![...listener.sessions].some((other) => other.id === redirect && other.principal === principal))
         throw new ReplyError(
-          `ERR The client ID you want redirect to does not exist${isProxyWithPeers(listener) ? AT_THIS_NODE : ''}`,
+          `ERR The client ID you want redirect to does not exist${isProxyWithPeers(listener) ? PROXY_REDIRECT_HINT : ''}`,
         )
       i++
     } else if (option === 'PREFIX' && value !== null) {
@@ -80,14 +81,13 @@ function setTracking(session: RedisSession, args: RespRequestArguments, reply: R
     return reply.ok()
   }
   if (wanted !== 'ON') throwSyntaxError()
-  const mode = modeOf(session, args)
+  const mode = parseTrackingOptions(session, args)
   const old = session.tracking
-  const otherwise =
-    'before disabling tracking for this client, and then re-enabling it with a different mode.'
+  const advice = 'before disabling tracking for this client, and then re-enabling it with a different mode.'
   if (old !== null && old.broadcast !== mode.broadcast)
-    throw new ReplyError(`ERR You can't switch BCAST mode on/off ${otherwise}`)
+    throw new ReplyError(`ERR You can't switch BCAST mode on/off ${advice}`)
   if (old !== null && old.opt !== null && mode.opt !== null && old.opt !== mode.opt)
-    throw new ReplyError(`ERR You can't switch OPTIN/OPTOUT mode ${otherwise}`)
+    throw new ReplyError(`ERR You can't switch OPTIN/OPTOUT mode ${advice}`)
   tracking.begin(session, mode)
   if (mode.opt === null) session.caching = null
   reply.ok()
@@ -98,9 +98,9 @@ function setTracking(session: RedisSession, args: RespRequestArguments, reply: R
  * client's first reads would have to be invalidated immediately.
  */
 const track: SessionCommandHandler = (session, args, reply, mayWait) => {
-  const begun = mayWait && args.upper(2) === 'ON' ? session.listener.changes.untilBegun() : null
-  if (begun === null) return setTracking(session, args, reply)
-  return begun.then(() => (later) => setTracking(session, args, later))
+  const feedStarted = mayWait && args.upper(2) === 'ON' ? session.listener.changes.untilBegun() : null
+  if (feedStarted === null) return setTracking(session, args, reply)
+  return feedStarted.then(() => (later) => setTracking(session, args, later))
 }
 
 const setCaching: SessionCommandHandler = (session, args, reply) => {

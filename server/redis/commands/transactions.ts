@@ -29,7 +29,7 @@ import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { RespRequestArguments } from '../resp/request-reader.ts'
 import { untilSubscribable } from './pub-sub.ts'
 
-const tooLong = (unitsMax: number) =>
+const workLimitMessage = (unitsMax: number) =>
   `ERR the commands of this transaction that are not on keys have reached the limit of ${unitsMax} units of work; this one was not carried out. Send it outside MULTI`
 const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
 
@@ -44,11 +44,11 @@ const readVersions: KeyspaceCommandHandler = (keyspace, args, reply) => {
 }
 
 /** Returns what `readVersions`, the first request of `done`, has read. It writes no reply. */
-function versionsIn(done: ExecutedBatchResult, reply: ReplyWriter): WatchedVersion[] {
-  const begun = reply.length
+function parseWatchedVersions(done: ExecutedBatchResult, reply: ReplyWriter): WatchedVersion[] {
+  const replyStart = reply.length
   done.show(0, reply)
-  const [versions = '', at, lastMove] = reply.written.toString('latin1', begun + 1).split(',')
-  reply.rewind(begun)
+  const [versions = '', at, lastMove] = reply.written.toString('latin1', replyStart + 1).split(',')
+  reply.rewind(replyStart)
   const absent = at === undefined ? null : { version: Number(at), lastMove: Number(lastMove) }
   return versions.split(' ').map((version) => (Number(version) === 0 ? absent : asSeq(Number(version))))
 }
@@ -65,7 +65,7 @@ function watch(session: RedisSession, args: RespRequestArguments): void {
   if (multi.watchedBytes + totalKeyCostBytes(fresh) > COMMAND_KEY_BYTES_MAX)
     throw new ReplyError(`ERR the keys that a connection watches have at most ${COMMAND_KEY_BYTES_MAX} bytes`)
   const show = (done: ExecutedBatchResult, reply: ReplyWriter) => {
-    const versions = versionsIn(done, reply)
+    const versions = parseWatchedVersions(done, reply)
     for (const [i, key] of keys.entries()) multi.watch(key, versions[i] ?? null)
     // EXEC compares with these versions, so the client must not go on to read older ones from its cache.
     // Mutant: watch-overtakes-invalidation
@@ -111,7 +111,7 @@ export function submitReadWithAbsentKeyCheck(
     watched: new Map(),
     isTracked: isNextReadCachedByClient(session),
     show: (done, reply) => {
-      const versions = versionsIn(done, reply)
+      const versions = parseWatchedVersions(done, reply)
       for (const [i, key] of absent.entries())
         if (typeof versions[i] === 'number') session.multi.noteChange(key)
       done.show(1, reply)
@@ -126,12 +126,12 @@ export function submitReadWithAbsentKeyCheck(
  */
 const execWhenReady: SessionCommandHandler = (session) => {
   const { multi, listener } = session
-  const begun = untilSubscribable(listener, multi.calls)
-  const counts = !multi.hasQueueError && multi.calls.some(({ command }) => command.name === 'dbsize')
+  const subscribable = untilSubscribable(listener, multi.calls)
+  const hasDbsize = !multi.hasQueueError && multi.calls.some(({ command }) => command.name === 'dbsize')
   const counted =
-    counts && supportsFeature(listener.store.view.protocol, 'scan') ? fetchKeyCount(session) : null
-  if (begun === null && counted === null) return exec(session)
-  return Promise.all([begun, counted]).then(
+    hasDbsize && supportsFeature(listener.store.view.protocol, 'scan') ? fetchKeyCount(session) : null
+  if (subscribable === null && counted === null) return exec(session)
+  return Promise.all([subscribable, counted]).then(
     (): DeferredReply => () => exec(session),
     (error: unknown) => {
       multi.clear()
@@ -147,7 +147,7 @@ function exec(session: RedisSession): void {
   const watched = new Map(multi.watched)
   multi.clear()
   if (hasQueueError) throw new ReplyError(EXEC_ABORT)
-  refuseWhatHasChanged(session, calls)
+  recheckPermissions(session, calls)
   // Cache the scripts of queued SCRIPT LOAD commands now. EXEC runs the commands on keys before any SCRIPT
   // LOAD, but an EVALSHA in the same transaction may already need the script.
   for (const { command, args } of calls)
@@ -166,7 +166,7 @@ function exec(session: RedisSession): void {
     watched,
     isTracked: isNextReadCachedByClient(session) || calls.some(mayBeginTracking),
     messages,
-    show: (done, reply, receivers) => showAll(session, { calls, refusals, done, receivers }, reply),
+    show: (done, reply, receivers) => writeExecReply(session, { calls, refusals, done, receivers }, reply),
   })
 }
 
@@ -185,14 +185,14 @@ const mayBeginTracking = ({ command, args }: RedisRequest): boolean =>
  * Writes the reply of EXEC. The queued commands on keys have already run, and the messages are published. The
  * other queued commands, which concern the connection or the server, are executed here.
  */
-function showAll(
+function writeExecReply(
   session: RedisSession,
   { calls, refusals, done, receivers }: ExecutedTransaction,
   reply: ReplyWriter,
 ): void {
   reply.array(calls.length)
-  const begun = reply.length
-  const meter = new WorkMeter(session.listener.programServices, tooLong)
+  const replyStart = reply.length
+  const meter = new WorkMeter(session.listener.programServices, workLimitMessage)
   session.multi.meter = meter
   let shown = 0
   let published = 0
@@ -202,7 +202,7 @@ function showAll(
       if (refusals.has(call)) throw refusals.get(call)
       if (command.message !== undefined) return reply.integer(receivers[published++] ?? 0)
       if (command.serve === undefined) return done.show(shown++, reply)
-      if (reply.length - begun > REDIS_LISTENER_LIMITS.outputBytesMax)
+      if (reply.length - replyStart > REDIS_LISTENER_LIMITS.outputBytesMax)
         throw new ReplyError(
           `ERR the replies of a transaction have at most ${REDIS_LISTENER_LIMITS.outputBytesMax} bytes`,
         )
@@ -227,7 +227,7 @@ const REPLY_BYTES_PER_UNIT = 32
  * Checks permissions once more, because they may have changed.
  * @throws {ReplyError} one is missing.
  */
-function refuseWhatHasChanged({ principal }: RedisSession, calls: readonly RedisRequest[]): void {
+function recheckPermissions({ principal }: RedisSession, calls: readonly RedisRequest[]): void {
   for (const { command, args } of calls) {
     const refusal = principal === null ? null : findPermissionRefusal(principal, command, args)
     if (refusal !== null)

@@ -37,7 +37,7 @@ import { answerGets } from './short-reads.ts'
 
 const QUIT_GRACE_MS = 500
 /** Among cheap reads, the time slice is checked after this many bytes of requests. */
-const UNCHECKED_BYTES = 4096
+const SLICE_CHECK_INTERVAL_BYTES = 4096
 /** Longer replies are sent at once. To copy them would cost more than a burst saves. */
 const DEFERRED_BYTES_MAX = 4000
 const TOO_MANY_OF_USER = 'max number of clients of this user reached'
@@ -77,17 +77,17 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   readonly #socket: ClientSocket
   #principal: Principal | null
   readonly #reader = new RespRequestReader(REDIS_LISTENER_LIMITS)
-  #task = false
-  #answer: DeferredReply | null = null
+  #hasAsyncCommand = false
+  #asyncReply: DeferredReply | null = null
   /** The next request, while it waits for earlier requests to finish. */
-  #held: RespRequestArguments | null = null
+  #waitingRequest: RespRequestArguments | null = null
   #hasAskedForScript = false
   #usesData = false
-  #broken: string | null = null
+  #protocolError: string | null = null
   /** Whether the client has closed its sending side. */
   #hasSentAll = false
   /** Whether the connection ends once the requests that have begun are answered. */
-  #takesNoMore = false
+  #isDraining = false
   #ending = false
   #closed = false
   #working = false
@@ -100,14 +100,14 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   /** Whether input has just arrived, and has needed nothing but the fast path so far. */
   #isOnFastPath = false
   /** The replies that wait for the listener's next burst. */
-  #deferred: Buffer | null = null
+  #deferredReplies: Buffer | null = null
   /** The messages that wait for that burst. Either they or replies wait, and never both. */
-  #pushed: ReplyWriter | null = null
+  #deferredMessages: ReplyWriter | null = null
   /**
    * Which replies are sent, as set by CLIENT REPLY. CLIENT REPLY SKIP sets `none-yet`. That becomes
    * `all-but-next` for the following request, whose reply is left out.
    */
-  #replies: 'all' | 'none' | 'all-but-next' | 'none-yet' = 'all'
+  #replyMode: 'all' | 'none' | 'all-but-next' | 'none-yet' = 'all'
 
   constructor(
     listener: RedisConnectionServices,
@@ -168,7 +168,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
 
   get inputBytes(): number {
     return (
-      this.#reader.pendingBytes + (this.#held?.byteLength ?? 0) + this.multi.bytes + this.multi.watchedBytes
+      this.#reader.pendingBytes +
+      (this.#waitingRequest?.byteLength ?? 0) +
+      this.multi.bytes +
+      this.multi.watchedBytes
     )
   }
 
@@ -193,7 +196,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   #onData(chunk: Buffer): void {
-    if (this.#closed || this.#ending || this.#takesNoMore || this.#broken !== null) return
+    if (this.#closed || this.#ending || this.#isDraining || this.#protocolError !== null) return
     this.lastActiveMs = this.listener.environment.timers.nowMs()
     const mistake = this.lastCommand === 'NULL' ? adviceIfPeerUsesTls(chunk) : null
     if (mistake !== null) return this.giveUp(mistake)
@@ -203,7 +206,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     this.#isOnFastPath = true
     this.queue.run()
     this.#isOnFastPath = false
-    if (this.#isQueued) this.#balance()
+    if (this.#isQueued) this.#applyBackpressure()
   }
 
   /**
@@ -224,9 +227,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     if (!this.#isQueued) this.#closeUnlessWriting()
   }
 
-  /** Requests may wait behind a write, for example one that the head holds. They still get their turn. */
+  /** Closes the connection, unless requests wait behind an unfinished write. Those must still be executed. */
   #closeUnlessWriting(): void {
-    const hasRequests = this.#held !== null || this.#reader.pendingBytes > 0 || this.pipeline.isSplitting
+    const hasRequests =
+      this.#waitingRequest !== null || this.#reader.pendingBytes > 0 || this.pipeline.isSplitting
     if (!(hasRequests && this.pipeline.isWriting)) this.#onClose()
   }
 
@@ -236,7 +240,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     this.queue.isAbandoned = true
     this.listener.unauthenticated.forget(this)
     this.pipeline.clear()
-    this.#held = null
+    this.#waitingRequest = null
     this.multi.clear()
     this.listener.inputBytes -= this.#countedInput
     this.#countedInput = 0
@@ -270,53 +274,61 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       this.#working = false
       this.#flush(reply)
       if (this.queue.isAbandoned && !this.#hasMissedTimeSlice(takenBytes)) this.#closeUnlessWriting()
-      this.#balance()
+      this.#applyBackpressure()
     }
   }
 
-  /** Whether the time slice has ended before the next request, which may be a write, as on a busy machine. */
+  /**
+   * Whether the time slice ended before any request was read, which can happen on a busy machine. The next
+   * request may be a write, so the connection of a client that has left must not be closed yet.
+   */
   #hasMissedTimeSlice(takenBytesBefore: number): boolean {
     return this.#isQueued && !this.pipeline.hasMore && this.#reader.takenBytes === takenBytesBefore
   }
 
   #loop(reply: ReplyWriter): void {
     for (let checkAtByte = -1, wasAnswered = false; ; ) {
-      if (!this.#advance(reply) || this.#ending || !this.#skip(reply)) return
+      if (!this.#advance(reply) || this.#ending || !this.#discardSkippedReply(reply)) return
       const isFull = reply.length > REDIS_LISTENER_LIMITS.flushBytes
       if (isFull) this.#flush(reply)
       // A read that was answered at once, or has only joined a batch, has cost less than these two checks.
       if (!(wasAnswered || this.pipeline.isGathering) || isFull || this.#reader.takenBytes > checkAtByte) {
-        checkAtByte = this.#reader.takenBytes + UNCHECKED_BYTES
+        checkAtByte = this.#reader.takenBytes + SLICE_CHECK_INTERVAL_BYTES
         // The loop continues at the socket's `drain` event.
         if (this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputPauseBytes) return
-        if (this.queue.isOver) return this.#rest()
+        if (this.queue.isOver) return this.#yieldToOthers()
       }
-      wasAnswered = this.#answersGets(reply)
+      wasAnswered = this.#tryAnswerGets(reply)
       if (wasAnswered || this.pipeline.hasMore) continue
       const { shortReadCount } = this.pipeline
-      const args = this.#held ?? this.#next()
-      if (args !== null && this.#replies === 'none-yet') this.#replies = 'all-but-next'
+      const args = this.#waitingRequest ?? this.#readNextRequest()
+      if (args !== null && this.#replyMode === 'none-yet') this.#replyMode = 'all-but-next'
       if (args === null) {
         if (!this.pipeline.close()) return this.#endIfOver(reply)
-      } else if (this.#take(args, reply)) {
-        this.#held = null
+      } else if (this.#dispatch(args, reply)) {
+        this.#waitingRequest = null
         wasAnswered = this.pipeline.shortReadCount > shortReadCount
         this.#isOnFastPath &&= wasAnswered
       } else {
-        this.#held = args === this.#held ? args : args.keep()
+        this.#waitingRequest = args === this.#waitingRequest ? args : args.keep()
         if (!this.pipeline.close()) return
       }
     }
   }
 
   /** Answers the `GET`s that come next, unless a mode of this connection needs the usual path for them. */
-  #answersGets(reply: ReplyWriter): boolean {
+  #tryAnswerGets(reply: ReplyWriter): boolean {
     const { multi, listener } = this
-    if (this.#held !== null || !this.pipeline.isClear || this.#broken !== null || this.#takesNoMore)
+    if (
+      this.#waitingRequest !== null ||
+      !this.pipeline.isClear ||
+      this.#protocolError !== null ||
+      this.#isDraining
+    )
       return false
     // Mutant: get-ignores-modes
     if (multi.isOpen || multi.watched.size > 0 || this.tracking !== null) return false
-    if (this.#replies !== 'all' || this.isSubscribed) return false
+    if (this.#replyMode !== 'all' || this.isSubscribed) return false
     const count = callMarkingErrorsFatal(() => answerGets(this, this.#reader, reply))
     if (count === 0) return false
     listener.statistics.commands += count
@@ -329,7 +341,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * Pauses this connection so that others can run. One small packet can contain requests that need hours of
    * work.
    */
-  #rest(): void {
+  #yieldToOthers(): void {
     this.#isQueued = true
     this.queue.wake()
   }
@@ -338,13 +350,13 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * Discards the reply of the request that follows CLIENT REPLY SKIP.
    * @returns false if that request has not finished yet.
    */
-  #skip(reply: ReplyWriter): boolean {
-    if (this.#replies !== 'all-but-next' || this.#held !== null) return true
+  #discardSkippedReply(reply: ReplyWriter): boolean {
+    if (this.#replyMode !== 'all-but-next' || this.#waitingRequest !== null) return true
     this.pipeline.close()
     if (this.pipeline.hasMore) return true
     if (!this.#isIdle) return false
     reply.rewind(0)
-    this.#replies = 'all'
+    this.#replyMode = 'all'
     return true
   }
 
@@ -353,26 +365,26 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * reply. SKIP has no effect while replies are off.
    */
   setReplies(mode: 'all' | 'none' | 'skip-next'): void {
-    if (mode === 'skip-next' && this.#replies === 'none') return
+    if (mode === 'skip-next' && this.#replyMode === 'none') return
     const { reply } = this.listener
     if (mode === 'all') reply.rewind(this.#isSilent ? 0 : reply.length)
     else this.#flush(reply)
-    this.#replies = mode === 'skip-next' ? 'none-yet' : mode
+    this.#replyMode = mode === 'skip-next' ? 'none-yet' : mode
   }
 
   get #isSilent(): boolean {
-    return this.#replies === 'none' || this.#replies === 'all-but-next'
+    return this.#replyMode === 'none' || this.#replyMode === 'all-but-next'
   }
 
-  #next(): RespRequestArguments | null {
-    if (this.#broken !== null || this.#takesNoMore) return null
+  #readNextRequest(): RespRequestArguments | null {
+    if (this.#protocolError !== null || this.#isDraining) return null
     this.#reader.isUnauthenticated = this.principal === null
     this.#reader.args.area = this.area
     try {
       return this.#reader.next() ? this.#reader.args : null
     } catch (error) {
       if (!(error instanceof RespProtocolError)) throw error
-      this.#broken = error.message
+      this.#protocolError = error.message
       return null
     }
   }
@@ -380,17 +392,17 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   /** Ends the connection if no further request can come, and all have been answered. */
   #endIfOver(reply: ReplyWriter): void {
     if (!this.#isIdle) return
-    if (this.#broken !== null) {
+    if (this.#protocolError !== null) {
       this.listener.statistics.protocolErrors++
-      this.listener.refuse(reply, `ERR Protocol error: ${this.#broken}`)
-      this.listener.onProtocolError(this.remote, this.#broken)
+      this.listener.refuse(reply, `ERR Protocol error: ${this.#protocolError}`)
+      this.listener.onProtocolError(this.remote, this.#protocolError)
     }
-    if (this.#broken !== null || this.#hasSentAll || this.#takesNoMore) this.end()
+    if (this.#protocolError !== null || this.#hasSentAll || this.#isDraining) this.end()
   }
 
   /** Whether no request is being executed. */
   get #isIdle(): boolean {
-    return this.pipeline.isEmpty && !this.#task
+    return this.pipeline.isEmpty && !this.#hasAsyncCommand
   }
 
   /**
@@ -398,21 +410,21 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * @returns false if the next request has to wait.
    */
   #advance(reply: ReplyWriter): boolean {
-    if (this.#answer !== null) {
-      const answer = this.#answer
-      this.#answer = null
-      this.#task = false
+    if (this.#asyncReply !== null) {
+      const answer = this.#asyncReply
+      this.#asyncReply = null
+      this.#hasAsyncCommand = false
       reply.protocol = this.protocol
       this.listener.answer(reply, () => answer(reply))
     }
-    return !this.#task && this.pipeline.advance(reply)
+    return !this.#hasAsyncCommand && this.pipeline.advance(reply)
   }
 
   /**
    * Executes a request or passes it to the pipeline.
    * @returns false if it has to wait for earlier requests.
    */
-  #take(args: RespRequestArguments, reply: ReplyWriter): boolean {
+  #dispatch(args: RespRequestArguments, reply: ReplyWriter): boolean {
     let admitted: RedisCommand | null = null
     this.listener.programServices.onWork(args.count / ARGUMENTS_PER_UNIT + args.byteLength / BYTES_PER_UNIT)
     try {
@@ -425,10 +437,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       // While the connection is not idle, such a command waits, and comes here again.
       if (command.serve !== undefined && this.#isIdle) this.listener.audit(this, command, args)
       if (this.multi.isOpen && !MultiExecState.isNeverQueued(command))
-        return this.#isIdle && this.#queue(command, args, reply)
+        return this.#isIdle && this.#queueForExec(command, args, reply)
       const done =
         command.serve === undefined
-          ? this.#add(command, args, reply)
+          ? this.#addToPipeline(command, args, reply)
           : this.#serve(command.name, command.serve, args, reply)
       if (!done) return false
       if (this.lastCommand !== command.name) this.lastCommand = command.name
@@ -463,7 +475,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     if (!mayFindScriptElsewhere(this.listener, hash)) return false
     if (!this.#isIdle) return true
     this.#hasAskedForScript = true
-    this.#start(fetchScript(this.listener, hash).then(() => () => {}))
+    this.#awaitAsyncCommand(fetchScript(this.listener, hash).then(() => () => {}))
     return true
   }
 
@@ -482,7 +494,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * Passes a message or a command on keys to the pipeline.
    * @returns false if it has to wait for earlier requests.
    */
-  #add(command: SessionCommand, args: RespRequestArguments, reply: ReplyWriter): boolean {
+  #addToPipeline(command: SessionCommand, args: RespRequestArguments, reply: ReplyWriter): boolean {
     const { message } = command
     if (message !== undefined) return this.pipeline.addMessage(() => message(this.listener, args))
     const absent = this.multi.watched.size === 0 ? null : watchedKeysThatWereAbsent(this, command, args)
@@ -496,7 +508,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * Queues a command until EXEC.
    * @throws {ReplyError} it cannot be part of this transaction.
    */
-  #queue(command: SessionCommand, args: RespRequestArguments, reply: ReplyWriter): true {
+  #queueForExec(command: SessionCommand, args: RespRequestArguments, reply: ReplyWriter): true {
     if (command.isQueued?.(this.listener) === false)
       throw new ReplyError('ERR Command not allowed inside a transaction')
     const keys = extractCommandKeys(command, args)
@@ -522,25 +534,25 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     if (this.#isSilent && name.endsWith('subscribe')) {
       this.say((message) => {
         const task = serve(this, args.keep(), message, true)
-        if (task instanceof Promise) this.#start(task.then((answer) => () => this.say(answer)))
+        if (task instanceof Promise) this.#awaitAsyncCommand(task.then((answer) => () => this.say(answer)))
       })
       return true
     }
-    const begun = reply.length
+    const replyStart = reply.length
     try {
       const task = serve(this, args.keep(), reply, true)
-      if (task instanceof Promise) this.#start(task)
+      if (task instanceof Promise) this.#awaitAsyncCommand(task)
     } catch (error) {
-      reply.rewind(begun)
+      reply.rewind(replyStart)
       throw this.listener.programServices.errorFor(error)
     }
     return true
   }
 
-  #start(task: Promise<DeferredReply>): void {
-    this.#task = true
+  #awaitAsyncCommand(task: Promise<DeferredReply>): void {
+    this.#hasAsyncCommand = true
     const end = (answer: DeferredReply) => {
-      this.#answer = answer
+      this.#asyncReply = answer
       this.queue.wake()
     }
     const fail = (error: unknown) => {
@@ -566,18 +578,18 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   #defer(reply: ReplyWriter): void {
-    this.#deferred = Buffer.allocUnsafe(reply.length)
-    reply.memory.copy(this.#deferred, 0, 0, reply.length)
+    this.#deferredReplies = Buffer.allocUnsafe(reply.length)
+    reply.memory.copy(this.#deferredReplies, 0, 0, reply.length)
     reply.reset(false)
     this.listener.bursts.add(this)
   }
 
   /** Sends the replies or messages that wait for a burst. Whatever else is written must follow them. */
   sendDeferredReplies(): void {
-    const pushed = this.#pushed
-    const bytes = pushed?.written ?? this.#deferred
-    this.#deferred = null
-    this.#pushed = null
+    const pushed = this.#deferredMessages
+    const bytes = pushed?.written ?? this.#deferredReplies
+    this.#deferredReplies = null
+    this.#deferredMessages = null
     if (bytes === null || this.#socket.destroyed) return
     this.#socket.write(bytes)
     if (pushed !== null && this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputBytesMax) this.kill()
@@ -588,7 +600,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * Applies backpressure: stops reading from the socket while too many bytes of requests wait, and resumes
    * later. It also updates the total of such bytes for all connections.
    */
-  #balance(): void {
+  #applyBackpressure(): void {
     if (this.#closed) return
     const bytes = this.inputBytes
     this.listener.inputBytes += bytes - this.#countedInput
@@ -603,13 +615,17 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       )
       return this.kill()
     }
-    const isUnread = this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputPauseBytes
-    const blocked = this.#held !== null || !this.#isIdle || this.#isQueued || isUnread
-    const bytesMax = isUnread ? REDIS_LISTENER_LIMITS.pipelineBytesMax : REDIS_LISTENER_LIMITS.inputPauseBytes
+    const isOutputBackedUp = this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputPauseBytes
+    const blocked = this.#waitingRequest !== null || !this.#isIdle || this.#isQueued || isOutputBackedUp
+    const bytesMax = isOutputBackedUp
+      ? REDIS_LISTENER_LIMITS.pipelineBytesMax
+      : REDIS_LISTENER_LIMITS.inputPauseBytes
     const pause = this.#ending || (blocked && bytes > bytesMax)
     if (pause === this.#paused) return
     this.#paused = pause
-    this.#socket.setTimeout((pause && isUnread) || this.#hasSentAll ? REDIS_LISTENER_LIMITS.deadlockMs : 0)
+    this.#socket.setTimeout(
+      (pause && isOutputBackedUp) || this.#hasSentAll ? REDIS_LISTENER_LIMITS.deadlockMs : 0,
+    )
     if (pause) this.#socket.pause()
     else this.#socket.resume()
   }
@@ -619,27 +635,27 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     // Earlier replies may still be in the shared reply buffer. Append the message there, so that it does not
     // overtake them.
     if (this.#working && !this.#isSilent) return write(this.listener.reply)
-    if (this.#pushed === null) this.sendDeferredReplies()
-    const reply = this.#pushed ?? new ReplyWriter(256)
-    const begun = reply.length
+    if (this.#deferredMessages === null) this.sendDeferredReplies()
+    const reply = this.#deferredMessages ?? new ReplyWriter(256)
+    const replyStart = reply.length
     reply.protocol = this.protocol
     try {
       write(reply)
     } catch (error) {
-      reply.rewind(begun)
+      reply.rewind(replyStart)
       throw error
     }
     if (reply.length === 0) return
-    this.#pushed = reply
+    this.#deferredMessages = reply
     if (reply.length > REDIS_LISTENER_LIMITS.flushBytes) this.sendDeferredReplies()
-    else if (begun === 0) this.listener.bursts.add(this)
+    else if (replyStart === 0) this.listener.bursts.add(this)
   }
 
   reset(): void {
     this.multi.clear()
     this.name = ''
     this.protocol = 2
-    if (this.#replies === 'none') this.setReplies('all')
+    if (this.#replyMode === 'none') this.setReplies('all')
     this.readOnly = false
     this.area = databaseKeyPrefix(0)
     this.listener.tracking.end(this)
@@ -652,8 +668,8 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * requests again over their next connection, so a write that may have happened must get its error first.
    */
   endAfterReplies(): void {
-    this.#takesNoMore = true
-    this.#held = null
+    this.#isDraining = true
+    this.#waitingRequest = null
     this.queue.wake()
   }
 

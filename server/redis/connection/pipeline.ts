@@ -44,13 +44,13 @@ import { answerShortRead } from './short-reads.ts'
 import { SplitRequest } from './split-request.ts'
 import { failureToRedisError } from './store-errors.ts'
 
-interface GrowingWork extends AtomicRequestBatch {
+interface RequestGroup extends AtomicRequestBatch {
   readonly requests: RedisRequestWithKeys[]
   readonly keys: Key[]
 }
 
 /** A group of requests that passes through the pipeline together. */
-interface Batch extends GrowingWork {
+interface Batch extends RequestGroup {
   /** Null if the requests name no key. This server then runs them locally. */
   readonly chain: ChainId | null
   /** If true, the batch is ordered among the writes at the head. Otherwise any replica can answer it. */
@@ -71,7 +71,7 @@ interface Batch extends GrowingWork {
 
 const REFUSALS_IN_ROW_MAX = 16
 const NONE = [] as const
-const NO_WORK: GrowingWork = { requests: [], keys: [], watched: null, isTracked: false }
+const EMPTY_GROUP: RequestGroup = { requests: [], keys: [], watched: null, isTracked: false }
 const NOTHING_EXECUTED: ExecutedBatchResult = {
   type: 'done',
   count: 0,
@@ -86,7 +86,7 @@ const NO_WATCHED_KEYS: RedisTransaction['watched'] = new Map()
 export class CommandPipeline {
   readonly #session: RedisSession
   readonly #listener: RedisListenerServices
-  readonly #answered: () => void
+  readonly #onAnswered: () => void
   readonly #lane: WriteLane
   readonly #refused: RefusedWrites
   /**
@@ -95,7 +95,7 @@ export class CommandPipeline {
    */
   #batches: Batch[] = []
   /** The batch that further reads may join. */
-  #growing: Batch | null = null
+  #openReadBatch: Batch | null = null
   /** The request whose parts run now, one at a time. No other request is under way then. */
   #split: SplitRequest | null = null
   #readKeysMax: number = REDIS_LISTENER_LIMITS.readKeysFirst
@@ -108,13 +108,13 @@ export class CommandPipeline {
   constructor(session: RedisSession, input: ConnectionInputOffsets, answered: () => void) {
     this.#session = session
     this.#listener = session.listener
-    this.#answered = answered
+    this.#onAnswered = answered
     this.#lane = session.listener.store.openLane()
     this.#refused = new RefusedWrites(input)
   }
 
   get isEmpty(): boolean {
-    return this.#growing === null && this.#batches.length === 0
+    return this.#openReadBatch === null && this.#batches.length === 0
   }
 
   /** Whether a write or a message waits for its outcome. */
@@ -129,7 +129,7 @@ export class CommandPipeline {
 
   /** Whether the last request was a read that further reads may join. */
   get isGathering(): boolean {
-    return this.#growing !== null
+    return this.#openReadBatch !== null
   }
 
   /**
@@ -150,7 +150,7 @@ export class CommandPipeline {
   clear(): void {
     for (const { held } of this.#batches) held?.end()
     this.#batches = []
-    this.#growing = null
+    this.#openReadBatch = null
     this.#split = null
   }
 
@@ -163,7 +163,7 @@ export class CommandPipeline {
   add(command: RedisCommand, args: RespRequestArguments, reply: ReplyWriter): boolean {
     const keys = extractCommandKeys(command, args)
     if (keys.length === 0)
-      return this.isEmpty && this.#startAlone(this.#workOf({ command, args: args.keep(), keys }), null)
+      return this.isEmpty && this.#startAlone(this.#groupWith({ command, args: args.keep(), keys }), null)
     if (command.joins !== undefined && this.#mustSplit({ command, args, keys })) {
       if (!this.isEmpty) return false
       this.#split = new SplitRequest(
@@ -198,7 +198,7 @@ export class CommandPipeline {
       this.shortReadCount++
       return true
     }
-    return this.#start(batchOf(this.#workOf({ command, args, keys }), chain, true))
+    return this.#start(createBatch(this.#groupWith({ command, args, keys }), chain, true))
   }
 
   /**
@@ -211,8 +211,8 @@ export class CommandPipeline {
     const last = this.#batches.at(-1)
     const hasRoom =
       this.#batches.length < REDIS_LISTENER_LIMITS.writesMax && !this.#listener.store.peers.broadcast.isBusy
-    if (this.#growing !== null || (last !== undefined && !(isMessage(last) && hasRoom))) return false
-    const batch = batchOf(NO_WORK, null, false, {
+    if (this.#openReadBatch !== null || (last !== undefined && !(isMessage(last) && hasRoom))) return false
+    const batch = createBatch(EMPTY_GROUP, null, false, {
       requests: NONE,
       watched: NO_WATCHED_KEYS,
       isTracked: false,
@@ -220,7 +220,7 @@ export class CommandPipeline {
       show: showReceivers,
     })
     this.#batches.push(batch)
-    this.#end(batch, NOTHING_EXECUTED)
+    this.#publishAndSettle(batch, NOTHING_EXECUTED)
     return true
   }
 
@@ -245,9 +245,9 @@ export class CommandPipeline {
    * @returns false if there is no such batch.
    */
   close(): boolean {
-    if (this.#growing === null) return false
-    this.#batches.push(this.#growing)
-    this.#growing = null
+    if (this.#openReadBatch === null) return false
+    this.#batches.push(this.#openReadBatch)
+    this.#openReadBatch = null
     return true
   }
 
@@ -280,10 +280,14 @@ export class CommandPipeline {
     if (this.#split !== null)
       return first.outcome !== null && this.#endPart(this.#split, first, first.outcome, reply)
     if (first.outcome === null) return first.isAtHead ? first.transaction === null : isMessage(first)
-    if (maySucceedApart(first, first.outcome)) {
+    if (shouldRetrySeparately(first, first.outcome)) {
       first.held?.end()
       const { requests, chain, isTracked } = first
-      batches.splice(0, 1, ...requests.map((request) => batchOf(this.#workOf(request, isTracked), chain)))
+      batches.splice(
+        0,
+        1,
+        ...requests.map((request) => createBatch(this.#groupWith(request, isTracked), chain)),
+      )
       return true
     }
     let shown = 0
@@ -294,7 +298,7 @@ export class CommandPipeline {
     }
     batches.splice(0, shown)
     if (shown > 0 && first.outcome.type === 'done' && first.outcome.count < first.requests.length)
-      batches.unshift(restOf(first, first.outcome.count))
+      batches.unshift(batchOfRemainingReads(first, first.outcome.count))
     return true
   }
 
@@ -313,7 +317,9 @@ export class CommandPipeline {
       }
       const part = split.nextPart(this.#listener.topology)
       const { chain } = this.#route(part.command, part.keys)
-      this.#batches.push(batchOf(this.#workOf(part, split.isTracked), chain, isWriteCommand(part.command)))
+      this.#batches.push(
+        createBatch(this.#groupWith(part, split.isTracked), chain, isWriteCommand(part.command)),
+      )
     })
   }
 
@@ -326,10 +332,10 @@ export class CommandPipeline {
     const hasMoved = outcome.type === 'failure' && /^(WRONG|CROSS)_CHAIN$/.test(outcome.code)
     if (hasMoved && split.mayRetry()) part.held?.end()
     else {
-      const begun = reply.length
+      const replyStart = reply.length
       this.#show(part, outcome, reply)
-      const shown = Buffer.from(reply.written.subarray(begun))
-      reply.rewind(begun)
+      const shown = Buffer.from(reply.written.subarray(replyStart))
+      reply.rewind(replyStart)
       this.#answerSplit(split, reply, () => split.take(shown))
     }
     if (this.#split !== null) this.#continueSplit(split, reply)
@@ -367,7 +373,7 @@ export class CommandPipeline {
     }
   }
 
-  #workOf(request: RedisRequestWithKeys, tracked = isNextReadCachedByClient(this.#session)): GrowingWork {
+  #groupWith(request: RedisRequestWithKeys, tracked = isNextReadCachedByClient(this.#session)): RequestGroup {
     return { requests: [request], keys: [...request.keys], watched: null, isTracked: tracked }
   }
 
@@ -375,19 +381,19 @@ export class CommandPipeline {
    * Sends requests to their chain as a batch of their own. The pipeline must be empty. Requests without keys
    * run at this server.
    */
-  #startAlone(work: GrowingWork, transaction: RedisTransaction | null): true {
+  #startAlone(work: RequestGroup, transaction: RedisTransaction | null): true {
     if (work.keys.length > 0) {
       // If any request writes, route all of them like that write, to the head. The head can answer the reads
       // too.
       const write = work.requests.find(({ command }) => isWriteCommand(command))?.command
       const { chain } = this.#route(write ?? { flags: [] }, work.keys)
-      return this.#start(batchOf(work, chain, write !== undefined, transaction))
+      return this.#start(createBatch(work, chain, write !== undefined, transaction))
     }
     const outcome = runKeylessBatch(work, this.#session)
     if (outcome.type === 'needs-key') return this.#startAlone({ ...work, keys: [outcome.key] }, transaction)
-    const batch = batchOf(work, null, false, transaction)
+    const batch = createBatch(work, null, false, transaction)
     this.#batches.push(batch)
-    this.#end(batch, outcome)
+    this.#publishAndSettle(batch, outcome)
     return true
   }
 
@@ -402,9 +408,9 @@ export class CommandPipeline {
   }
 
   #addRead(command: RedisCommand, args: RespRequestArguments, keys: Key[], chain: ChainId): boolean {
-    const batch = this.#growing
+    const batch = this.#openReadBatch
     if (batch === null) {
-      this.#growing = batchOf(this.#workOf(copyReadRequest(command, args, keys)), chain)
+      this.#openReadBatch = createBatch(this.#groupWith(copyReadRequest(command, args, keys)), chain)
       return true
     }
     // An EVALSHA may expand to a script of megabytes, so it starts a new batch.
@@ -419,10 +425,10 @@ export class CommandPipeline {
   /** True if a request may be sent to the head now, while earlier writes are still in flight. */
   #mayGoToHead(chain: ChainId): boolean {
     const last = this.#batches.at(-1)
-    if (last === undefined) return this.#growing === null
+    if (last === undefined) return this.#openReadBatch === null
     // A user with too many writes in flight gets only one write at a time per connection. This leaves room
     // for other users.
-    if (this.#listener.writesOnWay.isFull(this.#session.principal)) return false
+    if (this.#listener.writesInFlight.isFull(this.#session.principal)) return false
     return (
       last.isAtHead && this.#lane.mayFollow(chain) && this.#batches.length < REDIS_LISTENER_LIMITS.writesMax
     )
@@ -447,18 +453,18 @@ export class CommandPipeline {
    */
   #send(batch: Batch): void {
     const session = this.#session
-    const { store, writesOnWay, heldReplies } = this.#listener
+    const { store, writesInFlight, heldReplies } = this.#listener
     const chain = batch.chain as ChainId
     batch.isSent = true
     this.#listener.programServices.onWork(batch.keys.length)
     if (batch.isAtHead) {
       const command = batchToStoreWriteCommand(batch, session)
       const user = session.principal
-      writesOnWay.add(user, 1)
+      writesInFlight.add(user, 1)
       if (session.tracking !== null) this.#listener.tracking.beginWrite(session, keysNamedByWrites(batch))
       return this.#lane.write(chain, command, (result) => {
-        writesOnWay.add(user, -1)
-        this.#onResult(batch, command, withoutDoubt(batch, result))
+        writesInFlight.add(user, -1)
+        this.#onResult(batch, command, makeReadFailureRetryable(batch, result))
       })
     }
     const command = batchToStoreReadCommand(batch, session)
@@ -480,7 +486,7 @@ export class CommandPipeline {
     result: ReadResult | WriteResult | Failure,
   ): void {
     try {
-      this.#end(batch, storeResultToBatchOutcome(command, result))
+      this.#publishAndSettle(batch, storeResultToBatchOutcome(command, result))
     } catch (error) {
       this.#session.giveUp(this.#listener.programServices.errorFor(error).message)
     }
@@ -490,7 +496,7 @@ export class CommandPipeline {
    * Publishes the messages of a finished batch, for which its reply waits. This happens even if the client has
    * disconnected.
    */
-  #end(batch: Batch, outcome: BatchOutcome): void {
+  #publishAndSettle(batch: Batch, outcome: BatchOutcome): void {
     if (outcome.type !== 'done') return this.#settle(batch, outcome)
     const own = batch.transaction?.messages ?? NONE
     if (outcome.messages.length + own.length === 0) return this.#settle(batch, outcome)
@@ -504,7 +510,7 @@ export class CommandPipeline {
 
   #settle(batch: Batch, outcome: BatchOutcome): void {
     batch.outcome = outcome
-    this.#answered()
+    this.#onAnswered()
   }
 
   /** Writes the replies of a batch together with their invalidations, and the refusals that follow it. */
@@ -521,7 +527,7 @@ export class CommandPipeline {
   #show(batch: Batch, outcome: BatchOutcome, reply: ReplyWriter): void {
     const listener = this.#listener
     const { requests, transaction } = batch
-    const begun = reply.length
+    const replyStart = reply.length
     if (outcome.type === 'refused') this.#refuse(reply, outcome.reason, requests)
     else if (outcome.type === 'failure')
       for (const { keys } of transaction === null && requests.length > 1 ? requests : [batch])
@@ -532,7 +538,7 @@ export class CommandPipeline {
     else for (let i = 0; i < outcome.count; i++) this.#showOne(batch, i, outcome, reply)
     if (batch.held === null) return
     batch.held.end()
-    if (reply.length - begun > REDIS_LISTENER_LIMITS.readBytesWanted)
+    if (reply.length - replyStart > REDIS_LISTENER_LIMITS.readBytesWanted)
       this.#readKeysMax = Math.ceil(this.#readKeysMax / 2)
     else if (this.#readKeysMax < REDIS_LISTENER_LIMITS.readKeysMax) this.#readKeysMax *= 2
   }
@@ -549,16 +555,16 @@ export class CommandPipeline {
   }
 
   #showOne({ requests }: Batch, index: number, done: ExecutedBatchResult, reply: ReplyWriter): void {
-    const begun = reply.length
+    const replyStart = reply.length
     this.#listener.answer(reply, () => done.show(index, reply))
     if (requests[index]?.command.name !== 'get') return
-    if (reply.isNullAt(begun)) this.#listener.statistics.misses++
+    if (reply.isNullAt(replyStart)) this.#listener.statistics.misses++
     else this.#listener.statistics.hits++
   }
 }
 
-function batchOf(
-  { requests, keys, watched, isTracked }: GrowingWork,
+function createBatch(
+  { requests, keys, watched, isTracked }: RequestGroup,
   chain: ChainId | null,
   isAtHead = false,
   transaction: RedisTransaction | null = null,
@@ -592,16 +598,19 @@ const publishFailureAnswer = ({ message }: Failure): Failure => ({
 })
 
 /** Creates a batch of the reads that the replica has not answered yet. */
-function restOf({ requests: all, chain, isTracked }: Batch, answered: number): Batch {
+function batchOfRemainingReads({ requests: all, chain, isTracked }: Batch, answered: number): Batch {
   const requests = all.slice(answered)
-  return batchOf({ requests, keys: requests.flatMap(({ keys }) => keys), watched: null, isTracked }, chain)
+  return createBatch(
+    { requests, keys: requests.flatMap(({ keys }) => keys), watched: null, isTracked },
+    chain,
+  )
 }
 
 /**
  * True if a failed batch of reads should be retried as separate reads. The batch may have failed only because
  * the reads were too much work together, or because one of them has a bad key or a slot that has moved.
  */
-function maySucceedApart({ requests, transaction }: Batch, outcome: BatchOutcome): boolean {
+function shouldRetrySeparately({ requests, transaction }: Batch, outcome: BatchOutcome): boolean {
   if (transaction !== null || requests.length === 1) return false
   if (outcome.type !== 'failure') return outcome.type === 'refused'
   return outcome.code === 'WRONG_CHAIN' || ERRORS[outcome.code].retry === 'never'
@@ -611,7 +620,7 @@ function maySucceedApart({ requests, transaction }: Batch, outcome: BatchOutcome
  * If a batch has only reads and fails with an unknown outcome, converts that failure to one that clients may
  * retry. A read has no effect, so a retry is always safe.
  */
-function withoutDoubt({ requests }: Batch, result: WriteResult | Failure): WriteResult | Failure {
+function makeReadFailureRetryable({ requests }: Batch, result: WriteResult | Failure): WriteResult | Failure {
   const isInDoubt = result.type === 'failure' && ERRORS[result.code].outcome === 'indefinite'
   if (!isInDoubt || requests.some(({ command }) => isWriteCommand(command))) return result
   return {

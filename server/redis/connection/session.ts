@@ -136,6 +136,7 @@ export interface RedisListenerServices {
   readonly keyCounts: {
     get(session: RedisSession, mayScan: boolean): Promise<ReadonlyMap<string, number> | null>
   }
+  /** The number of passwords that were accepted without TLS. */
   plainLogins: number
   readonly settings: RedisConfigValues
   readonly version: string
@@ -156,7 +157,7 @@ export interface RedisListenerServices {
   readonly peerRequests: PeerRequests
   readonly sentinel: Sentinel
   readonly heldReplies: PendingReplyMemory
-  readonly writesOnWay: InFlightWriteCounter
+  readonly writesInFlight: InFlightWriteCounter
   readonly events: { classes: string }
   readonly tracking: ClientCacheTracking
   readonly changes: KeyChangeFeedFollower

@@ -25,8 +25,8 @@ export class SplitRequest {
   readonly endedParts: { readonly part: AtomicRequestBatch; readonly outcome: BatchOutcome }[] = []
   readonly #whole: RedisRequestWithKeys
   /** The indexes of the keys that are not done yet, and of those among them that are under way. */
-  #left: readonly number[]
-  #part: readonly number[] = []
+  #remainingIndexes: readonly number[]
+  #currentIndexes: readonly number[] = []
   /** The reply's element for each key. */
   readonly #values: Buffer[] = []
   #bytes = 0
@@ -38,15 +38,15 @@ export class SplitRequest {
     this.isTracked = isTracked
     this.command = whole.command
     this.#whole = whole
-    this.#left = [...whole.keys.keys()]
+    this.#remainingIndexes = [...whole.keys.keys()]
   }
 
   get isDone(): boolean {
-    return this.#left.length === 0
+    return this.#remainingIndexes.length === 0
   }
 
   get hasBegun(): boolean {
-    return this.#left.length < this.#whole.keys.length
+    return this.#remainingIndexes.length < this.#whole.keys.length
   }
 
   /**
@@ -57,16 +57,17 @@ export class SplitRequest {
     return this.#retries++ < RETRIES_MAX
   }
 
-  /** Returns the request for the first key that is left, and for all that belong to it now. */
+  /** Returns the request for the first key that is left, and for all other keys that are now in its chain. */
   nextPart(topology: RedisClusterTopology): RedisRequestWithKeys {
     const { command, args: all, keys } = this.#whole
-    const owners = this.#left.map((index) => topology.ownerOf(keys[index] as Key))
-    this.#part = this.#left.filter((_, i) => owners[i] === owners[0])
+    const owners = this.#remainingIndexes.map((index) => topology.ownerOf(keys[index] as Key))
+    this.#currentIndexes = this.#remainingIndexes.filter((_, i) => owners[i] === owners[0])
     const step = command.keys?.step ?? 1
-    const wordsOf = (index: number) => Array.from({ length: step }, (_, i) => all.text(1 + index * step + i))
-    const args = RespRequestArguments.of([command.name, ...this.#part.flatMap(wordsOf)])
+    const argumentsForKey = (index: number) =>
+      Array.from({ length: step }, (_, i) => all.text(1 + index * step + i))
+    const args = RespRequestArguments.of([command.name, ...this.#currentIndexes.flatMap(argumentsForKey)])
     args.area = all.area
-    return { command, args, keys: this.#part.map((index) => keys[index] as Key) }
+    return { command, args, keys: this.#currentIndexes.map((index) => keys[index] as Key) }
   }
 
   /**
@@ -78,16 +79,16 @@ export class SplitRequest {
     this.#bytes += reply.length
     if (this.#bytes > MULTI_GET_BYTES_MAX)
       throw new ReplyError(`ERR the replies have more than ${MULTI_GET_BYTES_MAX} bytes`)
-    const part = new Set(this.#part)
-    this.#left = this.#left.filter((index) => !part.has(index))
+    const part = new Set(this.#currentIndexes)
+    this.#remainingIndexes = this.#remainingIndexes.filter((index) => !part.has(index))
     if (this.command.joins === 'counts') this.#sum += Number(reply.toString('latin1', 1))
     if (this.command.joins !== 'values') return
     // Each element of the array is a bulk string, or a null without a length of its own.
     let start = reply.indexOf('\n') + 1
-    for (const index of this.#part) {
-      const headEnd = reply.indexOf('\n', start) + 1
-      const length = Number.parseInt(reply.toString('latin1', start + 1, headEnd), 10)
-      const end = length >= 0 ? headEnd + length + 2 : headEnd
+    for (const index of this.#currentIndexes) {
+      const headerEnd = reply.indexOf('\n', start) + 1
+      const length = Number.parseInt(reply.toString('latin1', start + 1, headerEnd), 10)
+      const end = length >= 0 ? headerEnd + length + 2 : headerEnd
       this.#values[index] = reply.subarray(start, end)
       start = end
     }

@@ -9,7 +9,7 @@ export const GLOB_PATTERN_BYTES_MAX = 1024
  * After this many steps of backtracking, matching switches to an algorithm that is usually slower, but has a
  * bounded cost. Most patterns need far fewer steps.
  */
-const SIMPLE_STEPS = 4096
+const BACKTRACKING_STEPS_MAX = 4096
 
 /** Whether the whole text matches. Long patterns cost at most text length × pattern length / 32. */
 export function matchesGlob(pattern: string, text: string): boolean {
@@ -17,11 +17,11 @@ export function matchesGlob(pattern: string, text: string): boolean {
   let t = 0
   // After a mismatch, backtrack to the last `*`, and let it match one more character.
   let star = -1
-  let mark = 0
-  for (let steps = 0; steps < SIMPLE_STEPS; ) {
+  let starMatchEnd = 0
+  for (let steps = 0; steps < BACKTRACKING_STEPS_MAX; ) {
     if (pattern[p] === '*') {
       star = p++
-      mark = t
+      starMatchEnd = t
       continue
     }
     if (t === text.length && p >= pattern.length) return true
@@ -31,14 +31,14 @@ export function matchesGlob(pattern: string, text: string): boolean {
     if (next >= 0) {
       p = next
       t++
-    } else if (star >= 0 && mark < text.length) {
+    } else if (star >= 0 && starMatchEnd < text.length) {
       p = star + 1
-      t = ++mark
+      t = ++starMatchEnd
     } else return false
   }
   // The pattern matches up to the last `*` that we reached. More backtracking could take quadratic time, so
   // match the rest with the algorithm that has a bounded cost.
-  return matchesAllAtOnce(pattern.slice(star), text.slice(mark))
+  return matchesAllAtOnce(pattern.slice(star), text.slice(starMatchEnd))
 }
 
 const WORD_BITS = 32
@@ -49,7 +49,7 @@ const WORD_BITS = 32
  * so far matches the first `n` positions.
  */
 function matchesAllAtOnce(pattern: string, text: string): boolean {
-  const { starts, starred } = positionsOf(pattern)
+  const { starts, starred } = parseElements(pattern)
   const bitsOf = (positions: readonly number[]): Uint32Array => {
     const bits = new Uint32Array(Math.floor(starts.length / WORD_BITS) + 1)
     for (const position of positions) {
@@ -60,19 +60,19 @@ function matchesAllAtOnce(pattern: string, text: string): boolean {
   }
   const reached = bitsOf([0])
   const stars = bitsOf(starred)
-  const takersOf = new Map<number, Uint32Array>()
+  const masksByCharacter = new Map<number, Uint32Array>()
   for (let t = 0; t < text.length; t++) {
     const code = text.charCodeAt(t)
-    const takers =
-      takersOf.get(code) ??
+    const characterMask =
+      masksByCharacter.get(code) ??
       bitsOf([...starts.keys()].filter((position) => matchOne(pattern, starts[position] ?? 0, code) >= 0))
-    takersOf.set(code, takers)
+    masksByCharacter.set(code, characterMask)
     let carried = 0
     for (let i = 0; i < reached.length; i++) {
       const before = reached[i] ?? 0
-      const taken = before & (takers[i] ?? 0)
-      reached[i] = (taken << 1) | carried | (before & (stars[i] ?? 0))
-      carried = taken >>> (WORD_BITS - 1)
+      const matched = before & (characterMask[i] ?? 0)
+      reached[i] = (matched << 1) | carried | (before & (stars[i] ?? 0))
+      carried = matched >>> (WORD_BITS - 1)
     }
   }
   const last = reached[Math.floor(starts.length / WORD_BITS)] ?? 0
@@ -83,7 +83,7 @@ function matchesAllAtOnce(pattern: string, text: string): boolean {
  * Splits a pattern into elements that each match one character, such as `a`, `?` or `[a-z]`. `starts` has the
  * index in the pattern of each element. `starred` has the numbers of the elements that follow a `*`.
  */
-function positionsOf(pattern: string): { readonly starts: number[]; readonly starred: number[] } {
+function parseElements(pattern: string): { readonly starts: number[]; readonly starred: number[] } {
   const starts: number[] = []
   const starred: number[] = []
   for (let at = 0; at < pattern.length; ) {

@@ -11,10 +11,12 @@ import {
 
 export type KeyCounts = ReadonlyMap<string, number>
 
-/** The result of a long count is used again for this many times as long as the count has taken. */
-const REST_FACTOR = 20
-/** After a short count has failed, none is tried for this long. */
-const TOO_MANY_MS = 60_000
+/** A full count scans any number of keys. Its result is cached for its duration times this factor. */
+const CACHE_TIME_FACTOR = 20
+/**
+ * A quick count scans at most one page. If it finds more keys, the next one is tried only after this time.
+ */
+const QUICK_COUNT_BACKOFF_MS = 60_000
 
 /**
  * Counts the keys of each database. It scans only the numbered ones, unless slots are moving.
@@ -46,45 +48,46 @@ export async function countKeysByDatabase(
  */
 export class DatabaseKeyCounts {
   readonly #listener: RedisListenerServices
-  /** The result of the last long count. */
-  #last: KeyCounts | null = null
-  #counting: Promise<KeyCounts | null> | null = null
-  #restsUntilMs = 0
-  #hasManyUntilMs = 0
+  /** The result of the last full count. */
+  #cachedCounts: KeyCounts | null = null
+  #runningFullCount: Promise<KeyCounts | null> | null = null
+  #nextFullCountAtMs = 0
+  #nextQuickCountAtMs = 0
 
   constructor(listener: RedisListenerServices) {
     this.#listener = listener
   }
 
   /**
-   * Counts the keys if that takes one page of a scan. Otherwise it returns the last long count, or null.
+   * Counts the keys if that takes one page of a scan. Otherwise it returns the last full count, or null.
    *
-   * @param mayScan - whether to begin a long count if one is due. It waits only for the first one.
+   * @param mayScan - whether to begin a full count if one is due. The call waits for it only if
+   * no result is cached.
    */
   async get(session: RedisSession, mayScan: boolean): Promise<KeyCounts | null> {
     const { timers } = this.#listener.environment
-    if (timers.nowMs() >= this.#hasManyUntilMs) {
+    if (timers.nowMs() >= this.#nextQuickCountAtMs) {
       const counts = await countKeysByDatabase(session, KEYS_PER_SCAN_PAGE)
       if (counts !== null || !this.#listener.proxies) return counts
-      this.#hasManyUntilMs = timers.nowMs() + TOO_MANY_MS
+      this.#nextQuickCountAtMs = timers.nowMs() + QUICK_COUNT_BACKOFF_MS
     }
-    if (mayScan && timers.nowMs() >= this.#restsUntilMs) this.#counting ??= this.#count()
-    return this.#last ?? (mayScan ? this.#counting : null)
+    if (mayScan && timers.nowMs() >= this.#nextFullCountAtMs) this.#runningFullCount ??= this.#runFullCount()
+    return this.#cachedCounts ?? (mayScan ? this.#runningFullCount : null)
   }
 
-  async #count(): Promise<KeyCounts | null> {
+  async #runFullCount(): Promise<KeyCounts | null> {
     const listener = this.#listener
     const { timers } = listener.environment
     const beganMs = timers.nowMs()
     // The count goes on if the client that has asked for it leaves.
     const reader = { listener, follows: false, queue: listener.store.scheduler.queue(), closed: false }
     try {
-      this.#last = await countKeysByDatabase(reader)
+      this.#cachedCounts = await countKeysByDatabase(reader)
     } catch (error) {
       if (!(error instanceof ReplyError)) listener.onBug(error)
     }
-    this.#restsUntilMs = timers.nowMs() + REST_FACTOR * (timers.nowMs() - beganMs)
-    this.#counting = null
-    return this.#last
+    this.#nextFullCountAtMs = timers.nowMs() + CACHE_TIME_FACTOR * (timers.nowMs() - beganMs)
+    this.#runningFullCount = null
+    return this.#cachedCounts
   }
 }

@@ -55,7 +55,7 @@ export const KEYS_PER_SCAN_PAGE = 1000
  */
 export const SCAN_RETRY_TIMEOUT_MS = 10_000
 const PAGE_KEYS_MIN = 16
-const ALL = asKey('')
+const EMPTY_PREFIX = asKey('')
 
 /** Returns the chains whose keys this connection sees in commands such as KEYS and SCAN. */
 export function chainRoutesVisibleToSession(
@@ -79,7 +79,7 @@ export const slotsVisibleToSession = (
  * Finds the chains that have these slots now.
  * @throws {ReplyError} this server cannot read all of them.
  */
-function chainsOf(
+function chainsForSlots(
   { store, proxies }: RedisListenerServices,
   { slots, hasCursor = false }: KeyScanRange,
 ): ChainConfig[] {
@@ -117,10 +117,12 @@ export async function* scanKeysOfAllDatabases(
   const { slots, after: from = null, count = KEYS_PER_SCAN_PAGE } = range
   const prefix = asKey(range.prefix ?? '')
   // Keys are spread evenly, so each chain is asked for a little more than its share.
-  const share = Math.ceil((1.5 * count) / Math.max(1, chainsOf(listener, range).length))
+  const share = Math.ceil((1.5 * count) / Math.max(1, chainsForSlots(listener, range).length))
   const limit = Math.min(count, Math.max(PAGE_KEYS_MIN, share))
   const scan = scanAllChains(
-    createLiveClusterMapForScan(listener.store, () => chainsOf(listener, range).map(({ chain }) => chain)),
+    createLiveClusterMapForScan(listener.store, () =>
+      chainsForSlots(listener, range).map(({ chain }) => chain),
+    ),
     (chain, after, lastMove) => readPage(listener, chain, { type: 'scan', prefix, after, limit, lastMove }),
     { timers: listener.environment.timers, patienceMs: SCAN_RETRY_TIMEOUT_MS, from },
   )
@@ -143,23 +145,24 @@ export async function* scanKeysOfSelectedDatabase(
   session: RedisSession,
   range: KeyScanRange,
 ): AsyncGenerator<RawChainScanItem> {
-  const skipsOthers = session.listener.proxies && session.area === ''
+  const skipsOtherDatabases = session.listener.proxies && session.area === ''
   let after = range.after ?? null
   for (const prefix of permittedReadPrefixesUnder(
     session.principal,
     asKey(session.area + (range.prefix ?? '')),
   )) {
     if (after !== null && prefix < after && !after.startsWith(prefix)) continue
-    for (let other: Key | null = null; ; after = greatestKeyInDatabase(other)) {
-      other = null
+    // When the scan meets a key of another database, it starts again after the last key of that database.
+    for (let foreignKey: Key | null = null; ; after = greatestKeyInDatabase(foreignKey)) {
+      foreignKey = null
       for await (const item of scanKeysOfAllDatabases(session, { ...range, prefix, after })) {
-        if (skipsOthers && isOutsideDefaultDatabase(item.key)) {
-          other = item.key
+        if (skipsOtherDatabases && isOutsideDefaultDatabase(item.key)) {
+          foreignKey = item.key
           break
         }
         yield item
       }
-      if (other === null) break
+      if (foreignKey === null) break
     }
   }
 }
@@ -184,14 +187,17 @@ export async function fetchKeyCount(
         throw readErrorToReplyError(listener, error)
       })
     }
+    // A scan that starts after the greatest key returns no keys, but its page has the chain's key count.
     const [page, numbered] = await Promise.all([
-      pageOf(ALL, GREATEST_KEY),
+      pageOf(EMPTY_PREFIX, GREATEST_KEY),
       looksForOthers ? pageOf(NUMBERED_DATABASE_PREFIX, null) : null,
     ])
     const hasOthers = looksForOthers && (numbered?.type !== 'page' || nextPageCursor(numbered) !== null)
     return page?.type !== 'page' || hasOthers ? null : (page.keyCount ?? null)
   }
-  return sumOf(await Promise.all(chainsOf(listener, { slots: slotsVisibleToSession(session) }).map(countIn)))
+  return sumIfAllKnown(
+    await Promise.all(chainsForSlots(listener, { slots: slotsVisibleToSession(session) }).map(countIn)),
+  )
 }
 
 /**
@@ -200,10 +206,10 @@ export async function fetchKeyCount(
  */
 export function localKeyCount(session: RedisSession): number | null {
   if (session.listener.proxies) return null
-  return sumOf(
+  return sumIfAllKnown(
     chainRoutesVisibleToSession(session).map(({ chain }) => session.listener.store.keyCount(chain)),
   )
 }
 
-const sumOf = (counts: readonly (number | null)[]): number | null =>
+const sumIfAllKnown = (counts: readonly (number | null)[]): number | null =>
   counts.reduce<number | null>((sum, count) => (sum === null || count === null ? null : sum + count), 0)

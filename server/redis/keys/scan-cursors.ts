@@ -2,10 +2,10 @@
  * Cursors of SCAN. They are 53-bit integers, because some clients store them as doubles. From high bits to
  * low, a cursor contains:
  *
- * - a hash of the next key, the *anchor*. With it, any server that has the keys can find the position;
- * - a hash of the user and of the scanned slots. So an invented cursor is nearly always refused, and so is
- *   the cursor of another shard. Otherwise a client that asks a different shard for each page would never
- *   finish;
+ * - a hash of the next key, the *resume key*. With it, any server that has the keys can find the position;
+ * - a hash of the user and of the scanned slots, the *scope*. So an invented cursor is nearly always refused,
+ *   and so is the cursor of another shard. Otherwise a client that asks a different shard for each page would
+ *   never finish;
  * - the number of the scan, under which a server remembers its last position.
  */
 import type { ClientRng } from '../../../client/core/events.ts'
@@ -26,8 +26,8 @@ export interface ScanPosition {
 
 /** The number of scans that are remembered for each user. */
 const SCANS_PER_USER_MAX = 2 ** 11
-const SCOPES = 2 ** 9
-const ANCHORS = 2 ** 33
+const SCOPE_HASH_RANGE = 2 ** 9
+const RESUME_KEY_HASH_RANGE = 2 ** 33
 
 const hashOf = (text: string, bound: number): number =>
   Number.parseInt(sha1(Buffer.from(text, 'latin1')).slice(0, 12), 16) % bound
@@ -45,27 +45,28 @@ export class ScanCursorTable {
 
   /**
    * Creates the cursor for the next page.
-   * @param before - the cursor that the client sent.
+   * @param previousCursor - the cursor that the client sent.
    * @param next - the key that follows `position`.
    */
-  add(before: string, position: ScanPosition, next: Key): string {
+  add(previousCursor: string, position: ScanPosition, next: Key): string {
     const scan =
-      before === '0'
+      previousCursor === '0'
         ? 1 + Math.floor(this.#rng.next() * (SCANS_PER_USER_MAX - 1))
-        : Number(before) % SCANS_PER_USER_MAX
+        : Number(previousCursor) % SCANS_PER_USER_MAX
     const cursor = String(
-      (hashScanResumeKey(next) * SCOPES + this.#scopeOf(position.slots)) * SCANS_PER_USER_MAX + scan,
+      (hashScanResumeKey(next) * SCOPE_HASH_RANGE + this.#hashScope(position.slots)) * SCANS_PER_USER_MAX +
+        scan,
     )
     this.#scans.set(scan, { cursor, position })
     return cursor
   }
 
   /** Whether a cursor may belong to a scan of these slots by this user. */
-  isOf(cursor: string, slots: readonly SlotRange[]): boolean {
+  belongsToSlots(cursor: string, slots: readonly SlotRange[]): boolean {
     const number = Number(cursor)
     return (
       number <= Number.MAX_SAFE_INTEGER &&
-      Math.floor(number / SCANS_PER_USER_MAX) % SCOPES === this.#scopeOf(slots)
+      Math.floor(number / SCANS_PER_USER_MAX) % SCOPE_HASH_RANGE === this.#hashScope(slots)
     )
   }
 
@@ -73,17 +74,17 @@ export class ScanCursorTable {
    * Returns the position that a SCAN had when this server last answered it, or null if the scan is not
    * remembered. `isExact` is true if no other server has answered a page of it since then.
    */
-  lastOf(cursor: string): { readonly position: ScanPosition; readonly isExact: boolean } | null {
+  lastPosition(cursor: string): { readonly position: ScanPosition; readonly isExact: boolean } | null {
     const last = this.#scans.get(Number(cursor) % SCANS_PER_USER_MAX)
     return last === undefined ? null : { position: last.position, isExact: last.cursor === cursor }
   }
 
-  #scopeOf(slots: readonly SlotRange[]): number {
-    return hashOf(`${this.#owner}/${formatSlotRanges(slots)}`, SCOPES)
+  #hashScope(slots: readonly SlotRange[]): number {
+    return hashOf(`${this.#owner}/${formatSlotRanges(slots)}`, SCOPE_HASH_RANGE)
   }
 }
 
-export const hashScanResumeKey = (next: Key): number => hashOf(next, ANCHORS)
+export const hashScanResumeKey = (next: Key): number => hashOf(next, RESUME_KEY_HASH_RANGE)
 
 export const resumeKeyHashInCursor = (cursor: string): number =>
-  Math.floor(Number(cursor) / SCANS_PER_USER_MAX / SCOPES)
+  Math.floor(Number(cursor) / SCANS_PER_USER_MAX / SCOPE_HASH_RANGE)

@@ -12,7 +12,7 @@ import { type RedisAuthenticator, UNRESTRICTED_AUTHENTICATOR } from '../access/l
 import {
   auditedCommandName,
   findPermissionRefusal,
-  isSentinelQuestion,
+  isSentinelRequest,
   mayStaySubscribed,
 } from '../access/permissions.ts'
 import { fullCommandName, isWriteCommand, type RedisCommand } from '../command.ts'
@@ -43,7 +43,7 @@ import { RedisStatistics, RefusedWork } from './statistics.ts'
 import { UnauthenticatedClientLimiter, type UnauthenticatedClientLimits } from './unauthenticated-clients.ts'
 
 /** Matches the other commands that clients send over a connection to a sentinel. */
-const CONNECTION_UPKEEP = /^(ping|p?unsubscribe|client\|set(name|info))$/
+const SENTINEL_CONNECTION_COMMANDS = /^(ping|p?unsubscribe|client\|set(name|info))$/
 
 export interface RedisListenerCoreOptions {
   readonly store: RedisStore
@@ -95,7 +95,7 @@ export class RedisListenerCore implements RedisConnectionServices {
    */
   plainLogins = 0
   readonly refusedWork: RefusedWork
-  readonly writesOnWay = new InFlightWriteCounter()
+  readonly writesInFlight = new InFlightWriteCounter()
   readonly version: string
   readonly proxies: boolean
   readonly commands = REDIS_COMMANDS_BY_NAME
@@ -105,7 +105,7 @@ export class RedisListenerCore implements RedisConnectionServices {
   readonly onProtocolError: (remote: string, reason: string) => void
   readonly onBug: (error: unknown) => void
   /** True if the cluster has no users. Every request is then allowed without a check. */
-  readonly #isOpen: boolean
+  readonly #isUnrestricted: boolean
   readonly #cursors = new WeakMap<Principal, ScanCursorTable>()
   readonly channels: PubSubChannels
   readonly peerRequests: PeerRequests
@@ -173,7 +173,7 @@ export class RedisListenerCore implements RedisConnectionServices {
     options.store.onCutOff = () => {
       for (const connection of this.#connections.values()) connection.endAfterReplies()
     }
-    this.#isOpen = this.access === UNRESTRICTED_AUTHENTICATOR
+    this.#isUnrestricted = this.access === UNRESTRICTED_AUTHENTICATOR
     this.access.onChange((principal, change) => this.#onAccessChanged(principal, change))
     this.version = options.version
     this.onProtocolError = options.onProtocolError
@@ -181,8 +181,8 @@ export class RedisListenerCore implements RedisConnectionServices {
   }
 
   /**
-   * Returns a number below 2^52. Counting up from two of them, a million steps meet with a chance of 1 in 2
-   * billion.
+   * Returns a random first id from 1 to 2^52. If two servers each use a million ids, the chance that their
+   * ranges overlap is about 1 in 2 billion.
    */
   #randomStart(): number {
     return 1 + Number(Buffer.from(this.environment.randomBytes(8)).readBigUInt64BE() >> 12n)
@@ -282,13 +282,13 @@ export class RedisListenerCore implements RedisConnectionServices {
     const { principal } = connection
     const { cutOff } = this.store
     if (cutOff !== null) {
-      // Clients ask the next sentinel if the connection breaks at its login or its question, but not after an
+      // Clients ask the next sentinel if the connection breaks at its login or at SENTINEL, but not after an
       // error. Perl's client does so only at the login.
       if (principal === null || command.name === 'sentinel') connection.kill()
       else connection.endAfterReplies()
       throw new ReplyError(`CLUSTERDOWN ${cutOff}; ask another server`)
     }
-    if (principal !== null && this.#isOpen) return
+    if (principal !== null && this.#isUnrestricted) return
     if (principal === null) return this.#admitWithoutLogin(connection, command, args)
     const refusal = findPermissionRefusal(principal, command, args)
     if (refusal !== null) throw new ReplyError(refusal.text)
@@ -300,12 +300,12 @@ export class RedisListenerCore implements RedisConnectionServices {
     args: RespRequestArguments,
   ): void {
     if (command.flags.includes('no_auth')) return
-    const isQuestion = this.proxies && isSentinelQuestion(command, args)
-    if (this.hasOpenSentinel && isQuestion) return this.unauthenticated.stopTimer(connection)
-    if (this.hasOpenSentinel && CONNECTION_UPKEEP.test(fullCommandName(command, args))) return
+    const isForSentinel = this.proxies && isSentinelRequest(command, args)
+    if (this.hasOpenSentinel && isForSentinel) return this.unauthenticated.stopTimer(connection)
+    if (this.hasOpenSentinel && SENTINEL_CONNECTION_COMMANDS.test(fullCommandName(command, args))) return
     const advice =
       ' Log in, or let clients ask the sentinels without that: catenary settings --open-sentinel on'
-    throw new ReplyError(`NOAUTH Authentication required.${isQuestion ? advice : ''}`)
+    throw new ReplyError(`NOAUTH Authentication required.${isForSentinel ? advice : ''}`)
   }
 
   get hasOpenSentinel(): boolean {
@@ -325,7 +325,7 @@ export class RedisListenerCore implements RedisConnectionServices {
     args: RespRequestArguments,
   ): void {
     const audited = auditedCommandName(command, args)
-    if (audited === null || principal === null || this.#isOpen) return
+    if (audited === null || principal === null || this.#isUnrestricted) return
     const who = describeActor(principal.member ? null : principal.name, remote)
     this.#options.onAudit?.(`${who} asks to run ${audited}`)
   }

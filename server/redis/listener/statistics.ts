@@ -1,5 +1,9 @@
 import type { Timers } from '../../../protocol/timers.ts'
 
+/** These limits bound the memory of `errorCodes`. */
+const ERROR_CODES_MAX = 128
+const ERROR_CODE_LENGTH_MAX = 32
+
 /** The counters that INFO shows. */
 export class RedisStatistics {
   connectionsReceived = 0
@@ -17,8 +21,8 @@ export class RedisStatistics {
   countError(text: string): void {
     this.errors++
     const blank = text.indexOf(' ')
-    const code = (blank < 0 ? text : text.slice(0, blank)).slice(0, 32)
-    if (this.errorCodes.size < 128 || this.errorCodes.has(code))
+    const code = (blank < 0 ? text : text.slice(0, blank)).slice(0, ERROR_CODE_LENGTH_MAX)
+    if (this.errorCodes.size < ERROR_CODES_MAX || this.errorCodes.has(code))
       this.errorCodes.set(code, (this.errorCodes.get(code) ?? 0) + 1)
   }
 
@@ -27,8 +31,8 @@ export class RedisStatistics {
   }
 }
 
-/** A user is named for this long after its last refusal. */
-const REFUSAL_SHOWN_MS = 3_600_000
+/** A refusal counts as recent for this long. */
+const RECENT_REFUSAL_MS = 3_600_000
 
 /**
  * Counts the requests that were refused as too large. Applications often hide that error from their users.
@@ -53,7 +57,7 @@ export class RefusedWork {
     return Array.from(this.#byUser, ([user, { count, lastAtMs }]) => ({
       user,
       count,
-      isRecent: this.#timers.nowMs() - lastAtMs < REFUSAL_SHOWN_MS,
+      isRecent: this.#timers.nowMs() - lastAtMs < RECENT_REFUSAL_MS,
     }))
   }
 }

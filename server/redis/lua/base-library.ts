@@ -9,7 +9,7 @@ import type { LuaReadOnlyTableGuard } from './read-only-tables.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
 const COLLECT_OPTIONS = ['collect', 'count', 'stop', 'restart', 'step', 'setpause', 'setstepmul']
-const COUNT = 3
+const LUA_GCCOUNT = 3
 
 /** Functions that Redis does not offer. */
 const REMOVED = ['dofile', 'loadfile', 'print', 'newproxy', 'getfenv', 'setfenv']
@@ -29,28 +29,28 @@ export function createLuaStandardLibraryOverrides(
   lua: LuaVm,
   readOnlyGuard: LuaReadOnlyTableGuard,
 ): Readonly<Record<string, LuaLibrary>> {
-  const own = (name: string) => getStandardLuaFunction(lua, '_G', name)
+  const base = (name: string) => getStandardLuaFunction(lua, '_G', name)
   const table = (name: string) => getStandardLuaFunction(lua, 'table', name)
   const math = (name: string) => getStandardLuaFunction(lua, 'math', name)
   const insert = table('insert')
   const insertAt = withArgumentsCastToInt(lua, insert, 2)
   return {
     _G: {
-      rawset: readOnlyGuard.writer(own('rawset')),
-      setmetatable: readOnlyGuard.writer(own('setmetatable')),
-      rawget: readOnlyGuard.reader(own('rawget')),
-      next: readOnlyGuard.reader(own('next')),
+      rawset: readOnlyGuard.writer(base('rawset')),
+      setmetatable: readOnlyGuard.writer(base('setmetatable')),
+      rawget: readOnlyGuard.reader(base('rawget')),
+      next: readOnlyGuard.reader(base('next')),
       pairs: pairs(lua, readOnlyGuard),
       ipairs: indexedPairs(lua),
-      getmetatable: getMetatable(lua, readOnlyGuard, own('getmetatable')),
+      getmetatable: getMetatable(lua, readOnlyGuard, base('getmetatable')),
       pcall: (thread) => protectedCall(lua, thread),
       load: (thread) => load(lua, thread),
       loadstring: (thread) => loadString(lua, thread),
       collectgarbage: (thread) => collectGarbage(lua, thread),
-      unpack: withArgumentsCastToInt(lua, own('unpack'), 2, 3),
-      select: withArgumentsCastToInt(lua, own('select'), 1),
-      error: withArgumentsCastToInt(lua, own('error'), 2),
-      tonumber: wrapLuaTonumber(lua, own('tonumber')),
+      unpack: withArgumentsCastToInt(lua, base('unpack'), 2, 3),
+      select: withArgumentsCastToInt(lua, base('select'), 1),
+      error: withArgumentsCastToInt(lua, base('error'), 2),
+      tonumber: wrapLuaTonumber(lua, base('tonumber')),
     },
     table: {
       insert: readOnlyGuard.writer((thread) =>
@@ -113,9 +113,9 @@ function indexedPairs(lua: LuaVm): LuaFunction {
  * Implements `math.frexp`. For infinity and NaN, the original would return stale memory from an earlier call.
  */
 const fractionAndExponent =
-  ({ api }: LuaVm, ofLua: LuaFunction): LuaFunction =>
+  ({ api }: LuaVm, original: LuaFunction): LuaFunction =>
   (thread) => {
-    const results = ofLua(thread)
+    const results = original(thread)
     if (Number.isFinite(api.lua_tonumber(thread, -2))) return results
     api.lua_pushnumber(thread, 0)
     api.lua_replace(thread, -2)
@@ -126,7 +126,7 @@ const fractionAndExponent =
  * Implements `getmetatable`. For a library table it returns nil. For a string it returns a new copy of the
  * metatable that all strings share.
  */
-function getMetatable(lua: LuaVm, readOnlyGuard: LuaReadOnlyTableGuard, ofLua: LuaFunction): LuaFunction {
+function getMetatable(lua: LuaVm, readOnlyGuard: LuaReadOnlyTableGuard, original: LuaFunction): LuaFunction {
   const { api } = lua
   return (thread) => {
     if (api.lua_type(thread, 1) === LUA_TYPE.string) {
@@ -136,7 +136,7 @@ function getMetatable(lua: LuaVm, readOnlyGuard: LuaReadOnlyTableGuard, ofLua: L
       api.lua_gettable(thread, LUA_GLOBALS_INDEX)
       api.lua_rawset(thread, -3)
     } else if (readOnlyGuard.has(thread)) api.lua_pushnil(thread)
-    else return ofLua(thread)
+    else return original(thread)
     return 1
   }
 }
@@ -201,7 +201,7 @@ function collectGarbage(lua: LuaVm, thread: number): number {
   const { api } = lua
   const chosen = api.lua_gettop(thread) === 0 ? 'collect' : lua.argumentText(thread, 1)
   if (!COLLECT_OPTIONS.includes(chosen)) return lua.refuse(thread, 1, `invalid option '${chosen}'`)
-  const kibibytes = chosen === 'count' ? api.lua_gc(thread, COUNT, 0) : 0
+  const kibibytes = chosen === 'count' ? api.lua_gc(thread, LUA_GCCOUNT, 0) : 0
   api.lua_pushnumber(thread, kibibytes)
   return 1
 }

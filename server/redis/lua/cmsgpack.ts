@@ -1,4 +1,7 @@
-/** The library `cmsgpack`, which converts between Lua values and MessagePack. */
+/**
+ * The library `cmsgpack`, which converts between Lua values and MessagePack. The hexadecimal numbers are the
+ * type bytes of the specification: https://github.com/msgpack/msgpack/blob/master/spec.md#formats
+ */
 import { readLuaLongArgument } from './integers.ts'
 import type { LuaLibrary } from './library.ts'
 import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
@@ -115,16 +118,17 @@ class Packer {
   }
 }
 
-function header(short: number, long: number, count: number): string {
-  if (count < 16) return String.fromCharCode(short | count)
-  return count < 2 ** 16 ? integer(long, 2, count) : integer(long + 1, 4, count)
+/** Encodes the header of an array or a map. The type with a 32-bit count follows that with a 16-bit count. */
+function header(fixType: number, type16: number, count: number): string {
+  if (count < 16) return String.fromCharCode(fixType | count)
+  return count < 2 ** 16 ? integer(type16, 2, count) : integer(type16 + 1, 4, count)
 }
 
 function packedNumber(number: number): string {
   if (Number.isInteger(number) && number >= -(2 ** 63) && number < 2 ** 63) return packedInteger(number)
-  const isShort = Math.fround(number) === number
-  const bytes = Buffer.alloc(isShort ? 5 : 9, isShort ? 0xca : 0xcb)
-  if (isShort) bytes.writeFloatBE(number, 1)
+  const fitsFloat32 = Math.fround(number) === number
+  const bytes = Buffer.alloc(fitsFloat32 ? 5 : 9, fitsFloat32 ? 0xca : 0xcb)
+  if (fitsFloat32) bytes.writeFloatBE(number, 1)
   else bytes.writeDoubleBE(number, 1)
   return bytes.toString('latin1')
 }

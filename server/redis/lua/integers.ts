@@ -31,14 +31,23 @@ export function castToUnsignedLong(number: number): bigint {
 }
 
 /** Reads an argument as `luaL_checkinteger` does; with a default, as `luaL_optinteger` does. */
-export function readLuaLongArgument(lua: LuaVm, thread: number, index: number, usual?: number): number {
-  if (usual !== undefined && lua.api.lua_type(thread, index) <= LUA_TYPE.nil) return usual
+export function readLuaLongArgument(
+  lua: LuaVm,
+  thread: number,
+  index: number,
+  defaultValue?: number,
+): number {
+  if (defaultValue !== undefined && lua.api.lua_type(thread, index) <= LUA_TYPE.nil) return defaultValue
   return truncateToLong(lua.api.luaL_checknumber(thread, index))
 }
 
 /** Reads an argument as `luaL_checkint` does, which keeps the lowest 32 bits of the `long`. */
-export const readLuaIntArgument = (lua: LuaVm, thread: number, index: number, usual?: number): number =>
-  readLuaLongArgument(lua, thread, index, usual) | 0
+export const readLuaIntArgument = (
+  lua: LuaVm,
+  thread: number,
+  index: number,
+  defaultValue?: number,
+): number => readLuaLongArgument(lua, thread, index, defaultValue) | 0
 
 /** Wraps a Lua function so that it reads the given arguments as `int`. Default: all arguments. */
 export const withArgumentsCastToInt = (lua: LuaVm, func: LuaFunction, ...indexes: number[]): LuaFunction =>
@@ -78,28 +87,28 @@ const COST_OF_NUMBER = 2
 const MATCHED_BYTES_PER_UNIT = 16
 
 /** Implements `tonumber`. For a base other than 10, it parses the text like `strtoul`. */
-export function wrapLuaTonumber(lua: LuaVm, ofLua: LuaFunction): LuaFunction {
-  const decimal = withArgumentsCastToInt(lua, ofLua, 2)
-  const other: LuaFunction = (thread) => {
+export function wrapLuaTonumber(lua: LuaVm, original: LuaFunction): LuaFunction {
+  const decimal = withArgumentsCastToInt(lua, original, 2)
+  const nonDecimal: LuaFunction = (thread) => {
     const base = readLuaIntArgument(lua, thread, 2)
     const text = lua.argumentText(thread, 1)
     if (base < 2 || base > 36) return lua.refuse(thread, 2, 'base out of range')
     lua.spend(COST_OF_NUMBER + text.length / MATCHED_BYTES_PER_UNIT)
     const [, sign, digits = ''] = UNSIGNED.exec(text) ?? []
-    const number = unsignedOf(base === 16 ? digits.replace(/^0x/i, '') : digits, base)
+    const number = parseUnsigned(base === 16 ? digits.replace(/^0x/i, '') : digits, base)
     if (number === null) lua.api.lua_pushnil(thread)
     else if (number > UNSIGNED_LONG_MAX) lua.api.lua_pushnumber(thread, Number(UNSIGNED_LONG_MAX))
     else lua.api.lua_pushnumber(thread, Number(sign === '-' ? BigInt.asUintN(64, -number) : number))
     return 1
   }
-  return (thread) => (readLuaIntArgument(lua, thread, 2, 10) === 10 ? decimal : other)(thread)
+  return (thread) => (readLuaIntArgument(lua, thread, 2, 10) === 10 ? decimal : nonDecimal)(thread)
 }
 
 /**
  * Parses digits in the given base, or returns null if a character is not a digit. It reads at most 65
  * significant digits, which already overflow 64 bits.
  */
-function unsignedOf(digits: string, base: number): bigint | null {
+function parseUnsigned(digits: string, base: number): bigint | null {
   const last = (base - 1).toString(base)
   if (!new RegExp(base > 10 ? `^[0-9a-${last}]+$` : `^[0-${last}]+$`, 'i').test(digits)) return null
   let number = 0n

@@ -83,9 +83,9 @@ export class LuaToReplyConverter {
     this.#reply.bulk(this.#lua.buffer.subarray(at, at + this.#lua.stringLength))
   }
 
-  #boolean(yes: boolean): void {
-    if (this.#protocol === 3) this.#reply.boolean(yes)
-    else if (yes) this.#reply.integer(1)
+  #boolean(value: boolean): void {
+    if (this.#protocol === 3) this.#reply.boolean(value)
+    else if (value) this.#reply.integer(1)
     else this.#reply.null()
   }
 
@@ -93,7 +93,7 @@ export class LuaToReplyConverter {
    * Looks up a field of the table on top of the stack.
    * @returns whether the field has this type. Only then does it stay on the stack.
    */
-  #has(field: Field, type: number): boolean {
+  #pushFieldOfType(field: Field, type: number): boolean {
     const { api } = this.#lua
     api.lua_rawgeti(this.#thread, LUA_REGISTRY_INDEX, this.#names[field])
     api.lua_rawget(this.#thread, -2)
@@ -104,7 +104,7 @@ export class LuaToReplyConverter {
 
   #table(): void {
     const { api } = this.#lua
-    if (this.#isTyped()) api.lua_settop(this.#thread, -2)
+    if (this.#tryWriteTyped()) api.lua_settop(this.#thread, -2)
     else this.#array()
   }
 
@@ -113,18 +113,19 @@ export class LuaToReplyConverter {
    * value stays on the Lua stack.
    * @returns false if the table has no such field.
    */
-  #isTyped(): boolean {
+  #tryWriteTyped(): boolean {
     const { api } = this.#lua
     const reply = this.#reply
     const text = () => this.#lua.line(this.#thread, -1)
-    if (this.#has('err', LUA_TYPE.string)) reply.error(text())
-    else if (this.#has('ok', LUA_TYPE.string)) reply.simple(text().replace(/[\r\n]/g, ' '))
-    else if (this.#has('double', LUA_TYPE.number))
+    if (this.#pushFieldOfType('err', LUA_TYPE.string)) reply.error(text())
+    else if (this.#pushFieldOfType('ok', LUA_TYPE.string)) reply.simple(text().replace(/[\r\n]/g, ' '))
+    else if (this.#pushFieldOfType('double', LUA_TYPE.number))
       this.#scalar(',', formatDouble(api.lua_tonumber(this.#thread, -1)))
-    else if (this.#has('big_number', LUA_TYPE.string)) this.#scalar('(', text().replace(/[\r\n]/g, ' '))
-    else if (this.#has('verbatim_string', LUA_TYPE.table)) return this.#verbatim()
-    else if (this.#has('map', LUA_TYPE.table)) this.#pairs(true)
-    else if (this.#has('set', LUA_TYPE.table)) this.#pairs(false)
+    else if (this.#pushFieldOfType('big_number', LUA_TYPE.string))
+      this.#scalar('(', text().replace(/[\r\n]/g, ' '))
+    else if (this.#pushFieldOfType('verbatim_string', LUA_TYPE.table)) return this.#verbatim()
+    else if (this.#pushFieldOfType('map', LUA_TYPE.table)) this.#pairs(true)
+    else if (this.#pushFieldOfType('set', LUA_TYPE.table)) this.#pairs(false)
     else return false
     return true
   }
@@ -137,16 +138,16 @@ export class LuaToReplyConverter {
 
   #verbatim(): boolean {
     const { api } = this.#lua
-    if (!this.#has('format', LUA_TYPE.string)) return this.#drop(1)
+    if (!this.#pushFieldOfType('format', LUA_TYPE.string)) return this.#drop(1)
     const format = this.#lua.text(this.#thread, -1)
     api.lua_settop(this.#thread, -2)
-    if (!this.#has('string', LUA_TYPE.string)) return this.#drop(1)
+    if (!this.#pushFieldOfType('string', LUA_TYPE.string)) return this.#drop(1)
     const text = this.#lua.text(this.#thread, -1)
     this.#drop(1)
     if (this.#reply.protocol === 2) this.#reply.text(text)
     else {
-      const three = format.slice(0, 3).padEnd(3, ' ')
-      this.#reply.raw(Buffer.from(`=${text.length + 4}\r\n${three}:${text}\r\n`, 'latin1'))
+      const formatTag = format.slice(0, 3).padEnd(3, ' ')
+      this.#reply.raw(Buffer.from(`=${text.length + 4}\r\n${formatTag}:${text}\r\n`, 'latin1'))
     }
     return true
   }

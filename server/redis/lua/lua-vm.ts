@@ -41,9 +41,10 @@ const TEXT_BYTES_MAX = VALUE_BYTES_MAX + 1024 * 1024
 const LINE_BYTES_MAX = 64 * 1024
 
 /** The first byte of compiled code. */
-const COMPILED = '\x1b'
+const BYTECODE_SIGNATURE = '\x1b'
 
 const FIRST_SCRATCH_BYTES = 64 * 1024
+/** Up to this length, bytes are copied by a loop instead of a native call, and do not count as work. */
 const SHORT_BYTES = 64
 
 export class LuaVm {
@@ -73,7 +74,7 @@ export class LuaVm {
   constructor(memoryBytesMax: number) {
     this.#instance = instantiateLua({
       memoryBytesMax,
-      hasGrown: () => this.#view(),
+      hasGrown: () => this.#refreshMemoryViews(),
       spend: (units) => this.spend(units),
     })
     const { api, memory } = this.#instance
@@ -91,7 +92,7 @@ export class LuaVm {
     return this.buffer.length
   }
 
-  #view(): void {
+  #refreshMemoryViews(): void {
     const { buffer } = this.#instance.memory
     this.buffer = Buffer.from(buffer)
     this.#words = new Uint32Array(buffer)
@@ -153,7 +154,7 @@ export class LuaVm {
   }
 
   /** Returns the address of a scratch buffer, for bytes that are passed to Lua immediately. */
-  #room(bytes: number): number {
+  #reserveScratch(bytes: number): number {
     if (bytes > SHORT_BYTES) this.spendBytes(bytes)
     if (bytes > this.#scratchBytes) {
       this.api.free(this.#scratch)
@@ -168,7 +169,7 @@ export class LuaVm {
   pushText(thread: number, text: string): void {
     const { length } = text
     this.checkSize(length)
-    const at = this.#room(length)
+    const at = this.#reserveScratch(length)
     const { buffer } = this
     if (length <= SHORT_BYTES) for (let i = 0; i < length; i++) buffer[at + i] = text.charCodeAt(i)
     else buffer.write(text, at, 'latin1')
@@ -179,7 +180,7 @@ export class LuaVm {
   pushRepeated(thread: number, text: string, count: number): void {
     const length = text.length * count
     this.checkSize(length)
-    const at = this.#room(length)
+    const at = this.#reserveScratch(length)
     if (length > 0) this.buffer.fill(text, at, at + length, 'latin1')
     this.api.lua_pushlstring(thread, at, length)
   }
@@ -193,15 +194,15 @@ export class LuaVm {
    */
   compile(thread: number, source: string, name: string): number {
     // With a leading space, Lua treats bytecode as source text, and reports a syntax error.
-    const text = source.startsWith(COMPILED) ? ` ${source}` : source
-    const at = this.#room(text.length + name.length + 1)
+    const text = source.startsWith(BYTECODE_SIGNATURE) ? ` ${source}` : source
+    const at = this.#reserveScratch(text.length + name.length + 1)
     this.buffer.write(`${text}${name}\0`, at, 'latin1')
     return this.api.luaL_loadbuffer(thread, at, text.length, at + text.length)
   }
 
   pushBytes(thread: number, bytes: Uint8Array, start: number, end: number): void {
     const length = end - start
-    const at = this.#room(length)
+    const at = this.#reserveScratch(length)
     const { buffer } = this
     if (length <= SHORT_BYTES) for (let i = 0; i < length; i++) buffer[at + i] = bytes[start + i] as number
     else buffer.set(bytes.subarray(start, end), at)
@@ -280,7 +281,7 @@ export class LuaVm {
 
   /** Raises a "bad argument" error, in the format of Lua's own library. */
   refuse(thread: number, argument: number, message: string): never {
-    const at = this.#room(message.length + 1)
+    const at = this.#reserveScratch(message.length + 1)
     this.buffer.write(`${message}\0`, at, 'latin1')
     this.api.luaL_argerror(thread, argument, at)
     throw new Error('luaL_argerror has returned')

@@ -24,7 +24,7 @@ export interface LuaScriptInvocation {
 
 /**
  * Executes one Redis command for the script. The arguments are valid only until it returns. An exception from
- * it ends the script and propagates to the script's caller. The timer never interrupts it.
+ * it ends the script and propagates to the script's caller.
  *
  * @returns the reply or error, in the requested RESP version. It is valid until the next call, and may be
  * followed by unrelated bytes.
@@ -37,6 +37,8 @@ const ARGUMENTS_BYTES = 16 * 1024
 const COST_OF_COMMAND = 1
 const COST_OF_NUMBER = 0.3
 const COST_OF_HASH = 3
+/** An error reply begins with `-`. */
+const RESP_ERROR_BYTE = 0x2d
 const LOG_LEVEL_MAX = 3
 const REPLICATE_ALL = 3
 const WRONG_ARGUMENTS = 'wrong number or type of arguments'
@@ -94,11 +96,11 @@ export class LuaRedisLibrary {
         status_reply: (thread) => this.#statusReply(thread),
         acl_check_cmd: (thread) => this.#checkRights(thread),
         sha1hex: (thread) => this.#sha1(thread),
-        log: (thread) => this.#writeLog(thread),
+        log: (thread) => this.#checkLogArguments(thread),
         setresp: (thread) => this.#setProtocol(thread),
         set_repl: (thread) => this.#setReplication(thread),
-        replicate_commands: (thread) => this.#answer(thread, true),
-        breakpoint: (thread) => this.#answer(thread, false),
+        replicate_commands: (thread) => this.#returnBoolean(thread, true),
+        breakpoint: (thread) => this.#returnBoolean(thread, false),
         debug: () => 0,
       },
       math: {
@@ -118,8 +120,8 @@ export class LuaRedisLibrary {
     return this.#lua.raise(thread)
   }
 
-  #answer(thread: number, yes: boolean): number {
-    this.#lua.api.lua_pushboolean(thread, yes ? 1 : 0)
+  #returnBoolean(thread: number, value: boolean): number {
+    this.#lua.api.lua_pushboolean(thread, value ? 1 : 0)
     return 1
   }
 
@@ -129,31 +131,31 @@ export class LuaRedisLibrary {
    */
   #command(thread: number, raises: boolean): number {
     const lua = this.#lua
-    const problem = this.#arguments(thread)
+    const problem = this.#collectArguments(thread)
     if (problem !== null) {
       pushLuaErrorTable(lua, thread, problem)
       return raises ? lua.raise(thread) : 1
     }
     if (this.#call === null) throw new Error('a script runs, but nothing carries out its commands')
     const reply = this.#call(this.#args, this.protocol)
-    const isError = reply[0] === 45
+    const isError = reply[0] === RESP_ERROR_BYTE
     this.#replies.push(thread, reply)
     return raises && isError ? lua.raise(thread) : 1
   }
 
   #checkRights(thread: number): number {
-    const problem = this.#arguments(thread)
+    const problem = this.#collectArguments(thread)
     if (problem !== null) return this.#fail(thread, problem)
-    const may = this.#isAllowed === undefined || this.#isAllowed(this.#args)
-    if (may === null) return this.#fail(thread, 'Invalid command passed to redis.acl_check_cmd()')
-    return this.#answer(thread, may)
+    const isPermitted = this.#isAllowed === undefined || this.#isAllowed(this.#args)
+    if (isPermitted === null) return this.#fail(thread, 'Invalid command passed to redis.acl_check_cmd()')
+    return this.#returnBoolean(thread, isPermitted)
   }
 
   /**
    * Collects the arguments of a command from the stack.
    * @returns an error message, or null if they are valid.
    */
-  #arguments(thread: number): string | null {
+  #collectArguments(thread: number): string | null {
     const lua = this.#lua
     const args = this.#args
     const count = lua.api.lua_gettop(thread)
@@ -229,7 +231,7 @@ export class LuaRedisLibrary {
   /**
    * Implements `redis.log`. It only checks the arguments, because a client must not fill the server's log.
    */
-  #writeLog(thread: number): number {
+  #checkLogArguments(thread: number): number {
     const { api } = this.#lua
     const count = api.lua_gettop(thread)
     if (count < 2) return this.#fail(thread, 'redis.log() requires two arguments or more.')

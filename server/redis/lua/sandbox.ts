@@ -23,14 +23,15 @@ const REAL_GLOBALS = 2
 const KEYS = 3
 const ARGV = 4
 const SEALED_GLOBALS = 5
-const KEPT = SEALED_GLOBALS
+const IDLE_STACK_TOP = SEALED_GLOBALS
 
 /** The size of Lua 5.1's C struct `lua_Debug`, and the byte offsets of three of its fields. */
 const DEBUG_BYTES = 100
-const WHAT = 12
-const SOURCE = 16
-const LINE = 20
-const NOT_ENOUGH_MEMORY = 4
+const WHAT_OFFSET = 12
+const SOURCE_OFFSET = 16
+const LINE_OFFSET = 20
+/** The status of `lua_pcall` when Lua has run out of memory. */
+const LUA_ERRMEM = 4
 
 /** The libraries that are implemented in JavaScript. */
 const ownLibraries = (lua: LuaVm): Readonly<Record<string, LuaLibrary>> => ({
@@ -79,7 +80,7 @@ export class LuaSandbox {
     if (this.lua.compile(main, withoutShebang(source), '@user_script') === 0)
       return { type: 'compiled', script: api.luaL_ref(main, LUA_REGISTRY_INDEX) }
     const message = this.lua.line(main, -1)
-    api.lua_settop(main, KEPT)
+    api.lua_settop(main, IDLE_STACK_TOP)
     return { type: 'failed', message }
   }
 
@@ -104,10 +105,10 @@ export class LuaSandbox {
     this.#setList(ARGV, args)
     api.lua_rawgeti(main, LUA_REGISTRY_INDEX, script)
     const status = api.lua_pcall(main, 0, 1, ON_ERROR)
-    if (status === NOT_ENOUGH_MEMORY) throw new ScriptLimitError('ERR not enough memory')
+    if (status === LUA_ERRMEM) throw new ScriptLimitError('ERR not enough memory')
     const error = status === 0 ? null : this.#errorText(source)
     if (status === 0) this.#replies.write(reply, this.#redis.protocol)
-    api.lua_settop(main, KEPT)
+    api.lua_settop(main, IDLE_STACK_TOP)
     this.#redis.end()
     return error
   }
@@ -152,7 +153,8 @@ export class LuaSandbox {
     const field = (offset: number) => this.lua.integerAt(this.#debugAt + offset)
     for (let level = 1; api.lua_getstack(thread, level, this.#debugAt) === 1; level++) {
       api.lua_getinfo(thread, what, this.#debugAt)
-      if (this.lua.textAt(field(WHAT)) !== 'C') return `${this.lua.textAt(field(SOURCE))}:${field(LINE)}`
+      if (this.lua.textAt(field(WHAT_OFFSET)) !== 'C')
+        return `${this.lua.textAt(field(SOURCE_OFFSET))}:${field(LINE_OFFSET)}`
     }
     return ''
   }

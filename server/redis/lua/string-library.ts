@@ -15,22 +15,22 @@ import type { LuaFunction } from './web-assembly.ts'
  * first.
  */
 export function wrapNativeStringFunctions(lua: LuaVm): LuaLibrary {
-  const own = (name: string) => getStandardLuaFunction(lua, 'string', name)
+  const native = (name: string) => getStandardLuaFunction(lua, 'string', name)
   return {
-    sub: withArgumentsCastToStringPositions(lua, own('sub'), 2, 3),
-    byte: withArgumentsCastToStringPositions(lua, own('byte'), 2, 3),
-    find: withArgumentsCastToStringPositions(lua, own('find'), 3),
-    match: withArgumentsCastToStringPositions(lua, own('match'), 3),
-    gsub: withArgumentsCastToInt(lua, own('gsub'), 4),
-    char: withArgumentsCastToInt(lua, own('char')),
+    sub: withArgumentsCastToStringPositions(lua, native('sub'), 2, 3),
+    byte: withArgumentsCastToStringPositions(lua, native('byte'), 2, 3),
+    find: withArgumentsCastToStringPositions(lua, native('find'), 3),
+    match: withArgumentsCastToStringPositions(lua, native('match'), 3),
+    gsub: withArgumentsCastToInt(lua, native('gsub'), 4),
+    char: withArgumentsCastToInt(lua, native('char')),
   }
 }
 
 /** Returns the string functions that are implemented in JavaScript. */
 export function createLuaStringLibraryOverrides(lua: LuaVm): LuaLibrary {
-  const ofLua = getStandardLuaFunction(lua, 'string', 'format')
+  const nativeFormat = getStandardLuaFunction(lua, 'string', 'format')
   return {
-    format: (thread) => format(lua, thread, ofLua),
+    format: (thread) => format(lua, thread, nativeFormat),
     rep: (thread) => {
       lua.pushRepeated(thread, lua.argumentText(thread, 1), Math.max(0, readLuaIntArgument(lua, thread, 2)))
       return 1
@@ -55,7 +55,7 @@ interface Directive {
  * Implements `string.format`. It formats integers that exceed 32 bits itself, passes them to Lua as strings,
  * and leaves the rest to Lua.
  */
-function format(lua: LuaVm, thread: number, ofLua: LuaFunction): number {
+function format(lua: LuaVm, thread: number, nativeFormat: LuaFunction): number {
   const { api } = lua
   const count = api.lua_gettop(thread)
   const isWide = (index: number) => {
@@ -64,7 +64,7 @@ function format(lua: LuaVm, thread: number, ofLua: LuaFunction): number {
   }
   let first = 2
   while (first <= count && !isWide(first)) first++
-  if (first > count) return ofLua(thread)
+  if (first > count) return nativeFormat(thread)
   const text = lua.argumentText(thread, 1)
   let changed = ''
   let copied = 0
@@ -84,7 +84,7 @@ function format(lua: LuaVm, thread: number, ofLua: LuaFunction): number {
   }
   lua.pushText(thread, changed + text.slice(copied))
   api.lua_replace(thread, 1)
-  return ofLua(thread)
+  return nativeFormat(thread)
 }
 
 /** Prints a number as `printf` prints a `long`. */

@@ -82,13 +82,13 @@ class Format {
     return size
   }
 
-  #number(usual: number): number {
+  #number(defaultValue: number): number {
     const digits = /\d*/y
     digits.lastIndex = this.#at
     const [text = ''] = digits.exec(this.#text) ?? []
     this.#at += text.length
     this.#lua.spendBytes(4 * text.length)
-    if (text === '') return usual
+    if (text === '') return defaultValue
     if (Number(text) > INT_MAX) this.#fail('integral size overflow')
     return Number(text)
   }
@@ -190,7 +190,7 @@ function unpack(lua: LuaVm, thread: number): number {
     } else if (letter === 'c') api.lua_pushlstring(thread, start + at, size)
     else if (letter !== 'x') {
       const bytes = Buffer.from(lua.buffer.subarray(start + at, start + at + size))
-      api.lua_pushnumber(thread, numberOf(isLittle ? bytes : bytes.reverse(), letter))
+      api.lua_pushnumber(thread, decodeNumber(isLittle ? bytes : bytes.reverse(), letter))
     }
     if (letter !== 'x') results++
     at += size
@@ -200,7 +200,7 @@ function unpack(lua: LuaVm, thread: number): number {
 }
 
 /** Reads a number whose lowest byte comes first. */
-function numberOf(bytes: Buffer, letter: string): number {
+function decodeNumber(bytes: Buffer, letter: string): number {
   if (letter === 'f') return bytes.readFloatLE()
   if (letter === 'd') return bytes.readDoubleLE()
   const low = Buffer.alloc(8)

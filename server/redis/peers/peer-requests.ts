@@ -15,8 +15,8 @@ const DEADLINE_MS = 10_000
 const REQUEST_BYTES_MAX = 1024 * 1024
 const ANSWER_BYTES_MAX = 12 * 1024 * 1024
 const PENDING_BYTES_MAX = 8 * 1024 * 1024
-const REMEMBERED_MAX = 20_000
-const REMEMBERED_BYTES_MAX = 100
+const CACHED_ANSWERS_MAX = 20_000
+const CACHED_ANSWER_BYTES_MAX = 100
 
 /** Some listeners have not answered in time. */
 export class PeersSilentError extends Error {}
@@ -33,16 +33,17 @@ interface PendingRequest {
 
 export class PeerRequests {
   readonly #store: RedisStore
-  readonly #answer: (name: string, input: unknown) => unknown
+  readonly #runTask: (name: string, input: unknown) => unknown
   /** The answers to other servers share the event loop with this server's clients. */
   readonly #queue: WorkQueue
   readonly #pending = new Map<number, PendingRequest>()
   #pendingBytes = 0
   /**
-   * The short answers of the last one or two deadlines, so that a repeated request is not carried out again.
+   * Recent short answers, so that a repeated request is not carried out again. New answers go into the first
+   * map. Every `DEADLINE_MS`, that map replaces the second one.
    */
-  #answered = [new Map<string, Uint8Array>(), new Map<string, Uint8Array>()] as const
-  #answeredMs = 0
+  #answerCaches = [new Map<string, Uint8Array>(), new Map<string, Uint8Array>()] as const
+  #sinceCacheRotationMs = 0
   #lastId: number
 
   /**
@@ -52,7 +53,7 @@ export class PeerRequests {
   constructor(store: RedisStore, firstId: number, answer: (name: string, input: unknown) => unknown) {
     this.#store = store
     this.#lastId = firstId
-    this.#answer = answer
+    this.#runTask = answer
     this.#queue = store.scheduler.queue()
   }
 
@@ -95,18 +96,19 @@ export class PeerRequests {
 
   onRequest(from: ServerId, { id, name, input }: Extract<ListenerMessage, { type: 'request' }>): void {
     this.#queue.add(() => {
-      if (id === 0) return void this.#answerTo(id, name, input)
-      const [key, [newer, older]] = [`${from} ${id}`, this.#answered]
-      const answer = newer.get(key) ?? older.get(key) ?? this.#answerTo(id, name, input)
-      if (answer.length <= REMEMBERED_BYTES_MAX && newer.size < REMEMBERED_MAX)
+      if (id === 0) return void this.#runAndEncodeAnswer(id, name, input)
+      const key = `${from} ${id}`
+      const [newer, older] = this.#answerCaches
+      const answer = newer.get(key) ?? older.get(key) ?? this.#runAndEncodeAnswer(id, name, input)
+      if (answer.length <= CACHED_ANSWER_BYTES_MAX && newer.size < CACHED_ANSWERS_MAX)
         newer.set(key, new Uint8Array(answer))
       this.#store.peers.tell(answer, [from])
     })
   }
 
-  #answerTo(id: number, name: string, input: unknown): Uint8Array {
+  #runAndEncodeAnswer(id: number, name: string, input: unknown): Uint8Array {
     try {
-      const answer = encodeListenerMessage({ type: 'answer', id, output: this.#answer(name, input) })
+      const answer = encodeListenerMessage({ type: 'answer', id, output: this.#runTask(name, input) })
       if (answer.length <= ANSWER_BYTES_MAX) return answer
       throw new ReplyError(
         `ERR the answer of ${this.#store.id} has more than ${ANSWER_BYTES_MAX} bytes; ask for less`,
@@ -126,22 +128,22 @@ export class PeerRequests {
   }
 
   onTick(stepMs: number): void {
-    this.#answeredMs += stepMs
-    if (this.#answeredMs >= DEADLINE_MS) {
-      this.#answered = [new Map(), this.#answered[0]]
-      this.#answeredMs = 0
+    this.#sinceCacheRotationMs += stepMs
+    if (this.#sinceCacheRotationMs >= DEADLINE_MS) {
+      this.#answerCaches = [new Map(), this.#answerCaches[0]]
+      this.#sinceCacheRotationMs = 0
     }
     if (this.#pending.size === 0) return
     const present = this.#peersToAwait(false)
     const ready = this.#peersToAwait(true)
     for (const [id, pending] of this.#pending) {
       const { waitsFor, payload } = pending
-      const isDue =
+      const isResendDue =
         Math.floor((pending.waitedMs + stepMs) / RESEND_MS) > Math.floor(pending.waitedMs / RESEND_MS)
       pending.waitedMs += stepMs
       for (const server of waitsFor)
         if (!(pending.skipsSilent ? ready : present).has(server)) waitsFor.delete(server)
-        else if (isDue) this.#store.peers.tell(payload, [server])
+        else if (isResendDue) this.#store.peers.tell(payload, [server])
       if (waitsFor.size === 0) this.#end(id, pending, null)
       else if (pending.waitedMs >= DEADLINE_MS || this.#store.cutOff !== null)
         this.#end(id, pending, new PeersSilentError(`no answer has come from ${[...waitsFor].join(', ')}`))

@@ -1,14 +1,14 @@
-/** The channels on which Redis Sentinel reports events, and which its clients believe. */
+/** The channels on which Redis Sentinel reports events. Clients act on these, so nobody may forge them. */
 import type { SubscriptionKind } from '../connection/client-state.ts'
 
-const BOTH_SIGNS = 'sdown odown tilt'
-const PLUS = `switch-master slave sentinel slave-reconf-done replica-reconf-done role-change convert-to-slave
+const EVENTS_WITH_BOTH_SIGNS = 'sdown odown tilt'
+const EVENTS_WITH_PLUS_SIGN = `switch-master slave sentinel slave-reconf-done replica-reconf-done role-change convert-to-slave
   fix-slave-config reboot reset-master promoted-slave elected-leader failover-end failover-end-for-timeout monitor
   sentinel-address-switch sentinel-address-update`
 
 const CHANNELS: ReadonlySet<string> = new Set([
-  ...BOTH_SIGNS.split(' ').flatMap((name) => [`+${name}`, `-${name}`]),
-  ...PLUS.split(/\s+/).map((name) => `+${name}`),
+  ...EVENTS_WITH_BOTH_SIGNS.split(' ').flatMap((name) => [`+${name}`, `-${name}`]),
+  ...EVENTS_WITH_PLUS_SIGN.split(/\s+/).map((name) => `+${name}`),
   ...[
     '-role-change',
     '-monitor',
@@ -29,5 +29,5 @@ export function isSentinelPattern(pattern: string): boolean {
 }
 
 /** Whether a subscription gets only the events of Sentinel, and nothing that clients publish. */
-export const isOfSentinel = (kind: SubscriptionKind, name: string): boolean =>
+export const isSentinelSubscription = (kind: SubscriptionKind, name: string): boolean =>
   kind === 'channels' ? isSentinelChannel(name) : kind === 'patterns' && isSentinelPattern(name)

@@ -1,6 +1,6 @@
 /**
  * Lets a proxy answer as a Redis Sentinel. Every proxy can serve every request, so each client address may
- * have another master. Clients close even busy connections when they are told another one. So the proxies
+ * have a different master. Clients close even busy connections when their master changes. So the proxies
  * report to each other which addresses use their data, and all follow these rules:
  *
  * 1. An address keeps the ready proxy at which it has had data connections for the longest time.
@@ -27,7 +27,10 @@ const SETTLED_MS = 10_000
 const REPORT_EVERY_MS = 1000
 /** A changed report waits this long for each of its addresses, so that long ones are sent less often. */
 const REPORT_MS_PER_ADDRESS = 0.1
-/** After a pause of this length, the clients may have left. A new sentinel waits as long for reports. */
+/**
+ * If this process stalls for this long, its clients may have moved to another proxy. After a start or such a
+ * stall, this is also the longest wait for the reports of the others.
+ */
 const PAUSE_MS = 2000
 
 type Client = Pick<RedisClientState, 'remote'>
@@ -49,13 +52,15 @@ export class Sentinel {
   readonly #addresses = new Map<string, { sinceMs: number; connections: number }>()
   /** The last report of each other proxy. Null if it has said that it is not ready. */
   readonly #reports = new Map<ServerId, Tenure | null>()
-  /** The end of the last known failure of each proxy, this one included. Its earlier times do not count. */
-  readonly #failedAtMs = new Map<ServerId, number>()
+  /**
+   * When the last known failure of each proxy ended, this one included. It counts as ready only since then.
+   */
+  readonly #failureEndedAtMs = new Map<ServerId, number>()
   /** The ready proxies at the last tick. */
-  #known: readonly ReadyNode[] = []
+  #readyAtLastTick: readonly ReadyNode[] = []
   #tickedAtMs = Number.NEGATIVE_INFINITY
   #reportedAtMs = Number.NEGATIVE_INFINITY
-  #hasNews = false
+  #isReportOutdated = false
   readonly #waiting: (() => void)[] = []
 
   constructor(store: RedisStore, channels: PubSubChannels, timers: Pick<Timers, 'nowMs'>) {
@@ -71,7 +76,7 @@ export class Sentinel {
 
   /** The second ports of the ready proxies, at which they appear as replicas. */
   get replicas(): SentinelNode[] {
-    return this.#ready.flatMap(({ server }) => {
+    return this.#readyNodes.flatMap(({ server }) => {
       const address = this.#store.view.redisReplicaAddress(server)
       return address === null ? [] : [{ server, address }]
     })
@@ -79,7 +84,7 @@ export class Sentinel {
 
   /** Returns the master of a client, or null if this server knows none. */
   masterOf(client: Client): SentinelNode | null {
-    return chooseMaster(this.#ready, hostOf(client), this.#timers.nowMs())
+    return chooseMaster(this.#readyNodes, hostOf(client), this.#timers.nowMs())
   }
 
   /** Resolves when this sentinel knows where the clients are. Returns null if it does already. */
@@ -92,7 +97,7 @@ export class Sentinel {
   countDataConnection(client: Client, change: 1 | -1): void {
     const host = hostOf(client)
     const known = this.#addresses.get(host) ?? { sinceMs: this.#timers.nowMs(), connections: 0 }
-    this.#hasNews ||= known.connections === 0 || known.connections + change === 0
+    this.#isReportOutdated ||= known.connections === 0 || known.connections + change === 0
     known.connections += change
     if (known.connections === 0) this.#addresses.delete(host)
     else this.#addresses.set(host, known)
@@ -110,23 +115,28 @@ export class Sentinel {
     })
     const tenure = readyMs === null ? null : { readySinceMs: nowMs - readyMs, addresses: new Map(tenures) }
     this.#reports.set(from, tenure)
-    this.#hasNews ||= wantsReport
+    this.#isReportOutdated ||= wantsReport
     this.#endWaiting()
   }
 
   onTick(): void {
     this.#noticePause()
-    const before = this.#known
-    const ready = this.#ready
+    const before = this.#readyAtLastTick
+    const ready = this.#readyNodes
     const nowMs = this.#timers.nowMs()
     const isAmong = (nodes: readonly ReadyNode[], node: SentinelNode) =>
-      nodes.some((other) => other.server === node.server && textOf(other) === textOf(node))
+      nodes.some(
+        (other) => other.server === node.server && formatHostAndPort(other) === formatHostAndPort(node),
+      )
     const failed = before.filter((node) => !isAmong(ready, node))
     const returned = ready.filter((node) => !isAmong(before, node))
-    this.#known = ready
+    this.#readyAtLastTick = ready
     for (const { server } of failed) this.#reports.delete(server)
-    for (const { server } of [...failed, ...returned.filter(({ server }) => this.#failedAtMs.has(server))])
-      this.#failedAtMs.set(server, nowMs)
+    for (const { server } of [
+      ...failed,
+      ...returned.filter(({ server }) => this.#failureEndedAtMs.has(server)),
+    ])
+      this.#failureEndedAtMs.set(server, nowMs)
     if (failed.length + returned.length > 0) this.#announce(before, failed, returned)
     this.#report(ready.find(({ server }) => server === this.#store.id))
     this.#endWaiting()
@@ -136,16 +146,16 @@ export class Sentinel {
   #noticePause(): void {
     const nowMs = this.#timers.nowMs()
     if (nowMs - this.#tickedAtMs >= PAUSE_MS) {
-      this.#failedAtMs.set(this.#store.id, nowMs)
+      this.#failureEndedAtMs.set(this.#store.id, nowMs)
       this.#reports.clear()
-      this.#hasNews = true
+      this.#isReportOutdated = true
     }
     this.#tickedAtMs = nowMs
   }
 
   get #isInformed(): boolean {
     const { id, view } = this.#store
-    if (this.#timers.nowMs() - (this.#failedAtMs.get(id) ?? 0) >= PAUSE_MS) return true
+    if (this.#timers.nowMs() - (this.#failureEndedAtMs.get(id) ?? 0) >= PAUSE_MS) return true
     const knowsMembers = view.chains.every(({ members }) => members.every(({ server }) => view.knows(server)))
     return knowsMembers && this.others.every(({ server, isReady }) => !isReady || this.#reports.has(server))
   }
@@ -154,25 +164,25 @@ export class Sentinel {
     if (this.#waiting.length > 0 && this.#isInformed) for (const resolve of this.#waiting.splice(0)) resolve()
   }
 
-  get #ready(): ReadyNode[] {
+  get #readyNodes(): ReadyNode[] {
     const { id, view, cutOff } = this.#store
     const address = cutOff === null ? view.redisAddress(id) : null
     const others = this.others.filter(({ server, isReady }) => isReady && this.#reports.get(server) !== null)
     return [...(address === null ? [] : [{ server: id, address }]), ...others].map(({ server, address }) => {
       const { readySinceMs = -Infinity, addresses = server === id ? this.#addresses : new Map() } =
         this.#reports.get(server) ?? {}
-      const failedAtMs = this.#failedAtMs.get(server) ?? -Infinity
+      const failedAtMs = this.#failureEndedAtMs.get(server) ?? -Infinity
       return { server, address, addresses, readySinceMs: Math.max(readySinceMs, failedAtMs) }
     })
   }
 
   #report(self: ReadyNode | undefined): void {
     const nowMs = this.#timers.nowMs()
-    const waitMs = this.#hasNews ? this.#addresses.size * REPORT_MS_PER_ADDRESS : REPORT_EVERY_MS
+    const waitMs = this.#isReportOutdated ? this.#addresses.size * REPORT_MS_PER_ADDRESS : REPORT_EVERY_MS
     const { others } = this
     if (nowMs - this.#reportedAtMs < waitMs || others.length === 0) return
     this.#reportedAtMs = nowMs
-    this.#hasNews = false
+    this.#isReportOutdated = false
     const report = encodeListenerMessage({
       type: 'sentinel',
       readyMs: self === undefined ? null : nowMs - self.readySinceMs,
@@ -188,22 +198,22 @@ export class Sentinel {
     returned: readonly ReadyNode[],
   ): void {
     const nowMs = this.#timers.nowMs()
-    this.#hasNews = true
+    this.#isReportOutdated = true
     for (const client of this.#channels.receiversOf(['+switch-master', '+sdown', '+slave'])) {
       const tell = (channel: string, text: string) =>
         this.#channels.tellOne(client, channel, encodeLatin1(text))
       const old = chooseMaster(before, hostOf(client), nowMs)
-      const master = chooseMaster(this.#known, hostOf(client), nowMs)
+      const master = chooseMaster(this.#readyAtLastTick, hostOf(client), nowMs)
       if (master === null) continue
       if (old !== null && failed.includes(old)) {
         // node-redis does not hear `+switch-master`, and asks again after any of the other events.
-        tell('+sdown', `master ${MASTER_NAME} ${textOf(old)}`)
-        tell('+switch-master', `${MASTER_NAME} ${textOf(old)} ${textOf(master)}`)
+        tell('+sdown', `master ${MASTER_NAME} ${formatHostAndPort(old)}`)
+        tell('+switch-master', `${MASTER_NAME} ${formatHostAndPort(old)} ${formatHostAndPort(master)}`)
       }
       for (const node of [...failed, ...returned]) {
         const address = this.#store.view.redisReplicaAddress(node.server)
         if (address === null) continue
-        const text = `slave ${nameOfReplica(address)} ${textOf({ address })} @ ${MASTER_NAME} ${textOf(master)}`
+        const text = `slave ${nameOfReplica(address)} ${formatHostAndPort({ address })} @ ${MASTER_NAME} ${formatHostAndPort(master)}`
         tell(failed.includes(node) ? '+sdown' : '+slave', text)
       }
     }
@@ -212,7 +222,8 @@ export class Sentinel {
 
 export const nameOfReplica = ({ host, port }: Address): string => `${host}:${port}`
 
-const textOf = ({ address }: Pick<SentinelNode, 'address'>): string => `${address.host} ${address.port}`
+const formatHostAndPort = ({ address }: Pick<SentinelNode, 'address'>): string =>
+  `${address.host} ${address.port}`
 
 /** A listener on an IPv6 socket sees an IPv4 client as `[::ffff:10.0.0.1]:port`. */
 const hostOf = ({ remote }: Client): string => remote.replace(/^\[?(?:::ffff:)?(.*?)\]?:\d+$/, '$1')
@@ -220,10 +231,10 @@ const hostOf = ({ remote }: Client): string => remote.replace(/^\[?(?:::ffff:)?(
 function chooseMaster(nodes: readonly ReadyNode[], host: string, nowMs: number): ReadyNode | null {
   const sinceMsAt = ({ addresses, readySinceMs }: ReadyNode) =>
     Math.max(addresses.get(host)?.sinceMs ?? Infinity, readySinceMs)
-  const [kept] = nodes
+  const [longestUsed] = nodes
     .filter(({ addresses }) => addresses.has(host))
     .sort((a, b) => sinceMsAt(a) - sinceMsAt(b))
-  if (kept !== undefined) return kept
+  if (longestUsed !== undefined) return longestUsed
   const settled = nodes.filter(({ readySinceMs }) => nowMs - readySinceMs >= SETTLED_MS)
   let best: ReadyNode | null = null
   let bestScore: string = ''

@@ -20,10 +20,11 @@ const FORGET_MS = 5000
 const NAMES_MAX = 200_000
 /** The patterns of one server are compared with a channel only up to this many characters. */
 const COMPARISONS_MAX = 200_000
+const SHA1_HEX_LENGTH = 40
 
 /** Long names of channels travel as their hashes. */
 const shortName = (kind: SubscriptionKind, name: string): string =>
-  kind === 'patterns' || name.length < 40 ? name : sha1(name)
+  kind === 'patterns' || name.length < SHA1_HEX_LENGTH ? name : sha1(name)
 
 /** The subscribers at this server. */
 type Subscribers = Readonly<Record<SubscriptionKind, ReadonlyMap<string, { readonly size: number }>>>
@@ -34,7 +35,7 @@ export class SubscriberCountSender {
   readonly #loop: EventLoop
   #changed: (readonly [SubscriptionKind, string])[] = []
   #sweep: number
-  #rest: Iterator<readonly [SubscriptionKind, string]> | null = null
+  #remainingNames: Iterator<readonly [SubscriptionKind, string]> | null = null
   #sinceSweepMs = 0
 
   /** @param firstSweep - a random number, which tells this process's sweeps from those of an earlier one. */
@@ -45,9 +46,11 @@ export class SubscriberCountSender {
     this.#sweep = firstSweep
   }
 
-  /** Notes a new count. Beyond what one message holds, it is left to the sweep. */
+  /** Queues a changed count for the next message. If that message is full, a sweep sends the count later. */
   onChanged(kind: SubscriptionKind, name: string): void {
-    if (this.#changed.length === COUNTS_PER_MESSAGE || this.#changed.push([kind, name]) > 1) return
+    if (this.#changed.length === COUNTS_PER_MESSAGE) return
+    this.#changed.push([kind, name])
+    if (this.#changed.length > 1) return // the first change has already scheduled the message
     this.#loop.nextIteration(() => this.#send(this.#changed.splice(0), false))
   }
 
@@ -55,14 +58,20 @@ export class SubscriberCountSender {
     this.#sinceSweepMs += stepMs
     if (this.#sinceSweepMs < SWEEP_EVERY_MS) return
     this.#sinceSweepMs = 0
-    if (this.#rest === null && SUBSCRIPTION_KINDS.every((kind) => this.#subscribers[kind].size === 0)) return
-    if (this.#rest === null) this.#sweep++
-    const rest = this.#rest ?? this.#names()
+    if (
+      this.#remainingNames === null &&
+      SUBSCRIPTION_KINDS.every((kind) => this.#subscribers[kind].size === 0)
+    )
+      return
+    if (this.#remainingNames === null) this.#sweep++
+    const rest = this.#remainingNames ?? this.#names()
     const names: (readonly [SubscriptionKind, string])[] = []
-    for (let next = rest.next(); !next.done && names.push(next.value) < COUNTS_PER_MESSAGE; )
-      next = rest.next()
-    this.#rest = names.length < COUNTS_PER_MESSAGE ? null : rest
-    this.#send(names, this.#rest === null)
+    for (let next = rest.next(); !next.done; next = rest.next()) {
+      names.push(next.value)
+      if (names.length >= COUNTS_PER_MESSAGE) break
+    }
+    this.#remainingNames = names.length < COUNTS_PER_MESSAGE ? null : rest
+    this.#send(names, this.#remainingNames === null)
   }
 
   *#names(): Generator<readonly [SubscriptionKind, string], void> {

@@ -34,7 +34,7 @@ export class PendingKeyChanges {
   /** The changes, in the order in which watchers are shown them. */
   readonly #byKey = new Map<Key, Change>()
   /** The undo log of the current command: the previous entry of `#byKey` for each change. */
-  #before: { readonly key: Key; readonly change: Change | undefined }[] = []
+  #undoLog: { readonly key: Key; readonly change: Change | undefined }[] = []
   /** The keys of `#byKey` in byte order. It is built when the first range is read. */
   #sorted: SortedList<Key> | null = null
 
@@ -85,17 +85,17 @@ export class PendingKeyChanges {
 
   /** Keeps the changes of a command that has succeeded. */
   keep(): void {
-    if (this.#before.length > 0) this.#before = []
+    if (this.#undoLog.length > 0) this.#undoLog = []
   }
 
   /** Rolls back the changes of a command that has failed. */
   undo(): void {
-    for (const { key, change } of this.#before.reverse()) this.#set(key, change)
-    this.#before = []
+    for (const { key, change } of this.#undoLog.reverse()) this.#set(key, change)
+    this.#undoLog = []
   }
 
   #change(key: Key, before: Change | undefined, change: Change | undefined): void {
-    this.#before.push({ key, change: before })
+    this.#undoLog.push({ key, change: before })
     // A key takes its place in the order when it is first shown.
     if (before !== undefined && before.shown === undefined) this.#byKey.delete(key)
     this.#set(key, change)
@@ -125,15 +125,17 @@ export class PendingKeyChanges {
 
   /**
    * Returns the writes and hints that are needed. A part that was created and deleted again is left out. The
-   * deletion of such a key stays, because it aborts a WATCH.
+   * deletion of a client's key always stays, because it aborts a WATCH.
    */
   mutations(isStored: (key: Key) => boolean): Mutation[] {
     const mutations: Mutation[] = []
     for (const [key, { item, shown, existed }] of this.#byKey) {
       const isWritten = item !== undefined && (item !== null || !isReservedKey(key) || isStored(key))
       if (isWritten) mutations.push(mutationOf(key, item?.value ?? null, item?.expiresAtWallMs))
+      // Watchers are shown a new value always, but a removal only if they knew the member before the batch.
       const isShown =
         shown !== undefined && (shown !== null || (existed ?? (item === null ? isWritten : isStored(key))))
+      // Only a member of a collection needs a hint, and only if what is shown differs from what is written.
       if (isShown && isWritten && isSame(shown, item?.value ?? null)) continue
       if ((!isShown && !isWritten) || decodeCollectionPartKey(key)?.type == null) continue
       mutations.push(

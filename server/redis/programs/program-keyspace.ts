@@ -24,8 +24,8 @@ import { type ChangedKey, PendingKeyChanges } from './key-changes.ts'
 import type { SharedProgramServices } from './program-services.ts'
 import { BYTES_PER_UNIT, tooMuchLua, tooMuchWork, WorkMeter } from './work-meter.ts'
 
-const ZERO = asMillis(0)
-export const EXPIRY_NEVER = { type: 'set', atWallMs: ZERO } as const satisfies Expiry
+const NO_EXPIRY = asMillis(0)
+export const EXPIRY_NEVER = { type: 'set', atWallMs: NO_EXPIRY } as const satisfies Expiry
 export const EXPIRY_UNCHANGED: Expiry = { type: 'keep' }
 
 /** Returns the absolute expiry time for a write that happens at `wallMs`. */
@@ -42,15 +42,15 @@ const COST_OF_PART = 3
 /** The units of work for changing one item. They include logging, sending and applying the change. */
 const COST_OF_CHANGE = 3
 /** The units of work for each item that a range scan visits. */
-const COST_OF_WALKED = 1.2
+const COST_PER_SCANNED_ITEM = 1.2
 /** The units of work for each page of a range scan, in addition to those for its items. */
 const COST_OF_PAGE = 8
 /** A calculation that examines each byte of a value counts one unit of work for this many bytes. */
-const CALCULATED_PER_UNIT = 256
+const EXAMINED_BYTES_PER_UNIT = 256
 /** The units of work for publishing a pub/sub message, which is sent to all servers and subscribers. */
 const COST_OF_MESSAGE = 12
-/** The units of work for a key that a listing only passes. */
-const COST_OF_PASSED = 1 / 8
+/** The units of work for a key that a listing skips. */
+const COST_PER_SKIPPED_KEY = 1 / 8
 
 /** Parts of a collection that stay decoded in memory, so that a batch of commands writes each only once. */
 interface PartBuffer {
@@ -113,7 +113,7 @@ export class ProgramKeyspace {
   }
 
   /**
-   * The server that runs this program.
+   * The services of the server that runs this program.
    * @throws if this `ProgramKeyspace` only wraps values that were already read, and so has no server.
    */
   get programServices(): SharedProgramServices {
@@ -122,9 +122,10 @@ export class ProgramKeyspace {
   }
 
   /**
-   * Raises the limit of this batch to that for scripts. The commands that they call count like any others.
+   * Raises the work limit of this batch to the limit for scripts. The commands that a script calls count
+   * toward it.
    *
-   * @returns the meter for what the scripts calculate. Its limit is half of the other.
+   * @returns a separate meter for the Lua code itself, with half of that limit.
    */
   beginScript(): WorkMeter {
     if (this.#luaMeter !== null) return this.#luaMeter
@@ -194,7 +195,7 @@ export class ProgramKeyspace {
    * Counts the work of a calculation that examines each of `bytes` bytes, toward the request's work limit.
    */
   spendOnEachByte(bytes: number): void {
-    this.spend(bytes / CALCULATED_PER_UNIT)
+    this.spend(bytes / EXAMINED_BYTES_PER_UNIT)
   }
 
   /** Counts the work of handling one item of the given size, toward the request's work limit. */
@@ -227,16 +228,16 @@ export class ProgramKeyspace {
   }
 
   /** Changes a key that clients see. */
-  #changeKey(key: Key, before: VersionedValue | null, now: VersionedValue | null): void {
-    this.#change(key, now)
+  #changeKey(key: Key, before: VersionedValue | null, newItem: VersionedValue | null): void {
+    this.#change(key, newItem)
     const last = this.changedByCommand.at(-1)
-    if (last?.key === key) last.exists = now !== null
-    else this.changedByCommand.push({ key, existed: before !== null, exists: now !== null })
+    if (last?.key === key) last.exists = newItem !== null
+    else this.changedByCommand.push({ key, existed: before !== null, exists: newItem !== null })
   }
 
-  #change(key: Key, now: VersionedValue | null): void {
-    this.#spendOnChange(key, now?.value)
-    this.#changes.write(key, now)
+  #change(key: Key, newItem: VersionedValue | null): void {
+    this.#spendOnChange(key, newItem?.value)
+    this.#changes.write(key, newItem)
   }
 
   #spendOnChange(key: Key, value?: Uint8Array | null): void {
@@ -274,7 +275,9 @@ export class ProgramKeyspace {
     refuseRoot(value)
     const before = this.item(key)
     const expiresAtWallMs =
-      expiry.type === 'keep' ? (before?.expiresAtWallMs ?? ZERO) : absoluteExpiryTime(expiry, this.wallMs)
+      expiry.type === 'keep'
+        ? (before?.expiresAtWallMs ?? NO_EXPIRY)
+        : absoluteExpiryTime(expiry, this.wallMs)
     this.#replace(key, before, { value, expiresAtWallMs })
   }
 
@@ -290,12 +293,12 @@ export class ProgramKeyspace {
     if (before !== null) this.#replace(key, before, null)
   }
 
-  #replace(key: Key, before: VersionedValue | null, now: Omit<VersionedValue, 'version'> | null): void {
-    const isPast = now !== null && now.expiresAtWallMs !== 0 && now.expiresAtWallMs <= this.wallMs
+  #replace(key: Key, before: VersionedValue | null, newItem: Omit<VersionedValue, 'version'> | null): void {
+    const isPast = newItem !== null && newItem.expiresAtWallMs !== 0 && newItem.expiresAtWallMs <= this.wallMs
     const next =
-      now === null || isPast
+      newItem === null || isPast
         ? null
-        : { value: now.value, version: this.#state.seq, expiresAtWallMs: now.expiresAtWallMs }
+        : { value: newItem.value, version: this.#state.seq, expiresAtWallMs: newItem.expiresAtWallMs }
     const root = before === null ? null : decodeCollectionRoot(before.value)
     if (
       root?.born === this.#state.seq &&
@@ -325,7 +328,7 @@ export class ProgramKeyspace {
    */
   putRoot(key: Key, root: CollectionRoot, buffer?: PartBuffer): void {
     const before = this.item(key)
-    const expiresAtWallMs = before?.expiresAtWallMs ?? ZERO
+    const expiresAtWallMs = before?.expiresAtWallMs ?? NO_EXPIRY
     const value = encodeCollectionRoot(root)
     this.#changeKey(key, before, { value, version: this.#state.seq, expiresAtWallMs })
     if (buffer === undefined) return
@@ -341,7 +344,7 @@ export class ProgramKeyspace {
 
   /** Stores a part of a collection. If the part is a member, watchers are shown the change. */
   putItem(key: Key, value: Uint8Array): void {
-    this.#change(key, { value, version: this.#state.seq, expiresAtWallMs: ZERO })
+    this.#change(key, { value, version: this.#state.seq, expiresAtWallMs: NO_EXPIRY })
   }
 
   deleteItem(key: Key): void {
@@ -349,13 +352,18 @@ export class ProgramKeyspace {
   }
 
   /**
-   * Stores a part, or deletes it if `value` is null, and shows watchers nothing. It is for a member that only
-   * moves into or out of a part of its own.
+   * Stores a part, and shows watchers nothing. Use it when only the place where a member is stored changes.
    */
-  moveItem(key: Key, value: Uint8Array | null): void {
+  putItemSilently(key: Key, value: Uint8Array): void {
     this.#spendOnChange(key, value)
-    const item = value === null ? null : { value, version: this.#state.seq, expiresAtWallMs: ZERO }
+    const item = { value, version: this.#state.seq, expiresAtWallMs: NO_EXPIRY }
     this.#changes.writeSilently(key, item)
+  }
+
+  /** Deletes a part, and shows watchers nothing. */
+  deleteItemSilently(key: Key): void {
+    this.#spendOnChange(key, null)
+    this.#changes.writeSilently(key, null)
   }
 
   /**
@@ -385,7 +393,7 @@ export class ProgramKeyspace {
     for (let from = after; ; ) {
       const page = { prefix, after: from, limit }
       const stored = callMarkingErrorsFatal(() => this.#state.newestFrom(page))
-      this.spend(COST_OF_PAGE + COST_OF_WALKED * stored.length)
+      this.spend(COST_OF_PAGE + COST_PER_SCANNED_ITEM * stored.length)
       for (const { key, value } of stored) this.spendBytes(key.length + value.length)
       if (this.#changes.size === 0) return stored
       const last = stored.at(-1)?.key ?? null
@@ -395,9 +403,9 @@ export class ProgramKeyspace {
       // this page, because they belong to a later page.
       for (const key of this.#changes.keysFrom(prefix, from)) {
         if (items.length === itemsMax || (last !== null && key > last)) break
-        const now = this.#changes.item(key)
-        this.spend(COST_OF_WALKED)
-        if (now != null) items.push({ key, ...now })
+        const newItem = this.#changes.item(key)
+        this.spend(COST_PER_SCANNED_ITEM)
+        if (newItem != null) items.push({ key, ...newItem })
       }
       if (items.length > 0 || last === null)
         return items.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit)
@@ -415,11 +423,11 @@ export class ProgramKeyspace {
     const state = this.#state
     const stored = callMarkingErrorsFatal(() => state.keysFrom?.(page))
     if (stored === undefined) throw new ReplyError('ERR a write cannot list keys with this --replication')
-    this.spend(COST_OF_PAGE + COST_OF_PASSED * stored.passed)
+    this.spend(COST_OF_PAGE + COST_PER_SKIPPED_KEY * stored.passed)
     const keys: Key[] = []
     for (const item of stored.items) {
       const { key, value } = item
-      this.spendOnItem(key.length + value.length, COST_OF_WALKED)
+      this.spendOnItem(key.length + value.length, COST_PER_SCANNED_ITEM)
       if (this.#changes.item(key) !== undefined) continue
       // A lookup lets the replica decide about a key that is past its time.
       if (!isExpired(item, this.wallMs) || this.item(key) !== null) keys.push(key)
@@ -427,7 +435,7 @@ export class ProgramKeyspace {
     const last = stored.items.at(-1)?.key ?? null
     for (const key of this.#changes.keysFrom(page.prefix, page.after)) {
       if (last !== null && key > last) break
-      this.spend(COST_OF_PASSED)
+      this.spend(COST_PER_SKIPPED_KEY)
       if (!isReservedKey(key) && this.#changes.item(key)) keys.push(key)
     }
     return { keys: keys.sort(), last }

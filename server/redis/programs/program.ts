@@ -50,7 +50,7 @@ import type { ScriptCacheAndInterpreter } from './script-cache.ts'
  * The properties of a client's connection that affect the replies to its commands, such as its RESP version
  * and its user.
  */
-type Asker = Pick<RedisSession, 'protocol' | 'principal'> & {
+type ClientContext = Pick<RedisSession, 'protocol' | 'principal'> & {
   readonly listener: Pick<RedisListenerServices, 'programServices' | 'proxies'>
 }
 
@@ -77,13 +77,13 @@ export class RedisProgram implements ProgramCall {
 
   constructor(
     given: readonly RedisRequest[],
-    { protocol, principal, listener }: Asker,
+    { protocol, principal, listener }: ClientContext,
     options: ProgramOptions = {},
   ) {
     const { keys = keysOfAll(given), watched, reportsKeys = false, mayEndEarly = false } = options
     // Repeated keys do no harm, but count toward the limit on the keys of one command.
     this.keys = keys.length <= REDIS_LISTENER_LIMITS.readKeysMax ? keys : [...new Set(keys)]
-    this.requests = completedAll(given, listener.programServices.scripts)
+    this.requests = expandScriptHashes(given, listener.programServices.scripts)
     this.mode = { protocol, reportsKeys, mayEndEarly, isOfProxy: listener.proxies }
     this.user = principal
     this.watched = watched ?? NOTHING_WATCHED
@@ -109,7 +109,7 @@ const SCRIPT_BYTES_MIN = 4096
  * Expands each EVALSHA to its script.
  * @throws {ReplyError} the expanded requests are too long together.
  */
-function completedAll(
+function expandScriptHashes(
   given: readonly RedisRequest[],
   scripts: ScriptCacheAndInterpreter,
 ): readonly RedisRequest[] {
@@ -177,7 +177,7 @@ export function runProgram(
       if (callMarkingErrorsFatal(() => hasChanged(state, key, version)))
         return { writes: [], reply: WATCHED_KEY_CHANGED_ANSWER }
     }
-    return runRequests(program, state, programServices, reachOf(call, program, state))
+    return runRequests(program, state, programServices, undeclaredKeyPolicyFor(call, program, state))
   } catch (error) {
     return refusalFor(error, programServices)
   }
@@ -213,7 +213,7 @@ const userWith = (grants: readonly AccessGrant[]): Principal => ({
  * permissions of its Redis user along with the commands, but any other sender could forge such permissions.
  * So both the Redis user and the sender must have permission for a key.
  */
-function reachOf(
+function undeclaredKeyPolicyFor(
   call: ProgramCall,
   { user, mode: { isOfProxy = false } }: Omit<RedisProgram, keyof ProgramCall>,
   { undeclared }: ProgramStoreView,
@@ -253,9 +253,10 @@ function decodeProgram(
   const given = new Set(keys)
   // The sender's permissions were checked only for the keys that it declared in `keys`, so refuse any other
   // key. That includes watched keys, because watching reveals whether a key has changed.
-  const isForeign = (key: Key) => !given.has(key)
-  const hasForeign = ({ command, args }: RedisRequest) => extractCommandKeys(command, args).some(isForeign)
-  if ([...watched.keys()].some(isForeign) || requests.some(hasForeign))
+  const isUndeclared = (key: Key) => !given.has(key)
+  const usesUndeclaredKey = ({ command, args }: RedisRequest) =>
+    extractCommandKeys(command, args).some(isUndeclared)
+  if ([...watched.keys()].some(isUndeclared) || requests.some(usesUndeclaredKey))
     throw new ReplyError('ERR a program may only use the keys that it names')
   const user = grants === null ? null : userWith(grants)
   return { requests, mode, watched, user }
@@ -350,7 +351,7 @@ class PausedRead implements PausedProgram {
 
   constructor(keyspace: ProgramKeyspace, { args }: RedisRequest, steps: Iterator<void>) {
     const key = readKeyArgument(args, 1)
-    const root = decodeCollectionRoot(keyspace.item(key)?.value ?? NO_REPLY)
+    const root = decodeCollectionRoot(keyspace.item(key)?.value ?? NO_BYTES)
     this.prefix = collectionPartKeyPrefix(key, root?.born ?? NO_SEQ)
     this.#keyspace = keyspace
     this.#steps = steps
@@ -358,7 +359,7 @@ class PausedRead implements PausedProgram {
 
   pause(): ProgramOutcome {
     this.#keepWritten()
-    return { writes: [], reply: NO_REPLY, paused: this }
+    return { writes: [], reply: NO_BYTES, paused: this }
   }
 
   resume(state: Parameters<PausedProgram['resume']>[0]): ProgramOutcome {
@@ -385,4 +386,4 @@ class PausedRead implements PausedProgram {
   }
 }
 
-const NO_REPLY = new Uint8Array(0)
+const NO_BYTES = new Uint8Array(0)

@@ -28,8 +28,8 @@ const UNITS_PER_REPORT = 500
  * A request is given up after this long. Nothing counts the wait for a disk, and a request that reads
  * thousands of pages from a failing one would otherwise hold its chain for hours.
  */
-const LAST_GUARD_MS = 30_000
-const ERR_LAST_GUARD = `TRYAGAIN the disk or the CPU of this server delayed the request for ${LAST_GUARD_MS / 1000} s; no key was changed`
+const TIME_LIMIT_MS = 30_000
+const ERR_TIME_LIMIT = `TRYAGAIN the disk or the CPU of this server delayed the request for ${TIME_LIMIT_MS / 1000} s; no key was changed`
 
 /** The server that does the work. */
 export interface WorkHost {
@@ -45,19 +45,19 @@ export class WorkMeter {
   unitsMax = WORK_UNITS_MAX
   readonly #host: WorkHost | null
   readonly #refusal: Refusal
-  readonly #hasLastGuard: boolean
+  readonly #hasTimeLimit: boolean
   #reportedUnits = 0
   #nextReportUnits = UNITS_PER_REPORT
   #beganMs: number | null = null
 
   /**
    * @param refusal - the error for a request that exceeds the limit.
-   * @param hasLastGuard - false if other replicas run the same request, because all must get the same result.
+   * @param hasTimeLimit - false if other replicas run the same request, because all must get the same result.
    */
-  constructor(host: WorkHost | null, refusal = tooMuchWork, hasLastGuard = true) {
+  constructor(host: WorkHost | null, refusal = tooMuchWork, hasTimeLimit = true) {
     this.#host = host
     this.#refusal = refusal
-    this.#hasLastGuard = hasLastGuard
+    this.#hasTimeLimit = hasTimeLimit
   }
 
   /**
@@ -84,10 +84,10 @@ export class WorkMeter {
     if (this.units > this.unitsMax) throw new BatchAbortedError(this.#refusal(this.unitsMax))
     this.#nextReportUnits = Math.min(this.units + UNITS_PER_REPORT, this.unitsMax)
     this.#report()
-    if (this.#host === null || !this.#hasLastGuard) return
+    if (this.#host === null || !this.#hasTimeLimit) return
     const nowMs = this.#host.environment.timers.nowMs()
     this.#beganMs ??= nowMs
-    if (nowMs - this.#beganMs > LAST_GUARD_MS) throw new BatchAbortedError(ERR_LAST_GUARD)
+    if (nowMs - this.#beganMs > TIME_LIMIT_MS) throw new BatchAbortedError(ERR_TIME_LIMIT)
   }
 
   #report(): void {

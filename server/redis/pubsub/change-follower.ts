@@ -76,7 +76,7 @@ interface Progress {
   nextProbeAtMs: number
 }
 
-interface FollowerListener {
+interface FollowerServices {
   readonly store: RedisStore
   readonly topology: RedisClusterTopology
   readonly proxies: boolean
@@ -105,7 +105,7 @@ const CHANGES_PER_BATCH_MAX = 100
  * the batch gets fewer changes.
  */
 const BATCH_STEPS = 20_000
-const ALL = asKey('')
+const EMPTY_PREFIX = asKey('')
 /**
  * A key that sorts after almost all others. A scan that only wants to learn a chain's commit point starts
  * here, so that it returns no keys.
@@ -116,7 +116,7 @@ export class KeyChangeFeedFollower {
   readonly listeners: KeyChangeListener[] = []
   /** False in a cluster whose replication protocol has no change feed. */
   readonly isSupported: boolean
-  readonly #listener: FollowerListener
+  readonly #services: FollowerServices
   #feed: AllChainsChangeFeed | null = null
   #ticker: TimerHandle | null = null
   #neededAtMs = 0
@@ -124,12 +124,12 @@ export class KeyChangeFeedFollower {
   /**
    * The hash slots whose changes the feed delivers. A slot stays in this list when it moves to another chain.
    */
-  #followed: readonly SlotRange[] = []
+  #followedSlots: readonly SlotRange[] = []
   /**
    * For each hash slot, the version that the change feed has reached. Changes up to that version were already
    * delivered, or happened before the feed started.
    */
-  readonly #passed = new Float64Array(SLOT_COUNT)
+  readonly #versionBySlot = new Float64Array(SLOT_COUNT)
   /**
    * The chains that already existed before the change feed covered all slots. Any other chain was created
    * later, so all of its changes must be delivered.
@@ -144,9 +144,9 @@ export class KeyChangeFeedFollower {
   #waiting: (() => void)[] = []
   #closed = false
 
-  constructor(listener: FollowerListener) {
-    this.#listener = listener
-    this.isSupported = supportsFeature(listener.store.view.protocol, 'changes')
+  constructor(services: FollowerServices) {
+    this.#services = services
+    this.isSupported = supportsFeature(services.store.view.protocol, 'changes')
   }
 
   /** Starts to follow the changes, unless that is already running. */
@@ -154,7 +154,7 @@ export class KeyChangeFeedFollower {
     this.#neededAtMs = this.#nowMs
     if (this.#ticker !== null || this.#closed) return
     this.#beginByMs = this.#nowMs + BEGIN_MS
-    this.#ticker = this.#listener.environment.timers.every(TICK_MS, () => this.#onTick())
+    this.#ticker = this.#services.environment.timers.every(TICK_MS, () => this.#onTick())
     this.#probeChains()
   }
 
@@ -173,14 +173,14 @@ export class KeyChangeFeedFollower {
    */
   hasPassed(key: Key, version: number): boolean {
     const slot = slotOfKey(key)
-    return version < (this.#passed[slot] ?? 0) || !rangesContainSlot(this.#followed, slot)
+    return version < (this.#versionBySlot[slot] ?? 0) || !rangesContainSlot(this.#followedSlots, slot)
   }
 
   /**
    * Returns how many milliseconds ago a chain's change feed was last confirmed to be complete. With several
    * chains, it returns the maximum. By default it checks all chains that this server follows.
    */
-  silentMs(configs: readonly ChainConfig[] = this.#wanted): number {
+  silentMs(configs: readonly ChainConfig[] = this.#wantedChains): number {
     const ages = configs
       .filter((config) => !hasNeverOwnedSlots(config))
       .map(({ chain }) => this.#nowMs - (this.#progress.get(chain)?.confirmedAtMs ?? this.#nowMs))
@@ -193,18 +193,18 @@ export class KeyChangeFeedFollower {
   }
 
   get #nowMs(): number {
-    return this.#listener.environment.timers.nowMs()
+    return this.#services.environment.timers.nowMs()
   }
 
-  get #wanted(): readonly ChainConfig[] {
-    const { proxies, store, topology } = this.#listener
+  get #wantedChains(): readonly ChainConfig[] {
+    const { proxies, store, topology } = this.#services
     if (proxies) return store.chains.filter(({ removed }) => !removed)
     return topology.routes.filter(({ isReader }) => isReader).map(({ config }) => config)
   }
 
   get #isWorthWaiting(): boolean {
     if (!this.isSupported || this.#ticker === null || this.#nowMs >= this.#beginByMs) return false
-    return !rangesContainRanges(this.#followed, ownedSlotRanges(this.#wanted))
+    return !rangesContainRanges(this.#followedSlots, ownedSlotRanges(this.#wantedChains))
   }
 
   #releaseWaiting(): void {
@@ -234,11 +234,11 @@ export class KeyChangeFeedFollower {
     this.#feed?.close()
     this.#feed = null
     this.#oldChains.clear()
-    this.#passed.fill(0) // versions start again after a chain is reset
+    this.#versionBySlot.fill(0) // versions start again after a chain is reset
   }
 
   #forgetSlots(): void {
-    this.#followed = []
+    this.#followedSlots = []
     for (const progress of this.#progress.values()) progress.probe = null
   }
 
@@ -246,7 +246,7 @@ export class KeyChangeFeedFollower {
    * Tells the listeners that some changes will never be delivered. It also forgets which slots the feed
    * covers; the next probes find that out again.
    */
-  #lose(chain: ChainId | null): void {
+  #reportLostChanges(chain: ChainId | null): void {
     this.#forgetSlots()
     this.#beginByMs = this.#nowMs + BEGIN_MS
     for (const listener of this.listeners) listener.onLost(chain)
@@ -254,19 +254,19 @@ export class KeyChangeFeedFollower {
 
   /** Stops following the chains that this server has left. The feed of a removed chain ends by itself. */
   #dropChains(): void {
-    const wanted = this.#wanted
+    const wanted = this.#wantedChains
     for (const chain of this.#progress.keys()) {
       if (wanted.some((config) => config.chain === chain)) continue
       this.#progress.delete(chain)
-      if (findChainConfig(this.#listener.store, chain)?.removed) continue
+      if (findChainConfig(this.#services.store, chain)?.removed) continue
       this.#feed?.remove(chain)
-      this.#lose(chain)
+      this.#reportLostChanges(chain)
     }
   }
 
   #probeChains(): void {
     const nowMs = this.#nowMs
-    for (const config of this.#wanted) {
+    for (const config of this.#wantedChains) {
       const { chain } = config
       if (!this.#followsAll) this.#oldChains.add(chain)
       const progress = this.#progress.get(chain) ?? {
@@ -276,12 +276,12 @@ export class KeyChangeFeedFollower {
       }
       this.#progress.set(chain, progress)
       if (this.isSupported && progress.probe === null && nowMs >= progress.nextProbeAtMs)
-        this.#probe(config, progress).catch(this.#listener.onBug)
+        this.#probe(config, progress).catch(this.#services.onBug)
     }
   }
 
   get #followsAll(): boolean {
-    return this.#listener.proxies && rangesContainRanges(this.#followed, ALL_SLOTS)
+    return this.#services.proxies && rangesContainRanges(this.#followedSlots, ALL_SLOTS)
   }
 
   /**
@@ -289,13 +289,13 @@ export class KeyChangeFeedFollower {
    * chain. The chain refuses the read if its slots differ from those in `config`.
    */
   async #probe(config: ChainConfig, progress: Progress): Promise<void> {
-    const { store } = this.#listener
+    const { store } = this.#services
     const { chain } = config
     const probe: Progress['probe'] = { beganAtMs: this.#nowMs, at: null }
     progress.probe = probe
     const command = {
       type: 'scan',
-      prefix: ALL,
+      prefix: EMPTY_PREFIX,
       after: LAST_KEY,
       limit: 1,
       lastMove: lastSlotMoveNumber(config),
@@ -332,14 +332,15 @@ export class KeyChangeFeedFollower {
    * @returns whether any of the slots is newly followed.
    */
   #followSlots(slots: readonly SlotRange[], version: number): boolean {
-    const added = subtractRanges(slots, this.#followed)
-    for (const [first, last] of added) for (let slot = first; slot <= last; slot++) this.#pass(slot, version)
-    this.#followed = mergeRanges([...this.#followed, ...added])
+    const added = subtractRanges(slots, this.#followedSlots)
+    for (const [first, last] of added)
+      for (let slot = first; slot <= last; slot++) this.#advanceSlotVersion(slot, version)
+    this.#followedSlots = mergeRanges([...this.#followedSlots, ...added])
     return added.length > 0
   }
 
-  #pass(slot: number, version: number): void {
-    this.#passed[slot] = Math.max(version, this.#passed[slot] ?? 0)
+  #advanceSlotVersion(slot: number, version: number): void {
+    this.#versionBySlot[slot] = Math.max(version, this.#versionBySlot[slot] ?? 0)
   }
 
   #confirm(): void {
@@ -353,9 +354,9 @@ export class KeyChangeFeedFollower {
   }
 
   #openFeed(): AllChainsChangeFeed {
-    const { store, environment, onBug } = this.#listener
+    const { store, environment, onBug } = this.#services
     const feed: AllChainsChangeFeed = new AllChainsChangeFeed([], {
-      prefix: ALL,
+      prefix: EMPTY_PREFIX,
       waitMs: () => WAIT_MS,
       map: createLiveClusterMapForScan(store, () => []), // starts empty: `#probe` adds each chain
       askChanges: (chain, command) =>
@@ -370,14 +371,14 @@ export class KeyChangeFeedFollower {
       onUnknownChain: (from, to) => {
         if (feed !== this.#feed) return
         if (this.#isNew(to)) feed.addNew(to)
-        else this.#lose(from)
+        else this.#reportLostChanges(from)
       },
     })
-    this.#passOn(feed).catch((error: unknown) => {
+    this.#deliverChanges(feed).catch((error: unknown) => {
       if (!(error instanceof StoreError)) return onBug(error)
       if (feed !== this.#feed) return
       this.#closeFeed()
-      this.#lose(null)
+      this.#reportLostChanges(null)
     })
     return feed
   }
@@ -386,8 +387,8 @@ export class KeyChangeFeedFollower {
    * Delivers the changes through the scheduler, so that they share the event loop fairly with the
    * connections.
    */
-  async #passOn(feed: AllChainsChangeFeed): Promise<void> {
-    const queue = this.#listener.store.scheduler.queue()
+  async #deliverChanges(feed: AllChainsChangeFeed): Promise<void> {
+    const queue = this.#services.store.scheduler.queue()
     for (let first = await feed.next(); first !== null; first = await feed.next()) {
       let next: ChangeFeedItem | null = first
       this.#holdsChange = true
@@ -395,7 +396,7 @@ export class KeyChangeFeedFollower {
         queue.add(() => {
           this.#holdsChange = false
           while (next !== null && feed === this.#feed) {
-            this.#passBatch(feed, next)
+            this.#deliverBatch(feed, next)
             next = queue.isOver ? null : feed.take()
           }
           this.#confirm()
@@ -405,7 +406,7 @@ export class KeyChangeFeedFollower {
     }
   }
 
-  #passBatch(feed: AllChainsChangeFeed, first: ChangeFeedItem): void {
+  #deliverBatch(feed: AllChainsChangeFeed, first: ChangeFeedItem): void {
     const items = [first]
     const countMax = Math.min(
       CHANGES_PER_BATCH_MAX,
@@ -417,7 +418,7 @@ export class KeyChangeFeedFollower {
       items.push(item)
     }
     const changes = items.filter(({ change }) => change.key !== KEY_EVENTS_CHANGE_KEY)
-    for (const { change } of changes) this.#pass(slotOfKey(change.key), change.seq)
+    for (const { change } of changes) this.#advanceSlotVersion(slotOfKey(change.key), change.seq)
     for (const listener of this.listeners) listener.onChanges(listener.wantsEvents ? items : changes)
   }
 }

@@ -17,7 +17,7 @@ import {
   type SubscriptionKind,
 } from '../connection/client-state.ts'
 import { GLOB_PATTERN_BYTES_MAX, globLiteralPrefix, matchesGlob } from '../keys/glob.ts'
-import { isOfSentinel, isSentinelChannel, isSentinelPattern } from '../peers/sentinel-channels.ts'
+import { isSentinelChannel, isSentinelPattern, isSentinelSubscription } from '../peers/sentinel-channels.ts'
 import { RemoteSubscriberCounts, SubscriberCountSender } from '../peers/subscriber-counts.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
@@ -25,10 +25,10 @@ import type { RedisPeerLinks, RedisStore } from '../routing/redis-store.ts'
 import { type PublishedMessage, type PubSubDelivery, PubSubDeliveryQueue } from './delivery-queue.ts'
 
 /** The size of a message's header: its kind, and the length of the channel name. */
-const HEAD_BYTES = 5
+const HEADER_BYTES = 5
 /** The kinds of channels that accept published messages. An encoded message stores the index in this list. */
-const PUBLISHED = ['channels', 'shardChannels'] as const
-const EVENTS = '__key'
+const PUBLISHABLE_KINDS = ['channels', 'shardChannels'] as const
+const EVENT_CHANNEL_PREFIX = '__key'
 
 /** Longest name of a channel: the longest key, with room for `__keyspace@0__:` before it. */
 const CHANNEL_BYTES_MAX = KEY_BYTES_MAX + 64
@@ -42,7 +42,7 @@ const NAMES_BYTES_MAX = 512 * 1024 * 1024
 const PATTERNS_BYTES_MAX = 4 * 1024 * 1024
 
 /** A pub/sub message is delivered without queueing if the estimated time for that is at most this long. */
-const QUICK_US = 5000
+const DIRECT_DELIVERY_US_MAX = 5000
 /** The estimated time to send a message to one subscriber, excluding the cost per byte. */
 const SEND_US = 10
 const BYTES_PER_US = 512
@@ -55,15 +55,17 @@ const COMPARISONS_PER_US = 200
  */
 export function canMatchKeyspaceEventChannel(kind: SubscriptionKind, name: string): boolean {
   if (kind === 'shardChannels') return false
-  if (kind === 'channels') return name.startsWith(EVENTS)
+  if (kind === 'channels') return name.startsWith(EVENT_CHANNEL_PREFIX)
   if (isSentinelPattern(name)) return false
   const prefix = globLiteralPrefix(name)
-  return prefix.startsWith(EVENTS) || (prefix !== name && EVENTS.startsWith(prefix))
+  return (
+    prefix.startsWith(EVENT_CHANNEL_PREFIX) || (prefix !== name && EVENT_CHANNEL_PREFIX.startsWith(prefix))
+  )
 }
 
 /** Whether clients can publish to a subscription. Only the server itself reports on Sentinel's channels. */
 export const canMatchPublishedChannel = (kind: SubscriptionKind, name: string): boolean =>
-  !isOfSentinel(kind, name)
+  !isSentinelSubscription(kind, name)
 
 export class PubSubChannels implements BroadcastSubscribers {
   /** The subscribers at other servers. Only a proxy is told of them. */
@@ -85,8 +87,8 @@ export class PubSubChannels implements BroadcastSubscribers {
    * client's first subscription.
    */
   readonly #owners = new Map<RedisClientState, string>()
-  readonly #nameShares = new UserQuotas(NAMES_BYTES_MAX)
-  readonly #patternShares = new UserQuotas(PATTERNS_BYTES_MAX)
+  readonly #nameQuotas = new UserQuotas(NAMES_BYTES_MAX)
+  readonly #patternQuotas = new UserQuotas(PATTERNS_BYTES_MAX)
   /** Number of names and patterns that may receive keyspace events. */
   #eventNames = 0
   /** Number of names and patterns that may receive published messages. */
@@ -116,7 +118,7 @@ export class PubSubChannels implements BroadcastSubscribers {
     if (names.has(name)) return
     checkName(kind, name)
     const owner = this.#owners.get(client) ?? sessionOwnerName(client.principal ?? UNRESTRICTED_PRINCIPAL)
-    if (!this.#sharesOf(kind).take(owner, name.length + SUBSCRIPTION_OVERHEAD_BYTES))
+    if (!this.#quotasFor(kind).take(owner, name.length + SUBSCRIPTION_OVERHEAD_BYTES))
       throw new ReplyError('ERR too many subscriptions of this user at this server')
     this.#owners.set(client, owner)
     names.add(name)
@@ -133,7 +135,7 @@ export class PubSubChannels implements BroadcastSubscribers {
 
   unsubscribe(client: RedisClientState, kind: SubscriptionKind, name: string): void {
     if (!client.subscriptions[kind].delete(name)) return
-    this.#sharesOf(kind).leave(this.#owners.get(client) ?? '', name.length + SUBSCRIPTION_OVERHEAD_BYTES)
+    this.#quotasFor(kind).leave(this.#owners.get(client) ?? '', name.length + SUBSCRIPTION_OVERHEAD_BYTES)
     const clients = this.#subscribers[kind].get(name)
     clients?.delete(client)
     this.#counts.onChanged(kind, name)
@@ -156,8 +158,8 @@ export class PubSubChannels implements BroadcastSubscribers {
     this.remote.onTick(stepMs)
   }
 
-  #sharesOf(kind: SubscriptionKind): UserQuotas {
-    return kind === 'patterns' ? this.#patternShares : this.#nameShares
+  #quotasFor(kind: SubscriptionKind): UserQuotas {
+    return kind === 'patterns' ? this.#patternQuotas : this.#nameQuotas
   }
 
   /** Whether any client at this server may receive keyspace events. */
@@ -182,9 +184,9 @@ export class PubSubChannels implements BroadcastSubscribers {
   }
 
   /**
-   * Resolves when this server has caught up with the published messages, or has tried in vain. A new
-   * subscriber would otherwise get old messages, or be disconnected for a gap before its time. Null: it need
-   * not wait.
+   * Resolves when this server has caught up with the published messages, or has failed to. A new subscriber
+   * would otherwise get old messages, or be disconnected for messages that were lost before it subscribed.
+   * Returns null if there is no need to wait.
    */
   untilCurrent(): Promise<void> | null {
     const { broadcast } = this.#peers
@@ -201,7 +203,7 @@ export class PubSubChannels implements BroadcastSubscribers {
       if (failure !== null) return done(failure)
       const receivers: number[] = []
       let left = payloads.length
-      for (const [i, message] of payloads.map(messageIn).entries()) {
+      for (const [i, message] of payloads.map(decodeMessage).entries()) {
         const onDelivered = (count: number) => {
           receivers[i] =
             count + (message === null ? 0 : this.remote.receiversOf(message.kind, message.channel))
@@ -214,7 +216,7 @@ export class PubSubChannels implements BroadcastSubscribers {
   }
 
   onMessage(payload: Uint8Array): void {
-    const message = this.isListening ? messageIn(payload) : null
+    const message = this.isListening ? decodeMessage(payload) : null
     if (message !== null) this.tell(message)
   }
 
@@ -225,7 +227,7 @@ export class PubSubChannels implements BroadcastSubscribers {
   /** Sends a message to the subscribers at this server, either now or after the queued messages. */
   tell(message: PublishedMessage, onDelivered?: (receivers: number) => void): void {
     if (this.#mustWait(message)) return this.#deliveries.add(message, onDelivered)
-    const receivers = finish(this.#deliver(message))
+    const receivers = runToEnd(this.#deliver(message))
     onDelivered?.(receivers)
   }
 
@@ -240,10 +242,10 @@ export class PubSubChannels implements BroadcastSubscribers {
   /** Sends a message to one client, if it has subscribed to the channel. */
   tellOne(client: RedisClientState, channel: string, payload: Uint8Array): void {
     const { channels, patterns } = client.subscriptions
-    if (channels.has(channel)) client.say((reply) => sayMessage(reply, ['message', channel], payload))
+    if (channels.has(channel)) client.say((reply) => writeMessage(reply, ['message', channel], payload))
     for (const pattern of patterns)
       if (matchesGlob(pattern, channel))
-        client.say((reply) => sayMessage(reply, ['pmessage', pattern, channel], payload))
+        client.say((reply) => writeMessage(reply, ['pmessage', pattern, channel], payload))
   }
 
   /**
@@ -256,7 +258,7 @@ export class PubSubChannels implements BroadcastSubscribers {
     if (receiversMax === 0) return false
     if (!this.#deliveries.isEmpty || (this.#scheduler.current?.isOver ?? true)) return true
     const sendingUs = receiversMax * (SEND_US + payload.length / BYTES_PER_US)
-    return sendingUs + (byPattern === 0 ? 0 : this.#comparingUs(channel)) > QUICK_US
+    return sendingUs + (byPattern === 0 ? 0 : this.#comparingUs(channel)) > DIRECT_DELIVERY_US_MAX
   }
 
   /** Estimates the worst-case time to match all patterns against this channel. */
@@ -270,7 +272,7 @@ export class PubSubChannels implements BroadcastSubscribers {
     // Iterate over copies, so that a client that keeps resubscribing cannot prolong a delivery forever.
     for (const client of [...(this.#subscribers[kind].get(channel) ?? [])]) {
       if (!client.subscriptions[kind].has(channel)) continue
-      client.say((reply) => sayMessage(reply, [word, channel], payload))
+      client.say((reply) => writeMessage(reply, [word, channel], payload))
       count++
       yield
     }
@@ -278,7 +280,7 @@ export class PubSubChannels implements BroadcastSubscribers {
     for (const [pattern, clients] of [...this.#subscribers.patterns]) {
       for (const client of matchesGlob(pattern, channel) ? [...clients] : []) {
         if (!clients.has(client)) continue
-        client.say((reply) => sayMessage(reply, ['pmessage', pattern, channel], payload))
+        client.say((reply) => writeMessage(reply, ['pmessage', pattern, channel], payload))
         count++
         yield
       }
@@ -320,26 +322,26 @@ export function encodePubSubMessageForServers(
   checkName(kind, channel)
   if (kind === 'channels' && isSentinelChannel(channel))
     throw new ReplyError(`ERR only the server publishes on '${channel}', which is a channel of Sentinel`)
-  const payload = Buffer.allocUnsafe(HEAD_BYTES + channel.length + message.length)
-  payload[0] = PUBLISHED.indexOf(kind)
+  const payload = Buffer.allocUnsafe(HEADER_BYTES + channel.length + message.length)
+  payload[0] = PUBLISHABLE_KINDS.indexOf(kind)
   payload.writeUInt32BE(channel.length, 1)
-  payload.write(channel, HEAD_BYTES, 'latin1')
-  payload.set(message, HEAD_BYTES + channel.length)
+  payload.write(channel, HEADER_BYTES, 'latin1')
+  payload.set(message, HEADER_BYTES + channel.length)
   return payload
 }
 
 /** Decodes the result of `encodePubSubMessageForServers`. Returns null if the bytes are malformed. */
-function messageIn(payload: Uint8Array): PublishedMessage | null {
-  const kind = PUBLISHED[payload[0] ?? -1]
-  if (kind === undefined || payload.length < HEAD_BYTES) return null
+function decodeMessage(payload: Uint8Array): PublishedMessage | null {
+  const kind = PUBLISHABLE_KINDS[payload[0] ?? -1]
+  if (kind === undefined || payload.length < HEADER_BYTES) return null
   const bytes = Buffer.isBuffer(payload)
     ? payload
     : Buffer.from(payload.buffer, payload.byteOffset, payload.length)
-  const end = HEAD_BYTES + bytes.readUInt32BE(1)
-  return { kind, channel: bytes.toString('latin1', HEAD_BYTES, end), payload: payload.subarray(end) }
+  const end = HEADER_BYTES + bytes.readUInt32BE(1)
+  return { kind, channel: bytes.toString('latin1', HEADER_BYTES, end), payload: payload.subarray(end) }
 }
 
-function finish(delivery: PubSubDelivery): number {
+function runToEnd(delivery: PubSubDelivery): number {
   for (;;) {
     const step = delivery.next()
     if (step.done) return step.value
@@ -352,7 +354,7 @@ function checkName(kind: SubscriptionKind, name: string): void {
   if (name.length > most) throw new ReplyError(`ERR the ${what} has more than ${most} bytes`)
 }
 
-function sayMessage(reply: ReplyWriter, words: readonly string[], message: Uint8Array): void {
+function writeMessage(reply: ReplyWriter, words: readonly string[], message: Uint8Array): void {
   reply.push(words.length + 1)
   for (const word of words) reply.text(word)
   reply.bulk(message)

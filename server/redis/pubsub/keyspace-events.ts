@@ -32,14 +32,14 @@ const COST_OF_EVENT = 4
 const CLASSES = 'g$lshzxetdn'
 const ALL_CLASSES = 'g$lshzxetd'
 /** The class of each event that does not begin with the letter of its class. */
-const CLASS_OF: Readonly<Record<string, string>> = {
-  ...classOf('$', 'set setrange setbit append incrby incrbyfloat'),
-  ...classOf('g', 'del expire persist rename_from rename_to copy_to restore'),
-  ...classOf('l', 'rpush rpop'),
+const CLASS_BY_EVENT: Readonly<Record<string, string>> = {
+  ...eventsInClass('$', 'set setrange setbit append incrby incrbyfloat'),
+  ...eventsInClass('g', 'del expire persist rename_from rename_to copy_to restore'),
+  ...eventsInClass('l', 'rpush rpop'),
   expired: 'x',
 }
 
-function classOf(letter: string, events: string): Record<string, string> {
+function eventsInClass(letter: string, events: string): Record<string, string> {
   return Object.fromEntries(events.split(' ').map((event) => [event, letter]))
 }
 
@@ -85,20 +85,20 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
   classes: string
   readonly #listener: EventsListener
   /** The chains whose events this server was sending at the last tick. */
-  #before: readonly ChainConfig[] = []
+  #previousChains: readonly ChainConfig[] = []
   /** The time when the subscribers were last disconnected, or when the first one subscribed. */
   #sinceMs = 0
   readonly wantsEvents = true
   /** The events of each chain's last entry that had any. */
   readonly #recorded = new Map<ChainId, RecordedEvents>()
   /** The last change of each chain. */
-  readonly #last = new Map<ChainId, DecodedChange>()
+  readonly #lastChanges = new Map<ChainId, DecodedChange>()
 
   constructor(listener: EventsListener) {
     this.#listener = listener
     this.classes = listener.changes.isSupported ? 'AKE' : ''
     listener.channels.onEventsWanted = () => {
-      this.#before = this.#reported
+      this.#previousChains = this.#reportedChains
       this.#sinceMs = listener.environment.timers.nowMs()
       listener.changes.begin()
     }
@@ -109,7 +109,7 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
   }
 
   /** The chains whose events this server sends. A proxy sends those of all chains, and of all databases. */
-  get #reported(): readonly ChainConfig[] {
+  get #reportedChains(): readonly ChainConfig[] {
     const { proxies, store, topology } = this.#listener
     if (proxies) return store.chains.filter(({ removed }) => !removed)
     const { routes, leadsAny } = topology
@@ -124,14 +124,14 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
     for (const { chain, change } of items) {
       const events =
         change.key === KEY_EVENTS_CHANGE_KEY
-          ? this.#recordedIn(chain, change)
-          : this.#impliedBy(chain, change)
+          ? this.#readRecordedEvents(chain, change)
+          : this.#inferEvents(chain, change)
       if (reported?.some((config) => config.chain === chain) ?? true)
         for (const event of events) this.#publishEvent(event)
     }
   }
 
-  #recordedIn(chain: ChainId, { value, seq }: DecodedChange): readonly KeyEvent[] {
+  #readRecordedEvents(chain: ChainId, { value, seq }: DecodedChange): readonly KeyEvent[] {
     const events = value === null ? [] : decodeKeyEvents(value)
     const keysOf = (isExpired: boolean) =>
       new Set(events.filter(({ name }) => (name === 'expired') === isExpired).map(({ key }) => key))
@@ -140,11 +140,11 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
   }
 
   /** Returns the events of a change that the recorded ones do not describe. */
-  #impliedBy(chain: ChainId, change: DecodedChange): readonly KeyEvent[] {
+  #inferEvents(chain: ChainId, change: DecodedChange): readonly KeyEvent[] {
     const { key, seq, value } = change
-    const last = this.#last.get(chain)
+    const last = this.#lastChanges.get(chain)
     const recorded = this.#recorded.get(chain)
-    this.#last.set(chain, change)
+    this.#lastChanges.set(chain, change)
     if (
       recorded?.seq === seq &&
       (recorded.described.has(key) || (value === null && recorded.expired.has(key)))
@@ -157,7 +157,7 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
   }
 
   onLost(chain: ChainId | null): void {
-    if (chain === null || this.#before.some((config) => config.chain === chain))
+    if (chain === null || this.#previousChains.some((config) => config.chain === chain))
       this.#disconnect('some of them were lost')
   }
 
@@ -167,7 +167,7 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
    * only if it sends the events of the chain `added`.
    */
   onBegun(added: ChainId | null): void {
-    if (this.#listener.proxies || this.#reported.some(({ chain }) => chain === added))
+    if (this.#listener.proxies || this.#reportedChains.some(({ chain }) => chain === added))
       this.#disconnect('it has subscribed before this server followed all its chains')
   }
 
@@ -184,13 +184,13 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
    * slots, it disconnects the subscribers, because they would miss these events.
    */
   #checkReported(): readonly ChainConfig[] {
-    const reported = this.#reported
+    const reported = this.#reportedChains
     if (
       !this.#listener.proxies &&
-      !rangesContainRanges(ownedSlotRanges(reported), ownedSlotRanges(this.#before))
+      !rangesContainRanges(ownedSlotRanges(reported), ownedSlotRanges(this.#previousChains))
     )
       this.#disconnect('another server reports some of them now')
-    this.#before = reported
+    this.#previousChains = reported
     return reported
   }
 
@@ -208,7 +208,8 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
     const { channels, proxies, programServices } = this.#listener
     programServices.onWork(COST_OF_EVENT)
     const { database, name } = proxies ? splitDatabaseKey(key) : { database: '0', name: key }
-    if (!this.classes.includes('A') && !this.classes.includes(CLASS_OF[event] ?? event.charAt(0))) return
+    if (!this.classes.includes('A') && !this.classes.includes(CLASS_BY_EVENT[event] ?? event.charAt(0)))
+      return
     if (this.classes.includes('K'))
       channels.tell({
         kind: 'channels',

@@ -29,8 +29,8 @@ export function isNextReadCachedByClient({ tracking, caching }: RedisClientState
 const READER_BYTES = 250
 /** The limit for the prefixes of all connections together. Every change is compared with every prefix. */
 const PREFIX_BYTES_MAX = 4 * 1024 * 1024
-const PREFIX_BYTES = 100
-const WRITTEN_MAX = 10_000
+const PREFIX_OVERHEAD_BYTES = 100
+const REMEMBERED_WRITERS_MAX = 10_000
 /**
  * Clients are told to flush their caches if the change feed of some chain has not been confirmed as complete
  * for this long. They might otherwise miss invalidations.
@@ -85,7 +85,7 @@ export class ClientCacheTracking implements KeyChangeListener {
   #readBytes = 0
   readonly #readBytesMax: number
   readonly #clients = new Map<RedisClientState, Reader>()
-  readonly #prefixShares = new UserQuotas(PREFIX_BYTES_MAX)
+  readonly #prefixQuotas = new UserQuotas(PREFIX_BYTES_MAX)
   /** The clients in broadcast mode, which get invalidations for all keys with given prefixes. */
   readonly #broadcasts = new Map<RedisClientState, Reader>()
   /**
@@ -128,8 +128,8 @@ export class ClientCacheTracking implements KeyChangeListener {
       writes: null,
       hasUnsentRead: false,
     }
-    const bytes = mode.prefixes.reduce((sum, prefix) => sum + prefix.length + PREFIX_BYTES, 0)
-    if (!this.#prefixShares.take(reader.owner, bytes - reader.prefixBytes))
+    const bytes = mode.prefixes.reduce((sum, prefix) => sum + prefix.length + PREFIX_OVERHEAD_BYTES, 0)
+    if (!this.#prefixQuotas.take(reader.owner, bytes - reader.prefixBytes))
       throw new ReplyError('ERR too many prefixes of this user at this server')
     reader.prefixBytes = bytes
     client.tracking = mode
@@ -145,7 +145,7 @@ export class ClientCacheTracking implements KeyChangeListener {
     reader.client = null
     reader.writes = null
     client.tracking = null
-    this.#prefixShares.leave(reader.owner, reader.prefixBytes)
+    this.#prefixQuotas.leave(reader.owner, reader.prefixBytes)
     this.#clients.delete(client)
     this.#broadcasts.delete(client)
   }
@@ -160,19 +160,19 @@ export class ClientCacheTracking implements KeyChangeListener {
    *
    * @param at - the commit point at which the values were read.
    */
-  note(client: RedisClientState, shown: readonly Key[], at: number): void {
+  note(client: RedisClientState, readKeys: readonly Key[], at: number): void {
     const isBroadcast = this.#broadcasts.has(client)
     const keys: Key[] = []
-    const passed: Key[] = []
-    for (const key of shown) {
-      if (isBroadcast && !this.#hearsAllOf(client, key)) continue
-      if (this.#listener.changes.hasPassed(key, at)) passed.push(key)
+    const possiblyStale: Key[] = []
+    for (const key of readKeys) {
+      if (isBroadcast && !this.#matchesBroadcast(client, key)) continue
+      if (this.#listener.changes.hasPassed(key, at)) possiblyStale.push(key)
       else if (!isBroadcast) keys.push(key)
     }
-    if (passed.length > 0) this.#sendInvalidation(client, passed)
+    if (possiblyStale.length > 0) this.#sendInvalidation(client, possiblyStale)
     const reader = this.#clients.get(client)
     if (reader === undefined) return
-    if (client.tracking?.redirect != null && shown.length > 0 && !reader.hasUnsentRead) {
+    if (client.tracking?.redirect != null && readKeys.length > 0 && !reader.hasUnsentRead) {
       reader.hasUnsentRead = true
       this.#listener.environment.nextIteration(() => {
         reader.hasUnsentRead = false
@@ -214,7 +214,7 @@ export class ClientCacheTracking implements KeyChangeListener {
     const reader = this.#clients.get(client)
     if (reader === undefined) return
     const isBroadcast = this.#broadcasts.has(client)
-    const cached = isBroadcast ? keys.filter((key) => this.#hearsAllOf(client, key)) : []
+    const cached = isBroadcast ? keys.filter((key) => this.#matchesBroadcast(client, key)) : []
     for (const [i, key] of keys.entries()) {
       const readers = this.#readers.get(key)
       const at = readers?.get(reader)
@@ -256,7 +256,7 @@ export class ClientCacheTracking implements KeyChangeListener {
     this.invalidate(client, released)
     // In the other modes, the invalidation that follows the reply removes the client from the key's readers.
     if (own === null || !(client.tracking?.noLoop || client.tracking?.broadcast)) return
-    if (this.#writers.size >= WRITTEN_MAX) {
+    if (this.#writers.size >= REMEMBERED_WRITERS_MAX) {
       this.#olderWriters = this.#writers
       this.#writers = new Map()
     }
@@ -281,7 +281,11 @@ export class ClientCacheTracking implements KeyChangeListener {
       const { key, seq } = change
       const writer = this.#writerOf(key, seq)
       for (const [client, reader] of this.#broadcasts)
-        if (this.#hearsAllOf(client, key) && reader !== writer && !reader.writes?.hold(key, seq, timers))
+        if (
+          this.#matchesBroadcast(client, key) &&
+          reader !== writer &&
+          !reader.writes?.hold(key, seq, timers)
+        )
           add(client, key)
       const readers = this.#readers.get(key)
       if (readers === undefined) continue
@@ -300,11 +304,11 @@ export class ClientCacheTracking implements KeyChangeListener {
    * True if a connection gets an invalidation for every change of this key. As in Redis, its selected
    * database does not matter.
    */
-  #hearsAllOf({ tracking, principal }: RedisClientState, key: Key): boolean {
+  #matchesBroadcast({ tracking, principal }: RedisClientState, key: Key): boolean {
     const prefixes = tracking?.prefixes ?? []
     const name = this.#nameOf(key)
-    const isAsked = prefixes.length === 0 || prefixes.some((prefix) => name.startsWith(prefix))
-    return isAsked && mayListKey(principal, key)
+    const matchesPrefix = prefixes.length === 0 || prefixes.some((prefix) => name.startsWith(prefix))
+    return matchesPrefix && mayListKey(principal, key)
   }
 
   #nameOf(key: Key): string {

@@ -86,7 +86,7 @@ export class RdbPrimitiveReader {
   }
 
   /** Reads milliseconds since 1970. */
-  moment(): number {
+  timestampMs(): number {
     return Number(this.take(8).readBigInt64LE())
   }
 

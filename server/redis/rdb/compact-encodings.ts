@@ -41,7 +41,14 @@ function backLengthBytes(length: number): number {
 /** The size in bytes of a listpack integer, by its first byte. */
 const LISTPACK_INTEGERS: Readonly<Record<number, number>> = { 241: 2, 242: 3, 243: 4, 244: 8 }
 
-/** @returns the entry, and how many bytes it takes. */
+/**
+ * Reads a listpack entry, whose first byte gives its form:
+ * - `0xxxxxxx`: an unsigned integer of 7 bits; `110xxxxx`: a signed integer of 13 bits;
+ * - `10xxxxxx`, `1110xxxx`, `11110000`: a string with a length of 6, 12 or 32 bits;
+ * - any other: one of `LISTPACK_INTEGERS`.
+ *
+ * @returns the entry, and how many bytes it takes.
+ */
 function listpackEntry(reader: RdbPrimitiveReader, first: number): [entry: Buffer, length: number] {
   const string = (headBytes: number, length: number): [Buffer, number] => [
     reader.take(length),
@@ -77,6 +84,12 @@ export function* ziplistEntries(bytes: Buffer): Generator<Buffer, void> {
 /** The size in bytes of a ziplist integer, by its first byte. */
 const ZIPLIST_INTEGERS: Readonly<Record<number, number>> = { 192: 2, 208: 4, 224: 8, 240: 3, 254: 1 }
 
+/**
+ * Reads a ziplist entry, whose first byte gives its form:
+ * - `00xxxxxx`, `01xxxxxx`, `10000000`: a string with a length of 6, 14 or 32 bits;
+ * - 0xf1 to 0xfd: an integer from 0 to 12;
+ * - any other: one of `ZIPLIST_INTEGERS`.
+ */
 function ziplistEntry(reader: RdbPrimitiveReader): Buffer {
   const first = reader.byte()
   if (first < 0x40) return reader.take(first)

@@ -16,7 +16,7 @@ export const hasRdbSignature = (first: Buffer): boolean =>
   /^(REDIS|VALKEY)/.test(first.toString('latin1', 0, RDB_HEADER_BYTES))
 
 /** The opcodes of the records in a file that are not keys. */
-const MARK = {
+const OPCODE = {
   /** In Redis 8.6, this opcode begins a key to which modules have attached data. */
   metadata: 243,
   /** In Valkey 9, the same opcode begins a record about slots that the server is importing. */
@@ -73,20 +73,20 @@ export function* readRdbItems(source: RdbSource): Generator<RdbItem, void> {
   const { version, dialect } = readHeader(reader)
   let database = 0
   let expiresAt: number | null = null
-  for (let mark = reader.byte(); mark !== MARK.end; mark = reader.byte()) {
-    if (mark === MARK.database) database = reader.length()
-    else if (mark === MARK.expiryMs) expiresAt = reader.moment()
-    else if (mark === MARK.expirySeconds) expiresAt = 1000 * reader.take(4).readInt32LE()
-    else if (mark === MARK.functions) {
+  for (let opcode = reader.byte(); opcode !== OPCODE.end; opcode = reader.byte()) {
+    if (opcode === OPCODE.database) database = reader.length()
+    else if (opcode === OPCODE.expiryMs) expiresAt = reader.timestampMs()
+    else if (opcode === OPCODE.expirySeconds) expiresAt = 1000 * reader.take(4).readInt32LE()
+    else if (opcode === OPCODE.functions) {
       reader.string()
       yield { type: 'other', what: 'a library of functions: this store has none' }
-    } else if (mark === MARK.moduleData) {
+    } else if (opcode === OPCODE.moduleData) {
       skipRdbModuleValue(reader)
       yield { type: 'other', what: 'the data of a module: this store has no modules' }
-    } else if (mark === MARK.slotImport && dialect === 'valkey')
+    } else if (opcode === OPCODE.slotImport && dialect === 'valkey')
       throw new RdbError('it was saved while slots moved to its server, so keys are missing; save it again')
-    else if (!skipMark(reader, mark)) {
-      const { key, value } = readKey(reader, mark, dialect)
+    else if (!skipAuxiliaryRecord(reader, opcode)) {
+      const { key, value } = readKey(reader, opcode, dialect)
       yield { type: 'key', database, key, expiresAt, value }
       skipRest(value)
       expiresAt = null
@@ -97,23 +97,24 @@ export function* readRdbItems(source: RdbSource): Generator<RdbItem, void> {
 }
 
 function readHeader(reader: RdbPrimitiveReader): { readonly version: number; readonly dialect: RdbDialect } {
-  const [header, ofRedis, ofValkey] = HEADER.exec(reader.take(RDB_HEADER_BYTES).toString('latin1')) ?? []
+  const [header, redisVersion, valkeyVersion] =
+    HEADER.exec(reader.take(RDB_HEADER_BYTES).toString('latin1')) ?? []
   if (header === undefined) throw new RdbError('this is not an RDB file')
-  const version = Number(ofRedis ?? ofValkey)
-  const dialect = ofRedis === undefined ? 'valkey' : 'redis'
+  const version = Number(redisVersion ?? valkeyVersion)
+  const dialect = redisVersion === undefined ? 'valkey' : 'redis'
   if (dialectForVersion(version) === dialect) return { version, dialect }
   throw new RdbError(`its format ${header} is unknown; the known versions are ${SUPPORTED_RDB_VERSIONS_TEXT}`)
 }
 
 function readKey(
   reader: RdbPrimitiveReader,
-  mark: number,
+  opcode: number,
   dialect: RdbDialect,
 ): Pick<RdbKeyWithValue, 'key' | 'value'> {
-  const type = mark === MARK.metadata ? skipModuleMetadata(reader) : mark
+  const type = opcode === OPCODE.metadata ? skipModuleMetadata(reader) : opcode
   const key = reader.string()
   const value = readRdbValue(reader, type, dialect)
-  if (mark !== MARK.metadata) return { key, value }
+  if (opcode !== OPCODE.metadata) return { key, value }
   const reason = 'a module of Redis has attached data to it'
   return { key, value: { type: 'unsupported', reason, skip: () => skipRest(value) } }
 }
@@ -126,14 +127,14 @@ function skipRest(value: RdbValue): void {
 
 /**
  * Skips a record that says nothing about keys.
- * @returns whether `mark` was the opcode of such a record.
+ * @returns whether `opcode` was the opcode of such a record.
  */
-function skipMark(reader: RdbPrimitiveReader, mark: number): boolean {
-  if (mark === MARK.idleTime) reader.length()
-  else if (mark === MARK.frequency) reader.byte()
-  else if (mark === MARK.information) for (let i = 0; i < 2; i++) reader.string()
-  else if (mark === MARK.sizes) for (let i = 0; i < 2; i++) reader.length()
-  else if (mark === MARK.slot) for (let i = 0; i < 3; i++) reader.length()
+function skipAuxiliaryRecord(reader: RdbPrimitiveReader, opcode: number): boolean {
+  if (opcode === OPCODE.idleTime) reader.length()
+  else if (opcode === OPCODE.frequency) reader.byte()
+  else if (opcode === OPCODE.information) for (let i = 0; i < 2; i++) reader.string()
+  else if (opcode === OPCODE.sizes) for (let i = 0; i < 2; i++) reader.length()
+  else if (opcode === OPCODE.slot) for (let i = 0; i < 3; i++) reader.length()
   else return false
   return true
 }

@@ -23,6 +23,8 @@ export function decompressLzf(packed: Uint8Array, length: number): Buffer {
       while (from < end) unpacked[to++] = packed[from++] ?? 0
       continue
     }
+    // A back-reference has its length minus 2 in the three high bits. If all are set, the next byte adds to
+    // the length. The five low bits and one more byte hold the distance minus 1.
     let count = (control >>> 5) + 2
     if (count === 9) count += packed[from++] ?? 0
     let source = to - (control & 0x1f) * 0x100 - (packed[from++] ?? 0) - 1

@@ -3,11 +3,11 @@ import type { RdbPrimitiveReader } from './bytes.ts'
 import { RdbError } from './rdb-error.ts'
 
 /** Reads a count, and calls `skip` that many times. */
-function each(reader: RdbPrimitiveReader, skip: () => void): void {
+function skipEach(reader: RdbPrimitiveReader, skip: () => void): void {
   for (let left = reader.length(); left > 0; left--) skip()
 }
 
-function lengths(reader: RdbPrimitiveReader, count: number): void {
+function skipLengths(reader: RdbPrimitiveReader, count: number): void {
   for (let i = 0; i < count; i++) reader.length()
 }
 
@@ -17,41 +17,41 @@ const TIME_BYTES = 8
 
 /** Skips a stream. Its five versions are those of Redis 5, 7, 7.2, 8.6 and 8.8. Each has added fields. */
 export function skipRdbStreamValue(reader: RdbPrimitiveReader, version: 1 | 2 | 3 | 4 | 5): void {
-  each(reader, () => {
+  skipEach(reader, () => {
     reader.string()
     reader.string()
   })
   // Skip the stream's length and its last id (an id is two numbers). Versions after 1 also have the first id,
   // the greatest deleted id, and a count.
-  lengths(reader, version === 1 ? 3 : 8)
-  each(reader, () => {
+  skipLengths(reader, version === 1 ? 3 : 8)
+  skipEach(reader, () => {
     reader.string() // a group of consumers
-    lengths(reader, version === 1 ? 2 : 3)
-    each(reader, () => {
+    skipLengths(reader, version === 1 ? 2 : 3)
+    skipEach(reader, () => {
       reader.take(ID_BYTES + TIME_BYTES)
       reader.length()
     })
-    each(reader, () => {
+    skipEach(reader, () => {
       reader.string() // a consumer
       reader.take(version >= 3 ? 2 * TIME_BYTES : TIME_BYTES)
-      each(reader, () => reader.take(ID_BYTES))
+      skipEach(reader, () => reader.take(ID_BYTES))
     })
-    if (version >= 5) each(reader, () => reader.take(ID_BYTES)) // entries that XNACK has given back
+    if (version >= 5) skipEach(reader, () => reader.take(ID_BYTES)) // entries that XNACK has given back
   })
   if (version >= 4) skipProducers(reader)
 }
 
 /** Skips the ids by which a stream recognises entries that a producer has sent twice. */
 function skipProducers(reader: RdbPrimitiveReader): void {
-  lengths(reader, 2) // for how long ids are kept, and how many
-  each(reader, () => {
+  skipLengths(reader, 2) // for how long ids are kept, and how many
+  skipEach(reader, () => {
     reader.string() // a producer
-    each(reader, () => {
+    skipEach(reader, () => {
       reader.string()
-      lengths(reader, 2)
+      skipLengths(reader, 2)
     })
   })
-  lengths(reader, 2) // counts of all ids, and of the repeated ones
+  skipLengths(reader, 2) // counts of all ids, and of the repeated ones
 }
 
 /** The codes for the types of an array's elements in an RDB file. */
@@ -75,7 +75,7 @@ export function skipRdbArrayValue(reader: RdbPrimitiveReader): void {
  * @returns the type of the key, which follows.
  */
 export function skipModuleMetadata(reader: RdbPrimitiveReader): number {
-  each(reader, () => {
+  skipEach(reader, () => {
     reader.take(4) // the kind of metadata
     skipModuleValues(reader)
   })

@@ -72,11 +72,11 @@ const strings = (each = 1) =>
   }
 
 /** Reads a collection that is encoded as a single string. */
-const inOne = (entries: (bytes: Buffer) => Iterable<Buffer>) => (reader: RdbPrimitiveReader) =>
+const packedInString = (entries: (bytes: Buffer) => Iterable<Buffer>) => (reader: RdbPrimitiveReader) =>
   entries(reader.string())
 
 function* ziplists(reader: RdbPrimitiveReader): Generator<Buffer, void> {
-  yield* joined(strings()(reader), ziplistEntries)
+  yield* entriesOfAllNodes(strings()(reader), ziplistEntries)
 }
 
 /**
@@ -89,7 +89,7 @@ const EMPTY_PARTS_MAX = 1000
  * Yields the entries of all nodes (`parts`) of a serialised list. The number of empty nodes is limited,
  * because reading very many of them would block other clients.
  */
-function* joined<Part>(
+function* entriesOfAllNodes<Part>(
   parts: Iterable<Part>,
   entries: (part: Part) => Iterable<Buffer>,
 ): Generator<Buffer, void> {
@@ -109,7 +109,9 @@ const PACKED = 2
 
 /** Reads a list of Redis 7: packed items, with large ones in between. */
 function* itemsOfNodes(reader: RdbPrimitiveReader): Generator<Buffer, void> {
-  yield* joined(nodesOf(reader), ([form, bytes]) => (form === PLAIN ? [bytes] : listpackEntries(bytes)))
+  yield* entriesOfAllNodes(nodesOf(reader), ([form, bytes]) =>
+    form === PLAIN ? [bytes] : listpackEntries(bytes),
+  )
 }
 
 function* nodesOf(reader: RdbPrimitiveReader): Generator<readonly [form: number, bytes: Buffer], void> {
@@ -151,7 +153,7 @@ const fieldOf = (name: Buffer, value: Buffer, expiresAt: number | null): RdbMemb
  * 0 means no expiry.
  */
 function* fieldsWithOffsets(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
-  const earliest = reader.moment()
+  const earliest = reader.timestampMs()
   for (let left = reader.length(); left > 0; left--) {
     const offset = reader.length()
     yield fieldOf(reader.string(), reader.string(), offset === 0 ? null : earliest + offset - 1)
@@ -163,7 +165,7 @@ function* fieldsWithOffsets(reader: RdbPrimitiveReader): Generator<RdbMember, vo
  * expiry.
  */
 function* fieldsInListpack(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
-  reader.moment() // skips the earliest expiry time
+  reader.timestampMs() // skips the earliest expiry time
   let field: Buffer[] = []
   for (const entry of listpackEntries(reader.string())) {
     const [name, value] = field
@@ -179,11 +181,11 @@ function* fieldsInListpack(reader: RdbPrimitiveReader): Generator<RdbMember, voi
 }
 
 /** Reads a hash of Valkey 9. Each field is followed by its expiry time, or by -1 if it has none. */
-function* fieldsWithMoments(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
+function* fieldsWithTimestamps(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
   for (let left = reader.length(); left > 0; left--) {
     const name = reader.string()
     const value = reader.string()
-    const expiresAt = reader.moment()
+    const expiresAt = reader.timestampMs()
     yield fieldOf(name, value, expiresAt === -1 ? null : expiresAt)
   }
 }
@@ -207,18 +209,18 @@ const COMMON_TYPES: Types = {
   4: hash(strings(2)),
   5: collection('zset', withBinaryScores),
   7: unsupported(MODULE, skipRdbModuleValue),
-  9: hash(inOne(zipmapEntries)),
-  10: list(inOne(ziplistEntries)),
-  11: set(inOne(intsetEntries)),
-  12: zset(inOne(ziplistEntries)),
-  13: hash(inOne(ziplistEntries)),
+  9: hash(packedInString(zipmapEntries)),
+  10: list(packedInString(ziplistEntries)),
+  11: set(packedInString(intsetEntries)),
+  12: zset(packedInString(ziplistEntries)),
+  13: hash(packedInString(ziplistEntries)),
   14: list(ziplists),
   15: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 1)),
-  16: hash(inOne(listpackEntries)),
-  17: zset(inOne(listpackEntries)),
+  16: hash(packedInString(listpackEntries)),
+  17: zset(packedInString(listpackEntries)),
   18: list(itemsOfNodes),
   19: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 2)),
-  20: set(inOne(listpackEntries)),
+  20: set(packedInString(listpackEntries)),
   21: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 3)),
 }
 
@@ -231,7 +233,7 @@ const TYPES: Readonly<Record<RdbDialect, Types>> = {
     27: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 5)),
     28: unsupported('this store has no arrays', skipRdbArrayValue),
   },
-  valkey: { ...COMMON_TYPES, 22: collection('hash', fieldsWithMoments) },
+  valkey: { ...COMMON_TYPES, 22: collection('hash', fieldsWithTimestamps) },
 }
 
 /** @throws {RdbError} the type is unknown, or the data is corrupt; also while the members are read. */

@@ -97,11 +97,11 @@ export function addToStoredDecimal(stored: Uint8Array | null, by: string, refusa
  * with very many digits are added as doubles. Returns null if the sum is infinite or NaN.
  */
 export function addDecimals(a: string, b: string): string | null {
-  const left = exact(a)
-  const right = exact(b)
+  const left = parseExactDecimal(a)
+  const right = parseExactDecimal(b)
   if (left === null || right === null) {
     const sum = parseFloatOrNaN(a) + parseFloatOrNaN(b)
-    return Number.isFinite(sum) ? plain(sum) : null
+    return Number.isFinite(sum) ? formatWithoutExponent(sum) : null
   }
   const digits = Math.max(left.decimals, right.decimals)
   const sum =
@@ -112,7 +112,7 @@ export function addDecimals(a: string, b: string): string | null {
 /** Redis prints at most this many digits after the decimal point. */
 const DECIMALS_MAX = 17
 
-function exact(text: string): { units: bigint; decimals: number } | null {
+function parseExactDecimal(text: string): { units: bigint; decimals: number } | null {
   const match = /^([+-]?)(\d{0,20})\.?(\d{0,17})(?:e([+-]?\d\d?))?$/i.exec(text)
   const [, sign, whole = '', rest = '', exponent = '0'] = match ?? []
   const decimals = rest.length - Number(exponent)
@@ -129,7 +129,7 @@ function formatWithoutTrailingZeros(units: bigint, decimals: number): string {
 }
 
 /** Prints a number without an exponent. */
-function plain(number: number): string {
+function formatWithoutExponent(number: number): string {
   const text = String(number)
   if (!/e/.test(text)) return text
   if (Math.abs(number) >= 1e21) return BigInt(number).toString()

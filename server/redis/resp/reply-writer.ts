@@ -11,7 +11,7 @@ const SHORT_BYTES = 16
 const SHORT_PART_BYTES = 64
 const SHORT_TEXT_BYTES = 32
 /** Room for a header line with any number, and for the CRLF that ends a bulk string. */
-const HEAD_BYTES_MAX = 32
+const HEADER_BYTES_MAX = 32
 const CR = 13
 const LF = 10
 const DOLLAR = 36
@@ -75,7 +75,7 @@ export class ReplyWriter {
     this.#length = 0
   }
 
-  #room(bytes: number): void {
+  #reserve(bytes: number): void {
     if (this.#length + bytes > this.#buffer.length) this.#grow(this.#length + bytes)
   }
 
@@ -93,7 +93,7 @@ export class ReplyWriter {
 
   /** Does the same as `raw` for a range of the bytes. */
   rawOf(bytes: Uint8Array, start: number, end: number): void {
-    this.#room(end - start)
+    this.#reserve(end - start)
     this.#length = copy(this.#buffer, this.#length, bytes, start, end)
   }
 
@@ -102,44 +102,44 @@ export class ReplyWriter {
    * @throws {ReplyError} the reply is an error. It is thrown so that the caller can count it in the
    * statistics.
    */
-  relay(made: Uint8Array, start = 0, end = made.length): void {
-    if (start < end && made[start] === MINUS)
-      throw new ReplyError(decodeLatin1(made.subarray(start + 1, end - 2)))
-    this.rawOf(made, start, end)
+  relay(encoded: Uint8Array, start = 0, end = encoded.length): void {
+    if (start < end && encoded[start] === MINUS)
+      throw new ReplyError(decodeLatin1(encoded.subarray(start + 1, end - 2)))
+    this.rawOf(encoded, start, end)
   }
 
   /** Writes text in which each character stands for one byte. */
-  #latin(text: string): void {
-    this.#room(text.length)
+  #writeLatin1(text: string): void {
+    this.#reserve(text.length)
     this.#length = copyText(this.#buffer, this.#length, text)
   }
 
   /** Writes a RESP header line: the type byte, a number, and CRLF. */
-  #head(mark: number, number: number): void {
-    this.#room(HEAD_BYTES_MAX)
-    this.#length = writeHead(this.#buffer, this.#length, mark, number)
+  #writeHeader(typeByte: number, number: number): void {
+    this.#reserve(HEADER_BYTES_MAX)
+    this.#length = writeHeader(this.#buffer, this.#length, typeByte, number)
   }
 
   simple(text: string): void {
-    this.#latin(`+${text}\r\n`)
+    this.#writeLatin1(`+${text}\r\n`)
   }
 
   ok(): void {
-    this.#latin('+OK\r\n')
+    this.#writeLatin1('+OK\r\n')
   }
 
   /** Writes an error. Its first word is the error code, as in `ERR syntax error`. */
   error(text: string): void {
-    this.#latin(`-${text.slice(0, ERROR_BYTES_MAX).replace(/[\r\n]/g, ' ')}\r\n`)
+    this.#writeLatin1(`-${text.slice(0, ERROR_BYTES_MAX).replace(/[\r\n]/g, ' ')}\r\n`)
   }
 
   integer(number: number | bigint): void {
-    if (typeof number === 'bigint') this.#latin(`:${number}\r\n`)
-    else this.#head(COLON, number)
+    if (typeof number === 'bigint') this.#writeLatin1(`:${number}\r\n`)
+    else this.#writeHeader(COLON, number)
   }
 
   boolean(yes: boolean): void {
-    if (this.protocol === 3) this.#latin(yes ? '#t\r\n' : '#f\r\n')
+    if (this.protocol === 3) this.#writeLatin1(yes ? '#t\r\n' : '#f\r\n')
     else this.integer(yes ? 1 : 0)
   }
 
@@ -147,17 +147,17 @@ export class ReplyWriter {
   double(number: number): void {
     const text = formatDouble(number)
     if (this.protocol === 2) return this.text(text)
-    this.#room(text.length + 3)
+    this.#reserve(text.length + 3)
     this.#buffer[this.#length] = COMMA
     this.#length = endLine(this.#buffer, copyText(this.#buffer, this.#length + 1, text))
   }
 
   null(): void {
-    this.#latin(this.protocol === 3 ? '_\r\n' : '$-1\r\n')
+    this.#writeLatin1(this.protocol === 3 ? '_\r\n' : '$-1\r\n')
   }
 
   nullArray(): void {
-    this.#latin(this.protocol === 3 ? '_\r\n' : '*-1\r\n')
+    this.#writeLatin1(this.protocol === 3 ? '_\r\n' : '*-1\r\n')
   }
 
   bulk(bytes: Uint8Array): void {
@@ -166,9 +166,9 @@ export class ReplyWriter {
 
   /** Writes a part of `bytes` as a bulk string. */
   bulkOf(bytes: Uint8Array, start: number, end: number): void {
-    this.#room(HEAD_BYTES_MAX + end - start)
+    this.#reserve(HEADER_BYTES_MAX + end - start)
     const buffer = this.#buffer
-    const at = writeHead(buffer, this.#length, DOLLAR, end - start)
+    const at = writeHeader(buffer, this.#length, DOLLAR, end - start)
     this.#length = endLine(buffer, copy(buffer, at, bytes, start, end))
   }
 
@@ -179,9 +179,9 @@ export class ReplyWriter {
 
   /** Writes a bulk string; each character stands for one byte. */
   text(text: string): void {
-    this.#room(HEAD_BYTES_MAX + text.length)
+    this.#reserve(HEADER_BYTES_MAX + text.length)
     const buffer = this.#buffer
-    const at = writeHead(buffer, this.#length, DOLLAR, text.length)
+    const at = writeHeader(buffer, this.#length, DOLLAR, text.length)
     this.#length = endLine(buffer, copyText(buffer, at, text))
   }
 
@@ -194,29 +194,29 @@ export class ReplyWriter {
   verbatim(text: string): void {
     if (this.protocol === 2) return this.unicode(text)
     const bytes = Buffer.from(`txt:${text}`, 'utf8')
-    this.#latin(`=${bytes.length}\r\n`)
+    this.#writeLatin1(`=${bytes.length}\r\n`)
     this.raw(bytes)
-    this.#latin('\r\n')
+    this.#writeLatin1('\r\n')
   }
 
   array(count: number): void {
-    this.#head(STAR, count)
+    this.#writeHeader(STAR, count)
   }
 
   /** Begins a map: `count` pairs have to follow. */
   map(count: number): void {
-    if (this.protocol === 3) this.#head(PERCENT, count)
+    if (this.protocol === 3) this.#writeHeader(PERCENT, count)
     else this.array(2 * count)
   }
 
   set(count: number): void {
-    if (this.protocol === 3) this.#head(TILDE, count)
+    if (this.protocol === 3) this.#writeHeader(TILDE, count)
     else this.array(count)
   }
 
   /** Begins a push message, which is not a reply to a request. */
   push(count: number): void {
-    if (this.protocol === 3) this.#latin(`>${count}\r\n`)
+    if (this.protocol === 3) this.#writeLatin1(`>${count}\r\n`)
     else this.array(count)
   }
 
@@ -260,8 +260,8 @@ export class ReplyWriter {
 
 // These functions write into a buffer that has room, from `at` on. Each returns the position after its bytes.
 
-function writeHead(to: Buffer, at: number, mark: number, number: number): number {
-  to[at] = mark
+function writeHeader(to: Buffer, at: number, typeByte: number, number: number): number {
+  to[at] = typeByte
   if (number < 0 || number > 999) return endLine(to, copyText(to, at + 1, String(number)))
   let next = at + 1
   if (number > 99) to[next++] = ZERO + ((number / 100) | 0)

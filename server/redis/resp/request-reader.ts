@@ -169,15 +169,15 @@ export class RespRequestReader {
   readonly #limits: RequestLimits
   #buffer: Buffer = NO_BYTES
   /** True if this reader allocated the buffer, and so may write after `#end`. */
-  #own = false
+  #ownsBuffer = false
   /** Positions in the buffer: beginning of the request, next byte to read, and end of the bytes. */
   #start = 0
   #at = 0
   #end = 0
   /** Number of arguments that are still to come; 0 between requests. */
-  #missing = 0
+  #argumentsLeft = 0
   /** Length of the next argument; -1 if it is not known yet. */
-  #bulk = -1
+  #bulkLength = -1
   /** True once the request in `args` has been returned to the caller. */
   #complete = true
   /** The end of the request that `peekGet` has found. */
@@ -205,13 +205,13 @@ export class RespRequestReader {
     const rest = this.#end - this.#start
     if (rest === 0) {
       this.#buffer = chunk
-      this.#own = false
+      this.#ownsBuffer = false
       this.#start = 0
       this.#at = 0
       this.#end = chunk.length
       return
     }
-    if (!this.#own || this.#end + chunk.length > this.#buffer.length) this.#move(rest, chunk.length)
+    if (!this.#ownsBuffer || this.#end + chunk.length > this.#buffer.length) this.#move(rest, chunk.length)
     chunk.copy(this.#buffer, this.#end)
     this.#end += chunk.length
   }
@@ -229,7 +229,7 @@ export class RespRequestReader {
       this.args.buffer = buffer
     }
     this.#buffer = buffer
-    this.#own = true
+    this.#ownsBuffer = true
     this.#at -= this.#start
     this.#end = rest
     this.#start = 0
@@ -242,23 +242,23 @@ export class RespRequestReader {
    *   connection.
    */
   next(): boolean {
-    while (this.#at < this.#end || this.#bulk === 0) {
-      if (this.#missing > 0) return this.#arguments() && this.#finish()
+    while (this.#at < this.#end || this.#bulkLength === 0) {
+      if (this.#argumentsLeft > 0) return this.#readArguments() && this.#finish()
       if (this.#complete) {
         this.#complete = false
         this.args.clear()
         this.args.buffer = this.#buffer
       }
       if (this.#buffer[this.#at] === STAR) {
-        if (!this.#header()) return false
-        if (this.#missing === 0) this.#skip() // `*0` and `*-1` are not requests
+        if (!this.#readArrayHeader()) return false
+        if (this.#argumentsLeft === 0) this.#skip() // `*0` and `*-1` are not requests
       } else {
-        if (!this.#line()) return false
+        if (!this.#readInlineCommand()) return false
         if (this.args.count > 0) return this.#finish()
         this.#skip()
       }
     }
-    if (this.#complete && this.#at === this.#end) this.#forget()
+    if (this.#complete && this.#at === this.#end) this.#releaseBuffers()
     return false
   }
 
@@ -291,11 +291,11 @@ export class RespRequestReader {
   }
 
   /** Releases the buffers, so that an idle connection uses no memory. */
-  #forget(): void {
+  #releaseBuffers(): void {
     this.args.clear()
     this.args.buffer = NO_BYTES
     this.#buffer = NO_BYTES
-    this.#own = false
+    this.#ownsBuffer = false
     this.#start = this.#at = this.#end = 0
   }
 
@@ -309,7 +309,7 @@ export class RespRequestReader {
     this.#start = this.#at
   }
 
-  #header(): boolean {
+  #readArrayHeader(): boolean {
     const end = this.#lineEnd('too big mbulk count string')
     if (end < 0) return false
     const count = parseShortIntegerOrNull(this.#buffer, this.#at + 1, end)
@@ -317,16 +317,16 @@ export class RespRequestReader {
     if (this.isUnauthenticated && count > UNAUTHENTICATED_ARGUMENTS_MAX)
       throw new RespProtocolError('unauthenticated multibulk length')
     this.#at = end + 2
-    this.#missing = Math.max(0, count)
-    this.#bulk = -1
+    this.#argumentsLeft = Math.max(0, count)
+    this.#bulkLength = -1
     return true
   }
 
-  #arguments(): boolean {
+  #readArguments(): boolean {
     const { args } = this
     args.buffer = this.#buffer
-    while (this.#missing > 0) {
-      if (this.#bulk < 0) {
+    while (this.#argumentsLeft > 0) {
+      if (this.#bulkLength < 0) {
         if (this.#at >= this.#end) return false
         const end = this.#lineEnd('too big bulk count string')
         if (end < 0) return false
@@ -338,15 +338,15 @@ export class RespRequestReader {
         if (this.isUnauthenticated && length > UNAUTHENTICATED_BULK_BYTES_MAX)
           throw new RespProtocolError('unauthenticated bulk length')
         this.#at = end + 2
-        this.#bulk = length
+        this.#bulkLength = length
         if (this.#at - this.#start + length > this.#limits.requestBytesMax)
           throw new RespProtocolError('too big request')
       }
-      if (this.#end - this.#at < this.#bulk + 2) return false
-      args.add(this.#at, this.#at + this.#bulk)
-      this.#at += this.#bulk + 2
-      this.#bulk = -1
-      this.#missing--
+      if (this.#end - this.#at < this.#bulkLength + 2) return false
+      args.add(this.#at, this.#at + this.#bulkLength)
+      this.#at += this.#bulkLength + 2
+      this.#bulkLength = -1
+      this.#argumentsLeft--
     }
     return true
   }
@@ -368,7 +368,7 @@ export class RespRequestReader {
     return at + 1 < this.#end ? at : -1
   }
 
-  #line(): boolean {
+  #readInlineCommand(): boolean {
     const newline = this.#buffer.indexOf(LF, this.#at)
     const isWhole = newline >= 0 && newline < this.#end
     if ((isWhole ? newline : this.#end) - this.#at > LINE_BYTES_MAX)
@@ -398,8 +398,8 @@ const isBlank = (c: string | undefined) =>
   c === ' ' || c === '\n' || c === '\r' || c === '\t' || c === '\v' || c === '\f' || c === '\0'
 
 /**
- * Splits an inline command into arguments. `"a b\x00
- * "` and `'a b'` are one argument each. Returns null if the quotes are unbalanced.
+ * Splits an inline command into arguments. `"a b\x00\n"` and `'a b'` are one argument each. Returns null if
+ * the quotes are unbalanced.
  */
 export function splitInlineCommand(line: string): string[] | null {
   const words: string[] = []

@@ -34,6 +34,8 @@ import { acceptsChainWrites } from './topology.ts'
 import { needsRedirect, ProxyWriteLane } from './write-lane.ts'
 
 const CONNECT_TIMEOUT_MS = 5_000
+/** The estimated size of a forwarded request without its keys and values. */
+const REQUEST_OVERHEAD_BYTES = 64
 /** A large write may keep each member of a slow chain busy for seconds, so it gets more time. */
 const LARGE_WRITE_BYTES = 64 * 1024
 const LARGE_WRITE_DEADLINE_MS = 30_000
@@ -68,11 +70,9 @@ export class ProxyingRedisStore implements RedisStore {
   readonly #forwarded = { count: 0, bytes: 0 }
   #closed = false
   #nextLane = SLOT_COUNT
-  /**
-   * The client that forwards requests, once it knows the cluster. The next field is the last cluster map that
-   * this server passed to that client.
-   */
-  #started: ClientEngine | null = null
+  /** The same client, once it has started and knows the cluster. */
+  #startedEngine: ClientEngine | null = null
+  /** The last cluster map that this server has passed to that client. */
   #sharedMap: ClusterMap | null = null
 
   constructor(options: ProxyStoreOptions) {
@@ -99,10 +99,10 @@ export class ProxyingRedisStore implements RedisStore {
    */
   get chains(): readonly ChainConfig[] {
     const { map } = this.view
-    if (this.#started === null) return map.chains
-    if (map !== this.#sharedMap) this.#started.learnMap(map)
+    if (this.#startedEngine === null) return map.chains
+    if (map !== this.#sharedMap) this.#startedEngine.learnMap(map)
     this.#sharedMap = map
-    return this.#started.configs
+    return this.#startedEngine.configs
   }
 
   updateTime(): void {
@@ -114,7 +114,7 @@ export class ProxyingRedisStore implements RedisStore {
     command: ChangefeedCommand,
     done: (result: ChangefeedPage | Failure) => void,
   ): void {
-    if (!this.#reads(chain)) return this.#readElsewhere(chain, command, done)
+    if (!this.#servesReads(chain)) return this.#readElsewhere(chain, command, done)
     this.#local.changes(chain, command, (result) => {
       // If the local replica no longer has the requested changes in its log, ask another replica, which may
       // still have them.
@@ -134,11 +134,11 @@ export class ProxyingRedisStore implements RedisStore {
 
   set onCutOff(onCutOff: () => void) {
     this.#local.onCutOff = () => {
-      // Closing the client fails the forwarded requests, and keeps it from sending them when the cut ends.
-      const engine = this.#started
+      // Closing the client fails the forwarded requests, and keeps it from sending them after a reconnect.
+      const engine = this.#startedEngine
       if (engine !== null) {
         this.#engine = null
-        this.#started = null
+        this.#startedEngine = null
         this.#sharedMap = null
         void engine.close()
       }
@@ -155,13 +155,13 @@ export class ProxyingRedisStore implements RedisStore {
   }
 
   /** Whether this server answers reads of the chain. */
-  #reads(chain: ChainId): boolean {
+  #servesReads(chain: ChainId): boolean {
     const members = this.view.config(chain)?.members ?? []
     return members.some(({ server, serving }) => server === this.id && serving)
   }
 
   read(chain: ChainId, command: ReadCommand, done: ReadCallback): void {
-    if (!this.#reads(chain)) return this.#readElsewhere(chain, command, done)
+    if (!this.#servesReads(chain)) return this.#readElsewhere(chain, command, done)
     this.#local.read(chain, command, (result) => {
       if (needsRedirect(result)) this.#readElsewhere(chain, command, done)
       else done(result)
@@ -205,7 +205,8 @@ export class ProxyingRedisStore implements RedisStore {
     command: ReadCommand | ChangefeedCommand,
     done: (result: Result | Failure) => void,
   ): void {
-    const bytes = command.type === 'get' ? command.keys.reduce((sum, key) => sum + key.length, 0) : 64
+    const bytes =
+      command.type === 'get' ? command.keys.reduce((sum, key) => sum + key.length, 0) : REQUEST_OVERHEAD_BYTES
     const destination = destinationOf(chain, command)
     const consistency = { type: 'strong' } as const
     const request = { type: 'read', destination, command, consistency, policy: 'spread', bytes } as const
@@ -219,7 +220,7 @@ export class ProxyingRedisStore implements RedisStore {
     done: WriteCallback,
   ): void {
     const destination = destinationOf(chain, command)
-    const bytes = 64 + bytesOfCommand(command)
+    const bytes = REQUEST_OVERHEAD_BYTES + bytesOfCommand(command)
     this.#forwarded.count++
     this.#forwarded.bytes += bytes
     this.#submit<WriteResult>(
@@ -288,7 +289,7 @@ export class ProxyingRedisStore implements RedisStore {
     try {
       if (!(await engine.start(opened, CONNECT_TIMEOUT_MS)))
         throw new Error('this server has not reported any chain')
-      this.#started = engine
+      this.#startedEngine = engine
       return engine
     } catch (error) {
       await engine.close()
@@ -330,6 +331,6 @@ function failureOf(error: StoreError, operation: SubmittedOperation, cutOff: str
   if (code === 'WRONG_CHAIN' && operation.type === 'read' && operation.command.type === 'scan')
     return { type: 'failure', code, message: error.message }
   if (isDefinite && ERRORS[code].retry !== 'never') return tryAgainFailure(error.message)
-  const isDoubtful = !isDefinite && ERRORS[code].outcome === 'definite'
-  return { type: 'failure', code: isDoubtful ? 'TIMEOUT' : code, message: error.message }
+  const needsIndefiniteCode = !isDefinite && ERRORS[code].outcome === 'definite'
+  return { type: 'failure', code: needsIndefiniteCode ? 'TIMEOUT' : code, message: error.message }
 }

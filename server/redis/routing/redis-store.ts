@@ -46,7 +46,7 @@ export interface RedisPeerLinks {
   list(): RedisPeer[]
   /** Sends a message to these listeners. It arrives at most once. */
   tell(payload: Uint8Array, to: readonly ServerId[]): void
-  /** The way of the messages that clients publish. */
+  /** Carries the messages that clients publish to all servers. */
   readonly broadcast: Pick<ServerBroadcast, 'publish' | 'subscribers' | 'isCurrent' | 'isBusy'>
   /** Registers a function that is called when another server is in the middle of long work. */
   onBusy(listener: (server: ServerId) => void): void
@@ -89,7 +89,7 @@ export interface RedisStore {
   sizeAtHead(chain: ChainId, key: Key): number | null
   /** Reads committed changes from this server's replica. It waits a while if there are none. */
   changes(chain: ChainId, command: ChangefeedCommand, done: (result: ChangefeedPage | Failure) => void): void
-  /** The way to the listeners of other servers. */
+  /** The links to the listeners of other servers. */
   readonly peers: RedisPeerLinks
   /** Says why this server is cut off, or is null. While it is, every request fails at once. */
   readonly cutOff: string | null

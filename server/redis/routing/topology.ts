@@ -53,17 +53,18 @@ const serves = (member: Member) => member.serving && !member.leaving
 export class RedisClusterTopology {
   readonly #store: RedisStore
   #map: unknown = null
-  #only: RedisChainRoute | null = null
-  #slots: (RedisChainRoute | null)[] = []
+  /** The route of the only chain, if that has all slots. `#routeBySlot` is then empty. */
+  #onlyRoute: RedisChainRoute | null = null
+  #routeBySlot: (RedisChainRoute | null)[] = []
   #routes: RedisChainRoute[] = []
-  #leaders = new Set<ServerId>()
+  #heads = new Set<ServerId>()
 
   constructor(store: RedisStore) {
     this.#store = store
   }
 
   /** Computes everything again if the cluster's map has changed. */
-  #current(): void {
+  #refresh(): void {
     const { map } = this.#store.view
     if (map === this.#map) return
     this.#map = map
@@ -78,22 +79,22 @@ export class RedisClusterTopology {
         isWriter: acceptsChainWrites(this.#store, config),
         isReader: config.members.some((member) => member.server === self && serves(member)),
       }))
-    this.#leaders = new Set(
+    this.#heads = new Set(
       map.chains.flatMap(({ members }) => members.slice(0, 1).map(({ server }) => server)),
     )
     const [route] = this.#routes
     const [range] = route?.config.slots ?? []
     const isWhole = this.#routes.length === 1 && range?.[0] === 0 && range[1] === SLOT_COUNT - 1
-    this.#only = isWhole ? (route ?? null) : null
-    this.#slots = []
+    this.#onlyRoute = isWhole ? (route ?? null) : null
+    this.#routeBySlot = []
     if (isWhole) return
-    this.#slots = new Array<RedisChainRoute | null>(SLOT_COUNT).fill(null)
+    this.#routeBySlot = new Array<RedisChainRoute | null>(SLOT_COUNT).fill(null)
     for (const each of this.#routes)
-      for (const [first, last] of each.config.slots) this.#slots.fill(each, first, last + 1)
+      for (const [first, last] of each.config.slots) this.#routeBySlot.fill(each, first, last + 1)
   }
 
   get routes(): readonly RedisChainRoute[] {
-    this.#current()
+    this.#refresh()
     return this.#routes
   }
 
@@ -104,21 +105,21 @@ export class RedisClusterTopology {
 
   /** Whether this server is the head of any chain. */
   get leadsAny(): boolean {
-    this.#current()
-    return this.#leaders.has(this.#store.id)
+    this.#refresh()
+    return this.#heads.has(this.#store.id)
   }
 
   routeOfSlot(slot: number): RedisChainRoute | null {
-    this.#current()
-    return this.#only ?? this.#slots[slot] ?? null
+    this.#refresh()
+    return this.#onlyRoute ?? this.#routeBySlot[slot] ?? null
   }
 
   /** Finds the chain that has a key, or returns null. With only one chain, it need not hash the key. */
   routeOfKey(key: Key): RedisChainRoute | null {
-    this.#current()
-    if (this.#only !== null) return this.#only
+    this.#refresh()
+    if (this.#onlyRoute !== null) return this.#onlyRoute
     const slot = slotOfKey(key)
-    return this.#incoming(slot) ?? this.#slots[slot] ?? null
+    return this.#incomingRoute(slot) ?? this.#routeBySlot[slot] ?? null
   }
 
   /**
@@ -133,8 +134,9 @@ export class RedisClusterTopology {
 
   /** Whether these keys need several requests. */
   areApart(keys: readonly Key[]): boolean {
-    this.#current()
-    if (keys.length < 2 || (this.#only !== null && this.#only.config.moving === undefined)) return false
+    this.#refresh()
+    if (keys.length < 2 || (this.#onlyRoute !== null && this.#onlyRoute.config.moving === undefined))
+      return false
     const owner = this.ownerOf(keys[0] as Key)
     return keys.some((key) => this.ownerOf(key) !== owner)
   }
@@ -147,16 +149,16 @@ export class RedisClusterTopology {
    * @throws {ReplyError} the keys are in different slots or chains, or no server has them.
    */
   routeOf(keys: readonly Key[], oneSlot: boolean): RedisChainRoute {
-    this.#current()
+    this.#refresh()
     const [first] = keys
-    if (this.#only !== null && (keys.length < 2 || !oneSlot)) return this.#only
+    if (this.#onlyRoute !== null && (keys.length < 2 || !oneSlot)) return this.#onlyRoute
     const slot = slotOfKey(first as Key)
-    const route = this.#incoming(slot) ?? this.#only ?? this.#slots[slot] ?? null
+    const route = this.#incomingRoute(slot) ?? this.#onlyRoute ?? this.#routeBySlot[slot] ?? null
     if (route === null) throw new ReplyError(ERR_SLOT_NOT_SERVED)
     for (let i = 1; i < keys.length; i++) {
       const other = slotOfKey(keys[i] as Key)
       if (other === slot) continue
-      if (oneSlot || (this.#incoming(other) ?? this.#slots[other]) !== route)
+      if (oneSlot || (this.#incomingRoute(other) ?? this.#routeBySlot[other]) !== route)
         throw new ReplyError(ERR_CROSS_SLOT)
     }
     return route
@@ -167,8 +169,8 @@ export class RedisClusterTopology {
    * finished move before this server does, so its request is accepted. If the move has not finished after
    * all, the replica redirects the client.
    */
-  #incoming(slot: number): RedisChainRoute | null {
-    const move = this.#slots[slot]?.config.moving
+  #incomingRoute(slot: number): RedisChainRoute | null {
+    const move = this.#routeBySlot[slot]?.config.moving
     if (move === undefined || !rangesContainSlot(move.slots, slot)) return null
     return this.#routes.find(({ chain, isHead }) => chain === move.to && isHead) ?? null
   }
@@ -201,16 +203,16 @@ export class RedisClusterTopology {
    * Some clients cache forever whether an address is a master or a replica. So a server that is the head of
    * one chain uses a second port for its other chains.
    */
-  seatsOf(config: ChainConfig): ChainMemberRedisEndpoint[] {
-    this.#current()
+  endpointsOf(config: ChainConfig): ChainMemberRedisEndpoint[] {
+    this.#refresh()
     return config.members.flatMap((member, i) => {
       if (i > 0 && !serves(member)) return []
-      const seat = this.#seatOf(member.server, i > 0 && this.#leaders.has(member.server))
-      return seat === null ? [] : [seat]
+      const endpoint = this.#endpointOf(member.server, i > 0 && this.#heads.has(member.server))
+      return endpoint === null ? [] : [endpoint]
     })
   }
 
-  #seatOf(server: ServerId, follows: boolean): ChainMemberRedisEndpoint | null {
+  #endpointOf(server: ServerId, follows: boolean): ChainMemberRedisEndpoint | null {
     const { view } = this.#store
     const address = follows ? view.redisReplicaAddress(server) : view.redisAddress(server)
     return address === null ? null : { server, id: this.idOf(server, follows), address }
@@ -218,7 +220,7 @@ export class RedisClusterTopology {
 
   get nodes(): RedisClusterNode[] {
     const { routes } = this
-    const members = routes.flatMap(({ config }) => this.seatsOf(config).map(({ server }) => server))
+    const members = routes.flatMap(({ config }) => this.endpointsOf(config).map(({ server }) => server))
     const servers = [...new Set([...members, this.#store.id])].sort()
     return servers.flatMap((server, i) => {
       const led = routes.filter(({ config }) => config.members[0]?.server === server)
@@ -228,8 +230,8 @@ export class RedisClusterTopology {
       // the masters.
       const master = followed[i % Math.max(1, followed.length)]?.config.members[0]?.server ?? null
       const slots = led.flatMap(({ config }) => config.slots)
-      const own = this.#seatOf(server, false)
-      const second = led.length > 0 && followed.length > 0 ? this.#seatOf(server, true) : null
+      const own = this.#endpointOf(server, false)
+      const second = led.length > 0 && followed.length > 0 ? this.#endpointOf(server, true) : null
       return [
         ...(own === null ? [] : [{ ...own, follows: false, slots, master: led.length > 0 ? null : master }]),
         ...(second === null ? [] : [{ ...second, follows: true, slots: [], master }]),

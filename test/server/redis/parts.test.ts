@@ -126,7 +126,7 @@ test('the writes of one user leave room for those of others, however many connec
   const routeFor = () => ({ chain: asChainId('c0'), isHead: true })
   const listener = {
     store: { openLane: () => ({ mayFollow: () => true, write: () => {} }) },
-    writesOnWay: new InFlightWriteCounter(),
+    writesInFlight: new InFlightWriteCounter(),
     programServices: { onWork: () => {} },
     wallMs: () => 0,
     routeFor,

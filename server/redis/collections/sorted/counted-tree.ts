@@ -92,27 +92,28 @@ export class CountedBTree {
   /** Fills an empty tree. The members must be in order. */
   fill(members: readonly ScoredMember[]): void {
     this.top.splice(0, 0, members)
-    this.#mendTop()
+    this.#rebalanceTop()
   }
 
   /** Adds a member, which must be absent. */
   insert(member: ScoredMember): void {
-    this.#change(this.top, member, 1)
-    this.#mendTop()
+    this.#insertOrRemove(this.top, member, 1)
+    this.#rebalanceTop()
   }
 
   /** Removes a member, which must be present. */
   remove(member: ScoredMember): void {
-    this.#change(this.top, member, -1)
-    this.#mendTop()
+    this.#insertOrRemove(this.top, member, -1)
+    this.#rebalanceTop()
   }
 
-  #change(node: TreeNode, member: ScoredMember, by: 1 | -1): void {
+  #insertOrRemove(node: TreeNode, member: ScoredMember, sizeChange: 1 | -1): void {
     const index = node.search(member.score, member.name)
-    if (node.height === 0) return by > 0 ? node.splice(index, index, [member]) : node.splice(index, index + 1)
-    this.#change(this.#edit(node.child(index)), member, by)
-    node.resize(index, node.size(index) + by)
-    this.#mend(node, index)
+    if (node.height === 0)
+      return sizeChange > 0 ? node.splice(index, index, [member]) : node.splice(index, index + 1)
+    this.#insertOrRemove(this.#edit(node.child(index)), member, sizeChange)
+    node.resize(index, node.size(index) + sizeChange)
+    this.#rebalanceChild(node, index)
   }
 
   /** Removes the members from rank `from` up to `to`. They must exist. */
@@ -120,7 +121,7 @@ export class CountedBTree {
     const removed: RankRangeRemovalResult = { members: [], subtrees: [] }
     if (from < to) this.#cut(this.top, from, to, removed)
     if (this.top.count === 0) this.top = TreeNode.empty(0)
-    this.#mendTop()
+    this.#rebalanceTop()
     return removed
   }
 
@@ -149,8 +150,8 @@ export class CountedBTree {
       start += size
     }
     node.splice(first, end)
-    if (first < node.count) this.#mend(node, first)
-    if (first > 0) this.#mend(node, Math.min(first, node.count) - 1)
+    if (first < node.count) this.#rebalanceChild(node, first)
+    if (first > 0) this.#rebalanceChild(node, Math.min(first, node.count) - 1)
   }
 
   /** Deletes the top node of a removed subtree, and returns it. The caller goes on with its children. */
@@ -170,11 +171,11 @@ export class CountedBTree {
   }
 
   /** Lets the tree shrink while the top node has only one child, and grow while the top node is too large. */
-  #mendTop(): void {
+  #rebalanceTop(): void {
     while (this.top.height > 0 && this.top.count === 1) this.top = this.dismantle(this.top.child(0))
     const { bytesMax, membersMax } = this.#limits.onlyLeaf
     if (this.top.height === 0 && this.top.count <= membersMax && this.top.byteLength <= bytesMax) return
-    while (this.#isLarge(this.top)) {
+    while (this.#isTooLarge(this.top)) {
       const old = this.top
       this.top = TreeNode.empty(old.height + 1)
       this.top.splice(0, 0, this.#split(old, this.#add(old), NO_SEPARATOR))
@@ -183,16 +184,16 @@ export class CountedBTree {
 
   /**
    * Merges a child that is too small with its neighbours, and splits a child that is too large. An only child
-   * may stay too small. Its parent is then too small as well, and `#merge` mends both.
+   * may stay too small. Its parent is then too small as well, and `#merge` rebalances both.
    */
-  #mend(parent: TreeNode, at: number): void {
+  #rebalanceChild(parent: TreeNode, at: number): void {
     let index = at
     let child = this.#node(parent.child(index))
-    while (parent.count > 1 && this.#isSmall(child)) {
+    while (parent.count > 1 && this.#isTooSmall(child)) {
       index = Math.max(0, index - 1)
       child = this.#merge(parent, index)
     }
-    if (!this.#isLarge(child)) return
+    if (!this.#isTooLarge(child)) return
     const id = parent.child(index)
     parent.splice(index, index + 1, this.#split(this.#edit(id), id, parent.scored(index)))
   }
@@ -201,35 +202,35 @@ export class CountedBTree {
   #merge(parent: TreeNode, index: number): TreeNode {
     const left = this.#edit(parent.child(index))
     const right = this.dismantle(parent.child(index + 1))
-    const seam = left.count
+    const firstMovedIndex = left.count
     if (right.height > 0)
-      right.splice(0, 1, [branchOf(parent.scored(index + 1), right.child(0), right.size(0))])
+      right.splice(0, 1, [innerEntry(parent.scored(index + 1), right.child(0), right.size(0))])
     left.append(right)
     parent.resize(index, parent.size(index) + parent.size(index + 1))
     parent.splice(index + 1, index + 2)
-    if (left.height > 0 && right.count === 1) this.#mend(left, seam)
-    if (left.height > 0 && seam === 1) this.#mend(left, 0)
+    if (left.height > 0 && right.count === 1) this.#rebalanceChild(left, firstMovedIndex)
+    if (left.height > 0 && firstMovedIndex === 1) this.#rebalanceChild(left, 0)
     return left
   }
 
   /**
    * Halves a node until no piece is too large.
-   * @returns the branches for its parent.
+   * @returns the entries for its parent.
    */
   #split(node: TreeNode, id: number, separator: ScoredMember): InnerNodeEntry[] {
-    if (!this.#isLarge(node)) return [branchOf(separator, id, node.sizeOfFirst())]
+    if (!this.#isTooLarge(node)) return [innerEntry(separator, id, node.sizeOfFirst())]
     const right = node.splitOff(node.count >>> 1)
     let between = right.scored(0)
     if (node.height === 0) between = shortestBetween(node.scored(node.count - 1), between)
-    else right.splice(0, 1, [branchOf(NO_SEPARATOR, right.child(0), right.size(0))])
+    else right.splice(0, 1, [innerEntry(NO_SEPARATOR, right.child(0), right.size(0))])
     return [...this.#split(node, id, separator), ...this.#split(right, this.#add(right), between)]
   }
 
-  #isLarge(node: TreeNode): boolean {
+  #isTooLarge(node: TreeNode): boolean {
     return node.byteLength > this.#bytesMax(node) && node.count >= 2 * countMin(node)
   }
 
-  #isSmall(node: TreeNode): boolean {
+  #isTooSmall(node: TreeNode): boolean {
     return node.byteLength < this.#bytesMax(node) / 4 || node.count < countMin(node)
   }
 
@@ -263,7 +264,7 @@ export class CountedBTree {
 
 const countMin = ({ height }: TreeNode): number => (height === 0 ? 1 : 2)
 
-const branchOf = ({ name, score }: ScoredMember, child: number, size: number): InnerNodeEntry => ({
+const innerEntry = ({ name, score }: ScoredMember, child: number, size: number): InnerNodeEntry => ({
   name,
   score,
   child,

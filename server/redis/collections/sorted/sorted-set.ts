@@ -62,18 +62,18 @@ const LIMITS: TreeNodeSizeLimits = {
 }
 
 /** A trim of more members than this leaves most of their score parts to the background. */
-const DELETED_MAX = 1000
+const DELETED_AT_ONCE_MAX = 1000
 /** The units of work for changing the tree, or for a random access to it, besides those for its nodes. */
 const COST_OF_DESCENT = 0.5
 /** The units of work for a member that is read in order. */
 const COST_OF_VISIT = 0.4
 
-/** The most bytes that follow the letter in the key of a node or of a trim's job. */
+/** The most bytes that follow the type tag in the key of a node or of a trim's job. */
 export const TREE_NODE_ID_BYTES_MAX = 7
 
 /** Parses the value of a score part. The score is stored as text, so that watchers of the key can read it. */
 export const parseStoredScore = (value: Uint8Array): number => Number(decodeLatin1(value))
-const scoreValue = (score: number): Uint8Array => encodeLatin1(String(score))
+const encodeScore = (score: number): Uint8Array => encodeLatin1(String(score))
 
 export const compareByScore = (a: ScoredMember, b: ScoredMember): number =>
   a.score === b.score ? (a.name < b.name ? -1 : 1) : a.score < b.score ? -1 : 1
@@ -91,25 +91,30 @@ export class SortedSet {
   #isCompact: boolean
   /** Whether score parts may be stale. Undefined until it is looked up, if the root says that they may be. */
   #hasStale: boolean | undefined
-  #deleted = 0
+  #deletedCount = 0
 
   constructor(keyspace: ProgramKeyspace, key: Key, root: CollectionRoot) {
-    const [size = 0, isLoose = 0, lastId = 0, wasTrimmed = 0] = root.counts
+    const [size = 0, isNotCompact = 0, lastId = 0, wasTrimmed = 0] = root.counts
     this.#keyspace = keyspace
     this.#key = key
     this.#root = root
     this.#parts = new CollectionPartKeys(key, root.born)
     this.size = size
-    this.#isCompact = isLoose === 0
+    this.#isCompact = isNotCompact === 0
     this.#hasStale = wasTrimmed === 0 ? false : undefined
-    const kept = keyspace.bufferAt(key)
+    const bufferedTree = keyspace.bufferAt(key)
     this.#tree =
-      kept instanceof CountedBTree
-        ? kept
-        : new CountedBTree(this.#nodes(), LIMITS, new TreeNode(root.body ?? throwMissingTreeNode()), lastId)
+      bufferedTree instanceof CountedBTree
+        ? bufferedTree
+        : new CountedBTree(
+            this.#createNodeStore(),
+            LIMITS,
+            new TreeNode(root.body ?? throwMissingTreeNode()),
+            lastId,
+          )
   }
 
-  #nodes(): TreeNodeStore {
+  #createNodeStore(): TreeNodeStore {
     return {
       read: (id) =>
         this.#keyspace.item(this.#parts.of(treeNodeKeySuffix(id)))?.value ?? throwMissingTreeNode(),
@@ -198,7 +203,7 @@ export class SortedSet {
   /**
    * Yields the members from the given position on, for a scan. Positions depend only on names, so a cursor
    * stays valid whatever happens to the tree. Stale score parts are yielded, too, and are marked. So a page
-   * of the scan can end among a million of them.
+   * of the scan can end without first skipping all of them.
    *
    * @param wanted - how many members the caller expects to take.
    */
@@ -251,7 +256,7 @@ export class SortedSet {
     this.#tree.insert({ name, score: score + 0 }) // This turns -0 into 0.
     if (wasPacked && !this.#isPacked)
       for (const each of this.inOrder())
-        this.#keyspace.moveItem(this.#partOf(each.name), scoreValue(each.score))
+        this.#keyspace.putItemSilently(this.#scorePartKey(each.name), encodeScore(each.score))
   }
 
   /**
@@ -293,8 +298,8 @@ export class SortedSet {
   removeRanks(ranks: RankRange, isReverse = false): void {
     const count = ranks.to - ranks.from
     if (count === 0) return
-    if (count === this.size && count > DELETED_MAX) return this.#keyspace.delete(this.#key)
-    if (count > DELETED_MAX) this.#trim(ranks)
+    if (count === this.size && count > DELETED_AT_ONCE_MAX) return this.#keyspace.delete(this.#key)
+    if (count > DELETED_AT_ONCE_MAX) this.#trim(ranks)
     else {
       const members = this.slice(ranks)
       for (const { name } of isReverse ? members.reverse() : members) this.#record(name, null, true)
@@ -328,7 +333,7 @@ export class SortedSet {
       const node = this.#dismantleLast(subtrees)
       budget.spend(this.#parts.prefix.length + node.byteLength)
       for (const { name } of node.height === 0 ? node.slice() : []) {
-        const part = this.#partOf(name)
+        const part = this.#scorePartKey(name)
         const score = this.#scoreInPart(name)
         // The member may have been added again since the trim, even with the same score.
         if (score !== null && !this.#tree.has({ name, score })) this.#keyspace.deleteItem(part)
@@ -356,7 +361,7 @@ export class SortedSet {
   close(): void {
     if (this.size > 0) return this.#keyspace.putRoot(this.#key, this.#newRoot(), this.#tree)
     this.#keyspace.delete(this.#key)
-    if (this.#deleted > DELETED_MAX) this.#keyspace.forgetParts(this.#parts.prefix)
+    if (this.#deletedCount > DELETED_AT_ONCE_MAX) this.#keyspace.forgetParts(this.#parts.prefix)
   }
 
   #newRoot(): CollectionRoot {
@@ -373,12 +378,12 @@ export class SortedSet {
 
   /** Counts the change of a member, and writes its score part or a note. A score of null removes it. */
   #record(name: string, score: number | null, existed: boolean): void {
-    const part = this.#partOf(name)
-    const value = score === null ? null : scoreValue(score)
+    const part = this.#scorePartKey(name)
+    const value = score === null ? null : encodeScore(score)
     if (this.#isPacked) this.#keyspace.note(part, value, existed)
     else if (value === null) this.#keyspace.deleteItem(part)
     else this.#keyspace.putItem(part, value)
-    if (value === null) this.#deleted++
+    if (value === null) this.#deletedCount++
     this.size += Number(value !== null) - Number(existed)
     if (!existed)
       this.#isCompact &&= fitsCompactEncoding('zset', { size: this.size, name, value: EMPTY_MEMBER_VALUE })
@@ -389,7 +394,7 @@ export class SortedSet {
   }
 
   #scoreInPart(name: string): number | null {
-    const part = this.#keyspace.item(this.#partOf(name))
+    const part = this.#keyspace.item(this.#scorePartKey(name))
     return part === null ? null : parseStoredScore(part.value)
   }
 
@@ -407,14 +412,14 @@ export class SortedSet {
     return this.#tree.lastId === 0
   }
 
-  #partOf(name: string): Key {
+  #scorePartKey(name: string): Key {
     return this.#parts.of(MEMBER_KEY_TYPE_TAGS.zset + memberKeySuffix(name))
   }
 }
 
 /**
  * Opens the sorted set at a key, or returns null if the key is absent.
- * @throws {ReplyError} another type.
+ * @throws {ReplyError} the key holds another type.
  */
 export function openSortedSet(keyspace: ProgramKeyspace, key: Key): SortedSet | null {
   const root = findCollectionRoot(keyspace, key, 'zset')
@@ -447,6 +452,6 @@ export function replaceKeyWithSortedSet(
 
 const memberOf = ({ name, score }: ScoredMember): PackedCollectionMember => ({
   name,
-  value: scoreValue(score),
+  value: encodeScore(score),
   position: hashMemberName(name),
 })

@@ -168,7 +168,7 @@ export class TreeNode {
     writeNumber(this.#bytes, this.#start(index + 1) - SUBTREE_SIZE_BYTES, size, SUBTREE_SIZE_BYTES)
   }
 
-  /** Replaces the entries from index `from` up to `to`. An inner node takes branches. */
+  /** Replaces the entries from index `from` up to `to`. An inner node takes entries with a child and a size. */
   splice(from: number, to: number, entries: readonly (ScoredMember | InnerNodeEntry)[] = []): void {
     const { byteLength } = this
     const end = this.#start(to)
