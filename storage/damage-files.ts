@@ -19,7 +19,8 @@ const ASIDE_NAME = /^[^.]+\.(?:log|(damaged|unopenable|diverged)\.(.+))$/
 
 /**
  * Why a store is replaced by an empty one. The cause decides what happens if the disk has no room for two.
- * - `damaged`: a snapshot is about to replace it. It is deleted without room, or if an older one lies aside.
+ * - `damaged`: a snapshot is about to replace it. It is deleted if there is no room, or if an older store
+ *   of the chain is already set aside.
  * - `unopenable`: it cannot be opened, or is older than its log allows. It is always kept, because it may be
  *   the last copy.
  * - `diverged`: it has committed what the chain lacks. Without room it stays in place, unchanged.
@@ -35,11 +36,11 @@ export interface DamageStorage {
   marks(): Iterable<readonly [ChainId, string]>
   mark(chain: ChainId, reason: string): void
   /**
-   * Deletes a chain's mark and its stores that lie aside, except `diverged` ones. With the last mark, it also
-   * deletes the logs that lie aside.
+   * Deletes a chain's mark and its stores that were set aside, except `diverged` ones. With the last mark,
+   * it also deletes the logs that were set aside.
    */
   clear(chain: ChainId): void
-  /** Deletes the logs that lie aside. */
+  /** Deletes the logs that were set aside. */
   deleteLogs(): void
   /**
    * Replaces a chain's store, open or not, by an empty one, and keeps it aside with `entries`.
@@ -111,7 +112,8 @@ export class DamageFiles implements DamageStorage {
     // Moving a file needs no room. The snapshot that follows does, and is about as large.
     const hasRoom = freeBytes - reserveBytes >= stores.bytes(chain) + lines.length
     if (!hasRoom && cause === 'diverged') return null
-    // After a rebuild that a crash has cut off, the store is only a part of a snapshot. The first one counts.
+    // If a crash has interrupted a rebuild, the present store holds only a part of a snapshot. So keep the
+    // store that was set aside first.
     const isKeptAlready = this.listAside().some(
       (files) => files.chain === chain && files.cause !== 'diverged',
     )

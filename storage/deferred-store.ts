@@ -64,11 +64,11 @@ export class DeferredApplyStore implements DurableStore {
   }
 
   catchUp(): void {
-    this.#current()
+    this.#upToDateStore()
     this.#isUsed = false
   }
 
-  #current(): DurableStore {
+  #upToDateStore(): DurableStore {
     this.#isUsed = true
     const entries = this.#entries
     if (entries.length === 0) return this.#store
@@ -83,68 +83,68 @@ export class DeferredApplyStore implements DurableStore {
 
   get(key: Key): VersionedValue | null {
     this.#onWork(1)
-    return this.#current().get(key)
+    return this.#upToDateStore().get(key)
   }
 
   scan(options: ScanOptions): StoredItem[] {
-    const items = this.#current().scan(options)
+    const items = this.#upToDateStore().scan(options)
     this.#onWork(1 + items.length)
     return items
   }
 
   checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[] {
-    const rows = this.#current().checksums(options)
+    const rows = this.#upToDateStore().checksums(options)
     this.#onWork(1 + rows.length)
     return rows
   }
 
   deleteSnapshotItem(key: Key): void {
-    this.#current().deleteSnapshotItem(key)
+    this.#upToDateStore().deleteSnapshotItem(key)
   }
 
   deleteSessions(): void {
-    this.#current().deleteSessions()
+    this.#upToDateStore().deleteSessions()
   }
 
   putSnapshotItem(item: StoredItem): void {
-    this.#current().putSnapshotItem(item)
+    this.#upToDateStore().putSnapshotItem(item)
   }
 
   putSnapshotSession(record: ClientSessionRecord): void {
-    this.#current().putSnapshotSession(record)
+    this.#upToDateStore().putSnapshotSession(record)
   }
 
   repairItem(item: StoredItem): void {
-    this.#current().repairItem(item)
+    this.#upToDateStore().repairItem(item)
   }
 
   repairSession(record: ClientSessionRecord): void {
-    this.#current().repairSession(record)
+    this.#upToDateStore().repairSession(record)
   }
 
   clear(): void {
-    this.#current().clear()
+    this.#upToDateStore().clear()
   }
 
   setMeta(meta: Partial<StoreMeta>): void {
-    this.#current().setMeta(meta)
+    this.#upToDateStore().setMeta(meta)
   }
 
   get meta(): StoreMeta {
-    return this.#current().meta
+    return this.#upToDateStore().meta
   }
 
-  /** Returns `meta.scrub`, and leaves the delayed entries delayed. */
+  /** Returns `meta.scrub`, and does not apply the delayed entries. */
   get scrubProgress(): ScrubProgress | undefined {
     return this.#store.meta.scrub
   }
 
-  /** Returns `meta.receivingSnapshot`, and leaves the delayed entries delayed. */
+  /** Returns `meta.receivingSnapshot`, and does not apply the delayed entries. */
   get isReceivingSnapshot(): boolean {
     return this.#store.meta.receivingSnapshot
   }
 
-  /** Whether no entry was applied after this position. It leaves the delayed entries delayed. */
+  /** Whether no entry was applied after this position. It does not apply the delayed entries. */
   isAt(position: LogPosition): boolean {
     return this.#entries.length === 0 && isSameLogPosition(this.#store.meta.applied, position)
   }
@@ -155,19 +155,19 @@ export class DeferredApplyStore implements DurableStore {
   }
 
   expired(wallMs: Millis, limit: number, from?: ExpiryIndexEntry): ExpiryIndexEntry[] {
-    return this.#current().expired(wallMs, limit, from)
+    return this.#upToDateStore().expired(wallMs, limit, from)
   }
 
   session(session: SessionId): ClientSessionRecord | null {
-    return this.#current().session(session)
+    return this.#upToDateStore().session(session)
   }
 
   results(session: SessionId): SessionWriteResults | null {
-    return this.#current().results(session)
+    return this.#upToDateStore().results(session)
   }
 
   sessionsAfter(after: SessionId, limit: number): ClientSessionRecord[] {
-    return this.#current().sessionsAfter(after, limit)
+    return this.#upToDateStore().sessionsAfter(after, limit)
   }
 
   checkStoredSessions(range: { after: SessionId; upTo: SessionId | null }): void {
@@ -175,11 +175,11 @@ export class DeferredApplyStore implements DurableStore {
   }
 
   get keyCount(): number {
-    return this.#current().keyCount
+    return this.#upToDateStore().keyCount
   }
 
   get rowCount(): number {
-    return this.#current().rowCount
+    return this.#upToDateStore().rowCount
   }
 
   /**
@@ -192,10 +192,11 @@ export class DeferredApplyStore implements DurableStore {
   }
 
   get sessionCount(): number {
-    return this.#current().sessionCount
+    return this.#upToDateStore().sessionCount
   }
+
   sessionUse(owner?: string): SessionQuotaUsage {
-    return this.#current().sessionUse(owner)
+    return this.#upToDateStore().sessionUse(owner)
   }
 
   get overlayBytes(): number {
@@ -221,14 +222,14 @@ export class DeferredApplyStore implements DurableStore {
 
   /** @returns null if the wrapped store does not support snapshots. */
   openSnapshot(): StoreSnapshot | null {
-    return this.#current().snapshot?.() ?? null
+    return this.#upToDateStore().snapshot?.() ?? null
   }
 
   flush(): Promise<LogPosition> {
-    return this.#current().flush()
+    return this.#upToDateStore().flush()
   }
 
   close(): Promise<void> {
-    return this.#current().close()
+    return this.#upToDateStore().close()
   }
 }

@@ -9,7 +9,7 @@ import { estimateRecordBytes, UnflushedRecords, type WalRecordPosition } from '.
 
 /** A chain holds the log back if the other chains have appended this much after a record that it needs. */
 const LAG_BYTES = 64 * 1024 * 1024
-/** Records are released in spans that are this many times smaller than that. */
+/** Records are released in spans, each of which covers `LAG_BYTES / SPANS_PER_LAG` of the log. */
 const SPANS_PER_LAG = 64
 
 /**
@@ -138,7 +138,7 @@ export class ChainWalManager {
         if (record.type === 'encoded' && record.needsSync === true) this.#wal.requireSync?.()
         // Under any durability, the chain can restart after a power cut only if some disk proves a membership.
         if (record.type === 'member') this.#wal.syncSoon?.()
-        else awaitDurable(track, record, walPosition)
+        else addPendingPosition(track, record, walPosition)
       }
       this.#queued = []
       for (const track of this.#tracks.values()) track.open = null
@@ -215,16 +215,20 @@ export class ChainWalManager {
    */
   onStoreFlushed(chain: ChainId, seq: number, memberEpoch: number): void {
     this.#track(chain).needed.release(seq, memberEpoch)
-    let safe = this.#wal.lastPosition
+    let oldestNeeded = this.#wal.lastPosition
     for (const [other, { needed }] of this.#tracks) {
-      safe = Math.min(safe, needed.oldest?.walPosition ?? safe)
+      oldestNeeded = Math.min(oldestNeeded, needed.oldest?.walPosition ?? oldestNeeded)
       if (other !== chain && this.#holdsBack(needed)) this.#askFlush(other)
     }
     if (this.#wal.syncedPosition < this.#cancelledAt) return
-    this.#wal.dropBefore(safe)
+    this.#wal.dropBefore(oldestNeeded)
   }
 
-  /** The chain's own bytes count twice, so that a copy is never larger than what the others have appended. */
+  /**
+   * Whether a chain keeps too much of the log from being dropped. That is so if, since the oldest record that
+   * it needs, the other chains have appended `#lagBytes` more than it has. So copying its records forward
+   * never writes more than it frees.
+   */
   #holdsBack({ oldest, bytes }: UnflushedRecords): boolean {
     return oldest !== null && this.#bytes - oldest.atBytes >= this.#lagBytes + 2 * bytes
   }
@@ -296,7 +300,7 @@ export class ChainWalManager {
 }
 
 /** Remembers the log position of a chain's newest record, so that it can be reported as durable. */
-function awaitDurable(
+function addPendingPosition(
   track: ChainTrack,
   record: Exclude<NonCommitRecord, { type: 'member' }>,
   walPosition: number,
@@ -323,15 +327,15 @@ export const FSYNC_BY_DURABILITY: Readonly<Record<Durability, FsyncPolicy>> = {
 /** The durability setting of one server's log. An operator may change it while the server runs. */
 export class WalDurabilitySetting {
   readonly #wal: Pick<ServerWal, 'policy' | 'usePolicy'>
-  readonly #first: FsyncPolicy
+  readonly #initialPolicy: FsyncPolicy
 
-  constructor(wal: Pick<ServerWal, 'policy' | 'usePolicy'>, first: FsyncPolicy) {
+  constructor(wal: Pick<ServerWal, 'policy' | 'usePolicy'>, initialPolicy: FsyncPolicy) {
     this.#wal = wal
-    this.#first = first
+    this.#initialPolicy = initialPolicy
   }
 
   get policy(): FsyncPolicy {
-    return this.#wal.policy ?? this.#first
+    return this.#wal.policy ?? this.#initialPolicy
   }
 
   /** The durability that applies to new writes now. */

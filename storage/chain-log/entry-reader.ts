@@ -38,39 +38,41 @@ export class EntryReader {
     const prefix = encodeChainNamePrefix(chain)
     const upTo = Math.min(range.upTo, span.lastSeq)
     const batches: EntryBatch[] = []
-    let reached = range.after
+    let lastReadSeq = range.after
     let bytes = 0
-    let best: Bookmark | null = null
-    for (const one of this.#bookmarks)
-      if (one.span === span && one.seq <= reached && one.seq >= (best?.seq ?? 0)) best = one
-    for await (const records of readRecords(this.#source, best?.cursor ?? span.walPosition)) {
-      const own = records.filter(
+    let bookmark: Bookmark | null = null
+    for (const candidate of this.#bookmarks)
+      if (candidate.span === span && candidate.seq <= lastReadSeq && candidate.seq >= (bookmark?.seq ?? 0))
+        bookmark = candidate
+    for await (const records of readRecords(this.#source, bookmark?.cursor ?? span.walPosition)) {
+      const chainRecords = records.filter(
         ({ type, payload }) =>
           type === WAL_RECORD_TYPE.entries && prefix.every((byte, i) => payload[i] === byte),
       )
-      for (const [i, { payload, next }] of own.entries()) {
+      for (const [i, { payload, next }] of chainRecords.entries()) {
         // Decoding takes most of the time, so skip a record if the next one begins early enough.
-        const following = own[i + 1]?.payload.subarray(prefix.length)
-        if (following !== undefined && batches.length === 0 && firstSeqIn(following) <= reached + 1) continue
+        const following = chainRecords[i + 1]?.payload.subarray(prefix.length)
+        if (following !== undefined && batches.length === 0 && firstSeqIn(following) <= lastReadSeq + 1)
+          continue
         const { entries: all, unreadable } = decodeEntries(payload.subarray(prefix.length))
-        const entries = all.between(reached, upTo)
+        const entries = all.between(lastReadSeq, upTo)
         if (unreadable !== null) throw new Error(`entry ${unreadable.seq}: ${unreadable.reason}`)
         if (entries.length === 0) continue
         const isInSpan = [entries.positionAt(entries.firstSeq), entries.lastPosition].every(
           ({ epoch }) => epoch === span.epoch,
         )
-        if (!isInSpan || !entries.isInOrder || entries.firstSeq !== reached + 1)
-          throw new Error(`entry ${reached + 1} is not where the index says`)
+        if (!isInSpan || !entries.isInOrder || entries.firstSeq !== lastReadSeq + 1)
+          throw new Error(`entry ${lastReadSeq + 1} is not where the index says`)
         batches.push(entries)
         bytes += entries.size
-        reached = entries.lastSeq
-        if (reached === all.lastSeq) best = { span, seq: reached, cursor: next }
-        if (reached === upTo) break
+        lastReadSeq = entries.lastSeq
+        if (lastReadSeq === all.lastSeq) bookmark = { span, seq: lastReadSeq, cursor: next }
+        if (lastReadSeq === upTo) break
       }
-      if (reached === upTo || bytes >= READ_BYTES) break
+      if (lastReadSeq === upTo || bytes >= READ_BYTES) break
     }
-    if (batches.length === 0) throw new Error(`entry ${reached + 1} is damaged or missing`)
-    if (best !== null && this.#bookmarks.push(best) > BOOKMARKS_MAX) this.#bookmarks.shift()
+    if (batches.length === 0) throw new Error(`entry ${lastReadSeq + 1} is damaged or missing`)
+    if (bookmark !== null && this.#bookmarks.push(bookmark) > BOOKMARKS_MAX) this.#bookmarks.shift()
     return batches
   }
 }

@@ -53,7 +53,7 @@ export class RetainedLog {
   /** The oldest comes first. The last one ends where the log begins. */
   readonly #segments: RetainedSegment[] = []
   /** The files that wait for their deletion. */
-  readonly #unwanted: RetainedSegment[] = []
+  readonly #toDelete: RetainedSegment[] = []
   #isDeleting = false
   #bytesMax = Number.POSITIVE_INFINITY
   /** The reads of all chains run one by one, so that they leave the disk and the CPU to clients. */
@@ -69,7 +69,7 @@ export class RetainedLog {
 
   /** The size of the files. That room counts as free, because they are deleted when it is needed. */
   get bytes(): number {
-    return totalBytes(this.#segments) + totalBytes(this.#unwanted)
+    return totalBytes(this.#segments) + totalBytes(this.#toDelete)
   }
 
   indexOf(chain: ChainId): ChainLogIndex {
@@ -89,20 +89,21 @@ export class RetainedLog {
     this.#wal = wal
     const logStart = wal.segments[0]?.firstPosition ?? 1
     let upTo = 0
-    this.#attempt(() => {
+    this.#tryOrReport(() => {
       const stored = this.#readIndex()
-      // Otherwise the log was damaged or set back, or has dropped records that the index does not know.
+      // Use the stored index only if it ends within the log. If it does not, the log was damaged or set back,
+      // or has dropped records that the index does not know.
       if (stored !== null && stored.upTo >= logStart - 1 && stored.upTo <= wal.lastPosition) {
         upTo = stored.upTo
         for (const [chain, { start, spans }] of Object.entries(stored.chains))
           this.#indexes.set(asChainId(chain), new ChainLogIndex(start, spans))
       } else this.#deleteIndex()
     })
-    this.#attempt(() => {
+    this.#tryOrReport(() => {
       for (const name of namesIn(environment.files, directory).filter((one) => one !== INDEX_FILE)) {
         const file = joinPath(directory, name)
         const firstPosition = Number.parseInt(name, 10)
-        const files = upTo > 0 && firstPosition < logStart ? this.#segments : this.#unwanted
+        const files = upTo > 0 && firstPosition < logStart ? this.#segments : this.#toDelete
         files.push({ file, firstPosition, bytes: environment.files.size(file) ?? 0 })
       }
     })
@@ -110,8 +111,10 @@ export class RetainedLog {
     // A copy at the end of the log only repeats entries, and a crash may have cut it off.
     const copying = new Set<ChainId>()
     for (const { chain, record, walPosition } of replayed) {
-      if (record.type === 'copy') copying[record.step === 'begin' ? 'add' : 'delete'](chain)
-      else if (walPosition > upTo && !copying.has(chain)) this.note(chain, record, walPosition)
+      if (record.type === 'copy') {
+        if (record.step === 'begin') copying.add(chain)
+        else copying.delete(chain)
+      } else if (walPosition > upTo && !copying.has(chain)) this.note(chain, record, walPosition)
     }
     this.#trim()
   }
@@ -128,7 +131,7 @@ export class RetainedLog {
   onRestored(chain: ChainId, last: LogPosition): void {
     const index = this.indexOf(chain)
     // The next start would otherwise take the replica's new entries for a continuation of the indexed ones.
-    if ((index.epochAt(last.seq) ?? last.epoch) !== last.epoch) this.#attempt(() => this.#deleteIndex())
+    if ((index.epochAt(last.seq) ?? last.epoch) !== last.epoch) this.#tryOrReport(() => this.#deleteIndex())
     index.continueAt(last)
   }
 
@@ -138,7 +141,7 @@ export class RetainedLog {
     const { files } = environment
     const bytesMax = [...this.#indexes.values()].some(({ spans }) => spans.length > 0) ? this.#bytesMax : 0
     for (const { file: from, firstPosition } of segments) {
-      const isKept = this.#attempt(() => {
+      const isKept = this.#tryOrReport(() => {
         const bytes = files.size(from) ?? 0
         if (bytes > bytesMax) return false
         const file = segmentFile(directory, firstPosition)
@@ -147,7 +150,7 @@ export class RetainedLog {
         this.#segments.push({ file, firstPosition, bytes })
         return true
       })
-      if (!isKept) this.#unwanted.push(...this.#segments.splice(0))
+      if (!isKept) this.#toDelete.push(...this.#segments.splice(0))
     }
     this.#trim()
     if (this.#segments.length === 0 || this.#wal === null) return
@@ -189,7 +192,7 @@ export class RetainedLog {
 
   #trim(): void {
     while (totalBytes(this.#segments) > Math.max(0, this.#bytesMax))
-      this.#unwanted.push(...this.#segments.splice(0, 1))
+      this.#toDelete.push(...this.#segments.splice(0, 1))
     const start = (this.#segments[0] ?? this.#wal?.segments[0])?.firstPosition ?? 0
     for (const index of this.#indexes.values()) index.dropBefore(start)
     this.#deleteNext()
@@ -197,12 +200,12 @@ export class RetainedLog {
 
   /** Deletes one file in each iteration of the event loop, because a deletion may block it. */
   #deleteNext(): void {
-    if (this.#isDeleting || this.#unwanted.length === 0) return
+    if (this.#isDeleting || this.#toDelete.length === 0) return
     const { files, nextIteration } = this.#options.environment
     this.#isDeleting = true
     nextIteration(() => {
       this.#isDeleting = false
-      for (const { file } of this.#unwanted.splice(0, 1)) this.#attempt(() => files.remove(file))
+      for (const { file } of this.#toDelete.splice(0, 1)) this.#tryOrReport(() => files.remove(file))
       this.#deleteNext()
     })
   }
@@ -227,7 +230,7 @@ export class RetainedLog {
     return String(environment.crc32(new TextEncoder().encode(owner + text), 0))
   }
 
-  #attempt<Result>(work: () => Result): Result | null {
+  #tryOrReport<Result>(work: () => Result): Result | null {
     try {
       return work()
     } catch (error) {

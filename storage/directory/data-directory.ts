@@ -38,9 +38,9 @@ export function openDataDirectory(options: {
   const file = join(path, IDENTITY_FILE)
   const version = packageVersion()
   if (fs.existsSync(file)) checkDirectoryFormat({ path, version }, readText(file))
-  const lock = takeDirectory(path)
+  const lock = createAndLock(path)
   try {
-    // A start writes files, so the retained log must yield before it.
+    // A start writes files. If the disk is nearly full, delete the retained log to make room for them.
     const { freeBytes, reserveBytes } = diskSpaceAt(path)
     if (freeBytes < reserveBytes && fs.existsSync(file))
       nodeStorage.files.remove(join(path, RETAINED_LOG_FOLDER))
@@ -62,7 +62,7 @@ export function openDataDirectory(options: {
   }
 }
 
-function takeDirectory(path: string): DirectoryLock {
+function createAndLock(path: string): DirectoryLock {
   try {
     createDirectoryDurably(path, 0o700)
     return lockDirectory(path)
@@ -77,13 +77,13 @@ function readText(file: string): string {
   try {
     return fs.readFileSync(file, 'utf8')
   } catch (cause) {
-    const message = `${file} cannot be read, but may be undamaged: ${(cause as Error).message}${foreignOwner(file)}`
+    const message = `${file} cannot be read, but may be undamaged: ${(cause as Error).message}${ownershipAdvice(file)}`
     throw new Error(message, { cause })
   }
 }
 
 /** Returns advice if the file belongs to another account, such as root. Otherwise returns an empty string. */
-function foreignOwner(file: string): string {
+function ownershipAdvice(file: string): string {
   const { uid } = fs.statSync(file)
   const own = process.geteuid?.() ?? uid
   return uid === own

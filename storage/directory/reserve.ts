@@ -26,9 +26,10 @@ export function reserveShares(reserveBytes: number) {
 }
 
 /**
- * Returns the most bytes of old log segments to keep. A log that is longer than the stores takes longer to
- * send than they do. And half of the room beyond two reserves stays really free, because a deletion takes
- * time.
+ * Returns the most bytes of old log segments to keep. It is the smaller of two limits:
+ * - The size of the stores, because a longer log takes longer to send than they do. This limit is at least
+ *   one reserve and at most 16.
+ * - Half of the free space beyond two reserves. The other half stays free, because a deletion takes time.
  *
  * @param disk.freeBytes - includes the segments that are kept now.
  */

@@ -28,7 +28,7 @@ export async function writeFileAtomicallyAsync(
   const { files } = environment
   const temporary = temporaryFor(environment, path)
   try {
-    await writeAndSyncAside(files, temporary, 'new', content)
+    await writeAndSyncAsync(files, temporary, 'new', content)
     await files.renameAsync(temporary, path)
   } catch (error) {
     removeIfPossible(files, temporary)
@@ -51,11 +51,11 @@ export async function writeJsonAtomicallyAsync(
   content: unknown,
 ): Promise<void> {
   const json = JSON.stringify(content)
-  const room = SECTOR_BYTES - 1 - toBytes(json).length
-  const text = `${json}${' '.repeat(Math.max(0, room))}\n`
-  if (room < 0 || environment.files.size(path) !== SECTOR_BYTES)
+  const paddingBytes = SECTOR_BYTES - 1 - toBytes(json).length
+  const text = `${json}${' '.repeat(Math.max(0, paddingBytes))}\n`
+  if (paddingBytes < 0 || environment.files.size(path) !== SECTOR_BYTES)
     return writeFileAtomicallyAsync(environment, path, text)
-  await writeAndSyncAside(environment.files, path, 'existing', text)
+  await writeAndSyncAsync(environment.files, path, 'existing', text)
 }
 
 /** Overwrites the start of a file, or creates it, and syncs it in the background. This is not atomic. */
@@ -63,7 +63,7 @@ export const overwriteFileStartAsync = (
   files: FileSystem,
   path: string,
   content: string | Uint8Array,
-): Promise<void> => writeAndSyncAside(files, path, 'any', content)
+): Promise<void> => writeAndSyncAsync(files, path, 'any', content)
 
 /** Reads a file as UTF-8. */
 export const readTextFile = (files: Pick<FileSystem, 'read'>, path: string): string =>
@@ -96,7 +96,7 @@ function writeAndSync(files: FileSystem, path: string, content: string): void {
 /**
  * Only the sync runs in a pool thread. The write fills the page cache, which is quicker than the handover.
  */
-async function writeAndSyncAside(
+async function writeAndSyncAsync(
   files: FileSystem,
   path: string,
   mode: OpenMode,
