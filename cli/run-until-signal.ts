@@ -1,6 +1,9 @@
 import type { DestinationStream, Logger } from 'pino'
 import { exitDespiteWaitingOutput, serverOutput } from '../runtime/server-output.ts'
 
+/** The exit status for an internal error: EX_SOFTWARE of sysexits.h. */
+const EXIT_CODE_BUG = 70
+
 /** A server or another process that a command has started. */
 interface Stoppable {
   stop(): Promise<void>
@@ -20,12 +23,12 @@ export async function runServerUntilSignal(
   // Commands such as `node list` load this file too, and need no logger.
   const { pino } = await import('pino')
   const logger = pino({ level, base: null, timestamp: pino.stdTimeFunctions.isoTime }, destination)
-  const die = (error: unknown) => {
+  const exitOnBug = (error: unknown) => {
     logger.fatal({ err: error }, 'stopping: this is a bug')
-    process.exit(70)
+    process.exit(EXIT_CODE_BUG)
   }
-  process.on('uncaughtException', die)
-  process.on('unhandledRejection', die)
+  process.on('uncaughtException', exitOnBug)
+  process.on('unhandledRejection', exitOnBug)
   const stopRequest = new Promise<string>((resolve) => {
     for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, () => resolve(signal))
     // If the demo or a test has started this process, stop when that parent process exits.

@@ -32,7 +32,7 @@ export const scanCommand = defineCommand({
   handler: async (args) => {
     const limit =
       args.limit === undefined ? Number.POSITIVE_INFINITY : parseWholeNumber(args.limit, '--limit', 1)
-    const how: ScanOptions = {
+    const scanOptions: ScanOptions = {
       prefix: args.prefix,
       pageSize: Math.min(limit, PAGE_SIZE),
       consistency: parseConsistencyOption(args.consistency),
@@ -41,7 +41,7 @@ export const scanCommand = defineCommand({
     await withStoreClient(args, async (client) => {
       const lines = new BufferedLineWriter()
       let count = 0
-      for await (const item of client.scan(how)) {
+      for await (const item of client.scan(scanOptions)) {
         await lines.line(itemLine(item, { json: args.json, keysOnly: args['keys-only'] }))
         if (++count >= limit) break
       }

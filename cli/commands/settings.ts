@@ -153,11 +153,11 @@ function parseAloneAfter(text: string): number | 'never' {
 }
 
 /** @throws if the cluster's replication protocol or its placement does not allow this change. */
-function checkChange({ options: now }: ClusterMetadata, change: Partial<ClusterOptions>): void {
-  const ofMembers = change.placement ?? change.autoBalance ?? change.demoteSlow
-  if (hasFixedMembers(now.replication) && ofMembers !== undefined)
+function checkChange({ options: current }: ClusterMetadata, change: Partial<ClusterOptions>): void {
+  const membershipSetting = change.placement ?? change.autoBalance ?? change.demoteSlow
+  if (hasFixedMembers(current.replication) && membershipSetting !== undefined)
     throw new Error('the members of a quorum are fixed when the cluster is created: nothing was changed')
-  checkPlacementFitsReplicaCount({ ...now, ...change })
+  checkPlacementFitsReplicaCount({ ...current, ...change })
 }
 
 /** @throws if a setting of the nodes' ports would have no effect in this cluster. */
@@ -199,15 +199,15 @@ export function formatClusterSettings(metadata: ClusterMetadata, hasNodes = fals
     durability,
   } = metadata.options
   const aloneMs = goOnAloneAfterMs(metadata.options)
-  const single = Object.entries(chainReplicas).map(([chain, count]) => `${chain} has ${count}`)
-  const ofNodes = [
+  const replicaOverrides = Object.entries(chainReplicas).map(([chain, count]) => `${chain} has ${count}`)
+  const nodeSettingRows = [
     ['plain-redis', metadata.options.plainRedis === false ? 'off' : 'on', ''],
     ['zookeeper-apps', metadata.options.zookeeperApps ?? 'off', ''],
   ]
   return formatTable(
     ['setting', 'value', 'remarks'],
     [
-      ['replicas', replicationFactor, single.join(', ')],
+      ['replicas', replicationFactor, replicaOverrides.join(', ')],
       ['placement', placementToText(placement), placementRemarks(metadata)],
       ['auto-balance', autoBalance ? 'on' : 'off', ''],
       ['demote-slow', metadata.options.demoteSlow === false ? 'off' : 'on', ''],
@@ -223,7 +223,7 @@ export function formatClusterSettings(metadata: ClusterMetadata, hasNodes = fals
       ['open-sentinel', metadata.options.openSentinel ? 'on' : 'off', ''],
       ['split-mset', metadata.options.splitMset ? 'on' : 'off', ''],
       ['script-work', metadata.options.scriptWork ?? SCRIPT_WORK_UNITS, ''],
-      ...(hasNodes ? ofNodes : []),
+      ...(hasNodes ? nodeSettingRows : []),
     ],
   )
 }

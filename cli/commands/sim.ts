@@ -69,20 +69,20 @@ export const simCommand = defineCommand({
   },
   epilogue: 'Exit status 0: no failure. 1: a seed failed, and is named. 2: wrong options.',
   handler: async (argv) => {
-    const choice = toChoice(argv)
-    refuseRedisWithoutChecks(choice.options)
+    const commandOptions = parseSimOptions(argv)
+    refuseRedisWithoutChecks(commandOptions.options)
     // Load the simulator only when it is needed, because data servers are started with the same `catenary`
     // program and do not need it.
     if (argv.seed === undefined) {
       const { simulateManySeeds } = await import('../sim/many-seeds.ts')
-      return simulateManySeeds(toAmount(argv), choice)
+      return simulateManySeeds(parseSeedRange(argv), commandOptions)
     }
     const { simulateOneSeed } = await import('../sim/one-seed.ts')
-    return simulateOneSeed(requireIntegerInRange(argv.seed, '--seed', 0, SEED_MAX), choice)
+    return simulateOneSeed(requireIntegerInRange(argv.seed, '--seed', 0, SEED_MAX), commandOptions)
   },
 })
 
-function toChoice(argv: SimArguments): SimCommandOptions {
+function parseSimOptions(argv: SimArguments): SimCommandOptions {
   if (argv.seed !== undefined && (argv.seeds !== undefined || argv.minutes !== undefined))
     throw new UsageError('--seed runs one seed; --seeds and --minutes run many: give one of them')
   if (argv.seed === undefined)
@@ -112,11 +112,14 @@ function toChoice(argv: SimArguments): SimCommandOptions {
         : { faultSeconds: requireIntegerInRange(argv.duration, '--duration', 1, 100_000) }),
       ...(argv.faults === undefined
         ? {}
-        : { faults: readAs(() => parseFaultKinds(argv.faults ?? ''), '--') }),
+        : { faults: withUsageError(() => parseFaultKinds(argv.faults ?? ''), '--') }),
       ...(argv.plan === undefined
         ? {}
         : {
-            plan: readAs(() => planFromJson(readFileSync(argv.plan ?? '', 'utf8')), `--plan ${argv.plan}: `),
+            plan: withUsageError(
+              () => planFromJson(readFileSync(argv.plan ?? '', 'utf8')),
+              `--plan ${argv.plan}: `,
+            ),
           }),
     },
     planFile: argv.plan ?? null,
@@ -135,13 +138,14 @@ function refuseRedisWithoutChecks({
   faults,
   plan,
 }: SimCommandOptions['options']): void {
-  const beyond = (plan?.kinds ?? faults)?.find((kind) => UNTOLERATED_FAULT_KINDS.includes(kind))
+  const untoleratedFault = (plan?.kinds ?? faults)?.find((kind) => UNTOLERATED_FAULT_KINDS.includes(kind))
   if (redis !== true) return
   if (replication !== 'craq') throw new UsageError('--redis needs --replication craq')
-  if (beyond !== undefined) throw new UsageError(`--redis cannot check anything under the fault ${beyond}`)
+  if (untoleratedFault !== undefined)
+    throw new UsageError(`--redis cannot check anything under the fault ${untoleratedFault}`)
 }
 
-function toAmount(argv: SimArguments) {
+function parseSeedRange(argv: SimArguments) {
   const { seeds, minutes } = argv
   const from = requireIntegerInRange(argv.from, '--from', 0, SEED_MAX)
   if (seeds === undefined && minutes === undefined)
@@ -159,10 +163,10 @@ function toAmount(argv: SimArguments) {
 }
 
 /** Turns an error of the simulator's parsers into a usage error. */
-function readAs<Value>(read: () => Value, what: string): Value {
+function withUsageError<Value>(read: () => Value, messagePrefix: string): Value {
   try {
     return read()
   } catch (error) {
-    throw new UsageError(`${what}${error instanceof Error ? error.message : error}`)
+    throw new UsageError(`${messagePrefix}${error instanceof Error ? error.message : error}`)
   }
 }

@@ -41,11 +41,11 @@ const addUserCommand = defineCommand({
   epilogue: `${GRANTS_HELP} The user named default is the one that Redis's AUTH uses without a name.`,
   handler: async (args) => {
     const name = parseUserName(args.user)
-    const had = withGrants([], parseGrants(args.grants))
+    const initialGrants = withGrants([], parseGrants(args.grants))
     const password = await readNewPassword({ user: name, file: args['password-file'] ?? null })
     const record = await newPasswordRecord(password)
-    await withUserAdminSession(args, (client) => addUser(client, name, { grants: had, record }))
-    printToStdout(`${name}: ${formatGrants(had)}`)
+    await withUserAdminSession(args, (client) => addUser(client, name, { grants: initialGrants, record }))
+    printToStdout(`${name}: ${formatGrants(initialGrants)}`)
   },
 })
 
@@ -95,12 +95,12 @@ const revokeUserCommand = defineCommand({
 
 async function changeGrants(
   args: Arguments,
-  changed: (had: readonly AccessGrant[], named: readonly AccessGrant[]) => readonly AccessGrant[],
+  combine: (existing: readonly AccessGrant[], named: readonly AccessGrant[]) => readonly AccessGrant[],
 ): Promise<void> {
   const name = parseUserName(args.user)
   const named = parseGrants(args.grants)
   const { grants } = await withUserAdminSession(args, (client) =>
-    changeUser(client, name, (znode) => ({ ...znode, grants: changed(znode.grants, named) })),
+    changeUser(client, name, (znode) => ({ ...znode, grants: combine(znode.grants, named) })),
   )
   printToStdout(`${name}: ${formatGrants(grants)}`)
 }

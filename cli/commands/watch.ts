@@ -31,19 +31,19 @@ export const watchCommand = defineCommand({
   handler: async (args) => {
     const { prefix, snapshot, json, 'from-seq': fromSeq, 'keys-only': keysOnly } = args
     if (snapshot && fromSeq !== undefined) throw new UsageError('use --snapshot or --from-seq, not both')
-    const how = { snapshot, ...(fromSeq !== undefined && { fromSeq: toPositions(fromSeq) }) }
-    const most =
+    const watchOptions = { snapshot, ...(fromSeq !== undefined && { fromSeq: parseFromSeq(fromSeq) }) }
+    const limit =
       args.limit === undefined ? Number.POSITIVE_INFINITY : parseWholeNumber(args.limit, '--limit', 1)
     await withStoreClient(args, async (client) => {
       const lines = new BufferedLineWriter()
-      const watch = client.watch(prefix, how)
+      const watch = client.watch(prefix, watchOptions)
       void waitForInterrupt().then(() => watch.close())
       let count = 0
       for await (const change of watch) {
         await lines.line(
           json ? JSON.stringify(keyChangeToJson(change, { keysOnly })) : changeLine(change, keysOnly),
         )
-        if (++count >= most) break
+        if (++count >= limit) break
       }
       await lines.flush()
       const positions = Object.entries(watch.positions).map(([chain, seq]) => `${chain}=${seq}`)
@@ -65,7 +65,7 @@ function actionOf(change: Change): string {
   return `${change.deleted ? 'delete' : 'put'}${change.field === null ? '' : '-field'}`
 }
 
-function toPositions(text: string): number | Record<string, number> {
+function parseFromSeq(text: string): number | Record<string, number> {
   if (/^\d+$/.test(text)) return parseWholeNumber(text, '--from-seq', 1)
   const pairs = text.split(',').map((pair) => {
     const match = /^([^=]+)=(\d+)$/.exec(pair)

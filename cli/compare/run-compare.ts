@@ -80,29 +80,30 @@ type RunOptions = CompareOptions & { readonly remote: RemoteHosts | null }
  * @throws {UsageError} an experiment is invalid, or cannot run here.
  */
 export async function runComparisonExperiments(options: CompareOptions): Promise<number> {
-  const flags = await explained('', () => parseExperimentDescription(options.flags))
-  const hosts = await explained('', () => parseRemoteHosts(options.hosts))
+  const flags = await withUsageError('', () => parseExperimentDescription(options.flags))
+  const hosts = await withUsageError('', () => parseRemoteHosts(options.hosts))
   const planned = new Map<string, Experiment>()
   for (const file of options.files.length > 0 ? options.files : ['']) {
     const name = file === '' ? 'experiment' : experimentOutputFilePrefix(file)
     if (planned.has(name)) throw new UsageError(`two experiments would write the files ${name}.*`)
-    const experiment = await explained(file, () => experimentFrom(file, flags, options.cluster))
-    if (hosts.length > 0) await explained(file, () => refuseExperimentOnHosts(experiment, hosts))
+    const experiment = await withUsageError(file, () => experimentFrom(file, flags, options.cluster))
+    if (hosts.length > 0) await withUsageError(file, () => refuseExperimentOnHosts(experiment, hosts))
     planned.set(name, experiment)
   }
   const remote = hosts.length === 0 ? null : { list: hosts, folder: resolve(options.data) }
-  const described = await explained('', () => inspectMachines(planned, { ...options, remote }))
+  const hostDescriptions = await withUsageError('', () => inspectMachines(planned, { ...options, remote }))
   mkdirSync(options.out, { recursive: true })
   const signal = createInterruptAbortSignal()
   let status = 0
   for (const [name, experiment] of planned) {
-    const measured = await explained('', () => run(experiment, { ...options, remote }, signal))
-    const results = remote === null ? measured : { ...measured, hosts: described }
+    const measured = await withUsageError('', () => runExperiment(experiment, { ...options, remote }, signal))
+    const results = remote === null ? measured : { ...measured, hosts: hostDescriptions }
     // The report is made from the saved text, so that --redraw makes the same one.
-    const [path, text] = [join(options.out, `${name}.results.json`), serializeResults(results)]
+    const path = join(options.out, `${name}.results.json`)
+    const text = serializeResults(results)
     if (results.slices.length > 0) {
       writeFileSync(path, text)
-      report(parseResults(text), { name, out: options.out })
+      printAndSaveReport(parseResults(text), { name, out: options.out })
       printToStdout(`Raw results: ${path}`)
     } else printToStderr('Nothing was measured.')
     if (signal.aborted) return EXIT_CODE_INTERRUPTED
@@ -138,17 +139,17 @@ async function inspectMachines(
   if (remote === null && cluster === null)
     for (const [name, experiment] of measured)
       warnings.push(...warningsOfSharedCores(experiment, cores).map((warning) => `${name}: ${warning}`))
-  const described: HostDescription[] = []
+  const hostDescriptions: HostDescription[] = []
   for (const host of remote?.list ?? []) {
     const { machine, busyCores } = await inspectHost(host, remote?.folder ?? '')
     warnings.push(...warningsOfBusyMachine({ name: host.address, cores: machine.cores, busyCores }))
-    described.push({ address: host.address, ...machine })
+    hostDescriptions.push({ address: host.address, ...machine })
   }
   for (const warning of warnings) printToStderr(`Warning: ${warning}`)
-  return described
+  return hostDescriptions
 }
 
-async function run(
+async function runExperiment(
   experiment: Experiment,
   options: RunOptions,
   signal: AbortSignal,
@@ -202,7 +203,7 @@ async function run(
 }
 
 /** Prints the tables, and writes the charts, the CSV and the Markdown. */
-function report(results: ExperimentResults, { name, out }: { name: string; out: string }): void {
+function printAndSaveReport(results: ExperimentResults, { name, out }: { name: string; out: string }): void {
   const { tables, remarks, files } = buildComparisonReport(results, name)
   for (const [file, text] of Object.entries(files)) writeFileSync(join(out, file), text)
   if (results.description.title !== undefined) printToStdout(`\n${results.description.title}`)
@@ -213,11 +214,13 @@ function report(results: ExperimentResults, { name, out }: { name: string; out: 
 
 /** Formats a table without lines between its rows. A long cell continues in the next row. */
 function compactTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  // Break a cell at spaces, into lines of at most 60 characters.
   const folded = rows.map((row) =>
     row.map((cell) => cell.replace(/(?=.{61})(.{1,60}) /g, '$1\n').split('\n')),
   )
   const lines = formatTable(head, folded).split('\n')
-  return lines.filter((line, i) => i === 2 || !line.startsWith('├')).join('\n')
+  const ruleBelowHead = 2
+  return lines.filter((line, i) => i === ruleBelowHead || !line.startsWith('├')).join('\n')
 }
 
 /** Makes the reports of earlier runs again. @throws {UsageError} a file has no valid results. */
@@ -225,8 +228,11 @@ export async function regenerateReports(paths: readonly string[], out: string): 
   if (paths.length === 0) throw new UsageError('--redraw needs the path of a .results.json file')
   mkdirSync(out, { recursive: true })
   for (const path of paths)
-    await explained(path, () =>
-      report(parseResults(readFileSync(path, 'utf8')), { name: experimentOutputFilePrefix(path), out }),
+    await withUsageError(path, () =>
+      printAndSaveReport(parseResults(readFileSync(path, 'utf8')), {
+        name: experimentOutputFilePrefix(path),
+        out,
+      }),
     )
 }
 
@@ -245,7 +251,7 @@ export function printExperimentsAndProtocols(): void {
 }
 
 /** Turns the error of an experiment into a usage error that names its file. */
-async function explained<Result>(file: string, work: () => Result | Promise<Result>): Promise<Result> {
+async function withUsageError<Result>(file: string, work: () => Result | Promise<Result>): Promise<Result> {
   try {
     return await work()
   } catch (error) {

@@ -61,7 +61,7 @@ export async function withCoordinatorSession<Result>(
     throw new Error(
       `the coordinators serve only admins, and the user ${target.user?.user} lacks the grant admin:. \`catenary settings --zookeeper-apps\` opens them to others`,
     )
-  const { refusalOf, allAreForeign } = checkOfCluster(target, access)
+  const { refusalOf, allAreForeign } = createClusterCheck(target, access)
   const client = openClusterSession(
     {
       servers: addresses,
@@ -69,7 +69,7 @@ export async function withCoordinatorSession<Result>(
       sessionTimeoutMs: Math.max(SESSION_MS, Math.min(SESSION_MS_MAX, Math.floor(timeoutMs / 4))),
       renewExpired: endless,
       ...access,
-      // The check needs the ticket, too. `showTicket` reports if it is refused.
+      // The cluster check already needs the ticket. `logInWithTicket` reports if it is refused.
       auth: ticket?.treeId
         ? [{ scheme: ADMIN_TICKET_AUTH_SCHEME, auth: credentialsOf(ticket) }]
         : [...(access.auth ?? []), OPERATOR_ANNOUNCEMENT],
@@ -84,7 +84,7 @@ export async function withCoordinatorSession<Result>(
   })
   const time = `${timeoutMs / 1000} s`
   try {
-    await atMost(
+    await withTimeout(
       timeoutMs,
       Promise.race([untilConnected(client), allAreForeign]),
       () =>
@@ -97,12 +97,12 @@ export async function withCoordinatorSession<Result>(
           : `
 Besides, ${silence}`),
     )
-    const working = showTicket(client, ticket)
+    const working = logInWithTicket(client, ticket)
       .then(() => logIn(client, auth))
-      .then(() => (access === CERTIFICATE_AUTH_AND_ACL ? checkTaken(client) : undefined))
+      .then(() => (access === CERTIFICATE_AUTH_AND_ACL ? requireCertificateAccepted(client) : undefined))
       .then(() => work(client, target))
     if (endless) return await working
-    return await atMost(
+    return await withTimeout(
       timeoutMs,
       working,
       () =>
@@ -140,8 +140,8 @@ export function chooseCoordinatorLoginAndAcl({
 
 const credentialsOf = ({ user, password }: AdminTicket): string => `${user}:${password}`
 
-/** Logs in with the ticket of an admin. The ticket of another user opens nothing here, and is not sent. */
-async function showTicket(client: CoordinatorClient, ticket: AdminTicket | null): Promise<void> {
+/** Logs in with the ticket of an admin. Other users' tickets give no rights here, so they are not sent. */
+async function logInWithTicket(client: CoordinatorClient, ticket: AdminTicket | null): Promise<void> {
   if (!ticket?.treeId) return
   await client.addAuth(ADMIN_TICKET_AUTH_SCHEME, credentialsOf(ticket)).catch((error: unknown) => {
     if (!isCoordinatorError(error, 'AUTH_FAILED')) throw error
@@ -156,20 +156,21 @@ async function showTicket(client: CoordinatorClient, ticket: AdminTicket | null)
  * Skips the coordinators of another cluster than the target's. A data server may have named an address, such
  * as 127.0.0.1, that means another process on this machine. `allAreForeign` rejects when none is left.
  */
-function checkOfCluster({ clusterId, coordinators }: DiscoveredClusterTarget, { acl }: ZnodeAuthAndAcl) {
+function createClusterCheck({ clusterId, coordinators }: DiscoveredClusterTarget, { acl }: ZnodeAuthAndAcl) {
   const count = parseCoordinatorAddresses(coordinators).addresses.length
   const foreign = new Set<string>()
-  const closed = new Set<string>()
+  const deniedAccess = new Set<string>()
   let giveUp = (_: Error) => {}
   const allAreForeign = new Promise<never>((_, reject) => {
     giveUp = reject
   })
-  const refusalOf = (theirs: string | null, address: string, isClosed: boolean) => {
-    // Our login should open the tree. If most coordinators deny that, the command goes on to report it.
-    if (isClosed && acl !== undefined && closed.add(address).size <= count / 2)
+  const refusalOf = (theirClusterId: string | null, address: string, isClosed: boolean) => {
+    // Skip a coordinator that denies our login access to the cluster's znodes. If a majority denies it,
+    // stop skipping, so that the command connects and reports the error.
+    if (isClosed && acl !== undefined && deniedAccess.add(address).size <= count / 2)
       return 'it has another secret, or does not accept our login'
-    if (clusterId === undefined || theirs === null || theirs === clusterId) return null
-    const refusal = `cluster "${theirs}", not "${clusterId}"`
+    if (clusterId === undefined || theirClusterId === null || theirClusterId === clusterId) return null
+    const refusal = `cluster "${theirClusterId}", not "${clusterId}"`
     const advice = 'nothing was done. To use them anyway, give only --coordinator'
     if (foreign.add(address).size >= count)
       giveUp(new Error(`the coordinators ${coordinators.join(',')} serve ${refusal}: ${advice}`))
@@ -182,7 +183,7 @@ function checkOfCluster({ clusterId, coordinators }: DiscoveredClusterTarget, { 
  * @throws if the coordinators ignored our TLS certificate. We would then create znodes that nobody can
  * access, not even we.
  */
-async function checkTaken(client: CoordinatorClient): Promise<void> {
+async function requireCertificateAccepted(client: CoordinatorClient): Promise<void> {
   const identities = await client.whoAmI()
   if (
     identities.some(
@@ -219,10 +220,14 @@ function untilConnected(client: CoordinatorClient): Promise<void> {
   })
 }
 
-async function atMost<Result>(ms: number, work: Promise<Result>, otherwise: () => string): Promise<Result> {
+async function withTimeout<Result>(
+  ms: number,
+  work: Promise<Result>,
+  timeoutMessage: () => string,
+): Promise<Result> {
   let timer: NodeJS.Timeout | undefined
   const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(otherwise())), ms)
+    timer = setTimeout(() => reject(new Error(timeoutMessage())), ms)
   })
   work.catch(() => {}) // avoids an unhandled rejection if `work` fails after the timeout
   try {

@@ -28,7 +28,7 @@ export interface DiscoveredClusterTarget extends ClusterTarget {
 }
 
 /** The time for which a silent data server is awaited, if the coordinators may be found without it. */
-const PATIENCE_MS = 3000
+const SERVER_WAIT_MS = 3000
 
 /**
  * Completes a target with its coordinators, its user's ticket and the CA. If no data server answers, the
@@ -47,15 +47,15 @@ export async function discoverCluster(target: ClusterTarget): Promise<Discovered
 export async function discoverClusterViaServer(given: ClusterTarget): Promise<DiscoveredClusterTarget> {
   await useForwardedPortIfNeeded(given)
   const { profile, user } = given
-  const known = given.coordinators.length > 0 ? given.coordinators : given.likelyCoordinators
-  const timeoutMs = known.length > 0 ? Math.min(given.timeoutMs, PATIENCE_MS) : given.timeoutMs
-  const { outdated, ...cluster } = await onlyClusterAt(given, timeoutMs)
+  const knownCoordinators = given.coordinators.length > 0 ? given.coordinators : given.likelyCoordinators
+  const timeoutMs = knownCoordinators.length > 0 ? Math.min(given.timeoutMs, SERVER_WAIT_MS) : given.timeoutMs
+  const { outdated, ...cluster } = await identifyCluster(given, timeoutMs)
   const target = { ...given, servers: given.servers.filter((address) => !outdated.includes(address)) }
   const asked = await askServersForStatus(toConnectOptions({ ...target, ...cluster, timeoutMs }), {
     wantsTicket: needsTicket(target) || target.learnsCa,
     isEnough: (all) =>
       all.some(({ state }) => state === 'answered') ||
-      ((known.length > 0 || refusalsAmong(all).final !== null) &&
+      ((knownCoordinators.length > 0 || refusalsAmong(all).final !== null) &&
         all.every(({ state }) => state !== 'waiting')),
   })
   const answer = asked.find(({ state }) => state === 'answered')
@@ -66,15 +66,15 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
     if (refusal !== undefined) throw new RefusedError(target, refusal)
     // The default address of the coordinators is only a guess. If nobody is there, wait for the server
     // instead.
-    const isGuess = profile === null && target.coordinators.length === 0 && known.length > 0
-    if (isGuess && !(await isAnybodyAt(known, target)))
+    const isGuess = profile === null && target.coordinators.length === 0 && knownCoordinators.length > 0
+    if (isGuess && !(await doesAnyCoordinatorAnswer(knownCoordinators, target)))
       return discoverClusterViaServer({ ...target, likelyCoordinators: [] })
-    await checkCaIsKnown(target, known, asked)
-    const saved = needsTicket(target) && profile?.ticket?.user === user?.user ? profile?.ticket : null
+    await checkCaIsKnown(target, knownCoordinators, asked)
+    const savedTicket = needsTicket(target) && profile?.ticket?.user === user?.user ? profile?.ticket : null
     return {
       ...target,
-      coordinators: known,
-      ticket: saved ?? null,
+      coordinators: knownCoordinators,
+      ticket: savedTicket ?? null,
       silence: noServerAnsweredMessage(target, asked),
     }
   }
@@ -82,18 +82,19 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
   const servers = (
     target.transport === 'tcp' ? Object.values(addresses).map(formatAddress) : Object.keys(addresses)
   ).sort()
-  const reportedCoordinators = await usableHere(status.coordinators ?? known, address)
+  const reportedCoordinators = await withoutRemoteLoopbacks(status.coordinators ?? knownCoordinators, address)
   const ca = target.learnsCa ? answer?.ca : undefined
   // A server without coordinators may have just started, and know few other servers.
   if (profile !== null && status.hearsCoordinators) {
     const pin = ca ?? target.secret?.tls?.ca
-    const own = ticket !== null && ticket.user === profile.ticket?.user ? ticket : profile.ticket
+    const ticketToSave = ticket !== null && ticket.user === profile.ticket?.user ? ticket : profile.ticket
     updateSavedLoginProfile({
       ...profile,
       servers,
       coordinators: reportedCoordinators,
-      ticket: own,
-      // The server has passed the old pin. So a pin follows an operator's CA through its replacement.
+      ticket: ticketToSave,
+      // The server was verified against the old pin, so we may pin the CA that it names now. This keeps
+      // the profile working while an operator replaces the CA.
       ...(target.isSavedLogin && pin && { ca: pin }),
     })
   }
@@ -117,7 +118,7 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
  * @returns the id of the cluster there, and the addresses at which an older generation of it answers.
  * @throws {RefusedError} several clusters answer there, and the target names none.
  */
-async function onlyClusterAt(
+async function identifyCluster(
   target: ClusterTarget,
   timeoutMs: number,
 ): Promise<{ clusterId?: string; outdated: readonly string[] }> {
@@ -141,19 +142,25 @@ async function onlyClusterAt(
  * Leaves out the loopback addresses that a server on another machine has named. Here, they would lead to an
  * unrelated process, which would get our login.
  */
-async function usableHere(coordinators: readonly string[], server: string): Promise<readonly string[]> {
+async function withoutRemoteLoopbacks(
+  coordinators: readonly string[],
+  server: string,
+): Promise<readonly string[]> {
   const kindOf = (address: string) => classifyHost(parseHostPort(address.replace(/\/.*/, ''))?.host ?? '')
   if ((await kindOf(server)) !== 'network') return coordinators
   const kinds = await Promise.all(coordinators.map(kindOf))
   return coordinators.filter((_, i) => kinds[i] !== 'loopback')
 }
 
-const isAnybodyAt = async (coordinators: readonly string[], { tls }: ClusterTarget): Promise<boolean> =>
+const doesAnyCoordinatorAnswer = async (
+  coordinators: readonly string[],
+  { tls }: ClusterTarget,
+): Promise<boolean> =>
   (await probeCoordinators(parseCoordinatorAddresses(coordinators).addresses, tls)).some(
     ({ answers }) => answers,
   )
 
-/** @throws if the coordinators may be well, and only seem lost because no data server has named their CA. */
+/** @throws if the coordinators' certificates cannot be verified, because no data server has named their CA. */
 async function checkCaIsKnown(
   target: ClusterTarget,
   coordinators: readonly string[],

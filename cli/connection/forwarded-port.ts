@@ -15,10 +15,10 @@ import { openTcpClientTransport } from '../../transport/tcp-outbound.ts'
 import { TUNNEL_ID_PREFIX, Tunnel } from '../../transport/tunnel.ts'
 import { type ClusterTarget, nativePortCredentials, toConnectOptions } from './target.ts'
 
-const SURVEY_MS = 3000
-const DIRECT_MS = 1500
+const SURVEY_TIMEOUT_MS = 3000
+const DIRECT_CONNECT_TIMEOUT_MS = 1500
 
-const decided = new Map<string, Promise<void>>()
+const routeChecks = new Map<string, Promise<void>>()
 
 /**
  * Sends all later TLS connections of this process through the target's server, if that is given as one
@@ -30,17 +30,17 @@ export function useForwardedPortIfNeeded(target: ClusterTarget): Promise<void> {
   const [given, ...others] = profile === null ? target.servers : parseStoreUrl(profile.url).servers
   if (given === undefined || others.length > 0 || target.nativeTls === null || target.transport !== 'tcp')
     return Promise.resolve()
-  const decision = decided.get(given) ?? decide(target, given)
-  decided.set(given, decision)
+  const decision = routeChecks.get(given) ?? chooseRoute(target, given)
+  routeChecks.set(given, decision)
   return decision
 }
 
-async function decide(target: ClusterTarget, given: string): Promise<void> {
+async function chooseRoute(target: ClusterTarget, given: string): Promise<void> {
   // A profile knows the advertised addresses, which saves a login.
   const known = target.profile?.servers.filter((address) => address !== given) ?? []
   if (await reachesAny(known.flatMap((address) => parseHostPort(address) ?? []))) return
   const options = toConnectOptions({ ...target, servers: [given] })
-  const [map] = (await surveyServers(options, Math.min(SURVEY_MS, target.timeoutMs))).values()
+  const [map] = (await surveyServers(options, Math.min(SURVEY_TIMEOUT_MS, target.timeoutMs))).values()
   const advertised = Object.values(map?.addresses ?? {})
   const forwarded = parseHostPort(given)
   if (forwarded === null || advertised.length === 0 || advertised.map(formatAddress).includes(given)) return
@@ -51,7 +51,7 @@ async function decide(target: ClusterTarget, given: string): Promise<void> {
 
 async function reachesAny(addresses: readonly Address[]): Promise<boolean> {
   const sockets = addresses.map((address) => dialSocket(address, null))
-  const signal = AbortSignal.timeout(DIRECT_MS)
+  const signal = AbortSignal.timeout(DIRECT_CONNECT_TIMEOUT_MS)
   const connects = sockets.map((socket) => once(socket, 'connect', { signal }))
   const isReached = await Promise.any(connects).then(Boolean, () => false)
   for (const socket of sockets) socket.on('error', () => {}).destroy()

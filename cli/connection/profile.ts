@@ -20,8 +20,9 @@ const profileSchema = v.object({
   coordinators: v.array(v.string()),
   ticket: v.nullable(adminTicketSchema),
   /**
-   * The pinned CA, in PEM. A server with another one gets no proof. Only this login has vouched for the CA,
-   * so it is never enough for another login.
+   * The pinned CA, in PEM. We do not log in at a server that has another CA. The CA was learned from a
+   * server that knew this profile's login. Anybody who knows that login could have supplied it, so the CA
+   * alone does not authenticate a server for any other login.
    */
   ca: v.exactOptional(v.string()),
 })

@@ -38,22 +38,22 @@ export const DEFAULT_ORIGIN = 'the default'
 
 const RANKS = { default: 0, profile: 1, file: 2, environment: 3, flag: 4 } as const
 
-type Name = Exclude<keyof ClusterTargetArguments, 'timeout'>
+type OptionName = Exclude<keyof ClusterTargetArguments, 'timeout'>
 
-const DEFAULTS: Partial<Record<Name, string>> = {
+const DEFAULTS: Partial<Record<OptionName, string>> = {
   cluster: clusterNameOption.cluster.default,
   transport: 'tcp',
 }
-const DEFAULT_IDS = ['n1', 'n2', 'n3']
+const DEFAULT_NATS_SERVER_IDS = ['n1', 'n2', 'n3']
 const DEFAULT_COORDINATORS = ['127.0.0.1:2181']
 
 /** @throws {UsageError} if the options contradict each other. */
 export function resolveConnectionSettings(args: ClusterTargetArguments): ConnectionSettings {
   const overNats = (args.transport ?? 'tcp') !== 'tcp'
-  const names: Name[] = ['url', 'servers', ...(overNats ? ['transport' as const] : []), 'coordinator']
+  const names: OptionName[] = ['url', 'servers', ...(overNats ? ['transport' as const] : []), 'coordinator']
   const rank = Math.max(...names.map((name) => rankOf(args, name)))
   const [first, second] = names.filter((name) => rankOf(args, name) === rank)
-  if (rank === RANKS.default || first === undefined) return unnamedSettings(args)
+  if (rank === RANKS.default || first === undefined) return settingsFromProfileOrDefault(args)
   const origin = originOf(args, first)
   const coordinators = splitCommaList(args.coordinator ?? [])
   if (first === 'url') {
@@ -66,7 +66,7 @@ export function resolveConnectionSettings(args: ClusterTargetArguments): Connect
   return {
     ...combineUrlWithOptions(
       args,
-      { servers: usesIds ? DEFAULT_IDS : splitCommaList(args.servers ?? []) },
+      { servers: usesIds ? DEFAULT_NATS_SERVER_IDS : splitCommaList(args.servers ?? []) },
       { origin, rank },
     ),
     transport: args.transport ?? 'tcp',
@@ -79,7 +79,7 @@ export function resolveConnectionSettings(args: ClusterTargetArguments): Connect
 export const connectionSettingsFromUrl = (args: ClusterTargetArguments, url: string): ConnectionSettings =>
   combineUrlWithOptions(args, parseStoreUrl(url, 'the URL'), { origin: 'the command line', rank: RANKS.flag })
 
-function unnamedSettings(args: ClusterTargetArguments): ConnectionSettings {
+function settingsFromProfileOrDefault(args: ClusterTargetArguments): ConnectionSettings {
   const profile = readProfile()
   if (profile === null) {
     const source = { origin: DEFAULT_ORIGIN, rank: RANKS.default }
@@ -114,7 +114,7 @@ function combineUrlWithOptions(
   url: StoreUrl,
   source: Source,
 ): ConnectionSettings {
-  const choose = (name: Name, inUrl: string | undefined) => {
+  const choose = (name: OptionName, inUrl: string | undefined) => {
     const rank = rankOf(args, name)
     if (inUrl === undefined || rank > source.rank) return args[name]
     if (rank === source.rank && args[name] !== inUrl) throw contradiction(args, name, source)
@@ -136,7 +136,7 @@ function combineUrlWithOptions(
     cluster: choose('cluster', url.cluster) ?? clusterNameOption.cluster.default,
     ...(clusterId !== undefined && { clusterId }),
     ...((url.tls !== undefined || files.length > 0) && { tls: { ...url.tls, ...Object.fromEntries(files) } }),
-    ...loginOf(args, url, source, choose('user', url.user)),
+    ...chooseLogin(args, url, source, choose('user', url.user)),
     transport: 'tcp',
     coordinators: [],
     likelyCoordinators: [],
@@ -145,7 +145,7 @@ function combineUrlWithOptions(
 }
 
 /** Chooses between the URL's login, `--user` and `--secret-file`. */
-function loginOf(
+function chooseLogin(
   args: ClusterTargetArguments,
   url: StoreUrl,
   source: Source,
@@ -175,19 +175,20 @@ const readPassword = (file: string) =>
     '',
   )
 
-const contradiction = (args: ClusterTargetArguments, name: Name, { origin }: Source) =>
+const contradiction = (args: ClusterTargetArguments, name: OptionName, { origin }: Source) =>
   new UsageError(`${originOf(args, name)} contradicts the URL from ${origin}: give one of them`)
 
 /** Returns the strength of an option's source. yargs has merged flags, environment and `--config` already. */
-function rankOf(args: ClusterTargetArguments, name: Name): number {
+function rankOf(args: ClusterTargetArguments, name: OptionName): number {
   const value = args[name]
   if (value === undefined) return RANKS.default
   if (optionsOnCommandLine().includes(name)) return RANKS.flag
-  if (process.env[variableOf(name)] !== undefined) return value === '' ? RANKS.default : RANKS.environment
+  if (process.env[envVariableName(name)] !== undefined)
+    return value === '' ? RANKS.default : RANKS.environment
   return value === DEFAULTS[name] ? RANKS.default : RANKS.file
 }
 
-const variableOf = (name: Name) => `CATENARY_${name.toUpperCase().replaceAll('-', '_')}`
+const envVariableName = (name: OptionName) => `CATENARY_${name.toUpperCase().replaceAll('-', '_')}`
 
-const originOf = (args: ClusterTargetArguments, name: Name) =>
-  rankOf(args, name) === RANKS.environment ? variableOf(name) : `--${name}`
+const originOf = (args: ClusterTargetArguments, name: OptionName) =>
+  rankOf(args, name) === RANKS.environment ? envVariableName(name) : `--${name}`

@@ -16,16 +16,19 @@ export interface ClusterTarget extends Omit<ConnectionSettings, 'user' | 'passwo
   readonly user: PasswordCredentials | null
   readonly secret: ClusterSecret | null
   /**
-   * TLS for the coordinators and the http listeners. They get a login as it is, so they are always verified.
+   * TLS for the coordinators and the http listeners. The login is sent to them directly, without a challenge,
+   * so their certificates are always verified.
    */
   readonly tls: TlsOptions | null
   /**
-   * TLS for the native port. Unless a CA is named or pinned, a server may prove itself by the login instead.
+   * TLS for the native port. Unless a CA is named or pinned, a server may authenticate itself by proving
+   * that it knows our login (SCRAM).
    */
   readonly nativeTls: TlsOptions | null
   /**
-   * Whether the CA is taken from a data server that has proved itself by our login. Whoever knows that login
-   * could name a CA of their own. So a CA that only a user's password has vouched for never gets the secret.
+   * Whether we learn the CA from a data server that has proved that it knows our login. Anybody who knows a
+   * user's password could supply a false CA in this way. So a CA that was learned with only a password is
+   * never trusted on a connection that carries the cluster's secret.
    */
   readonly learnsCa: boolean
   readonly timeoutMs: number
@@ -48,33 +51,36 @@ export function resolveClusterTarget(
     throw new Error(
       'the profile pins a CA for this address, so use catenarys://USER@HOST. `catenary logout` deletes the pin',
     )
-  const named = usesTls ? loadClientTls(tls ?? {}, { hasSecret: secret !== null }) : null
+  const givenTls = usesTls ? loadClientTls(tls ?? {}, { hasSecret: secret !== null }) : null
   const ca =
-    named?.fingerprint === undefined
+    givenTls?.fingerprint === undefined
       ? (secret?.tls?.ca ?? (rest.isSavedLogin ? rest.profile?.ca : undefined))
       : undefined
-  const isNamed = (named?.ca ?? named?.fingerprint) !== undefined
+  const isCaGiven = (givenTls?.ca ?? givenTls?.fingerprint) !== undefined
   const hasOneLogin = secret === null ? user !== undefined : user === undefined && !secret.tls?.ca
   return {
     ...rest,
     pinnedBy,
     user: user === undefined || password === undefined ? null : { user, password },
     secret,
-    tls: named && { ...(ca !== undefined && { ca }), ...named },
-    nativeTls: named && { ...(!isNamed && pinOf(secret, pinnedBy)), ...named },
+    tls: givenTls && { ...(ca !== undefined && { ca }), ...givenTls },
+    nativeTls: givenTls && { ...(!isCaGiven && pinnedTlsOptions(secret, pinnedBy)), ...givenTls },
     learnsCa:
-      rest.transport === 'tcp' && named !== null && named.ca === undefined && (isNamed || hasOneLogin),
+      rest.transport === 'tcp' &&
+      givenTls !== null &&
+      givenTls.ca === undefined &&
+      (isCaGiven || hasOneLogin),
     timeoutMs: parseDurationMs(args.timeout, '--timeout'),
   }
 }
 
 /**
- * Returns the check that a data server must pass before it gets a proof, if no option names a CA. A pin only
- * excludes servers, so it holds for every login, and not only for the one that has learnt it.
+ * Returns the certificate check that a data server must pass before we log in, if no option names a CA. A
+ * pin can only reject servers, so it is safe to apply it to every login, whichever login has saved it.
  */
-function pinOf(secret: ClusterSecret | null, pinnedBy: LoginProfile | null): TlsOptions {
+function pinnedTlsOptions(secret: ClusterSecret | null, pinnedBy: LoginProfile | null): TlsOptions {
   const ca = secret?.tls?.ca ?? pinnedBy?.ca
-  // The servers of such a profile have named no CA, so they use those that Node.js trusts.
+  // A profile with neither a CA nor a secret pins the CAs that Node.js trusts.
   if (ca === undefined) return pinnedBy?.secretFile === null ? { isPinned: true } : {}
   const fingerprint = clusterCaFingerprint(ca)
   return fingerprint === null ? { ca, isPinned: true } : { fingerprint }

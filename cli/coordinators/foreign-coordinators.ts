@@ -6,41 +6,43 @@ import type { DiscoveredClusterTarget } from '../connection/discover-cluster.ts'
 import { ensembleConfigToJson, readEnsembleConfig } from './ensemble-members.ts'
 
 const ANSWER_TIMEOUT_MS = 3000
-const rowsOf = (config: EnsembleConfig) => JSON.stringify(ensembleConfigToJson(config).members)
+const membersAsText = (config: EnsembleConfig) => JSON.stringify(ensembleConfigToJson(config).members)
 
-/** Returns those of `seen` that list other members than `config` does. That list needs no login. */
+/** Returns the coordinators whose member list differs from `config`. Reading that list needs no login. */
 export async function findForeignCoordinators<Seen extends CoordinatorProbeResult>(
   target: DiscoveredClusterTarget,
   config: EnsembleConfig,
-  seen: readonly Seen[],
+  probes: readonly Seen[],
 ): Promise<Seen[]> {
-  const serving = seen.filter(({ serves }) => serves)
+  const serving = probes.filter(({ serves }) => serves)
   // Ask each one whatever its cluster is, because a foreign one is what we look for.
   const { clusterId: _, ...anyCluster } = target
-  const ask = ({ client }: CoordinatorProbeResult) =>
+  const fetchConfig = ({ client }: CoordinatorProbeResult) =>
     withCoordinatorSession(
       { ...anyCluster, ticket: null, coordinators: [client], timeoutMs: ANSWER_TIMEOUT_MS },
       {},
       readEnsembleConfig,
     ).catch(() => null)
-  const configs = await Promise.all(serving.map(ask))
-  const differs = (other?: EnsembleConfig | null) => other != null && rowsOf(other) !== rowsOf(config)
+  const configs = await Promise.all(serving.map(fetchConfig))
+  const differs = (other?: EnsembleConfig | null) =>
+    other != null && membersAsText(other) !== membersAsText(config)
   const foreign = serving.filter((_, i) => differs(configs[i]))
   if (foreign.length === 0) return []
-  // The members may have changed meanwhile. Then our own ensemble lists others by now, too.
+  // The lists also differ if the membership has just changed. To rule that out, ask a coordinator that
+  // agreed with `config` again, and report nothing if its list has changed too.
   const own = serving.find((_, i) => configs[i] != null && !differs(configs[i]))
-  return own === undefined || differs(await ask(own)) ? [] : foreign
+  return own === undefined || differs(await fetchConfig(own)) ? [] : foreign
 }
 
-/** Returns `seen`, in which a foreign coordinator counts as a member that does not answer. */
+/** Returns `probes`, in which a foreign coordinator counts as a member that does not answer. */
 export async function discountForeignCoordinators<Seen extends CoordinatorProbeResult>(
   target: DiscoveredClusterTarget,
   config: EnsembleConfig,
-  seen: readonly Seen[],
+  probes: readonly Seen[],
 ): Promise<Seen[]> {
-  const foreign = await findForeignCoordinators(target, config, seen)
-  return seen.map((one) =>
-    foreign.includes(one) ? { ...one, answers: false, serves: false, state: FOREIGN_STATE } : one,
+  const foreign = await findForeignCoordinators(target, config, probes)
+  return probes.map((probe) =>
+    foreign.includes(probe) ? { ...probe, answers: false, serves: false, state: FOREIGN_STATE } : probe,
   )
 }
 

@@ -43,7 +43,7 @@ const CLIENTS = 4
 const PAIRS_PER_CLIENT = 8
 const OUTSTANDING_PER_CLIENT = 128
 /** The load runs for this long before each fault. */
-const CALM_MS = 1000
+const PAUSE_BEFORE_FAULT_MS = 1000
 const AMSTERDAM = 'city/NL/07/Amsterdam#1'
 
 /** Runs the demo. @returns the exit status: 0 if nothing was lost, done twice or read wrongly. */
@@ -55,7 +55,7 @@ export async function runDemo(options: DemoOptions): Promise<number> {
   const directory = options.data ?? mkdtempSync(join(tmpdir(), 'catenary-demo-'))
   let cluster: LocalNodes | null = null
   let lab: RunningLabServer | null = null
-  let busy: string | null = 'the demo breaks things by itself until it has printed its result'
+  let busyReason: string | null = 'the demo breaks things by itself until it has printed its result'
   const stop = new AbortController()
   const interrupted = once(stop.signal, 'abort')
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => stop.abort())
@@ -67,7 +67,7 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     cluster = await startLocalNodes({ directory, entry, count: 3, wordsOf, signal: stop.signal })
     const cities = (await loadCities()).slice(0, options.cities)
     await cluster.untilWhole()
-    lab = await serveDemoWebPage(cluster, () => busy)
+    lab = await serveDemoWebPage(cluster, () => busyReason)
     printToStdout(`Watch it live: ${lab.url}\n`)
     const verdict = await Promise.race([runScenario(cluster, cities), interrupted.then(() => null)])
     if (verdict === null) {
@@ -78,7 +78,7 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     const { key } = cities.find(({ key }) => key === AMSTERDAM) ?? cities[0] ?? { key: AMSTERDAM }
     if (!options.exit) printToStdout(formatDemoSuggestions(cluster, { page: lab.url, key }))
     printToStdout(DEMO_NEXT_STEPS_TEXT)
-    busy = null
+    busyReason = null
     if (!options.exit) await interrupted
     return verdict.lost === 0 && verdict.duplicated === 0 && verdict.wrongReads === 0 ? 0 : 1
   } catch (error) {
@@ -104,10 +104,10 @@ async function runScenario(cluster: LocalNodes, cities: readonly CityRecord[]): 
     const load = new DemoWorkload(clients, cities)
     load.start(PAIRS_PER_CLIENT)
     printToStdout(`${CLIENTS} clients now read and write all the time, while we:`)
-    for await (const { what, suffer } of generateDemoFaults(cluster, clients[0])) {
-      await sleep(CALM_MS)
+    for await (const { what, injectAndRepair } of generateDemoFaults(cluster, clients[0])) {
+      await sleep(PAUSE_BEFORE_FAULT_MS)
       process.stdout.write(formatFaultLabel(what))
-      const { cost, result: remark } = await load.measure(suffer)
+      const { cost, result: remark } = await load.measure(injectAndRepair)
       printToStdout(formatFaultImpact(cost))
       if (remark !== undefined) printToStdout(`    ${remark}`)
     }

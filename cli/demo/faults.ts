@@ -11,7 +11,7 @@ export interface DemoFault {
   /** Says what happens, in a few words. */
   readonly what: string
   /** Injects the fault, and repairs it. It may return a sentence about what the cluster did. */
-  suffer(): Promise<string | undefined>
+  injectAndRepair(): Promise<string | undefined>
 }
 
 const NODE_DOWN_MS = 1000
@@ -40,17 +40,20 @@ export async function* generateDemoFaults(cluster: LocalNodes, client: Client): 
   }
   for (const [role, position] of Object.entries({ tail: -1, head: 0 })) {
     const node = await memberAt(position)
-    yield { what: `kill -9 the ${role}, ${node.name}`, suffer: () => kill(cluster, node) }
+    yield { what: `kill -9 the ${role}, ${node.name}`, injectAndRepair: () => kill(cluster, node) }
   }
-  yield { what: 'freeze all coordinators', suffer: () => freezeCoordinators(cluster) }
+  yield { what: 'freeze all coordinators', injectAndRepair: () => freezeCoordinators(cluster) }
   const witness = await memberAt(0)
   const slow = await memberAt(1)
   yield {
     what: `make ${slow.name} ${SLOWER_TIMES} times slower`,
-    suffer: () => throttle(cluster, { slow, witness }),
+    injectAndRepair: () => throttle(cluster, { slow, witness }),
   }
   const damaged = await memberAt(1)
-  yield { what: `flip a bit on ${damaged.name}'s disk`, suffer: () => flipBit(cluster, damaged, client) }
+  yield {
+    what: `flip a bit on ${damaged.name}'s disk`,
+    injectAndRepair: () => flipBit(cluster, damaged, client),
+  }
 }
 
 /** Flips a bit of a value in a member's file, and reads that key until the member has repaired it. */

@@ -55,9 +55,9 @@ export async function collectClusterState(given: ClusterTarget): Promise<Collect
     ...statusesOfAnsweringServers(servers).flatMap(httpListenerOf),
   ])
   const certificates = new Map<string, number>()
-  for (const [process, listener] of tls === null ? [] : listeners) {
-    const days = await certificateDays(listener, tls)
-    if (days !== null) certificates.set(process, days)
+  for (const [processName, listener] of tls === null ? [] : listeners) {
+    const days = await fetchDaysUntilCertificateExpires(listener, tls)
+    if (days !== null) certificates.set(processName, days)
   }
   const hasLeader = coordinators.some(({ serves }) => serves)
   const read = async (client: CoordinatorClient) => ({
@@ -141,18 +141,18 @@ async function probeCoordinatorInDetail(
   address: Address,
   { tls, timeoutMs }: ClusterTarget,
 ): Promise<DetailedCoordinatorProbeResult> {
-  const [[seen], facts] = await Promise.all([
+  const [[seen], environment] = await Promise.all([
     probeCoordinators([address], tls, timeoutMs),
     fetchCoordinatorEnvironment(address, tls),
   ])
-  const free = Number.parseInt(facts.get('disk.free') ?? '', 10)
+  const free = Number.parseInt(environment.get('disk.free') ?? '', 10)
   return {
     ...(seen ?? { client: formatAddress(address), answers: false, serves: false, state: 'does not answer' }),
-    version: facts.get('catenary.version') ?? null,
-    ...(facts.has('catenary.protocol.version') && {
-      protocolVersion: Number(facts.get('catenary.protocol.version')),
+    version: environment.get('catenary.version') ?? null,
+    ...(environment.has('catenary.protocol.version') && {
+      protocolVersion: Number(environment.get('catenary.protocol.version')),
     }),
-    isDamaged: facts.get('catenary.files') === 'damaged',
+    isDamaged: environment.get('catenary.files') === 'damaged',
     freeMiB: Number.isNaN(free) ? null : free,
   }
 }
@@ -162,7 +162,7 @@ function httpListenerOf({ server, address, httpPort }: DataServerStatus): [strin
 }
 
 /** Returns the days until a process's certificate or one of its CAs expires, or null if it presents none. */
-function certificateDays(address: Address, tls: TlsSource | null): Promise<number | null> {
+function fetchDaysUntilCertificateExpires(address: Address, tls: TlsSource | null): Promise<number | null> {
   return new Promise((resolve) => {
     const socket = dialSocket(address, tls)
     const end = (days: number | null) => {
@@ -173,15 +173,15 @@ function certificateDays(address: Address, tls: TlsSource | null): Promise<numbe
     const timer = setTimeout(() => end(null), HANDSHAKE_MS)
     socket.on('error', () => end(null))
     socket.on('secureConnect', () => {
-      const until = endOfChain((socket as TLSSocket).getPeerCertificate(true))
+      const until = earliestExpiryMs((socket as TLSSocket).getPeerCertificate(true))
       end(Number.isNaN(until) ? null : Math.floor((until - Date.now()) / DAY_MS))
     })
   })
 }
 
-function endOfChain(certificate: DetailedPeerCertificate): number {
+function earliestExpiryMs(certificate: DetailedPeerCertificate): number {
   const { valid_to: end, issuerCertificate: issuer } = certificate
   // A root names itself as its issuer.
   const isLast = issuer === undefined || issuer === certificate
-  return Math.min(Date.parse(end), isLast ? Number.POSITIVE_INFINITY : endOfChain(issuer))
+  return Math.min(Date.parse(end), isLast ? Number.POSITIVE_INFINITY : earliestExpiryMs(issuer))
 }

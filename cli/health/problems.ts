@@ -63,7 +63,7 @@ export interface CollectedClusterState {
 const COORDINATOR_FREE_MIB_MIN = 64
 const DAY_MS = 86_400_000
 const VOTERS_MIN = 3
-const LATE_ADVICE = 'repeat it with a longer --timeout, and check the network from here'
+const TIMEOUT_ADVICE = 'repeat it with a longer --timeout, and check the network from here'
 const CERTIFICATE_DAYS_MIN = 14
 /** A replica that is more than this many entries behind counts as lagging. */
 const LAG_MAX = 10_000
@@ -77,7 +77,8 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
     ...coordinators.flatMap(({ client, state }) => (state === FOREIGN_STATE ? client : [])),
   ]
   const drained = drainedServersThatAreNeeded(findings)
-  // A node that is down or drained is one problem. What follows is left out, unless only one copy remains.
+  // A node that is down or drained is one problem. The short chains that it causes are not reported
+  // separately, unless only one copy remains.
   const absent = down.length + drained.length
   const isExplained = (chain: ReportedChain) =>
     absent > 0 && servingCount(chain) > 1 && servingCount(chain) + absent >= (chain.wanted ?? 0)
@@ -215,15 +216,15 @@ function clockProblems({ servers }: CollectedClusterState): string[] {
   const agreeing = (wallMs: number) =>
     clocks.filter((other) => Math.abs(other.wallMs - wallMs) <= CLOCK_OFFSET_MS_MAX).length
   const nowMs = Date.now()
-  const [rightMs = nowMs] = clocks
+  const [referenceMs = nowMs] = clocks
     .map(({ wallMs }) => wallMs)
     .sort((a, b) => agreeing(b) - agreeing(a) || Math.abs(a - nowMs) - Math.abs(b - nowMs))
   return clocks.flatMap(({ server, wallMs }) => {
-    const offsetMs = Math.abs(wallMs - rightMs)
+    const offsetMs = Math.abs(wallMs - referenceMs)
     if (offsetMs <= CLOCK_OFFSET_MS_MAX) return []
     const offset =
       offsetMs < 2 * DAY_MS ? `${Math.round(offsetMs / 1000)} s` : `${Math.round(offsetMs / DAY_MS)} days`
-    return `the clock of ${server} is ${offset} ${wallMs > rightMs ? 'ahead' : 'behind'}: set it`
+    return `the clock of ${server} is ${offset} ${wallMs > referenceMs ? 'ahead' : 'behind'}: set it`
   })
 }
 
@@ -248,7 +249,7 @@ function silentServers(
   return servers.flatMap(({ server, error }) => {
     if (error === null || ignored.includes(server)) return []
     if (metadata?.servers.has(server))
-      return `${server} does not answer this command, but still has its session: ${LATE_ADVICE}`
+      return `${server} does not answer this command, but still has its session: ${TIMEOUT_ADVICE}`
     return areAllNeeded || members.has(server)
       ? `${server} does not answer: start it. If it is lost for good, start a new server`
       : []
@@ -272,11 +273,13 @@ function coordinatorProblems(
     ]
   const areReached = statusesOfAnsweringServers(servers).some(({ hearsCoordinators }) => hearsCoordinators)
   if (areReached && coordinators.every(({ isLate }) => isLate))
-    return [`the coordinators do not answer this command, but the data servers reach them: ${LATE_ADVICE}`]
+    return [`the coordinators do not answer this command, but the data servers reach them: ${TIMEOUT_ADVICE}`]
   const silent = coordinators.filter(
     ({ answers, client }) => !answers && !down.some(({ coordinator }) => coordinator === client),
   )
-  const idle = nodes.filter((node) => !node.isRemoved && node.coordinator === null && !down.includes(node))
+  const nodesWithoutCoordinator = nodes.filter(
+    (node) => !node.isRemoved && node.coordinator === null && !down.includes(node),
+  )
   const wanted = metadata?.options.coordinators ?? VOTERS_MIN
   const voters = coordinators.filter(({ state, isLearner }) => !isLearner && state !== 'observer').length
   return [
@@ -286,12 +289,12 @@ function coordinatorProblems(
           'the coordinators have no leader: start a majority of them. If they are lost for good, see `catenary coordinator recover --help`',
         ]),
     // A single coordinator is a choice, as for a trial, unless there are more nodes.
-    ...(coordinators.length + idle.length > 1 && voters < wanted
+    ...(coordinators.length + nodesWithoutCoordinator.length > 1 && voters < wanted
       ? [
           voters < VOTERS_MIN
             ? `the coordinators are not redundant: that needs ${VOTERS_MIN} voting members, not ${voters}. Add a node or a coordinator`
             : `only ${voters} of ${wanted} coordinators vote: if this lasts, add a node, or run \`catenary scale --coordinators 3\``,
-          ...(coordinators.length < wanted ? idle : []).map(
+          ...(coordinators.length < wanted ? nodesWithoutCoordinator : []).map(
             ({ name }) => `${name} runs no coordinator: it starts one unless it is drained`,
           ),
         ]
@@ -341,7 +344,7 @@ function versionProblems({ coordinators, servers, nodes = [] }: CollectedCluster
   return [`several versions are running: the data servers have ${version}, ${names}. Upgrade the others`]
 }
 
-/** Tells a short chain once. The manager's note is preferred, because it says why no server joins. */
+/** Describes a chain that lacks members. It prefers the manager's note, which says why no server joins. */
 function shortageProblem(reportedChain: ReportedChain, note: string | undefined): string {
   const shortage = note ?? `${reportedChain.chain} has fewer than ${reportedChain.wanted} serving members`
   const danger = servingCount(reportedChain) === 1 ? '. It is not redundant' : ''
@@ -371,7 +374,7 @@ function cutOffServers({ servers, coordinators }: CollectedClusterState): string
   )
 }
 
-/** Reports only the earliest end, because one CA may end for all processes. The table shows each one. */
+/** Reports only the earliest expiry, because all processes may share one CA. The table shows each expiry. */
 function certificateProblems({ certificates, nodes = [] }: CollectedClusterState): string[] {
   const ending = [...certificates].filter(([, days]) => days < CERTIFICATE_DAYS_MIN)
   const [first] = ending.sort(([, a], [, b]) => a - b)

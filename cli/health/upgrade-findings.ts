@@ -25,12 +25,12 @@ export function assessUpgrade({
     ...(metadata?.servers.keys() ?? []),
   ])
   // Apache ZooKeeper reports no version of ours, and needs no upgrade.
-  const areOurs = nodes.length > 0 || coordinators.some(({ version }) => version !== null)
+  const areCatenaryCoordinators = nodes.length > 0 || coordinators.some(({ version }) => version !== null)
   const processes = [
     ...[...servers].map((name) => ({ name, speaks: metadata?.servers.get(name) })),
-    ...(areOurs ? coordinators : []).map((one) => ({
-      name: coordinatorText(nodes, one.client),
-      speaks: one.version === null ? undefined : one,
+    ...(areCatenaryCoordinators ? coordinators : []).map((probe) => ({
+      name: coordinatorText(nodes, probe.client),
+      speaks: probe.version === null ? undefined : probe,
     })),
   ]
   const newest = Math.max(...processes.map(({ speaks }) => protocolVersionOf(speaks ?? {})))

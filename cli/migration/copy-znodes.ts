@@ -15,8 +15,8 @@ import { forEachConcurrently } from './for-each-concurrently.ts'
 /** Znodes that are copied at a time. */
 const COPIES_IN_FLIGHT_MAX = 32
 /** Subtrees that are not copied, because each ensemble has its own. */
-const OWN: readonly string[] = ['/zookeeper', CLUSTER_ROOT_PATH]
-const REFUSALS = new Set(['NO_AUTH', 'INVALID_ACL', 'QUOTA_EXCEEDED', 'BAD_ARGUMENTS'])
+const EXCLUDED_PATHS: readonly string[] = ['/zookeeper', CLUSTER_ROOT_PATH]
+const SKIPPABLE_ERROR_CODES = new Set(['NO_AUTH', 'INVALID_ACL', 'QUOTA_EXCEEDED', 'BAD_ARGUMENTS'])
 /** Maximum number of children that are created and deleted to restore a parent's sequence counter. */
 const CREATES_MAX = 100_000
 
@@ -32,7 +32,8 @@ export class ZnodeCopier {
   /**
    * Number of children that were ever created, by parent. It gives the number of the next sequential child.
    */
-  readonly #creates = new Map<string, number>()
+  readonly #createdChildCounts = new Map<string, number>()
+  /** Number of ephemeral znodes that were skipped. */
   ephemerals = 0
   /** Paths and reasons of what could not be copied. */
   readonly leftOut: string[] = []
@@ -58,8 +59,8 @@ export class ZnodeCopier {
       })
       level = next
     }
-    await forEachConcurrently(this.#creates.entries(), COPIES_IN_FLIGHT_MAX, ([parent, creates]) =>
-      this.#count(parent, creates),
+    await forEachConcurrently(this.#createdChildCounts.entries(), COPIES_IN_FLIGHT_MAX, ([parent, creates]) =>
+      this.#restoreSequenceCounter(parent, creates),
     )
   }
 
@@ -78,13 +79,14 @@ export class ZnodeCopier {
       }
       if (path !== '/') {
         await this.#write(path, data, { ...kind, acl })
-        if (countChildrenEverCreated(stat) > 0) this.#creates.set(path, countChildrenEverCreated(stat))
+        if (countChildrenEverCreated(stat) > 0)
+          this.#createdChildCounts.set(path, countChildrenEverCreated(stat))
         this.#onCopied()
       }
-      return names.map((name) => childPath(path, name)).filter((child) => !OWN.includes(child))
+      return names.map((name) => childPath(path, name)).filter((child) => !EXCLUDED_PATHS.includes(child))
     } catch (error) {
       if (isCoordinatorError(error, 'NO_NODE') && path !== '/') return [] // deleted meanwhile
-      if (!(error instanceof CoordinatorError && REFUSALS.has(error.code))) throw error
+      if (!(error instanceof CoordinatorError && SKIPPABLE_ERROR_CODES.has(error.code))) throw error
       this.leftOut.push(`${path} and all below it: ${error.message}`)
       return []
     }
@@ -108,7 +110,7 @@ export class ZnodeCopier {
   }
 
   /** Creates and deletes children until the parent's sequence counter equals that of the source ensemble. */
-  async #count(parent: string, wanted: number): Promise<void> {
+  async #restoreSequenceCounter(parent: string, wanted: number): Promise<void> {
     const stat = await this.#to.exists(parent)
     const missing = stat === null ? 0 : wanted - countChildrenEverCreated(stat)
     if (missing > CREATES_MAX) {

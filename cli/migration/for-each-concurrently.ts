@@ -1,15 +1,15 @@
 /**
- * Calls `work` for every item, for up to `width` of them at a time.
+ * Calls `work` for every item, for up to `concurrency` of them at a time.
  *
  * @throws the first error. Calls that have already started keep running.
  */
 export async function forEachConcurrently<Item>(
   items: Iterator<Item> | AsyncIterator<Item>,
-  width: number,
+  concurrency: number,
   work: (item: Item) => Promise<void>,
 ): Promise<void> {
-  const goThrough = async () => {
+  const runWorker = async () => {
     for (let next = await items.next(); next.done !== true; next = await items.next()) await work(next.value)
   }
-  await Promise.all(Array.from({ length: width }, goThrough))
+  await Promise.all(Array.from({ length: concurrency }, runWorker))
 }

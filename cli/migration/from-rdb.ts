@@ -20,7 +20,7 @@ interface Options {
  */
 const KEYS_PER_PAUSE = 1000
 
-const FATES: readonly (readonly [RdbKeyImportOutcome, string])[] = [
+const OUTCOME_LABELS: readonly (readonly [RdbKeyImportOutcome, string])[] = [
   ['stored', 'to store'],
   ['expired', 'expired'],
   ['refused', 'cannot be stored'],
@@ -43,7 +43,9 @@ export function checkRdbAndReportImportPlan(
     throw new Error(`${name} cannot be imported, and nothing was stored: ${error.message}`, { cause: error })
   }
   for (const [database, counts] of records.counts) {
-    const shown = FATES.filter(([fate]) => counts[fate] > 0).map(([fate, text]) => `${counts[fate]} ${text}`)
+    const shown = OUTCOME_LABELS.filter(([outcome]) => counts[outcome] > 0).map(
+      ([outcome, text]) => `${counts[outcome]} ${text}`,
+    )
     printToStderr(`keys of database ${database}: ${shown.join(', ')}`)
   }
   return records
@@ -64,7 +66,7 @@ export async function importRdb(client: Client, records: RdbRecordReader, option
     importer.stop()
   })
   const progress = new ProgressIndicator('importing', file.left)
-  let left = file.left
+  let bytesLeft = file.left
   let leftOutCount = 0
   let problem: string | null = null
   try {
@@ -76,8 +78,8 @@ export async function importRdb(client: Client, records: RdbRecordReader, option
         leftOutCount++
       } else if (record !== undefined) await importer.put(number, record)
       else if (number % KEYS_PER_PAUSE === 0) await setImmediate()
-      progress.addBytes(left - file.left)
-      left = file.left
+      progress.addBytes(bytesLeft - file.left)
+      bytesLeft = file.left
       progress.records(importer.stored)
     }
   } catch (error) {
@@ -89,10 +91,10 @@ export async function importRdb(client: Client, records: RdbRecordReader, option
   printToStderr(`imported ${progress.summary}${leftOutCount === 0 ? '' : `; left out: ${leftOutCount}`}`)
   if (problem !== null) throw new Error(`${name}: ${problem}\nImport all of it again`)
   const { storedBelow } = importer
-  const goOn = `All keys before number ${storedBelow} are done; continue with --from-line ${storedBelow}`
-  if (importer.error !== null) throw new Error(`${name}: ${importer.error.message}\n${goOn}`)
+  const resumeAdvice = `All keys before number ${storedBelow} are done; continue with --from-line ${storedBelow}`
+  if (importer.error !== null) throw new Error(`${name}: ${importer.error.message}\n${resumeAdvice}`)
   if (signal !== null) {
-    printToStderr(goOn)
+    printToStderr(resumeAdvice)
     exitWithSignalStatus(signal)
   }
   if (leftOutCount > 0 && !skipBad)

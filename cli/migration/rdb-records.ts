@@ -94,9 +94,10 @@ export class RdbRecordReader {
   }
 
   #check(item: RdbKeyWithValue, number: number): RdbKeyImportOutcome {
-    const fate = this.#whyNotNeeded(item, number) ?? (whyKeyCannotBeStored(item) === null ? null : 'refused')
+    const outcome =
+      this.#whyNotNeeded(item, number) ?? (whyKeyCannotBeStored(item) === null ? null : 'refused')
     const { value } = item
-    if (fate !== null || !('members' in value)) return fate ?? 'stored'
+    if (outcome !== null || !('members' in value)) return outcome ?? 'stored'
     const key = rdbKeyToStoreKey(item)
     let refusal: string | null = null
     let count = 0

@@ -57,6 +57,8 @@ const AT_WORK_MAX = 1024
  */
 const WAITING_MAX = AT_WORK_MAX / 2
 const FEED_RETRY_MS = 1_000
+/** The part of the broker's payload limit that a feed message leaves for its headers. */
+const HEADER_RESERVE_BYTES = 1024
 
 /**
  * Serves `catenary.<cluster>.kv.get`, `put`, `delete`, `cas`, `incr` and `changes`. With `feed`, it also
@@ -73,12 +75,12 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
     description: `The key-value store ${cluster}: JSON requests, linearizable answers`,
   })
   const group = service.addGroup(`catenary.${cluster}.kv`)
-  const desk = new Desk(connection, options)
+  const requestHandler = new RequestHandler(connection, options)
   for (const [name, endpoint] of Object.entries(NATS_GATEWAY_ENDPOINTS)) {
     group.addEndpoint(name, {
       metadata: { format: endpoint.describe },
       handler: (error, message) => {
-        if (error === null) void desk.onRequest(name, endpoint, message)
+        if (error === null) void requestHandler.onRequest(name, endpoint, message)
       },
     })
   }
@@ -95,7 +97,7 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
   })
   return {
     subjects: Object.keys(NATS_GATEWAY_ENDPOINTS).map((name) => `catenary.${cluster}.kv.${name}`),
-    status: () => ({ connected, ...desk.counts }),
+    status: () => ({ connected, ...requestHandler.counts }),
     async close() {
       check.close()
       feed?.close()
@@ -123,7 +125,7 @@ async function reportConnection(
 }
 
 /** Answers requests, a limited number at a time. */
-class Desk {
+class RequestHandler {
   readonly #connection: NatsConnection
   readonly #client: Client
   readonly #logger: NatsGatewayOptions['logger']
@@ -149,14 +151,14 @@ class Desk {
   }
 
   async onRequest(name: string, endpoint: NatsGatewayEndpoint, message: ServiceMsg): Promise<void> {
-    const waits = name === 'changes' ? 1 : 0
-    const refusal = this.#refusalOf(waits === 1)
+    const waits = name === 'changes'
+    const refusal = this.#refusalOf(waits)
     if (refusal !== null) {
       this.#failed++
       return respondError(message, new StoreError('OVERLOADED', `${refusal}; try again later`))
     }
     this.#atWork++
-    this.#waiting += waits
+    if (waits) this.#waiting++
     try {
       const reply = await endpoint.answer(this.#client, parseGatewayRequest(endpoint, message.data))
       message.respond(encode(reply, this.#connection))
@@ -168,7 +170,7 @@ class Desk {
       message.respondError(500, 'the request failed; the log of the gateway says why')
     } finally {
       this.#atWork--
-      this.#waiting -= waits
+      if (waits) this.#waiting--
     }
   }
 }
@@ -185,24 +187,27 @@ const payloadMax = (connection: NatsConnection) => connection.info?.max_payload 
  * @throws {StoreError} `TOO_LARGE` if the reply exceeds the broker's limit.
  */
 function encode(reply: GatewayReply, connection: NatsConnection): Uint8Array {
-  const most = payloadMax(connection)
+  const replyBytesMax = payloadMax(connection)
   const whole = Buffer.from(JSON.stringify(reply))
-  if (whole.length <= most) return whole
+  if (whole.length <= replyBytesMax) return whole
   const { changes } = reply
   if (Array.isArray(changes)) {
     const shorter = Buffer.from(
-      JSON.stringify({ ...reply, changes: withoutLong(changes as GatewayReply[], most / 2) }),
+      JSON.stringify({
+        ...reply,
+        changes: withoutLongestValues(changes as GatewayReply[], replyBytesMax / 2),
+      }),
     )
-    if (shorter.length <= most) return shorter
+    if (shorter.length <= replyBytesMax) return shorter
   }
   throw new StoreError(
     'TOO_LARGE',
-    `the answer has ${whole.length} bytes; the broker allows ${most}: raise its max_payload, or use a native client`,
+    `the answer has ${whole.length} bytes; the broker allows ${replyBytesMax}: raise its max_payload, or use a native client`,
   )
 }
 
 /** Leaves out the longest values until the others fit into `bytesMax`. */
-function withoutLong(changes: readonly GatewayReply[], bytesMax: number): GatewayReply[] {
+function withoutLongestValues(changes: readonly GatewayReply[], bytesMax: number): GatewayReply[] {
   const lengthOf = (change: GatewayReply) => JSON.stringify(change).length
   const order = changes.map((change, index) => ({ index, length: lengthOf(change) }))
   order.sort((a, b) => b.length - a.length)
@@ -298,11 +303,14 @@ class FeedPublisher {
       const position = positions.get(entry) ?? 0
       positions.set(entry, position + 1)
       const json = keyChangeToJson(change)
-      const [one = json] = withoutLong([json], payloadMax(this.#connection) - 1024)
-      const named = headers()
-      named.set('Nats-Msg-Id', `${entry}.${position}`)
-      this.#connection.publish(`catenary.${cluster}.feed.${chain}`, Buffer.from(JSON.stringify(one)), {
-        headers: named,
+      const [payload = json] = withoutLongestValues(
+        [json],
+        payloadMax(this.#connection) - HEADER_RESERVE_BYTES,
+      )
+      const messageHeaders = headers()
+      messageHeaders.set('Nats-Msg-Id', `${entry}.${position}`)
+      this.#connection.publish(`catenary.${cluster}.feed.${chain}`, Buffer.from(JSON.stringify(payload)), {
+        headers: messageHeaders,
       })
     }
   }

@@ -12,7 +12,7 @@ import {
 type Json = Readonly<Record<string, unknown>>
 export type GatewayReply = Record<string, unknown>
 
-/** Default and longest time for which `changes` waits for a change. */
+/** Default and longest time for which `readChanges` waits for a change. */
 const WAIT_MS = 1_000
 const WAIT_MS_MAX = 30_000
 
@@ -32,13 +32,13 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
     describe: '{key, consistency?} -> {found, value, version, committed}; {keys} -> {values}',
     fields: [[...KEY, 'keys'], 'consistency', 'timeoutMs'],
     answer: async (client, request) => {
-      const how = { ...timeout(request), ...consistency(request) }
+      const options = { ...timeoutOption(request), ...consistencyOption(request) }
       if (Array.isArray(request['keys'])) {
-        const keys = request['keys'].map((key: unknown) => text(key, 'keys'))
-        const values = await client.getMany(keys, how)
+        const keys = request['keys'].map((key: unknown) => requireString(key, 'keys'))
+        const values = await client.getMany(keys, options)
         return { values: values.map((value, i) => ({ key: keys[i], ...storedValueToJson(value) })) }
       }
-      return storedValueToJson(await client.get(bytes(request, 'key'), how))
+      return storedValueToJson(await client.get(bytesField(request, 'key'), options))
     },
   },
   put: {
@@ -47,10 +47,10 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
     fields: [KEY, VALUE, 'ifAbsent', 'ifPresent', 'ifVersion', 'expiresInMs', 'keepExpiry', 'timeoutMs'],
     answer: async (client, request) =>
       writeOutcomeToJson(
-        await client.put(bytes(request, 'key'), bytes(request, 'value'), {
-          ...timeout(request),
-          ...pick(request, { ifAbsent: 'boolean', ifPresent: 'boolean', ifVersion: 'number' }),
-          ...pick(request, { expiresInMs: 'number', keepExpiry: 'boolean' }),
+        await client.put(bytesField(request, 'key'), bytesField(request, 'value'), {
+          ...timeoutOption(request),
+          ...optionalFields(request, { ifAbsent: 'boolean', ifPresent: 'boolean', ifVersion: 'number' }),
+          ...optionalFields(request, { expiresInMs: 'number', keepExpiry: 'boolean' }),
         }),
       ),
   },
@@ -59,9 +59,9 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
     fields: [KEY, 'ifVersion', 'timeoutMs'],
     answer: async (client, request) =>
       writeOutcomeToJson(
-        await client.delete(bytes(request, 'key'), {
-          ...timeout(request),
-          ...pick(request, { ifVersion: 'number' }),
+        await client.delete(bytesField(request, 'key'), {
+          ...timeoutOption(request),
+          ...optionalFields(request, { ifVersion: 'number' }),
         }),
       ),
   },
@@ -78,10 +78,18 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
     ],
     answer: async (client, request) => {
       const version = request['expectedVersion']
-      const expected = typeof version === 'number' ? version : orNull(request, 'expected')
-      const how = { ...timeout(request), ...pick(request, { expiresInMs: 'number', keepExpiry: 'boolean' }) }
+      const expected = typeof version === 'number' ? version : nullableBytesField(request, 'expected')
+      const options = {
+        ...timeoutOption(request),
+        ...optionalFields(request, { expiresInMs: 'number', keepExpiry: 'boolean' }),
+      }
       return writeOutcomeToJson(
-        await client.compareAndSet(bytes(request, 'key'), expected, orNull(request, 'value'), how),
+        await client.compareAndSet(
+          bytesField(request, 'key'),
+          expected,
+          nullableBytesField(request, 'value'),
+          options,
+        ),
       )
     },
   },
@@ -89,14 +97,14 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
     describe: '{key, by?} -> {value}',
     fields: [KEY, 'by', 'timeoutMs'],
     answer: async (client, request) => {
-      const { by = 1 } = pick(request, { by: 'number' }) as { by?: number }
-      return { value: await client.increment(bytes(request, 'key'), by, timeout(request)) }
+      const { by = 1 } = optionalFields(request, { by: 'number' }) as { by?: number }
+      return { value: await client.increment(bytesField(request, 'key'), by, timeoutOption(request)) }
     },
   },
   changes: {
     describe: '{prefix?, from?: seq or positions of the last answer, waitMs?} -> {changes, positions}',
     fields: [['prefix', 'prefixBase64'], 'from', 'waitMs'],
-    answer: changes,
+    answer: readChanges,
   },
 }
 
@@ -104,19 +112,19 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
  * Reads one page of the change feed. If the reply is lost, the client can repeat the request with the same
  * log positions.
  */
-async function changes(client: Client, request: Json): Promise<GatewayReply> {
+async function readChanges(client: Client, request: Json): Promise<GatewayReply> {
   const from = request['from']
   if (from !== undefined && typeof from !== 'number' && (typeof from !== 'object' || from === null))
-    throw bad('from must be a seq, or the positions of an earlier answer')
-  const { waitMs = WAIT_MS } = pick(request, { waitMs: 'number' }) as { waitMs?: number }
-  const prefix = 'prefix' in request || 'prefixBase64' in request ? bytes(request, 'prefix') : ''
+    throw badArgument('from must be a seq, or the positions of an earlier answer')
+  const { waitMs = WAIT_MS } = optionalFields(request, { waitMs: 'number' }) as { waitMs?: number }
+  const prefix = 'prefix' in request || 'prefixBase64' in request ? bytesField(request, 'prefix') : ''
   const watch = client.watch(
     prefix,
     from === undefined ? {} : { fromSeq: from as number | Record<string, number> },
   )
-  let enough: NodeJS.Timeout | undefined
+  let waitTimer: NodeJS.Timeout | undefined
   const waited = new Promise((resolve) => {
-    enough = setTimeout(resolve, Math.min(Math.max(0, waitMs), WAIT_MS_MAX))
+    waitTimer = setTimeout(resolve, Math.min(Math.max(0, waitMs), WAIT_MS_MAX))
   })
   // A gateway that cannot reach the chains must not answer "no changes". So before it gives that answer, it
   // runs a scan, which fails unless every chain answers.
@@ -128,33 +136,33 @@ async function changes(client: Client, request: Json): Promise<GatewayReply> {
     const page = await next
     return { changes: page.map((change) => keyChangeToJson(change)), positions: watch.positions }
   } finally {
-    clearTimeout(enough)
+    clearTimeout(waitTimer)
     watch.close()
   }
 }
 
-const view = (data: Uint8Array) => Buffer.from(data.buffer, data.byteOffset, data.byteLength)
+const asBuffer = (data: Uint8Array) => Buffer.from(data.buffer, data.byteOffset, data.byteLength)
 
-function bytes(request: Json, name: string): Bytes {
+function bytesField(request: Json, name: string): Bytes {
   const base64 = request[`${name}Base64`]
-  if (base64 === undefined) return text(request[name], name)
+  if (base64 === undefined) return requireString(request[name], name)
   const decoded = typeof base64 === 'string' ? fromBase64(base64) : null
-  if (decoded === null) throw bad(`${name}Base64 is not base64 with padding`)
+  if (decoded === null) throw badArgument(`${name}Base64 is not base64 with padding`)
   return decoded
 }
 
-const orNull = (request: Json, name: string): Bytes | null =>
-  request[name] === null ? null : bytes(request, name)
+const nullableBytesField = (request: Json, name: string): Bytes | null =>
+  request[name] === null ? null : bytesField(request, name)
 
-function text(value: unknown, name: string): string {
+function requireString(value: unknown, name: string): string {
   if (typeof value === 'string') return value
-  throw bad(`${name} is missing: give text as ${name}, or any bytes as ${name}Base64`)
+  throw badArgument(`${name} is missing: give text as ${name}, or any bytes as ${name}Base64`)
 }
 
 /**
  * Returns those of the optional fields in `types` that the request has. Throws if a field has the wrong type.
  */
-function pick<Name extends string>(
+function optionalFields<Name extends string>(
   request: Json,
   types: Readonly<Record<Name, 'number' | 'boolean'>>,
 ): Partial<Record<Name, never>> {
@@ -163,18 +171,19 @@ function pick<Name extends string>(
     const value = request[name]
     if (value === undefined) continue
     const fits = type === 'number' ? typeof value === 'number' : typeof value === 'boolean'
-    if (!fits) throw bad(`${name} is a ${type}`)
+    if (!fits) throw badArgument(`${name} is a ${type}`)
     found[name] = value
   }
   return found as Partial<Record<Name, never>>
 }
 
-const timeout = (request: Json): { timeoutMs?: number } => pick(request, { timeoutMs: 'number' })
+const timeoutOption = (request: Json): { timeoutMs?: number } =>
+  optionalFields(request, { timeoutMs: 'number' })
 
-const consistency = (request: Json): { consistency?: ConsistencyOption } =>
+const consistencyOption = (request: Json): { consistency?: ConsistencyOption } =>
   request['consistency'] === undefined ? {} : { consistency: request['consistency'] as ConsistencyOption }
 
-const bad = (message: string) => new StoreError('BAD_ARGUMENT', message)
+const badArgument = (message: string) => new StoreError('BAD_ARGUMENT', message)
 
 /**
  * Parses a request, and refuses any field that would be ignored. Otherwise a write with a misspelt condition
@@ -187,10 +196,12 @@ export function parseGatewayRequest({ fields }: NatsGatewayEndpoint, data: Uint8
   const known = fields.flat()
   const unknown = Object.keys(request).find((name) => !known.includes(name))
   if (unknown !== undefined)
-    throw bad(`there is no field ${JSON.stringify(unknown.slice(0, 64))}; use any of ${known.join(', ')}`)
+    throw badArgument(
+      `there is no field ${JSON.stringify(unknown.slice(0, 64))}; use any of ${known.join(', ')}`,
+    )
   for (const choice of fields) {
     const given = typeof choice === 'string' ? [] : choice.filter((name) => name in request)
-    if (given.length > 1) throw bad(`give only one of ${given.join(' and ')}`)
+    if (given.length > 1) throw badArgument(`give only one of ${given.join(' and ')}`)
   }
   return request
 }
@@ -198,12 +209,13 @@ export function parseGatewayRequest({ fields }: NatsGatewayEndpoint, data: Uint8
 /** Parses a JSON object. An empty message counts as an empty object. */
 function parseObject(data: Uint8Array): Json {
   if (data.length === 0) return {}
-  if (!isUtf8(data)) throw bad('the request is not UTF-8; give other bytes as keyBase64 and valueBase64')
+  if (!isUtf8(data))
+    throw badArgument('the request is not UTF-8; give other bytes as keyBase64 and valueBase64')
   try {
-    const request: unknown = JSON.parse(view(data).toString('utf8'))
+    const request: unknown = JSON.parse(asBuffer(data).toString('utf8'))
     if (typeof request === 'object' && request !== null && !Array.isArray(request)) return request as Json
   } catch {
     // The error is thrown below.
   }
-  throw bad('the request must be a JSON object, for example {"key":"greeting"}')
+  throw badArgument('the request must be a JSON object, for example {"key":"greeting"}')
 }

@@ -12,8 +12,8 @@ interface DeclaredOptions {
 /** Refuses options that are given twice. yargs makes an array of them, which no command expects. */
 export function refuseRepeatedOptions(argv: Arguments, declared: DeclaredOptions): true {
   for (const [name, value] of Object.entries(argv)) {
-    const isOne = name in declared.key && !declared.array.includes(name) && !LISTS.has(name)
-    if (isOne && Array.isArray(value))
+    const takesOneValue = name in declared.key && !declared.array.includes(name) && !LISTS.has(name)
+    if (takesOneValue && Array.isArray(value))
       throw new UsageError(`--${name} is given ${value.length} times: give it only once`)
   }
   return true

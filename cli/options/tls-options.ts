@@ -60,19 +60,19 @@ export function loadClientTls(
   { hasSecret }: { readonly hasSecret: boolean },
 ): TlsOptions {
   checkCertAndKeyGivenTogether({ 'tls-cert': cert, 'tls-key': key })
-  const own =
+  const certAndKey =
     cert === undefined || key === undefined
       ? null
       : { cert: readFileNamedByOption('--tls-cert', cert), key: readFileNamedByOption('--tls-key', key) }
   // Instead of the cluster's secret, a command can use a certificate that was issued for a process of the
   // cluster. It then connects only to processes that also have such a certificate.
-  const isOperators = own !== null && !hasSecret && isMembers('--tls-cert', own.cert)
+  const actsAsMember = certAndKey !== null && !hasSecret && isMemberCertificate('--tls-cert', certAndKey.cert)
   return {
     ...(ca !== undefined && { ca: readFileNamedByOption('--tls-ca', ca) }),
-    ...own,
+    ...certAndKey,
     ...(servername !== undefined && { servername }),
     ...(fingerprint !== undefined && { fingerprint }),
-    ...(isOperators && { unit: MEMBER_CERTIFICATE_OU }),
+    ...(actsAsMember && { unit: MEMBER_CERTIFICATE_OU }),
   }
 }
 
@@ -81,7 +81,7 @@ export function checkCertAndKeyGivenTogether({ 'tls-cert': cert, 'tls-key': key 
     throw new UsageError('--tls-cert and --tls-key must be given together')
 }
 
-function isMembers(option: string, pem: string): boolean {
+function isMemberCertificate(option: string, pem: string): boolean {
   try {
     return isClusterMemberCertificate(pem)
   } catch (error) {

@@ -26,7 +26,7 @@ function explain(
   if (error.code === 'EADDRNOTAVAIL' && 'syscall' in error && error.syscall === 'listen')
     return `${error.address} is not an address of this machine. If it is forwarded to this one, name the local address by --bind`
   if (error.code === 'EACCES') return `permission denied: ${error.path ?? error.address ?? error.message}`
-  const isOurs =
+  const isBug =
     error instanceof TypeError || error instanceof ReferenceError || error.name === 'InvariantViolation'
-  return isOurs ? (error.stack ?? error.message) : error.message
+  return isBug ? (error.stack ?? error.message) : error.message
 }

@@ -6,12 +6,12 @@ import { escapeLine } from '../../protocol/escape-text.ts'
 import { parseJsonWithSchema } from '../../protocol/json.ts'
 import { serverOutput } from '../../runtime/server-output.ts'
 
-const WARN = 40
+const PINO_WARN_LEVEL = 40
 /** Repeats of a message are counted for this long, and then their number is printed. */
 const REPEAT_MS = 10_000
 /** The most different lines that are printed in that time for one message and one remote address. */
 const LINES_MAX = 10
-/** Beyond this many open counts, a message has one count for all further addresses. */
+/** While this many repeat counters exist, all further addresses share one counter for each message. */
 const COUNTS_MAX = 100
 /** The manager's notes that a chain lacks members. The node's own line about the cluster says that. */
 const SHORT_CHAIN = /^c\d+ (waits for \d+ servers to register|is \d+ short of \d+ members; there is no spare)/
@@ -20,7 +20,7 @@ const lineSchema = v.looseObject({
   level: v.number(),
   time: v.string(),
   msg: v.string(),
-  /** The number of like lines that the process has not logged. */
+  /** The number of similar lines that the process has not logged. */
   suppressedLines: v.optional(v.number()),
 })
 
@@ -48,26 +48,26 @@ export interface PrettyLogStream {
 export function createPrettyLogStream(
   print = (text: string): void => serverOutput().stderr.write(text),
 ): PrettyLogStream {
-  const counts = new Map<string, Repeats>()
+  const repeatsByKey = new Map<string, Repeats>()
   const printLine = (text: string) => print(`${escapeLine(text)}\n`)
-  const end = (key: string) => {
-    const repeats = counts.get(key)
-    counts.delete(key)
+  const flushRepeats = (key: string) => {
+    const repeats = repeatsByKey.get(key)
+    repeatsByKey.delete(key)
     clearTimeout(repeats?.timer)
     if (repeats === undefined || repeats.unprintedCount === 0) return
     const times = repeats.unprintedCount === 1 ? 'time' : 'times'
     printLine(`${repeats.lastLine} [${repeats.unprintedCount} more ${times} in ${REPEAT_MS / 1000} s]`)
   }
   const repeatsFor = (msg: string, host: string): Repeats => {
-    const own = `${msg}\n${host}`
-    const key = counts.has(own) || counts.size < COUNTS_MAX ? own : msg
-    const repeats = counts.get(key) ?? {
+    const hostKey = `${msg}\n${host}`
+    const key = repeatsByKey.has(hostKey) || repeatsByKey.size < COUNTS_MAX ? hostKey : msg
+    const repeats = repeatsByKey.get(key) ?? {
       printed: new Set(),
-      timer: setTimeout(end, REPEAT_MS, key).unref(),
+      timer: setTimeout(flushRepeats, REPEAT_MS, key).unref(),
       unprintedCount: 0,
       lastLine: '',
     }
-    counts.set(key, repeats)
+    repeatsByKey.set(key, repeats)
     return repeats
   }
   return {
@@ -78,7 +78,7 @@ export function createPrettyLogStream(
       if (audit === true) return printLine(`audit: ${msg}`)
       if (SHORT_CHAIN.test(msg)) return
       const details = Object.entries(fields).map(formatField).join(', ')
-      const line = `${level > WARN ? 'error' : 'warning'}: ${msg}${details && ` (${details})`}`
+      const line = `${level > PINO_WARN_LEVEL ? 'error' : 'warning'}: ${msg}${details && ` (${details})`}`
       const { remote, ...others } = fields
       const host = typeof remote === 'string' ? (parseHostPort(remote)?.host ?? remote) : ''
       const repeats = repeatsFor(msg, host)
@@ -90,7 +90,7 @@ export function createPrettyLogStream(
       repeats.printed.add(identity)
       printLine(line)
     },
-    flush: () => [...counts.keys()].forEach(end),
+    flush: () => [...repeatsByKey.keys()].forEach(flushRepeats),
   }
 }
 

@@ -6,14 +6,14 @@ const BYTES_MAX = 1024 * 1024
 
 /** Collects the members of one collection into records of a bounded size. */
 export class CollectionRecordBatcher {
-  readonly #of: Pick<CollectionRecord, 'key' | 'type' | 'expiresAt'>
+  readonly #collection: Pick<CollectionRecord, 'key' | 'type' | 'expiresAt'>
   #members: [Buffer, Buffer][] = []
   #bytes = 0
   /** Whether an earlier record of this collection was already returned. */
   #more = false
 
-  constructor(of: Pick<CollectionRecord, 'key' | 'type' | 'expiresAt'>) {
-    this.#of = of
+  constructor(collection: Pick<CollectionRecord, 'key' | 'type' | 'expiresAt'>) {
+    this.#collection = collection
   }
 
   /**
@@ -22,7 +22,7 @@ export class CollectionRecordBatcher {
   add(name: Buffer, value: Buffer): CollectionRecord | null {
     // Count the collection's key once per member. A write includes that key in each member's internal key,
     // and the total size of its keys is limited.
-    const bytes = this.#of.key.length + name.length + value.length
+    const bytes = this.#collection.key.length + name.length + value.length
     const isFull = this.#members.length >= MEMBERS_MAX || this.#bytes + bytes > BYTES_MAX
     const full = isFull ? this.end() : null
     this.#members.push([name, value])
@@ -33,7 +33,7 @@ export class CollectionRecordBatcher {
   /** Returns a record with the remaining members, or null if there are none. */
   end(): CollectionRecord | null {
     if (this.#members.length === 0) return null
-    const record = { ...this.#of, members: this.#members, more: this.#more }
+    const record = { ...this.#collection, members: this.#members, more: this.#more }
     this.#members = []
     this.#bytes = 0
     this.#more = true

@@ -85,19 +85,19 @@ export class RecordImporter {
   readonly #client: ImportDestination
   readonly #limits: ImportLimits
   /** For each key with a write in flight, the `firstLine` of that record. The oldest comes first. */
-  readonly #keys = new ShortLivedEntryMap<string, number>()
+  readonly #keysInFlight = new ShortLivedEntryMap<string, number>()
   /** Records that have not been sent yet, by chain. Records that are sent alone are under the key null. */
-  readonly #growing = new Map<string | null, AcceptedRecord[]>()
+  readonly #unsentGroups = new Map<string | null, AcceptedRecord[]>()
   /**
    * The key and input line of the latest record that began a new value. The following records may add more
    * members to that collection.
    */
-  #begun = { name: '', line: 0 }
+  #currentValue = { name: '', line: 0 }
   #bytes = 0
   readonly #window = new SendWindow()
   /** Whether outstanding writes are no longer awaited. */
   #isStopped = false
-  #next = 1
+  #nextLine = 1
   /** Callers of `put` that wait until there is room for their record. */
   #waiting: (() => void)[] = []
   #failedLine: number | null = null
@@ -117,13 +117,13 @@ export class RecordImporter {
 
   /** The line at which an import can resume. Every earlier line is stored or was skipped. */
   get storedBelow(): number {
-    const [first = this.#next] = this.#keys.values()
+    const [first = this.#nextLine] = this.#keysInFlight.values()
     return Math.min(first, this.#failedLine ?? first)
   }
 
   /** Tells the importer that all lines before `line` have been given to it or left out. */
   reach(line: number): void {
-    this.#next = line
+    this.#nextLine = line
   }
 
   /**
@@ -135,24 +135,24 @@ export class RecordImporter {
     const name = record.key.toString('latin1')
     // Wait until earlier writes of this key have finished. Otherwise a retry of an earlier write could
     // overwrite the value from a later input line.
-    while (!this.#isStopped && (this.#keys.has(name) || this.#isFull(bytes))) await this.#nextAnswer()
+    while (!this.#isStopped && (this.#keysInFlight.has(name) || this.#isFull(bytes))) await this.#nextAnswer()
     if (this.#error !== null || this.#isStopped) return
     const isSmall = 'value' in record && bytes <= GROUPED_BYTES_MAX && name.length > 0
     const chain = isSmall ? this.#client.chainOf(record.key) : null
-    const group = this.#growing.get(chain) ?? this.#newGroup(chain)
-    const goesOn = 'more' in record && record.more && this.#begun.name === name
-    if (!goesOn) this.#begun = { name, line }
-    group.push({ line, firstLine: this.#begun.line, record, name, bytes })
-    this.#keys.set(name, this.#begun.line)
+    const group = this.#unsentGroups.get(chain) ?? this.#newGroup(chain)
+    const continuesCollection = 'more' in record && record.more && this.#currentValue.name === name
+    if (!continuesCollection) this.#currentValue = { name, line }
+    group.push({ line, firstLine: this.#currentValue.line, record, name, bytes })
+    this.#keysInFlight.set(name, this.#currentValue.line)
     this.#window.usedBytes += bytes + RECORD_COST_BYTES
     this.#bytes += bytes
-    this.#next = line + 1
+    this.#nextLine = line + 1
     if (chain === null || group.length >= GROUP_MAX) void this.#send(chain)
   }
 
   /** Resolves when no record is outstanding, or soon after `stop`. */
   async drain(): Promise<void> {
-    while (!this.#isStopped && this.#keys.size > 0) await this.#nextAnswer()
+    while (!this.#isStopped && this.#keysInFlight.size > 0) await this.#nextAnswer()
   }
 
   /** Lets `put` and `drain` return within a few seconds, even if the cluster does not answer. */
@@ -173,34 +173,36 @@ export class RecordImporter {
   }
 
   #wake(): void {
-    for (const goOn of this.#waiting.splice(0)) goOn()
+    for (const resume of this.#waiting.splice(0)) resume()
   }
 
   #isFull(bytes: number): boolean {
     const { outstandingMax, outstandingBytesMax = OUTSTANDING_BYTES_MAX } = this.#limits
-    if (this.#keys.size === 0) return false
+    if (this.#keysInFlight.size === 0) return false
     return (
-      this.#window.isFull || this.#keys.size >= outstandingMax || this.#bytes + bytes > outstandingBytesMax
+      this.#window.isFull ||
+      this.#keysInFlight.size >= outstandingMax ||
+      this.#bytes + bytes > outstandingBytesMax
     )
   }
 
   #newGroup(chain: string | null): AcceptedRecord[] {
     const group: AcceptedRecord[] = []
-    this.#growing.set(chain, group)
+    this.#unsentGroups.set(chain, group)
     if (chain !== null) setImmediate(() => void this.#send(chain))
     return group
   }
 
   async #send(chain: string | null): Promise<void> {
-    const group = this.#growing.get(chain)
+    const group = this.#unsentGroups.get(chain)
     if (group === undefined) return
-    this.#growing.delete(chain)
+    this.#unsentGroups.delete(chain)
     const sentMs = performance.now()
     if (group.length === 1 || (await this.#storeTogether(group)) === 'refused')
-      await Promise.all(group.map((taken) => this.#store(taken)))
+      await Promise.all(group.map((accepted) => this.#store(accepted)))
     const latencyMs = performance.now() - sentMs
     for (const { name, bytes } of group) {
-      this.#keys.delete(name)
+      this.#keysInFlight.delete(name)
       this.#bytes -= bytes
       this.#window.adapt({ bytes: bytes + RECORD_COST_BYTES, timeoutMs: SLOW_MS }, latencyMs)
     }
@@ -209,18 +211,18 @@ export class RecordImporter {
   }
 
   /**
-   * Repeats a write, with growing pauses, for as long as it fails for a reason that will pass.
+   * Repeats a write, with growing pauses, for as long as it fails with a transient error.
    * @param isIdempotent - whether the write may be repeated although it may have happened.
    */
-  async #persist(write: () => Promise<unknown>, isIdempotent = true): Promise<void> {
+  async #writeWithRetries(write: () => Promise<unknown>, isIdempotent = true): Promise<void> {
     for (let pauseMs = PAUSE_FIRST_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)) {
       try {
         await write()
         return
       } catch (error) {
         if (!(error instanceof StoreError) || this.#isStopped) throw error
-        const willPass = ERRORS[error.code].retry !== 'never' || error.code === 'SESSION_EXPIRED'
-        if (!willPass || (error.outcome === 'indefinite' && !isIdempotent)) throw error
+        const isTransient = ERRORS[error.code].retry !== 'never' || error.code === 'SESSION_EXPIRED'
+        if (!isTransient || (error.outcome === 'indefinite' && !isIdempotent)) throw error
       }
       await sleep(pauseMs)
     }
@@ -237,27 +239,27 @@ export class RecordImporter {
       return expiresAt === null ? { key, value } : { key, value, expiresAt }
     })
     try {
-      await this.#persist(() => this.#client.transaction({ write }))
+      await this.#writeWithRetries(() => this.#client.transaction({ write }))
       this.stored += group.length
     } catch (error) {
       if (error instanceof StoreError && error.outcome === 'definite') return 'refused'
-      for (const taken of group) this.#fail(taken, error)
+      for (const accepted of group) this.#fail(accepted, error)
     }
     return 'over'
   }
 
-  async #store(taken: AcceptedRecord): Promise<void> {
-    const { record } = taken
+  async #store(accepted: AcceptedRecord): Promise<void> {
+    const { record } = accepted
     const { key, expiresAt } = record
     try {
       if ('members' in record) await this.#storeMembers(record)
       else
-        await this.#persist(() =>
+        await this.#writeWithRetries(() =>
           this.#client.put(key, record.value, expiresAt === null ? {} : { expiresAt }),
         )
       this.stored++
     } catch (error) {
-      this.#fail(taken, error)
+      this.#fail(accepted, error)
     }
   }
 
@@ -268,7 +270,10 @@ export class RecordImporter {
   async #storeMembers(record: CollectionRecord): Promise<void> {
     const { members } = record
     try {
-      await this.#persist(() => this.#client.putMembers(record), record.type !== 'list' || !record.more)
+      await this.#writeWithRetries(
+        () => this.#client.putMembers(record),
+        record.type !== 'list' || !record.more,
+      )
     } catch (error) {
       const isTooMuch =
         error instanceof StoreError && error.code === 'TOO_LARGE' && error.outcome === 'definite'

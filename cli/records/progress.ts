@@ -1,21 +1,23 @@
 import cliProgress from 'cli-progress'
 
+const REDRAW_INTERVAL_MS = 100
+
 /** Shows the progress of a long command on standard error, if that is a terminal. */
 export class ProgressIndicator {
   readonly #bar: cliProgress.SingleBar
-  readonly #began = performance.now()
-  readonly #total: number | null
+  readonly #startMs = performance.now()
+  readonly #totalBytes: number | null
   #count = 0
   #bytes = 0
-  #shown = 0
+  #shownAtMs = 0
 
   /** @param total - size of the whole input; null if it is unknown. */
   constructor(verb: string, total: number | null) {
-    this.#total = total
-    const known = `${verb} |{bar}| {percentage}%  {count} records  {rate}/s  {eta_formatted} left`
+    this.#totalBytes = total
+    const formatWithTotal = `${verb} |{bar}| {percentage}%  {count} records  {rate}/s  {eta_formatted} left`
     this.#bar = new cliProgress.SingleBar(
       {
-        format: total === null ? `${verb} {count} records  {rate}/s` : known,
+        format: total === null ? `${verb} {count} records  {rate}/s` : formatWithTotal,
         stream: process.stderr,
         noTTYOutput: false,
         hideCursor: true,
@@ -41,11 +43,12 @@ export class ProgressIndicator {
     this.records(this.#count + count)
   }
 
+  /** Sets the number of records that are done. */
   records(count: number): void {
     this.#count = count
     const now = performance.now()
-    if (now - this.#shown < 100) return
-    this.#shown = now
+    if (now - this.#shownAtMs < REDRAW_INTERVAL_MS) return
+    this.#shownAtMs = now
     this.#show()
   }
 
@@ -58,16 +61,16 @@ export class ProgressIndicator {
 
   /** Number of records, time and rate: `1000 records in 1.5 s (667/s)`. */
   get summary(): string {
-    const seconds = (performance.now() - this.#began) / 1000
+    const seconds = (performance.now() - this.#startMs) / 1000
     return `${this.#count} records in ${seconds.toFixed(1)} s (${this.#rate}/s)`
   }
 
   get #rate(): number {
-    return Math.round((this.#count * 1000) / (performance.now() - this.#began))
+    return Math.round((this.#count * 1000) / (performance.now() - this.#startMs))
   }
 
   #show(): void {
-    const value = this.#total === null ? 0 : Math.min(this.#bytes, this.#total)
+    const value = this.#totalBytes === null ? 0 : Math.min(this.#bytes, this.#totalBytes)
     this.#bar.update(value, { count: this.#count, rate: this.#rate })
   }
 }

@@ -14,12 +14,12 @@ export function openTempFile(): number {
 
 /** Copies a stream into a temporary file, so that it can be read twice. Returns the open file. */
 export async function spoolToTempFile(chunks: AsyncIterable<Buffer>): Promise<number> {
-  const fd = keeping(openTempFile)
-  for await (const chunk of chunks) keeping(() => writeFileSync(fd, chunk))
+  const fd = withTempDirAdvice(openTempFile)
+  for await (const chunk of chunks) withTempDirAdvice(() => writeFileSync(fd, chunk))
   return fd
 }
 
-function keeping<Result>(work: () => Result): Result {
+function withTempDirAdvice<Result>(work: () => Result): Result {
   try {
     return work()
   } catch (error) {

@@ -39,12 +39,15 @@ export async function waitUntilServersLoseCoordinators(target: ClusterTarget): P
   const startMs = performance.now()
   for (;;) {
     const askedAfterMs = performance.now() - startMs
-    const heard = await surveyServerStatuses(target)
-    const led = heard.statuses.find(({ hearsCoordinators }) => hearsCoordinators)
-    if (led === undefined && heard.statuses.every(({ leaseMs }) => leaseMs === 0)) return heard
-    if (led !== undefined && askedAfterMs > Math.max(NOTICE_MS, led.cluster?.sessionTimeoutMs ?? 0))
+    const survey = await surveyServerStatuses(target)
+    const stillConnected = survey.statuses.find(({ hearsCoordinators }) => hearsCoordinators)
+    if (stillConnected === undefined && survey.statuses.every(({ leaseMs }) => leaseMs === 0)) return survey
+    if (
+      stillConnected !== undefined &&
+      askedAfterMs > Math.max(NOTICE_MS, stillConnected.cluster?.sessionTimeoutMs ?? 0)
+    )
       throw new Error(
-        `${led.server} still has its session: coordinators of this cluster are alive. To replace them, stop them first`,
+        `${stillConnected.server} still has its session: coordinators of this cluster are alive. To replace them, stop them first`,
       )
     await sleep(RETRY_EVERY_MS)
   }
@@ -52,32 +55,32 @@ export async function waitUntilServersLoseCoordinators(target: ClusterTarget): P
 
 /**
  * Chooses the cluster's options and the newest configuration of each chain, from the servers' reports and
- * from what a surviving coordinator has `kept`.
+ * from the state of a surviving coordinator, if there is one.
  * @throws if acknowledged writes might be lost and `force` is not set. The message says what to do.
  */
 export function chooseNewestClusterState(
   { asked, statuses }: ServerStatusSurvey,
-  kept: RecoveredClusterState | null,
+  survivorState: RecoveredClusterState | null,
   force: boolean,
 ): RecoveredClusterState {
   const options = withChainCountCoveringKnownChains(
-    optionsOf(statuses, kept, asked),
+    chooseNewestOptions(statuses, survivorState, asked),
     statuses.map(toCoordinatorRecoveryReport),
   )
   const found = recoverChainConfigs(
     chainIdsForCount(options.chainCount),
     statuses.map(toCoordinatorRecoveryReport),
-    kept?.configurations ?? [],
+    survivorState?.configurations ?? [],
   )
   // Refuse a chain that no server knows, unless a surviving coordinator's data is available. If that
   // coordinator does not know the chain either, the chain has simply not been created yet.
-  if (found.unknown.length > 0 && kept === null)
+  if (found.unknown.length > 0 && survivorState === null)
     throw new Error(
-      `no server knows a configuration of ${found.unknown.join(', ')}: name the servers that hold their data\n${answers(asked)}`,
+      `no server knows a configuration of ${found.unknown.join(', ')}: name the servers that hold their data\n${formatAnswers(asked)}`,
     )
   if (found.doubts.length > 0 && !force)
     throw new Error(
-      `acknowledged writes might be lost:\n${found.doubts.map((doubt) => `  ${doubt}\n`).join('')}Start those servers with their data directories, and repeat. If they are lost for good, add --force\n${answers(asked)}`,
+      `acknowledged writes might be lost:\n${found.doubts.map((doubt) => `  ${doubt}\n`).join('')}Start those servers with their data directories, and repeat. If they are lost for good, add --force\n${formatAnswers(asked)}`,
     )
   for (const doubt of found.doubts) printToStderr(`catenary: forced: ${doubt}`)
   const generations = [options, ...statuses.map(({ cluster }) => cluster)].map((one) => one?.generation ?? 0)
@@ -87,21 +90,21 @@ export function chooseNewestClusterState(
   }
 }
 
-function optionsOf(
-  heard: readonly DataServerStatus[],
-  kept: RecoveredClusterState | null,
+function chooseNewestOptions(
+  statuses: readonly DataServerStatus[],
+  survivorState: RecoveredClusterState | null,
   asked: readonly SurveyedServer[],
 ): ClusterOptions {
-  const reportedOptions = heard.flatMap(({ cluster }) => (cluster === null ? [] : [cluster]))
-  const known = kept === null ? reportedOptions : [kept.options, ...reportedOptions]
+  const reportedOptions = statuses.flatMap(({ cluster }) => (cluster === null ? [] : [cluster]))
+  const known = survivorState === null ? reportedOptions : [survivorState.options, ...reportedOptions]
   const newest = newestClusterOptions(known)
-  if (newest === null) throw new Error(`no server reported its cluster\n${answers(asked)}`)
+  if (newest === null) throw new Error(`no server reported its cluster\n${formatAnswers(asked)}`)
   if (known.some(({ clusterId }) => clusterId !== newest.clusterId))
-    throw new Error(`these are servers of several clusters: name those of one\n${answers(asked)}`)
+    throw new Error(`these are servers of several clusters: name those of one\n${formatAnswers(asked)}`)
   return newest
 }
 
-const answers = (asked: readonly SurveyedServer[]): string =>
+const formatAnswers = (asked: readonly SurveyedServer[]): string =>
   asked
     .map(({ address, status, error }) => {
       if (status === null) return `  ${address}: ${error}`

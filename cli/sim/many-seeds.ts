@@ -11,45 +11,45 @@ const TERMINAL_MS = 500
 const LOG_MS = 10_000
 
 export async function simulateManySeeds(
-  amount: { readonly from: number; readonly seeds: number; readonly minutes: number },
-  choice: SimCommandOptions,
+  range: { readonly from: number; readonly seeds: number; readonly minutes: number },
+  command: SimCommandOptions,
 ): Promise<void> {
   const began = performance.now()
-  const untilMs = began + amount.minutes * 60_000
-  const tally = new SoakTotals()
-  const left = () => {
-    if (amount.minutes !== Number.POSITIVE_INFINITY)
+  const untilMs = began + range.minutes * 60_000
+  const totals = new SoakTotals()
+  const describeRemaining = () => {
+    if (range.minutes !== Number.POSITIVE_INFINITY)
       return `${Math.max(0, Math.round((untilMs - performance.now()) / 1000))} s left`
-    return `${amount.seeds - tally.seeds} seeds left`
+    return `${range.seeds - totals.seeds} seeds left`
   }
-  const terminal = process.stderr.isTTY === true
-  const show = () => {
-    const line = tally.progress(performance.now() - began, left())
-    process.stderr.write(terminal ? `\r\x1b[K${line}` : `${line}\n`)
+  const isTerminal = process.stderr.isTTY === true
+  const showProgress = () => {
+    const line = totals.progress(performance.now() - began, describeRemaining())
+    process.stderr.write(isTerminal ? `\r\x1b[K${line}` : `${line}\n`)
   }
   const soak = new SoakRunner({
-    options: choice.options,
-    fromSeed: amount.from,
-    seeds: amount.seeds,
+    options: command.options,
+    fromSeed: range.from,
+    seeds: range.seeds,
     untilMs,
-    workers: choice.workers,
-    goOn: choice.goOn,
+    workers: command.workers,
+    goOn: command.goOn,
     onReport: (report) => {
-      tally.add(report)
-      if (report.failure === null || choice.json) return
-      if (terminal) process.stderr.write('\r\x1b[K')
-      printReport(report, choice)
+      totals.add(report)
+      if (report.failure === null || command.json) return
+      if (isTerminal) process.stderr.write('\r\x1b[K')
+      printReport(report, command)
     },
   })
-  const ticker = setInterval(show, terminal ? TERMINAL_MS : LOG_MS)
+  const ticker = setInterval(showProgress, isTerminal ? TERMINAL_MS : LOG_MS)
   void waitForInterrupt().then(() => soak.stop())
   try {
     await soak.run()
   } finally {
     clearInterval(ticker)
-    if (terminal) process.stderr.write('\r\x1b[K')
+    if (isTerminal) process.stderr.write('\r\x1b[K')
   }
-  finish(tally, performance.now() - began, choice)
+  reportTotals(totals, performance.now() - began, command)
 }
 
 function printReport(report: SoakRunReport, { options }: SimCommandOptions): void {
@@ -60,29 +60,29 @@ function printReport(report: SoakRunReport, { options }: SimCommandOptions): voi
   printToStdout(`again:  ${replayCommandLine(seed, options)}`)
 }
 
-function finish(tally: SoakTotals, elapsedMs: number, choice: SimCommandOptions): void {
-  if (tally.failures.length > 0) process.exitCode = 1
-  if (choice.json) {
-    const { failures, ...numbers } = tally
-    printJson({ ...numbers, speed: tally.speed, elapsedMs, failures, commit: describeCodeRevision() })
+function reportTotals(totals: SoakTotals, elapsedMs: number, command: SimCommandOptions): void {
+  if (totals.failures.length > 0) process.exitCode = 1
+  if (command.json) {
+    const { failures, ...numbers } = totals
+    printJson({ ...numbers, speed: totals.speed, elapsedMs, failures, commit: describeCodeRevision() })
     return
   }
-  const perSecond = ((tally.seeds / elapsedMs) * 1000).toFixed(1)
+  const perSecond = ((totals.seeds / elapsedMs) * 1000).toFixed(1)
   printToStderr('')
   printToStdout(
-    `${tally.seeds} seeds in ${(elapsedMs / 1000).toFixed(0)} s (${perSecond} a second): ${
-      tally.failures.length === 0 ? 'all is well' : `${tally.failures.length} failed`
+    `${totals.seeds} seeds in ${(elapsedMs / 1000).toFixed(0)} s (${perSecond} a second): ${
+      totals.failures.length === 0 ? 'all is well' : `${totals.failures.length} failed`
     }`,
   )
   printToStdout(
-    `${tally.virtualSeconds.toFixed(0)} virtual seconds, ${tally.speed.toFixed(0)} virtual seconds a second of one core, ${tally.events} events`,
+    `${totals.virtualSeconds.toFixed(0)} virtual seconds, ${totals.speed.toFixed(0)} virtual seconds a second of one core, ${totals.events} events`,
   )
   printToStdout(
-    `${tally.ok} operations done, ${tally.failed} refused, ${tally.unknown} with an unknown outcome; ${tally.faults} faults`,
+    `${totals.ok} operations done, ${totals.failed} refused, ${totals.unknown} with an unknown outcome; ${totals.faults} faults`,
   )
-  printToStdout(describeSuspendedRuns(tally))
-  if (tally.undecided > 0)
-    printToStdout(`${tally.undecided} histories of keys were not decided by the checker`)
+  printToStdout(describeSuspendedRuns(totals))
+  if (totals.undecided > 0)
+    printToStdout(`${totals.undecided} histories of keys were not decided by the checker`)
 }
 
 function describeSuspendedRuns({ suspendedSeeds, seeds }: SoakTotals): string {

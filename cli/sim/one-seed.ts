@@ -24,29 +24,33 @@ export interface SimCommandOptions {
   readonly json: boolean
 }
 
-export async function simulateOneSeed(seed: number, choice: SimCommandOptions): Promise<void> {
+export async function simulateOneSeed(seed: number, command: SimCommandOptions): Promise<void> {
   const began = performance.now()
-  const reader = (atUs: number, who: string, what: string) =>
+  const printTraceLine = (atUs: number, who: string, what: string) =>
     printToStdout(`${(atUs / 1e6).toFixed(6)} ${who.padEnd(14)} ${truncateLongWords(what)}`)
-  let result = await simulate({ ...choice.options, seed, ...(choice.trace ? { trace: reader } : {}) })
-  if (result.failure !== null && choice.shrink) result = await fewestFaults(result, choice)
+  let result = await simulate({
+    ...command.options,
+    seed,
+    ...(command.trace ? { trace: printTraceLine } : {}),
+  })
+  if (result.failure !== null && command.shrink) result = await shrinkFailingRun(result, command)
   const seconds = (performance.now() - began) / 1000
   if (result.failure !== null) process.exitCode = 1
-  if (choice.out !== null && result.failure !== null) writeFailure(choice.out, result)
-  if (choice.json)
+  if (command.out !== null && result.failure !== null) writeFailure(command.out, result)
+  if (command.json)
     return printJson({
       ...result,
       history: undefined,
       znodeHistory: undefined,
       commit: describeCodeRevision(),
     })
-  if (choice.trace) printToStdout('')
-  describe(result, seconds)
+  if (command.trace) printToStdout('')
+  printResult(result, seconds)
   if (result.failure === null) return
   printToStdout('')
   printToStdout(`commit: ${describeCodeRevision()}`)
-  printToStdout(`again:  ${replayCommandLineForShrunkRun(seed, choice)}`)
-  if (choice.out !== null) printToStdout(`more:   ${choice.out}`)
+  printToStdout(`again:  ${replayCommandLineForShrunkRun(seed, command)}`)
+  if (command.out !== null) printToStdout(`more:   ${command.out}`)
 }
 
 /**
@@ -62,7 +66,7 @@ export function replayCommandLineForShrunkRun(
   return `${replayCommandLine(seed, options, planFile)} --shrink --out failure`
 }
 
-function describe(result: SimulationResult, seconds: number): void {
+function printResult(result: SimulationResult, seconds: number): void {
   const { operations, znodeOperations, failure } = result
   const counts = ({ ok, failed, unknown }: typeof operations) =>
     `${ok} done, ${failed} refused, ${unknown} with an unknown outcome`
@@ -98,12 +102,15 @@ export function formatInjectedFaults({
 }
 
 /** Shrinks a failing run: removes faults as long as the run still fails in the same way. */
-async function fewestFaults(result: SimulationResult, choice: SimCommandOptions): Promise<SimulationResult> {
+async function shrinkFailingRun(
+  result: SimulationResult,
+  command: SimCommandOptions,
+): Promise<SimulationResult> {
   const kind = result.failure?.kind
   let fewest = result
   let tries = 0
   await shrinkFaultPlan(result.plan, async (plan: FaultPlan) => {
-    const again = await simulate({ ...choice.options, seed: result.seed, plan })
+    const again = await simulate({ ...command.options, seed: result.seed, plan })
     const fails = again.failure?.kind === kind
     if (fails && again.plan.actions.length <= fewest.plan.actions.length) fewest = again
     printToStderr(`shrinking: ${++tries} tries, ${fewest.plan.actions.length} faults left`)

@@ -42,16 +42,16 @@ export const listSlotsCommand = defineCommand({
       const { slots = [], moving = null } = config ?? {}
       chains.push({ chain, ...sizeOf(slots), ranges: slots.map((range) => sizeOf([range])), moving })
     }
-    const targets = [...metadata.slotOrders, ...chains.flatMap(({ moving }) => moving ?? [])].map(
+    const receivingChains = [...metadata.slotOrders, ...chains.flatMap(({ moving }) => moving ?? [])].map(
       ({ to }) => to,
     )
-    const notes = metadata.notes.filter(({ chain }) => targets.includes(chain))
+    const notes = metadata.notes.filter(({ chain }) => receivingChains.includes(chain))
     if (args.json) return printJson({ chains, orders: metadata.slotOrders, notes })
-    const rows = chains.flatMap((one) =>
-      (one.ranges.length > 0 ? one.ranges : [one]).map(({ slots, keys, bytes }) => {
-        const leaving = intersectRanges(slots, one.moving?.slots ?? [])
-        const way = leaving.length === 0 ? '' : `${formatSlotRanges(leaving)} go to ${one.moving?.to}`
-        return [one.chain, formatSlotRanges(slots), countSlots(slots), keys ?? '?', bytes ?? '?', way]
+    const rows = chains.flatMap((usage) =>
+      (usage.ranges.length > 0 ? usage.ranges : [usage]).map(({ slots, keys, bytes }) => {
+        const leaving = intersectRanges(slots, usage.moving?.slots ?? [])
+        const moveText = leaving.length === 0 ? '' : `${formatSlotRanges(leaving)} go to ${usage.moving?.to}`
+        return [usage.chain, formatSlotRanges(slots), countSlots(slots), keys ?? '?', bytes ?? '?', moveText]
       }),
     )
     printToStdout(formatTable(['chain', 'range', 'slots', 'keys', 'bytes', 'on the way'], rows))

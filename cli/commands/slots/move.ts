@@ -34,7 +34,7 @@ export const moveSlotsCommand = defineCommand({
   handler: async (args) => {
     const { to, wait } = args
     await withDiscoveredCoordinatorSession({ ...args, endless: wait }, async (client) => {
-      const slots = rangesIn(args.slots)
+      const slots = parseSlotRanges(args.slots)
       const metadata = await readClusterMetadata(client)
       const known = metadata.chains.map(({ chain }) => chain)
       if (!known.includes(asChainId(to)))
@@ -68,16 +68,16 @@ function describeMissingSlots(
 ): string | null {
   const { chains, notes, slotOrders } = metadata
   const own = chains.find(({ chain }) => chain === to)?.config?.slots ?? []
-  const left = subtractRanges(slots, own)
-  if (left.length === 0) return null
+  const missing = subtractRanges(slots, own)
+  if (missing.length === 0) return null
   if (!slotOrders.some((order) => order.to === to))
-    throw new Error(`the order was cancelled: ${to} lacks slots ${formatSlotRanges(left)}`)
-  const why = notes.filter(({ chain }) => chain === to).map(({ reason }) => `; ${reason}`)
-  return `${to} lacks slots ${formatSlotRanges(left)}${why.join('')}`
+    throw new Error(`the order was cancelled: ${to} lacks slots ${formatSlotRanges(missing)}`)
+  const reasons = notes.filter(({ chain }) => chain === to).map(({ reason }) => `; ${reason}`)
+  return `${to} lacks slots ${formatSlotRanges(missing)}${reasons.join('')}`
 }
 
 /** @throws {UsageError} if the text is not a list of slots. */
-function rangesIn(text: string): SlotRange[] {
+function parseSlotRanges(text: string): SlotRange[] {
   return text.split(',').map((part) => {
     const match = /^\s*(\d+)(?:-(\d+))?\s*$/.exec(part)
     const first = Number(match?.[1])

@@ -42,7 +42,7 @@ export const createZnodeCommand = defineCommand({
   handler: async (args) => {
     const path = parseZnodePath(args.path)
     const { sequential, ephemeral, container } = args
-    const more = {
+    const ttlAndAcl = {
       ...(args.ttl !== undefined && { ttlMs: parseDurationMs(args.ttl, '--ttl') }),
       // Choose the access list (ACL). Without `--acl`, a znode below Catenary's own path is protected by the
       // cluster's secret, and any other znode is open to everybody.
@@ -58,7 +58,7 @@ export const createZnodeCommand = defineCommand({
         sequential,
         ephemeral,
         container,
-        ...more,
+        ...ttlAndAcl,
       })
       if (args.json) printJson({ path: created })
       else printToStdout(created)

@@ -61,31 +61,35 @@ async function watch(client: CoordinatorClient, path: string, json: boolean): Pr
 async function watchBelow(client: CoordinatorClient, path: string, json: boolean): Promise<void> {
   const printEvent = (event: WatchEvent, znode: Znode | null) => {
     const time = new Date().toISOString()
-    const found: ZnodeEvent = { type: event.type, znode } as ZnodeEvent
+    const znodeEvent: ZnodeEvent = { type: event.type, znode } as ZnodeEvent
     if (json)
-      printJson({ time, path: event.path, ...(znode === null ? { type: event.type } : eventJson(found)) })
-    else printToStdout(`${time}  ${event.path}  ${znode === null ? event.type : eventText(found)}`)
+      printJson({
+        time,
+        path: event.path,
+        ...(znode === null ? { type: event.type } : eventJson(znodeEvent)),
+      })
+    else printToStdout(`${time}  ${event.path}  ${znode === null ? event.type : eventText(znodeEvent)}`)
   }
   // Print the events one after the other, in their order.
   let printing = Promise.resolve()
   const deliver = (event: WatchEvent) => {
-    const look = event.type === 'deleted' ? null : client.getData(event.path).catch(() => null)
-    printing = printing.then(async () => printEvent(event, await look))
+    const pendingRead = event.type === 'deleted' ? null : client.getData(event.path).catch(() => null)
+    printing = printing.then(async () => printEvent(event, await pendingRead))
   }
-  const set = () => client.addWatch(path, deliver, { recursive: true })
-  let isNew = false
+  const addWatch = () => client.addWatch(path, deliver, { recursive: true })
+  let isWatchLost = false
   const stopListening = client.onState((state) => {
     printToStderr(`${new Date().toISOString()}  coordinators: ${state}`)
-    if (state === 'expired') isNew = true
+    if (state === 'expired') isWatchLost = true
     // The old session has expired, and its watches with it. Set the watch again in the new session.
-    if (state === 'connected' && isNew) {
-      isNew = false
-      set().catch(() => {
-        isNew = true
+    if (state === 'connected' && isWatchLost) {
+      isWatchLost = false
+      addWatch().catch(() => {
+        isWatchLost = true
       })
     }
   })
-  const stop = await set()
+  const stop = await addWatch()
   printToStderr(`Watching ${path} and everything below it. Ctrl-C stops this.`)
   await waitForInterrupt()
   stopListening()
@@ -94,6 +98,7 @@ async function watchBelow(client: CoordinatorClient, path: string, json: boolean
 
 /** Describes the changes of a znode's data between two reads. */
 export class ZnodeDataChangeDescriber {
+  /** The result of the previous read: null if the znode was absent, undefined before the first read. */
   #last: Znode | null | undefined
 
   next(znode: Znode | null): ZnodeEvent[] {
