@@ -4,9 +4,9 @@ import type { CacheRefusal } from '../protocol/commands.ts'
 export interface CacheStats {
   /** The number of strong reads that were answered from memory. */
   readonly hits: number
-  /** The number of those that a server had to answer. */
+  /** The number of strong reads that a server had to answer. */
   readonly misses: number
-  /** A sentence that says why nothing new is cached at present, or null if nothing speaks against it. */
+  /** A sentence that says why nothing new is cached at present, or null if caching is active. */
   readonly refusal: string | null
 }
 

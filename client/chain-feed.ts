@@ -90,14 +90,14 @@ export interface ChainFeedStartPosition {
   readonly chain: ChainId
   /** The first seq to deliver, or null to start with the next change. */
   readonly fromSeq: number | null
-  /** The entries on which the caller's state rests. The feed ends if the log has others there. */
+  /** Log entries that an earlier watch has seen. The feed fails if the log now has different entries there. */
   readonly seen?: readonly LogPosition[]
   readonly snapshot: boolean
 }
 
-const BEGIN_AGAIN = 'discard your copy, and watch again with snapshot: true'
+const RESTART_ADVICE = 'discard your copy, and watch again with snapshot: true'
 const PAGE_CHANGES = 1_000
-const AT_ONCE = asMillis(0)
+const NO_WAIT_MS = asMillis(0)
 /**
  * How many members of a collection, such as fields of a hash, are buffered at a time while the snapshot is
  * read.
@@ -123,13 +123,14 @@ export class SingleChainChangeFeed {
   readonly #source: SingleChainFeedSource
   #items: readonly ChangeFeedItem[] = []
   #taken = 0
+  /** The next request asks for the changes after this position. Null until the feed knows where it starts. */
   #after: LogPosition | null
-  #cursor: Key | null = null
+  #snapshotCursor: Key | null = null
   #snapshotRanges: SnapshotRange[] = []
   /** The seq at which the latest page of the initial snapshot was read, or -1 before the first page. */
   #lastPageAt = -1
   /** Whether more pages of the snapshot have to be read. */
-  #hasPages: boolean
+  #hasSnapshotPages: boolean
   /**
    * The collections, such as hashes, that still have members to deliver. They come from the latest page of
    * the watch's initial snapshot.
@@ -158,7 +159,7 @@ export class SingleChainChangeFeed {
     this.position = fromSeq
     this.seen = new SeenPositions(seen)
     this.#after = fromSeq === null ? null : { epoch: NO_EPOCH, seq: asSeq(fromSeq - 1) }
-    this.#hasPages = snapshot
+    this.#hasSnapshotPages = snapshot
   }
 
   get hasBegun(): boolean {
@@ -174,7 +175,7 @@ export class SingleChainChangeFeed {
   }
 
   get #isReadingSnapshot(): boolean {
-    return this.#hasPages || this.#collections.length > 0
+    return this.#hasSnapshotPages || this.#collections.length > 0
   }
 
   get isEmpty(): boolean {
@@ -209,12 +210,13 @@ export class SingleChainChangeFeed {
     if (this.#lastPageAt >= upTo)
       throw new StoreError(
         'POSITION_LOST',
-        `watch: slots left ${this.chain} while its snapshot was read; ${BEGIN_AGAIN}`,
+        `watch: slots left ${this.chain} while its snapshot was read; ${RESTART_ADVICE}`,
       )
     if (this.hasEnded) return true
     return this.isEmpty && !this.#isReadingSnapshot && this.#after !== null && this.#after.seq >= upTo
   }
 
+  /** Buffers the next page of the snapshot or of changes. It only pauses while another chain must go first. */
   fill(): Promise<void> {
     const { chain, upTo } = this.#waitsFor ?? {}
     if (chain !== undefined && upTo != null && !this.#source.hasShown(chain, upTo))
@@ -223,7 +225,7 @@ export class SingleChainChangeFeed {
     if (this.#collections.length > 0) return this.#nextMembers()
     const end = this.#source.map.endOf(this.chain)
     if (end !== null) return this.#endAt(end)
-    return this.#hasPages ? this.#nextSnapshotPage() : this.#nextChanges()
+    return this.#hasSnapshotPages ? this.#nextSnapshotPage() : this.#nextChanges()
   }
 
   /**
@@ -236,25 +238,25 @@ export class SingleChainChangeFeed {
     if (this.#after.seq < end)
       throw new StoreError(
         'POSITION_LOST',
-        `watch: ${this.chain} was removed before its changes from seq ${this.#after.seq + 1} on were read; ${BEGIN_AGAIN}`,
+        `watch: ${this.chain} was removed before its changes from seq ${this.#after.seq + 1} on were read; ${RESTART_ADVICE}`,
       )
-    if (this.#hasPages) this.#lastPageAt = end
-    this.#hasPages = false
+    if (this.#hasSnapshotPages) this.#lastPageAt = end
+    this.#hasSnapshotPages = false
     this.hasEnded = true
     this.markHandled()
   }
 
   /** Returns the seq up to which the chain has committed now. */
   async commitPoint(): Promise<number> {
-    return this.#source.map.endOf(this.chain) ?? (await this.#askChanges(null, AT_ONCE)).next.seq
+    return this.#source.map.endOf(this.chain) ?? (await this.#askChanges(null, NO_WAIT_MS)).next.seq
   }
 
   /** Whether the caller has taken the snapshot, and all changes up to this seq. */
   async hasDelivered(upTo: number): Promise<boolean> {
     if (!this.isEmpty || !this.isFollowing || this.#after === null) return false
     if (this.hasEnded || this.#after.seq >= upTo) return true
-    // The feed's own request returns only with a change, so ask whether there is none.
-    const { changes, next, move } = await this.#askChanges(this.#after, AT_ONCE)
+    // The feed's pending request waits for a change. A second one, which does not wait, shows that none is left.
+    const { changes, next, move } = await this.#askChanges(this.#after, NO_WAIT_MS)
     return changes.length === 0 && move === undefined && next.seq >= upTo
   }
 
@@ -300,16 +302,16 @@ export class SingleChainChangeFeed {
    * those that a page already includes.
    */
   async #nextSnapshotPage(): Promise<void> {
-    const page = await this.#source.readPage(this.chain, this.#cursor)
+    const page = await this.#source.readPage(this.chain, this.#snapshotCursor)
     const last = page.type === 'page' ? nextPageCursor(page) : null
     if (page.type !== 'page' || (page.more && last === null))
       throw new Error(`a page of a scan of ${this.chain} does not advance it`)
     this.#snapshotRanges.push({ last: page.more ? last : null, at: page.at })
     this.#after = { epoch: NO_EPOCH, seq: asSeq(Math.min(this.#after?.seq ?? page.at, page.at)) }
     this.seen.add({ epoch: page.stamp ?? NO_EPOCH, seq: page.at })
-    this.#cursor = last
+    this.#snapshotCursor = last
     this.#lastPageAt = page.at
-    this.#hasPages = page.more
+    this.#hasSnapshotPages = page.more
     const plain: ChangeFeedItem[] = []
     for (const [i, key] of page.keys.entries()) {
       const versioned = page.values[i]

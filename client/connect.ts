@@ -55,7 +55,8 @@ export interface ConnectOptions {
    * Certificates in PEM for TLS: the CA that signs the servers' certificates, and a client certificate if the
    * servers ask for one. A server's certificate must contain the name or address that we connect to, or
    * `servername`. For a cluster of nodes, `fingerprint` can replace `ca`. With a password and neither of
-   * them, a server only has to prove that it knows the user, as the holder of a backup can. Default: no TLS.
+   * them, a server only has to prove that it has the user's password record. Anybody who has a backup of the
+   * cluster can prove that too. Default: no TLS.
    */
   readonly tls?: TlsSource
   /** Which replica answers a read. Default: `spread`, round-robin. */

@@ -64,9 +64,9 @@ interface MirrorObserver {
 }
 
 /**
- * If a large batch of answers leads to as many new reads, one batch would go back and forth, and client and
- * server would take turns. So its first half is sent before the iteration ends, if that has at least this
- * many reads.
+ * If a large batch of answers causes as many new reads, one batch goes back and forth, and either the client
+ * or the server is always idle. So the first half of the new reads is sent before the iteration ends, if that
+ * half has at least this many reads.
  */
 const EARLY_SEND_READS = 32
 
@@ -110,7 +110,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   /** The latest failure at any server. `connect` reports it if no map arrives. */
   lastFailure: ConnectionFailure | null = null
   observer: ClientEngineObserver | null = null
-  #whenReady: {
+  #pendingStart: {
     readonly deadlineMs: number
     readonly endsIfNothingListens: boolean
     readonly ready: (known: boolean) => void
@@ -169,7 +169,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     this.#slowTicker = this.loop.timers.every(SLOW_TICK_MS, () => this.#onSlowTick())
     this.#slowTicker.unref?.()
     return new Promise((ready) => {
-      this.#whenReady = {
+      this.#pendingStart = {
         deadlineMs: this.loop.timers.nowMs() + timeoutMs,
         endsIfNothingListens,
         ready,
@@ -292,7 +292,8 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     // Other requests wait for the end of the iteration, because until then their callers may abort them
     // unsent.
     const isHalf = count >= EARLY_SEND_READS && count === this.#answeredCount >> 1
-    if (isHalf && count === this.#unsentCount && count === fastPath.count) this.#sendAll()
+    const hasOnlyUnsentReads = count === this.#unsentCount && count === fastPath.count
+    if (isHalf && hasOnlyUnsentReads) this.#sendAll()
     return true
   }
 
@@ -321,8 +322,8 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   async close(): Promise<void> {
     this.#batches.clear()
     this.#fastPath.step({ type: 'close', nowMs: this.nowMs() })
-    this.#whenReady?.ready(false)
-    this.#whenReady = null
+    this.#pendingStart?.ready(false)
+    this.#pendingStart = null
     this.#slowTicker?.cancel()
     this.#ticker?.cancel()
     this.#ticker = null
@@ -406,7 +407,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
 
   #onPayload(from: string, payload: Uint8Array): void {
     const nowMs = this.nowMs()
-    this.#whenReady?.refusals.delete(from)
+    this.#pendingStart?.refusals.delete(from)
     try {
       for (const message of decodeServerToClientBatch(payload)) {
         if (message.type === 'failed' && message.failure.code === 'OTHER_CLUSTER')
@@ -428,7 +429,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
    * Otherwise a refusal is treated like a broken connection, because other servers may still accept us.
    */
   #onRefused(peer: string, refusal: Refusal): void {
-    this.#whenReady?.refusals.add(peer, refusal)
+    this.#pendingStart?.refusals.add(peer, refusal)
     this.#checkReady()
   }
 
@@ -466,20 +467,20 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     this.#fastPath.step({ type: 'tick', nowMs: this.nowMs() })
     this.#checkReady()
     const isBusy = this.#callbacks.size + this.#fastPath.count + this.#mirrors.size > 0
-    if (isBusy || this.#whenReady !== null || this.#ticker === null) return
+    if (isBusy || this.#pendingStart !== null || this.#ticker === null) return
     this.#ticker.cancel()
     this.#ticker = null
   }
 
   #checkReady(): void {
-    const waiting = this.#whenReady
+    const waiting = this.#pendingStart
     if (waiting === null) return
     const { known } = this.#state.routing
     const nothingListens = this.lastFailure?.type === 'nothing-listens'
     const isOver =
       this.loop.timers.nowMs() >= waiting.deadlineMs || (waiting.endsIfNothingListens && nothingListens)
     if (!known && !isOver && waiting.refusals.final === null) return
-    this.#whenReady = null
+    this.#pendingStart = null
     waiting.ready(known)
   }
 }

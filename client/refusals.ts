@@ -1,6 +1,6 @@
 /**
  * Decides when refused connections mean that the client is at fault. Anybody may listen at one of the
- * addresses and claim that the password is wrong, so a single refusal without a proof decides nothing.
+ * addresses and claim that the password is wrong, so one refusal is decisive only if its peer is authenticated.
  */
 import { StoreError } from '../protocol/errors.ts'
 import type { HandshakeRefusal } from '../protocol/transport.ts'
@@ -9,7 +9,7 @@ import { describePeer } from './bootstrap-peers.ts'
 export interface Refusal {
   readonly reason: string
   readonly code: HandshakeRefusal
-  /** Whether the peer has first proved that it belongs to the cluster. */
+  /** Whether the peer is authenticated: before it refused, it has proved that it belongs to the cluster. */
   readonly isProved: boolean
 }
 
@@ -31,13 +31,13 @@ export class Refusals {
     this.byPeer.delete(peer)
   }
 
-  /** The error if waiting cannot help: every peer has refused, or a proved one has. Otherwise null. */
+  /** The error if waiting cannot help: every peer has refused, or an authenticated one has. Otherwise null. */
   get final(): StoreError | null {
     return this.#errorIf(this.byPeer.size === this.#peers.size)
   }
 
   /**
-   * The error after the time has run out. It is null unless a proved peer has refused, or most peers have.
+   * The error after the time has run out. It is null unless most peers, or an authenticated one, have refused.
    */
   get atTimeout(): StoreError | null {
     return this.#errorIf(this.byPeer.size > this.#peers.size / 2)
@@ -54,12 +54,12 @@ export class Refusals {
       .join('; ')
   }
 
-  #errorIf(areEnough: boolean): StoreError | null {
+  #errorIf(haveEnoughRefused: boolean): StoreError | null {
     const all = [...this.byPeer.values()]
-    const proved = all.find(({ isProved }) => isProved)
-    if (proved !== undefined) return new StoreError(proved.code, proved.reason)
+    const authenticated = all.find(({ isProved }) => isProved)
+    if (authenticated !== undefined) return new StoreError(authenticated.code, authenticated.reason)
     const [first] = all
-    if (first === undefined || !areEnough) return null
+    if (first === undefined || !haveEnoughRefused) return null
     const isUnanimous = all.length === this.#peers.size && all.every(({ reason }) => reason === first.reason)
     const code = all.every(({ code }) => code === first.code) ? first.code : 'UNAUTHENTICATED'
     return new StoreError(code, isUnanimous ? first.reason : this.text)

@@ -40,46 +40,46 @@ export function parseRedisReply<Bulk>(reply: Uint8Array, toBulk: (bytes: Buffer)
   const bytes = Buffer.from(buffer, byteOffset, byteLength)
   let at = 0
 
-  const line = (): string => {
+  const readLine = (): string => {
     const end = bytes.indexOf('\r\n', at)
     const text = bytes.toString('utf8', at, end)
     at = end + 2
     return text
   }
-  const bulk = (length: number): Buffer => {
+  const readBulk = (length: number): Buffer => {
     const from = at
     at += length + 2
     return bytes.subarray(from, from + length)
   }
-  const list = (length: number): unknown[] => Array.from({ length }, value)
+  const readList = (length: number): unknown[] => Array.from({ length }, value)
 
   function value(): unknown {
     const type = String.fromCharCode(bytes[at++] ?? 0)
-    const head = line()
+    const header = readLine()
     switch (type) {
       case '+':
-        return toBulk(Buffer.from(head))
+        return toBulk(Buffer.from(header))
       case '$':
-        return head === '-1' ? null : toBulk(bulk(Number(head)))
+        return header === '-1' ? null : toBulk(readBulk(Number(header)))
       case '=': // verbatim string: skip its three-letter format and the colon
-        return toBulk(bulk(Number(head)).subarray(4))
+        return toBulk(readBulk(Number(header)).subarray(4))
       case ':':
       case '(':
-        return Number.isSafeInteger(Number(head)) ? Number(head) : BigInt(head)
+        return Number.isSafeInteger(Number(header)) ? Number(header) : BigInt(header)
       case ',':
-        return toNumber(head)
+        return toNumber(header)
       case '#':
-        return head === 't'
+        return header === 't'
       case '*':
-        return head === '-1' ? null : list(Number(head))
+        return header === '-1' ? null : readList(Number(header))
       case '~':
-        return new Set(list(Number(head)))
+        return new Set(readList(Number(header)))
       case '%':
-        return new Map(Array.from({ length: Number(head) }, () => [value(), value()] as const))
+        return new Map(Array.from({ length: Number(header) }, () => [value(), value()] as const))
       case '-':
-        return new RedisErrorReply(head)
+        return new RedisErrorReply(header)
       case '!':
-        return new RedisErrorReply(bulk(Number(head)).toString('utf8'))
+        return new RedisErrorReply(readBulk(Number(header)).toString('utf8'))
       default:
         return null
     }

@@ -30,7 +30,7 @@ export function parseSeenPositions(saved: SavedPositions, chain: ChainId): LogPo
         'BAD_ARGUMENT',
         `fromSeq: ${name}=${seq} is not from the positions of an earlier watch`,
       )
-    // A program that saves field by field keeps old ones, which the watch has passed since.
+    // An application that saves each field separately keeps outdated ones. Skip those that the watch has passed.
     return seq < (saved[chain] ?? 1) - 1 ? [] : [{ epoch: asEpoch(stamp), seq: asSeq(seq) }]
   })
 }

@@ -25,21 +25,22 @@ const CALLS = { ticket: 1, status: 2 } as const
  * chain needs to serve for that.
  */
 export async function askServersForStatus(
-  connect: ConnectOptions & { readonly timeoutMs: number },
+  connectOptions: ConnectOptions & { readonly timeoutMs: number },
   { wantsTicket = false, isEnough, ...overrides }: Partial<StatusSurveyOptions> = {},
 ): Promise<readonly SurveyedServer[]> {
-  const { servers, transport = 'tcp', timeoutMs, clusterId } = connect
+  const { servers, transport = 'tcp', timeoutMs, clusterId } = connectOptions
   const hasAddresses = transport === 'tcp'
   const options = { timeoutMs, clusterId, ...overrides }
-  const ticket = wantsTicket ? [{ type: 'ticket-request', call: CALLS.ticket } as const] : []
+  const ticketRequests = wantsTicket ? [{ type: 'ticket-request', call: CALLS.ticket } as const] : []
   const survey = new Survey(
-    [...ticket, { type: 'status-request', call: CALLS.status }],
+    [...ticketRequests, { type: 'status-request', call: CALLS.status }],
     options,
     (message, server) => readStatus(message, server, options),
   )
   const peers = hasAddresses ? addressesOf(servers) : new Map(servers.map((id) => [id, null]))
-  const open = createTransportOpener(connect)
+  const open = createTransportOpener(connectOptions)
   const retryTimer = nodeTimers.every(RETRY_MS, () => survey.askAgain())
+  /** Adds the servers that an answer names to the survey, and returns whether the survey is over. */
   const onChange = ({ map }: SurveyedServer) => {
     if (isEnough?.(survey.all)) return true
     for (const [id, address] of Object.entries(map?.addresses ?? {}))
@@ -67,6 +68,6 @@ function readStatus(
   if (status === null) return { error: error.message }
   const { clusterId = status.clusterId } = options
   if (status.clusterId === clusterId) return { status }
-  const foreign = `${server.address} belongs to cluster "${status.clusterId}", not to "${clusterId}"`
-  return { state: 'refused', error: foreign }
+  const reason = `${server.address} belongs to cluster "${status.clusterId}", not to "${clusterId}"`
+  return { state: 'refused', error: reason }
 }

@@ -93,24 +93,25 @@ export class UpdateRunner {
     const { name, key, updater, expiry, deadline } = update
     let current = await this.#store.get(key, deadline.nextCallOptions('the key was not read'))
     for (let conflicts = 0; ; conflicts++) {
-      const why = conflicts === 0 ? 'its function has not returned' : `it lost to ${conflicts} other writes`
+      const timeoutReason =
+        conflicts === 0 ? 'its function has not returned' : `it lost to ${conflicts} other writes`
       throwIfAborted(name, deadline.signal)
       const before = current && Buffer.from(current.value) // the updater may change the bytes in place
-      const next = await deadline.wait(Promise.resolve(updater(current)), why)
+      const next = await deadline.wait(Promise.resolve(updater(current)), timeoutReason)
       const isSame = next === current && (current === null || before?.equals(current.value))
       if (next === undefined || isSame) return current
       const value = next === null ? null : parseValueArgument(next instanceof StoredValue ? next.value : next)
-      const options = { ...deadline.nextCallOptions(why), ...(value !== null && expiry) }
+      const options = { ...deadline.nextCallOptions(timeoutReason), ...(value !== null && expiry) }
       const outcome = await this.#store.compareAndSet(key, current?.version ?? null, value, options)
       if (outcome.applied)
         return value === null ? null : toWrittenValue(value, outcome.version, expiry, current)
-      // A lost write returns the newest value. Every other time, try again with it at once. An attempt after
-      // a pause and a read would almost always lose against a client that writes the key without pauses.
+      // A failed compare-and-set returns the newest value. After every second conflict, retry with it at once.
+      // A retry after a pause and a read would almost always lose to a client that writes the key constantly.
       current = outcome.current
       if (conflicts % 2 === 0 && (current === null || current.type === 'string')) continue
       const pauseMs = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** (conflicts / 2)) * Math.random()
-      await deadline.wait(sleep(this.#timers, pauseMs), why)
-      current = await this.#store.get(key, deadline.nextCallOptions(why))
+      await deadline.wait(sleep(this.#timers, pauseMs), timeoutReason)
+      current = await this.#store.get(key, deadline.nextCallOptions(timeoutReason))
     }
   }
 }
@@ -140,19 +141,19 @@ class Deadline {
     this.#atMs = options.timers.nowMs() + options.timeoutMs
   }
 
-  /** Returns the options for the next read or write. @param why - explains a timeout. */
-  nextCallOptions(why: string): CallOptions {
+  /** Returns the options for the next read or write. @param timeoutReason - explains a timeout. */
+  nextCallOptions(timeoutReason: string): CallOptions {
     const timeoutMs = Math.floor(this.#atMs - this.#timers.nowMs())
-    if (timeoutMs <= 0) throw this.#timeout(why)
+    if (timeoutMs <= 0) throw this.#timeout(timeoutReason)
     return { timeoutMs, signal: this.signal }
   }
 
   /** Waits for something that writes nothing, so a timeout or an abort is definite. */
-  async wait<Result>(work: Promise<Result>, why: string): Promise<Result> {
+  async wait<Result>(work: Promise<Result>, timeoutReason: string): Promise<Result> {
     let timer: TimerHandle | undefined
     const late = new Promise<never>((_, reject) => {
       timer = this.#timers.after(Math.max(0, this.#atMs - this.#timers.nowMs()), () =>
-        reject(this.#timeout(why)),
+        reject(this.#timeout(timeoutReason)),
       )
     })
     try {
@@ -164,8 +165,8 @@ class Deadline {
     }
   }
 
-  #timeout(why: string): StoreError {
-    const message = `${this.#name}: no success in ${this.#timeoutMs} ms, because ${why}; nothing was written`
+  #timeout(timeoutReason: string): StoreError {
+    const message = `${this.#name}: no success in ${this.#timeoutMs} ms, because ${timeoutReason}; nothing was written`
     return new StoreError('TIMEOUT', message, { outcome: 'definite' })
   }
 }

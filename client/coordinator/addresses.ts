@@ -15,7 +15,9 @@ export function parseCoordinatorAddresses(servers: string | readonly string[]): 
   readonly chroot: string
 } {
   const joined = typeof servers === 'string' ? servers : servers.join(',')
-  if (isUrlOrLogin(joined.replace(/^([^/]*[^/:])\/.*/s, '$1')))
+  // A chroot may contain `:` and `@`, so it is left out of this check. The `//` of a URL is not a chroot.
+  const withoutChroot = joined.replace(/^([^/]*[^/:])\/.*/s, '$1')
+  if (isUrlOrLogin(withoutChroot))
     throw new CoordinatorError('BAD_ARGUMENTS', 'write the coordinators as host:port,host:port, not as a URL')
   const slash = joined.indexOf('/')
   const list = slash < 0 ? joined : joined.slice(0, slash)

@@ -74,7 +74,11 @@ export class AuthList {
       entry.onDone()
       return
     }
-    if (unverified !== null && entry.refusedBy.add(unverified.address).size <= unverified.count / 2) return
+    if (unverified !== null) {
+      entry.refusedBy.add(unverified.address)
+      const isRefusedByMajority = entry.refusedBy.size > unverified.count / 2
+      if (!isRefusedByMajority) return
+    }
     this.#entries = this.#entries.filter((other) => other !== entry)
     entry.onFail(coordinatorErrorFromWireCode(err, `addAuth ${entry.request.scheme}`))
   }

@@ -23,19 +23,19 @@ function dial(address: Address, tls: TlsSource | null, events: CoordinatorSocket
   const socket = dialSocket(address, tls)
   let corked = false
   socket.on(socketConnectEventName(tls), () => events.onConnect())
-  let reason = 'the member closed the connection'
-  let isFirst = true
+  let closeReason = 'the member closed the connection'
+  let isFirstChunk = true
   socket.on('data', (chunk) => {
-    const mistake = isFirst ? adviceIfPeerUsesTls(chunk) : null
-    isFirst = false
-    if (mistake === null) return events.onData(chunk)
-    reason = mistake
+    const tlsAdvice = isFirstChunk ? adviceIfPeerUsesTls(chunk) : null
+    isFirstChunk = false
+    if (tlsAdvice === null) return events.onData(chunk)
+    closeReason = tlsAdvice
     socket.destroy()
   })
   socket.on('error', (error) => {
-    reason = outboundTlsFailureText(error)
+    closeReason = outboundTlsFailureText(error)
   })
-  socket.on('close', () => events.onClose(reason))
+  socket.on('close', () => events.onClose(closeReason))
   return {
     /** Sends everything that is written before the next microtask together. */
     write(bytes) {
@@ -49,6 +49,7 @@ function dial(address: Address, tls: TlsSource | null, events: CoordinatorSocket
       }
       socket.write(bytes)
     },
+    /** Sends the buffered bytes now, because the microtask cannot run while long work blocks the event loop. */
     keepAlive() {
       if (!corked) return
       socket.uncork()

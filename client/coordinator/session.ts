@@ -92,8 +92,10 @@ export class CoordinatorSession {
   #openedInMs = 0
   #lastZxid = 0
   /**
-   * Set while the connection has a session of its own for the check of the ensemble. `expiry`: the
-   * coordinator has said that our session has expired, as a foreign one would, too.
+   * Why we are checking that this coordinator belongs to our ensemble, or null if we are not.
+   * - `new-session`: it offers a new session, which we use only after the check.
+   * - `expiry`: it has said that our session has expired. A foreign coordinator would say that too, so we
+   *   run the check in a temporary session.
    */
   #checking: 'new-session' | 'expiry' | null = null
   /** The session that this connection offers, while the replies to our logins are awaited. */
@@ -309,12 +311,12 @@ export class CoordinatorSession {
   get #openTimeoutMs(): number {
     const count = this.#addresses().length
     const rounds = Math.min(10, Math.floor(this.#failures / count))
-    const share = Math.max(
+    const firstRoundMs = Math.max(
       100,
       Math.floor(this.#timeoutMs / count),
       Math.min(this.#timeoutMs, 2 * this.#openedInMs),
     )
-    return Math.max(share, Math.min(this.#timeoutMs, share * 2 ** rounds))
+    return Math.max(firstRoundMs, Math.min(this.#timeoutMs, firstRoundMs * 2 ** rounds))
   }
 
   #onOpen(response: ConnectResponse, address: Address): void {
@@ -336,8 +338,8 @@ export class CoordinatorSession {
     if (isResumed) this.#useSession(response)
     else if (ensembleCheck !== undefined) this.#checkEnsemble(ensembleCheck, response, address)
     else if (this.#auths.isWaiting && this.#addresses().length > 1) {
-      // An unknown server may refuse our logins. If we had taken its session, our own ensemble would call
-      // that expired.
+      // Accept the session only after our logins have succeeded. This server may belong to another ensemble,
+      // and our own ensemble would then report its session as expired.
       this.#checking = 'new-session'
       this.#offered = response
     } else this.#useSession(response)
@@ -361,7 +363,7 @@ export class CoordinatorSession {
     this.#dial()
   }
 
-  /** A session that is not used after this check expires by itself. */
+  /** Reads the znode that identifies the ensemble. If we then do not use the session, it expires by itself. */
   #checkEnsemble(check: EnsembleCheck, response: ConnectResponse, address: Address): void {
     this.#checking ??= 'new-session'
     const onReply = (err: number, body: JuteReader) => {

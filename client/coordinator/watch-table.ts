@@ -120,7 +120,9 @@ export class ClientWatchTable {
     if (type === undefined) return
     const parent = event.path.slice(0, event.path.lastIndexOf('/')) || '/'
     const changesWatchedParent = (type === 'created' || type === 'deleted') && this.#isRecursive(parent)
-    this.#notify(type, event.path, !(type === 'children-changed' && this.#isRecursive(event.path)))
+    // Under a recursive watch, persistent watches get `children-changed` from the child's own event instead.
+    const isAlsoDerived = type === 'children-changed' && this.#isRecursive(event.path)
+    this.#notify(type, event.path, !isAlsoDerived)
     if (changesWatchedParent && event.path !== '/') this.#notify('children-changed', parent, true)
   }
 
@@ -166,10 +168,10 @@ export class ClientWatchTable {
     let bytes = Number.POSITIVE_INFINITY
     for (const kind of KINDS) {
       for (const path of this.#tables[kind].keys()) {
-        bytes += 4 + path.length * 3
+        bytes += encodedPathBytesMax(path)
         if (bytes > bytesMax) {
           batches.push(emptyBatch())
-          bytes = 4 + path.length * 3
+          bytes = encodedPathBytesMax(path)
         }
         batches.at(-1)?.[kind].push(path)
       }
@@ -185,6 +187,9 @@ export class ClientWatchTable {
     return kinds.length === 0 ? null : batch
   }
 }
+
+/** A path is encoded as a length of 4 bytes, and at most 3 bytes of UTF-8 for each UTF-16 code unit. */
+const encodedPathBytesMax = (path: string): number => 4 + path.length * 3
 
 const emptyBatch = (): WatchPathsByKind => ({
   data: [],

@@ -23,12 +23,13 @@ export function chooseMemberForWrite(
   const { routing, health } = state
   const { operation } = request
   const policy = ('policy' in operation ? operation.policy : null) ?? 'spread'
-  const refuser = request.lastFailure === null ? null : request.server
+  const failedServer = request.lastFailure === null ? null : request.server
   // Large writes gain nothing from sharing a message. Each goes to the next member, so that all links are used.
+  // Writes use the router's rotation for reads, which always advances if no request is outstanding.
   routing.nextRead(
     operation.bytes < LARGE_WRITE_BYTES ? state : { nowMs: state.nowMs, outstandingCount: 0, health },
   )
-  const preferred = routing.reader(route, policy, health, refuser)
+  const preferred = routing.reader(route, policy, health, failedServer)
   if (preferred !== null && health.contact(preferred) === 'good') return preferred
   for (const server of route.allReaders) {
     if (health.contact(server) === 'good' || health.isSuspect(server)) continue
@@ -37,7 +38,7 @@ export function chooseMemberForWrite(
   }
   const members = [...route.readers[policy], ...route.allReaders]
   return (
-    members.find((server) => server !== refuser && health.contact(server) === 'good') ??
+    members.find((server) => server !== failedServer && health.contact(server) === 'good') ??
     members.find((server) => health.contact(server) !== 'none') ??
     null
   )

@@ -376,7 +376,7 @@ function drainQueue(state: ClientState, session: ChainWriteSession<PendingReques
   while ((session.id !== null || !usesWriteSessions(state)) && session.queue.length > 0 && session.hasRoom) {
     const request = session.queue.shift()
     if (request === undefined || !state.waiting.has(request)) continue // the write has failed meanwhile
-    if (session.window.isNeeded && isLate(request) && !isLate(session.queue.at(-1) ?? request)) {
+    if (session.window.isHalfFull && isLate(request) && !isLate(session.queue.at(-1) ?? request)) {
       failRequest(state, request, TOO_MANY_WRITES, out)
       continue
     }

@@ -1,4 +1,4 @@
-/** The requests on the fast path, by their call. A ring is faster than a map, and calls are consecutive. */
+/** The requests on the fast path, by call id. The ids are consecutive, so a ring can replace a slower map. */
 export class CallRing<Request extends { readonly call: number }> {
   count = 0
   readonly #requests: (Request | null)[]

@@ -45,7 +45,7 @@ interface Registration {
   /** The request numbers and calls of the recent writes, at the number modulo the session's window. */
   readonly numbers: number[]
   readonly calls: number[]
-  /** Earlier writes may have committed before the member had the registration, so they prove nothing. */
+  /** Only writes sent after this time can lower the score. Earlier ones may precede the registration. */
   countsFromMs: number
 }
 
@@ -63,11 +63,11 @@ interface ChainListening {
 const SAVED_SHARE_MIN = 1 / 8
 /** The way back to the head is only a part of a write's time, so a faster write cannot save enough. */
 const SLOW_WRITE_MS = 4 * SAVED_MS_MIN
-/** The client listens from this score on. So a first write that has to connect starts nothing. */
+/** The client listens after this many slow writes in a row. One is not enough: it may have had to connect. */
 const SCORE_TO_LISTEN = 3
 const SCORE_MAX = 12
 /** A write without a gain takes this much from the score. A write with a gain adds one. */
-const SCORE_OF_MISS = 4
+const MISS_PENALTY = 4
 /** The pause after listening has saved too little time. It doubles each time. */
 const PAUSE_FIRST_MS = 1_000
 const PAUSE_MAX_MS = 16_000
@@ -135,9 +135,9 @@ export class EarlyAnswers {
       chain.score = Math.min(SCORE_MAX, chain.score + 1)
       if (chain.score === SCORE_MAX) chain.pauseMs = PAUSE_FIRST_MS
     } else if (timed.sentAtMs >= registration.countsFromMs && this.#options.listens !== 'always') {
-      chain.score -= SCORE_OF_MISS
+      chain.score -= MISS_PENALTY
       if (chain.score > 0) return
-      this.#end(chain, out)
+      this.#stopListening(chain, out)
       this.#pause(state, chain)
     }
   }
@@ -146,7 +146,7 @@ export class EarlyAnswers {
   onDown(state: ListeningClient, peer: string): void {
     for (const chain of this.#chains.values()) {
       if (chain.registration?.server !== peer) continue
-      this.#end(chain, null)
+      this.#stopListening(chain, null)
       this.#pause(state, chain)
     }
   }
@@ -164,9 +164,9 @@ export class EarlyAnswers {
     const others = config.members.slice(1).filter(({ serving, leaving }) => serving && !leaving)
     const server = (others.find((member) => member.server === this.#options.ownServer) ?? others.at(-1))
       ?.server
-    const before = chain.registration?.server
+    const previousServer = chain.registration?.server
     // A server that has left the chain may be dead, and has forgotten its listeners anyway.
-    this.#end(chain, others.some((member) => member.server === before) ? out : null)
+    this.#stopListening(chain, others.some((member) => member.server === previousServer) ? out : null)
     if (server === undefined || !state.routing.answersEarly || state.health.isSuspect(server)) {
       chain.score = 0
       return
@@ -178,7 +178,8 @@ export class EarlyAnswers {
     out.send(server, { type: 'listen', call, chain: config.chain, session, isOn: true })
   }
 
-  #end(chain: ChainListening, out: ClientOutbox | null): void {
+  /** Ends the registration. `out` is null if the member has already forgotten it, and need not be told. */
+  #stopListening(chain: ChainListening, out: ClientOutbox | null): void {
     if (chain.registration === null) return
     const { server, call, route, session } = chain.registration
     out?.send(server, { type: 'listen', call, chain: route.config.chain, session, isOn: false })

@@ -52,11 +52,13 @@ interface FastRead<Caller> {
   readonly departure: Departure
 }
 
-/** Stands before the state machine. All events must pass through it. */
+const READS_IN_FLIGHT_MAX = 1024
+
+/** Wraps the state machine. All events must pass through this class. */
 export class FastPath<Caller> {
   readonly #state: ClientState
   readonly #out: FastPathOutbox<Caller>
-  readonly #ring = new CallRing<FastRead<Caller>>(1024)
+  readonly #ring = new CallRing<FastRead<Caller>>(READS_IN_FLIGHT_MAX)
   /** The reads of one iteration of the event loop share this, so that the clock is seldom read. */
   #departure: Departure | null = null
 
@@ -141,7 +143,7 @@ export class FastPath<Caller> {
     const result = message.type === 'read-reply' && message.result.type === 'values' ? message.result : null
     const found = result?.committed ? result.values[0] : undefined
     if (result === null || found === undefined || (found !== null && isCollectionRoot(found.value))) {
-      this.#adopt(read)
+      this.#handOverRead(read)
       return false
     }
     const state = this.#state
@@ -161,11 +163,11 @@ export class FastPath<Caller> {
   }
 
   #handOver(isDue: (read: FastRead<Caller>) => boolean): void {
-    for (const read of this.#ring.filter(isDue)) this.#adopt(read)
+    for (const read of this.#ring.filter(isDue)) this.#handOverRead(read)
   }
 
   /** Turns a read into a request of the state machine whose first attempt is in flight. */
-  #adopt(read: FastRead<Caller>): void {
+  #handOverRead(read: FastRead<Caller>): void {
     const { call, key, caller, options, route, server, departure } = read
     this.#ring.remove(read)
     const operation: ReadOperation = {

@@ -34,6 +34,11 @@ const FIRST_SLOW_SHARE = 1 / 8
 /** A replica that is slow again and again is avoided for up to this multiple of `suspectMs`. */
 const LAST_SLOW_FACTOR = 4
 
+/** Each moving average covers about this many answers. */
+const OVERALL_LATENCY_SAMPLES = 64
+const PEER_LATENCY_SAMPLES = 8
+const DEVIATION_SAMPLES = 4
+
 /** Tracks each peer's latency, and which peers have failed or been slow recently. */
 export class ServerHealthTracker {
   /** The latency of reads at all peers together, as a moving average over about 64 answers, or 0. */
@@ -116,7 +121,7 @@ export class ServerHealthTracker {
   }
 
   /**
-   * Whether a hedged read may go to this peer, which is then noted. A suspect peer gets only one in
+   * Whether a hedged read may go to this peer. If so, its time is recorded. A suspect peer gets only one in
    * `pauseMs`. That shows whether it answers again, and adds no load if all replicas are stalled.
    */
   admitsHedge(name: string, pauseMs: number): boolean {
@@ -133,10 +138,10 @@ export class ServerHealthTracker {
     peer.suspectUntilMs = 0
     peer.contact = 'good'
     peer.heardAtMs = this.#nowMs
-    this.readLatencyMs += (latencyMs - this.readLatencyMs) / 64
+    this.readLatencyMs += (latencyMs - this.readLatencyMs) / OVERALL_LATENCY_SAMPLES
     const errorMs = peer.latencyMs === 0 ? 0 : latencyMs - peer.latencyMs
-    peer.deviationMs += (Math.abs(errorMs) - peer.deviationMs) / 4
-    peer.latencyMs = peer.latencyMs === 0 ? latencyMs : peer.latencyMs + errorMs / 8
+    peer.deviationMs += (Math.abs(errorMs) - peer.deviationMs) / DEVIATION_SAMPLES
+    peer.latencyMs = peer.latencyMs === 0 ? latencyMs : peer.latencyMs + errorMs / PEER_LATENCY_SAMPLES
   }
 
   /** Records that the peer is alive, because it sent some reply. */

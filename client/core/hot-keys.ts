@@ -60,7 +60,7 @@ export class HotKeys {
     return goesToTail ? tail : null
   }
 
-  /** Notes the answer to a strong read. `cleanAt` is the field of that name in the answer. */
+  /** Notes the answer to a strong read. `cleanAt` names the tail if the replica found the key dirty. */
   answered(key: Key, server: string, latencyMs: number, cleanAt: ServerId | undefined): void {
     const hot = this.#keys.size === 0 ? undefined : this.#keys.get(key)
     if (hot === undefined) {

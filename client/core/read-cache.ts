@@ -68,15 +68,15 @@ const ENTRY_BYTES = 256
 
 /**
  * The cache's gains and costs, in units of one read from a server. A hit saves one. A delegation costs
- * about one more, and a recall costs two messages and delays a write. A miss that asks for nothing earns a
- * little, so that a cache without credit still tries one key in sixteen. Those are mostly the keys that are
- * read often.
+ * about one more, and a recall costs two messages and delays a write. A miss without a delegation adds a
+ * little credit, so that a cache without credit still requests a delegation for one miss in sixteen. That
+ * sample mostly finds the keys that are read often.
  */
 const CREDIT = { hit: 1, plainMiss: 1 / 16, delegation: -1, recall: -4 } as const
-/** The cache forgives a debt beyond this, so that it soon tries again. */
+/** The credit falls at most this far below zero, so that the cache soon requests delegations again. */
 const DEBT_MAX = 4
-/** Even a tiny cache can save this much, so that a few recalls do not stop it. */
-const SAVINGS_MIN = 1024
+/** Even a tiny cache can accumulate this much credit, so that a few recalls do not stop it. */
+const CREDIT_LIMIT_MIN = 1024
 
 /**
  * The client's cache of strong reads. Each entry is valid while a replica's lease on its key lasts. When the
@@ -101,7 +101,7 @@ export class ReadCache {
     if (!(limits.keysMax > 0 && limits.bytesMax > 0))
       throw new RangeError('cache: keysMax and bytesMax must be positive')
     this.#limits = limits
-    this.#creditMax = Math.max(limits.keysMax, SAVINGS_MIN)
+    this.#creditMax = Math.max(limits.keysMax, CREDIT_LIMIT_MIN)
     this.#credit = this.#creditMax
   }
 

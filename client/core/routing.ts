@@ -79,8 +79,8 @@ export class RequestRouter {
   readonly #slots: (ChainId | null)[] = new Array(SLOT_COUNT).fill(null)
   readonly #addresses = new Map<ServerId, ServerAddressAndLocation>()
   #cursor: number
-  #movedOnAtMs = Number.NEGATIVE_INFINITY
-  #stays = false
+  #switchedReplicaAtMs = Number.NEGATIVE_INFINITY
+  #keepsSameReplica = false
   /**
    * The id of our cluster: the configured one, or else that of the first map. Maps of other clusters are
    * ignored.
@@ -88,7 +88,7 @@ export class RequestRouter {
   clusterId: string | null
   /** The newest generation of our cluster that any map has named. */
   generation = 0
-  /** Grows whenever all configurations are dropped, because the cluster has left their history behind. */
+  /** Grows whenever all configurations are dropped, because a map has a newer generation or history. */
   resetCount = 0
   /** Grows whenever the configuration of a chain is replaced. */
   changeCount = 0
@@ -180,8 +180,8 @@ export class RequestRouter {
   }
 
   /**
-   * Whether a map is from our cluster, and not from directories that it has left behind in a move or a
-   * recovery. Those have the same id, but a lower generation.
+   * Whether a map is from our cluster, and not from servers that still run with its data from before a move
+   * or a recovery. Those have the same cluster id, but a lower generation.
    */
   accepts({ clusterId, generation = 0 }: ClusterMap): boolean {
     return clusterId === (this.clusterId ?? clusterId) && generation >= this.generation
@@ -302,8 +302,8 @@ export class RequestRouter {
     const hasBatches =
       outstandingCount >= STAY_OUTSTANDING_MIN ||
       (outstandingCount > 1 && health.readLatencyMs > 0 && health.readLatencyMs < STAY_LATENCY_MS_MAX)
-    this.#stays = hasBatches && nowMs - this.#movedOnAtMs < STAY_MS
-    if (!this.#stays) this.#movedOnAtMs = nowMs
+    this.#keepsSameReplica = hasBatches && nowMs - this.#switchedReplicaAtMs < STAY_MS
+    if (!this.#keepsSameReplica) this.#switchedReplicaAtMs = nowMs
   }
 
   /**
@@ -341,7 +341,7 @@ export class RequestRouter {
     avoid: string | null,
   ): ServerId | null {
     const count = candidates.length
-    const start = this.#stays ? this.#cursor - 1 : this.#cursor++
+    const start = this.#keepsSameReplica ? this.#cursor - 1 : this.#cursor++
     for (let i = 0; i < count; i++) {
       const server = candidates[(start + i) % count]
       if (server !== undefined && server !== avoid && !health.isAvoided(server)) return server

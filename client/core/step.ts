@@ -234,7 +234,7 @@ function onMessage(
         else onClusterMapRequestLost(state, out)
       }
       releaseBootstrapPeer(state, from, out)
-      if (state.routing.isLeaderless) onReached(state, from, out)
+      if (state.routing.isLeaderless) onLeaderlessMemberReached(state, from, out)
       break
     case 'failed':
       if (message.failure.code === 'OTHER_CLUSTER') {
@@ -251,7 +251,7 @@ function onMessage(
 }
 
 /** Sends the writes that have waited for a member of a leaderless cluster to answer (`any-writer.ts`). */
-function onReached(state: ClientState, server: string, out: ClientOutbox): void {
+function onLeaderlessMemberReached(state: ClientState, server: string, out: ClientOutbox): void {
   const wasConnected = state.health.contact(server) !== 'none'
   state.health.reached(server)
   if (wasConnected) return
@@ -352,8 +352,8 @@ function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
   const { known: wasKnown, resetCount } = state.routing
   const newer = new Set<ChainId | null>(mergeClusterMap(state, map, out))
   if (wasKnown && state.routing.resetCount > resetCount) {
-    // This client may have used directories that the cluster has left behind. Its sessions and
-    // delegations from there are no longer valid.
+    // The cluster was moved, recovered or restored. Sessions and delegations from before that are no longer
+    // valid.
     for (const session of state.sessions.values()) session.abandon()
     distrustDelegations(state, out)
   }

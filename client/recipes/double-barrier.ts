@@ -73,7 +73,7 @@ export async function enterBarrier(
     }
     const inside = await createZnodeOnceAndUse(
       client,
-      registration(client, path, round),
+      registrationCreator(client, path, round),
       enter,
       options.signal,
     )
@@ -117,7 +117,11 @@ async function readBarrier(
 }
 
 /** Registers this process for a round. `create` returns null if that round is over. */
-function registration(client: CoordinatorClient, path: string, round: number): ZnodeCreator<string | null> {
+function registrationCreator(
+  client: CoordinatorClient,
+  path: string,
+  round: number,
+): ZnodeCreator<string | null> {
   const prefix = buildUniqueZnodePrefix(client, path, 'process')
   return {
     find: () => findOwnZnodeByPrefix(client, path, prefix),
@@ -186,7 +190,7 @@ class Participant implements Inside {
   readonly round: number
   readonly #client: CoordinatorClient
   readonly #path: string
-  readonly #own: string
+  readonly #ownPath: string
 
   constructor(
     client: CoordinatorClient,
@@ -195,7 +199,7 @@ class Participant implements Inside {
     this.#client = client
     this.#path = path
     this.round = round
-    this.#own = own
+    this.#ownPath = own
   }
 
   /**
@@ -208,18 +212,18 @@ class Participant implements Inside {
       if ((await retryOnConnectionLoss(() => readRound(this.#client, path), options.signal)) !== this.round)
         return
       const { names } = await retryOnConnectionLoss(() => readBarrier(this.#client, path), options.signal)
-      const own = this.#own.slice(path.length + 1)
+      const own = this.#ownPath.slice(path.length + 1)
       const [first] = names
       const last = names.at(-1)
       if (first === undefined) await endRound(this.#client, { path, round: this.round }, options)
       else if (first === own && last === own)
-        await endRound(this.#client, { path, round: this.round, own: this.#own }, options)
+        await endRound(this.#client, { path, round: this.round, own: this.#ownPath }, options)
       else if (first === own) await waitUntilDeleted(this.#client, `${path}/${last}`, options)
       else {
         if (names.includes(own))
           await deleteOwnZnode(
             this.#client,
-            { path: this.#own, czxid: null, isCertainlyOurs: true },
+            { path: this.#ownPath, czxid: null, isCertainlyOurs: true },
             options.signal,
           )
         await waitUntilDeleted(this.#client, `${path}/${first}`, options)

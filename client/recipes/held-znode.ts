@@ -14,8 +14,11 @@ import {
   waitUntilDeleted,
 } from './retry-and-wait.ts'
 
+/** ZooKeeper pads the number of a sequential znode to this length. */
+const SEQUENCE_DIGITS = 10
+
 /** Returns the sequence number that the coordinator appended to a name. It gives the order of creation. */
-export const parseSequenceNumber = (name: string): number => Number(name.slice(-10))
+export const parseSequenceNumber = (name: string): number => Number(name.slice(-SEQUENCE_DIGITS))
 
 /** Whether a name looks like `lock-<guid>-0000000007`. */
 export const hasZnodeLabelPrefix = (name: string, label: string): boolean => name.startsWith(`${label}-`)

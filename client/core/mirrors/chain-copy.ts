@@ -35,7 +35,10 @@ interface Snapshot {
   hasMorePages: boolean
 }
 
-/** A request for the next page of the snapshot or of changes. `round` is 0 for the snapshot. */
+/**
+ * A request for the next page of the snapshot or of changes. `round` identifies a request for changes, and
+ * the delegation that its reply may grant. It is 0 for the snapshot.
+ */
 interface PageRequest {
   readonly request: PendingRequest
   readonly round: number
@@ -69,7 +72,7 @@ export class ChainCopy {
   #delegation: { readonly round: number; readonly server: string | null } | null = null
   /** The newest wall-clock time of a replica, and a moment before it on the client's monotonic clock. */
   #clock = { wallMs: 0, atMs: NEVER }
-  #next: PageRequest | null = null
+  #pageRequest: PageRequest | null = null
   /** A request for the changes up to `wantedVersion`, which does not wait for the head's next page. */
   #catchUp: PendingRequest | null = null
   #pausedUntilMs = NEVER
@@ -120,7 +123,8 @@ export class ChainCopy {
 
   /** Takes the answers that have come, and sends the next requests. */
   advance(context: MirrorContext): void {
-    const [next, catchUp] = [this.#next, this.#catchUp]
+    const next = this.#pageRequest
+    const catchUp = this.#catchUp
     if (catchUp?.outcome) {
       this.#catchUp = null
       if (catchUp.outcome instanceof StoreError) this.#onFailure(context, catchUp.outcome)
@@ -128,7 +132,7 @@ export class ChainCopy {
     }
     const outcome = next?.request.outcome
     if (next && outcome) {
-      this.#next = null
+      this.#pageRequest = null
       if (outcome instanceof StoreError) this.#onFailure(context, outcome)
       else if (outcome.type === 'page') this.#onSnapshotPage(outcome)
       else if (outcome.type === 'changes') this.#onRound(context, outcome, next)
@@ -139,7 +143,7 @@ export class ChainCopy {
   /** Sends the requests that are due. */
   ask(context: MirrorContext): void {
     if (this.isLost || context.mirror.error !== null || context.state.nowMs < this.#pausedUntilMs) return
-    if (this.#next === null) this.#askNext(context)
+    if (this.#pageRequest === null) this.#askNext(context)
     if (this.#catchUp === null && (this.version ?? Infinity) < this.wantedVersion)
       this.#catchUp = this.#askChanges(context, { round: 0, returnsBelow: 0 }, asMillis(0))
   }
@@ -150,18 +154,18 @@ export class ChainCopy {
     if (this.#snapshot?.hasMorePages) {
       const { after } = this.#snapshot
       const scan = { type: 'scan', prefix: mirror.handle.prefix, after, limit: PAGE_KEYS, lastMove } as const
-      this.#next = { request: beginOwnRead(context, chain, scan), round: 0, atMs: state.nowMs }
+      this.#pageRequest = { request: beginOwnRead(context, chain, scan), round: 0, atMs: state.nowMs }
       return
     }
     if (state.nowMs >= this.#untilMs) this.giveBack(context)
     // The ids of calls are unique, so that no `returned` message of a cached key can be taken for this round.
     const round = state.nextCall++
-    // A complete snapshot waits for no changes. An idle chain without a lease has none, and would never
-    // answer.
+    // Once the snapshot is complete, ask for an immediate reply, because the reply installs the snapshot. An
+    // idle chain that grants no delegation would otherwise hold the request.
     const isComplete = this.#snapshot !== null && (this.#position?.seq ?? 0) >= this.#changedUpTo
     const returnsBelow = this.#delegation?.round ?? round
     const request = this.#askChanges(context, { round, returnsBelow }, isComplete ? asMillis(0) : WAIT_MS)
-    this.#next = { request, round, atMs: state.nowMs }
+    this.#pageRequest = { request, round, atMs: state.nowMs }
   }
 
   #askChanges(
@@ -268,21 +272,24 @@ export class ChainCopy {
   giveBack(context: MirrorContext): void {
     this.#untilMs = NEVER
     this.#dirty.clear()
-    if (this.#delegation !== null) this.#return(context, this.#delegation)
+    if (this.#delegation !== null) this.#sendReturned(context, this.#delegation)
     this.#delegation = null
   }
 
-  #return({ mirror, out }: MirrorContext, { round, server }: { round: number; server: string | null }): void {
+  #sendReturned(
+    { mirror, out }: MirrorContext,
+    { round, server }: { round: number; server: string | null },
+  ): void {
     if (server !== null)
       out.send(server, { type: 'returned', call: round, chain: this.layout.chain, key: mirror.handle.prefix })
   }
 
   /** Ends the requests. The head may have answered one of them with a delegation, or may be about to. */
   end(context: MirrorContext): void {
-    const next = this.#next
+    const next = this.#pageRequest
     this.giveBack(context)
     if (next !== null && next.round !== 0)
-      this.#return(context, { round: next.round, server: next.request.server })
+      this.#sendReturned(context, { round: next.round, server: next.request.server })
     cancelOwnRead(context, next?.request ?? null)
     cancelOwnRead(context, this.#catchUp)
   }
