@@ -32,10 +32,10 @@ export async function submitChainCountOrder(client: CoordinatorClient, count: nu
   await client.ensurePath(CLUSTER_ZNODE_PATHS.slotOrders)
   let chosen: ChainId[] = []
   await changeClusterOptions(client, async (options, steps) => {
-    const read = await Promise.all(
+    const znodesOrNull = await Promise.all(
       chainIdsForCount(options.chainCount).map((chain) => readChainZnode(client, chain)),
     )
-    const znodes = new Map(read.flatMap((znode) => (znode === null ? [] : [[znode.chain, znode]])))
+    const znodes = new Map(znodesOrNull.flatMap((znode) => (znode === null ? [] : [[znode.chain, znode]])))
     chosen = chooseChains(options, znodes, count)
     for (const chain of chosen) {
       const version = znodes.get(chain)?.dataVersion
@@ -108,6 +108,6 @@ function chooseChains(
 ): ChainId[] {
   const names = chainIdsForCount(chainCount + count).filter((chain) => !znodes.get(chain)?.config?.removed)
   const rank = (chain: ChainId) => (znodes.get(chain)?.config?.slots.length ? 0 : 1)
-  const best = [...names].sort((a, b) => rank(a) - rank(b)).slice(0, count)
-  return names.filter((chain) => best.includes(chain))
+  const preferred = [...names].sort((a, b) => rank(a) - rank(b)).slice(0, count)
+  return names.filter((chain) => preferred.includes(chain))
 }

@@ -51,7 +51,7 @@ type TreeView = Pick<
   'chains' | 'servers' | 'drains' | 'orders' | 'fences' | 'health' | 'probations' | 'slotOrders'
 >
 
-interface Cell<Value> {
+interface CacheEntry<Value> {
   value: Value | null
   /** Whether the znode has changed since it was read, or was never read. */
   dirty: boolean
@@ -66,8 +66,8 @@ const decoder = new TextDecoder()
 export class ClusterZnodeCache {
   readonly #client: CoordinatorClient
   readonly #onChange: () => void
-  readonly #data = new Map<string, Cell<Znode>>()
-  readonly #children = new Map<string, Cell<readonly string[]>>()
+  readonly #data = new Map<string, CacheEntry<Znode>>()
+  readonly #children = new Map<string, CacheEntry<readonly string[]>>()
   /**
    * Cache of each znode's parsed content. It saves much work, because usually only one znode changes between
    * two refreshes.
@@ -108,7 +108,7 @@ export class ClusterZnodeCache {
 
   async #readTree(): Promise<TreeView> {
     const chainIds = (await this.#list(CLUSTER_ZNODE_PATHS.chains)).map(asChainId)
-    const heads = await Promise.all(chainIds.map((chain) => this.#readChain(chain)))
+    const configViews = await Promise.all(chainIds.map((chain) => this.#readChain(chain)))
     const servers = await this.#readServers()
     const [fences, health, probations, drains, orders, slotOrders, ...reports] = await Promise.all([
       this.#readFences(),
@@ -121,8 +121,8 @@ export class ClusterZnodeCache {
     ])
     const chains = new Map<ChainId, ChainView>()
     for (const [i, chain] of chainIds.entries()) {
-      const head = heads[i]
-      if (head) chains.set(chain, { ...head, reports: reports[i] ?? [] })
+      const configView = configViews[i]
+      if (configView) chains.set(chain, { ...configView, reports: reports[i] ?? [] })
     }
     this.#forgetExcept(chainIds, { servers, fences, drains, slotOrders })
     return { chains, servers, drains, orders, fences, health, probations, slotOrders }
@@ -255,17 +255,17 @@ export class ClusterZnodeCache {
    * parent is missing too, the parent was deleted, and the result is empty.
    */
   async #list(path: string): Promise<readonly string[]> {
-    const cell = cellOf(this.#children, path)
-    if (!cell.dirty) return cell.value ?? []
-    const names = await this.#fill(cell, async (watch) => {
+    const entry = getOrAddEntry(this.#children, path)
+    if (!entry.dirty) return entry.value ?? []
+    const names = await this.#fill(entry, async (watch) => {
       for (;;) {
         try {
           return [...(await this.#client.getChildren(path, { watch }))].sort()
         } catch (error) {
           if (!isCoordinatorError(error, 'NO_NODE')) throw error
         }
-        if (await this.#cannotMake(path)) {
-          cell.dirty = true
+        if (!(await this.#ensureExists(path))) {
+          entry.dirty = true
           return null
         }
       }
@@ -273,14 +273,15 @@ export class ClusterZnodeCache {
     return names ?? []
   }
 
-  async #cannotMake(path: string): Promise<boolean> {
+  /** Creates the znode unless it exists. Returns false if its parent is missing. */
+  async #ensureExists(path: string): Promise<boolean> {
     try {
       await this.#client.create(path, null)
     } catch (error) {
-      if (isCoordinatorError(error, 'NO_NODE')) return true
+      if (isCoordinatorError(error, 'NO_NODE')) return false
       if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
     }
-    return false
+    return true
   }
 
   /**
@@ -291,9 +292,9 @@ export class ClusterZnodeCache {
     path: string,
     watched: 'while present' | 'also when missing' = 'while present',
   ): Promise<Znode | null> {
-    const cell = cellOf(this.#data, path)
-    if (!cell.dirty) return cell.value
-    return this.#fill(cell, async (watch) => {
+    const entry = getOrAddEntry(this.#data, path)
+    if (!entry.dirty) return entry.value
+    return this.#fill(entry, async (watch) => {
       for (;;) {
         try {
           return await this.#client.getData(path, { watch })
@@ -301,7 +302,7 @@ export class ClusterZnodeCache {
           if (!isCoordinatorError(error, 'NO_NODE')) throw error
         }
         if (watched === 'while present') {
-          cell.dirty = true
+          entry.dirty = true
           return null
         }
         if ((await this.#client.exists(path, { watch })) === null) return null
@@ -310,24 +311,25 @@ export class ClusterZnodeCache {
   }
 
   async #fill<Value>(
-    cell: Cell<Value>,
+    entry: CacheEntry<Value>,
     read: (watch: () => void) => Promise<Value | null>,
   ): Promise<Value | null> {
     // Clear `dirty` before the request, not after it. A watch event may arrive together with the reply and
     // set the flag again. Clearing it afterwards would lose that event.
-    cell.dirty = false
+    entry.dirty = false
     try {
-      cell.value = await read(() => {
-        cell.dirty = true
+      entry.value = await read(() => {
+        entry.dirty = true
         this.#onChange()
       })
-      return cell.value
+      return entry.value
     } catch (error) {
-      cell.dirty = true
+      entry.dirty = true
       throw error
     }
   }
 
+  /** Drops the entries of znodes that are no longer read. They would otherwise keep the cache stale for ever. */
   #forgetExcept(
     chains: readonly ChainId[],
     {
@@ -339,6 +341,7 @@ export class ClusterZnodeCache {
   ): void {
     const keptChains = new Set<string>(chains)
     const isKept = (path: string) => {
+      // A path begins with /catenary/<kind>/<id>. A replica's report is two levels below its chain.
       const [, , kind, id = '', , server] = path.split('/')
       if (kind === 'servers') return id === '' || servers.has(asServerId(id))
       if (kind === 'fences') return id === '' || fences.has(asServerId(id))
@@ -353,11 +356,11 @@ export class ClusterZnodeCache {
       if (!keptChains.has(id)) return false
       return (
         server === undefined ||
-        cellOf(this.#children, replicaReportsParentPath(id)).value?.includes(server) === true
+        getOrAddEntry(this.#children, replicaReportsParentPath(id)).value?.includes(server) === true
       )
     }
-    for (const cells of [this.#data, this.#children]) {
-      for (const path of cells.keys()) if (!isKept(path)) cells.delete(path)
+    for (const entries of [this.#data, this.#children]) {
+      for (const path of entries.keys()) if (!isKept(path)) entries.delete(path)
     }
   }
 }
@@ -379,10 +382,10 @@ export function withoutOtherClustersChains(
   return { ...tree, chains }
 }
 
-function cellOf<Value>(cells: Map<string, Cell<Value>>, path: string): Cell<Value> {
-  const known = cells.get(path)
+function getOrAddEntry<Value>(entries: Map<string, CacheEntry<Value>>, path: string): CacheEntry<Value> {
+  const known = entries.get(path)
   if (known) return known
-  const cell: Cell<Value> = { value: null, dirty: true }
-  cells.set(path, cell)
-  return cell
+  const entry: CacheEntry<Value> = { value: null, dirty: true }
+  entries.set(path, entry)
+  return entry
 }

@@ -7,7 +7,7 @@ import { type CoordinatorError, isCoordinatorError } from '../../client/coordina
 import { enqueueAndAwaitTurn, type HeldZnode, precedingZnode } from '../../client/recipes/held-znode.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 
-interface CandidacyOptions {
+interface ManagerElectionOptions {
   readonly client: CoordinatorClient
   readonly name: string
   /** Called when `leads` may return a different result, or `claim` may have work. */
@@ -16,7 +16,7 @@ interface CandidacyOptions {
 }
 
 export class ManagerElection {
-  readonly #options: CandidacyOptions
+  readonly #options: ManagerElectionOptions
   /**
    * Our state in the election of the leading manager: the znode that we hold as the leader, `'waiting'`, or
    * the error that ended the election. Null if this manager is not a candidate.
@@ -26,9 +26,9 @@ export class ManagerElection {
   /** The election znodes ahead of ours, first to last, as we last saw them while we waited. */
   #ahead: readonly string[] = []
   /** The Raft term for which `claim` has deposed the other candidates. */
-  #claimedIn: number | null = null
+  #claimedRaftTerm: number | null = null
 
-  constructor(options: CandidacyOptions) {
+  constructor(options: ManagerElectionOptions) {
     this.#options = options
   }
 
@@ -49,7 +49,7 @@ export class ManagerElection {
     this.#state = 'waiting'
     // After losing the leadership, first delete our old election znode. It may still exist, and then every
     // later candidate would wait behind it.
-    const next = state === null ? this.#stand() : state.release().then(() => null)
+    const next = state === null ? this.#runAsCandidate() : state.release().then(() => null)
     const onEnd = (outcome: HeldZnode | CoordinatorError | null) => {
       this.#state = outcome
       this.#ahead = []
@@ -70,7 +70,7 @@ export class ManagerElection {
    * @throws {CoordinatorError} if the connection broke. The next call tries again.
    */
   async claim(raftTerm: number): Promise<void> {
-    if (this.#claimedIn === raftTerm || this.#ahead.length === 0) return
+    if (this.#claimedRaftTerm === raftTerm || this.#ahead.length === 0) return
     const depose = async (name: string) => {
       try {
         await this.#options.client.delete(`${CLUSTER_ZNODE_PATHS.manager}/${name}`)
@@ -82,7 +82,7 @@ export class ManagerElection {
     }
     // Delete the first one last, so that no candidate in between is elected.
     const deposed = await Promise.all([...this.#ahead].reverse().map(depose))
-    if (deposed.includes(true)) this.#claimedIn = raftTerm
+    if (deposed.includes(true)) this.#claimedRaftTerm = raftTerm
   }
 
   /**
@@ -90,18 +90,18 @@ export class ManagerElection {
    * that it notes who is ahead. The manager stays leader while it is disconnected. That is safe, because it
    * acts only by writing znodes, and those writes fail once its session has expired.
    */
-  async #stand(): Promise<HeldZnode> {
+  async #runAsCandidate(): Promise<HeldZnode> {
     const { client, name, onChange } = this.#options
-    if (this.#hasFailed) await leaveLine(client)
+    if (this.#hasFailed) await deleteOwnElectionZnodes(client)
     const held = await enqueueAndAwaitTurn(client, {
       parent: CLUSTER_ZNODE_PATHS.manager,
       label: 'candidate',
       data: name,
       keepWhileCutOff: true,
-      blockedBy: (own, line) => {
-        this.#ahead = line.slice(0, line.indexOf(own))
+      blockedBy: (own, candidates) => {
+        this.#ahead = candidates.slice(0, candidates.indexOf(own))
         if (this.#ahead.length > 0) onChange()
-        return precedingZnode(own, line)
+        return precedingZnode(own, candidates)
       },
     })
     held.signal.addEventListener('abort', onChange)
@@ -113,7 +113,7 @@ export class ManagerElection {
  * Deletes election znodes that this session left behind. A failed `becomeLeader` leaves its znode behind if
  * an ACL denies the deletion.
  */
-async function leaveLine(client: CoordinatorClient): Promise<void> {
+async function deleteOwnElectionZnodes(client: CoordinatorClient): Promise<void> {
   if ((await client.exists(CLUSTER_ZNODE_PATHS.manager)) === null) return
   for (const name of await client.getChildren(CLUSTER_ZNODE_PATHS.manager)) {
     const path = `${CLUSTER_ZNODE_PATHS.manager}/${name}`

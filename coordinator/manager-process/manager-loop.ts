@@ -86,7 +86,7 @@ export interface Manager {
   stop(): Promise<void>
   /**
    * Tells the manager in which Raft term the coordinator in its own process leads, or null if it does not.
-   * The manager of the Raft leader takes office at once (see `ManagerElection.claim`).
+   * The manager of the Raft leader is elected at once (see `ManagerElection.claim`).
    */
   onHostLeads(raftTerm: number | null): void
   status(): ManagerStatus
@@ -97,7 +97,7 @@ const ROUND_EVERY_MS = 250
  * An idle manager (one that has no timer running) plans only once in this many intervals of `roundEveryMs`. A
  * change of a znode still wakes it immediately, through a watch.
  */
-const REST_ROUNDS = 20
+const IDLE_ROUNDS = 20
 
 /**
  * If a session turns out to be with the coordinators of another cluster, the manager waits this long before
@@ -115,14 +115,14 @@ type NextRoundTrigger = 'timer' | 'change'
  * The manager's state that belongs to one session with the coordinators. It is discarded when the session
  * ends.
  */
-interface Term {
-  readonly candidacy: ManagerElection
+interface SessionState {
+  readonly election: ManagerElection
   readonly cache: ClusterZnodeCache
   /** The cluster's options, as this session has last seen them. */
   cluster: VersionedClusterOptions | null
   isClusterStale: boolean
-  /** Whether the tree's ACLs have been restricted in this session (see `closeTree`). */
-  isTreeClosed: boolean
+  /** Whether the tree's ACLs have been restricted in this session (see `#restrictTreeAcls`). */
+  areAclsRestricted: boolean
   /** The last known content of `/catenary/notes`, or null if it is unknown. */
   notes: string | null
   /**
@@ -130,7 +130,7 @@ interface Term {
    */
   foundAtMs: Millis | null
   /** The time of the election and the planner's state, or null while this manager is not the leader. */
-  office: { readonly electedAtMs: number; readonly state: PlannerState } | null
+  leadership: { readonly electedAtMs: number; readonly state: PlannerState } | null
 }
 
 const DONE = Promise.resolve()
@@ -141,7 +141,7 @@ export class ManagerLoop implements Manager {
   readonly #logger: ManagerEnvironment['logger']
   #client: CoordinatorClient
   readonly #done: Promise<void>
-  #term: Term | null = null
+  #session: SessionState | null = null
   /** The id of the first cluster that this manager saw. It never manages or creates another cluster. */
   #clusterId: string | null = null
   readonly #scheduler: PlanScheduler
@@ -159,7 +159,7 @@ export class ManagerLoop implements Manager {
   #problem: string | null = null
   #changes = 0
   /** The Raft term in which the coordinator in this process leads, or null. */
-  #hostLeadsIn: number | null = null
+  #hostLeaderTerm: number | null = null
 
   constructor(options: ManagerOptions, environment: ManagerEnvironment) {
     this.#options = options
@@ -192,8 +192,8 @@ export class ManagerLoop implements Manager {
     return {
       name: this.#options.name,
       session: this.#client.state,
-      leads: this.#client.state === 'connected' && this.#term?.office != null,
-      cluster: this.#term?.cluster?.options ?? null,
+      leads: this.#client.state === 'connected' && this.#session?.leadership != null,
+      cluster: this.#session?.cluster?.options ?? null,
       waiting: this.#waiting,
       misplaced: this.#misplaced,
       demoted: this.#demoted,
@@ -210,21 +210,21 @@ export class ManagerLoop implements Manager {
   }
 
   onHostLeads(raftTerm: number | null): void {
-    this.#hostLeadsIn = raftTerm
+    this.#hostLeaderTerm = raftTerm
     if (raftTerm !== null) this.#scheduler.wakeUp()
   }
 
   #onState(state: CoordinatorState): void {
     const nowMs = this.#environment.timers.nowMs()
     if (state !== 'connected') this.#isBehind = true
-    // Coordinators stay down for the longest lease before they start from old copies. Those may know our
-    // session.
-    else if (this.#term !== null && nowMs - (this.#lostAtMs ?? nowMs) >= LEASE_MS_MAX)
-      this.#term.foundAtMs = asMillis(nowMs)
+    // After an outage this long, the coordinators may have restarted from an old copy of their data, which can
+    // still contain our session. So treat the tree as newly found.
+    else if (this.#session !== null && nowMs - (this.#lostAtMs ?? nowMs) >= LEASE_MS_MAX)
+      this.#session.foundAtMs = asMillis(nowMs)
     this.#lostAtMs = state === 'connected' ? null : (this.#lostAtMs ?? nowMs)
     if (state === 'expired') {
-      if (this.#term?.office) this.#logger.warn('the session expired: no longer the manager')
-      this.#term = null
+      if (this.#session?.leadership) this.#logger.warn('the session expired: no longer the manager')
+      this.#session = null
     }
     this.#scheduler.wakeUp()
   }
@@ -233,7 +233,7 @@ export class ManagerLoop implements Manager {
     const { roundEveryMs = ROUND_EVERY_MS } = this.#options
     while (!this.#scheduler.isStopped) {
       const until = await this.#tryRound()
-      await this.#scheduler.untilNextRound(until === 'timer' ? roundEveryMs : roundEveryMs * REST_ROUNDS)
+      await this.#scheduler.untilNextRound(until === 'timer' ? roundEveryMs : roundEveryMs * IDLE_ROUNDS)
     }
   }
 
@@ -244,7 +244,7 @@ export class ManagerLoop implements Manager {
     } catch (error) {
       if (!isCoordinatorError(error)) throw error
       if (error.code === 'NO_AUTH')
-        this.#complain(
+        this.#logProblem(
           `the coordinators refused a request of the manager: ${error.message}. The access list of that znode excludes it: start this manager with the cluster's --secret-file`,
         )
       if (error.code === 'QUOTA_EXCEEDED') await this.#onQuotaExceeded(error)
@@ -260,7 +260,7 @@ export class ManagerLoop implements Manager {
   async #onQuotaExceeded({ message }: CoordinatorError): Promise<void> {
     const { treeAcl } = this.#environment
     if (treeAcl === null)
-      return this.#complain(
+      return this.#logProblem(
         `the coordinators refused a request of the manager: ${message}. Delete the quota of /catenary`,
       )
     try {
@@ -272,40 +272,40 @@ export class ManagerLoop implements Manager {
 
   async #round(): Promise<NextRoundTrigger> {
     this.#scheduler.isUrgent = false
-    this.#term ??= this.#newTerm()
-    const term = this.#term
-    const cluster = term.isClusterStale ? await this.#findCluster(term) : term.cluster
+    this.#session ??= this.#newSessionState()
+    const session = this.#session
+    const cluster = session.isClusterStale ? await this.#findCluster(session) : session.cluster
     if (!cluster) return 'timer'
-    if (term !== this.#term) return 'timer'
-    if (!term.candidacy.leads()) {
-      if (term.office) this.#logger.warn('another candidate leads: no longer the manager')
-      term.office = null
-      term.notes = null
+    if (session !== this.#session) return 'timer'
+    if (!session.election.leads()) {
+      if (session.leadership) this.#logger.warn('another candidate leads: no longer the manager')
+      session.leadership = null
+      session.notes = null
       this.#waiting = []
       this.#misplaced = []
       this.#demoted = []
       this.#move = null
-      if (this.#hostLeadsIn !== null) await term.candidacy.claim(this.#hostLeadsIn)
+      if (this.#hostLeaderTerm !== null) await session.election.claim(this.#hostLeaderTerm)
       return 'change' // a watch fires when the manager ahead of us in the election leaves
     }
-    if (!term.office) {
+    if (!session.leadership) {
       // The previous manager's writes may not have reached our coordinator yet.
       this.#isBehind = true
       const state = newPlannerState(this.#options.limits)
-      term.office = { electedAtMs: this.#environment.timers.nowMs(), state }
+      session.leadership = { electedAtMs: this.#environment.timers.nowMs(), state }
       this.#logger.info({ name: this.#options.name }, 'elected: this is the manager now')
     }
-    await this.#closeTree(term)
-    return await this.#planAndWrite(term, term.office, cluster)
+    await this.#restrictTreeAcls(session)
+    return await this.#planAndWrite(session, session.leadership, cluster)
   }
 
   /** Runs once per session: restricts the ACLs of znodes that were open before the cluster had a secret. */
-  async #closeTree(term: Term): Promise<void> {
+  async #restrictTreeAcls(session: SessionState): Promise<void> {
     const { treeAcl } = this.#environment
-    if (term.isTreeClosed || treeAcl === null) return
+    if (session.areAclsRestricted || treeAcl === null) return
     const { closed, refused } = await setAclRecursively(this.#client, CLUSTER_ROOT_PATH, treeAcl)
     await this.#guardQuota(treeAcl)
-    term.isTreeClosed = true
+    session.areAclsRestricted = true
     if (closed > 0)
       this.#logger.warn(
         { znodes: closed },
@@ -326,30 +326,30 @@ export class ManagerLoop implements Manager {
         `somebody had set a quota on /catenary, which could stop the cluster: it has been deleted from ${CLUSTER_QUOTA_PATH}`,
       )
     if (!isGuarded)
-      this.#complain(
+      this.#logProblem(
         `${CLUSTER_QUOTA_PATH} does not belong to the cluster: its owner can set a quota on /catenary, and stop the cluster. Delete it as the ensemble's administrator`,
       )
   }
 
-  #newTerm(): Term {
+  #newSessionState(): SessionState {
     const client = this.#client
     const onChange = this.#scheduler.wakeUp
     const cache = new ClusterZnodeCache(client, onChange)
-    const candidacy = new ManagerElection({
+    const election = new ManagerElection({
       client,
       name: this.#options.name,
       onChange,
       onBug: this.#environment.onBug,
     })
     return {
-      candidacy,
+      election,
       cache,
       cluster: null,
       isClusterStale: true,
-      isTreeClosed: false,
+      areAclsRestricted: false,
       notes: null,
       foundAtMs: asMillis(this.#environment.timers.nowMs()),
-      office: null,
+      leadership: null,
     }
   }
 
@@ -358,47 +358,50 @@ export class ManagerLoop implements Manager {
    * cluster never creates another one. If the coordinators restarted without their data, a new cluster could
    * place its chains on empty servers, before the servers with the data have reconnected.
    */
-  async #findCluster(term: Term): Promise<VersionedClusterOptions | null> {
+  async #findCluster(session: SessionState): Promise<VersionedClusterOptions | null> {
     let hasChanged = false // the watch may fire while this method is still running
     const found = await readClusterOptions(this.#client, () => {
       hasChanged = true
-      term.isClusterStale = true
+      session.isClusterStale = true
       this.#scheduler.wakeUp()
     })
     const known = this.#clusterId
     if (found === null) {
-      if (known === null) return await this.#createCluster(term)
-      this.#complain(
+      if (known === null) return await this.#createCluster(session)
+      this.#logProblem(
         `${CLUSTER_ZNODE_PATHS.cluster} is gone, and this manager has managed cluster "${known}": it changes nothing until that is back. For a new cluster, restart this manager`,
       )
       return null
     }
     // If the znode is invalid, keep the last valid options until an operator corrects it.
-    const options = found.options ?? term.cluster?.options
+    const options = found.options ?? session.cluster?.options
     if (found.options === null)
-      this.#complain(`${CLUSTER_ZNODE_PATHS.cluster} has no valid cluster options; correct or delete it`)
+      this.#logProblem(`${CLUSTER_ZNODE_PATHS.cluster} has no valid cluster options; correct or delete it`)
     if (options === undefined) return null
     // The cluster id may differ from the one that we know. If it changed during a session, an operator has
     // rewritten the znodes. If it differs at the start of a session, we may have reached the coordinators of
     // another cluster.
     const isAnother = known !== null && known !== options.clusterId && known !== options.replaced
-    if (isAnother && term.cluster === null) return await this.#leaveOtherCluster(known, options.clusterId)
+    if (isAnother && session.cluster === null) return await this.#leaveOtherCluster(known, options.clusterId)
     await ensureClusterParentZnodes(this.#client)
     this.#clusterId = options.clusterId
-    term.cluster = { options, version: found.version }
-    term.isClusterStale = hasChanged
-    return term.cluster
+    session.cluster = { options, version: found.version }
+    session.isClusterStale = hasChanged
+    return session.cluster
   }
 
-  async #createCluster(term: Term): Promise<VersionedClusterOptions | null> {
-    const mine: ClusterOptions = {
+  async #createCluster(session: SessionState): Promise<VersionedClusterOptions | null> {
+    const newOptions: ClusterOptions = {
       clusterId: this.#environment.newClusterId(),
       protocolVersion: SUPPORTED_PROTOCOL_VERSIONS.newest,
       ...this.#options.options,
     }
-    if (await createClusterZnode(this.#client, mine))
-      this.#logger.info(mine, `a new cluster: ${mine.chainCount} chains of ${mine.replicationFactor} members`)
-    return await this.#findCluster(term)
+    if (await createClusterZnode(this.#client, newOptions))
+      this.#logger.info(
+        newOptions,
+        `a new cluster: ${newOptions.chainCount} chains of ${newOptions.replicationFactor} members`,
+      )
+    return await this.#findCluster(session)
   }
 
   /**
@@ -406,36 +409,36 @@ export class ManagerLoop implements Manager {
    * there. The next session may use another address, and reach our own coordinators.
    */
   async #leaveOtherCluster(known: string, other: string): Promise<null> {
-    this.#complain(
+    this.#logProblem(
       `the coordinators serve cluster "${other}", and this manager has managed cluster "${known}": it does nothing there. To manage that one, restart this manager`,
     )
     await this.#client.close()
     await this.#scheduler.pause(OTHER_CLUSTER_MS)
-    this.#term = null
+    this.#session = null
     if (!this.#scheduler.isStopped) this.#client = this.#openSession()
     return null
   }
 
   async #planAndWrite(
-    term: Term,
-    office: NonNullable<Term['office']>,
+    session: SessionState,
+    leadership: NonNullable<SessionState['leadership']>,
     cluster: VersionedClusterOptions,
   ): Promise<NextRoundTrigger> {
     await this.#catchUp()
-    const tree = withoutOtherClustersChains(await term.cache.refresh(), cluster.options)
+    const tree = withoutOtherClustersChains(await session.cache.refresh(), cluster.options)
     // The session may have expired while we read the tree. Then another manager leads.
-    if (term !== this.#term || this.#client.state !== 'connected') return 'timer'
+    if (session !== this.#session || this.#client.state !== 'connected') return 'timer'
     const nowMs = asMillis(this.#environment.timers.nowMs())
-    if ([...tree.chains.values()].every(({ dataVersion }) => dataVersion === -1)) term.foundAtMs = null
+    if ([...tree.chains.values()].every(({ dataVersion }) => dataVersion === -1)) session.foundAtMs = null
     const view = {
       ...tree,
       options: cluster.options,
       nowMs,
-      electedAtMs: asMillis(office.electedAtMs),
-      ...(term.foundAtMs !== null && { foundAtMs: term.foundAtMs }),
+      electedAtMs: asMillis(leadership.electedAtMs),
+      ...(session.foundAtMs !== null && { foundAtMs: session.foundAtMs }),
     }
-    const next = planClusterChanges(view, office.state)
-    this.#environment.onPlan?.(view, office.state, next)
+    const next = planClusterChanges(view, leadership.state)
+    this.#environment.onPlan?.(view, leadership.state, next)
     this.#logNewNotes(next)
     this.#move = next.move
     const work = next.move?.isStalled === false ? [next.move, ...next.joins] : next.joins
@@ -448,17 +451,17 @@ export class ManagerLoop implements Manager {
     await Promise.all([
       ...next.fences.map((fence) => this.#writeFence(fence, cluster)),
       ...next.proposals.map((proposal) =>
-        this.#write(withNewHistoryIfDue(proposal, this.#environment.newHistoryId), cluster),
+        this.#writeProposal(withNewHistoryIfDue(proposal, this.#environment.newHistoryId), cluster),
       ),
       ...next.refusedResets.map((refused) => this.#refuseReset(refused)),
-      ...next.doneOrders.map((order) => this.#endOrder(order)),
-      ...next.endedMoves.map((ended) => this.#endMove(ended)),
+      ...next.doneOrders.map((order) => this.#endSlotMoveOrder(order)),
+      ...next.endedMoves.map((ended) => this.#endHeadMove(ended)),
       ...next.lifted.map((server) => this.#endLift(server)),
       next.isBalanced ? this.#endBalance() : DONE,
-      this.#writeNotes(term, [...next.waiting, ...next.misplaced, ...next.demoted, ...progress]),
+      this.#writeNotes(session, [...next.waiting, ...next.misplaced, ...next.demoted, ...progress]),
       this.#writeProbations(view, next),
     ])
-    return canManagerSleep(view, office.state, next) && !term.cache.isStale ? 'change' : 'timer'
+    return canManagerSleep(view, leadership.state, next) && !session.cache.isStale ? 'change' : 'timer'
   }
 
   /**
@@ -488,7 +491,7 @@ export class ManagerLoop implements Manager {
     }
   }
 
-  async #write(proposal: ChainConfigProposal, cluster: VersionedClusterOptions): Promise<void> {
+  async #writeProposal(proposal: ChainConfigProposal, cluster: VersionedClusterOptions): Promise<void> {
     const { chain, config, step, reason } = proposal
     try {
       await this.#client.multi(buildConfigWriteTransaction(proposal, cluster))
@@ -514,12 +517,12 @@ export class ManagerLoop implements Manager {
    * Writes to `/catenary/notes` why chains are waiting, for example for a spare server. Operators and their
    * tools read that znode, because they do not know which manager leads and cannot see its log.
    */
-  async #writeNotes(term: Term, notes: readonly ChainStatusNote[]): Promise<void> {
+  async #writeNotes(session: SessionState, notes: readonly ChainStatusNote[]): Promise<void> {
     const json = chainStatusNotesToJson(notes)
-    if (json === term.notes) return
-    term.notes = null
+    if (json === session.notes) return
+    session.notes = null
     await this.#put(CLUSTER_ZNODE_PATHS.notes, json)
-    term.notes = json
+    session.notes = json
   }
 
   /** Stores the probations if they have changed, so that the next manager continues them. */
@@ -545,12 +548,12 @@ export class ManagerLoop implements Manager {
     await this.#delete(chainResetOrderPath(chain))
   }
 
-  async #endMove({ chain, reason }: ChainStatusNote): Promise<void> {
+  async #endHeadMove({ chain, reason }: ChainStatusNote): Promise<void> {
     this.#logger.info({ chain }, `the order to move the head has ended: ${reason}`)
     await this.#delete(headChangeOrderPath(chain))
   }
 
-  async #endOrder({ name, to, slots }: SlotMoveOrder): Promise<void> {
+  async #endSlotMoveOrder({ name, to, slots }: SlotMoveOrder): Promise<void> {
     this.#logger.info({ chain: to }, `the order to move slots ${formatSlotRanges(slots)} to ${to} has ended`)
     await this.#delete(slotMoveOrderPath(name))
   }
@@ -574,7 +577,7 @@ export class ManagerLoop implements Manager {
   }
 
   /** Logs a problem, unless it is the same as the last one that was logged. */
-  #complain(problem: string): void {
+  #logProblem(problem: string): void {
     if (problem !== this.#problem) this.#logger.error(problem)
     this.#problem = problem
   }
