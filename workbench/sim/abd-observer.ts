@@ -19,20 +19,22 @@ export class AbdInvariantObserver extends GenericGroupObserver {
 
   #check(name: string, { chain, config, abd }: AbdHost, { key, register, isWrite }: AbdOperation): void {
     if (abd === null || config === null) return
-    const what = () => `${isWrite ? 'a write' : 'a read'} of "${key}" with ${JSON.stringify(register.tag)}`
+    const describeOperation = () =>
+      `${isWrite ? 'a write' : 'a read'} of "${key}" with ${JSON.stringify(register.tag)}`
     // The registers of a member that is down cannot be seen, so it counts as a holder.
-    const seen = config.members.flatMap(
+    const syncedRegisters = config.members.flatMap(
       ({ server }) => this.#hostAt(server, chain)?.registers.synced(key) ?? [],
     )
-    checkOneValue(name, register, seen, what)
-    // Without the write-back, reads break this invariant by design. The checker is to show what follows.
+    checkOneValue(name, register, syncedRegisters, describeOperation)
+    // Without the write-back, reads break this invariant by design. The checker reports the stale reads.
     if (!isWrite && !abd.writesBack) return
-    const holders = abd.memberCount - seen.filter(({ tag }) => isHigherTag(register.tag, tag)).length
+    const holders =
+      abd.memberCount - syncedRegisters.filter(({ tag }) => isHigherTag(register.tag, tag)).length
     assertInvariant(
       'SyncedAtMajority',
       holders >= abd.majority,
       name,
-      () => `${what()} ends with ${holders} holders`,
+      () => `${describeOperation()} ends with ${holders} holders`,
     )
   }
 
@@ -45,17 +47,18 @@ export class AbdInvariantObserver extends GenericGroupObserver {
 function checkOneValue(
   name: string,
   ours: TaggedRegister,
-  seen: readonly TaggedRegister[],
-  what: () => string,
+  syncedRegisters: readonly TaggedRegister[],
+  describeOperation: () => string,
 ): void {
-  const differs = ({ tag, value }: TaggedRegister) => sameTag(tag, ours.tag) && !isSame(value, ours.value)
+  const differs = ({ tag, value }: TaggedRegister) =>
+    sameTag(tag, ours.tag) && !areBytesEqual(value, ours.value)
   assertInvariant(
     'OneValuePerTag',
-    !seen.some(differs),
+    !syncedRegisters.some(differs),
     name,
-    () => `a member has another value than ${what()}`,
+    () => `a member has another value than ${describeOperation()}`,
   )
 }
 
-const isSame = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
+const areBytesEqual = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
   a === null || b === null ? a === b : a.length === b.length && a.every((byte, i) => byte === b[i])

@@ -4,13 +4,13 @@ import { Marked, Renderer, type Tokens } from 'marked'
 import type { Plugin } from 'vite'
 
 /** Matches a chapter's title and the summary line below it. The page displays both already. */
-const HEAD = /^# .*\n\s*(\*[^*]+\*\n)?/
+const TITLE_AND_SUMMARY = /^# .*\n\s*(\*[^*]+\*\n)?/
 
 function table(this: Renderer, token: Tokens.Table): string {
   return `<div class="table">${Renderer.prototype.table.call(this, token)}</div>`
 }
 
-const guide = new Marked({
+const pageMarkdown = new Marked({
   renderer: {
     /** Demote the text's headings, because the page has its own headings above them. */
     heading({ tokens, depth }) {
@@ -36,23 +36,23 @@ export const guideHtmlPlugin = (): Plugin => ({
   name: 'guide-text',
   transform(text, id) {
     if (!id.endsWith('.md')) return null
-    const html = guide.parse(text.replace(HEAD, ''), { async: false })
+    const html = pageMarkdown.parse(text.replace(TITLE_AND_SUMMARY, ''), { async: false })
     return { code: `export default ${JSON.stringify(html)}`, map: null, moduleType: 'js' }
   },
 })
 
 const siteName = (file: string): string => file.replace(/\.md$/, '').replace('README', 'index')
 
-const GUIDE = join(import.meta.dirname, '../../../docs/learning/guide')
-const STILLS = join(import.meta.dirname, 'race/stills')
+const GUIDE_DIRECTORY = join(import.meta.dirname, '../../../docs/learning/guide')
+const STILLS_DIRECTORY = join(import.meta.dirname, 'race/stills')
 
 /** Returns an image of the repository as a URL that holds its bytes, so that the site needs no other file. */
 function imageUrl(path: string): string {
   const type = extname(path).slice(1).replace('svg', 'svg+xml').replace('jpg', 'jpeg')
-  return `data:image/${type};base64,${readFileSync(join(GUIDE, path), 'base64')}`
+  return `data:image/${type};base64,${readFileSync(join(GUIDE_DIRECTORY, path), 'base64')}`
 }
 
-const site = new Marked({
+const siteMarkdown = new Marked({
   walkTokens(token) {
     if (token.type === 'image' && !/^https?:/.test(token.href)) token.href = imageUrl(token.href)
   },
@@ -68,7 +68,7 @@ const site = new Marked({
 })
 
 /** Turns a text of docs/learning/guide into HTML for the exported site. */
-export const renderGuideMarkdownForSite = (text: string): string => site.parse(text, { async: false })
+export const renderGuideMarkdownForSite = (text: string): string => siteMarkdown.parse(text, { async: false })
 
 /** Returns the styles of the exported guide. It has no script, so the system chooses its colours. */
 function siteStyles(): string {
@@ -87,9 +87,9 @@ export const siteExportPlugin = (): Plugin => ({
   generateBundle() {
     const emit = (fileName: string, entries: readonly (readonly [string, unknown])[]) =>
       this.emitFile({ type: 'asset', fileName, source: JSON.stringify(Object.fromEntries(entries)) })
-    const texts = readdirSync(GUIDE).flatMap((file) => {
+    const texts = readdirSync(GUIDE_DIRECTORY).flatMap((file) => {
       if (!file.endsWith('.md')) return []
-      const text = readFileSync(join(GUIDE, file), 'utf8')
+      const text = readFileSync(join(GUIDE_DIRECTORY, file), 'utf8')
       return [
         [
           siteName(file),
@@ -97,8 +97,8 @@ export const siteExportPlugin = (): Plugin => ({
         ] as const,
       ]
     })
-    const stills = readdirSync(STILLS).map(
-      (file) => [basename(file, '.jsonl'), readFileSync(join(STILLS, file), 'utf8')] as const,
+    const stills = readdirSync(STILLS_DIRECTORY).map(
+      (file) => [basename(file, '.jsonl'), readFileSync(join(STILLS_DIRECTORY, file), 'utf8')] as const,
     )
     emit('guide.json', texts)
     emit('stills.json', stills)

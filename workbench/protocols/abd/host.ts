@@ -131,8 +131,8 @@ export class AbdHost extends RegisterHost<AbdMessage> {
 
   #onConfig(config: ChainConfig): void {
     const self = config.members.findIndex(({ server }) => server === this.server.id)
-    const founder = config.members[self]?.incarnation
-    if (this.abd !== null || founder === undefined || this.#hasFailed) return
+    const foundingIncarnation = config.members[self]?.incarnation
+    if (this.abd !== null || foundingIncarnation === undefined || this.#hasFailed) return
     this.config = config
     this.#members = config.members.map(({ server }) => server)
     this.abd = createAbdState({
@@ -140,7 +140,8 @@ export class AbdHost extends RegisterHost<AbdMessage> {
       memberCount: config.members.length,
       // A process gets a new incarnation with each session at the coordinators. Its first one is enough here.
       incarnation: this.server.options.incarnation,
-      isFounder: this.server.options.incarnation <= founder && founder <= this.#incarnation,
+      isFounder:
+        this.server.options.incarnation <= foundingIncarnation && foundingIncarnation <= this.#incarnation,
       writesBack: this.#writesBack,
       registers: this.registers,
     })

@@ -37,7 +37,7 @@ export class HermesHost extends RegisterHost<HermesMessage> implements HermesOut
 
   override flush(): void {
     super.flush()
-    // A read-modify-write that changes nothing is a read, too. It shows here when it finds no lease.
+    // A read-modify-write that changes nothing is a read, too. Without a lease, it waits in `unconfirmed`.
     if (this.#hadReader || this.state.unconfirmed.length > 0) this.server.options.onReader?.(false)
     this.#hadReader = false
   }
@@ -57,8 +57,8 @@ export class HermesHost extends RegisterHost<HermesMessage> implements HermesOut
 
   get isIdle(): boolean {
     const { keys, rounds, peers, phase } = this.state
-    const isCalm = keys.size + rounds.size === 0 && phase !== 'copying'
-    return isCalm && peers.every(({ owesSinceMs }) => owesSinceMs === null)
+    const hasNoWork = keys.size + rounds.size === 0 && phase !== 'copying'
+    return hasNoWork && peers.every(({ owesSinceMs }) => owesSinceMs === null)
   }
 
   get status(): ReplicaStatus {

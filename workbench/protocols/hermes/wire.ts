@@ -31,101 +31,101 @@ export const HERMES_CODEC: MessageCodec<HermesMessage> = {
 }
 
 function encode(message: OwnMessage): Uint8Array {
-  const to = beginPayload()
-  to.byte(KIND[message.type])
-  to.count(message.epoch)
+  const writer = beginPayload()
+  writer.byte(KIND[message.type])
+  writer.count(message.epoch)
   switch (message.type) {
     case 'batch':
-      to.list(message.vals, writeVal)
-      to.list(message.invs, writeInv)
-      to.list(message.acks, writeNumber)
-      to.list(message.overtaken, writeNumber)
-      to.count(message.oldestOpen)
-      to.count(message.probe)
-      to.count(message.echo)
+      writer.list(message.vals, writeVal)
+      writer.list(message.invs, writeInv)
+      writer.list(message.acks, writeNumber)
+      writer.list(message.overtaken, writeNumber)
+      writer.count(message.oldestOpen)
+      writer.count(message.probe)
+      writer.count(message.echo)
       break
     case 'copy-request':
-      writeCursor(to, message.after)
+      writeCursor(writer, message.after)
       break
     case 'copy-page':
-      writeCursor(to, message.after)
-      to.list(message.items, writeCopied)
-      writeCursor(to, message.next)
+      writeCursor(writer, message.after)
+      writer.list(message.items, writeCopyItem)
+      writeCursor(writer, message.next)
       break
     default:
       unreachable(message)
   }
-  return to.end()
+  return writer.end()
 }
 
-function readMessage(from: FieldReader): OwnMessage {
-  const kind = from.byte()
-  const epoch = asEpoch(from.count())
+function readMessage(reader: FieldReader): OwnMessage {
+  const kind = reader.byte()
+  const epoch = asEpoch(reader.count())
   switch (kind) {
     case KIND.batch:
       return {
         type: 'batch',
         epoch,
-        vals: from.list(readVal),
-        invs: from.list(readInv),
-        acks: from.list(readNumber),
-        overtaken: from.list(readNumber),
-        oldestOpen: from.count(),
-        probe: from.count(),
-        echo: from.count(),
+        vals: reader.list(readVal),
+        invs: reader.list(readInv),
+        acks: reader.list(readNumber),
+        overtaken: reader.list(readNumber),
+        oldestOpen: reader.count(),
+        probe: reader.count(),
+        echo: reader.count(),
       }
     case KIND['copy-request']:
-      return { type: 'copy-request', epoch, after: readCursor(from) }
+      return { type: 'copy-request', epoch, after: readCursor(reader) }
     case KIND['copy-page']:
       return {
         type: 'copy-page',
         epoch,
-        after: readCursor(from),
-        items: from.list(readCopied),
-        next: readCursor(from),
+        after: readCursor(reader),
+        items: reader.list(readCopyItem),
+        next: readCursor(reader),
       }
     default:
       return throwUnknownKind('message of Hermes', kind)
   }
 }
 
-const writeNumber = (to: FieldWriter, number: number): void => to.count(number)
-const readNumber = (from: FieldReader): number => from.count()
+const writeNumber = (writer: FieldWriter, number: number): void => writer.count(number)
+const readNumber = (reader: FieldReader): number => reader.count()
 
-function writeVal(to: FieldWriter, { key, tag }: Validation): void {
-  to.key(key)
-  encodeTagFields(to, tag)
+function writeVal(writer: FieldWriter, { key, tag }: Validation): void {
+  writer.key(key)
+  encodeTagFields(writer, tag)
 }
 
-const readVal = (from: FieldReader): Validation => ({ key: from.key(), tag: decodeTagFields(from) })
+const readVal = (reader: FieldReader): Validation => ({ key: reader.key(), tag: decodeTagFields(reader) })
 
-function writeInv(to: FieldWriter, { number, key, register }: Invalidation): void {
-  to.count(number)
-  to.key(key)
-  encodeRegisterFields(to, register)
+function writeInv(writer: FieldWriter, { number, key, register }: Invalidation): void {
+  writer.count(number)
+  writer.key(key)
+  encodeRegisterFields(writer, register)
 }
 
-const readInv = (from: FieldReader): Invalidation => ({
-  number: from.count(),
-  key: from.key(),
-  register: decodeRegisterFields(from),
+const readInv = (reader: FieldReader): Invalidation => ({
+  number: reader.count(),
+  key: reader.key(),
+  register: decodeRegisterFields(reader),
 })
 
-function writeCopied(to: FieldWriter, { key, register, isValid }: StoreCopyItem): void {
-  to.key(key)
-  encodeRegisterFields(to, register)
-  to.flag(isValid)
+function writeCopyItem(writer: FieldWriter, { key, register, isValid }: StoreCopyItem): void {
+  writer.key(key)
+  encodeRegisterFields(writer, register)
+  writer.flag(isValid)
 }
 
-const readCopied = (from: FieldReader): StoreCopyItem => ({
-  key: from.key(),
-  register: decodeRegisterFields(from),
-  isValid: from.flag(),
+const readCopyItem = (reader: FieldReader): StoreCopyItem => ({
+  key: reader.key(),
+  register: decodeRegisterFields(reader),
+  isValid: reader.flag(),
 })
 
-function writeCursor(to: FieldWriter, key: Key | null): void {
-  to.flag(key !== null)
-  if (key !== null) to.key(key)
+function writeCursor(writer: FieldWriter, key: Key | null): void {
+  writer.flag(key !== null)
+  if (key !== null) writer.key(key)
 }
 
-const readCursor = (from: FieldReader): Key | null => (from.flag() ? from.key() : null)
+const readCursor = (reader: FieldReader): Key | null => (reader.flag() ? reader.key() : null)

@@ -30,10 +30,10 @@ export const decodeRegisterFields = (reader: FieldReader): TaggedRegister => ({
   isRmw: reader.flag(),
 })
 
-const NEVER = asMillis(0)
+const NO_EXPIRY = asMillis(0)
 
 export const registerToVersionedValue = ({ tag, value }: TaggedRegister): VersionedValue | null =>
-  value === null ? null : { value, version: versionOfTag(tag), expiresAtWallMs: NEVER }
+  value === null ? null : { value, version: versionOfTag(tag), expiresAtWallMs: NO_EXPIRY }
 
 /** Returns the answer to a `get`. It names no position in a log, because the members have no common one. */
 export const registerToReadResult = (register: TaggedRegister): ReadResult => ({
@@ -58,11 +58,11 @@ const IS_TOMBSTONE = 1
 const IS_RMW = 2
 
 export function encodeStoredRegister({ tag, value, isRmw }: TaggedRegister): Uint8Array {
-  const at = value?.length ?? 0
-  const bytes = allocate(at + TRAILER_BYTES)
+  const offset = value?.length ?? 0
+  const bytes = allocate(offset + TRAILER_BYTES)
   if (value !== null) bytes.set(value)
-  setNumber(bytes, at, tag.counter)
-  setNumber(bytes, at + NUMBER_BYTES, tag.incarnation)
+  writeUint48(bytes, offset, tag.counter)
+  writeUint48(bytes, offset + NUMBER_BYTES, tag.incarnation)
   bytes[bytes.length - 2] = tag.member
   bytes[bytes.length - 1] = (value === null ? IS_TOMBSTONE : 0) | (isRmw ? IS_RMW : 0)
   return bytes
@@ -70,37 +70,37 @@ export function encodeStoredRegister({ tag, value, isRmw }: TaggedRegister): Uin
 
 /** Decodes a stored value. The register shares its bytes. */
 export function decodeStoredRegister(bytes: Uint8Array): TaggedRegister {
-  const at = bytes.length - TRAILER_BYTES
+  const offset = bytes.length - TRAILER_BYTES
   const flags = bytes[bytes.length - 1] ?? 0
   return {
     tag: {
-      counter: numberAt(bytes, at),
-      incarnation: numberAt(bytes, at + NUMBER_BYTES),
+      counter: readUint48(bytes, offset),
+      incarnation: readUint48(bytes, offset + NUMBER_BYTES),
       member: bytes[bytes.length - 2] ?? 0,
     },
-    value: flags & IS_TOMBSTONE ? null : bytes.subarray(0, at),
+    value: flags & IS_TOMBSTONE ? null : bytes.subarray(0, offset),
     isRmw: (flags & IS_RMW) !== 0,
   }
 }
 
 /** A number is stored as two halves of 24 bits, because JavaScript shifts only 32 bits. */
-const HALF = 2 ** 24
+const UINT24_RANGE = 2 ** 24
 
-function setNumber(bytes: Uint8Array, at: number, number: number): void {
-  const low = number % HALF
-  const high = (number - low) / HALF
+function writeUint48(bytes: Uint8Array, offset: number, number: number): void {
+  const low = number % UINT24_RANGE
+  const high = (number - low) / UINT24_RANGE
   for (let i = 0; i < 3; i++) {
-    bytes[at + i] = low >> (8 * i)
-    bytes[at + 3 + i] = high >> (8 * i)
+    bytes[offset + i] = low >> (8 * i)
+    bytes[offset + 3 + i] = high >> (8 * i)
   }
 }
 
-const halfAt = (bytes: Uint8Array, at: number): number =>
-  (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8) | ((bytes[at + 2] ?? 0) << 16)
+const readUint24 = (bytes: Uint8Array, offset: number): number =>
+  (bytes[offset] ?? 0) | ((bytes[offset + 1] ?? 0) << 8) | ((bytes[offset + 2] ?? 0) << 16)
 
-function numberAt(bytes: Uint8Array, at: number): number {
-  const high = halfAt(bytes, at + 3)
-  return high === 0 ? halfAt(bytes, at) : high * HALF + halfAt(bytes, at)
+function readUint48(bytes: Uint8Array, offset: number): number {
+  const high = readUint24(bytes, offset + 3)
+  return high === 0 ? readUint24(bytes, offset) : high * UINT24_RANGE + readUint24(bytes, offset)
 }
 
 const SLAB_BYTES = 8192

@@ -67,7 +67,7 @@ const EMPTY_SUMMARY: Summary = { tombstones: 0, memberEpoch: NO_EPOCH }
 const RECORD_BYTES = 1024 * 1024
 const WRITE_OVERHEAD_BYTES = 100
 const PAGE_KEYS_MAX = 4096
-const NEVER = asMillis(0)
+const NO_EXPIRY = asMillis(0)
 /** The store needs an epoch for each entry, but registers do not use it. */
 const ENTRY_EPOCH = asEpoch(1)
 
@@ -170,8 +170,10 @@ export class RegisterStore {
     const unsynced = this.#unsynced.get(key)
     const old = unsynced?.register ?? this.synced(key)
     if (!isHigherTag(register.tag, old.tag)) return false
-    const added = Number(register.value === null) - Number(old.value === null && old !== UNWRITTEN_REGISTER)
-    if (added !== 0) this.#summary = { ...this.#summary, tombstones: this.#summary.tombstones + added }
+    const addedTombstones =
+      Number(register.value === null) - Number(old.value === null && old !== UNWRITTEN_REGISTER)
+    if (addedTombstones !== 0)
+      this.#summary = { ...this.#summary, tombstones: this.#summary.tombstones + addedTombstones }
     const batch = this.#openBatch()
     batch.summary = this.#summary
     const bytes = WRITE_OVERHEAD_BYTES + key.length + (register.value?.length ?? 0)
@@ -263,7 +265,7 @@ export class RegisterStore {
   }
 }
 
-const storeWrite = (key: Key, value: Uint8Array): KeyWrite => ({ key, value, expiresAtWallMs: NEVER })
+const storeWrite = (key: Key, value: Uint8Array): KeyWrite => ({ key, value, expiresAtWallMs: NO_EXPIRY })
 
 function encodeSummary({ tombstones, memberEpoch }: Summary): Uint8Array {
   const writer = beginPayload()

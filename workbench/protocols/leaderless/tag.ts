@@ -29,11 +29,11 @@ export const compareTags = (a: LogicalTimestampTag, b: LogicalTimestampTag): num
 export const isHigherTag = (a: LogicalTimestampTag, b: LogicalTimestampTag): boolean => compareTags(a, b) > 0
 export const sameTag = (a: LogicalTimestampTag, b: LogicalTimestampTag): boolean => compareTags(a, b) === 0
 
-const MEMBERS = 32
-const INCARNATIONS = 2048
+const MEMBERS_MAX = 32
+const INCARNATION_MODULUS = 2048
 
 const tieBreakOf = ({ incarnation, member }: LogicalTimestampTag): number =>
-  (incarnation % INCARNATIONS) * MEMBERS + member
+  (incarnation % INCARNATION_MODULUS) * MEMBERS_MAX + member
 
 /**
  * Returns the version that clients see. The version of a key never decreases. Versions of different keys say
@@ -45,7 +45,7 @@ const tieBreakOf = ({ incarnation, member }: LogicalTimestampTag): number =>
  * for that many epochs.
  */
 export const versionOfTag = (tag: LogicalTimestampTag): Seq =>
-  asSeq(tag.counter * INCARNATIONS * MEMBERS + tieBreakOf(tag))
+  asSeq(tag.counter * INCARNATION_MODULUS * MEMBERS_MAX + tieBreakOf(tag))
 
 export function encodeTagFields(
   writer: FieldWriter,

@@ -106,19 +106,19 @@ export function step(state: PrimaryBackupState, event: ReplicaEvent, out: Replic
       onStoreFlushed(replica, out)
       return advanceByRole(state, out)
     case 'config':
-      return adopt(state, event.config, out)
+      return adoptConfig(state, event.config, out)
     case 'lease':
       replica.leaseUntil = event.untilMs
       return
     case 'session-lost':
       onCoordinatorSessionLost(replica, out)
-      return retire(state, 'lost its coordinator session', out)
+      return dropLinksAndFailReads(state, 'lost its coordinator session', out)
     case 'incarnation':
       beginOwnIncarnation(replica, event.incarnation, out)
-      return retire(state, 'begins another incarnation', out)
+      return dropLinksAndFailReads(state, 'begins another incarnation', out)
     case 'storage-failed':
       onStorageFailed(replica, event.reason, out)
-      return retire(state, 'has a failing disk', out)
+      return dropLinksAndFailReads(state, 'has a failing disk', out)
     case 'damaged':
       return onDamaged(replica, event.reason, out)
     case 'damaged-row':
@@ -139,12 +139,12 @@ function advanceByRole(state: PrimaryBackupState, out: ReplicaOutbox): void {
   else advanceCommitAndRecovery(state.replica, out)
 }
 
-function retire(state: PrimaryBackupState, reason: string, out: ReplicaOutbox): void {
+function dropLinksAndFailReads(state: PrimaryBackupState, reason: string, out: ReplicaOutbox): void {
   state.links.clear()
   failReadsAndQueries(state, reason, out)
 }
 
-function adopt(state: PrimaryBackupState, config: ChainConfig, out: ReplicaOutbox): void {
+function adoptConfig(state: PrimaryBackupState, config: ChainConfig, out: ReplicaOutbox): void {
   const { replica } = state
   if (config.chain !== replica.chain || config.epoch <= (state.config?.epoch ?? -1)) return
   const wasPrimary = isPrimary(state)
@@ -157,7 +157,7 @@ function adopt(state: PrimaryBackupState, config: ChainConfig, out: ReplicaOutbo
   cancelBarrierRound(state)
   onConfig(replica, configAsChain(config, replica.self), out)
   if (!isPrimary(state)) {
-    if (wasPrimary) retire(state, 'is not the primary', out)
+    if (wasPrimary) dropLinksAndFailReads(state, 'is not the primary', out)
     return
   }
   if (!wasPrimary) {
@@ -175,7 +175,7 @@ function onMessage(
   out: ReplicaOutbox,
 ): void {
   const { replica } = state
-  if (message.type === 'config') return adopt(state, message.config, out)
+  if (message.type === 'config') return adoptConfig(state, message.config, out)
   if (!passesEpochFence(state.config, from, message, out)) return
   if (!replica.alive || (ownMemberRecord(replica) === null && !isJoiner(replica))) return
   switch (message.type) {
@@ -279,9 +279,9 @@ function onTick(state: PrimaryBackupState, out: ReplicaOutbox): void {
   resendBarrier(state, out)
   const { upstream, query, limits, nowMs } = replica
   if (query !== null && nowMs - query.requestedAt >= limits.retryMs) transmitPendingVersionQuery(replica, out)
-  const above =
+  const stalledPrimary =
     upstream !== null && neighbourSilenceMs(replica, upstream, out) >= limits.stallMs ? upstream.server : null
-  replica.suspects = stalledBackup(state, out) ?? above
+  replica.suspects = stalledBackup(state, out) ?? stalledPrimary
   runUnlessDamaged(replica, out, continueRecounts)
   replica.hooks.onTick(replica, out)
 }

@@ -63,37 +63,37 @@ const KIND = {
 const NO_SESSION = 0
 
 export function encodeQuorumCommand(command: QuorumCommand): Uint8Array {
-  const to = beginPayload()
+  const writer = beginPayload()
   const kind = kindOf(command)
-  to.byte(kind)
+  writer.byte(kind)
   switch (command.type) {
     case 'write': {
       const { identity } = command
-      if (kind !== KIND.write) to.name(command.owner)
-      to.millis(command.wallMs)
-      to.count(identity?.session ?? NO_SESSION)
+      if (kind !== KIND.write) writer.name(command.owner)
+      writer.millis(command.wallMs)
+      writer.count(identity?.session ?? NO_SESSION)
       if (identity !== null) {
-        to.count(identity.requestNumber)
-        to.count(identity.answeredBelow)
-        if (identity.after !== undefined) to.list(identity.after, (each, number) => each.count(number))
+        writer.count(identity.requestNumber)
+        writer.count(identity.answeredBelow)
+        if (identity.after !== undefined) writer.list(identity.after, (each, number) => each.count(number))
       }
-      writeWriteCommand(to, command.command)
+      writeWriteCommand(writer, command.command)
       break
     }
     case 'expire':
-      to.millis(command.wallMs)
-      to.list(command.keys, writeKeyField)
+      writer.millis(command.wallMs)
+      writer.list(command.keys, writeKeyField)
       break
     case 'empty-tombstones':
     case 'finish-trims':
       break
     case 'expire-sessions':
-      to.list(command.sessions, (each, session) => each.count(session))
+      writer.list(command.sessions, (each, session) => each.count(session))
       break
     default:
       unreachable(command)
   }
-  return to.end()
+  return writer.end()
 }
 
 function kindOf(command: QuorumCommand): number {

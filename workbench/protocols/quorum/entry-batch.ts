@@ -8,7 +8,7 @@ import { FieldWriter } from '../../../protocol/codec/field-writer.ts'
 import { FieldReader } from '../../../protocol/codec/fields.ts'
 
 /** The entries that were last encoded or decoded, and their bytes. */
-let last: { readonly entries: readonly LogEntry[]; readonly bytes: Uint8Array } = {
+let cachedBatch: { readonly entries: readonly LogEntry[]; readonly bytes: Uint8Array } = {
   entries: [],
   bytes: new Uint8Array(0),
 }
@@ -17,8 +17,9 @@ const writer = new FieldWriter()
 
 /** Returns the first index, and then each entry's term and command. The caller must not modify the bytes. */
 export function encodeRaftEntryBatch(entries: readonly LogEntry[]): Uint8Array {
-  const known = last.entries
-  if (entries.length === known.length && entries.every((entry, i) => entry === known[i])) return last.bytes
+  const known = cachedBatch.entries
+  if (entries.length === known.length && entries.every((entry, i) => entry === known[i]))
+    return cachedBatch.bytes
   writer.begin()
   if (entries[0] !== undefined) writer.count(entries[0].index)
   for (const { term, command } of entries) {
@@ -26,7 +27,7 @@ export function encodeRaftEntryBatch(entries: readonly LogEntry[]): Uint8Array {
     writer.bytesOrNull(command)
   }
   const bytes = writer.end()
-  if (entries.length > 0) last = { entries, bytes }
+  if (entries.length > 0) cachedBatch = { entries, bytes }
   return bytes
 }
 
@@ -41,11 +42,12 @@ export function decodeRaftEntryBatch(bytes: Uint8Array): readonly LogEntry[] {
   const reader = new FieldReader(bytes)
   for (let index = reader.count(); !reader.done; index++)
     entries.push({ term: asTerm(reader.count()), index: asLogIndex(index), command: readCommand(reader) })
-  last = { entries, bytes }
+  cachedBatch = { entries, bytes }
   return entries
 }
 
 function readCommand(reader: FieldReader): Uint8Array | null {
+  // `bytesOrNull` writes 0 for null, and otherwise the length plus one.
   const length = reader.count() - 1
   if (length < 0) return null
   const { at } = reader

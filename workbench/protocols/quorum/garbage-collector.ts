@@ -14,7 +14,7 @@ import type { Key, Millis, SessionId } from '../../../protocol/ids.ts'
 import type { QuorumCommand } from './commands.ts'
 
 export class LeaderGarbageCollector {
-  readonly #heard = new Map<SessionId, Millis>()
+  readonly #sessionUsedAt = new Map<SessionId, Millis>()
   #scannedAt: Millis | null = null
   /** The session after which the search for idle sessions continues, or null if no search is in progress. */
   #sessionsAfter: SessionId | null = null
@@ -22,33 +22,34 @@ export class LeaderGarbageCollector {
    * How many cleanup commands the leader has proposed that are not applied yet. It proposes no new ones until
    * this is 0, because they would find the same keys and sessions again.
    */
-  #pending = 0
+  #pendingCount = 0
 
-  heard(session: SessionId, nowMs: Millis): void {
-    this.#heard.set(session, nowMs)
+  onSessionUsed(session: SessionId, nowMs: Millis): void {
+    this.#sessionUsedAt.set(session, nowMs)
   }
 
   /**
    * Counts down the pending cleanup commands when one was applied or refused. The count may already be 0,
    * because an earlier leader may have proposed that command.
    */
-  done(): void {
-    if (this.#pending > 0) this.#pending--
+  onCommandEnded(): void {
+    if (this.#pendingCount > 0) this.#pendingCount--
   }
 
   /**
    * Called when this member stops being the leader. The next leader restarts the idle timeout of every
    * session.
    */
-  forget(): void {
-    this.#heard.clear()
-    this.#pending = 0
+  reset(): void {
+    this.#sessionUsedAt.clear()
+    this.#pendingCount = 0
     this.#scannedAt = null
     this.#sessionsAfter = null
   }
 
-  due(store: CleanStore, limits: ChainLimits, nowMs: Millis, wallMs: Millis): QuorumCommand[] {
-    if (this.#pending > 0) return []
+  /** Returns the cleanup commands to propose now, and counts them as pending. */
+  takeDueCommands(store: CleanStore, limits: ChainLimits, nowMs: Millis, wallMs: Millis): QuorumCommand[] {
+    if (this.#pendingCount > 0) return []
     const commands: QuorumCommand[] = []
     const keys = expiredKeys(store, new BackgroundStepBudget(limits), wallMs)
     if (keys.length > 0) commands.push({ type: 'expire', wallMs, keys })
@@ -57,7 +58,7 @@ export class LeaderGarbageCollector {
     if (hasAny(TRIM_RECORD_KEY_PREFIX)) commands.push({ type: 'finish-trims' })
     const sessions = this.#idleSessions(store, limits, nowMs)
     if (sessions.length > 0) commands.push({ type: 'expire-sessions', sessions })
-    this.#pending = commands.length
+    this.#pendingCount = commands.length
     return commands
   }
 
@@ -67,7 +68,7 @@ export class LeaderGarbageCollector {
       this.#scannedAt = nowMs
     }
     const { idle, next } = scanForIdleSessionsStep(
-      { store, limits, nowMs, heard: this.#heard, firstMet: this.#heard },
+      { store, limits, nowMs, heard: this.#sessionUsedAt, firstMet: this.#sessionUsedAt },
       this.#sessionsAfter,
     )
     this.#sessionsAfter = next

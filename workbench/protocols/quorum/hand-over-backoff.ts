@@ -9,19 +9,19 @@ const WAIT_MS_MAX = 300_000
  * the leader, but no majority, would depose that leader again and again.
  */
 export class HandOverBackoff {
-  #atMs = 0
+  #nextTryAtMs = 0
   #waitMs = WAIT_MS_MIN
 
   /** Notes that the leader has changed, or that the member that should take over is silent. */
   postpone(nowMs: number): void {
-    this.#atMs = Math.max(this.#atMs, nowMs + WAIT_MS_MIN)
+    this.#nextTryAtMs = Math.max(this.#nextTryAtMs, nowMs + WAIT_MS_MIN)
   }
 
   /** Whether a try may begin now. If so, it is counted. */
-  begins(nowMs: number): boolean {
-    if (nowMs < this.#atMs) return false
+  tryBegin(nowMs: number): boolean {
+    if (nowMs < this.#nextTryAtMs) return false
     this.#waitMs = Math.min(2 * this.#waitMs, WAIT_MS_MAX)
-    this.#atMs = nowMs + this.#waitMs
+    this.#nextTryAtMs = nowMs + this.#waitMs
     return true
   }
 }

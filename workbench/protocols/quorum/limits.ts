@@ -27,25 +27,32 @@ export const QUORUM_RAFT_LIMITS: RaftLimits = {
 }
 
 export const RAFT_TIMING_PARAMETERS = {
-  /** A shorter time of silence counts as this one, which is four ticks. */
+  /** A shorter silence timeout is raised to this value, which is four ticks. */
   silenceMsMin: 100,
-  /** An election timeout is drawn between the time of silence and this multiple of it (Raft §5.2). */
+  /** An election timeout is drawn between the silence timeout and this multiple of it (Raft §5.2). */
   electionSpread: 1.5,
   firstElectionMsMax: 500,
   /** How many elections after a leader's death have the short timeout. Slow disks may need a longer one. */
   quickTerms: 3,
-  /** The heartbeat is that of a chain, unless the time of silence is too short for it. */
+  /** The heartbeat is that of a chain, unless the silence timeout is too short for it. */
   heartbeatMsMax: 100,
   heartbeatsPerTimeout: 5,
   timerSlackMs: 5,
-  /** A leader stops asking for promises after this long without reads, and is idle without writes, too. */
+  /**
+   * After this long without reads, a leader stops asking for promises not to vote. If it has had no writes
+   * either, it is idle.
+   */
   idleAfterMs: 2_000,
-  /** The least election timeout under an idle leader, in usual heartbeats. It then sends every fourth. */
+  /**
+   * The minimum election timeout under an idle leader, in heartbeat intervals. An idle leader sends only
+   * every fourth heartbeat.
+   */
   idleHeartbeats: 15,
   /** The least election timeout while bulk data is on its way. */
   saturatedMs: 5_000,
-  /** Bulk data is this much that the leader has not committed, or that a follower receives in a tick. */
+  /** A leader is sending bulk data while this many bytes are uncommitted. */
   bulkBytes: 128 * 1024,
+  /** A follower is receiving bulk data while this many bytes arrive in one tick. */
   bulkBytesPerTick: 2 * 1024,
   /** The usual length of a promise, and its minimum in round trips. A chain's lease has the same. */
   promiseMs: 250,

@@ -257,7 +257,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       storage,
       snapshots: this.#snapshots,
       rng: this.#rng,
-      user: this.#user,
+      user: this.#raftCallbacks,
     })
     this.#ticker = new RaftTicker(this.server, this.#raftHost, this.#nowMs)
   }
@@ -279,7 +279,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
         return this.#reads.onRead(event)
       case 'durable':
         if (this.#log.hasForgotten(event.position.seq)) this.flushStore()
-        return this.#stepped((host) =>
+        return this.#withRaftHost((host) =>
           this.#recovered?.storage.onDurable(event.position.seq, (write) => host.onDurable(write)),
         )
       case 'store-flushed':
@@ -291,7 +291,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       case 'flush':
         return this.#onFlush()
       case 'peer-down':
-        return this.#stepped(() => this.#ticker?.checkLeader(this.#nowMs))
+        return this.#withRaftHost(() => this.#ticker?.checkLeader(this.#nowMs))
       case 'lease':
       case 'session-lost':
       case 'incarnation':
@@ -319,7 +319,11 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     this.#lease.onWoke(atMs)
   }
 
-  #stepped(run: (raftHost: RaftHost) => void): void {
+  /**
+   * Calls `run`, unless the group is not formed or the disk has failed. It then checks that this member has
+   * kept its promise not to vote, and updates the leader's lease.
+   */
+  #withRaftHost(run: (raftHost: RaftHost) => void): void {
     const raftHost = this.#raftHost
     if (raftHost === null || this.#failed) return
     const { raft } = raftHost
@@ -335,14 +339,19 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   }
 
   #onTick(): void {
-    this.#stepped(() => this.#ticker?.onTick(this.#nowMs))
+    this.#withRaftHost(() => this.#ticker?.onTick(this.#nowMs))
     this.#reads.retry()
     const { raft } = this
     if (raft?.role.type !== 'leader') return
     const sending = [...raft.role.progress.values()].some(({ mode }) => mode.type === 'snapshot')
     if (!sending) this.#snapshots.drop()
     if (raft.commit < raft.role.noopIndex) return
-    for (const command of this.#garbageCollector.due(this.store, this.limits, this.#nowMs, this.wallMs))
+    for (const command of this.#garbageCollector.takeDueCommands(
+      this.store,
+      this.limits,
+      this.#nowMs,
+      this.wallMs,
+    ))
       this.#propose(command, null)
     if (this.server.replicas.size > 1) this.#handOverToFirstMember(raft.role, raft.log.last)
   }
@@ -355,9 +364,9 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   #handOverToFirstMember(leader: LeaderState, last: LogIndex): void {
     const first = asRaftMemberId(this.#group?.members[0]?.server ?? this.#self)
     if (!this.#isAlive(first)) return this.#handOver.postpone(this.#nowMs)
-    if (!this.isIdle || leader.progress.get(first)?.match !== last || !this.#handOver.begins(this.#nowMs))
+    if (!this.isIdle || leader.progress.get(first)?.match !== last || !this.#handOver.tryBegin(this.#nowMs))
       return
-    this.#stepped((host) => host.step({ type: 'transfer-leadership', to: first }))
+    this.#withRaftHost((host) => host.step({ type: 'transfer-leadership', to: first }))
   }
 
   #isAlive(member: RaftMemberId): boolean {
@@ -366,7 +375,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
 
   #onMessage(from: RaftMemberId, { message, promiseMs, isIdle }: QuorumMessage): void {
     const nowMs = this.#nowMs
-    this.#stepped((host) => {
+    this.#withRaftHost((host) => {
       const { raft } = host
       if (!raft.voters.includes(from) || this.#noVotePromise.forbids(message, nowMs)) return
       this.#heardAt.set(from, nowMs)
@@ -378,14 +387,14 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
           return answerReadIndexUnderLease(raft, from, message, host)
       }
       host.step({ type: 'message', from, message })
-      if (!isOfLeader(message) || raft.leader !== from || raft.term !== message.term) return
+      if (!isLeaderMessage(message) || raft.leader !== from || raft.term !== message.term) return
       this.#noVotePromise.promise(nowMs, promiseMs)
       this.#ticker?.onLeaderHeard(nowMs, isIdle)
     })
   }
 
   #send(to: RaftMemberId, message: RaftMessage): void {
-    if (!isOfLeader(message)) return this.send(asServerId(to), { message, promiseMs: 0, isIdle: false })
+    if (!isLeaderMessage(message)) return this.send(asServerId(to), { message, promiseMs: 0, isIdle: false })
     const hasReaders = this.#withLease && this.#isRecent(this.#readAtMs)
     const wantedMs = hasReaders ? (this.#ticker?.timeouts.promiseMs(this.#lease.roundTripMs) ?? 0) : 0
     const promiseMs = this.#lease.onSend(message, this.#nowMs, wantedMs)
@@ -393,7 +402,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   }
 
   #onFlush(): void {
-    this.#stepped((host) => {
+    this.#withRaftHost((host) => {
       host.propose(this.#proposals)
       this.#proposals = []
       this.#reads.ask((id) => host.askRead(id))
@@ -403,7 +412,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
 
   override onStoreFlushed(at: LogPosition): void {
     const meta = { lastIndex: at.seq as number, lastTerm: at.epoch as number } as SnapshotMeta
-    this.#stepped((host) => {
+    this.#withRaftHost((host) => {
       const { log } = host.raft
       // The flushed store serves as Raft's snapshot. Ignore the flush if it is not newer than the current
       // snapshot. Also ignore it if the store's content came from the leader's snapshot, which has its own
@@ -441,7 +450,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     if (this.committed.count >= this.limits.dirtyEntriesMax) return this.reply(request, this.#overloaded())
     const results = identity === null ? null : this.store.results(identity.session)
     if (identity !== null && results?.owner === owner) {
-      this.#garbageCollector.heard(identity.session, this.#nowMs)
+      this.#garbageCollector.onSessionUsed(identity.session, this.#nowMs)
       const result = results.result(identity.requestNumber)
       if (result !== null) return this.reply(request, result)
     }
@@ -483,7 +492,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
 
   #reject(id: ProposalId, answer: Failure): void {
     const proposal = this.#proposals[id]
-    if (proposal === undefined || proposal.asker === null) this.#garbageCollector.done()
+    if (proposal === undefined || proposal.asker === null) this.#garbageCollector.onCommandEnded()
     else this.#answer(proposal, answer)
   }
 
@@ -557,8 +566,9 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   #applyNext(at: LogPosition, command: QuorumCommand | null): void {
     const { entry, answer } = raftCommandToStoreEntry(this.store, at, command, this)
     this.store.apply(entry)
-    if (command !== null && command.type !== 'write') this.#garbageCollector.done()
-    if (entry.sessions?.opens) this.#garbageCollector.heard(at.seq as number as SessionId, this.#nowMs)
+    if (command !== null && command.type !== 'write') this.#garbageCollector.onCommandEnded()
+    if (entry.sessions?.opens)
+      this.#garbageCollector.onSessionUsed(at.seq as number as SessionId, this.#nowMs)
     const waiter = this.#waiterAt(at)
     if (waiter === null) return
     this.#waiters.delete(at.seq)
@@ -568,7 +578,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
 
   // Effects that the Raft core requests.
 
-  readonly #user: RaftHostCallbacks = {
+  readonly #raftCallbacks: RaftHostCallbacks = {
     send: (to, message) => this.#send(to, message),
     commit: (entries) => this.#onCommit(entries),
     proposed: (id, { index, term }) => {
@@ -599,7 +609,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     if (role !== 'leader') {
       this.#lease.resign()
       this.#abandonWrites('is no longer the leader')
-      this.#garbageCollector.forget()
+      this.#garbageCollector.reset()
       this.#snapshots.drop()
     } else if (this.raft !== null) this.#inheritWrites(this.raft)
     if (leader !== null && this.#group !== null)
@@ -607,5 +617,5 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   }
 }
 
-const isOfLeader = (message: RaftMessage): message is AppendEntries | SnapshotChunk =>
+const isLeaderMessage = (message: RaftMessage): message is AppendEntries | SnapshotChunk =>
   message.type === 'append-entries' || message.type === 'snapshot-chunk'

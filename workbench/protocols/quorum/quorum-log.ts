@@ -22,7 +22,7 @@ const NO_BYTES = new Uint8Array(0)
 export class QuorumLog implements RaftRecordLog {
   readonly #persist: (record: WriteAheadLogRecord) => void
   readonly #release: (position: number) => void
-  #last = 0
+  #lastPosition = 0
   /** The bytes of the newest record of term and vote, as text. */
   #termAndVote = ''
   #forgetAt: number | null = null
@@ -31,7 +31,7 @@ export class QuorumLog implements RaftRecordLog {
    * each such snapshot. They include the record which says that the snapshot has replaced the log. That
    * record must not reach the disk before the snapshot does.
    */
-  #replacing: WriteAheadLogRecord[][] = []
+  #heldRecords: WriteAheadLogRecord[][] = []
 
   /** @param options.release - called with the position up to which the log may be deleted. */
   constructor(options: {
@@ -43,20 +43,20 @@ export class QuorumLog implements RaftRecordLog {
   }
 
   get lastPosition(): number {
-    return this.#last
+    return this.#lastPosition
   }
 
   append(type: number, payload: Uint8Array): number {
-    this.#last++
-    const to = beginPayload()
-    to.byte(type)
-    to.copy(payload)
-    const encoded = payloadToWalRecord(this.#last, to.end())
+    this.#lastPosition++
+    const writer = beginPayload()
+    writer.byte(type)
+    writer.copy(payload)
+    const encoded = payloadToWalRecord(this.#lastPosition, writer.end())
     const record = this.#isNewTermOrVote(type, payload) ? { ...encoded, needsSync: true } : encoded
-    const waiting = this.#replacing.at(-1)
+    const waiting = this.#heldRecords.at(-1)
     if (waiting === undefined) this.#persist(record)
     else waiting.push(record)
-    return this.#last
+    return this.#lastPosition
   }
 
   /**
@@ -85,7 +85,7 @@ export class QuorumLog implements RaftRecordLog {
    * Holds back new log records while a snapshot is being written to the disk. `stateFlushed` releases them.
    */
   awaitState(): void {
-    this.#replacing.push([])
+    this.#heldRecords.push([])
   }
 
   /**
@@ -93,18 +93,18 @@ export class QuorumLog implements RaftRecordLog {
    * held back until then.
    */
   stateFlushed(): void {
-    for (const record of this.#replacing.shift() ?? []) this.#persist(record)
+    for (const record of this.#heldRecords.shift() ?? []) this.#persist(record)
   }
 
   /** Returns the records that `write` appends, instead of persisting them. */
   capture(write: () => void): WriteAheadLogRecord[] {
-    this.#replacing.push([])
+    this.#heldRecords.push([])
     write()
-    return this.#replacing.pop() ?? []
+    return this.#heldRecords.pop() ?? []
   }
 
   get isWaiting(): boolean {
-    return this.#replacing.length > 0
+    return this.#heldRecords.length > 0
   }
 
   dropBefore(position: number): void {
@@ -140,7 +140,7 @@ export class QuorumLog implements RaftRecordLog {
       if (record.type !== 'encoded') continue
       const type = record.payload[0] ?? 0
       const position = record.to.seq
-      this.#last = position
+      this.#lastPosition = position
       if (type === FORGET_RECORD_TYPE)
         found = found.filter((one) => one.type === RAFT_RECORD_TYPES['hard-state'])
       else if (type !== ENTRIES_RECORD_TYPE)

@@ -76,7 +76,7 @@ export class RaftTicker {
     for (let i = 0; i < due; i++) this.#raftHost.step({ type: 'tick' })
   }
 
-  /** Begins an election at once if nobody listens at the leader's address. A chain has the same evidence. */
+  /** Begins an election at once if the leader's address refuses connections, as a chain's failover does. */
   checkLeader(nowMs: Millis): void {
     const { leader, role, term } = this.#raftHost.raft
     if (role.type !== 'follower' || leader === null || !this.#server.health.refuses(asServerId(leader)))
@@ -104,11 +104,11 @@ export class RaftTicker {
     return this.#isLeaderIdle && !this.#missesLeader(nowMs)
   }
 
-  /** Returns the interval that the server's timer may have at most, unless the server rests. */
+  /** Returns the interval that the server's timer may have at most, unless the server is idle. */
   tickMs(nowMs: Millis): number {
-    const isCalm = this.#raftHost.raft.role.type === 'leader' || !this.#missesLeader(nowMs)
+    const hasLeader = this.#raftHost.raft.role.type === 'leader' || !this.#missesLeader(nowMs)
     // The timer is a little slower than the heartbeats, so that one is due at every tick.
-    return isCalm ? this.timeouts.heartbeatMs + RAFT_TIMING_PARAMETERS.timerSlackMs : RAFT_TICK_MS
+    return hasLeader ? this.timeouts.heartbeatMs + RAFT_TIMING_PARAMETERS.timerSlackMs : RAFT_TICK_MS
   }
 
   #missesLeader(nowMs: Millis): boolean {

@@ -20,7 +20,7 @@ export class ReadIndexRounds {
   #refused: WaitingRead[] = []
   readonly #asked = new Map<ReadIndexRequestId, readonly WaitingRead[]>()
   #askedCount = 0
-  #ids = 0
+  #lastId = 0
 
   get count(): number {
     return this.#gathered.length + this.#refused.length + this.#askedCount
@@ -34,9 +34,9 @@ export class ReadIndexRounds {
    * Groups the gathered reads into one request at the end of an iteration. Returns its id, or null if there
    * are no reads.
    */
-  ask(): ReadIndexRequestId | null {
+  beginRequest(): ReadIndexRequestId | null {
     if (this.#gathered.length === 0) return null
-    const id = asReadIndexRequestId(++this.#ids)
+    const id = asReadIndexRequestId(++this.#lastId)
     this.#asked.set(id, this.#gathered)
     this.#askedCount += this.#gathered.length
     this.#gathered = []
@@ -44,7 +44,7 @@ export class ReadIndexRounds {
   }
 
   /** Removes and returns the reads that waited for the request `id` to the Raft core. */
-  ready(id: ReadIndexRequestId): readonly WaitingRead[] {
+  take(id: ReadIndexRequestId): readonly WaitingRead[] {
     const reads = this.#asked.get(id) ?? []
     this.#asked.delete(id)
     this.#askedCount -= reads.length
@@ -52,8 +52,8 @@ export class ReadIndexRounds {
   }
 
   /** Keeps the reads of a request that the core has refused, to retry them at the next tick. */
-  refused(id: ReadIndexRequestId): void {
-    this.#refused.push(...this.ready(id))
+  onRefused(id: ReadIndexRequestId): void {
+    this.#refused.push(...this.take(id))
   }
 
   /**

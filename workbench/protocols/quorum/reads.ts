@@ -100,7 +100,7 @@ export class QuorumReadHandler {
     const { nowMs, heardAtMs, store } = this.#quorumHost
     switch (consistency.type) {
       case 'strong':
-        return this.#leads()
+        return this.#mayAnswerAsLeader()
       case 'eventual':
       case 'bounded-versions': // a quorum never returns uncommitted values
         return atLeast <= store.meta.applied.seq
@@ -118,7 +118,7 @@ export class QuorumReadHandler {
    * Whether this member is the leader, has a valid lease, and has applied all that earlier leaders committed
    * (Raft §8).
    */
-  #leads(): boolean {
+  #mayAnswerAsLeader(): boolean {
     // Do not answer while committed entries still wait to be applied here. A follower may already have
     // applied one of them, and returned its value to a client.
     return this.#quorumHost.committed.count === 0 && this.#quorumHost.leadsUnderLease
@@ -129,21 +129,21 @@ export class QuorumReadHandler {
    * each event loop iteration.
    */
   ask(askRead: (id: ReadIndexRequestId) => void): void {
-    const id = this.#rounds.ask()
+    const id = this.#rounds.beginRequest()
     if (id === null) return
     this.counters.versionQueries++
     askRead(id)
   }
 
   onReady(id: ReadIndexRequestId): void {
-    const reads = this.#rounds.ready(id)
+    const reads = this.#rounds.take(id)
     this.counters.versionQueryReads += reads.length
     for (const { request, command } of reads)
       this.#quorumHost.later(request, () => this.#quorumHost.reply(request, this.#answer(command)))
   }
 
   onRefused(id: ReadIndexRequestId): void {
-    this.#rounds.refused(id)
+    this.#rounds.onRefused(id)
   }
 
   retry(): void {
@@ -152,16 +152,17 @@ export class QuorumReadHandler {
     this.#fail(late, newFailure('NOT_SERVING', 'no leader of the quorum is known here; ask another member'))
   }
 
-  failAll(why: Failure): void {
-    this.#fail(this.#rounds.takeAll(), why)
+  failAll(failure: Failure): void {
+    this.#fail(this.#rounds.takeAll(), failure)
   }
 
-  #fail(reads: readonly WaitingRead[], why: Failure): void {
-    for (const { request } of reads) this.#quorumHost.reply(request, why)
+  #fail(reads: readonly WaitingRead[], failure: Failure): void {
+    for (const { request } of reads) this.#quorumHost.reply(request, failure)
   }
 
   #answer(command: ReadCommand): ReadResult | Failure {
-    return (this.#quorumHost.raft === null ? null : orIfDamaged(() => this.#read(command), null)) ?? STOPPED
+    if (this.#quorumHost.raft === null) return STOPPED
+    return orIfDamaged(() => this.#read(command), null) ?? STOPPED
   }
 
   #read(command: ReadCommand): ReadResult | Failure {

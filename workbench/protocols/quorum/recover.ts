@@ -18,22 +18,24 @@ export function recoverQuorumLog(
   log: QuorumLog,
   records: readonly WriteAheadLogRecord[],
 ): RecoveredQuorumLog {
-  const found = log.read(records)
-  const torso = store.meta.receivingSnapshot
-  if (torso) {
+  const raftRecords = log.read(records)
+  const hasIncompleteSnapshot = store.meta.receivingSnapshot
+  if (hasIncompleteSnapshot) {
     // The process stopped while it wrote a snapshot to the store, and the log cannot repair that. Start with
     // an empty store. The other members, which form a majority, still have the data.
     store.clear()
     store.setMeta({ receivingSnapshot: false })
   }
-  const state = storeSnapshotMeta(store)
+  const snapshotMeta = storeSnapshotMeta(store)
   const recovered = RaftStorage.recover({
     log,
     where: `the log of ${chain}`,
-    records: torso ? found.filter(({ type }) => type === RAFT_RECORD_TYPES['hard-state']) : found,
-    snapshot: state,
+    records: hasIncompleteSnapshot
+      ? raftRecords.filter(({ type }) => type === RAFT_RECORD_TYPES['hard-state'])
+      : raftRecords,
+    snapshot: snapshotMeta,
   })
-  if (torso) log.forget()
+  if (hasIncompleteSnapshot) log.forget()
   return recovered
 }
 

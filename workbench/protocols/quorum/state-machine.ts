@@ -71,17 +71,17 @@ export function raftCommandToStoreEntry(
   if (command === null) return { entry: emptyEntry(at), answer: null }
   switch (command.type) {
     case 'write':
-      return appliedWrite(store, at, command, rules)
+      return evaluateWrite(store, at, command, rules)
     case 'expire': {
       const isDue = (key: Key) => isExpired(store.get(key), command.wallMs)
-      const writes = withTombstones(store, command.keys.filter(isDue).map(tombstone))
+      const writes = withCollectionTombstones(store, command.keys.filter(isDue).map(deletionOf))
       return { entry: { ...emptyEntry(at), writes }, answer: null }
     }
     case 'empty-tombstones': {
       const writes = findPurgeablePartsAndTombstones(store, new BackgroundStepBudget(rules.limits), {
         from: null,
         isOwn: null,
-      }).keys.map(tombstone)
+      }).keys.map(deletionOf)
       return { entry: { ...emptyEntry(at), writes }, answer: null }
     }
     case 'finish-trims':
@@ -101,7 +101,7 @@ const emptyEntry = ({ epoch, seq }: LogPosition): Entry => ({
   sessions: null,
 })
 
-function withTombstones(store: CleanStore, writes: readonly KeyWrite[]): readonly KeyWrite[] {
+function withCollectionTombstones(store: CleanStore, writes: readonly KeyWrite[]): readonly KeyWrite[] {
   // If the store has no parts of collections, no write has to delete any. That saves a read of each key.
   if (!store.hasParts && !writes.some(isInternal)) return writes
   const tombstones = tombstonesForDeletedCollections(writes, (key) => store.get(key))
@@ -110,7 +110,7 @@ function withTombstones(store: CleanStore, writes: readonly KeyWrite[]): readonl
 
 const isInternal = ({ key }: KeyWrite): boolean => isReservedKey(key)
 
-const tombstone = (key: Key): KeyWrite => ({ key, value: null, expiresAtWallMs: asMillis(0) })
+const deletionOf = (key: Key): KeyWrite => ({ key, value: null, expiresAtWallMs: asMillis(0) })
 
 function trimWrites(store: CleanStore, { seq }: LogPosition, { limits, programRunner }: Rules): KeyWrite[] {
   const [record] = store.scan({ prefix: TRIM_RECORD_KEY_PREFIX, after: null, limit: 1 })
@@ -123,7 +123,7 @@ function trimWrites(store: CleanStore, { seq }: LogPosition, { limits, programRu
   return nextTrimCleanupWrites(record.key, keys, programRunner, new BackgroundStepBudget(limits))
 }
 
-function appliedWrite(
+function evaluateWrite(
   store: CleanStore,
   at: LogPosition,
   { owner, identity, command, wallMs }: Extract<QuorumCommand, { type: 'write' }>,
@@ -132,8 +132,9 @@ function appliedWrite(
   const { limits } = rules
   const opens = command.type === 'open-session'
   const refusal = opens ? refuseSession(store, owner, limits) : null
-  const known = refusal ?? (identity === null ? null : answerWithout(store, identity, owner, limits))
-  if (known !== null) return { entry: emptyEntry(at), answer: known }
+  const earlyReply =
+    refusal ?? (identity === null ? null : answerWithoutExecuting(store, identity, owner, limits))
+  if (earlyReply !== null) return { entry: emptyEntry(at), answer: earlyReply }
   const context = new CommittedContext(store, rules, { seq: at.seq, wallMs, keepsResult: identity !== null })
   const { writes, result } = evaluateWriteCommand(command, context)
   const { expired } = context
@@ -143,7 +144,10 @@ function appliedWrite(
     seq: at.seq,
     origin: identity === null ? null : newEntryOrigin(identity, result),
     // A command that finds an expired key deletes it, so that no replica returns it later.
-    writes: withTombstones(store, expired === null ? writes : [...writes, ...[...expired].map(tombstone)]),
+    writes: withCollectionTombstones(
+      store,
+      expired === null ? writes : [...writes, ...[...expired].map(deletionOf)],
+    ),
     sessions: opens ? newSessionOpeningChange(owner) : null,
   }
   return { entry, answer: result }
@@ -197,7 +201,7 @@ function refuseSession(store: CleanStore, owner: string, limits: ChainLimits): F
  * Returns the reply to a request that must not be executed. For example, a retry gets the stored result of
  * its first attempt (docs/internals/PROTOCOL.md, trap 13). Returns null if the request may be executed.
  */
-function answerWithout(
+function answerWithoutExecuting(
   store: CleanStore,
   identity: ExactlyOnceWriteId,
   owner: string,

@@ -19,6 +19,7 @@ const ITEMS_PER_PAGE = 1_000
 /** Each page of a snapshot has only one client session, because one session may hold many write results. */
 const SESSIONS_PER_PAGE = 1
 const LENGTH_BYTES = 4
+/** A page reuses the encoding of a chain's `snapshot-page`. Its chain and epoch are only placeholders. */
 const CHAIN = asChainId('store')
 const EPOCH = asEpoch(0)
 
@@ -34,7 +35,7 @@ export function encodeStoreSnapshot(store: CleanStore): Uint8Array {
     const items = store.scan({ prefix: asKey(''), after, limit: ITEMS_PER_PAGE, bytesMax: PAGE_BYTES })
     const last = items.at(-1)
     if (last === undefined) break
-    pages.push(pageOf({ items }))
+    pages.push(encodePage({ items }))
     rows += items.length
     after = last.key
   }
@@ -44,15 +45,15 @@ export function encodeStoreSnapshot(store: CleanStore): Uint8Array {
     const sessions = store.sessionsAfter(after, SESSIONS_PER_PAGE)
     const last = sessions.at(-1)
     if (last === undefined) break
-    pages.push(pageOf({ sessions }))
+    pages.push(encodePage({ sessions }))
     after = last.session
   }
-  return withLengths(pages)
+  return joinWithLengthPrefixes(pages)
 }
 
 type Page = Extract<Parameters<typeof encodePeerBatch>[0][number]['message'], { type: 'snapshot-page' }>
 
-function pageOf({ items = [], sessions = [] }: Partial<Pick<Page, 'items' | 'sessions'>>): Uint8Array {
+function encodePage({ items = [], sessions = [] }: Partial<Pick<Page, 'items' | 'sessions'>>): Uint8Array {
   const message: Page = {
     type: 'snapshot-page',
     epoch: EPOCH,
@@ -68,7 +69,7 @@ function pageOf({ items = [], sessions = [] }: Partial<Pick<Page, 'items' | 'ses
   return encodePeerBatch([{ chain: CHAIN, message }])
 }
 
-function withLengths(pages: readonly Uint8Array[]): Uint8Array {
+function joinWithLengthPrefixes(pages: readonly Uint8Array[]): Uint8Array {
   const bytes = new Uint8Array(pages.reduce((sum, page) => sum + LENGTH_BYTES + page.length, 0))
   const view = new DataView(bytes.buffer)
   let at = 0
@@ -139,12 +140,14 @@ export class QuorumSnapshotStore implements SnapshotStore {
     offset: from,
     bytesMax,
   }: Parameters<SnapshotStore['read']>[0]): SnapshotChunkFromDisk {
-    const held = this.#outgoing
-    const goesOn = wanted !== null && held?.meta.lastIndex === wanted.lastIndex
-    const isUseful = held !== null && (goesOn || held.meta.lastIndex >= this.#logBegins())
-    const { meta, bytes } = isUseful ? held : { meta: this.newest, bytes: encodeStoreSnapshot(this.#store) }
+    const cached = this.#outgoing
+    const continuesTransfer = wanted !== null && cached?.meta.lastIndex === wanted.lastIndex
+    const isCacheUsable = cached !== null && (continuesTransfer || cached.meta.lastIndex >= this.#logBegins())
+    const { meta, bytes } = isCacheUsable
+      ? cached
+      : { meta: this.newest, bytes: encodeStoreSnapshot(this.#store) }
     this.#outgoing = { meta, bytes }
-    const offset = goesOn ? from : 0
+    const offset = continuesTransfer ? from : 0
     const end = Math.min(bytes.length, offset + bytesMax)
     return { meta, offset, bytes: bytes.subarray(offset, end), done: end === bytes.length }
   }

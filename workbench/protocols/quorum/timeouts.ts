@@ -1,6 +1,7 @@
 /**
- * Gives a Raft group the times by which a chain notices a failure (docs/internals/health.md). All of them
- * follow the cluster's time of silence, which an operator may change at any moment. Safety depends on none.
+ * Derives a Raft group's timeouts from the cluster's silence timeout, so that it notices a failure as fast as
+ * a chain does (docs/internals/health.md). An operator may change that timeout at any moment. Safety does not
+ * depend on these timeouts.
  */
 import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
 import { NO_VOTE_PROMISE_MS_MAX, RAFT_TICK_MS, RAFT_TIMING_PARAMETERS } from './limits.ts'
@@ -17,8 +18,11 @@ export interface ElectionTimeoutInputs {
   readonly isSaturated: boolean
 }
 
+/** An idle leader sends only every fourth heartbeat. This is that interval, plus one as a margin. */
+const IDLE_HEARTBEATS_AT_ONCE_MAX = 5
+
 export class RaftTimeouts {
-  /** The cluster's time of silence, as far as Raft's ticks can measure it. */
+  /** The cluster's silence timeout, raised to the minimum that Raft's ticks can measure. */
   readonly silenceMs: number
   readonly heartbeatTicks: number
 
@@ -52,7 +56,7 @@ export class RaftTimeouts {
    */
   ticksAtOnceMax({ role }: RaftNodeState, { isLeaderIdle }: ElectionTimeoutInputs): number {
     if (role.type === 'leader') return this.heartbeatTicks
-    return isLeaderIdle ? 5 * this.heartbeatTicks : this.heartbeatTicks + 1
+    return isLeaderIdle ? IDLE_HEARTBEATS_AT_ONCE_MAX * this.heartbeatTicks : this.heartbeatTicks + 1
   }
 
   /**

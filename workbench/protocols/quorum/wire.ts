@@ -32,27 +32,27 @@ const TAG = { null: 0, false: 1, true: 2, count: 3, bytes: 4, list: 5 } as const
 export const QUORUM_CODEC = createMessageCodec(encodeQuorumMessage, decodeQuorumMessage)
 
 export function encodeQuorumMessage({ message, promiseMs, isIdle }: QuorumMessage): Uint8Array {
-  const to = beginPayload()
-  to.count(promiseMs)
-  to.flag(isIdle)
+  const writer = beginPayload()
+  writer.count(promiseMs)
+  writer.flag(isIdle)
   if (message.type === 'append-entries') {
-    to.byte(KIND.append)
-    to.count(message.term)
-    to.count(message.round)
-    to.count(message.prevIndex)
-    to.count(message.prevTerm)
-    to.count(message.commit)
-    to.bytes(encodeRaftEntryBatch(message.entries))
+    writer.byte(KIND.append)
+    writer.count(message.term)
+    writer.count(message.round)
+    writer.count(message.prevIndex)
+    writer.count(message.prevTerm)
+    writer.count(message.commit)
+    writer.bytes(encodeRaftEntryBatch(message.entries))
   } else if (message.type === 'append-reply' && message.outcome.type === 'matched') {
-    to.byte(KIND.matched)
-    to.count(message.term)
-    to.count(message.round)
-    to.count(message.outcome.index)
+    writer.byte(KIND.matched)
+    writer.count(message.term)
+    writer.count(message.round)
+    writer.count(message.outcome.index)
   } else {
-    to.byte(KIND.other)
-    writeValue(to, raftMessageToArray(message))
+    writer.byte(KIND.other)
+    writeValue(writer, raftMessageToArray(message))
   }
-  return to.end()
+  return writer.end()
 }
 
 /** @throws {CodecError} the bytes do not come from `encodeQuorumMessage`. */
@@ -88,13 +88,13 @@ function readAppend(reader: FieldReader): AppendEntries | null {
     prevIndex: asLogIndex(reader.count()),
     prevTerm: asTerm(reader.count()),
     commit: asLogIndex(reader.count()),
-    entries: decodeRaftEntryBatch(sharedBytes(reader)),
+    entries: decodeRaftEntryBatch(readBytesWithoutCopy(reader)),
   }
   return hasConsecutiveEntries(message) ? message : null
 }
 
 /** Reads bytes without copying them. The payload was copied out of the socket's buffer before. */
-function sharedBytes(reader: FieldReader): Uint8Array {
+function readBytesWithoutCopy(reader: FieldReader): Uint8Array {
   const length = reader.count()
   const { at } = reader
   reader.skip(length)
@@ -108,18 +108,18 @@ const readMatched = (reader: FieldReader): AppendReply => ({
   outcome: { type: 'matched', index: asLogIndex(reader.count()) },
 })
 
-function writeValue(to: FieldWriter, value: unknown): void {
+function writeValue(writer: FieldWriter, value: unknown): void {
   if (typeof value === 'number') {
-    to.byte(TAG.count)
-    to.count(value)
+    writer.byte(TAG.count)
+    writer.count(value)
   } else if (value instanceof Uint8Array) {
-    to.byte(TAG.bytes)
-    to.bytes(value)
+    writer.byte(TAG.bytes)
+    writer.bytes(value)
   } else if (Array.isArray(value)) {
-    to.byte(TAG.list)
-    to.list(value, writeValue)
-  } else if (value === null) to.byte(TAG.null)
-  else if (typeof value === 'boolean') to.byte(value ? TAG.true : TAG.false)
+    writer.byte(TAG.list)
+    writer.list(value, writeValue)
+  } else if (value === null) writer.byte(TAG.null)
+  else if (typeof value === 'boolean') writer.byte(value ? TAG.true : TAG.false)
   else throw new RangeError(`${typeof value} is not of the wire`)
 }
 

@@ -3,25 +3,25 @@ import type { ManagerClusterView } from '../../../coordinator/manager/view.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
 import type { BreakableRule } from './rule.ts'
 
-const FENCE = { story: 'a fence stops the renewals' }
-const RESTARTS = { story: 'each restart waits' }
-const COVER = { story: 'a new incarnation covers' }
-const STUCK = { story: 'a stuck member' }
-const FAR = { story: 'a lease is longer where' }
+const FENCE_STORY = { story: 'a fence stops the renewals' }
+const RESTARTS_STORY = { story: 'each restart waits' }
+const NEW_INCARNATION_STORY = { story: 'a new incarnation covers' }
+const STUCK_MEMBER_STORY = { story: 'a stuck member' }
+const LONGER_LEASE_STORY = { story: 'a lease is longer where' }
 
 export const BREAKABLE_LEASE_RULES = {
   // At the server.
   'renewal-ignores-fence': {
     rule: 'a renewal commits only at the version of the fence that the server has read',
-    mutant: { change: () => [], noticed: FENCE },
+    mutant: { change: () => [], noticed: FENCE_STORY },
   },
   'renewal-while-fenced': {
     rule: 'a server that has read a raised fence does not renew',
-    mutant: { change: () => false, noticed: FENCE },
+    mutant: { change: () => false, noticed: FENCE_STORY },
   },
   'renewal-before-configuration': {
     rule: 'a server takes the configurations after it has read its fence, and before it renews',
-    mutant: { change: 'remove', noticed: STUCK },
+    mutant: { change: 'remove', noticed: STUCK_MEMBER_STORY },
   },
   'unreadable-configuration-trusted': {
     rule: 'a server does not renew after a fence while the configuration of one of its chains is unreadable',
@@ -29,19 +29,19 @@ export const BREAKABLE_LEASE_RULES = {
   },
   'lease-from-the-reply': {
     rule: 'a lease counts from the moment when its renewal was sent, not from the reply',
-    mutant: { change: readingTheClockLate, noticed: FAR },
+    mutant: { change: readingTheClockLate, noticed: LONGER_LEASE_STORY },
   },
   'no-drift-margin': {
     rule: 'a server uses nine tenths of the length that it has stated',
-    mutant: { change: () => 1, noticed: COVER },
+    mutant: { change: () => 1, noticed: NEW_INCARNATION_STORY },
   },
   'earlier-lease-uncovered': {
     rule: 'a renewal states a length that also covers every earlier lease',
-    mutant: { change: () => 0, noticed: COVER },
+    mutant: { change: () => 0, noticed: NEW_INCARNATION_STORY },
   },
   'restart-forgets-lease': {
     rule: 'a new incarnation takes over the lease that the earlier one has stated',
-    mutant: { change: () => 0, noticed: COVER },
+    mutant: { change: () => 0, noticed: NEW_INCARNATION_STORY },
   },
   'statement-outlives-incarnation': {
     rule: 'a renewal commits only while its incarnation is registered',
@@ -58,15 +58,15 @@ export const BREAKABLE_LEASE_RULES = {
   // At the manager.
   'dropped-under-its-lease': {
     rule: 'the manager drops a member only when its stated lease has run out',
-    mutant: { change: onceFenced, noticed: RESTARTS },
+    mutant: { change: onceFenced, noticed: RESTARTS_STORY },
   },
   'lease-read-before-fence': {
     rule: 'the manager reads the length of a lease after its fence has committed',
-    mutant: { change: readingOnce, noticed: RESTARTS },
+    mutant: { change: readingOnce, noticed: RESTARTS_STORY },
   },
   'wait-of-an-earlier-fence': {
     rule: 'the wait for a lease begins anew with each raise of the fence',
-    mutant: { change: () => true, noticed: RESTARTS },
+    mutant: { change: () => true, noticed: RESTARTS_STORY },
   },
   'drop-ignores-fence': {
     rule: 'a drop commits only while the same fence still stands',
@@ -74,7 +74,7 @@ export const BREAKABLE_LEASE_RULES = {
   },
   'fence-never-lifted': {
     rule: 'a manager lifts a fence that nothing waits for, also one that it has found',
-    mutant: { change: () => [], noticed: FENCE },
+    mutant: { change: () => [], noticed: FENCE_STORY },
   },
   'no-sign-of-life': {
     rule: 'a member is dropped only after those that stay have given a sign of life',
@@ -82,7 +82,7 @@ export const BREAKABLE_LEASE_RULES = {
   },
   'leaver-not-awaited': {
     rule: 'a member that leaves on purpose gets time to finish its writes',
-    mutant: { change: () => false, noticed: STUCK },
+    mutant: { change: () => false, noticed: STUCK_MEMBER_STORY },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 
@@ -103,10 +103,10 @@ function onceFenced(
   return fences.get(server)?.isRaised === true
 }
 
-const lengths = new Map<ServerId, unknown>()
+const firstLeaseLengths = new Map<ServerId, unknown>()
 
 /** Reads the lease of a server only at its first fence, and so before every later one. */
 function readingOnce(read: (server: ServerId) => unknown, server: ServerId): unknown {
-  if (!lengths.has(server)) lengths.set(server, read(server))
-  return lengths.get(server)
+  if (!firstLeaseLengths.has(server)) firstLeaseLengths.set(server, read(server))
+  return firstLeaseLengths.get(server)
 }

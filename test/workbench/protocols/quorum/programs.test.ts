@@ -65,12 +65,12 @@ describe('a quorum', () => {
     const { store } = memberAfter([['RPUSH', 'k', ...items]], [['LTRIM', 'k', '-1', '-1']])
     const housekeeping = new LeaderGarbageCollector()
     for (let seq = 3; seq < 10; seq++)
-      for (const command of housekeeping.due(store, CHAIN_LIMITS, wallMs, wallMs)) {
+      for (const command of housekeeping.takeDueCommands(store, CHAIN_LIMITS, wallMs, wallMs)) {
         const at = { epoch: asEpoch(1), seq: asSeq(seq) }
         store.apply(
           raftCommandToStoreEntry(store, at, decodeQuorumCommand(encodeQuorumCommand(command)), RULES).entry,
         )
-        housekeeping.done()
+        housekeeping.onCommandEnded()
       }
     expect(store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: 100 })).toHaveLength(1)
   })

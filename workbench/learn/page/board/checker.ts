@@ -8,17 +8,20 @@ import type { InvariantViolationView, SimulationCheckerVerdict } from './view.ts
 /**
  * The maximum number of states that the linearizability checker explores in one check of one key's history.
  */
-const CONFIGURATIONS_MAX = 100_000
+const SEARCH_STATES_MAX = 100_000
 
 /** Checks the clients' history as it grows. Keys whose history has not changed keep their verdict. */
 export class IncrementalHistoryChecker {
   readonly #events: readonly HistoryEvent[]
   /**
-   * The cached linearizability result of each key. `mark` holds the key's numbers of started and finished
+   * The cached linearizability result of each key. `counts` holds the key's numbers of started and finished
    * operations at the time of the check. If they are unchanged, the cached result is still valid.
    */
-  readonly #parts = new Map<string, { readonly mark: string; readonly part: HistoryPartitionVerdict }>()
-  #checked = -1
+  readonly #verdictsByKey = new Map<
+    string,
+    { readonly counts: string; readonly part: HistoryPartitionVerdict }
+  >()
+  #checkedEventCount = -1
   #verdict: SimulationCheckerVerdict = {
     conclusion: 'linearizable',
     operations: 0,
@@ -36,8 +39,8 @@ export class IncrementalHistoryChecker {
    * same object as long as nothing has changed.
    */
   verdict(violations: readonly InvariantViolationView[], startUs: number): SimulationCheckerVerdict {
-    if (this.#checked !== this.#events.length) {
-      this.#checked = this.#events.length
+    if (this.#checkedEventCount !== this.#events.length) {
+      this.#checkedEventCount = this.#events.length
       this.#verdict = { ...this.#check(eventsToOperations(this.#events), startUs), violations }
     } else if (this.#verdict.violations !== violations) this.#verdict = { ...this.#verdict, violations }
     return this.#verdict
@@ -47,7 +50,9 @@ export class IncrementalHistoryChecker {
     operations: readonly HistoryOperation[],
     startUs: number,
   ): Omit<SimulationCheckerVerdict, 'violations'> {
-    const parts = keyValueModel.partition(operations).map((part) => this.#partOf(part.name, part.operations))
+    const parts = keyValueModel
+      .partition(operations)
+      .map((part) => this.#checkKey(part.name, part.operations))
     const wrong = parts.find(({ conclusion }) => conclusion === 'not-linearizable')
     const unknown = parts.find(({ conclusion }) => conclusion === 'unknown')
     const shown = wrong ?? unknown
@@ -59,24 +64,29 @@ export class IncrementalHistoryChecker {
     }
   }
 
-  #partOf(name: string, operations: readonly HistoryOperation[]): HistoryPartitionVerdict {
+  #checkKey(name: string, operations: readonly HistoryOperation[]): HistoryPartitionVerdict {
     const ended = operations.filter((operation) => operation.return !== Number.POSITIVE_INFINITY).length
-    const mark = `${operations.length} ${ended}`
-    const known = this.#parts.get(name)
-    if (known?.mark === mark) return known.part
-    const limits = { configurationsMax: CONFIGURATIONS_MAX }
+    const counts = `${operations.length} ${ended}`
+    const cached = this.#verdictsByKey.get(name)
+    if (cached?.counts === counts) return cached.part
+    const limits = { configurationsMax: SEARCH_STATES_MAX }
     const { parts } = checkLinearizability(operations, { model: 'key-value', limits })
     const part = parts.find(({ conclusion }) => conclusion !== 'linearizable') ?? parts[0]
     if (part === undefined) throw new Error(`key ${name}: nothing to check`)
-    this.#parts.set(name, { mark, part })
+    this.#verdictsByKey.set(name, { counts, part })
     return part
   }
 }
 
-const WHO_AND_WHEN = /\(process ([^,()]+), (from )?([\d.]+)(?: to ([\d.]+))?\)/g
+/** Matches an operation in the checker's message: `(process p, 10 to 20)` or `(process p, from 10)`. */
+const OPERATION_MENTION = /\(process ([^,()]+), (from )?([\d.]+)(?: to ([\d.]+))?\)/g
 
+/**
+ * Returns the ids of the operations that the reason names. If it names fewer than two, returns those of the
+ * smallest history that is not linearizable.
+ */
 function culpritsOf({ reason, smallest }: HistoryPartitionVerdict): readonly number[] {
-  const mentions = [...(reason ?? '').matchAll(WHO_AND_WHEN)]
+  const mentions = [...(reason ?? '').matchAll(OPERATION_MENTION)]
   const all = smallest ?? []
   const named = all.filter(({ process, call }) =>
     mentions.some(([, who, , from]) => who === process && Number(from) === call),
@@ -87,7 +97,7 @@ function culpritsOf({ reason, smallest }: HistoryPartitionVerdict): readonly num
 /** Converts the times in the checker's message from microseconds since boot to the time of the page. */
 const inPageTime = (reason: string, startUs: number): string =>
   reason.replace(
-    WHO_AND_WHEN,
+    OPERATION_MENTION,
     (_, who: string, open: string | undefined, from: string, to: string | undefined) => {
       const ms = (us: string) => Math.round((Number(us) - startUs) / 1000)
       return `(${who}, ${open ?? ''}${ms(from)}${to === undefined ? '' : ` to ${ms(to)}`} ms)`

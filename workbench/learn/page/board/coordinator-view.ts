@@ -22,7 +22,7 @@ import {
   type ZnodeView,
 } from './view.ts'
 
-const DATA_MAX = 400
+const ZNODE_DATA_LENGTH_MAX = 400
 
 export function buildCoordinatorView(
   coordinator: SimCoordinator,
@@ -36,16 +36,16 @@ export function buildCoordinatorView(
 function raftView(raft: RaftNodeState): RaftStateView {
   const { role, term, leader, last, commit } = raftStatus(raft)
   const votes = 'grants' in raft.role ? [...raft.role.grants].sort() : []
-  return { role, term, votedFor: raft.votedFor, leader, votes, last, commit, log: slotsOf(raft) }
+  return { role, term, votedFor: raft.votedFor, leader, votes, last, commit, log: newestEntryViews(raft) }
 }
 
-function slotsOf({ log, commit }: RaftNodeState): RaftEntryView[] {
+function newestEntryViews({ log, commit }: RaftNodeState): RaftEntryView[] {
   const from = Math.max(log.base.lastIndex + 1, log.last - LOG_ENTRIES_SHOWN_MAX + 1)
   if (from > log.last) return []
   return log.slice(asLogIndex(from), log.last).map(({ index, term, command }) => ({
     index,
     term,
-    text: slotText(command),
+    text: commandText(command),
     committed: index <= commit,
   }))
 }
@@ -54,14 +54,14 @@ function slotsOf({ log, commit }: RaftNodeState): RaftEntryView[] {
  * Caches the display text of each command in the Raft log. Otherwise decoding the commands would be the
  * slowest part of building a view.
  */
-const texts = new WeakMap<Uint8Array, string>()
+const commandTexts = new WeakMap<Uint8Array, string>()
 
-function slotText(command: Uint8Array | null): string {
+function commandText(command: Uint8Array | null): string {
   if (command === null) return 'no-op'
-  let text = texts.get(command)
+  let text = commandTexts.get(command)
   if (text === undefined) {
     text = describeRaftCommand(command)
-    texts.set(command, text)
+    commandTexts.set(command, text)
   }
   return text
 }
@@ -84,7 +84,12 @@ export function buildZnodeViews(tree: ZnodeTree): ZnodeView[] {
     const { data, dataVersion, mzxid, ephemeralOwner } = node
     const owner = ephemeralOwner === 0n ? null : ephemeralOwner.toString(16)
     const text =
-      data === null ? '' : truncateForDisplay(new TextDecoder().decode(data.subarray(0, DATA_MAX)), DATA_MAX)
+      data === null
+        ? ''
+        : truncateForDisplay(
+            new TextDecoder().decode(data.subarray(0, ZNODE_DATA_LENGTH_MAX)),
+            ZNODE_DATA_LENGTH_MAX,
+          )
     views.push({ path, data: text, dataVersion, mzxid, owner })
   }
   return views

@@ -20,7 +20,7 @@ import { type BoardOptions, SLOW_MOTION_LEASE_MS } from './options.ts'
  * timeouts are made longer.
  */
 const USUAL_LATENCY_MS = 20
-const TIMING_FACTOR_MIN = 2
+const PACE_MIN = 2
 const SPARES_MAX = 3
 
 /** A cut link stays open for one or two seconds, as with TCP. Then both ends close it. */
@@ -64,8 +64,9 @@ class BrokenHost extends ChainHost {
   }
 }
 
+/** Returns the factor by which the timeouts are stretched. */
 const paceOf = ({ latencyMs }: BoardOptions): number =>
-  Math.max(TIMING_FACTOR_MIN, latencyMs / (USUAL_LATENCY_MS / TIMING_FACTOR_MIN))
+  Math.max(PACE_MIN, latencyMs / (USUAL_LATENCY_MS / PACE_MIN))
 
 function shapeOf(options: BoardOptions): Partial<SimClusterShape> {
   const { coordinators, servers, chains, replicationFactor, clients, durability, replication } = options
@@ -80,7 +81,7 @@ function shapeOf(options: BoardOptions): Partial<SimClusterShape> {
     replication,
     sessionTimeoutMs,
     steadyLeaseMs: SLOW_MOTION_LEASE_MS,
-    // The page shows what keeps a removed server from answering. Its timeout for silence would hide that.
+    // A server that noticed being cut off would stop answering by itself, and hide why leases are needed.
     noticesCutOff: false,
     // The page shows each step of the cores, and can leave a rule out there. The fast path bypasses them.
     hasFastPath: false,

@@ -28,7 +28,8 @@ export class TimelineMarkDetector {
    * different checksum shows that the process has changed, for example because of a timer or a disk sync.
    */
   readonly #checksums = new Map<string, number>()
-  readonly #asked = new Map<string, number>()
+  /** The number of version queries and barriers that each replica had sent at the previous call. */
+  readonly #queryCounts = new Map<string, number>()
 
   constructor(cluster: SimCluster, onMark: TimelineMarkListener) {
     this.#cluster = cluster
@@ -40,36 +41,36 @@ export class TimelineMarkDetector {
     let changed: ChangedProcessAndCause | null = null
     for (const coordinator of this.#cluster.coordinators) {
       const { name, raft } = coordinator
-      this.#alive(name)
+      this.#markCrashOrRestart(name)
       if (raft === null) continue
       const leads = raft.role.type === 'leader'
       if (leads && this.#terms.get(name) !== raft.term) {
         this.#terms.set(name, raft.term)
         this.#onMark('election', `${name} leads term ${raft.term}`)
       }
-      const role = raft.role.type.length
-      if (this.#moved(name, raft.term * 1e9 + raft.commit * 1e3 + raft.log.last * 7 + role))
-        changed = { who: name, by: 'coordinator' }
+      // The names of the roles differ in length, so the length stands for the role.
+      const checksum = raft.term * 1e9 + raft.commit * 1e3 + raft.log.last * 7 + raft.role.type.length
+      if (this.#updateChecksum(name, checksum)) changed = { who: name, by: 'coordinator' }
     }
     for (const server of this.#cluster.servers) {
-      this.#alive(server.name)
+      this.#markCrashOrRestart(server.name)
       for (const replica of server.replicas?.values() ?? []) {
         const { chain, counters, log, walDurable, config, serving } = replica
         const subject = `${server.name} ${chain}`
         const queries = counters.versionQueries + counters.barriers
-        const before = this.#asked.get(subject) ?? 0
+        const before = this.#queryCounts.get(subject) ?? 0
         if (queries > before) this.#onMark('dirty-read', `${server.name} asks what is committed`)
-        if (queries !== before) this.#asked.set(subject, queries)
-        const sum = (config?.epoch ?? 0) * 1e9 + log.last * 1e5 + log.commit.seq * 11 + (serving ? 1 : 0)
-        if (this.#moved(subject, sum)) changed = { who: server.name, by: 'server' }
-        if (this.#moved(`${subject} disk`, walDurable)) changed = { who: server.name, by: 'disk' }
+        if (queries !== before) this.#queryCounts.set(subject, queries)
+        const checksum = (config?.epoch ?? 0) * 1e9 + log.last * 1e5 + log.commit.seq * 11 + (serving ? 1 : 0)
+        if (this.#updateChecksum(subject, checksum)) changed = { who: server.name, by: 'server' }
+        if (this.#updateChecksum(`${subject} disk`, walDurable)) changed = { who: server.name, by: 'disk' }
       }
     }
-    this.#configs()
+    this.#markReconfigurations()
     return changed
   }
 
-  #alive(name: string): void {
+  #markCrashOrRestart(name: string): void {
     const alive = this.#cluster.process(name)?.alive === true
     const before = this.#wasAlive.get(name)
     if (before === alive) return
@@ -78,13 +79,14 @@ export class TimelineMarkDetector {
       this.#onMark(alive ? 'restart' : 'crash', alive ? `${name} starts` : `${name} is down`)
   }
 
-  #moved(subject: string, sum: number): boolean {
-    if (this.#checksums.get(subject) === sum) return false
-    this.#checksums.set(subject, sum)
+  /** Stores the checksum, and returns whether it differs from the previous one. */
+  #updateChecksum(subject: string, checksum: number): boolean {
+    if (this.#checksums.get(subject) === checksum) return false
+    this.#checksums.set(subject, checksum)
     return true
   }
 
-  #configs(): void {
+  #markReconfigurations(): void {
     for (const chain of this.#cluster.chains) {
       const config = this.#cluster.config(chain)
       if (config === null || this.#epochs.get(chain) === config.epoch) continue

@@ -27,9 +27,9 @@ export interface MessageDescription extends MessageLook {
   readonly routine: boolean
 }
 
-const NAMES_MAX = 3
+const LABELS_PER_BATCH_MAX = 3
 
-const OF_COORDINATORS: MessageLook = { tone: 'lease', sign: '' }
+const COORDINATOR_MESSAGE_LOOK: MessageLook = { tone: 'lease', sign: '' }
 /** The messages whose look does not depend on their content. All that are not listed are grey dots. */
 const LOOKS: Readonly<Record<string, MessageLook>> = {
   'write-reply': { tone: 'ack', sign: '✓' },
@@ -49,71 +49,77 @@ const LOOKS: Readonly<Record<string, MessageLook>> = {
  * routine, like a heartbeat. The page hides routine messages by default.
  */
 export class MessageDescriber {
-  readonly #said = new Map<string, string>()
+  readonly #lastContentBySubject = new Map<string, string>()
   /** The clients whose mirrors have been sent a notice, and have not confirmed it. */
-  readonly #noticed = new Set<string>()
+  readonly #clientsWithUnconfirmedNotice = new Set<string>()
 
   /** Must be called once for each message, in the order of sending. */
   describe(inFlight: InFlightMessageView): MessageDescription {
     const { from, to, listener, payload } = inFlight
     if (listener === 'client')
-      return { plane: 'zookeeper', ...describeZooKeeperMessage(inFlight), ...OF_COORDINATORS }
+      return { plane: 'zookeeper', ...describeZooKeeperMessage(inFlight), ...COORDINATOR_MESSAGE_LOOK }
     if (listener === 'peer') {
-      const words = (payload as CoordinatorMessageBatch).messages.map((message) =>
-        this.#peerWords(`${from}>${to}`, message),
+      const parts = (payload as CoordinatorMessageBatch).messages.map((message) =>
+        this.#describeCoordinatorMessage(`${from}>${to}`, message),
       )
-      return { ...joined('raft', words), ...OF_COORDINATORS }
+      return { ...describeBatch('raft', parts), ...COORDINATOR_MESSAGE_LOOK }
     }
     const batch = payload as MessageBatch
     if (batch.type === 'chain') {
-      const words = batch.items.flatMap(({ chain, message }): PartialDescription[] => {
+      const parts = batch.items.flatMap(({ chain, message }): PartialDescription[] => {
         if (isHealthProbeOrReply(message)) return [{ kind: message.type, label: message.type, routine: true }]
         if (message.type === 'encoded') return [describeAbdMessage(decodeAbdMessage(message.payload))]
-        return isChainMessage(message) ? [this.#chainWords(`${from}>${to}/${chain}`, message)] : []
+        return isChainMessage(message) ? [this.#describeChainMessage(`${from}>${to}/${chain}`, message)] : []
       })
-      return joined('chain', words)
+      return describeBatch('chain', parts)
     }
-    return joined(
+    return describeBatch(
       'client',
-      batch.messages.map((message) => this.#mirrorWords(from, to, message) ?? clientWords(message)),
+      batch.messages.map(
+        (message) => this.#describeMirrorMessage(from, to, message) ?? describeClientMessage(message),
+      ),
     )
   }
 
-  #isNews(subject: string, what: string): boolean {
-    if (this.#said.get(subject) === what) return false
-    this.#said.set(subject, what)
+  /** Remembers the content of a message, and returns whether it differs from the subject's previous one. */
+  #recordContent(subject: string, content: string): boolean {
+    if (this.#lastContentBySubject.get(subject) === content) return false
+    this.#lastContentBySubject.set(subject, content)
     return true
   }
 
   /** A mirror always has a request at the head. The one that follows a notice confirms it. */
-  #mirrorWords(
+  #describeMirrorMessage(
     from: string,
     to: string,
     message: ClientToServerMessage | ServerToClientMessage,
   ): PartialDescription | null {
     const { type } = message
     if (type === 'changes') {
-      const confirms = this.#noticed.delete(from)
-      return confirms ? { ...words(type, 'confirms'), tone: 'query', sign: '✓' } : routine(type)
+      const confirms = this.#clientsWithUnconfirmedNotice.delete(from)
+      return confirms ? { ...significant(type, 'confirms'), tone: 'query', sign: '✓' } : routine(type)
     }
     if (type !== 'changes-reply') return null
     const change = message.result.changes.at(-1)
     if (change)
       return {
-        ...words(type, `change of ${change.key}`),
+        ...significant(type, `change of ${change.key}`),
         tone: 'ack',
         sign: bytesToDisplayText(change.value) ?? '∅',
       }
     const [dirty] = message.result.mirror?.delegation?.dirty ?? []
     if (dirty === undefined) return routine(type)
-    this.#noticed.add(to)
-    return { ...words(type, `notice of ${dirty}`), tone: 'query', sign: '!' }
+    this.#clientsWithUnconfirmedNotice.add(to)
+    return { ...significant(type, `notice of ${dirty}`), tone: 'query', sign: '!' }
   }
 
-  #chainWords(subject: string, message: ChainMessage): PartialDescription {
+  #describeChainMessage(subject: string, message: ChainMessage): PartialDescription {
     const { type } = message
     if (type === 'append') {
-      const news = this.#isNews(`${subject} append`, `${message.upstreamDurable} ${message.commit}`)
+      const hasChanged = this.#recordContent(
+        `${subject} append`,
+        `${message.upstreamDurable} ${message.commit}`,
+      )
       const entries = [...message.entries]
       const first = entries[0]?.seq
       const last = entries.at(-1)?.seq
@@ -122,76 +128,77 @@ export class MessageDescriber {
         write === undefined || isReservedKey(write.key) ? '≡' : (bytesToDisplayText(write.value) ?? '∅')
       if (first !== undefined)
         return {
-          ...words(type, `append ${first === last ? first : `${first}..${last}`}`),
+          ...significant(type, `append ${first === last ? first : `${first}..${last}`}`),
           tone: 'write',
           sign,
         }
-      return { kind: type, label: `append, on disk ${message.upstreamDurable}`, routine: !news }
+      return { kind: type, label: `append, on disk ${message.upstreamDurable}`, routine: !hasChanged }
     }
     if (type === 'ack') {
-      const news = this.#isNews(`${subject} ack`, `${message.commit} ${message.received}`)
+      const hasChanged = this.#recordContent(`${subject} ack`, `${message.commit} ${message.received}`)
       // An ack that reports no new commit only says what has arrived.
-      const commits = this.#isNews(`${subject} commit`, `${message.commit}`) && message.commit > 0
+      const commits = this.#recordContent(`${subject} commit`, `${message.commit}`) && message.commit > 0
       return {
         kind: type,
         label: `ack ${message.commit}`,
-        routine: !news,
+        routine: !hasChanged,
         ...(commits && { tone: 'ack', sign: '✓' }),
       }
     }
-    if (type === 'version-reply') return words(type, `version-reply ${message.commit ?? 'none'}`)
-    if (type === 'slots-page' && message.isLast) return words(type, 'last page')
-    if (type === 'config') return words(type, `config ${message.config.epoch}`)
-    return words(type, type)
+    if (type === 'version-reply') return significant(type, `version-reply ${message.commit ?? 'none'}`)
+    if (type === 'slots-page' && message.isLast) return significant(type, 'last page')
+    if (type === 'config') return significant(type, `config ${message.config.epoch}`)
+    return significant(type, type)
   }
 
-  #peerWords(subject: string, message: CoordinatorMessage): PartialDescription {
+  #describeCoordinatorMessage(subject: string, message: CoordinatorMessage): PartialDescription {
     if (message.type === 'heard' || message.type === 'address')
       return { kind: message.type, label: message.type, routine: true }
-    if (message.type === 'forward') return words('forward', `forward ${describeRaftCommand(message.command)}`)
-    if (message.type === 'rejected') return words('rejected', 'rejected')
-    return this.#raftWords(subject, message.message)
+    if (message.type === 'forward')
+      return significant('forward', `forward ${describeRaftCommand(message.command)}`)
+    if (message.type === 'rejected') return significant('rejected', 'rejected')
+    return this.#describeRaftMessage(subject, message.message)
   }
 
-  #raftWords(subject: string, message: RaftMessage): PartialDescription {
+  #describeRaftMessage(subject: string, message: RaftMessage): PartialDescription {
     const { type, term } = message
     switch (type) {
       case 'append-entries': {
         const first = message.entries[0]?.index
         const last = message.entries.at(-1)?.index
-        const news = this.#isNews(`${subject} append`, `${term} ${message.commit}`)
+        const hasChanged = this.#recordContent(`${subject} append`, `${term} ${message.commit}`)
         if (first !== undefined)
-          return words(type, `append ${first === last ? first : `${first}..${last}`} term ${term}`)
-        return { kind: type, label: `heartbeat commit ${message.commit}`, routine: !news }
+          return significant(type, `append ${first === last ? first : `${first}..${last}`} term ${term}`)
+        return { kind: type, label: `heartbeat commit ${message.commit}`, routine: !hasChanged }
       }
       case 'append-reply': {
         const { outcome } = message
-        if (outcome.type === 'conflict') return words(type, `conflict at ${outcome.prevIndex}`)
-        const news = this.#isNews(`${subject} reply`, `${term} ${outcome.index}`)
-        return { kind: type, label: `matched ${outcome.index}`, routine: !news }
+        if (outcome.type === 'conflict') return significant(type, `conflict at ${outcome.prevIndex}`)
+        const hasChanged = this.#recordContent(`${subject} reply`, `${term} ${outcome.index}`)
+        return { kind: type, label: `matched ${outcome.index}`, routine: !hasChanged }
       }
       case 'vote-reply':
       case 'pre-vote-reply':
-        return words(type, `${type} ${message.granted ? 'yes' : 'no'}`)
+        return significant(type, `${type} ${message.granted ? 'yes' : 'no'}`)
       case 'snapshot-chunk':
-        return words(type, `snapshot up to ${message.meta.lastIndex}`)
+        return significant(type, `snapshot up to ${message.meta.lastIndex}`)
       default:
-        return words(type, `${type} term ${term}`)
+        return significant(type, `${type} term ${term}`)
     }
   }
 }
 
 type PartialDescription = Omit<MessageDescription, 'plane' | keyof MessageLook> & Partial<MessageLook>
 
-const words = (kind: string, label: string): PartialDescription => ({ kind, label, routine: false })
+const significant = (kind: string, label: string): PartialDescription => ({ kind, label, routine: false })
 const routine = (kind: string): PartialDescription => ({ kind, label: kind, routine: true })
 
-function clientWords(message: ClientToServerMessage | ServerToClientMessage): PartialDescription {
+function describeClientMessage(message: ClientToServerMessage | ServerToClientMessage): PartialDescription {
   const { type } = message
   if (type === 'write' || type === 'read') {
     const { command } = message
     const key = 'key' in command ? ` ${command.key}` : 'keys' in command ? ` ${command.keys.join(' ')}` : ''
-    const described = words(type, `${command.type}${key}`)
+    const described = significant(type, `${command.type}${key}`)
     if (type === 'read') return described
     return {
       ...described,
@@ -201,25 +208,25 @@ function clientWords(message: ClientToServerMessage | ServerToClientMessage): Pa
   }
   if (type === 'read-reply') {
     const found = message.result.type === 'values' ? message.result.values[0] : null
-    return { ...words(type, type), tone: 'read', sign: bytesToDisplayText(found?.value ?? null) || '∅' }
+    return { ...significant(type, type), tone: 'read', sign: bytesToDisplayText(found?.value ?? null) || '∅' }
   }
-  if (type === 'failed') return words(type, message.failure.code)
-  if (type === 'early-answer') return words(type, 'answer of the tail')
-  return ['map-request', 'map-reply', 'listen'].includes(type) ? routine(type) : words(type, type)
+  if (type === 'failed') return significant(type, message.failure.code)
+  if (type === 'early-answer') return significant(type, 'answer of the tail')
+  return ['map-request', 'map-reply', 'listen'].includes(type) ? routine(type) : significant(type, type)
 }
 
-function joined(plane: DisplayedMessagePlane, all: readonly PartialDescription[]): MessageDescription {
-  const telling = all.filter(({ routine }) => !routine)
-  const shown = telling.length > 0 ? telling : all.slice(0, 1)
-  const more = shown.length - NAMES_MAX
-  const label = shown.slice(0, NAMES_MAX).map((one) => one.label)
+function describeBatch(plane: DisplayedMessagePlane, all: readonly PartialDescription[]): MessageDescription {
+  const nonRoutine = all.filter(({ routine }) => !routine)
+  const shown = nonRoutine.length > 0 ? nonRoutine : all.slice(0, 1)
+  const more = shown.length - LABELS_PER_BATCH_MAX
+  const label = shown.slice(0, LABELS_PER_BATCH_MAX).map((one) => one.label)
   const looks = shown.flatMap(({ kind, tone, sign = '' }) => (tone ? { tone, sign } : (LOOKS[kind] ?? [])))
   return {
     ...(looks[0] ?? { tone: 'other', sign: '' }),
     plane,
     kind: shown[0]?.kind ?? 'empty',
     label: more > 0 ? `${label.join(', ')} and ${more} more` : label.join(', '),
-    routine: telling.length === 0,
+    routine: nonRoutine.length === 0,
   }
 }
 
@@ -229,12 +236,12 @@ export function describeRaftCommand(command: Uint8Array | null): string {
     const { op } = decodeZnodeCommand(command)
     return 'path' in op ? `${op.type} ${op.path}` : op.type
   } catch {
+    // The only entries that are not znode commands change the ensemble's membership.
     return 'members'
   }
 }
 
-// Returns the fields of a message for the inspector.
-
+/** Returns the fields of a message for the inspector. */
 export function buildMessageFieldViews({
   listener,
   payload,
@@ -246,18 +253,21 @@ export function buildMessageFieldViews({
       ? (payload as CoordinatorMessageBatch).messages.map((message) =>
           message.type === 'raft' ? message.message : message,
         )
-      : (payload as MessageBatch).type === 'chain'
-        ? (payload as Extract<MessageBatch, { type: 'chain' }>).items.map(({ chain, message }) => ({
-            chain,
-            ...(message.type === 'encoded' ? decodeAbdMessage(message.payload) : message),
-          }))
-        : (payload as Extract<MessageBatch, { type: 'client' | 'server' }>).messages
-  return messages.flatMap((message, i) => fields(message, messages.length > 1 ? `${i + 1}. ` : ''))
+      : decodedMessages(payload as MessageBatch)
+  return messages.flatMap((message, i) => fieldViews(message, messages.length > 1 ? `${i + 1}. ` : ''))
 }
 
-const fields = (message: object, before: string): MessageFieldView[] =>
+function decodedMessages(batch: MessageBatch): readonly object[] {
+  if (batch.type !== 'chain') return batch.messages
+  return batch.items.map(({ chain, message }) => ({
+    chain,
+    ...(message.type === 'encoded' ? decodeAbdMessage(message.payload) : message),
+  }))
+}
+
+const fieldViews = (message: object, namePrefix: string): MessageFieldView[] =>
   Object.entries(message).map(([name, value]) => ({
-    name: before + name,
+    name: namePrefix + name,
     value:
       name === 'entries' && Array.isArray(value)
         ? value

@@ -19,27 +19,27 @@ interface ActionTarget {
   startClient(name: string): void
 }
 
-const DELAY_MS = 100
+const DEFAULT_MESSAGE_DELAY_MS = 100
 
 /** @returns null on success, or else an error message. After an error nothing has changed. */
-export function performVisitorAction(reach: ActionTarget, action: VisitorAction): string | null {
-  const { cluster } = reach
+export function performVisitorAction(target: ActionTarget, action: VisitorAction): string | null {
+  const { cluster } = target
   switch (action.type) {
     case 'client': {
-      const visitor = reach.visitors.get(action.client)
+      const visitor = target.visitors.get(action.client)
       return visitor === undefined ? `there is no ${action.client}` : visitor.do(action.op)
     }
     case 'znode':
-      reach.session.do(action.op, describeVisitorAction(action))
+      target.session.do(action.op, describeVisitorAction(action))
       return null
     case 'crash':
     case 'power-cut':
     case 'pause':
     case 'resume':
     case 'restart':
-      return withProcess(cluster, action.node, (found) => changeIncarnation(reach, found, action.type))
+      return withProcess(cluster, action.node, (found) => changeProcessState(target, found, action.type))
     case 'blackout':
-      for (const { name } of machines(cluster)) changeIncarnation(reach, cluster.process(name), 'power-cut')
+      for (const { name } of machines(cluster)) changeProcessState(target, cluster.process(name), 'power-cut')
       return null
     case 'slow':
       return withProcess(cluster, action.node, (found) => {
@@ -57,7 +57,9 @@ export function performVisitorAction(reach: ActionTarget, action: VisitorAction)
       return changeLink(cluster, action)
     case 'isolate':
     case 'rejoin':
-      return withProcess(cluster, action.node, () => isolate(cluster, action.node, action.type === 'isolate'))
+      return withProcess(cluster, action.node, () =>
+        setIsolated(cluster, action.node, action.type === 'isolate'),
+      )
     case 'heal-all':
       cluster.network.healAll()
       return null
@@ -104,29 +106,29 @@ const machines = (cluster: SimCluster): readonly { readonly name: string }[] => 
 function withProcess(
   cluster: SimCluster,
   name: string,
-  then: (found: SimProcess) => string | null,
+  act: (found: SimProcess) => string | null,
 ): string | null {
-  const seen = [
+  const drawnNames = [
     ...machines(cluster).map((one) => one.name),
     ...cluster.clients.map(({ process }) => process.name),
   ]
-  const found = seen.includes(name) ? cluster.process(name) : null
-  return found === null ? `there is no ${name}` : then(found)
+  const found = drawnNames.includes(name) ? cluster.process(name) : null
+  return found === null ? `there is no ${name}` : act(found)
 }
 
-type IncarnationChange = 'crash' | 'power-cut' | 'pause' | 'resume' | 'restart'
+type ProcessStateChange = 'crash' | 'power-cut' | 'pause' | 'resume' | 'restart'
 
-function changeIncarnation(
-  reach: ActionTarget,
+function changeProcessState(
+  target: ActionTarget,
   found: SimProcess | null,
-  change: IncarnationChange,
+  change: ProcessStateChange,
 ): string | null {
   if (found === null) return null
   const { name } = found
   if (change === 'restart') {
     if (found.alive) return `${name} is up`
-    if (reach.visitors.has(name)) reach.startClient(name)
-    else reach.cluster.start(name)
+    if (target.visitors.has(name)) target.startClient(name)
+    else target.cluster.start(name)
     return null
   }
   if (!found.alive) return `${name} is down`
@@ -135,7 +137,7 @@ function changeIncarnation(
     found[change]()
     return null
   }
-  const disk = [...reach.cluster.servers, ...reach.cluster.coordinators].find(
+  const disk = [...target.cluster.servers, ...target.cluster.coordinators].find(
     (one) => one.name === name,
   )?.disk
   // If only the process crashes, the operating system still writes its cache to the disk, so unsynced writes
@@ -165,8 +167,8 @@ function changeLink(
   )
 }
 
-function isolate(cluster: SimCluster, node: string, away: boolean): null {
-  const fault = away ? 'cut' : 'heal'
+function setIsolated(cluster: SimCluster, node: string, isIsolated: boolean): null {
+  const fault = isIsolated ? 'cut' : 'heal'
   for (const { name } of machines(cluster)) {
     if (name === node) continue
     cluster.network[fault](node, name)
@@ -180,12 +182,14 @@ function changeMessage(
   action: Extract<VisitorAction, { type: 'message' }>,
 ): string | null {
   const fault: InFlightMessageAction =
-    action.do === 'delay' ? { type: 'delay', byUs: (action.byMs ?? DELAY_MS) * 1000 } : { type: action.do }
+    action.do === 'delay'
+      ? { type: 'delay', byUs: (action.byMs ?? DEFAULT_MESSAGE_DELAY_MS) * 1000 }
+      : { type: action.do }
   // A byte stream such as TCP cannot skip a message, so dropping one breaks the connection.
-  if (fault.type === 'drop' && isOfStream(cluster, action.id))
+  if (fault.type === 'drop' && isOnByteStream(cluster, action.id))
     return cluster.network.byHand(action.id, { type: 'break' })
   return cluster.network.byHand(action.id, fault)
 }
 
-const isOfStream = ({ network }: SimCluster, id: number): boolean =>
+const isOnByteStream = ({ network }: SimCluster, id: number): boolean =>
   network.messagesInFlight().some((inFlight) => inFlight.id === id && inFlight.listener === 'client')

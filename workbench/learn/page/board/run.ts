@@ -73,8 +73,11 @@ export class ForwardOnlySimulationRun {
   readonly descriptions = new Map<number, MessageDescription>()
   /** The virtual time at which the cluster was formed. The page displays it as 0. */
   startUs = 0
+  /** The number of simulator events up to `startUs`. */
   startCount = 0
+  /** The number of actions that the visitor has performed. */
   actions = 0
+  /** The number of client operations that have ended. */
   answers = 0
   caption: HandlerCaptionView | null = null
   /** If true, stepping does not stop at events of the coordinators, and no caption describes them. */
@@ -83,7 +86,7 @@ export class ForwardOnlySimulationRun {
   readonly #describer = new MessageDescriber()
   readonly #markDetector: TimelineMarkDetector
   #weakReads = 0
-  #begun = false
+  #hasBooted = false
   #sawSignificantEvent = false
   #handled: HandledMessage | null = null
   #isHistoryViolated = false
@@ -95,8 +98,8 @@ export class ForwardOnlySimulationRun {
     this.checker = new IncrementalHistoryChecker(this.cluster.history.events)
     this.#markDetector = new TimelineMarkDetector(this.cluster, (kind, text) => this.mark(kind, text))
     this.cluster.network.watcher = {
-      sent: (inFlight) => this.#sent(inFlight),
-      handles: (inFlight) => this.#handles(inFlight),
+      sent: (inFlight) => this.#onMessageSent(inFlight),
+      handles: (inFlight) => this.#onMessageDelivered(inFlight),
       lost: (id) => {
         this.arrows.lost(id, this.atMs)
         this.descriptions.delete(id)
@@ -110,7 +113,7 @@ export class ForwardOnlySimulationRun {
           network: this.cluster.network,
           history: this.cluster.history,
           nowMs: () => this.atMs,
-          weakNumber: () => {
+          nextWeakReadId: () => {
             this.#weakReads++
             return -this.#weakReads
           },
@@ -163,7 +166,7 @@ export class ForwardOnlySimulationRun {
     await this.advance(scheduler.nowUs + WARM_UP_US)
     this.startUs = scheduler.nowUs
     this.startCount = scheduler.count
-    this.#begun = true
+    this.#hasBooted = true
     this.marks = []
   }
 
@@ -194,13 +197,13 @@ export class ForwardOnlySimulationRun {
   }
 
   /** Runs to the next significant event. @returns whether one came within `atMostUs`. */
-  async step(everything: boolean, atMostUs: number): Promise<boolean> {
+  async step(stopsAtAnyEvent: boolean, atMostUs: number): Promise<boolean> {
     const { scheduler } = this.cluster
     this.#sawSignificantEvent = false
     const from = this.events
     return this.advance(
       scheduler.nowUs + atMostUs,
-      () => this.#sawSignificantEvent || (everything && this.events > from),
+      () => this.#sawSignificantEvent || (stopsAtAnyEvent && this.events > from),
     )
   }
 
@@ -230,7 +233,7 @@ export class ForwardOnlySimulationRun {
   // The state that the page displays.
 
   mark(kind: TimelineMarkKind, text: string): void {
-    if (!this.#begun) return
+    if (!this.#hasBooted) return
     this.#sawSignificantEvent = true
     const kept = this.marks.length >= MARKS_MAX ? this.marks.slice(MARKS_MAX / 4) : this.marks
     this.marks = [...kept, { atMs: this.atMs, kind, text }]
@@ -243,11 +246,11 @@ export class ForwardOnlySimulationRun {
     const changed = this.#markDetector.detectChanges()
     const handled = this.#handled
     this.#handled = null
-    const isOfCoordinators =
+    const isCoordinatorEvent =
       changed === null
         ? handled !== null && isCoordinatorMessage(handled.description)
         : changed.by === 'coordinator'
-    if (!this.quiet || !isOfCoordinators) this.#updateCaption(changed, handled)
+    if (!this.quiet || !isCoordinatorEvent) this.#updateCaption(changed, handled)
     const { counts } = this.cluster.history
     if (this.options.workload) {
       const ended = counts.ok + counts.failed + counts.unknown
@@ -266,28 +269,29 @@ export class ForwardOnlySimulationRun {
     this.#sawSignificantEvent = true
   }
 
-  #sent(inFlight: InFlightMessageView): void {
+  #onMessageSent(inFlight: InFlightMessageView): void {
     const description = this.#describer.describe(inFlight)
     if (this.descriptions.size >= DESCRIPTIONS_MAX) this.#forgetLostMessages()
     this.descriptions.set(inFlight.id, description)
     if (this.quiet && !description.routine && !isCoordinatorMessage(description))
       this.#sawSignificantEvent = true
-    if (this.#begun) this.arrows.sent(inFlight, description, this.atMs)
+    if (this.#hasBooted) this.arrows.sent(inFlight, description, this.atMs)
   }
 
-  #handles(inFlight: InFlightMessageView): unknown {
+  /** Records the delivery, and returns the payload that the receiver gets. */
+  #onMessageDelivered(inFlight: InFlightMessageView): unknown {
     const description = this.descriptions.get(inFlight.id) ?? this.#describer.describe(inFlight)
     this.descriptions.delete(inFlight.id)
     this.arrows.received(inFlight.id, this.atMs)
     this.#handled = { inFlight, description }
-    return inFlight.listener === RAFT_PEER_LISTENER_NAME ? this.#heardByMember(inFlight) : inFlight.payload
+    return inFlight.listener === RAFT_PEER_LISTENER_NAME ? this.#applyRaftMutant(inFlight) : inFlight.payload
   }
 
   /**
    * Returns a message as the receiving coordinator sees it. If a Raft rule is switched off, this may differ
    * from the message that was sent.
    */
-  #heardByMember({ to, payload }: InFlightMessageView): unknown {
+  #applyRaftMutant({ to, payload }: InFlightMessageView): unknown {
     const { mutant } = this.options
     const broken: BreakableRule | null = mutant === null ? null : PAGE_RULES[mutant]
     const raft = this.cluster.coordinators.find(({ name }) => name === to)?.member?.raft

@@ -54,7 +54,11 @@ export function decodeRunRecordingFromUrl(text: string): RunRecording | Validati
   const data = decodeBase64UrlJson(payload)
   if (!Array.isArray(data) || data.length !== 3)
     return { error: 'This link is damaged: a part of it may be missing. Copy it again, whole.' }
-  return parseRunRecording(data[0], timed(data[1]), typeof data[2] === 'number' ? data[2] / 1000 : data[2])
+  return parseRunRecording(
+    data[0],
+    rowsToTimedActions(data[1]),
+    typeof data[2] === 'number' ? data[2] / 1000 : data[2],
+  )
 }
 
 /** Checks the content of a link or a scenario after it was parsed. */
@@ -67,8 +71,8 @@ export function parseRunRecording(
   if (isValidationFailure(options)) return { error: `This run cannot be shown: ${options.error}.` }
   const actions = parseTimedVisitorActions(rows)
   if (isValidationFailure(actions)) return { error: `This run cannot be shown: ${actions.error}.` }
-  const wrong = validateRunEndTime(untilMs)
-  if (wrong !== null) return { error: `This run cannot be shown: ${wrong}.` }
+  const endTimeError = validateRunEndTime(untilMs)
+  if (endTimeError !== null) return { error: `This run cannot be shown: ${endTimeError}.` }
   return { options, actions, untilMs: untilMs as number }
 }
 
@@ -76,7 +80,7 @@ export function parseRunRecording(
  * Converts relative times and event counts to absolute ones. Malformed rows are left unchanged, so that the
  * validation can report them.
  */
-function timed(rows: unknown): unknown {
+function rowsToTimedActions(rows: unknown): unknown {
   if (!Array.isArray(rows)) return rows
   let atUs = 0
   let after = 0

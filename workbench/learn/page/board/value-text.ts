@@ -3,14 +3,18 @@ import { SLOT_HANDOVER_KEY, SLOT_MOVE_STATE_KEY } from '../../../../chain/extens
 import type { Entry } from '../../../../protocol/entry.ts'
 
 const LENGTH_MAX = 60
-const RECORD_WORDS = new Map([
+const LIST_LENGTH_MAX = 200
+const UTF8_BYTES_PER_CHARACTER_MAX = 4
+const RESERVED_KEY_LABELS = new Map([
   [SLOT_HANDOVER_KEY, 'slots given up'],
   [SLOT_MOVE_STATE_KEY, 'progress of a move'],
 ])
 const decoder = new TextDecoder()
 
 export const bytesToDisplayText = (bytes: Uint8Array | null): string | null =>
-  bytes === null ? null : truncateForDisplay(decoder.decode(bytes.subarray(0, 4 * LENGTH_MAX)))
+  bytes === null
+    ? null
+    : truncateForDisplay(decoder.decode(bytes.subarray(0, UTF8_BYTES_PER_CHARACTER_MAX * LENGTH_MAX)))
 
 export const truncateForDisplay = (text: string, max = LENGTH_MAX): string =>
   text.length <= max ? text : `${text.slice(0, max - 1)}…`
@@ -18,7 +22,8 @@ export const truncateForDisplay = (text: string, max = LENGTH_MAX): string =>
 export function describeChainLogEntry({ writes, sessions }: Entry): string {
   const words = writes.map(
     ({ key, value }) =>
-      RECORD_WORDS.get(key) ?? (value === null ? `delete ${key}` : `${key}=${bytesToDisplayText(value)}`),
+      RESERVED_KEY_LABELS.get(key) ??
+      (value === null ? `delete ${key}` : `${key}=${bytesToDisplayText(value)}`),
   )
   if (sessions?.opens === true) words.push('open session')
   if ((sessions?.expired?.length ?? 0) > 0) words.push('sessions expire')
@@ -31,12 +36,14 @@ export function formatOnOneLine(value: unknown): string {
   if (value instanceof Uint8Array) return bytesToDisplayText(value) ?? ''
   if (typeof value === 'bigint') return value.toString(16)
   if (Array.isArray(value))
-    return value.length === 0 ? 'none' : truncateForDisplay(value.map(formatOnOneLine).join(', '), 200)
+    return value.length === 0
+      ? 'none'
+      : truncateForDisplay(value.map(formatOnOneLine).join(', '), LIST_LENGTH_MAX)
   if (typeof value !== 'object') return truncateForDisplay(String(value))
   return truncateForDisplay(
     Object.entries(value)
       .map(([name, inner]) => `${name} ${formatOnOneLine(inner)}`)
       .join(', '),
-    200,
+    LIST_LENGTH_MAX,
   )
 }

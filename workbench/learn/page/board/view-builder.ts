@@ -79,7 +79,7 @@ export class SimulatedClusterViewBuilder {
   #clients(): ClientView[] {
     const run = this.#run
     return [...run.visitors.values()].map(({ client, operations }) => {
-      const own = operations.slice(-OPERATIONS_SHOWN_MAX)
+      const fromVisitor = operations.slice(-OPERATIONS_SHOWN_MAX)
       const { process } = client
       const copy = client.mirrored(asKey('x'))
       const view: Omit<ClientView, 'operations'> = {
@@ -88,9 +88,9 @@ export class SimulatedClusterViewBuilder {
           mirror: { value: bytesToDisplayText(copy.value), state: copy.isClean ? 'clean' : 'dirty' },
         }),
       }
-      if (!run.options.workload) return { ...view, operations: own }
-      const drawn = buildWorkloadOperationViews(run.cluster.history.events, process.name, run.startUs)
-      const all = [...drawn, ...own].sort((a, b) => a.calledMs - b.calledMs)
+      if (!run.options.workload) return { ...view, operations: fromVisitor }
+      const fromWorkload = buildWorkloadOperationViews(run.cluster.history.events, process.name, run.startUs)
+      const all = [...fromWorkload, ...fromVisitor].sort((a, b) => a.calledMs - b.calledMs)
       return { ...view, operations: all.slice(-OPERATIONS_SHOWN_MAX) }
     })
   }
@@ -113,13 +113,15 @@ export class SimulatedClusterViewBuilder {
     const messagesInFlight = run.cluster.network.messagesInFlight()
     messagesInFlight.sort((a, b) => a.id - b.id)
     const shown =
-      messagesInFlight.length <= MESSAGES_SHOWN_MAX ? messagesInFlight : this.#mostTelling(messagesInFlight)
+      messagesInFlight.length <= MESSAGES_SHOWN_MAX
+        ? messagesInFlight
+        : this.#oldestNonRoutine(messagesInFlight)
     const views = shown.map((inFlight) => this.#messageView(inFlight))
     this.#messages = new Map(views.map((view) => [view.id, view]))
     return { shown: views, hidden: messagesInFlight.length - shown.length }
   }
 
-  #mostTelling(messagesInFlight: readonly InFlightMessageView[]): InFlightMessageView[] {
+  #oldestNonRoutine(messagesInFlight: readonly InFlightMessageView[]): InFlightMessageView[] {
     const nonRoutine = messagesInFlight.filter(({ id }) => this.#run.descriptions.get(id)?.routine !== true)
     return nonRoutine.slice(0, MESSAGES_SHOWN_MAX)
   }

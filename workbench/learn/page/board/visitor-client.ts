@@ -18,8 +18,10 @@ import type { ClientOperationView } from './view.ts'
 
 /** The timeout of an operation. Until then the client retries whenever that is useful. */
 const TIMEOUT_MS = 10_000
+/** The estimated size of a request. The visitor's keys and values are short. */
+const REQUEST_BYTES = 64
 const encoder = new TextEncoder()
-const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
+const NO_EXPIRY = { type: 'set', atWallMs: asMillis(0) } as const
 
 interface CommandAndInput {
   readonly input: KvInput
@@ -37,13 +39,16 @@ export class VisitorControlledClient {
   readonly #history: HistoryRecorder
   readonly #onAnswer: (isOutcomeKnown: boolean) => void
   readonly #nowMs: () => number
-  readonly #weakNumber: () => number
+  readonly #nextWeakReadId: () => number
   #indexById = new Map<number, number>()
-  #lines = new Map<string, SimConnectionEndpoint>()
+  #connections = new Map<string, SimConnectionEndpoint>()
   /** The pending reads at a chosen server, by call id. */
-  #waiting = new Map<number, { readonly server: string; done(message: ServerToClientMessage | null): void }>()
-  #calls = 0
-  #open = new Set<number>()
+  #directReads = new Map<
+    number,
+    { readonly server: string; done(message: ServerToClientMessage | null): void }
+  >()
+  #lastCallId = 0
+  #openOperationIds = new Set<number>()
 
   constructor(options: {
     readonly client: SimClient
@@ -54,7 +59,7 @@ export class VisitorControlledClient {
      * Returns the id for a weak read. Weak reads are not part of the checked history, so their ids are
      * negative.
      */
-    readonly weakNumber: () => number
+    readonly nextWeakReadId: () => number
     /** Called when an operation ends. `isOutcomeKnown` is true if its outcome is known. */
     readonly onAnswer: (isOutcomeKnown: boolean) => void
   }) {
@@ -63,15 +68,15 @@ export class VisitorControlledClient {
     this.#history = options.history
     this.#onAnswer = options.onAnswer
     this.#nowMs = options.nowMs
-    this.#weakNumber = options.weakNumber
+    this.#nextWeakReadId = options.nextWeakReadId
   }
 
   /** Must be called after each start or restart of the client's process. */
   begin(): void {
-    this.#lines = new Map()
+    this.#connections = new Map()
     this.client.process.onCrash(() => {
-      for (const id of this.#open) this.#close(id, 'unknown', 'the client crashed', 'info')
-      this.#waiting = new Map()
+      for (const id of this.#openOperationIds) this.#finish(id, 'unknown', 'the client crashed', 'info')
+      this.#directReads = new Map()
     })
   }
 
@@ -79,7 +84,12 @@ export class VisitorControlledClient {
   openSession(): void {
     const { command } = toCommandAndCheckerInput({ type: 'delete', key: 'x' })
     const destination = { type: 'slot', slot: slotOfKey('x' as Key) } as const
-    const write = { type: 'write', destination, command: command as WriteCommand, bytes: 64 } as const
+    const write = {
+      type: 'write',
+      destination,
+      command: command as WriteCommand,
+      bytes: REQUEST_BYTES,
+    } as const
     this.client.submit({ ...write, timeoutMs: TIMEOUT_MS }, { done: () => {}, failed: () => {} })
   }
 
@@ -87,9 +97,9 @@ export class VisitorControlledClient {
   do(operation: ClientOperation): string | null {
     const { process } = this.client
     if (!process.alive) return `${process.name} is down`
-    const asked = toCommandAndCheckerInput(operation)
-    const strong = operation.type !== 'get' || (operation.consistency ?? 'strong') === 'strong'
-    const id = strong ? this.#history.invoke(process.name, asked.input) : this.#weakNumber()
+    const request = toCommandAndCheckerInput(operation)
+    const isChecked = operation.type !== 'get' || (operation.consistency ?? 'strong') === 'strong'
+    const id = isChecked ? this.#history.invoke(process.name, request.input) : this.#nextWeakReadId()
     this.#indexById.set(id, this.operations.length)
     this.operations.push({
       id,
@@ -99,15 +109,22 @@ export class VisitorControlledClient {
       returnedMs: null,
       state: 'open',
       answer: null,
-      checked: strong,
+      checked: isChecked,
     })
-    this.#open.add(id)
+    this.#openOperationIds.add(id)
     process.note('invoke', () => `${id} ${describeClientOperation(operation)}`)
     if (operation.type === 'get' && operation.at !== undefined) {
       const chain = this.client.chainOf(operation.key as Key)
-      if (chain === null) this.#close(id, 'failed', 'the client has no map of the cluster yet', 'fail')
-      else this.#askAt({ id, at: operation.at, chain, asked, consistency: consistencyOf(operation) })
-    } else this.#submit(id, operation, asked)
+      if (chain === null) this.#finish(id, 'failed', 'the client has no map of the cluster yet', 'fail')
+      else
+        this.#readAtServer({
+          id,
+          at: operation.at,
+          chain,
+          asked: request,
+          consistency: consistencyOf(operation),
+        })
+    } else this.#submit(id, operation, request)
     return null
   }
 
@@ -115,13 +132,13 @@ export class VisitorControlledClient {
     const common = {
       destination: { type: 'slot', slot: slotOfKey(operation.key as Key) } as const,
       timeoutMs: TIMEOUT_MS,
-      bytes: 64,
+      bytes: REQUEST_BYTES,
     }
     const waiter = {
-      done: (result: OperationResult) => this.#answered(id, input, result),
+      done: (result: OperationResult) => this.#onResult(id, input, result),
       failed: (error: { readonly code: string; readonly message: string; readonly outcome: string }) => {
         const definite = operation.type === 'get' || error.outcome === 'definite'
-        this.#close(id, definite ? 'failed' : 'unknown', error.code, definite ? 'fail' : 'info')
+        this.#finish(id, definite ? 'failed' : 'unknown', error.code, definite ? 'fail' : 'info')
       },
     }
     if (operation.type === 'get')
@@ -138,70 +155,70 @@ export class VisitorControlledClient {
     else this.client.submit({ ...common, type: 'write', command: command as WriteCommand }, waiter)
   }
 
-  #answered(id: number, input: KvInput, result: OperationResult): void {
+  #onResult(id: number, input: KvInput, result: OperationResult): void {
     const output = toCheckerOutput(input, result)
     if (output === null)
-      this.#close(id, 'failed', result.type === 'refused' ? result.message : result.type, 'fail')
-    else this.#close(id, 'ok', answerText(result), 'ok', output)
+      this.#finish(id, 'failed', result.type === 'refused' ? result.message : result.type, 'fail')
+    else this.#finish(id, 'ok', answerText(result), 'ok', output)
   }
 
-  #close(
+  #finish(
     id: number,
     state: ClientOperationView['state'],
     answer: string,
-    how: 'ok' | 'fail' | 'info',
+    historyEvent: 'ok' | 'fail' | 'info',
     output: KvOutput = {},
   ): void {
     const index = this.#indexById.get(id)
     const operation = index === undefined ? undefined : this.operations[index]
-    if (operation === undefined || index === undefined || !this.#open.delete(id)) return
+    if (operation === undefined || index === undefined || !this.#openOperationIds.delete(id)) return
     const { process } = this.client
     const returnedMs = this.#nowMs()
     this.operations[index] = { ...operation, state, returnedMs, answer: truncateForDisplay(answer, 120) }
     process.note(state, () => `${id} ${answer}`)
     if (id > 0) {
-      if (how === 'ok') this.#history.ok(id, output)
-      else if (how === 'fail') this.#history.fail(id, answer)
+      if (historyEvent === 'ok') this.#history.ok(id, output)
+      else if (historyEvent === 'fail') this.#history.fail(id, answer)
       else this.#history.info(id, answer)
     }
-    this.#onAnswer(how === 'ok')
+    this.#onAnswer(historyEvent === 'ok')
   }
 
   // Reads at one server.
 
-  #askAt(read: {
+  #readAtServer(read: {
     readonly id: number
     readonly at: string
     readonly chain: ChainId
     readonly asked: CommandAndInput
     readonly consistency: Consistency
   }): void {
-    const { id, at, chain, asked, consistency } = read
-    const call = ++this.#calls
-    const timer = this.client.process.timers.after(TIMEOUT_MS, () => this.#waiting.get(call)?.done(null))
-    this.#waiting.set(call, {
+    const { id, at, chain, asked: request, consistency } = read
+    const call = ++this.#lastCallId
+    const timer = this.client.process.timers.after(TIMEOUT_MS, () => this.#directReads.get(call)?.done(null))
+    this.#directReads.set(call, {
       server: at,
       done: (message) => {
         timer.cancel()
-        this.#waiting.delete(call)
-        if (message?.type === 'read-reply') this.#answered(id, asked.input, message.result)
+        this.#directReads.delete(call)
+        if (message?.type === 'read-reply') this.#onResult(id, request.input, message.result)
         // Remove the chain's name from the error message. The early chapters of the guide have only one
         // chain, and never mention its name.
         else if (message?.type === 'failed')
-          this.#close(id, 'failed', message.failure.message.replace(`tail of ${chain}`, 'tail'), 'fail')
-        else this.#close(id, 'failed', `no answer from ${at}`, 'fail')
+          this.#finish(id, 'failed', message.failure.message.replace(`tail of ${chain}`, 'tail'), 'fail')
+        else this.#finish(id, 'failed', `no answer from ${at}`, 'fail')
       },
     })
     const options = { consistency, atLeast: asSeq(0) }
-    const message = { type: 'read', call, chain, command: asked.command as ReadCommand, options } as const
-    this.#lineTo(at).send({ type: 'client', messages: [message] } satisfies MessageBatch)
+    const message = { type: 'read', call, chain, command: request.command as ReadCommand, options } as const
+    this.#connectionTo(at).send({ type: 'client', messages: [message] } satisfies MessageBatch)
   }
 
-  #lineTo(server: string): SimConnectionEndpoint {
-    const known = this.#lines.get(server)
+  #connectionTo(server: string): SimConnectionEndpoint {
+    const known = this.#connections.get(server)
     if (known !== undefined) return known
     const { process } = this.client
-    const line = this.#network.dial(
+    const connection = this.#network.dial(
       process,
       server,
       DATA_SERVER_LISTENER_NAME,
@@ -209,17 +226,18 @@ export class VisitorControlledClient {
         onReceive: (payload) => {
           const batch = payload as MessageBatch
           if (batch.type !== 'server') return
-          for (const message of batch.messages) this.#waiting.get(message.call)?.done(message)
+          for (const message of batch.messages) this.#directReads.get(message.call)?.done(message)
         },
         onDown: () => {
-          if (this.#lines.get(server) === line) this.#lines.delete(server)
-          for (const waiting of [...this.#waiting.values()]) if (waiting.server === server) waiting.done(null)
+          if (this.#connections.get(server) === connection) this.#connections.delete(server)
+          for (const waiting of [...this.#directReads.values()])
+            if (waiting.server === server) waiting.done(null)
         },
       },
       `${process.name}.${process.incarnation}-at`,
     )
-    this.#lines.set(server, line)
-    return line
+    this.#connections.set(server, connection)
+    return connection
   }
 }
 
@@ -232,7 +250,7 @@ export function toCommandAndCheckerInput(operation: ClientOperation): CommandAnd
       const { value } = operation
       return {
         input: { f: 'put', key, value },
-        command: { type: 'put', key, value: encoder.encode(value), expiry: NEVER, condition: null },
+        command: { type: 'put', key, value: encoder.encode(value), expiry: NO_EXPIRY, condition: null },
       }
     }
     case 'append': {

@@ -29,22 +29,22 @@ export class VisitorCoordinatorSession {
 
   do(operation: ZnodeOperation, text: string): void {
     const { process, nowMs } = this.#options
-    const asked = { text, calledMs: nowMs(), returnedMs: null, answer: null }
-    const index = this.answers.push(asked) - 1
-    const session = this.#begun()
+    const pending = { text, calledMs: nowMs(), returnedMs: null, answer: null }
+    const index = this.answers.push(pending) - 1
+    const session = this.#ensureSession()
     process.kernel.scheduler.promised()
-    void this.#ask(session, operation)
+    void this.#perform(session, operation)
       .catch((error: unknown) => {
         if (isCoordinatorError(error)) return error.code
         throw error
       })
-      .then((said) => {
-        this.answers[index] = { ...asked, returnedMs: nowMs(), answer: truncateForDisplay(said, 120) }
-        process.note('visitor', () => `${text}: ${said}`)
+      .then((answer) => {
+        this.answers[index] = { ...pending, returnedMs: nowMs(), answer: truncateForDisplay(answer, 120) }
+        process.note('visitor', () => `${text}: ${answer}`)
       })
   }
 
-  #begun(): CoordinatorClient {
+  #ensureSession(): CoordinatorClient {
     if (this.#session !== null) return this.#session
     const { process, network, coordinators: servers, sessionTimeoutMs } = this.#options
     let session: CoordinatorClient | null = null
@@ -61,7 +61,7 @@ export class VisitorCoordinatorSession {
     return session
   }
 
-  async #ask(session: CoordinatorClient, operation: ZnodeOperation): Promise<string> {
+  async #perform(session: CoordinatorClient, operation: ZnodeOperation): Promise<string> {
     const { path } = operation
     switch (operation.type) {
       case 'create': {
@@ -79,13 +79,16 @@ export class VisitorCoordinatorSession {
         await session.sync(path)
         return 'synced'
       case 'get': {
-        const { data, stat } = await session.getData(path, operation.watch === true ? this.#watch() : {})
+        const { data, stat } = await session.getData(
+          path,
+          operation.watch === true ? this.#watchOptions() : {},
+        )
         return `${bytesToDisplayText(data)} (version ${stat.version}, zxid ${stat.mzxid})`
       }
     }
   }
 
-  #watch() {
+  #watchOptions() {
     return {
       watch: ({ type, path }: { readonly type: string; readonly path: string }) => {
         const atMs = this.#options.nowMs()

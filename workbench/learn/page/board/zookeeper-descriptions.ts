@@ -14,9 +14,10 @@ interface PartialDescription {
   readonly routine: boolean
 }
 
+const LENGTH_PREFIX_BYTES = 4
 const PING_XID = -2
 const NOTIFICATION_XID = -1
-const EVENTS: Readonly<Record<number, string>> = {
+const WATCH_EVENT_NAMES: Readonly<Record<number, string>> = {
   1: 'created',
   2: 'deleted',
   3: 'data changed',
@@ -28,11 +29,11 @@ function packetsOf(payload: unknown): Uint8Array[] {
   if (!(payload instanceof Uint8Array)) return []
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)
   const packets: Uint8Array[] = []
-  for (let at = 0; at + 4 <= payload.length; ) {
-    const length = view.getInt32(at)
-    if (length < 0 || at + 4 + length > payload.length) break
-    packets.push(payload.subarray(at + 4, at + 4 + length))
-    at += 4 + length
+  for (let offset = 0; offset + LENGTH_PREFIX_BYTES <= payload.length; ) {
+    const length = view.getInt32(offset)
+    if (length < 0 || offset + LENGTH_PREFIX_BYTES + length > payload.length) break
+    packets.push(payload.subarray(offset + LENGTH_PREFIX_BYTES, offset + LENGTH_PREFIX_BYTES + length))
+    offset += LENGTH_PREFIX_BYTES + length
   }
   return packets
 }
@@ -51,14 +52,15 @@ export function describeZooKeeperMessage(inFlight: InFlightMessageView): Partial
 
 function describePacket(inFlight: InFlightMessageView, packet: Uint8Array): PartialDescription {
   try {
-    return inFlight.byDialler ? requestWords(packet) : replyWords(packet)
+    return inFlight.byDialler ? describeRequest(packet) : describeReply(packet)
   } catch {
     return { kind: 'bytes', label: 'bytes', routine: false }
   }
 }
 
-function requestWords(packet: Uint8Array): PartialDescription {
+function describeRequest(packet: Uint8Array): PartialDescription {
   const view = new DataView(packet.buffer, packet.byteOffset, packet.byteLength)
+  // A connect request has no header. It begins with protocol version 0 and a zxid, whose high half is 0 here.
   if (packet.length >= 8 && view.getInt32(0) === 0 && view.getInt32(4) === 0)
     return { kind: 'connect', label: 'connect', routine: false }
   const decoded = decodeRequest(packet)
@@ -68,14 +70,15 @@ function requestWords(packet: Uint8Array): PartialDescription {
   return { kind: request.type, label: `${request.type}${path}`, routine: request.type === 'ping' }
 }
 
-function replyWords(packet: Uint8Array): PartialDescription {
+function describeReply(packet: Uint8Array): PartialDescription {
   const view = new DataView(packet.buffer, packet.byteOffset, packet.byteLength)
+  // A connect response begins with protocol version 0, where other replies have their xid.
   if (view.getInt32(0) === 0) return { kind: 'connected', label: 'connected', routine: false }
   const { header, body: payload } = splitReplyHeaderAndBody(packet)
   if (header.xid === PING_XID) return { kind: 'pong', label: 'pong', routine: true }
   if (header.xid === NOTIFICATION_XID) {
     const { type, path } = decodeWatchNotification(payload)
-    return { kind: 'watch-event', label: `${EVENTS[type] ?? 'event'} ${path}`, routine: false }
+    return { kind: 'watch-event', label: `${WATCH_EVENT_NAMES[type] ?? 'event'} ${path}`, routine: false }
   }
   return {
     kind: 'reply',

@@ -36,7 +36,7 @@ const ANSWERED_LATE = stopWhen(
   operationLatencyInRange('put x=B', [2000, 6000]),
 )
 
-const dies = (
+const memberDeathScenario = (
   id: string,
   title: string,
   fault: readonly TimedVisitorAction[],
@@ -76,14 +76,14 @@ const dies = (
  * The head n1 crashes while it is the only replica with the write. Its message to n2 could still arrive after
  * the crash, so that link is slow enough for the epoch to change first.
  */
-const HEAD = [timedLinkSlowdownAction(900, 'n1', 'n2', 500), timedCrashAction(1150, 'n1')]
+const HEAD_CRASH = [timedLinkSlowdownAction(900, 'n1', 'n2', 500), timedCrashAction(1150, 'n1')]
 /** n1 and n2 have the write when n2 crashes. */
-const MIDDLE = [timedLinkSlowdownAction(900, 'n2', 'n3', 500), timedCrashAction(1150, 'n2')]
+const MIDDLE_CRASH = [timedLinkSlowdownAction(900, 'n2', 'n3', 500), timedCrashAction(1150, 'n2')]
 /**
  * The tail n3 commits the write, returns it to a reader, and crashes. Its ack to n2 is on a slow link, and is
  * lost in the crash.
  */
-const TAIL = [
+const TAIL_CRASH = [
   timedLinkSlowdownAction(900, 'n3', 'n2', 300),
   timedGetAction(1100, 'client-2', 'x', 'n3'),
   timedCrashAction(1250, 'n3'),
@@ -150,10 +150,10 @@ export const REPLICA_FAILURES_CHAPTER: Chapter = {
         ),
       ],
     }),
-    dies(
+    memberDeathScenario(
       'head',
       'The head dies',
-      HEAD,
+      HEAD_CRASH,
       'n2 becomes the head. The client tries again, the write happens once, and the reader gets B.',
       [
         stopWhen(
@@ -184,10 +184,10 @@ export const REPLICA_FAILURES_CHAPTER: Chapter = {
         ANSWERED_LATE,
       ],
     ),
-    dies(
+    memberDeathScenario(
       'middle',
       'The middle dies',
-      MIDDLE,
+      MIDDLE_CRASH,
       'n1 sends n3 what it lacks, the write is answered, and the reader gets B.',
       [
         stopWhen(
@@ -218,10 +218,10 @@ export const REPLICA_FAILURES_CHAPTER: Chapter = {
         ANSWERED_LATE,
       ],
     ),
-    dies(
+    memberDeathScenario(
       'tail',
       'The tail dies',
-      TAIL,
+      TAIL_CRASH,
       'n3 had committed the write, answered it and shown it to a reader, and no other server knew this. n2 becomes the tail and commits the write before it answers anything. The reader gets B again.',
       [
         stopWhen(

@@ -23,22 +23,22 @@ export const stopWhen = (
 })
 
 export const negateCondition =
-  (fact: StopCondition): StopCondition =>
+  (condition: StopCondition): StopCondition =>
   (view, verdict) =>
-    !fact(view, verdict)
+    !condition(view, verdict)
 
 export const allConditionsHold =
-  (...facts: readonly StopCondition[]): StopCondition =>
+  (...conditions: readonly StopCondition[]): StopCondition =>
   (view, verdict) =>
-    facts.every((fact) => fact(view, verdict))
+    conditions.every((condition) => condition(view, verdict))
 
 const serverOf = ({ servers }: SimulatedClusterView, wanted: string) =>
   servers.find(({ name }) => name === wanted)
 
 export const replicasSatisfy =
-  (names: string, isSo: (replica: ReplicaView) => boolean): StopCondition =>
+  (names: string, predicate: (replica: ReplicaView) => boolean): StopCondition =>
   (view) =>
-    names.split(' ').every((name) => serverOf(view, name)?.replicas.some(isSo))
+    names.split(' ').every((name) => serverOf(view, name)?.replicas.some(predicate))
 
 /** True if the named replicas have these field values. */
 export const replicasHaveFields = (names: string, fields: Partial<ReplicaView>): StopCondition =>
@@ -77,21 +77,21 @@ export const chainHasMembers =
 
 /** True if a message with these words in its label is in flight in the given direction, such as `n2>n1`. */
 export const messageIsInFlight =
-  (way: string, words: string): StopCondition =>
+  (direction: string, words: string): StopCondition =>
   ({ messages }) =>
     messages.some(
-      ({ from, to, label, routine }) => !routine && `${from}>${to}` === way && label.includes(words),
+      ({ from, to, label, routine }) => !routine && `${from}>${to}` === direction && label.includes(words),
     )
 
 export const linkHasFault =
-  (way: string, fault: 'cut' | 'slow'): StopCondition =>
+  (direction: string, fault: 'cut' | 'slow'): StopCondition =>
   ({ links }) =>
-    links.some(({ from, to, cut }) => `${from}>${to}` === way && cut === (fault === 'cut'))
+    links.some(({ from, to, cut }) => `${from}>${to}` === direction && cut === (fault === 'cut'))
 
 const operation =
-  (text: string, isSo: (operation: ClientOperationView) => boolean): StopCondition =>
+  (text: string, predicate: (operation: ClientOperationView) => boolean): StopCondition =>
   ({ clients }) =>
-    clients.some(({ operations }) => operations.some((each) => each.text === text && isSo(each)))
+    clients.some(({ operations }) => operations.some((each) => each.text === text && predicate(each)))
 
 /** True if an operation such as `put x=2` is in the given state. */
 export const operationHasState = (text: string, wanted: ClientOperationView['state']): StopCondition =>

@@ -107,22 +107,22 @@ export function clusterPicture(view: DrawnCluster, options: ClusterPictureOption
   const keys = view.servers.flatMap(({ replicas }) => replicas.flatMap((replica) => replica.keys))
   const context = { ...options, configs, namesKeys: layers.logs || keys.some(({ key }) => key !== 'x') }
   const machines = [
-    ...coordinatorsOf(view.coordinators, layers),
-    ...inChainOrder(view.servers, configs).map((server) => serverOf(server, context)),
-    ...view.clients.map((client) => clientOf(client, context)),
+    ...coordinatorMachines(view.coordinators, layers),
+    ...inChainOrder(view.servers, configs).map((server) => serverMachine(server, context)),
+    ...view.clients.map((client) => clientMachine(client, context)),
   ].map((machine) => ({
     ...machine,
-    rows: [...machine.rows, ...coordinatorFaultRowsOf(machine.name, view, layers)],
+    rows: [...machine.rows, ...coordinatorFaultRows(machine.name, view, layers)],
     isLookedAt:
       look.includes(machine.name) || (machine.kind === 'coordinator' && look.includes('coordinators')),
   }))
-  const messages = messagesOf(view.messages, context)
+  const messages = buildMessages(view.messages, context)
   const trails = messages.flatMap(({ from, to, tone, sign, isLookedAt }): Link[] =>
     isLookedAt || (sign !== '' && (tone === 'query' || tone === 'read'))
       ? [{ from, to, tone, shape: 'trail' }]
       : [],
   )
-  const links = [...linksOf(view, context), ...trails]
+  const links = [...buildLinks(view, context), ...trails]
   return { layout: 'chain', isDetailed: layers.logs === true, machines, links, messages }
 }
 
@@ -138,7 +138,7 @@ function inChainOrder(servers: readonly ServerView[], configs: readonly ChainCon
 const ROLE_WORDS: Readonly<Record<string, string>> = { only: 'head + tail', outside: 'spare' }
 const STATE_WORDS = { up: '', paused: 'paused', crashed: 'dead', silent: 'does not answer' }
 
-function faultsOf({ state, slowMs, clockRate }: ProcessView): Row[] {
+function faultRows({ state, slowMs, clockRate }: ProcessView): Row[] {
   return rowIfAny([
     state === 'paused' && boldText('paused', 'bad'),
     slowMs > 0 && boldText('slow', 'bad'),
@@ -148,7 +148,7 @@ function faultsOf({ state, slowMs, clockRate }: ProcessView): Row[] {
 
 const isGone = ({ state }: ProcessView): boolean => state === 'crashed' || state === 'silent'
 
-function serverOf(server: ServerView, context: Context): Machine {
+function serverMachine(server: ServerView, context: Context): Machine {
   const { layers, configs, nowMs } = context
   const { name, state, lease, mayGetLease } = server
   const own = configs.find((config) => membersAndJoiner(config).includes(name))
@@ -158,13 +158,17 @@ function serverOf(server: ServerView, context: Context): Machine {
     ? STATE_WORDS[state]
     : (ROLE_WORDS[replica?.role ?? 'outside'] ?? replica?.role ?? '')
   const isRemoved = own === undefined && config !== undefined && !['spare', 'removed', 'dead'].includes(role)
-  const left = remainingLeaseFraction(lease, nowMs)
+  const leaseFraction = remainingLeaseFraction(lease, nowMs)
   const hint =
-    left > 0 ? `lease: ${Math.round(100 * left)} % left` : mayGetLease ? 'idle: needs no lease' : 'no lease'
+    leaseFraction > 0
+      ? `lease: ${Math.round(100 * leaseFraction)} % left`
+      : mayGetLease
+        ? 'idle: needs no lease'
+        : 'no lease'
   const title = isGone(server)
     ? boldText(role, 'bad')
     : plainText(configs.length > 1 && own ? `${role} of ${own.chain}` : role)
-  const hasLease = layers.leases && !isGone(server) && replica?.role !== 'member'
+  const showsLease = layers.leases && !isGone(server) && replica?.role !== 'member'
   return {
     name,
     kind: 'server',
@@ -172,17 +176,21 @@ function serverOf(server: ServerView, context: Context): Machine {
     isOut: isGone(server) || own === undefined,
     rows: [
       layers.names ? [boldText(name), title] : [title],
-      ...(replica === undefined ? [] : replica.keys.map((key) => valuesOf(key, context))),
-      ...(hasLease ? [[{ type: 'bar', parts: [{ share: left, tone: 'lease' }], hint } as const]] : []),
-      ...(replica === undefined || isGone(server) ? [] : detailsOf(replica, config?.epoch ?? 0, layers)),
+      ...(replica === undefined ? [] : replica.keys.map((key) => keyRow(key, context))),
+      ...(showsLease
+        ? [[{ type: 'bar', parts: [{ share: leaseFraction, tone: 'lease' }], hint } as const]]
+        : []),
+      ...(replica === undefined || isGone(server)
+        ? []
+        : replicaDetailRows(replica, config?.epoch ?? 0, layers)),
       ...(isRemoved && !isGone(server) ? [[boldText('removed', 'bad')]] : []),
-      ...faultsOf(server),
+      ...faultRows(server),
     ],
   }
 }
 
 /** The oldest version is at the left. */
-function valuesOf({ key, versions, slot }: KeyView, { layers, namesKeys }: Context): Row {
+function keyRow({ key, versions, slot }: KeyView, { layers, namesKeys }: Context): Row {
   const values = (layers.dirty ? versions.toReversed() : versions.slice(0, 1)).map(
     ({ version, value, state }): Item => ({
       type: 'value',
@@ -199,7 +207,7 @@ function valuesOf({ key, versions, slot }: KeyView, { layers, namesKeys }: Conte
   ]
 }
 
-function detailsOf(replica: ReplicaView, newestEpoch: number, layers: Layers): Row[] {
+function replicaDetailRows(replica: ReplicaView, newestEpoch: number, layers: Layers): Row[] {
   const { role, epoch, log, last, durable, commit, waitingReads, serving, leaving } = replica
   const entries = log.slice(last < 100 ? -ENTRIES_MAX : -LONG_ENTRIES_MAX).map(
     ({ seq, text, state, epoch }): Item => ({
@@ -231,11 +239,11 @@ function detailsOf(replica: ReplicaView, newestEpoch: number, layers: Layers): R
   ]
 }
 
-/** Shortens `coordinator-1` to `Z1`, as in the chapter on ZooKeeper. That of a node shows the node's name. */
+/** Shortens `coordinator-1` to `Z1`, as in the chapter on ZooKeeper. `coordinator n1` becomes `n1`. */
 export const shortName = (name: string): string =>
   name.replace('coordinator-', 'Z').replace('coordinator ', '')
 
-function coordinatorsOf(all: readonly CoordinatorView[], { coordinators, logs }: Layers): Machine[] {
+function coordinatorMachines(all: readonly CoordinatorView[], { coordinators, logs }: Layers): Machine[] {
   if (coordinators === undefined) return []
   if (coordinators === 'one')
     return all.slice(0, 1).map(({ name }) => ({
@@ -257,14 +265,14 @@ function coordinatorsOf(all: readonly CoordinatorView[], { coordinators, logs }:
       rows: [
         [boldText(shortName(name)), manages && !logs ? manager : title],
         ...rowIfAny([manages && logs === true && manager]),
-        ...(logs ? raftRowsOf(coordinator) : []),
-        ...faultsOf(coordinator),
+        ...(logs ? raftRows(coordinator) : []),
+        ...faultRows(coordinator),
       ],
     }
   })
 }
 
-function raftRowsOf({ raft }: CoordinatorView): Row[] {
+function raftRows({ raft }: CoordinatorView): Row[] {
   if (raft === null) return []
   const { role, term, votes, votedFor, commit, log } = raft
   const vote = votedFor === null ? 'has not voted' : `voted for ${shortName(votedFor)}`
@@ -284,7 +292,7 @@ function raftRowsOf({ raft }: CoordinatorView): Row[] {
   ]
 }
 
-function clientOf(client: ClientView, context: Context): Machine {
+function clientMachine(client: ClientView, context: Context): Machine {
   const { layers, culprits = [], titles } = context
   const { name, operations, mirror } = client
   const title = titles?.[name] ?? name.replace('-', ' ')
@@ -307,7 +315,7 @@ function clientOf(client: ClientView, context: Context): Machine {
     kind: 'client',
     label: title,
     isOut: isGone(client),
-    rows: [[plainText(title)], ...rowIfAny(copy), ...rows, ...faultsOf(client)],
+    rows: [[plainText(title)], ...rowIfAny(copy), ...rows, ...faultRows(client)],
   }
 }
 
@@ -351,7 +359,7 @@ function commonFault(name: string, { links, coordinators }: DrawnCluster): 'cut'
 }
 
 /** A line to each coordinator would cross the whole picture, so a common fault is written into the box. */
-function coordinatorFaultRowsOf(name: string, view: DrawnCluster, { coordinators }: Layers): Row[] {
+function coordinatorFaultRows(name: string, view: DrawnCluster, { coordinators }: Layers): Row[] {
   const fault = coordinators === 'all' ? commonFault(name, view) : null
   return rowIfAny([
     fault !== null &&
@@ -359,11 +367,12 @@ function coordinatorFaultRowsOf(name: string, view: DrawnCluster, { coordinators
   ])
 }
 
-function linksOf(view: DrawnCluster, { configs, layers }: Context): Link[] {
+function buildLinks(view: DrawnCluster, { configs, layers }: Context): Link[] {
   const { links: faults, coordinators, servers } = view
-  const between = (from: string, to: string) => faults.filter((fault) => haveSameEnds(fault, { from, to }))
+  const faultsBetween = (from: string, to: string) =>
+    faults.filter((fault) => haveSameEnds(fault, { from, to }))
   const withFaults = (link: Link): Link => {
-    const own = between(link.from, link.to)
+    const own = faultsBetween(link.from, link.to)
     const slow = Math.max(1, ...own.map((fault) => fault.slow))
     const texts = slow === 1 ? [] : [layers.logs ? `slow ×${slow}` : 'slow']
     return { ...link, isCut: own.some(({ cut }) => cut), texts }
@@ -378,7 +387,7 @@ function linksOf(view: DrawnCluster, { configs, layers }: Context): Link[] {
     )
   })
   const isCoordinator = (name: string) => coordinators.some((each) => each.name === name)
-  const others = faults.flatMap(({ from, to }, i): Link[] => {
+  const otherFaultyLinks = faults.flatMap(({ from, to }, i): Link[] => {
     const isDrawn = (link: Pick<Link, 'from' | 'to'>) => haveSameEnds(link, { from, to })
     const other = isCoordinator(from) ? to : isCoordinator(to) ? from : null
     const isHidden = other !== null && (layers.coordinators === 'one' || commonFault(other, view) !== null)
@@ -389,16 +398,16 @@ function linksOf(view: DrawnCluster, { configs, layers }: Context): Link[] {
   const from = coordinators[0]?.name ?? ''
   const renewals = configs
     .flatMap(({ members }) => (layers.coordinators === 'one' && layers.leases ? members : []))
-    .filter(({ server }) => !between(from, server).some(({ cut }) => cut))
+    .filter(({ server }) => !faultsBetween(from, server).some(({ cut }) => cut))
     .filter(({ server }) => servers.some(({ name, state }) => name === server && state === 'up'))
     .map(({ server }): Link => ({ from, to: server, shape: 'trail', tone: 'lease' }))
-  return [...renewals, ...[...wires, ...others].map(withFaults)]
+  return [...renewals, ...[...wires, ...otherFaultyLinks].map(withFaults)]
 }
 
-/** Where a message waits that cannot move. Those behind a held one queue up nearer to the sender. */
-const WAITS_AT = { visitor: 0.62, behind: 0, cut: 0, connecting: 0 }
+/** The share of its way at which a held message is drawn, by the reason why it is held. */
+const HELD_MESSAGE_POSITION = { visitor: 0.62, behind: 0, cut: 0, connecting: 0 }
 
-function messagesOf(all: readonly MessageView[], context: Context): Message[] {
+function buildMessages(all: readonly MessageView[], context: Context): Message[] {
   const { layers, nowMs, look = [], showsCoordinatorMessages, showsRoutine } = context
   const isLookedAt = ({ from, to }: MessageView) => look.includes(`${from}>${to}`)
   const shown = all.filter((message) => {
@@ -420,7 +429,7 @@ function messagesOf(all: readonly MessageView[], context: Context): Message[] {
         to,
         tone: routine ? 'other' : tone,
         sign: routine ? '' : sign,
-        share: held === null ? Math.max(0, Math.min(1, travelled)) : WAITS_AT[held],
+        share: held === null ? Math.max(0, Math.min(1, travelled)) : HELD_MESSAGE_POSITION[held],
         hint: `${label}, ${from} to ${to}${held === null ? '' : held === 'visitor' ? ', held' : `, ${held}`}`,
         isHeld: held === 'visitor',
         isLookedAt: isLookedAt(message),

@@ -25,7 +25,11 @@ export function drawPicture<Node>(
     h('g', { 'aria-hidden': 'true' }, ...picture.links.flatMap((link) => drawLink(h, link, layout))),
     h('g', {}, ...[...layout.boxes.values()].map((box) => drawMachine(h, box, layout.isRing))),
     h('g', { class: 'logs' }, ...layout.beside.map((item) => drawItem(h, item))),
-    h('g', { class: 'messages' }, ...placeMessages(picture, layout).map((at) => drawMessage(h, at))),
+    h(
+      'g',
+      { class: 'messages' },
+      ...placeMessages(picture, layout).map((placement) => drawMessage(h, placement)),
+    ),
   )
 }
 
@@ -43,7 +47,7 @@ const classes = (...names: readonly (string | false | undefined)[]): string => n
 const tooltip = <Node>(h: MakeElement<Node>, hint: string | undefined): Node[] =>
   hint === undefined ? [] : [h('title', {}, hint)]
 
-function attributesOf(control: Control | undefined): Record<string, unknown> {
+function controlAttributes(control: Control | undefined): Record<string, unknown> {
   if (control === undefined) return {}
   const press = () => control.isDisabled || control.press()
   const enter = () => control.point?.(true)
@@ -85,7 +89,7 @@ function drawMachine<Node>(h: MakeElement<Node>, box: Box, isRound: boolean): No
       class: classes('box', tone && `is-tinted is-${tone}`),
       ...centred(box.width, box.height),
       rx,
-      ...attributesOf(control),
+      ...controlAttributes(control),
     }),
     ...(timer === undefined
       ? []
@@ -130,7 +134,7 @@ function drawItem<Node>(h: MakeElement<Node>, placed: PlacedItem): Node {
     case 'button':
       return group(
         `button is-${item.tone}`,
-        attributesOf(item.control),
+        controlAttributes(item.control),
         h('rect', { ...centred(width, height - 2), rx: 12 }),
         h('text', {}, item.text),
       )
@@ -164,10 +168,11 @@ function drawLink<Node>(h: MakeElement<Node>, link: Link, layout: Layout): Node[
   ]
 }
 
-function drawMessage<Node>(h: MakeElement<Node>, at: PlacedMessage): Node {
-  const { id, tone, sign, hint, isHeld, isLookedAt, control } = at.message
-  const radius = sign === '' ? (tone === 'other' ? 3 : 4.5) : MESSAGE_RADIUS
-  const { x = 0, y = 0, lines = [] } = at.label ?? {}
+function drawMessage<Node>(h: MakeElement<Node>, placement: PlacedMessage): Node {
+  const { id, tone, sign, hint, isHeld, isLookedAt, control } = placement.message
+  const dotRadius = tone === 'other' ? 3 : 4.5
+  const radius = sign === '' ? dotRadius : MESSAGE_RADIUS
+  const { x = 0, y = 0, lines = [] } = placement.label ?? {}
   const top = y - ((lines.length - 1) * LINE_HEIGHT) / 2
   // A sign of several characters widens the circle.
   const width = sign.length > 2 ? 8 + 8 * Math.min(sign.length, 4) : 2 * radius
@@ -180,10 +185,10 @@ function drawMessage<Node>(h: MakeElement<Node>, at: PlacedMessage): Node {
         `is-${tone}`,
         isHeld && 'held',
         isLookedAt && 'looked-at',
-        at.covers > 0 && 'several',
+        placement.covers > 0 && 'several',
       ),
-      transform: movedTo(at),
-      ...attributesOf(control),
+      transform: movedTo(placement),
+      ...controlAttributes(control),
     },
     ...(control || isHeld ? [h('circle', { class: 'reach', r: sign === '' ? 9 : 19 })] : []),
     h('rect', { ...centred(width, 2 * radius), rx: radius }),

@@ -23,9 +23,10 @@ import {
   toneOfTerm,
 } from './picture.ts'
 
-/** Where a message rests when its frame has been played. */
-const RESTS_AT = 0.78
-const LOST_AT = 0.62
+/** The share of its way at which a message is drawn once its frame has been played. */
+const RESTING_SHARE = 0.78
+/** The share of its way after which a lost message turns into a cross. */
+const LOST_SHARE = 0.62
 
 /** Returns the steps in which a frame is played. By default, each round of messages is one. */
 export function wavesOf({ waves, nodes, arrows }: SlideshowFrame): readonly SlideshowWave[] {
@@ -55,7 +56,7 @@ export function framePicture(frame: SlideshowFrame, played = Infinity): Picture 
     frame.arrows.filter((arrow) => arrow === frame.arrows.findLast((other) => isOnSameWay(arrow, other)))
   const messages = arrows.map((arrow, i): Message => {
     const { from, to, sign, outcome, label, fields } = arrow
-    const end = outcome === 'lost' ? LOST_AT : wave === undefined ? RESTS_AT : 1
+    const end = outcome === 'lost' ? LOST_SHARE : wave === undefined ? RESTING_SHARE : 1
     const travelled = wave === undefined ? end : Math.min(end, share)
     const isLost = outcome === 'lost' && travelled === end
     const look = isLost ? ({ tone: 'bad', sign: '✕' } as const) : { tone: toneOf(arrow), sign }
@@ -68,7 +69,7 @@ export function framePicture(frame: SlideshowFrame, played = Infinity): Picture 
   return {
     layout: isRing ? 'ring' : isTree ? 'tree' : 'chain',
     machines: nodes.map((node) =>
-      isRing ? raftServerOf(node, share * (wave?.ticks[node.id] ?? 0)) : machineOf(node),
+      isRing ? raftMachine(node, share * (wave?.ticks[node.id] ?? 0)) : plainMachine(node),
     ),
     links: [...links, ...ways.filter((way) => isRing || !isLinked(way))],
     messages,
@@ -108,7 +109,7 @@ export function transcriptOf({ arrows }: SlideshowFrame): readonly Phrase[] {
 
 const ROOT: Item = { type: 'branch', depth: 0 }
 
-function machineOf({ id, role, state, values, notes, znodes }: SlideshowNode): Machine {
+function plainMachine({ id, role, state, values, notes, znodes }: SlideshowNode): Machine {
   const kind = role === 'client' ? 'client' : role === 'manager' ? 'coordinator' : 'server'
   const isDown = state === 'down'
   const title = isDown ? boldText('dead', 'bad') : kind === 'server' && role !== id && plainText(role)
@@ -128,12 +129,12 @@ function machineOf({ id, role, state, values, notes, znodes }: SlideshowNode): M
       ...(hasPlaces ? values.map((_, i) => stored.slice(2 * i, 2 * i + 2)) : rowIfAny(stored)),
       ...(znodes === undefined
         ? notes.map((note) => [plainText(note, kind === 'client' ? 'plain' : 'soft')])
-        : [[ROOT, boldText('/'), ...notes.map((note) => plainText(note))], ...znodes.map(znodeRowOf)]),
+        : [[ROOT, boldText('/'), ...notes.map((note) => plainText(note))], ...znodes.map(znodeRow)]),
     ],
   }
 }
 
-function znodeRowOf({ path, value, version, owner, watchers }: SlideshowZnode): Row {
+function znodeRow({ path, value, version, owner, watchers }: SlideshowZnode): Row {
   const names = path.split('/')
   return [
     { type: 'branch', depth: names.length - 1 },
@@ -149,7 +150,7 @@ function znodeRowOf({ path, value, version, owner, watchers }: SlideshowZnode): 
 }
 
 /** @param ticks - the time that has passed since the state of `node`. */
-function raftServerOf(node: SlideshowNode, ticks: number): Machine {
+function raftMachine(node: SlideshowNode, ticks: number): Machine {
   const { id, role, state, term, slots, dropped, notes, timer } = node
   const tone = toneOfTerm(term ?? 0)
   const entryOf = ({ index, text, mark }: SlideshowLogEntry, isDropped = false): Item => ({

@@ -33,17 +33,19 @@ export function placeMessages(
     const way = wayBetween(layout, from, to)
     // A message keeps clear of the boxes at both ends.
     const length = Math.hypot(way.to.x - way.from.x, way.to.y - way.from.y)
-    const clear = message.sign === '' ? 0 : Math.min(0.3, MESSAGE_RADIUS / length)
-    const { x, y } = pointOnWay(way, clear + message.share * (1 - 2 * clear))
-    const front = placed.find(
+    const endMargin = message.sign === '' ? 0 : Math.min(0.3, MESSAGE_RADIUS / length)
+    const { x, y } = pointOnWay(way, endMargin + message.share * (1 - 2 * endMargin))
+    const covering = placed.find(
       (other) =>
         other.message.from === message.from &&
         other.message.to === message.to &&
-        other.message.sign.length >= Math.min(1, message.sign.length) &&
+        // A dot never covers a message that has a sign.
+        (other.message.sign !== '' || message.sign === '') &&
         Math.hypot(other.x - x, other.y - y) < (other.message.sign === '' ? 4 : MESSAGE_RADIUS / 2),
     )
-    if (front === undefined || message.control?.isOn) placed.push({ message, x, y, covers: 0, label: null })
-    else front.covers++
+    if (covering === undefined || message.control?.isOn)
+      placed.push({ message, x, y, covers: 0, label: null })
+    else covering.covers++
   }
   const size = 2 * MESSAGE_RADIUS - 2
   const taken: Rect[] = [
@@ -79,8 +81,8 @@ function findRoomForLabel(at: PlacedMessage, layout: Layout, taken: Rect[]): Pla
   const from = layout.boxes.get(message.from)
   const to = layout.boxes.get(message.to)
   if (message.label === undefined || from === undefined || to === undefined) return null
-  const isBetween = areNeighbours(from, to)
-  const widthMax = isBetween ? Math.abs(from.x - to.x) - from.width - 2 : LABEL_WIDTH_MAX
+  const isBetweenNeighbours = areNeighbours(from, to)
+  const widthMax = isBetweenNeighbours ? Math.abs(from.x - to.x) - from.width - 2 : LABEL_WIDTH_MAX
   const text = covers === 0 ? message.label : `${message.label} +${covers}`
   const lines = wrapText(text, widthMax).slice(0, LABEL_LINES_MAX)
   const width = Math.max(...lines.map((line) => textWidth(line)))
@@ -88,7 +90,7 @@ function findRoomForLabel(at: PlacedMessage, layout: Layout, taken: Rect[]): Pla
   const right = MESSAGE_RADIUS + 3 + width / 2
   const down = MESSAGE_RADIUS + 1 + height / 2
   const middle = (from.x + to.x) / 2 - at.x
-  const places = isBetween
+  const candidateOffsets = isBetweenNeighbours
     ? [
         [middle, -down],
         [middle, down],
@@ -99,7 +101,7 @@ function findRoomForLabel(at: PlacedMessage, layout: Layout, taken: Rect[]): Pla
         [0, -down],
         [0, down],
       ]
-  for (const [x = 0, y = 0] of places) {
+  for (const [x = 0, y = 0] of candidateOffsets) {
     const rect = { x: at.x + x, y: at.y + y, width, height }
     const isInside = rect.x >= width / 2 && rect.x <= layout.width - width / 2 && rect.y >= height / 2
     if (!isInside || taken.some((other) => overlap(rect, other))) continue

@@ -43,15 +43,17 @@ export interface Layout {
 export interface LayoutOptions {
   /** Whether the picture must be readable on a phone. */
   readonly isNarrow: boolean
-  /** The least heights. Those of the other pictures of a story keep the boxes from changing their size. */
+  /**
+   * The minimum heights. Pass the result of `heightsForAll`, so that boxes keep their size during a story.
+   */
   readonly heights?: Heights | undefined
 }
 
 const NARROW_WIDTH = 360
 const MARGIN = 4
 const PADDING = 6
-const LEAST: Heights = { server: 76, coordinator: 30, client: 44, beside: 0 }
-const LEAST_IN_RACE: Heights = { ...LEAST, server: 0, client: 28 }
+const HEIGHTS_MIN: Heights = { server: 76, coordinator: 30, client: 44, beside: 0 }
+const RACE_HEIGHTS_MIN: Heights = { ...HEIGHTS_MIN, server: 0, client: 28 }
 
 /** The boxes of one kind. `gap` is the least space between two of them. */
 interface Shape {
@@ -105,41 +107,39 @@ const LANE_WIDTH = 224
 const WIDE_WIDTH_MIN = 470
 const PLAIN_COORDINATOR_WIDTH = 96
 
-function layOutRows(picture: Picture, { isNarrow, heights: least }: LayoutOptions): Layout {
+function layOutRows(picture: Picture, { isNarrow, heights: heightsMin }: LayoutOptions): Layout {
   const isRace = picture.layout === 'race'
   const shapes = shapesOf(picture, isNarrow)
-  const of = (kind: MachineKind) => picture.machines.filter((machine) => machine.kind === kind)
-  const servers = of('server')
-  const coordinators = of('coordinator')
-  const clients = of('client')
-  const needed = ({ width, gap, perRow }: Shape, { length }: readonly Machine[]) =>
+  const machinesOfKind = (kind: MachineKind) => picture.machines.filter((machine) => machine.kind === kind)
+  const servers = machinesOfKind('server')
+  const coordinators = machinesOfKind('coordinator')
+  const clients = machinesOfKind('client')
+  const rowWidth = ({ width, gap, perRow }: Shape, { length }: readonly Machine[]) =>
     Math.min(length, perRow) * (width + gap) - gap + 2 * MARGIN
   const widthMin = picture.machines.length > 2 ? WIDE_WIDTH_MIN : LANE_WIDTH
-  const wide = Math.max(
+  const fullWidth = Math.max(
     widthMin,
-    needed(shapes.server, servers),
-    needed(shapes.client, clients),
-    needed(shapes.coordinator, coordinators),
+    rowWidth(shapes.server, servers),
+    rowWidth(shapes.client, clients),
+    rowWidth(shapes.coordinator, coordinators),
   )
-  const width = isRace
-    ? isNarrow
-      ? LANE_WIDTH
-      : NARROW_WIDTH
-    : isNarrow
-      ? Math.min(NARROW_WIDTH, wide)
-      : wide
+  const raceWidth = isNarrow ? LANE_WIDTH : NARROW_WIDTH
+  const clusterWidth = isNarrow ? Math.min(NARROW_WIDTH, fullWidth) : fullWidth
+  const width = isRace ? raceWidth : clusterWidth
   // A single coordinator that has nothing to show stands between the two clients.
-  const between = coordinators.length === 1 && clients.length === 2 && coordinators[0]?.rows.length === 1
-  const heights = { ...(least ?? (isRace ? LEAST_IN_RACE : LEAST)) }
+  const isCoordinatorBetweenClients =
+    coordinators.length === 1 && clients.length === 2 && coordinators[0]?.rows.length === 1
+  const heights = { ...(heightsMin ?? (isRace ? RACE_HEIGHTS_MIN : HEIGHTS_MIN)) }
   const boxes = new Map<string, Box>()
   const rowGap = isRace ? 26 : 50
   let top = MARGIN
 
-  const place = (kind: MachineKind, machines: readonly Machine[], shape: Shape, free = 0) => {
+  /** Adds the boxes of one kind in rows that begin at `top`, and moves `top` below them. */
+  const placeBoxes = (kind: MachineKind, machines: readonly Machine[], shape: Shape, reservedWidth = 0) => {
     const rowCount = Math.ceil(machines.length / shape.perRow)
     const perRow = Math.ceil(machines.length / rowCount)
     const room = width - 2 * MARGIN
-    const boxWidth = Math.min(shape.width, (room - free - (perRow - 1) * shape.gap) / perRow)
+    const boxWidth = Math.min(shape.width, (room - reservedWidth - (perRow - 1) * shape.gap) / perRow)
     const contents = machines.map(({ rows }) => placeRows(rows, boxWidth - PADDING))
     const height = Math.max(heights[kind], ...contents.map((content) => content.height + 2 * PADDING))
     heights[kind] = height
@@ -151,7 +151,7 @@ function layOutRows(picture: Picture, { isNarrow, heights: least }: LayoutOption
       const { items = [], height: used = 0 } = contents[i] ?? {}
       const shift = kind === 'server' ? PADDING + 1 - height / 2 : -used / 2
       // Buttons that end a box stay at its bottom, so that a finger never finds one in place of a value.
-      const sink =
+      const buttonShift =
         kind === 'server' && machine.rows.at(-1)?.[0]?.type === 'button' ? height - used - 2 * PADDING : 0
       boxes.set(machine.name, {
         machine,
@@ -162,31 +162,38 @@ function layOutRows(picture: Picture, { isNarrow, heights: least }: LayoutOption
         column,
         items: items.map((each) => ({
           ...each,
-          y: each.y + shift + (each.item.type === 'button' ? sink : 0),
+          y: each.y + shift + (each.item.type === 'button' ? buttonShift : 0),
         })),
       })
     }
     top += rowCount * height + (rowCount - 1) * (kind === 'server' ? rowGap : PADDING) + rowGap
   }
 
-  if (coordinators.length > 0 && !between) place('coordinator', coordinators, shapes.coordinator)
+  if (coordinators.length > 0 && !isCoordinatorBetweenClients)
+    placeBoxes('coordinator', coordinators, shapes.coordinator)
   else if (servers.length > 2) top += width === LANE_WIDTH ? 16 : 34 // Messages arch over the servers in between.
-  if (servers.length > 0) place('server', servers, shapes.server)
-  if (clients.length > 0) place('client', clients, shapes.client, between ? PLAIN_COORDINATOR_WIDTH + 12 : 0)
-  for (const machine of between ? coordinators : []) {
+  if (servers.length > 0) placeBoxes('server', servers, shapes.server)
+  if (clients.length > 0)
+    placeBoxes(
+      'client',
+      clients,
+      shapes.client,
+      isCoordinatorBetweenClients ? PLAIN_COORDINATOR_WIDTH + 12 : 0,
+    )
+  for (const machine of isCoordinatorBetweenClients ? coordinators : []) {
     const { items, height } = placeRows(machine.rows, PLAIN_COORDINATOR_WIDTH)
     const y = top - rowGap - heights.client / 2
     const content = items.map((item) => ({ ...item, y: item.y - height / 2 }))
-    const size = { width: PLAIN_COORDINATOR_WIDTH, height: LEAST.coordinator }
+    const size = { width: PLAIN_COORDINATOR_WIDTH, height: HEIGHTS_MIN.coordinator }
     boxes.set(machine.name, { machine, x: width / 2, y, ...size, column: 0, items: content })
   }
   return { width, height: top - rowGap + MARGIN, isRing: false, boxes, beside: [], heights }
 }
 
-const RING = { server: 88, radius: 98, margin: 10 }
+const RING = { server: 88, radius: 98, margin: 10, wayGap: 7, wayOffsetRadians: 0.26 }
 const TABLE = { width: 250, gap: 30 }
 
-function layOutRing({ machines }: Picture, { isNarrow, heights = LEAST }: LayoutOptions): Layout {
+function layOutRing({ machines }: Picture, { isNarrow, heights = HEIGHTS_MIN }: LayoutOptions): Layout {
   const radius = Math.max(RING.radius, 26 * machines.length)
   const angles = machines.map((_, i) => (2 * Math.PI * i) / machines.length)
   const edge = RING.server / 2 + RING.margin
@@ -237,10 +244,14 @@ export function wayBetween({ isRing }: Layout, a: Box, b: Box): Way {
     // The two directions lie side by side.
     const angle = Math.atan2(b.y - a.y, b.x - a.x)
     const onEdge = ({ x, y, width }: Box, at: number) => ({
-      x: x + (width / 2 + 7) * Math.cos(at),
-      y: y + (width / 2 + 7) * Math.sin(at),
+      x: x + (width / 2 + RING.wayGap) * Math.cos(at),
+      y: y + (width / 2 + RING.wayGap) * Math.sin(at),
     })
-    return curve(onEdge(a, angle - 0.26), onEdge(b, angle + Math.PI + 0.26), 0)
+    return curve(
+      onEdge(a, angle - RING.wayOffsetRadians),
+      onEdge(b, angle + Math.PI + RING.wayOffsetRadians),
+      0,
+    )
   }
   if (a.y !== b.y) {
     const down = Math.sign(b.y - a.y)

@@ -23,11 +23,13 @@ const SATURATED_SHARE = 0.92
 export function racePicture(moment: RaceMoment): Picture {
   const { protocol, conditions, nowMs, members, flying, busy, clients } = moment
   const { replicas } = conditions
-  const { first } = RACE_PROTOCOLS[protocol]
+  const { first: writerRole } = RACE_PROTOCOLS[protocol]
   const nameOf = (index: number) => String('sharedTitle' in clients ? Math.min(index, replicas) : index)
   const wires = members.flatMap((to, i) => {
     const earlier = members.slice(0, i)
-    const senders = first === null ? earlier : first === 'head' ? earlier.slice(-1) : earlier.slice(0, 1)
+    // Without a leader, all pairs are wired. A chain wires neighbours, and a leader is wired to all others.
+    const senders =
+      writerRole === null ? earlier : writerRole === 'head' ? earlier.slice(-1) : earlier.slice(0, 1)
     return senders.map((from): Link => ({ from: nameOf(from), to: nameOf(to), shape: 'wire' }))
   })
   const sharedClientBox = (title: string): Machine => ({
@@ -39,10 +41,10 @@ export function racePicture(moment: RaceMoment): Picture {
   return {
     layout: 'race',
     machines: [
-      ...busy.map((shares, replica) => replicaOf(moment, replica, shares)),
+      ...busy.map((shares, replica) => replicaMachine(moment, replica, shares)),
       ...('sharedTitle' in clients
         ? [sharedClientBox(clients.sharedTitle)]
-        : clients.map((last, i) => clientOf(nameOf(replicas + i), 'AB'.charAt(i), last))),
+        : clients.map((last, i) => clientMachine(nameOf(replicas + i), 'AB'.charAt(i), last))),
     ],
     links: wires,
     messages: flying.map(({ from, to, purpose, sentMs, arrivesMs }, id) => ({
@@ -58,17 +60,19 @@ export function racePicture(moment: RaceMoment): Picture {
 
 function roleOf({ protocol, conditions, nowMs, members }: RaceMoment, replica: number): string {
   const { crash } = conditions
-  const { first } = RACE_PROTOCOLS[protocol]
+  const { first: writerRole } = RACE_PROTOCOLS[protocol]
   if (crash !== null && crash.atMs <= nowMs && replicaIndexAtPosition(crash.position, conditions) === replica)
     return 'dead'
-  if (first !== null && members[0] === replica) return first
-  if (first === 'head' && members.at(-1) === replica) return 'tail'
+  if (writerRole !== null && members[0] === replica) return writerRole
+  if (writerRole === 'head' && members.at(-1) === replica) return 'tail'
   if (members.length > 0 && !members.includes(replica)) return 'out'
   if (conditions.replicas > 3) return `n${replica + 1}`
-  return first === null ? 'replica' : { head: 'middle', leader: 'follower', primary: 'backup' }[first]
+  return writerRole === null
+    ? 'replica'
+    : { head: 'middle', leader: 'follower', primary: 'backup' }[writerRole]
 }
 
-function replicaOf(moment: RaceMoment, replica: number, shares: RaceMoment['busy'][number]): Machine {
+function replicaMachine(moment: RaceMoment, replica: number, shares: RaceMoment['busy'][number]): Machine {
   const { conditions, clients } = moment
   const role = roleOf(moment, replica)
   const percent = (share: number) => `${Math.round(100 * Math.min(1, share))} %`
@@ -94,7 +98,7 @@ function replicaOf(moment: RaceMoment, replica: number, shares: RaceMoment['busy
   }
 }
 
-function clientOf(name: string, title: string, last: LaneView['clients'][number]): Machine {
+function clientMachine(name: string, title: string, last: LaneView['clients'][number]): Machine {
   const text =
     last === null ? `client ${title}` : last === 'waits' ? `${title} waits` : `${last.kind} ${last.tookMs} ms`
   const tone = last === null || last === 'waits' ? 'soft' : last.kind

@@ -17,13 +17,19 @@ export const VALUE_SIZE = 28
 const VALUE_CHARACTERS_MAX = 6
 const INDENT = 16
 const GAP = { x: 4, y: 3 }
+const CHARACTER_WIDTH = { narrow: 4.2, usual: 7.6, wide: 11.4 }
+const BOLD_WIDTH_FACTOR = 1.12
 
 /** Estimates the width of a text in a wide font. To measure it would need a browser. */
 export function textWidth(text: string, isBold = false): number {
   let width = 0
-  for (const character of text)
-    width += /[iljtfr.,:;'/ ]/.test(character) ? 4.2 : /[mwMW%→…]/.test(character) ? 11.4 : 7.6
-  return width * (isBold ? 1.12 : 1)
+  for (const character of text) width += characterWidth(character)
+  return width * (isBold ? BOLD_WIDTH_FACTOR : 1)
+}
+
+function characterWidth(character: string): number {
+  if (/[iljtfr.,:;'/ ]/.test(character)) return CHARACTER_WIDTH.narrow
+  return /[mwMW%→…]/.test(character) ? CHARACTER_WIDTH.wide : CHARACTER_WIDTH.usual
 }
 
 /** Breaks a text into lines: between words, and within a word only if that is longer than a line. */
@@ -89,8 +95,9 @@ export function placeRows(
       const used = sizes.reduce((sum, [each]) => sum + each + GAP.x, -GAP.x)
       const hasNotes = line.some((item) => item.type === 'value' && item.note !== undefined)
       const y = top + (hasNotes ? VALUE_SIZE : height) / 2
-      let left =
-        indent === null && !isFlushLeft ? -used / 2 : margin - width / 2 + (i > 0 ? (indent ?? 0) : 0)
+      const isCentred = indent === null && !isFlushLeft
+      const hangingIndent = i > 0 ? (indent ?? 0) : 0
+      let left = isCentred ? -used / 2 : margin - width / 2 + hangingIndent
       for (const item of line) {
         const [itemWidth, itemHeight] = sizeOf(item, width)
         const rise = item.type === 'branch' ? y - (parentYs[item.depth - 1] ?? y) : 0
@@ -110,7 +117,10 @@ function breakIntoLines(items: readonly Item[], width: number, indent: number): 
   let used = Infinity
   for (const item of items) {
     const [itemWidth] = sizeOf(item, width)
-    if (used + itemWidth > width) used = lines.push([]) > 1 ? indent : 0
+    if (used + itemWidth > width) {
+      used = lines.length === 0 ? 0 : indent
+      lines.push([])
+    }
     lines.at(-1)?.push(item)
     used += itemWidth + GAP.x
   }

@@ -43,20 +43,20 @@ export const CLIENT_TITLES = { [WRITING_CLIENT_NAME]: 'writer', [READING_CLIENT_
 const SERVERS = ['n1', 'n2', 'n3']
 
 /**
- * A story begins at this time of its actions. Before it, A is written and the reader opens its connections.
+ * When a story begins, relative to `SCENARIO_START_MS`. Before that, A is written and the reader connects.
  */
-const STORY_MS = 500 - SCENARIO_START_MS
+const STORY_START_MS = 500 - SCENARIO_START_MS
 const PREPARATION = [
-  timedPutAction(STORY_MS - 500, WRITING_CLIENT_NAME, 'x', 'A'),
-  ...SERVERS.map((server) => timedGetAction(STORY_MS - 500, READING_CLIENT_NAME, 'y', server)),
+  timedPutAction(STORY_START_MS - 500, WRITING_CLIENT_NAME, 'x', 'A'),
+  ...SERVERS.map((server) => timedGetAction(STORY_START_MS - 500, READING_CLIENT_NAME, 'y', server)),
 ]
-const WRITE = timedPutAction(STORY_MS, WRITING_CLIENT_NAME, 'x', 'B')
+const WRITE = timedPutAction(STORY_START_MS, WRITING_CLIENT_NAME, 'x', 'B')
 const read = (afterMs: number, server: string) =>
-  timedGetAction(STORY_MS + afterMs, READING_CLIENT_NAME, 'x', server)
+  timedGetAction(STORY_START_MS + afterMs, READING_CLIENT_NAME, 'x', server)
 const slow = (from: string, to: string, factor: number) =>
-  timedLinkSlowdownAction(STORY_MS - 100, from, to, factor)
+  timedLinkSlowdownAction(STORY_START_MS - 100, from, to, factor)
 
-function trial(
+function essayScenario(
   title: string,
   story: readonly TimedVisitorAction[],
   stops: readonly Stop[],
@@ -67,20 +67,20 @@ function trial(
     // The essay does not speak of disks, so the servers send no messages about them.
     options: { coordinators: 1, durability: 'memory', exactlyOnce: true, ...options },
     actions: [...PREPARATION, ...story],
-    fromMs: SCENARIO_START_MS + STORY_MS - 1,
+    fromMs: SCENARIO_START_MS + STORY_START_MS - 1,
     untilMs: SCENARIO_START_MS + 20_000,
     stops,
   }
 }
 
-const begin = (say: string) => stopWhen(say, '', replicasHaveKeyVersions('n1 n2 n3', 'A clean'))
+const firstStop = (say: string) => stopWhen(say, '', replicasHaveKeyVersions('n1 n2 n3', 'A clean'))
 const WRITTEN = operationHasState('put x=B', 'ok')
 
-export const OPENING_FIGURE_SCENARIO = trial(
+export const OPENING_FIGURE_SCENARIO = essayScenario(
   'One write and one dirty read',
   [slow('n2', 'n1', 9), WRITE, read(75, 'n1')],
   [
-    begin('Every server holds A.'),
+    firstStop('Every server holds A.'),
     stopWhen(
       'The head is not sure about B, so it asks the tail.',
       'n1',
@@ -91,11 +91,11 @@ export const OPENING_FIGURE_SCENARIO = trial(
 )
 
 export const PLAIN_CHAIN_REPLICATION_SCENARIOS = [
-  trial(
+  essayScenario(
     'Write B, then read',
     [WRITE, read(220, 'n3')],
     [
-      begin('All three servers hold the value A.'),
+      firstStop('All three servers hold the value A.'),
       stopWhen(
         'The head has B, and passes it on.',
         'n1',
@@ -119,7 +119,7 @@ export const PLAIN_CHAIN_REPLICATION_SCENARIOS = [
 ]
 
 const UNDER_WAY = [
-  begin('A is clean everywhere. The link to the tail is slow today.'),
+  firstStop('A is clean everywhere. The link to the tail is slow today.'),
   stopWhen(
     'B is dirty at the head and the middle. It has not reached the tail.',
     'n1 n2',
@@ -130,11 +130,11 @@ const UNDER_WAY = [
 ]
 
 export const CLEAN_AND_DIRTY_SCENARIOS = [
-  trial(
+  essayScenario(
     'Read when clean',
     [read(0, 'n1')],
     [
-      begin('A is clean everywhere. The reader asks the head.'),
+      firstStop('A is clean everywhere. The reader asks the head.'),
       stopWhen(
         'The head answers A by itself. The tail has had no work.',
         READING_CLIENT_NAME,
@@ -142,7 +142,7 @@ export const CLEAN_AND_DIRTY_SCENARIOS = [
       ),
     ],
   ),
-  trial(
+  essayScenario(
     'Read when dirty',
     [slow('n2', 'n3', 20), WRITE, read(70, 'n1')],
     [
@@ -171,7 +171,7 @@ export const CLEAN_AND_DIRTY_SCENARIOS = [
 
 const SLOW_ACK = [slow('n2', 'n1', 40), WRITE, read(110, 'n3'), read(190, 'n1')]
 const SEEN_AT_TAIL = [
-  begin('A is clean everywhere. The link back to the head is slow today.'),
+  firstStop('A is clean everywhere. The link back to the head is slow today.'),
   stopWhen(
     'The write of B is done, and the reader has seen B at the tail. The head does not know yet.',
     `n3 ${READING_CLIENT_NAME}`,
@@ -182,7 +182,7 @@ const SEEN_AT_TAIL = [
 ]
 
 export const INCORRECT_READ_SCENARIOS = [
-  trial(
+  essayScenario(
     'The dirty value',
     [slow('n2', 'n3', 40), WRITE, read(70, 'n1'), read(150, 'n3')],
     [
@@ -201,7 +201,7 @@ export const INCORRECT_READ_SCENARIOS = [
     ],
     { mutant: 'dirty-reads' },
   ),
-  trial(
+  essayScenario(
     'The clean value',
     SLOW_ACK,
     [
@@ -215,7 +215,7 @@ export const INCORRECT_READ_SCENARIOS = [
     ],
     { mutant: 'old-clean-value' },
   ),
-  trial('Ask the tail', SLOW_ACK, [
+  essayScenario('Ask the tail', SLOW_ACK, [
     ...SEEN_AT_TAIL,
     stopWhen(
       'The next read goes to the head, which asks the tail.',
@@ -231,13 +231,16 @@ export const INCORRECT_READ_SCENARIOS = [
   ]),
 ]
 
-function death(role: string, server: string, repair: string): EssayScenario {
+function memberDeathScenario(role: string, server: string, repair: string): EssayScenario {
   const others = SERVERS.filter((other) => other !== server).join(' ')
-  return trial(
+  return essayScenario(
     `Kill the ${role}`,
-    [timedCrashAction(STORY_MS, server), timedPutAction(STORY_MS + 150, WRITING_CLIENT_NAME, 'x', 'B')],
     [
-      begin('The chain is whole.'),
+      timedCrashAction(STORY_START_MS, server),
+      timedPutAction(STORY_START_MS + 150, WRITING_CLIENT_NAME, 'x', 'B'),
+    ],
+    [
+      firstStop('The chain is whole.'),
       stopWhen(
         `The ${role} is dead, so the write of B has to wait.`,
         server,
@@ -260,16 +263,16 @@ function death(role: string, server: string, repair: string): EssayScenario {
 }
 
 export const DEAD_MEMBER_SCENARIOS = [
-  death('head', 'n1', 'The middle becomes the head.'),
-  death('middle', 'n2', 'The head now sends to the tail.'),
-  death('tail', 'n3', 'The middle becomes the tail.'),
+  memberDeathScenario('head', 'n1', 'The middle becomes the head.'),
+  memberDeathScenario('middle', 'n2', 'The head now sends to the tail.'),
+  memberDeathScenario('tail', 'n3', 'The middle becomes the tail.'),
 ]
 
 const CUT_OFF = [
   ...['n1', 'n3', WRITING_CLIENT_NAME, 'coordinator-1'].map((other) =>
-    timedLinkCutAction(STORY_MS, 'n2', other),
+    timedLinkCutAction(STORY_START_MS, 'n2', other),
   ),
-  timedPutAction(STORY_MS + 5000, WRITING_CLIENT_NAME, 'x', 'B'),
+  timedPutAction(STORY_START_MS + 5000, WRITING_CLIENT_NAME, 'x', 'B'),
   read(6000, 'n2'),
 ]
 const LEFT_BEHIND = stopWhen(
@@ -280,11 +283,11 @@ const LEFT_BEHIND = stopWhen(
 )
 
 export const REMOVED_MEMBER_LEASE_SCENARIOS = [
-  trial(
+  essayScenario(
     'Without a lease',
     CUT_OFF,
     [
-      begin('The middle is about to lose all its links, except the one to the reader.'),
+      firstStop('The middle is about to lose all its links, except the one to the reader.'),
       stopWhen(
         'The coordinator removes the silent middle. No message can tell it so.',
         'n2 coordinator-1',
@@ -301,8 +304,8 @@ export const REMOVED_MEMBER_LEASE_SCENARIOS = [
     ],
     { mutant: 'no-lease-check' },
   ),
-  trial('With a lease', CUT_OFF, [
-    begin('The bar of each server is its lease. The middle is about to lose its links.'),
+  essayScenario('With a lease', CUT_OFF, [
+    firstStop('The bar of each server is its lease. The middle is about to lose its links.'),
     stopWhen(
       'The middle could not renew its lease, and it has ended.',
       'n2',
@@ -329,7 +332,8 @@ const mirrorHas =
   ({ clients }) =>
     clients.some(({ mirror }) => `${mirror?.value} ${mirror?.state}` === wanted)
 
-const readThroughMirror = (afterMs: number) => timedGetAction(STORY_MS + afterMs, READING_CLIENT_NAME, 'x')
+const readThroughMirror = (afterMs: number) =>
+  timedGetAction(STORY_START_MS + afterMs, READING_CLIENT_NAME, 'x')
 const MIRRORED = stopWhen(
   'The reader has a mirror, in which A is clean.',
   READING_CLIENT_NAME,
@@ -337,7 +341,7 @@ const MIRRORED = stopWhen(
 )
 
 export const MIRROR_SCENARIOS = [
-  trial(
+  essayScenario(
     'Read when clean',
     [readThroughMirror(0)],
     [
@@ -351,7 +355,7 @@ export const MIRROR_SCENARIOS = [
     ],
     { mirror: true },
   ),
-  trial(
+  essayScenario(
     'Write B, and read meanwhile',
     [slow('n2', 'n3', 15), WRITE, readThroughMirror(130)],
     [

@@ -99,13 +99,14 @@ export function generateRaceRequests(conditions: RaceConditions): RaceWorkloadRe
     { atMs: FIRST_READ_MS, client: 1, kind: 'read', key: 'k1' },
   ]
   const gapMs = 1000 / conditions.rate
-  let writesDue = 0
+  // Each request adds the percentage of writes, and every full 100 makes a write. This spreads them evenly.
+  let writeCreditPercent = 0
   for (let fromMs = LOAD_START_MS; fromMs < raceDurationMs(conditions); fromMs += gapMs) {
-    writesDue = (writesDue % 100) + 100 - conditions.readPercent
+    writeCreditPercent = (writeCreditPercent % 100) + 100 - conditions.readPercent
     requests.push({
       atMs: fromMs + rng.fraction() * gapMs,
       client: rng.below(2),
-      kind: writesDue >= 100 ? 'write' : 'read',
+      kind: writeCreditPercent >= 100 ? 'write' : 'read',
       key: `k${rng.below(WORKLOAD_KEYS.length)}`,
     })
   }

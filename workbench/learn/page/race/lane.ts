@@ -56,6 +56,7 @@ export class SimulatedLane implements RaceLane {
   #startMs: number | null = null
   /** The names of the replicas and the clients, in the order in which the record numbers them. */
   #names: readonly string[] = []
+  /** For each client and kind of request: how many are in flight, and those that wait to be sent. */
   readonly #windows = new Map<string, { open: number; readonly queue: RaceWorkloadRequest[] }>()
 
   constructor(protocol: RaceProtocolName, conditions: RaceConditions) {
@@ -71,7 +72,8 @@ export class SimulatedLane implements RaceLane {
     this.#testbed = new SimulatedTestbed({
       ...raceConditionsToTestbedOptions(protocol, conditions),
       rng: new Rng(conditions.seed).fork('race'),
-      listens: 'always', // a real client would begin to after three writes, and a race may have only one
+      // A real client listens for the tail's answers only after three writes, and a race may have just one.
+      listens: 'always',
     })
     this.history = new HistoryRecorder(this.#testbed.cluster.scheduler)
   }
@@ -86,7 +88,7 @@ export class SimulatedLane implements RaceLane {
     this.#startMs = testbed.nowMs
     testbed.startFaults()
     for (const request of record.requests)
-      testbed.cluster.scheduler.after(request.atMs * 1000, () => this.#ask(request))
+      testbed.cluster.scheduler.after(request.atMs * 1000, () => this.#submitOrQueue(request))
     for (let atMs = 0; this.recordedMs < raceDurationMs(conditions); atMs += STEP_MS) {
       record.lineups.push({ atMs, members: testbed.members().map((name) => this.#names.indexOf(name)) })
       this.recordedMs = atMs
@@ -118,7 +120,7 @@ export class SimulatedLane implements RaceLane {
   /** Writes every key, opens all connections, and lets the clients learn which replica is near. */
   async *#warmUp(): AsyncGenerator<void> {
     const testbed = this.#testbed
-    testbed.applyConditions(this.#watcher)
+    testbed.applyConditions(this.#machineListener)
     for (const kind of ['write', 'read', 'read'] as const) {
       let open = WORKLOAD_KEYS.length
       for (const [i, key] of WORKLOAD_KEYS.entries())
@@ -127,14 +129,14 @@ export class SimulatedLane implements RaceLane {
     }
   }
 
-  readonly #watcher: SimulatedMachineListener = {
+  readonly #machineListener: SimulatedMachineListener = {
     onMessage: ({ from, to, batch, leftUs, arrivesUs }) => {
       const purposes = purposesIn(batch, this.conditions)
       if (this.#startMs === null || purposes.length === 0) return
       this.record.flights.push({
         from: this.#names.indexOf(from),
         to: this.#names.indexOf(to),
-        purpose: chiefOf(purposes),
+        purpose: mainPurpose(purposes),
         messages: purposes.length,
         sentMs: leftUs / 1000 - this.#startMs,
         arrivesMs: arrivesUs / 1000 - this.#startMs,
@@ -144,27 +146,27 @@ export class SimulatedLane implements RaceLane {
       if (this.#startMs === null) return
       this.record.work.push({
         replica: this.#names.indexOf(host),
-        purpose: batch === null ? 'write' : chiefOf(purposesIn(batch, this.conditions)),
+        purpose: batch === null ? 'write' : mainPurpose(purposesIn(batch, this.conditions)),
         fromMs: fromUs / 1000 - this.#startMs,
         untilMs: untilUs / 1000 - this.#startMs,
       })
     },
   }
 
-  #ask(request: RaceWorkloadRequest): void {
+  #submitOrQueue(request: RaceWorkloadRequest): void {
     const name = `${request.client} ${request.kind}`
-    const slots = this.#windows.get(name) ?? { open: 0, queue: [] }
-    this.#windows.set(name, slots)
-    if (slots.open === IN_FLIGHT_MAX) {
-      slots.queue.push(request)
+    const requestWindow = this.#windows.get(name) ?? { open: 0, queue: [] }
+    this.#windows.set(name, requestWindow)
+    if (requestWindow.open === IN_FLIGHT_MAX) {
+      requestWindow.queue.push(request)
       return
     }
-    slots.open++
+    requestWindow.open++
     this.#submit(request, () => {
       this.record.answers.push({ request, atMs: this.#nowMs, tookMs: this.#nowMs - request.atMs })
-      slots.open--
-      const next = slots.queue.shift()
-      if (next !== undefined) this.#ask(next)
+      requestWindow.open--
+      const next = requestWindow.queue.shift()
+      if (next !== undefined) this.#submitOrQueue(next)
     })
   }
 
@@ -192,9 +194,9 @@ export class SimulatedLane implements RaceLane {
       },
     }
     const destination = { type: 'slot', slot: slotOfKey(key as Key) } as const
-    const usual = clients[client]?.policy ?? 'spread'
+    const clientPolicy = clients[client]?.policy ?? 'spread'
     // During the warm-up, a client that seeks the fastest replica tries all of them.
-    const policy = this.#startMs === null && usual === 'nearest' ? 'spread' : usual
+    const policy = this.#startMs === null && clientPolicy === 'nearest' ? 'spread' : clientPolicy
     const common = { destination, policy, timeoutMs: TIMEOUT_MS, bytes: valueBytes }
     clients[client]?.submit(
       command.type === 'get'
@@ -224,5 +226,5 @@ function purposesIn(batch: MessageBatch, { valueBytes }: RaceConditions): Messag
   })
 }
 
-const chiefOf = (purposes: readonly MessagePurpose[]): MessagePurpose =>
+const mainPurpose = (purposes: readonly MessagePurpose[]): MessagePurpose =>
   purposes.find((each) => each !== 'other') ?? 'other'

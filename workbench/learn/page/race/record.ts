@@ -36,7 +36,7 @@ export interface LaneRecord {
   readonly flights: MessageBatchInFlight[]
   readonly answers: AnsweredRequest[]
   readonly work: BusyInterval[]
-  /** The list of members after each change of the membership. The first member of a list takes the writes. */
+  /** The members, sampled at each step of the simulation. The first member of a list takes the writes. */
   readonly lineups: { readonly atMs: number; readonly members: readonly number[] }[]
 }
 
@@ -102,38 +102,38 @@ export function laneStatisticsAtTime(
   { requests, answers, flights }: LaneRecord,
   nowMs: number,
 ): LaneStatistics {
-  const given = answers.filter(({ atMs }) => atMs <= nowMs)
+  const answersSoFar = answers.filter(({ atMs }) => atMs <= nowMs)
   const messages = flights.reduce((sum, flight) => sum + (flight.sentMs <= nowMs ? flight.messages : 0), 0)
-  const answered = new Set(given.map(({ request }) => request))
+  const answered = new Set(answersSoFar.map(({ request }) => request))
   const open = requests
     .filter((request) => request.atMs < nowMs && !answered.has(request))
     .map((request) => ({ request, atMs: nowMs, tookMs: nowMs - request.atMs }))
   const latency = (kind: RaceWorkloadRequest['kind']) => {
-    const known = given.filter(({ request }) => request.kind === kind)
-    const longestMs = known.length === 0 ? Infinity : Math.max(...known.map(({ tookMs }) => tookMs))
+    const completed = answersSoFar.filter(({ request }) => request.kind === kind)
+    const longestMs = completed.length === 0 ? Infinity : Math.max(...completed.map(({ tookMs }) => tookMs))
     // Include an unanswered request in the latencies once it has waited longer than the slowest answered
     // request. Otherwise a protocol that has stopped answering would still show low latencies.
     const overdue = open.filter(({ request, tookMs }) => request.kind === kind && tookMs > longestMs)
-    return latencyOf([...known, ...overdue])
+    return latencyOf([...completed, ...overdue])
   }
   return {
     read: latency('read'),
     write: latency('write'),
     waiting: open.length,
-    messagesPerAnswer: given.length === 0 ? null : messages / given.length,
+    messagesPerAnswer: answersSoFar.length === 0 ? null : messages / answersSoFar.length,
   }
 }
 
 function latencyOf(answers: AnsweredRequest[]): LaneLatencies {
   answers.sort((a, b) => a.tookMs - b.tookMs)
-  const rank = (some: readonly AnsweredRequest[], share: number) =>
-    some[Math.ceil(some.length * share) - 1]?.tookMs ?? null
-  const of = (client: number) => answers.filter(({ request }) => request.client === client)
+  const percentileMs = (sorted: readonly AnsweredRequest[], share: number) =>
+    sorted[Math.ceil(sorted.length * share) - 1]?.tookMs ?? null
+  const answersToClient = (client: number) => answers.filter(({ request }) => request.client === client)
   return {
-    median: rank(answers, 0.5),
-    p99: rank(answers, 0.99),
-    medianAtA: rank(of(0), 0.5),
-    medianAtB: rank(of(1), 0.5),
+    median: percentileMs(answers, 0.5),
+    p99: percentileMs(answers, 0.99),
+    medianAtA: percentileMs(answersToClient(0), 0.5),
+    medianAtB: percentileMs(answersToClient(1), 0.5),
   }
 }
 
@@ -159,9 +159,10 @@ export function raceClientViewAtTime(
   { answers, requests }: LaneRecord,
   { client, nowMs }: { client: number; nowMs: number },
 ): LaneView['clients'][number] {
-  const given = answers.filter(({ request, atMs }) => request.client === client && atMs <= nowMs)
+  const answersSoFar = answers.filter(({ request, atMs }) => request.client === client && atMs <= nowMs)
   const asked = requests.filter((request) => request.client === client && request.atMs < nowMs)
-  const last = given.at(-1)
-  if (asked.length > given.length && (last === undefined || nowMs - last.atMs > SILENCE_MS)) return 'waits'
+  const last = answersSoFar.at(-1)
+  if (asked.length > answersSoFar.length && (last === undefined || nowMs - last.atMs > SILENCE_MS))
+    return 'waits'
   return last === undefined ? null : { kind: last.request.kind, tookMs: Math.round(last.tookMs) }
 }

@@ -2,7 +2,8 @@
 import type { SlideshowFrame } from '../slideshow/frame.ts'
 import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
 
-const SERVERS = [2, 7] as const
+const SERVERS_MIN = 2
+const SERVERS_MAX = 7
 const ENTRIES_MAX = 12
 const TERM_MAX = 99
 
@@ -15,8 +16,8 @@ const TERM_MAX = 99
 export function simulateElectionPerCandidate(
   texts: Readonly<Record<string, string>>,
 ): readonly SlideshowFrame[] {
-  const logs = Object.fromEntries(Object.entries(texts).map(([id, text]) => [id, termsOf(id, text)]))
-  checkMatching(logs)
+  const logs = Object.fromEntries(Object.entries(texts).map(([id, text]) => [id, parseTerms(id, text)]))
+  checkLogMatching(logs)
   const start = new ScriptedRaftCluster({ logs })
   start.draw(
     'A server votes only for a log that is at least as up to date as its own: the last terms decide, and then the lengths. Each server gets one try, always from these logs.',
@@ -25,7 +26,7 @@ export function simulateElectionPerCandidate(
   const winners: string[] = []
   const tries = Object.keys(logs).flatMap((id) => {
     const cluster = new ScriptedRaftCluster({ logs })
-    cluster.stand(id)
+    cluster.startElection(id)
     const voters = cluster
       .deliver(2)
       .flatMap(({ from, message }) => (message.type === 'vote-reply' && message.granted ? [from] : []))
@@ -35,18 +36,18 @@ export function simulateElectionPerCandidate(
     const support =
       voters.length === 0
         ? 'Every other log is more up to date, so nobody else votes for it.'
-        : `Its log is up to date enough for ${listOf(voters)}.`
+        : `Its log is up to date enough for ${joinWithAnd(voters)}.`
     const result = won ? 'With its own vote, it has a majority, and is elected.' : 'It is not elected.'
     cluster.draw(`Suppose that ${id} times out first. ${support} ${result}`, { tone: won ? 'good' : 'plain' })
     return cluster.frames
   })
-  start.draw(`With these logs, ${listOf(winners)} can be elected. The timers decide who tries first.`)
+  start.draw(`With these logs, ${joinWithAnd(winners)} can be elected. The timers decide who tries first.`)
   return [...start.frames.slice(0, 1), ...tries, ...start.frames.slice(1)]
 }
 
-const listOf = (names: readonly string[]): string => names.join(', ').replace(/, (?=[^,]*$)/, ' and ')
+const joinWithAnd = (names: readonly string[]): string => names.join(', ').replace(/, (?=[^,]*$)/, ' and ')
 
-function termsOf(id: string, text: string): readonly number[] {
+function parseTerms(id: string, text: string): readonly number[] {
   const words = text.trim() === '' ? [] : text.trim().split(/[\s,]+/)
   if (words.length > ENTRIES_MAX)
     throw new RangeError(`${id}: ${words.length} entries; the board has room for ${ENTRIES_MAX}`)
@@ -67,19 +68,21 @@ function termsOf(id: string, text: string): readonly number[] {
  * Checks that two logs with the same term at the same index are equal up to that index (Raft §5.3, Log
  * Matching).
  */
-function checkMatching(logs: Readonly<Record<string, readonly number[]>>): void {
+function checkLogMatching(logs: Readonly<Record<string, readonly number[]>>): void {
   const ids = Object.keys(logs)
-  if (ids.length < SERVERS[0] || ids.length > SERVERS[1])
-    throw new RangeError(`${ids.length} servers; the board shows ${SERVERS[0]} to ${SERVERS[1]}`)
+  if (ids.length < SERVERS_MIN || ids.length > SERVERS_MAX)
+    throw new RangeError(`${ids.length} servers; the board shows ${SERVERS_MIN} to ${SERVERS_MAX}`)
   for (const a of ids)
     for (const b of ids) {
       const ours = logs[a] ?? []
       const theirs = logs[b] ?? []
-      const differs = ours.findIndex((term, i) => i < theirs.length && term !== theirs[i])
-      const meets = ours.findIndex((term, i) => differs !== -1 && i > differs && term === theirs[i])
-      if (meets !== -1)
+      const firstDifferenceIndex = ours.findIndex((term, i) => i < theirs.length && term !== theirs[i])
+      const laterMatchIndex = ours.findIndex(
+        (term, i) => firstDifferenceIndex !== -1 && i > firstDifferenceIndex && term === theirs[i],
+      )
+      if (laterMatchIndex !== -1)
         throw new RangeError(
-          `${a} and ${b} both have term ${ours[meets]} at ${meets + 1} but differ at ${differs + 1}: that cannot happen (log matching, Raft §5.3)`,
+          `${a} and ${b} both have term ${ours[laterMatchIndex]} at ${laterMatchIndex + 1} but differ at ${firstDifferenceIndex + 1}: that cannot happen (log matching, Raft §5.3)`,
         )
     }
 }

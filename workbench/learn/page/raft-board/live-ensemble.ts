@@ -26,7 +26,7 @@ export interface RaftChallenge {
 export class LiveRaftEnsemble {
   readonly cluster: ScriptedRaftCluster
   readonly #challenge: RaftChallenge | undefined
-  #goalCount = 0
+  #reachedGoalCount = 0
 
   constructor({ logs, prepare, challenge }: LiveRaftSetup) {
     // Each message carries one entry, as in the lecture, so that the reader can stop a leader between two.
@@ -38,7 +38,7 @@ export class LiveRaftEnsemble {
   /** Changes the cluster, and notes the goals that it reaches. */
   act(change: (cluster: ScriptedRaftCluster) => void): void {
     change(this.cluster)
-    while (this.#challenge?.goals[this.#goalCount]?.(this.cluster)) this.#goalCount++
+    while (this.#challenge?.goals[this.#reachedGoalCount]?.(this.cluster)) this.#reachedGoalCount++
   }
 
   /** The leader with the highest term, or null. */
@@ -50,7 +50,7 @@ export class LiveRaftEnsemble {
   get frame(): SlideshowFrame {
     const challenge = this.#challenge
     if (challenge === undefined) return this.cluster.present(this.#situation(), 'plain')
-    if (this.#goalCount === challenge.goals.length)
+    if (this.#reachedGoalCount === challenge.goals.length)
       return this.cluster.present(`Solved. ${challenge.lesson}`, 'good')
     const failure = challenge.whyFailed?.(this.cluster) ?? null
     return this.cluster.present(failure ?? challenge.task, failure === null ? 'plain' : 'bad')
@@ -86,9 +86,9 @@ export const TWO_LEADERS: LiveRaftSetup = {
   },
 }
 
-const FIVE = ['S1', 'S2', 'S3', 'S4', 'S5']
-/** The servers that have the entry of term 2. */
-const holdersIn = (cluster: ScriptedRaftCluster) => FIVE.filter((id) => cluster.termsOf(id)[1] === 2)
+const FIGURE_8_SERVERS = ['S1', 'S2', 'S3', 'S4', 'S5']
+const serversWithTerm2Entry = (cluster: ScriptedRaftCluster) =>
+  FIGURE_8_SERVERS.filter((id) => cluster.termsOf(id)[1] === 2)
 const hasCommittedSecond = (cluster: ScriptedRaftCluster, id: string) => cluster.raft(id).commit >= 2
 
 /** The state after step (b) of the Raft paper's figure 8. */
@@ -100,13 +100,16 @@ export const LOST_MAJORITY_ENTRY: LiveRaftSetup = {
     hint: 'Let S1 time out, and step until S3 has the 2, but no 4. Stop S1, and start S5. Let S5 time out, again if it loses, and go on.',
     lesson: 'That is why a leader counts copies only for entries of its own term (Raft §5.4.2, Figure 8).',
     goals: [
-      (cluster) => holdersIn(cluster).length >= 3,
-      (cluster) => FIVE.some((id) => hasCommittedSecond(cluster, id) && !holdersIn(cluster).includes(id)),
+      (cluster) => serversWithTerm2Entry(cluster).length >= 3,
+      (cluster) =>
+        FIGURE_8_SERVERS.some(
+          (id) => hasCommittedSecond(cluster, id) && !serversWithTerm2Entry(cluster).includes(id),
+        ),
     ],
     whyFailed: (cluster) => {
-      const committed = FIVE.find((id) => hasCommittedSecond(cluster, id))
+      const committed = FIGURE_8_SERVERS.find((id) => hasCommittedSecond(cluster, id))
       if (committed === undefined) return null
-      return holdersIn(cluster).includes(committed)
+      return serversWithTerm2Entry(cluster).includes(committed)
         ? 'A later entry has committed the entry of term 2, so it is safe for ever. Start again.'
         : 'The entry of term 2 was replaced before a majority had it. Start again.'
     },

@@ -1,6 +1,6 @@
 /**
  * The Raft runs of chapter 12. Each function returns a picture for each stop.
- * test/workbench/learn/page/chapters/raft-stops.test.ts holds every sentence to the state of the cores.
+ * test/workbench/learn/page/chapters/raft-stops.test.ts checks every sentence against the cores' state.
  */
 import type { SlideshowFrame } from '../slideshow/frame.ts'
 import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
@@ -43,7 +43,7 @@ export function leaderCrashScene(): readonly SlideshowFrame[] {
   const cluster = threeEmptyServers()
   cluster.timeOut('S2')
   cluster.settle()
-  cluster.draw('')
+  cluster.draw('') // This frame takes up the messages of the setup, and is dropped at the end.
   cluster.propose('S2', 'a')
   cluster.draw('S2 leads term 1. The command of a client becomes the second entry of its log.')
   cluster.deliver(1)
@@ -76,36 +76,41 @@ export function preVoteScene(): readonly SlideshowFrame[] {
     cluster.elect('S1')
     cluster.settle()
     for (const other of ['S1', 'S2']) cluster.cut('S3', other)
-    cluster.draw('')
+    cluster.draw('') // This frame takes up the messages of the setup, and is dropped at the end.
     return cluster
   }
   const tryOnce = (cluster: ScriptedRaftCluster) => {
     cluster.timeOut('S3')
     cluster.deliver(1)
   }
-  const plain = partition(false)
-  plain.draw('S1 leads term 1, and S3 is cut off. S1 and S2 are a majority, so they do not need it.')
-  for (let i = 0; i < 2; i++) tryOnce(plain)
-  plain.draw('S3 times out twice, and begins a new term each time. Nobody hears it.')
-  plain.heal()
-  tryOnce(plain)
-  plain.draw('The links heal. The next request of S3 has term 4, so the healthy leader must step down.', {
-    tone: 'bad',
-  })
-  const careful = partition(true)
-  for (let i = 0; i < 2; i++) tryOnce(careful)
-  careful.draw(
+  const withoutPreVotes = partition(false)
+  withoutPreVotes.draw(
+    'S1 leads term 1, and S3 is cut off. S1 and S2 are a majority, so they do not need it.',
+  )
+  for (let i = 0; i < 2; i++) tryOnce(withoutPreVotes)
+  withoutPreVotes.draw('S3 times out twice, and begins a new term each time. Nobody hears it.')
+  withoutPreVotes.heal()
+  tryOnce(withoutPreVotes)
+  withoutPreVotes.draw(
+    'The links heal. The next request of S3 has term 4, so the healthy leader must step down.',
+    {
+      tone: 'bad',
+    },
+  )
+  const withPreVotes = partition(true)
+  for (let i = 0; i < 2; i++) tryOnce(withPreVotes)
+  withPreVotes.draw(
     'Our servers first hold a trial round, the pre-vote. S3 gets no answer, so it stays in term 1.',
     {
       cites: 'Raft thesis §9.6',
     },
   )
-  careful.heal()
-  tryOnce(careful)
-  careful.draw('The links heal, and S3 asks again whether the others would vote for it.')
-  careful.deliver(1)
-  careful.draw('They would not, because they have a leader. So S1 still leads term 1.', { tone: 'good' })
-  return [...plain.frames.slice(1), ...careful.frames.slice(1)]
+  withPreVotes.heal()
+  tryOnce(withPreVotes)
+  withPreVotes.draw('The links heal, and S3 asks again whether the others would vote for it.')
+  withPreVotes.deliver(1)
+  withPreVotes.draw('They would not, because they have a leader. So S1 still leads term 1.', { tone: 'good' })
+  return [...withoutPreVotes.frames.slice(1), ...withPreVotes.frames.slice(1)]
 }
 
 /**
@@ -129,12 +134,12 @@ export function longestLogMustNotWinScene({
   cluster.crash('S2')
   cluster.restart('S1')
   cluster.draw('Now S2 crashes, and S1 comes back. S1 has the longest log, but it lacks the committed entry.')
-  cluster.stand('S1')
+  cluster.startElection('S1')
   cluster.deliver(2)
   cluster.draw(
     'S1 times out, and asks for votes in term 8. S3 refuses, because it has voted for S2 in that term.',
   )
-  cluster.stand('S1')
+  cluster.startElection('S1')
   if (longestLogWins) {
     cluster.deliver(2)
     cluster.draw(
@@ -152,7 +157,7 @@ export function longestLogMustNotWinScene({
     'S1 tries term 9, and S3 refuses again: the last entry of S1 has term 7, and its own has term 8. The higher last term counts before the length.',
     { cites: 'Raft §5.4.1' },
   )
-  cluster.stand('S3')
+  cluster.startElection('S3')
   cluster.deliver(2)
   cluster.draw('Then S3 times out. By the same rule, S1 votes for it, and S3 leads term 10.')
   cluster.deliver(4)
@@ -164,7 +169,7 @@ export function longestLogMustNotWinScene({
 }
 
 /** The three cases of fast backup: the follower's log, its refusal, and what the leader concludes. */
-const BACKUPS = {
+const BACKTRACKING_CASES = {
   'leader-lacks-term': {
     log: [4, 5, 5],
     refusal: 'It reports that it has term 5 there (XTerm), and that this term begins at index 2 (XIndex).',
@@ -183,8 +188,8 @@ const BACKUPS = {
 } as const
 
 /** Shows how S2, a leader with the log 4 6 6, finds the index where the log of S1 begins to differ. */
-export function fastLogBacktrackingScene(which: keyof typeof BACKUPS): readonly SlideshowFrame[] {
-  const { log, refusal, conclusion } = BACKUPS[which]
+export function fastLogBacktrackingScene(which: keyof typeof BACKTRACKING_CASES): readonly SlideshowFrame[] {
+  const { log, refusal, conclusion } = BACKTRACKING_CASES[which]
   const cluster = new ScriptedRaftCluster({ logs: { S1: log, S2: [4, 6, 6], S3: [4, 6, 6] } })
   cluster.crash('S1')
   cluster.draw(`S1 is down, with the log ${log.join(' ')}. It has missed both entries of term 6.`)
@@ -216,7 +221,7 @@ export function forgottenVoteScene({
 }): readonly SlideshowFrame[] {
   const cluster = new ScriptedRaftCluster({ logs: { S1: [], S2: [], S3: [] } })
   cluster.cut('S1', 'S3')
-  cluster.stand('S1')
+  cluster.startElection('S1')
   cluster.deliver(1)
   cluster.draw('S1 and S3 cannot reach each other, but both can reach S2. S1 becomes a candidate in term 1.')
   cluster.deliver(1)
@@ -231,7 +236,7 @@ export function forgottenVoteScene({
       ? 'S2 comes back. It kept its term and its vote only in memory, so it has forgotten both.'
       : 'S2 comes back, and reads from its disk that it voted for S1 in term 1.',
   )
-  cluster.stand('S3')
+  cluster.startElection('S3')
   if (forgetful) {
     cluster.deliver(2)
     cluster.draw('S3 times out, and S2 votes a second time in term 1. Now this term has two leaders.', {
@@ -248,7 +253,7 @@ export function forgottenVoteScene({
   }
   cluster.deliver(2)
   cluster.draw('S3 times out, and asks for votes in term 1. S2 refuses, because it has voted in that term.')
-  cluster.stand('S3')
+  cluster.startElection('S3')
   cluster.deliver(2)
   cluster.draw(
     'S3 tries again, and wins term 2. S1 still believes that it leads term 1, but it cannot commit anything alone.',
@@ -287,7 +292,7 @@ export function lateSnapshotScene(): readonly SlideshowFrame[] {
   cluster.deliver(2)
   cluster.settle()
   cluster.draw('S3 confirms the snapshot, and gets the fourth entry in the usual way.')
-  for (const message of sent) cluster.again(message)
+  for (const message of sent) cluster.sendDuplicate(message)
   cluster.deliver(2)
   cluster.draw(
     'A delayed copy of the snapshot arrives. S3 is already past it, so it changes nothing, and keeps the fourth entry.',

@@ -33,7 +33,7 @@ import {
   raftMessageTooltipLines,
 } from './labels.ts'
 
-interface RaftBoardSetup {
+interface ScriptedRaftOptions {
   /** The terms of each log's entries, from index 1. */
   readonly logs: Readonly<Record<string, readonly number[]>>
   /**
@@ -49,7 +49,7 @@ interface RaftBoardSetup {
 
 const LIMITS = { ...DEFAULT_RAFT_LIMITS, retainedEntriesMax: 0, retainedBytesMax: 0 }
 /** Creates a fake random number generator, from which Raft always draws this election timeout. */
-const drawing = (ticks = LIMITS.electionTicksMax) => ({
+const fixedTimeoutRng = (ticks = LIMITS.electionTicksMax) => ({
   next: () =>
     (ticks - LIMITS.electionTicksMin + 0.5) / (LIMITS.electionTicksMax - LIMITS.electionTicksMin + 1),
 })
@@ -61,27 +61,27 @@ export class ScriptedRaftCluster {
   /** The invariant that has stopped a server's Raft code, by server. */
   readonly #violations = new Map<string, string>()
   readonly #servers = new Map<string, RaftNode>()
-  readonly #cut = new Set<string>()
+  readonly #cutDirections = new Set<string>()
   #inFlight: RaftMessageInFlight[] = []
-  #before = new Map<string, readonly SlideshowLogEntry[]>()
-  #proposals = 0
+  #lastDrawnLogs = new Map<string, readonly SlideshowLogEntry[]>()
+  #lastProposalId = 0
   readonly #hasPreVotes: boolean
   /** The steps that lead to the next frame. */
   readonly #waves: SlideshowWave[] = []
 
-  constructor(setup: RaftBoardSetup) {
+  constructor(setup: ScriptedRaftOptions) {
     const { logs, timeouts, longestLogWins = false, batchEntriesMax = LIMITS.batchEntriesMax } = setup
     this.#hasPreVotes = setup.preVotes ?? false
-    const known = Math.max(0, ...Object.values(logs).flat())
+    const highestTerm = Math.max(0, ...Object.values(logs).flat())
     for (const [id, terms] of Object.entries(logs)) {
       const server = new RaftNode({
         id: asRaftMemberId(id),
         voters: Object.keys(logs).map(asRaftMemberId),
         limits: { ...LIMITS, batchEntriesMax },
-        rng: timeouts === 'random' ? new Rng(1).fork(id) : drawing(timeouts?.[id]),
+        rng: timeouts === 'random' ? new Rng(1).fork(id) : fixedTimeoutRng(timeouts?.[id]),
         disk: {
           ...EMPTY_RAFT_DISK_CONTENT,
-          hardState: { term: asTerm(known), votedFor: null },
+          hardState: { term: asTerm(highestTerm), votedFor: null },
           entries: entriesOf(terms),
         },
         send: (to, message) => {
@@ -92,7 +92,7 @@ export class ScriptedRaftCluster {
       })
       this.#servers.set(id, server)
     }
-    for (const id of this.#servers.keys()) this.#before.set(id, this.#slots(id))
+    for (const id of this.#servers.keys()) this.#lastDrawnLogs.set(id, this.#logEntries(id))
   }
 
   /** @throws {RangeError} no server has that name. */
@@ -108,7 +108,7 @@ export class ScriptedRaftCluster {
 
   /** Returns the terms of a log's entries. */
   termsOf(id: string): readonly number[] {
-    return this.#slots(id).map(({ text }) => Number(text))
+    return this.#logEntries(id).map(({ text }) => Number(text))
   }
 
   get leaders(): readonly string[] {
@@ -133,21 +133,21 @@ export class ScriptedRaftCluster {
 
   /** Cuts the link between two servers. */
   cut(a: string, b: string): void {
-    this.#cut.add(`${a} ${b}`).add(`${b} ${a}`)
+    this.#cutDirections.add(`${a} ${b}`).add(`${b} ${a}`)
   }
 
   mend(a: string, b: string): void {
-    for (const way of [`${a} ${b}`, `${b} ${a}`]) this.#cut.delete(way)
+    for (const way of [`${a} ${b}`, `${b} ${a}`]) this.#cutDirections.delete(way)
   }
 
   heal(): void {
-    this.#cut.clear()
+    this.#cutDirections.clear()
   }
 
   /**
    * Starts an election: no server has heard from a leader for a long time, and this server times out first.
    */
-  stand(id: string): void {
+  startElection(id: string): void {
     const tick = this.#beginTicks()
     for (const [other, { up, raft }] of this.#servers) {
       if (other === id || !up || raft.role.type === 'leader') continue
@@ -174,7 +174,7 @@ export class ScriptedRaftCluster {
 
   /** Lets a server win an election, without drawing its messages. */
   elect(id: string): void {
-    this.stand(id)
+    this.startElection(id)
     this.settle(() => this.leaders.includes(id))
   }
 
@@ -186,7 +186,7 @@ export class ScriptedRaftCluster {
 
   /** The leader takes a client's command. */
   propose(id: string, command: string): void {
-    const commands = [{ id: asProposalId(++this.#proposals), command: bytesOf(command) }]
+    const commands = [{ id: asProposalId(++this.#lastProposalId), command: bytesOf(command) }]
     this.#step(id, { type: 'propose', commands })
   }
 
@@ -204,7 +204,7 @@ export class ScriptedRaftCluster {
   }
 
   /** A copy of a message that was delivered long ago arrives again. */
-  again(message: RaftMessageInFlight): void {
+  sendDuplicate(message: RaftMessageInFlight): void {
     this.#inFlight.push(message)
   }
 
@@ -232,15 +232,17 @@ export class ScriptedRaftCluster {
 
   draw(caption: string, { tone = 'plain', cites = null }: Omit<SlideshowFrameOptions, 'arrows'> = {}): void {
     this.frames.push(this.#frame(this.#waves.splice(0), { caption, tone, cites }))
-    for (const id of this.#servers.keys()) this.#before.set(id, this.#slots(id))
+    for (const id of this.#servers.keys()) this.#lastDrawnLogs.set(id, this.#logEntries(id))
   }
 
-  /** Delivers the messages in flight, and lets one tick pass. Deleted entries are drawn until the
-   * server knows its whole log to be committed. */
+  /**
+   * Delivers the messages in flight, and lets one tick pass. Deleted entries are drawn until the server knows
+   * that its whole log is committed.
+   */
   advance(): void {
     for (const id of this.#servers.keys())
       if (this.#node(id).dropped.length === 0 || this.raft(id).commit === this.raft(id).log.last)
-        this.#before.set(id, this.#slots(id))
+        this.#lastDrawnLogs.set(id, this.#logEntries(id))
     this.deliver(1)
     this.tick(1)
     this.#waves.length = 0
@@ -255,7 +257,7 @@ export class ScriptedRaftCluster {
 
   #frame(waves: SlideshowWave[], text: Pick<SlideshowFrame, 'caption' | 'tone' | 'cites'>): SlideshowFrame {
     const arrows = waves.flatMap((wave) => wave.arrows)
-    const links = [...this.#cut].flatMap((pair) => {
+    const links = [...this.#cutDirections].flatMap((pair) => {
       const [from = '', to = ''] = pair.split(' ')
       return from < to ? [{ from, to, isCut: true }] : []
     })
@@ -264,7 +266,7 @@ export class ScriptedRaftCluster {
 
   #arrowOf({ from, to, message }: RaftMessageInFlight): SlideshowMessageArrow {
     const content = { label: raftMessageLabel(message), fields: raftMessageTooltipLines(message) }
-    const isLost = !this.#server(to).up || this.#cut.has(`${from} ${to}`)
+    const isLost = !this.#server(to).up || this.#cutDirections.has(`${from} ${to}`)
     const outcome = isLost ? 'lost' : isRefusal(message) ? 'refused' : 'delivered'
     return { from, to, ...content, ...raftMessageLook(message), outcome }
   }
@@ -282,17 +284,17 @@ export class ScriptedRaftCluster {
   /** Passes an event to a server, followed by the completions of the disk writes that it causes. */
   #step(id: string, event: RaftEvent): void {
     const server = this.#server(id)
-    const finish = (effects: RaftEffectRecorder) => {
-      for (const wanted of effects.of('read-snapshot')) finish(server.readSnapshot(wanted))
-      if (server.pending.length > 0) finish(server.sync())
+    const completeDiskWork = (effects: RaftEffectRecorder) => {
+      for (const wanted of effects.of('read-snapshot')) completeDiskWork(server.readSnapshot(wanted))
+      if (server.pending.length > 0) completeDiskWork(server.sync())
     }
     try {
-      finish(server.step(event))
+      completeDiskWork(server.step(event))
       for (const from of this.#hasPreVotes ? [] : server.raft.voters) {
         const { role, term } = server.raft
         const message = { type: 'pre-vote-reply', term, forTerm: term, granted: true } as const
         if (role.type === 'pre-candidate' && from !== id)
-          finish(server.step({ type: 'message', from, message }))
+          completeDiskWork(server.step({ type: 'message', from, message }))
       }
     } catch (error) {
       if (!(error instanceof InvariantViolation)) throw error
@@ -301,19 +303,19 @@ export class ScriptedRaftCluster {
     }
   }
 
-  #slots(id: string): readonly SlideshowLogEntry[] {
+  #logEntries(id: string): readonly SlideshowLogEntry[] {
     const { log, commit } = this.raft(id)
-    const covered = Array.from({ length: log.base.lastIndex }, (_, i) => ({
+    const compacted = Array.from({ length: log.base.lastIndex }, (_, i) => ({
       index: i + 1,
       text: '',
       mark: 'snapshot' as const,
     }))
-    const held = log
+    const retained = log
       .slice(asLogIndex(log.base.lastIndex + 1), log.last)
       .map(({ index, term }): SlideshowLogEntry => {
         return { index, text: `${term}`, mark: index <= commit ? 'committed' : 'open' }
       })
-    return [...covered, ...held]
+    return [...compacted, ...retained]
   }
 
   #nodes(): readonly SlideshowNode[] {
@@ -322,9 +324,9 @@ export class ScriptedRaftCluster {
 
   #node(id: string): SlideshowNode {
     const { up, raft } = this.#server(id)
-    const before = this.#before.get(id) ?? []
-    const now = this.#slots(id)
-    const isThere = (slot: SlideshowLogEntry) =>
+    const before = this.#lastDrawnLogs.get(id) ?? []
+    const now = this.#logEntries(id)
+    const isStillInLog = (slot: SlideshowLogEntry) =>
       now.some(({ index, text, mark }) => index === slot.index && (text === slot.text || mark === 'snapshot'))
     const notes = [`commit ${raft.commit}`]
     if (raft.votedFor !== null) notes.push(`voted for ${raft.votedFor} in term ${raft.term}`)
@@ -336,7 +338,7 @@ export class ScriptedRaftCluster {
       state: up ? 'up' : 'down',
       term: raft.term,
       slots: now,
-      dropped: before.filter((slot) => !isThere(slot)),
+      dropped: before.filter((slot) => !isStillInLog(slot)),
       values: [],
       notes,
       ...(up &&

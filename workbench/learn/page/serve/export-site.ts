@@ -39,26 +39,28 @@ export async function exportSite(
   directory: string,
   { pageDirectory = builtPageDirectory(), chapters = CHAPTERS, umask = 0o022 } = {},
 ): Promise<number> {
-  const built = (name: string) => readFile(join(pageDirectory, name), 'utf8')
+  const readBuiltFile = (name: string) => readFile(join(pageDirectory, name), 'utf8')
   const write = async (name: string, text: string) => {
     await writeFile(join(directory, name), text)
     await setMode(join(directory, name), 0o666 & ~umask)
   }
-  const texts: Texts = JSON.parse(await built('guide.json'))
-  const stills: Stills = JSON.parse(await built('stills.json'))
+  const texts: Texts = JSON.parse(await readBuiltFile('guide.json'))
+  const stills: Stills = JSON.parse(await readBuiltFile('stills.json'))
   await mkdir(join(directory, 'guide'), { recursive: true })
   await setMode(join(directory, 'guide'), 0o777 & ~umask)
   // A folder that holds other files may be private on purpose, such as a home directory.
-  const isOurs = (await readdir(directory)).every((name) => name === 'guide' || name === 'index.html')
-  if (isOurs) await setMode(directory, 0o777 & ~umask)
-  await write('guide/site.css', await built('site.css'))
+  const holdsOnlyTheSite = (await readdir(directory)).every(
+    (name) => name === 'guide' || name === 'index.html',
+  )
+  if (holdsOnlyTheSite) await setMode(directory, 0o777 & ~umask)
+  await write('guide/site.css', await readBuiltFile('site.css'))
   const hint = ' <a href="guide/index.html">The guide</a> can be read without them.</noscript>'
-  await write('index.html', (await built('index.html')).replace('</noscript>', hint))
+  await write('index.html', (await readBuiltFile('index.html')).replace('</noscript>', hint))
   for (const [name, { title, html }] of Object.entries(texts)) {
     const chapter = chapters.find(({ id }) => id === name)
-    const runs = chapter === undefined ? '' : await runsOf(chapter, stills)
+    const runs = chapter === undefined ? '' : await renderScenarios(chapter, stills)
     const body = html.replace(/<h2>Exercises|$/, (heading) => runs + heading)
-    await write(`guide/${name}.html`, pageOf({ title, body }, chapter))
+    await write(`guide/${name}.html`, renderPage({ title, body }, chapter))
   }
   return Object.keys(texts).length + 2
 }
@@ -69,7 +71,7 @@ async function setMode(path: string, permissions: number): Promise<void> {
   if (uid === process.getuid?.()) await chmod(path, (mode & 0o7000) | permissions)
 }
 
-function pageOf(
+function renderPage(
   { title, body }: { readonly title: string; readonly body: string },
   chapter?: Chapter,
 ): string {
@@ -93,10 +95,10 @@ ${nav}
 `
 }
 
-async function runsOf(chapter: Chapter, stills: Stills): Promise<string> {
+async function renderScenarios(chapter: Chapter, stills: Stills): Promise<string> {
   let html = ''
   for (const slide of chapter.scenarios) {
-    const stops = (await stopsOf(slide, chapter, stills)).map(
+    const stops = (await renderStops(slide, chapter, stills)).map(
       ({ say, picture }) => `<li>${escapeHtml(say)}<figure>${picture}</figure></li>\n`,
     )
     const link = `<a href="../index.html#${formatGuideUrlFragment({ chapter, slide, stop: 0 })}">Run it.</a>`
@@ -107,7 +109,7 @@ async function runsOf(chapter: Chapter, stills: Stills): Promise<string> {
   return `<h2>The runs</h2>\n<p class="legend">${legend.join(' ')}</p>\n${html}`
 }
 
-async function stopsOf(
+async function renderStops(
   scenario: ChapterScenario,
   { number }: Chapter,
   stills: Stills,

@@ -1,6 +1,11 @@
 /** One server with one value, in memory or on a disk: chapter 1. */
 import type { SlideshowFrame, SlideshowValue } from './frame.ts'
-import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from './slideshow-builder.ts'
+import {
+  COMMON_MESSAGES,
+  createSlideshowArrow,
+  createSlideshowNode,
+  SlideshowBuilder,
+} from './slideshow-builder.ts'
 
 interface OneServer {
   readonly durable: boolean
@@ -26,7 +31,9 @@ export function singleServerPowerLossScene({
   ])
   slideshow.draw('There is one server and one client. The data has no other copy.')
   const put = slideshow.call('client', 'put x = A', { f: 'put', key: 'x', value: 'A' })
-  slideshow.draw('The client writes.', { arrows: [createSlideshowArrow('client', 'server', SAYS.put('A'))] })
+  slideshow.draw('The client writes.', {
+    arrows: [createSlideshowArrow('client', 'server', COMMON_MESSAGES.put('A'))],
+  })
   server.x = 'A'
   if (durable) server.disk = 'A'
   slideshow.change('server', { values: valuesOf(server) })
@@ -36,7 +43,7 @@ export function singleServerPowerLossScene({
       ? 'The server writes to its disk, waits until the data is safe there, and only then answers.'
       : 'The server keeps the value in memory, and answers.',
     {
-      arrows: [createSlideshowArrow('server', 'client', SAYS.ok)],
+      arrows: [createSlideshowArrow('server', 'client', COMMON_MESSAGES.ok)],
     },
   )
   server.x = null
@@ -46,7 +53,7 @@ export function singleServerPowerLossScene({
   slideshow.draw(
     'The client reads, and gets no answer. With a single server, one failure stops the service.',
     {
-      arrows: [createSlideshowArrow('client', 'server', SAYS.get, 'lost')],
+      arrows: [createSlideshowArrow('client', 'server', COMMON_MESSAGES.get, 'lost')],
       tone: 'bad',
     },
   )
@@ -64,8 +71,8 @@ export function singleServerPowerLossScene({
       : 'The client tries again, and finds nothing, although its write was acknowledged.',
     {
       arrows: [
-        createSlideshowArrow('client', 'server', SAYS.get),
-        createSlideshowArrow('server', 'client', SAYS.got(server.x)),
+        createSlideshowArrow('client', 'server', COMMON_MESSAGES.get),
+        createSlideshowArrow('server', 'client', COMMON_MESSAGES.got(server.x)),
       ],
       tone: durable ? 'good' : 'bad',
     },

@@ -30,7 +30,7 @@ export const createSlideshowNode = (
 export type MessageContent = MessageLook & { readonly label: string }
 
 /** The messages that many stories have. */
-export const SAYS = {
+export const COMMON_MESSAGES = {
   put: (value: string): MessageContent => ({ label: `put x = ${value}`, tone: 'write', sign: value }),
   copy: (value: string): MessageContent => ({ label: `x = ${value}`, tone: 'write', sign: value }),
   ok: { label: 'ok', tone: 'ack', sign: '✓' },

@@ -4,15 +4,23 @@
  * acknowledges only writes that its backup has.
  */
 import type { SlideshowFrame } from './frame.ts'
-import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from './slideshow-builder.ts'
+import {
+  COMMON_MESSAGES,
+  createSlideshowArrow,
+  createSlideshowNode,
+  SlideshowBuilder,
+} from './slideshow-builder.ts'
 
 const holding = (value: string) => ({ values: [{ value }] })
 const link = (isCut: boolean) => [{ from: 'n1', to: 'n2', isCut }]
 
-function begin(third: boolean): SlideshowBuilder {
+/** Draws the frames that both scenes share, and then cuts the link. */
+function drawFirstWrite({ hasManager }: { readonly hasManager: boolean }): SlideshowBuilder {
   const slideshow = new SlideshowBuilder([
     createSlideshowNode('Ann', 'client'),
-    ...(third ? [createSlideshowNode('manager', 'manager', { notes: ['1: primary n1, backup n2'] })] : []),
+    ...(hasManager
+      ? [createSlideshowNode('manager', 'manager', { notes: ['1: primary n1, backup n2'] })]
+      : []),
     createSlideshowNode('n1', 'primary'),
     createSlideshowNode('n2', 'backup'),
     createSlideshowNode('Bob', 'client'),
@@ -27,15 +35,18 @@ function begin(third: boolean): SlideshowBuilder {
   const first = slideshow.call('Ann', 'put x = A', { f: 'put', key: 'x', value: 'A' })
   slideshow.draw('Ann writes.', {
     arrows: [
-      createSlideshowArrow('Ann', 'n1', SAYS.put('A')),
-      createSlideshowArrow('n1', 'n2', SAYS.copy('A')),
+      createSlideshowArrow('Ann', 'n1', COMMON_MESSAGES.put('A')),
+      createSlideshowArrow('n1', 'n2', COMMON_MESSAGES.copy('A')),
     ],
   })
   slideshow.change('n1', holding('A'))
   slideshow.change('n2', holding('A'))
   slideshow.answer(first, {})
   slideshow.draw('n2 has the write, and confirms it. n1 answers Ann.', {
-    arrows: [createSlideshowArrow('n2', 'n1', SAYS.ok), createSlideshowArrow('n1', 'Ann', SAYS.ok)],
+    arrows: [
+      createSlideshowArrow('n2', 'n1', COMMON_MESSAGES.ok),
+      createSlideshowArrow('n1', 'Ann', COMMON_MESSAGES.ok),
+    ],
   })
   slideshow.links = link(true)
   return slideshow
@@ -43,13 +54,13 @@ function begin(third: boolean): SlideshowBuilder {
 
 /** Each server decides alone, and assumes that the other one is dead because it is silent. */
 export function splitBrainScene(): readonly SlideshowFrame[] {
-  const slideshow = begin(false)
+  const slideshow = drawFirstWrite({ hasManager: false })
   slideshow.draw(
     'The link between n1 and n2 breaks. Both are alive, but neither can tell a dead server from a broken link.',
     {
       arrows: [
-        createSlideshowArrow('n1', 'n2', SAYS.heartbeat, 'lost'),
-        createSlideshowArrow('n2', 'n1', SAYS.heartbeat, 'lost'),
+        createSlideshowArrow('n1', 'n2', COMMON_MESSAGES.heartbeat, 'lost'),
+        createSlideshowArrow('n2', 'n1', COMMON_MESSAGES.heartbeat, 'lost'),
       ],
       tone: 'bad',
     },
@@ -63,20 +74,22 @@ export function splitBrainScene(): readonly SlideshowFrame[] {
   )
   const put = slideshow.call('Ann', 'put x = B', { f: 'put', key: 'x', value: 'B' })
   slideshow.change('n1', holding('B'))
-  slideshow.draw('Ann writes to n1.', { arrows: [createSlideshowArrow('Ann', 'n1', SAYS.put('B'))] })
+  slideshow.draw('Ann writes to n1.', {
+    arrows: [createSlideshowArrow('Ann', 'n1', COMMON_MESSAGES.put('B'))],
+  })
   slideshow.answer(put, {})
   slideshow.draw('n1 answers at once, because it believes that it has no backup.', {
-    arrows: [createSlideshowArrow('n1', 'Ann', SAYS.ok)],
+    arrows: [createSlideshowArrow('n1', 'Ann', COMMON_MESSAGES.ok)],
   })
   const get = slideshow.call('Bob', 'get x', { f: 'get', key: 'x' })
   slideshow.draw('Bob asks n2, which is a primary now.', {
-    arrows: [createSlideshowArrow('Bob', 'n2', SAYS.get)],
+    arrows: [createSlideshowArrow('Bob', 'n2', COMMON_MESSAGES.get)],
   })
   slideshow.answer(get, { found: { value: 'A' } })
   slideshow.draw(
     'Bob gets A, after Ann was told that B is written. Two primaries have different data. This is a split brain.',
     {
-      arrows: [createSlideshowArrow('n2', 'Bob', SAYS.got('A'))],
+      arrows: [createSlideshowArrow('n2', 'Bob', COMMON_MESSAGES.got('A'))],
       tone: 'bad',
     },
   )
@@ -85,26 +98,26 @@ export function splitBrainScene(): readonly SlideshowFrame[] {
 
 /** A third party, the manager, decides which server is the primary. */
 export function managerPicksPrimaryScene(): readonly SlideshowFrame[] {
-  const slideshow = begin(true)
+  const slideshow = drawFirstWrite({ hasManager: true })
   slideshow.draw('The link between n1 and n2 breaks. Both can still reach the manager.', {
     arrows: [
-      createSlideshowArrow('n1', 'n2', SAYS.heartbeat, 'lost'),
-      createSlideshowArrow('n1', 'manager', { ...SAYS.heartbeat, label: 'alive' }),
-      createSlideshowArrow('n2', 'manager', { ...SAYS.heartbeat, label: 'alive' }),
+      createSlideshowArrow('n1', 'n2', COMMON_MESSAGES.heartbeat, 'lost'),
+      createSlideshowArrow('n1', 'manager', { ...COMMON_MESSAGES.heartbeat, label: 'alive' }),
+      createSlideshowArrow('n2', 'manager', { ...COMMON_MESSAGES.heartbeat, label: 'alive' }),
     ],
   })
   const put = slideshow.call('Ann', 'put x = B', { f: 'put', key: 'x', value: 'B' })
   slideshow.change('n1', { values: [{ value: 'A' }, { value: 'B', isDirty: true }] })
   slideshow.draw('Ann writes to n1. n1 may not answer before its backup has the write.', {
     arrows: [
-      createSlideshowArrow('Ann', 'n1', SAYS.put('B')),
-      createSlideshowArrow('n1', 'n2', SAYS.copy('B'), 'lost'),
+      createSlideshowArrow('Ann', 'n1', COMMON_MESSAGES.put('B')),
+      createSlideshowArrow('n1', 'n2', COMMON_MESSAGES.copy('B'), 'lost'),
     ],
   })
   const get = slideshow.call('Bob', 'get x', { f: 'get', key: 'x' })
   slideshow.draw('Bob asks n2. n2 is a backup, so it refuses, whatever it believes about n1.', {
     arrows: [
-      createSlideshowArrow('Bob', 'n2', SAYS.get),
+      createSlideshowArrow('Bob', 'n2', COMMON_MESSAGES.get),
       createSlideshowArrow('n2', 'Bob', { label: 'I am no primary', tone: 'bad', sign: '✕' }, 'refused'),
     ],
   })
@@ -112,22 +125,22 @@ export function managerPicksPrimaryScene(): readonly SlideshowFrame[] {
   slideshow.change('n2', { role: 'removed' })
   slideshow.draw('Both report the broken link. The manager decides: configuration 2 contains only n1.', {
     arrows: [
-      createSlideshowArrow('n1', 'manager', SAYS.other('n2 is silent')),
-      createSlideshowArrow('manager', 'n1', SAYS.other('2: n1')),
-      createSlideshowArrow('manager', 'n2', SAYS.other('2: n1')),
+      createSlideshowArrow('n1', 'manager', COMMON_MESSAGES.other('n2 is silent')),
+      createSlideshowArrow('manager', 'n1', COMMON_MESSAGES.other('2: n1')),
+      createSlideshowArrow('manager', 'n2', COMMON_MESSAGES.other('2: n1')),
     ],
     cites: 'CR §3',
   })
   slideshow.change('n1', holding('B'))
   slideshow.answer(put, {})
   slideshow.draw('Now n1 may answer alone, because configuration 2 has no backup to wait for.', {
-    arrows: [createSlideshowArrow('n1', 'Ann', SAYS.ok)],
+    arrows: [createSlideshowArrow('n1', 'Ann', COMMON_MESSAGES.ok)],
     tone: 'good',
   })
-  slideshow.draw('Bob asks n1.', { arrows: [createSlideshowArrow('Bob', 'n1', SAYS.get)] })
+  slideshow.draw('Bob asks n1.', { arrows: [createSlideshowArrow('Bob', 'n1', COMMON_MESSAGES.get)] })
   slideshow.answer(get, { found: { value: 'B' } })
   slideshow.draw('He waited longer, and got the correct value.', {
-    arrows: [createSlideshowArrow('n1', 'Bob', SAYS.got('B'))],
+    arrows: [createSlideshowArrow('n1', 'Bob', COMMON_MESSAGES.got('B'))],
     tone: 'good',
   })
   return slideshow.frames

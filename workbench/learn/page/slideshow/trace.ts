@@ -14,18 +14,18 @@ interface RunTrace {
 }
 
 const VERSION = '1'
-const LENGTH_MAX = 200_000
+const URL_LENGTH_MAX = 200_000
 const STEPS_MAX = 2_000
-const TEXT_MAX = 2_000
+const TEXT_LENGTH_MAX = 2_000
 
 /**
  * Returns `1.` followed by base64url of JSON. If the run is too long for a URL, only its last steps are kept.
  */
 export function encodeRunTraceForUrl({ title, failure, steps }: RunTrace): string {
-  const kept = steps.slice(-STEPS_MAX).map((step) => step.slice(0, TEXT_MAX))
+  const kept = steps.slice(-STEPS_MAX).map((step) => step.slice(0, TEXT_LENGTH_MAX))
   for (;;) {
-    const text = `${VERSION}.${encodeBase64UrlJson([title, failure.slice(0, TEXT_MAX), kept])}`
-    if (text.length <= LENGTH_MAX || kept.length === 0) return text
+    const text = `${VERSION}.${encodeBase64UrlJson([title, failure.slice(0, TEXT_LENGTH_MAX), kept])}`
+    if (text.length <= URL_LENGTH_MAX || kept.length === 0) return text
     kept.splice(0, Math.ceil(kept.length / 4))
   }
 }
@@ -35,7 +35,7 @@ export function decodeRunTraceFromUrl(text: string): RunTrace | { readonly error
   const damaged = {
     error: 'This link to a run is damaged: a part of it may be missing. Grade the file again, with --link.',
   }
-  if (text.length > LENGTH_MAX || !text.startsWith(`${VERSION}.`)) return damaged
+  if (text.length > URL_LENGTH_MAX || !text.startsWith(`${VERSION}.`)) return damaged
   const data = decodeBase64UrlJson(text.slice(VERSION.length + 1))
   if (!Array.isArray(data) || data.length !== 3) return damaged
   const [title, failure, steps] = data as unknown[]
@@ -47,27 +47,30 @@ export function decodeRunTraceFromUrl(text: string): RunTrace | { readonly error
 /**
  * Patterns that extract the sender and the receiver from a step's text. Steps that match none get no arrow.
  */
-const SAYINGS: readonly { readonly form: RegExp; readonly outcome: SlideshowMessageArrow['outcome'] }[] = [
+const MESSAGE_STEP_PATTERNS: readonly {
+  readonly form: RegExp
+  readonly outcome: SlideshowMessageArrow['outcome']
+}[] = [
   { form: /^(?<from>\S+) asks (?<to>\S+): (?<label>.*)$/s, outcome: 'delivered' },
   { form: /^(?<from>\S+) -> (?<to>\S+): (?<label>.*)$/s, outcome: 'delivered' },
   { form: /^\s+(?<from>\S+) answers #(?<request>\d+)(?<label>.*)$/s, outcome: 'delivered' },
   { form: /^\s+(?<from>\S+) refuses #(?<request>\d+)(?<label>)$/, outcome: 'refused' },
 ]
-const ABOUT_ONE = /^\s*(?<node>\S+?):? (?:learns|reports|crashes|prints|nextIndex|\{)/
-const LABEL_MAX = 40
+const SINGLE_NODE_STEP = /^\s*(?<node>\S+?):? (?:learns|reports|crashes|prints|nextIndex|\{)/
+const LABEL_LENGTH_MAX = 40
 
 /** Returns one frame for each step, from the beginning of the run to its failure. */
 export function runTraceToSlideshowFrames({ failure, steps }: RunTrace): readonly SlideshowFrame[] {
-  const askers = new Map<string, string>()
-  const arrows = steps.map((step) => arrowOf(step, askers))
+  const clientsByRequest = new Map<string, string>()
+  const arrows = steps.map((step) => parseArrow(step, clientsByRequest))
   const names = namesIn(steps, arrows)
   const notes = new Map<string, string>()
   const down = new Set<string>()
   const frames = steps.map((step, i): SlideshowFrame => {
-    const about = ABOUT_ONE.exec(step)?.groups?.['node']
-    if (about !== undefined && names.includes(about)) {
-      notes.set(about, step.trim().slice(about.length).replace(/^:? /, ''))
-      if (step.startsWith(`${about} crashes`)) down.add(about)
+    const nodeName = SINGLE_NODE_STEP.exec(step)?.groups?.['node']
+    if (nodeName !== undefined && names.includes(nodeName)) {
+      notes.set(nodeName, step.trim().slice(nodeName.length).replace(/^:? /, ''))
+      if (step.startsWith(`${nodeName} crashes`)) down.add(nodeName)
     }
     const arrow = arrows[i]
     return {
@@ -87,23 +90,28 @@ export function runTraceToSlideshowFrames({ failure, steps }: RunTrace): readonl
   ]
 }
 
-function arrowOf(step: string, askers: Map<string, string>): SlideshowMessageArrow | null {
-  for (const { form, outcome } of SAYINGS) {
+/**
+ * Returns the message of a step, or null. An answer names only its request, so the sender of each request is
+ * recorded in `clientsByRequest`.
+ */
+function parseArrow(step: string, clientsByRequest: Map<string, string>): SlideshowMessageArrow | null {
+  for (const { form, outcome } of MESSAGE_STEP_PATTERNS) {
     const groups = form.exec(step)?.groups
     if (groups === undefined) continue
     const { from = '', label = '', request } = groups
-    const to = groups['to'] ?? askers.get(request ?? '') ?? ''
+    const to = groups['to'] ?? clientsByRequest.get(request ?? '') ?? ''
     if (from === '' || to === '') return null
-    const asked = /\(#(\d+)\)/.exec(label)?.[1]
-    if (asked !== undefined && groups['request'] === undefined && !askers.has(asked)) askers.set(asked, from)
+    const newRequest = /\(#(\d+)\)/.exec(label)?.[1]
+    if (newRequest !== undefined && groups['request'] === undefined && !clientsByRequest.has(newRequest))
+      clientsByRequest.set(newRequest, from)
     const text = request === undefined ? label : `#${request}${label}`
-    const short = inShort(text)
-    const cut = short.length > LABEL_MAX ? `${short.slice(0, LABEL_MAX)}…` : short
+    const short = summarizeJson(text)
+    const truncated = short.length > LABEL_LENGTH_MAX ? `${short.slice(0, LABEL_LENGTH_MAX)}…` : short
     const sign = outcome === 'refused' ? '✕' : request === undefined ? '≡' : '✓'
     return {
       from,
       to,
-      label: cut,
+      label: truncated,
       fields: [text],
       outcome,
       tone: request === undefined ? 'other' : 'ack',
@@ -117,7 +125,7 @@ function arrowOf(step: string, askers: Map<string, string>): SlideshowMessageArr
  * Shortens a JSON message from a student's replica for display. The result has the message's kind, if it has
  * one, and then its other fields.
  */
-function inShort(text: string): string {
+function summarizeJson(text: string): string {
   if (!text.startsWith('{')) return text
   try {
     const message = JSON.parse(text) as object
@@ -127,13 +135,13 @@ function inShort(text: string): string {
   }
 }
 
-const KINDS: ReadonlySet<string> = new Set(['type', 'kind'])
+const KIND_FIELDS: ReadonlySet<string> = new Set(['type', 'kind'])
 
 const wordsOf = (fields: readonly (readonly [string, unknown])[]): string[] =>
   [...fields]
-    .sort(([a], [b]) => Number(KINDS.has(b)) - Number(KINDS.has(a)))
+    .sort(([a], [b]) => Number(KIND_FIELDS.has(b)) - Number(KIND_FIELDS.has(a)))
     .flatMap(([name, value]) => {
-      if (KINDS.has(name)) return [String(value)]
+      if (KIND_FIELDS.has(name)) return [String(value)]
       if (typeof value !== 'object' || value === null) return [`${name} ${value}`]
       return wordsOf(Object.entries(value))
     })
@@ -146,8 +154,8 @@ function namesIn(
   const names = new Set<string>()
   for (const arrow of arrows) if (arrow !== null) for (const name of [arrow.from, arrow.to]) names.add(name)
   for (const step of steps) {
-    const about = /^(?<node>n\d+) /.exec(step)?.groups?.['node']
-    if (about !== undefined) names.add(about)
+    const nodeName = /^(?<node>n\d+) /.exec(step)?.groups?.['node']
+    if (nodeName !== undefined) names.add(nodeName)
   }
   return [...names].sort((a, b) => Number(isServer(a)) - Number(isServer(b)) || (a < b ? -1 : 1))
 }

@@ -1,6 +1,11 @@
 /** The scene of chapter 3 in which clients write directly to two copies. */
 import type { SlideshowFrame } from './frame.ts'
-import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from './slideshow-builder.ts'
+import {
+  COMMON_MESSAGES,
+  createSlideshowArrow,
+  createSlideshowNode,
+  SlideshowBuilder,
+} from './slideshow-builder.ts'
 
 const COPIES = ['n1', 'n2'] as const
 type Copy = (typeof COPIES)[number]
@@ -33,7 +38,7 @@ export function divergentWriteOrderScene(): readonly SlideshowFrame[] {
     x[copy] = value
     slideshow.change(copy, { values: [{ value }] })
     slideshow.draw(`${copy} gets ${value} from ${from}.`, {
-      arrows: [createSlideshowArrow(from, copy, SAYS.copy(value))],
+      arrows: [createSlideshowArrow(from, copy, COMMON_MESSAGES.copy(value))],
     })
   }
   slideshow.answer(puts.Ann, {})
@@ -51,10 +56,12 @@ export function divergentWriteOrderScene(): readonly SlideshowFrame[] {
     ['Bob', 'n1'],
   ] as const) {
     const get = slideshow.call(reader, `get x at ${copy}`, { f: 'get', key: 'x' })
-    slideshow.draw(`${reader} reads at ${copy}.`, { arrows: [createSlideshowArrow(reader, copy, SAYS.get)] })
+    slideshow.draw(`${reader} reads at ${copy}.`, {
+      arrows: [createSlideshowArrow(reader, copy, COMMON_MESSAGES.get)],
+    })
     slideshow.answer(get, { found: { value: x[copy] } })
     slideshow.draw(`${reader} gets ${x[copy]}.`, {
-      arrows: [createSlideshowArrow(copy, reader, SAYS.got(x[copy]))],
+      arrows: [createSlideshowArrow(copy, reader, COMMON_MESSAGES.got(x[copy]))],
     })
   }
   slideshow.draw(

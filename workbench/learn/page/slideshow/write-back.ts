@@ -15,7 +15,12 @@ import { step } from '../../../protocols/abd/core/step.ts'
 import { RegisterStore } from '../../../protocols/leaderless/registers.ts'
 import { describeAbdMessage } from '../board/abd-descriptions.ts'
 import type { SlideshowFrame, SlideshowFrameOptions, SlideshowMessageArrow } from './frame.ts'
-import { createSlideshowArrow, createSlideshowNode, SAYS, SlideshowBuilder } from './slideshow-builder.ts'
+import {
+  COMMON_MESSAGES,
+  createSlideshowArrow,
+  createSlideshowNode,
+  SlideshowBuilder,
+} from './slideshow-builder.ts'
 import { checkSceneLinearizable } from './verdict.ts'
 
 const NAMES = ['n1', 'n2', 'n3']
@@ -54,7 +59,13 @@ class Quorum {
       ),
     )
     this.#clients.push(client)
-    this.#arrows.push(createSlideshowArrow(client, name, value === undefined ? SAYS.get : SAYS.put(value)))
+    this.#arrows.push(
+      createSlideshowArrow(
+        client,
+        name,
+        value === undefined ? COMMON_MESSAGES.get : COMMON_MESSAGES.put(value),
+      ),
+    )
     this.#step(
       NAMES.indexOf(name),
       value === undefined
@@ -98,7 +109,7 @@ class Quorum {
           createSlideshowArrow(
             nameOf(from),
             this.#clients[request] ?? '',
-            value === null ? SAYS.ok : SAYS.got(value),
+            value === null ? COMMON_MESSAGES.ok : COMMON_MESSAGES.got(value),
           ),
         )
       },

@@ -13,6 +13,7 @@ export type Pacer = (board: Board) => number
 const SPEEDS = { betweenServers: 1 / 90, withClient: 1 / 40, unseen: 0.25, retry: 0.2, waiting: 2 }
 /** After the last message, a disk or a timer may still cause the next one within this time. */
 const SETTLES_MS = 60
+/** A client's message counts as a retry once this much time has passed since the reader's action. */
 const FIRST_ATTEMPT_MS = 150
 /** A quorum needs some time to give up on a held message, and to ask another member. */
 const QUORUM_SETTLES_MS = 600
@@ -20,28 +21,32 @@ const QUORUM_SETTLES_MS = 600
 const WAIT_MAX_MS = 40_000
 
 export function createPacer(): Pacer {
-  let busyMs = 0
+  let lastMovementMs = 0
   return ({ view, options, actions }) => {
     const { atMs, clients } = view
-    const actedMs = actions.at(-1)?.atMs ?? 0
+    const lastActionMs = actions.at(-1)?.atMs ?? 0
     const messages = view.messages.filter((message) => !message.routine && !isCoordinatorMessage(message))
     const moving = messages.filter(({ held }) => held === null)
-    const seen = moving.filter(({ tone }) => tone !== 'other')
-    if (moving.length > 0) busyMs = atMs
+    const visible = moving.filter(({ tone }) => tone !== 'other')
+    if (moving.length > 0) lastMovementMs = atMs
     const isQuorum = isLeaderless(options.replication)
-    const repairs = !isQuorum && repairInWords(view, options.replicationFactor) !== null
-    if (seen.some(({ plane }) => plane === 'chain')) return SPEEDS.betweenServers
+    const isRepairing = !isQuorum && repairInWords(view, options.replicationFactor) !== null
+    if (visible.some(({ plane }) => plane === 'chain')) return SPEEDS.betweenServers
     // A client repeats its request again and again during a repair. To watch each attempt would take minutes.
-    if (seen.length > 0)
-      return repairs && atMs - actedMs > FIRST_ATTEMPT_MS ? SPEEDS.retry : SPEEDS.withClient
-    const quietMs = atMs - Math.max(Math.min(busyMs, atMs), actedMs)
+    if (visible.length > 0)
+      return isRepairing && atMs - lastActionMs > FIRST_ATTEMPT_MS ? SPEEDS.retry : SPEEDS.withClient
+    const quietMs = atMs - Math.max(Math.min(lastMovementMs, atMs), lastActionMs)
     if (quietMs < SETTLES_MS) return SPEEDS.unseen
-    const isOpen = clients.some(({ operations }) => operations.some(({ state }) => state === 'open'))
-    // If time went on, the servers would take a held message for a broken link.
+    const hasOpenOperation = clients.some(({ operations }) =>
+      operations.some(({ state }) => state === 'open'),
+    )
+    // Time stops while a message is held. Otherwise the servers would conclude that its link is broken.
     if (isHolding(view)) {
-      const connects = messages.some(({ held }) => held === 'connecting')
-      return (connects || (isQuorum && isOpen)) && quietMs < QUORUM_SETTLES_MS ? SPEEDS.waiting : 0
+      const isConnecting = messages.some(({ held }) => held === 'connecting')
+      return (isConnecting || (isQuorum && hasOpenOperation)) && quietMs < QUORUM_SETTLES_MS
+        ? SPEEDS.waiting
+        : 0
     }
-    return (isOpen || repairs) && atMs - actedMs < WAIT_MAX_MS ? SPEEDS.waiting : 0
+    return (hasOpenOperation || isRepairing) && atMs - lastActionMs < WAIT_MAX_MS ? SPEEDS.waiting : 0
   }
 }

@@ -12,7 +12,7 @@ import {
 const CLIENTS = ['Ann', 'Bob', 'Cy', 'Dan'] as const
 const CITES = 'ZooKeeper §2.4'
 
-function open(): ScriptedEnsemble {
+function createEnsemble(): ScriptedEnsemble {
   return new ScriptedEnsemble({ members: ['Z1'], clients: CLIENTS })
 }
 
@@ -27,15 +27,15 @@ function askAndApply(
   return ensemble.takeReplies(client).at(-1)
 }
 
-interface LockPlay {
+interface LockScene {
   readonly frames: readonly SlideshowFrame[]
   /** The total number of watch events that were delivered before the last client got the lock. */
   readonly wakeUps: number
 }
 
 /** The lock is the znode /lock. The client that created it has the lock; all others watch it. */
-export function lockWithHerdEffectScene(): LockPlay {
-  const ensemble = open()
+export function lockWithHerdEffectScene(): LockScene {
+  const ensemble = createEnsemble()
   let waiting: string[] = [...CLIENTS]
   let holder = ''
   const compete = () => {
@@ -90,8 +90,8 @@ export function lockWithHerdEffectScene(): LockPlay {
  * Every client creates a sequential znode. The client with the lowest number has the lock. Each other client
  * watches the znode with the next lower number.
  */
-export function lockWithoutHerdEffectScene(): LockPlay {
-  const ensemble = open()
+export function lockWithoutHerdEffectScene(): LockScene {
+  const ensemble = createEnsemble()
   askAndApply(ensemble, 'Ann', ZOOKEEPER_REQUEST_BUILDERS.create('/lock'))
   ensemble.forgetArrows()
   const paths = new Map<string, string>()

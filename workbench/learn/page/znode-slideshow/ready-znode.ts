@@ -11,7 +11,7 @@ const CITES = 'ZooKeeper §2.3'
  * The writer is connected to the leader Z1, the reader to the follower Z2. Both see a = old, b = old, and
  * ready.
  */
-function begin(): ScriptedEnsemble {
+function createEnsemble(): ScriptedEnsemble {
   const ensemble = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['writer', 'reader'] })
   for (const request of [
     ZOOKEEPER_REQUEST_BUILDERS.create('/a', 'old'),
@@ -42,7 +42,8 @@ function rewrite(ensemble: ScriptedEnsemble): void {
   ensemble.apply('Z1')
 }
 
-const found = (ensemble: ScriptedEnsemble): string => ensemble.takeReplies('reader').at(-1)?.text ?? 'nothing'
+const takeReaderReply = (ensemble: ScriptedEnsemble): string =>
+  ensemble.takeReplies('reader').at(-1)?.text ?? 'nothing'
 
 /**
  * The reader reads /a. Then the writer changes both /a and /b, before the reader gets to /b. @returns the old
@@ -50,7 +51,7 @@ const found = (ensemble: ScriptedEnsemble): string => ensemble.takeReplies('read
  */
 function readAThenRewrite(ensemble: ScriptedEnsemble): string {
   ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/a'))
-  const a = found(ensemble)
+  const a = takeReaderReply(ensemble)
   ensemble.note('reader', [`a = ${a}`])
   ensemble.draw('It reads /a.')
   rewrite(ensemble)
@@ -62,15 +63,15 @@ function readAThenRewrite(ensemble: ScriptedEnsemble): string {
 
 /** The reader looks for /ready first, but sets no watch. */
 export function readyZnodeUnwatchedScene(): readonly SlideshowFrame[] {
-  const ensemble = begin()
+  const ensemble = createEnsemble()
   ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready'))
-  found(ensemble)
+  takeReaderReply(ensemble)
   ensemble.draw('The reader finds /ready. It sets no watch.', { cites: CITES })
   const a = readAThenRewrite(ensemble)
   ensemble.apply('Z2')
   ensemble.draw('Z2 applies all these changes.')
   ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/b'))
-  const b = found(ensemble)
+  const b = takeReaderReply(ensemble)
   ensemble.note('reader', [`a = ${a}`, `b = ${b}`])
   ensemble.draw(`It reads /b. It has a = ${a} and b = ${b}, which never belonged together.`, { tone: 'bad' })
   return ensemble.frames
@@ -81,9 +82,9 @@ export function readyZnodeUnwatchedScene(): readonly SlideshowFrame[] {
  * before it can see any new data.
  */
 export function readyZnodeWatchedScene(): readonly SlideshowFrame[] {
-  const ensemble = begin()
+  const ensemble = createEnsemble()
   ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready', true))
-  found(ensemble)
+  takeReaderReply(ensemble)
   ensemble.draw('The reader finds /ready, and sets a watch on it with the same request.', { cites: CITES })
   readAThenRewrite(ensemble)
   ensemble.apply('Z2', 1)
@@ -102,17 +103,17 @@ export function readyZnodeWatchedScene(): readonly SlideshowFrame[] {
  * /ready, it also sees everything that was written before /ready.
  */
 export function readyZnodeRecreatedScene(): readonly SlideshowFrame[] {
-  const ensemble = begin()
+  const ensemble = createEnsemble()
   rewrite(ensemble)
   ensemble.apply('Z2', 1)
   ensemble.draw(
     'The writer deletes /ready, changes /a and /b, and creates /ready again. Z2 has only the deletion so far.',
   )
   ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready', true))
-  const looked = found(ensemble)
+  const existsReply = takeReaderReply(ensemble)
   ensemble.note('reader', ['waits'])
   ensemble.draw(
-    `The reader looks for /ready (${looked}), sets a watch, and waits. It does not read /a or /b.`,
+    `The reader looks for /ready (${existsReply}), sets a watch, and waits. It does not read /a or /b.`,
     {
       cites: CITES,
     },
@@ -127,12 +128,12 @@ export function readyZnodeRecreatedScene(): readonly SlideshowFrame[] {
 
 function readAgain(ensemble: ScriptedEnsemble): readonly SlideshowFrame[] {
   ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready', true))
-  found(ensemble)
+  takeReaderReply(ensemble)
   ensemble.draw('The reader looks for /ready and finds it.')
   ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/a'))
-  const a = found(ensemble)
+  const a = takeReaderReply(ensemble)
   ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/b'))
-  const b = found(ensemble)
+  const b = takeReaderReply(ensemble)
   ensemble.note('reader', [`a = ${a}`, `b = ${b}`])
   ensemble.draw(`It reads a = ${a} and b = ${b}. No event has arrived, so the two belong together.`, {
     tone: 'good',

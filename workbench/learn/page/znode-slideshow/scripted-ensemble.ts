@@ -20,9 +20,9 @@ import type {
   SlideshowZnode,
 } from '../slideshow/frame.ts'
 import {
+  COMMON_MESSAGES,
   createSlideshowArrow,
   createSlideshowNode,
-  SAYS,
   SlideshowBuilder,
 } from '../slideshow/slideshow-builder.ts'
 import {
@@ -33,14 +33,14 @@ import {
   znodeResponseLook,
 } from './texts.ts'
 
-interface StageMember {
+interface EnsembleMember {
   readonly name: string
   readonly tree: ZnodeTree
   readonly watches: ConnectionWatchRegistry
   readonly queue: RequestQueue
 }
 
-interface StageOptions {
+interface EnsembleOptions {
   readonly members: readonly string[]
   readonly clients: readonly string[]
   /** Whether the pictures show the version of each znode. Default: false. */
@@ -49,7 +49,7 @@ interface StageOptions {
 
 interface Client {
   readonly name: string
-  member: StageMember
+  member: EnsembleMember
   connection: number
   isConnected: boolean
   session: bigint
@@ -65,15 +65,20 @@ export interface ScriptedEnsembleReply {
   readonly response: ZkResponse | null
 }
 
-const FOUNDED = ['/', '/zookeeper', '/zookeeper/quota', '/zookeeper/config']
+const SESSION_TIMEOUT_MS = 10_000
+/** A client that reconnects adds this to its connection id, so that the ids of all clients stay distinct. */
+const RECONNECTION_ID_STEP = 100
+const ALL_PERMISSIONS = 31
+const CREATE_FLAGS = { plain: 0, ephemeral: 1, 'ephemeral-sequential': 3 }
+const BUILT_IN_PATHS = ['/', '/zookeeper', '/zookeeper/quota', '/zookeeper/config']
 const bytesOf = (text: string) => new TextEncoder().encode(text)
 const textOf = (bytes: Uint8Array | null) => (bytes === null ? '' : new TextDecoder().decode(bytes))
 
 export class ScriptedEnsemble {
-  readonly #members = new Map<string, StageMember>()
+  readonly #members = new Map<string, EnsembleMember>()
   readonly #clients = new Map<string, Client>()
   readonly #log: ZnodeCommand[] = []
-  readonly #story: SlideshowBuilder
+  readonly #slideshow: SlideshowBuilder
   readonly #showsVersions: boolean
   /** Every path that a client has asked for. A path can be watched although its znode does not exist. */
   readonly #paths = new Set<string>()
@@ -84,19 +89,19 @@ export class ScriptedEnsemble {
   /** The number of watch events delivered to all clients so far. */
   wakeUps = 0
 
-  constructor(options: StageOptions) {
+  constructor(options: EnsembleOptions) {
     this.#showsVersions = options.showsVersions ?? false
     const nodes = [
       ...options.clients.map((name) => createSlideshowNode(name, 'client')),
       ...options.members.map((name, i) => createSlideshowNode(name, i === 0 ? 'leader' : 'follower')),
     ]
-    this.#story = new SlideshowBuilder(nodes)
+    this.#slideshow = new SlideshowBuilder(nodes)
     for (const [i, name] of options.members.entries()) this.#addMember(name, i + 1)
     for (const [i, name] of options.clients.entries()) this.#openSession(name, i)
   }
 
   get frames(): readonly SlideshowFrame[] {
-    return this.#story.frames
+    return this.#slideshow.frames
   }
 
   /**
@@ -104,12 +109,18 @@ export class ScriptedEnsemble {
    * as possible without applying more log entries.
    */
   ask(client: string, request: ZkRequest): void {
-    const one = this.#client(client)
+    const clientState = this.#client(client)
     const content = { label: znodeRequestLabel(request), ...znodeRequestLook(request) }
-    this.#arrows.push(createSlideshowArrow(client, one.member.name, content))
+    this.#arrows.push(createSlideshowArrow(client, clientState.member.name, content))
     if ('path' in request) this.#paths.add(request.path)
-    one.xid += 1
-    one.member.queue.step({ type: 'request', connection: one.connection, xid: one.xid, request, bytes: 50 })
+    clientState.xid += 1
+    clientState.member.queue.step({
+      type: 'request',
+      connection: clientState.connection,
+      xid: clientState.xid,
+      request,
+      bytes: 50,
+    })
   }
 
   /** The named coordinator applies the next `count` entries of the log, by default all of them. */
@@ -129,35 +140,37 @@ export class ScriptedEnsemble {
    * newest change (zxid) that the client has seen.
    */
   move(client: string, to: string): void {
-    const one = this.#client(client)
+    const clientState = this.#client(client)
     const member = this.#member(to)
-    const connection = one.connection + 100
+    const connection = clientState.connection + RECONNECTION_ID_STEP
     member.queue.step({
       type: 'connect',
       connection,
-      session: one.session,
+      session: clientState.session,
       passwordMatches: true,
-      timeoutMs: 10_000,
-      lastZxidSeen: one.zxid,
+      timeoutMs: SESSION_TIMEOUT_MS,
+      lastZxidSeen: clientState.zxid,
       identities: identitiesOfIpAddress('127.0.0.1'),
     })
-    this.#arrows.push(createSlideshowArrow(client, to, SAYS.other(`go on from zxid ${one.zxid}`)))
-    one.member = member
-    one.connection = connection
-    one.isConnected = true
+    this.#arrows.push(
+      createSlideshowArrow(client, to, COMMON_MESSAGES.other(`go on from zxid ${clientState.zxid}`)),
+    )
+    clientState.member = member
+    clientState.connection = connection
+    clientState.isConnected = true
   }
 
   /** Breaks the client's connection. Its session continues. */
   disconnect(client: string): void {
-    const one = this.#client(client)
-    one.member.queue.step({ type: 'connection-lost', connection: one.connection })
-    one.isConnected = false
+    const clientState = this.#client(client)
+    clientState.member.queue.step({ type: 'connection-lost', connection: clientState.connection })
+    clientState.isConnected = false
   }
 
   /** Lets the client die. Its session continues until `expire` is called. */
   crash(client: string): void {
     this.disconnect(client)
-    this.#story.change(client, { state: 'down' })
+    this.#slideshow.change(client, { state: 'down' })
   }
 
   /** Appends the command with which the leader ends a silent session. */
@@ -201,11 +214,14 @@ export class ScriptedEnsemble {
     }: { readonly cites?: string | null; readonly tone?: GoodBadOrPlainTone } = {},
   ): void {
     for (const member of this.#members.values())
-      this.#story.change(member.name, { notes: [`zxid ${member.tree.zxid}`], znodes: this.#znodesOf(member) })
-    this.#story.links = [...this.#clients.values()]
+      this.#slideshow.change(member.name, {
+        notes: [`zxid ${member.tree.zxid}`],
+        znodes: this.#znodesOf(member),
+      })
+    this.#slideshow.links = [...this.#clients.values()]
       .filter(({ session, member }) => member.tree.sessions.has(session))
       .map(({ name, member, isConnected }) => ({ from: name, to: member.name, isCut: !isConnected }))
-    this.#story.draw(caption, { cites, tone, arrows: this.#arrows })
+    this.#slideshow.draw(caption, { cites, tone, arrows: this.#arrows })
     this.#arrows = []
   }
 
@@ -218,7 +234,7 @@ export class ScriptedEnsemble {
   }
 
   note(client: string, notes: readonly string[]): void {
-    this.#story.change(client, { notes } satisfies Partial<SlideshowNode>)
+    this.#slideshow.change(client, { notes } satisfies Partial<SlideshowNode>)
   }
 
   #client(name: string): Client {
@@ -227,7 +243,7 @@ export class ScriptedEnsemble {
     return client
   }
 
-  #member(name: string): StageMember {
+  #member(name: string): EnsembleMember {
     const member = this.#members.get(name)
     if (member === undefined) throw new RangeError(`no member ${name} on this stage`)
     return member
@@ -241,12 +257,12 @@ export class ScriptedEnsemble {
   }
 
   /** A znode that was deleted since the last picture is still listed, as absent. */
-  #znodesOf({ name, tree, watches }: StageMember): readonly SlideshowZnode[] {
+  #znodesOf({ name, tree, watches }: EnsembleMember): readonly SlideshowZnode[] {
     const before = this.frames.at(-1)?.nodes.find(({ id }) => id === name)?.znodes ?? []
     const drawn = before.flatMap(({ path, value }) => (value === null ? [] : [path]))
     const clients = [...this.#clients.values()]
     const paths = [...new Set([...tree.nodes.keys(), ...this.#paths, ...drawn])].filter(
-      (path) => !FOUNDED.includes(path),
+      (path) => !BUILT_IN_PATHS.includes(path),
     )
     return paths.sort().flatMap((path) => {
       const node = tree.nodes.get(path)
@@ -283,7 +299,7 @@ export class ScriptedEnsemble {
       connection: client.connection,
       session: 0n,
       passwordMatches: true,
-      timeoutMs: 10_000,
+      timeoutMs: SESSION_TIMEOUT_MS,
       lastZxidSeen: 0,
       identities: identitiesOfIpAddress('127.0.0.1'),
     })
@@ -292,7 +308,9 @@ export class ScriptedEnsemble {
 
   #outbox(member: string): RequestQueueOutbox {
     const clientOf = (connection: number) =>
-      [...this.#clients.values()].find((one) => one.connection === connection && one.member.name === member)
+      [...this.#clients.values()].find(
+        (clientState) => clientState.connection === connection && clientState.member.name === member,
+      )
     return {
       forward: (command) => void this.#log.push(command),
       // Every entry in the log is committed, so the read index is the end of the log.
@@ -346,16 +364,12 @@ export class ScriptedEnsemble {
 
 /** Constructors for the requests that the scenes send. */
 export const ZOOKEEPER_REQUEST_BUILDERS = {
-  create: (
-    path: string,
-    data = '',
-    flags: 'plain' | 'ephemeral' | 'ephemeral-sequential' = 'plain',
-  ): ZkRequest => ({
+  create: (path: string, data = '', flags: keyof typeof CREATE_FLAGS = 'plain'): ZkRequest => ({
     type: 'create',
     path,
     data: bytesOf(data),
-    acl: [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }],
-    flags: flags === 'plain' ? 0 : flags === 'ephemeral' ? 1 : 3,
+    acl: [{ perms: ALL_PERMISSIONS, id: { scheme: 'world', id: 'anyone' } }],
+    flags: CREATE_FLAGS[flags],
   }),
   remove: (path: string): ZkRequest => ({ type: 'delete', path, version: -1 }),
   set: (path: string, data: string, version = -1): ZkRequest => ({

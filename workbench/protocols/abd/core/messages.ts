@@ -24,15 +24,15 @@ export type AbdReply =
 interface ReplyHead {
   readonly header: EchoedRequestHeader
   /**
-   * Whether the sender holds back no reply to an earlier request of this asker. Links keep the order, so an
-   * earlier request that still has no reply was then lost, or its reply was.
+   * True if the sender has no earlier reply to this asker left to send. Links keep the order, so the asker
+   * can then conclude that each earlier request without a reply was lost, or that its reply was.
    */
   readonly settles: boolean
 }
 
 export interface RegisterQuery {
   readonly key: Key
-  /** The highest tag of which a read has the value already. It is null for a write, which needs no value. */
+  /** The tag of the value that a read has already. It is null for a write, which needs no value. */
   readonly known: LogicalTimestampTag | null
 }
 

@@ -54,7 +54,7 @@ export function onRead(abd: AbdState, request: RequestId, key: Key, out: AbdOutb
   const holders = singleMemberBitmask(abd.self)
   const read = { requests: [request], key, isWrite: false, value: null, register, holders, bytes }
   abd.arrivals.reads.set(key, read)
-  arrive(abd, read, out)
+  addToArrivals(abd, read, out)
 }
 
 export function onWrite(
@@ -67,7 +67,7 @@ export function onWrite(
   if (!admit(abd, request, out)) return
   // This member gives its own answer last, in `nextTag`.
   const bytes = key.length + (value?.length ?? 0)
-  arrive(
+  addToArrivals(
     abd,
     { requests: [request], key, isWrite: true, value, register: UNWRITTEN_REGISTER, holders: 0, bytes },
     out,
@@ -85,7 +85,7 @@ function admit(abd: AbdState, request: RequestId, out: AbdOutbox): boolean {
   return hasRoom
 }
 
-function arrive(abd: AbdState, operation: AbdOperation, out: AbdOutbox): void {
+function addToArrivals(abd: AbdState, operation: AbdOperation, out: AbdOutbox): void {
   const { arrivals, limits } = abd
   arrivals.operations.push(operation)
   arrivals.bytes += operation.bytes
@@ -193,7 +193,7 @@ function nextTag(abd: AbdState, key: Key, highest: LogicalTimestampTag): Logical
   // its tag, so the second one finds the first among the unsynced writes.
   // Mutant: abd-gives-counter-twice
   const own = abd.registers.newest(key).tag
-  // A tag leaves before it is synced here. So after a power cut, this member may give its counter again.
+  // A tag is sent before it is synced here. So after a power cut, this member may reuse its counter.
   // Mutant: abd-tag-without-incarnation
   const incarnation = abd.incarnation
   return { counter: Math.max(highest.counter, own.counter) + 1, incarnation, member: abd.self }
@@ -214,12 +214,17 @@ export function onStoreAck(abd: AbdState, round: AbdQuorumRound, from: number, o
   if (round.operations.length === 0) closeRound(abd, round)
 }
 
-// The end.
+// Replies to the clients.
 
 function succeed(abd: AbdState, operation: AbdOperation, out: AbdOutbox): void {
   const { isWrite, register } = operation
   out.onSuccess?.(operation)
-  end(abd, operation, isWrite ? tagToWriteResult(register.tag) : registerToReadResult(register), out)
+  replyAndRelease(
+    abd,
+    operation,
+    isWrite ? tagToWriteResult(register.tag) : registerToReadResult(register),
+    out,
+  )
 }
 
 /** Ends a round without a majority, and fails its operations. */
@@ -238,11 +243,11 @@ export function failRoundWithoutMajority(
     const error: Failure = mayHaveHappened
       ? newFailure('TIMEOUT', `${reason}; the write may have happened`)
       : newFailure('NOT_SERVING', reason)
-    end(abd, operation, error, out)
+    replyAndRelease(abd, operation, error, out)
   }
 }
 
-function end(
+function replyAndRelease(
   abd: AbdState,
   { requests, isWrite, bytes }: AbdOperation,
   result: AbdResult,

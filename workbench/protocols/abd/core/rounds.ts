@@ -63,7 +63,7 @@ export function queryFastestPeers(abd: AbdState, round: AbdQuorumRound, out: Abd
   if (expectedMs === Number.POSITIVE_INFINITY) return sendRoundToPendingPeers(abd, round, out)
   const fast = peers.filter((peer) => peer.delayMs(nowMs) <= FAST_FACTOR * expectedMs + FAST_MARGIN_MS)
   round.widensAtMs = nowMs + WIDEN_FACTOR * expectedMs + WIDEN_MARGIN_MS
-  ask(abd, round, fast.slice(0, needed), out)
+  sendRound(abd, round, fast.slice(0, needed), out)
 }
 
 /**
@@ -75,7 +75,7 @@ export function sendRoundToPendingPeers(abd: AbdState, round: AbdQuorumRound, ou
     !bitmaskHasMember(round.replied, peer.member) &&
     !peer.isFull &&
     peer.hasSettled(round.serials[peer.member] ?? 0)
-  ask(abd, round, abd.peers.filter(isDue), out)
+  sendRound(abd, round, abd.peers.filter(isDue), out)
 }
 
 /**
@@ -84,23 +84,31 @@ export function sendRoundToPendingPeers(abd: AbdState, round: AbdQuorumRound, ou
 export function probeIdlePeers(abd: AbdState, out: AbdOutbox): void {
   for (const peer of abd.peers) {
     if (!peer.needsProbe(abd.nowMs)) continue
-    const request: AbdRequest = { type: 'query', header: nextStamp(abd, 0), items: [] }
+    const request: AbdRequest = { type: 'query', header: nextHeader(abd, 0), items: [] }
     peer.onSent(request, 0)
     out.send(peer.member, request)
   }
 }
 
-function ask(abd: AbdState, round: AbdQuorumRound, peers: readonly PeerLinkState[], out: AbdOutbox): void {
+function sendRound(
+  abd: AbdState,
+  round: AbdQuorumRound,
+  peers: readonly PeerLinkState[],
+  out: AbdOutbox,
+): void {
   if (peers.length === 0) return
-  const header = nextStamp(abd, round.number)
+  const header = nextHeader(abd, round.number)
   // A member that has shown the register of a write-back does not get it again. All others share one request.
   const holders = round.phase === 'store' ? holdersOfAny(round) : 0
   let shared: SizedRequest | null = null
   for (const peer of peers) {
-    const isSpecial = bitmaskHasMember(holders, peer.member)
-    if (!isSpecial) shared ??= round.phase === 'query' ? queryOf(round, header) : storeOf(round, header, 0)
+    const holdsSomeRegister = bitmaskHasMember(holders, peer.member)
+    if (!holdsSomeRegister)
+      shared ??= round.phase === 'query' ? buildQuery(round, header) : buildStore(round, header, 0)
     const { request, bytes } =
-      isSpecial || shared === null ? storeOf(round, header, singleMemberBitmask(peer.member)) : shared
+      holdsSomeRegister || shared === null
+        ? buildStore(round, header, singleMemberBitmask(peer.member))
+        : shared
     if (request.items.length === 0) continue
     round.serials[peer.member] = header.serial
     peer.onSent(request, bytes)
@@ -113,7 +121,7 @@ interface SizedRequest {
   readonly bytes: number
 }
 
-function queryOf({ operations }: AbdQuorumRound, header: EchoedRequestHeader): SizedRequest {
+function buildQuery({ operations }: AbdQuorumRound, header: EchoedRequestHeader): SizedRequest {
   let bytes = REQUEST_BYTES
   const items = operations.map(({ key, isWrite, register }) => {
     bytes += key.length
@@ -123,7 +131,7 @@ function queryOf({ operations }: AbdQuorumRound, header: EchoedRequestHeader): S
 }
 
 /** Returns the request to store the registers of a round, without those that the receiver holds. */
-function storeOf(
+function buildStore(
   { operations }: AbdQuorumRound,
   header: EchoedRequestHeader,
   receiver: MemberBitmask,
@@ -141,7 +149,7 @@ function storeOf(
 const holdersOfAny = ({ operations }: AbdQuorumRound): MemberBitmask =>
   operations.reduce((all, { holders }) => all | holders, 0)
 
-const nextStamp = (abd: AbdState, round: number): EchoedRequestHeader => ({
+const nextHeader = (abd: AbdState, round: number): EchoedRequestHeader => ({
   incarnation: abd.incarnation,
   round,
   serial: ++abd.lastSerial,

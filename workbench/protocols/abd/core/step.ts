@@ -75,7 +75,7 @@ function onReply(abd: AbdState, from: number, reply: AbdReply, out: AbdOutbox): 
   if (round?.phase === 'query' && reply.type === 'answer')
     onQueryAnswer(abd, round, from, reply.registers, out)
   if (round?.phase === 'store' && reply.type === 'ack') onStoreAck(abd, round, from, out)
-  if (wasFull && !peer.isFull) askWhereDue(abd, out)
+  if (wasFull && !peer.isFull) sendDueRequests(abd, out)
 }
 
 function onDurable(abd: AbdState, out: AbdOutbox): void {
@@ -100,12 +100,12 @@ function onTick(abd: AbdState, out: AbdOutbox): void {
         `no majority of the ${abd.memberCount} members has replied in time`,
         out,
       )
-  askWhereDue(abd, out)
+  sendDueRequests(abd, out)
   probeIdlePeers(abd, out)
 }
 
 /** Widens the queries that have waited too long, and sends the requests that were lost or had no room. */
-function askWhereDue(abd: AbdState, out: AbdOutbox): void {
+function sendDueRequests(abd: AbdState, out: AbdOutbox): void {
   for (const round of abd.rounds.values())
     if (abd.nowMs >= round.widensAtMs) sendRoundToPendingPeers(abd, round, out)
 }
@@ -115,11 +115,12 @@ function onPeerDown(abd: AbdState, member: number, out: AbdOutbox): void {
   peerLinkAt(abd, member)?.onDown()
   for (const round of abd.rounds.values())
     if (round.serials[member] !== 0 && !bitmaskHasMember(round.replied, member)) round.widensAtMs = 0
-  askWhereDue(abd, out)
+  sendDueRequests(abd, out)
 }
 
 function onStorageFailed(abd: AbdState, reason: string, out: AbdOutbox): void {
   abd.refusal = `its disk has failed: ${reason}`
+  // The newest operations get a round only so that the loop below fails them, too.
   openRound(abd, 'query', takeNewOperations(abd), abd.nowMs)
   for (const round of abd.rounds.values()) failRoundWithoutMajority(abd, round, refusalText(abd), out)
 }

@@ -1,7 +1,7 @@
 /**
  * The member that a client asks *coordinates* the update (Hermes §3.2, §3.6). It waits until the key is
- * valid, stores the new value under a higher tag, and sends an INV to all. With every ACK, it answers and
- * sends a VAL.
+ * valid, stores the new value under a higher tag, and sends an INV to all. Once all have sent an ACK, it
+ * answers and sends a VAL.
  *
  * Departs: all waiting updates of a key share one round, so that a hot key takes more than one write in a
  * round trip. Each gets a tag of its own, and only the last is sent. They are all concurrent, so they may
@@ -73,19 +73,20 @@ function refuseOverload({ updateCount, updateBytes, limits, self, chain }: Herme
 /** Begins the rounds of the writes that have just arrived for valid keys. */
 export function beginRoundsForNewWrites(state: HermesState, out: HermesOutbox): void {
   if (state.due.length === 0) return
-  for (const busy of state.due.splice(0)) if (busy.isValid) beginNext(state, busy, out)
+  for (const busy of state.due.splice(0)) if (busy.isValid) beginNextRound(state, busy, out)
 }
 
 /** Makes a key valid, and serves what has waited for that. */
 export function markKeyValid(state: HermesState, busy: BusyKey, out: HermesOutbox): void {
   busy.isValid = true
   answerWaitingReads(state, busy, out)
-  beginNext(state, busy, out)
+  beginNextRound(state, busy, out)
 }
 
 /** Begins the next round of a valid key, or stops tracking the key if no update waits. */
-function beginNext(state: HermesState, busy: BusyKey, out: HermesOutbox): void {
+function beginNextRound(state: HermesState, busy: BusyKey, out: HermesOutbox): void {
   while (busy.isValid && busy.writes.length + busy.rmws.length > 0) {
+    // If both plain writes and read-modify-writes wait, their rounds alternate.
     busy.hadRmws = busy.writes.length === 0 || (busy.rmws.length > 0 && !busy.hadRmws)
     if (busy.hadRmws) beginRmws(state, busy, out)
     else beginWrites(state, busy)
@@ -117,7 +118,8 @@ function beginRmws(state: HermesState, busy: BusyKey, out: HermesOutbox): void {
   const updates = busy.rmws.splice(0, RMWS_PER_ROUND_MAX)
   const aborts = Math.min(updates[0]?.aborts ?? 0, RMWS_PER_ROUND_MAX - 1)
   let { register } = busy
-  let counter = register.tag.counter + (aborts === 0 ? 0 : RMWS_PER_ROUND_MAX + aborts - updates.length)
+  const retryBonus = aborts === 0 ? 0 : RMWS_PER_ROUND_MAX + aborts - updates.length
+  let counter = register.tag.counter + retryBonus
   const answers: Answer[] = []
   for (const update of updates) {
     const tag = ownTag(state, counter + 1)
@@ -191,7 +193,7 @@ export function openInvalidationRound(state: HermesState, busy: BusyKey, answers
   queueInvalidationRound(state, round)
 }
 
-/** Queues a round for the peers and for the own disk. The INV does not wait for the own sync. */
+/** Queues a round for the peers and for the local disk. The INV does not wait for the local sync. */
 export function queueInvalidationRound(state: HermesState, round: InvalidationRound): void {
   // Mutant: hermes-answer-before-own-sync
   const syncPoint = state.registers.syncPoint
@@ -218,7 +220,8 @@ export function onInvalidationAck(
   out: HermesOutbox,
 ): void {
   round.acks |= bit
-  if (round.acks >>> 0 !== 2 ** (state.peers.length + 1) - 1) return
+  const allMembersMask = 2 ** (state.peers.length + 1) - 1
+  if (round.acks >>> 0 !== allMembersMask) return
   completeInvalidationRound(state, round, out)
   const busy = state.keys.get(round.key)
   if (busy === undefined) return

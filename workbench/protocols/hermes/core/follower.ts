@@ -36,7 +36,7 @@ export function onInvalidation(
   const own = state.registers.newest(key)
   if (compareTags(register.tag, own.tag) < 0) return onOlderInv(state, peer, inv, own, out)
   // This member may still abort its own read-modify-write, and evaluate it again. If a replay had committed
-  // it meanwhile, it would take effect twice. So only the own round may commit it.
+  // it meanwhile, it would take effect twice. So only its own round may commit it.
   // Mutant: hermes-own-rmw-replayed
   if (register.isRmw && (state.keys.get(key)?.round?.answers.length ?? 0) > 0) return
   acknowledge(state, peer, number)
@@ -60,7 +60,7 @@ function onOlderInv(
   // Mutant: hermes-old-rmw-acked
   if (inv.register.isRmw)
     return sendInvalidation(state, peer, { number: NO_INVALIDATION_ROUND, key: inv.key, register: own }, out)
-  // This member does not store the older write. So its ACK vouches for the newer one, and waits for its sync.
+  // This member does not store the older write. So its ACK relies on the newer one, and waits for its sync.
   // Mutant: hermes-old-ack-before-sync
   const syncPoint = state.registers.syncPoint
   replyWhenLogSynced(state, { type: 'overtaken', peer, number: inv.number, syncPoint })
@@ -80,7 +80,8 @@ export function markKeyInvalid(
   busy.round = null
   busy.coordinator = null
   busy.invalidSinceMs = state.nowMs
-  // The own round of a plain write goes on. A replay has become needless.
+  // This member's round for the older register continues only if it is a plain write. A replay is no longer
+  // needed, and a read-modify-write is aborted.
   if (round?.answers.length === 0) closeInvalidationRound(state, round)
   else if (round?.register.isRmw) abortInvalidationRound(state, busy, round, out)
   return busy
@@ -89,7 +90,7 @@ export function markKeyInvalid(
 export function onValidation(state: HermesState, { key, tag }: Validation, out: HermesOutbox): void {
   const busy = state.keys.get(key)
   if (busy === undefined || busy.isValid || !sameTag(tag, busy.register.tag)) return
-  // An own round for this tag has been finished by another member.
+  // Another member has replayed this write, and so has finished this member's round for it.
   if (busy.round !== null) completeInvalidationRound(state, busy.round, out)
   busy.round = null
   markKeyValid(state, busy, out)

@@ -30,7 +30,7 @@ export function onConfig(state: HermesState, config: ChainConfig, out: HermesOut
   const before = state.config
   if (config.chain !== state.chain || config.epoch <= (before?.epoch ?? -1)) return
   state.config = config
-  takePart(state, before, config, out)
+  updatePhase(state, before, config, out)
   out.note(
     `epoch ${config.epoch}: ${chainConfigSummary(config)}; this replica is ${describeHermesRole(state)}`,
   )
@@ -43,7 +43,7 @@ export function onConfig(state: HermesState, config: ChainConfig, out: HermesOut
   sendEchoProbeToPeers(state)
 }
 
-function takePart(
+function updatePhase(
   state: HermesState,
   before: ChainConfig | null,
   config: ChainConfig,
@@ -71,8 +71,8 @@ function takePart(
 }
 
 /**
- * Whether a member serves in both configurations. If not, one has returned alone in between. It has then made
- * writes valid that a copy from before may lack.
+ * Whether a member serves in both configurations. If not, all members have failed in between, and one has
+ * restarted the group alone. That has made writes valid which an earlier copy may lack.
  */
 // Mutant: hermes-copy-outlives-return
 const hasSurvivor = (before: ChainConfig | null, config: ChainConfig): boolean =>
@@ -93,11 +93,11 @@ const mayServeOwnStore = ({ registers }: HermesState, config: ChainConfig): bool
 export function stopServing(state: HermesState, reason: string, out: HermesOutbox): void {
   const message = `${state.self} ${reason} (${state.chain})`
   const refusal = newFailure('NOT_SERVING', message)
-  const doubt = newFailure('CONNECTION_LOST', `${message}; the write may have happened`)
+  const indefiniteFailure = newFailure('CONNECTION_LOST', `${message}; the write may have happened`)
   const fail = (update: PendingClientWrite) =>
-    answerClientWrite(state, update, update.aborts > 0 ? doubt : refusal, out)
+    answerClientWrite(state, update, update.aborts > 0 ? indefiniteFailure : refusal, out)
   for (const { answers } of state.rounds.values())
-    for (const { update } of answers) answerClientWrite(state, update, doubt, out)
+    for (const { update } of answers) answerClientWrite(state, update, indefiniteFailure, out)
   for (const { reads, writes, rmws } of state.keys.values()) {
     for (const request of reads) out.reply(request, refusal)
     for (const update of [...writes, ...rmws]) fail(update)

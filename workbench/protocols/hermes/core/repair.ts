@@ -29,7 +29,7 @@ const isAbandoned = ({ coordinator, coordinatorRound }: BusyKey): boolean =>
 export function onProbeEcho(state: HermesState, peer: HermesPeer, echo: number, out: HermesOutbox): void {
   peer.echoed = Math.max(peer.echoed, echo)
   peer.owesSinceMs = echo < state.lastProbe ? state.nowMs : null
-  // An earlier echo may have caused a repetition that this one cannot know of.
+  // INVs were repeated after this probe was sent, so their ACKs may still be on the way.
   if (echo <= peer.repeatedAfterProbe) return
   for (const round of state.rounds.values()) {
     if (round.sentAtMs === null || round.sentAfterProbe >= echo) break
@@ -62,7 +62,10 @@ export function restartRoundsInNewEpoch(state: HermesState): void {
     if (!busy.isValid && busy.round === null) openInvalidationRound(state, busy, [])
 }
 
-/** Returns a peer that has not echoed a probe for some seconds, or null. Time behind data does not count. */
+/**
+ * Returns a peer that has not echoed a probe for `stallMs`, or null. The time that a probe waits behind other
+ * data on the link does not count.
+ */
 export function stalledPeer({ peers, nowMs, limits }: HermesState, out: HermesOutbox): ServerId | null {
   const isStalled = ({ server, owesSinceMs }: HermesPeer) =>
     owesSinceMs !== null && (out.deliveredUntilMs?.(server) ?? nowMs) - owesSinceMs >= limits.stallMs

@@ -133,7 +133,7 @@ export interface AnswerAwaitingMembershipProof {
   readonly request: RequestId
   readonly result: ReadResult | WriteResult
   readonly probe: number
-  /** Whether it answers a read-modify-write that has changed nothing. */
+  /** The read-modify-write that it answers, which has changed nothing. It is null for a read. */
   readonly update: PendingClientWrite | null
 }
 

@@ -17,30 +17,34 @@ import { ChoiceButtons } from './choices.tsx'
 /** The speed of playback. A message of 20 ms travels for 0.8 s. */
 const SPEED = 1 / 40
 /** Playback rests at a stop for this long for each letter of its sentence. */
-const READING_MS = 40
+const READING_MS_PER_CHARACTER = 40
 const OPENING_REST_MS = 1500
 /** A figure records its first run when it comes this close to the window. */
 const AHEAD_PX = 500
 
-const recorded = new Map<EssayScenario, Promise<GuidedRun>>()
+const recordings = new Map<EssayScenario, Promise<GuidedRun>>()
 
-/** Returns the run of a trial once it is recorded, and until then the run before. It throws if that fails. */
+/**
+ * Returns a scenario's run once it is recorded, and until then the previous run. It throws if the recording
+ * fails.
+ */
 function useRun(
-  trial: EssayScenario | undefined,
-): { readonly trial: EssayScenario; readonly run: GuidedRun } | null {
-  const [found, setFound] = useState<{ trial: EssayScenario; run: GuidedRun } | Error | null>(null)
+  scenario: EssayScenario | undefined,
+): { readonly scenario: EssayScenario; readonly run: GuidedRun } | null {
+  const [found, setFound] = useState<{ scenario: EssayScenario; run: GuidedRun } | Error | null>(null)
   useEffect(() => {
-    if (trial === undefined) return
+    if (scenario === undefined) return
     let isWanted = true
     // The reader is waiting for the opening, so nothing may interrupt its recording.
     const run =
-      recorded.get(trial) ?? recordGuidedRun(trial, trial === OPENING_FIGURE_SCENARIO ? null : yieldToBrowser)
-    recorded.set(trial, run)
-    run.then((run) => isWanted && setFound({ trial, run }), setFound)
+      recordings.get(scenario) ??
+      recordGuidedRun(scenario, scenario === OPENING_FIGURE_SCENARIO ? null : yieldToBrowser)
+    recordings.set(scenario, run)
+    run.then((run) => isWanted && setFound({ scenario, run }), setFound)
     return () => {
       isWanted = false
     }
-  }, [trial])
+  }, [scenario])
   if (found instanceof Error) throw found
   return found
 }
@@ -48,7 +52,7 @@ function useRun(
 function Scene(props: { shown: ReturnType<typeof useRun>; nowMs: number; layers: Layers; look?: boolean }) {
   const { shown, nowMs, layers, look = false } = props
   const { board, stops = [] } = shown?.run ?? {}
-  const fromMs = shown?.trial.fromMs ?? 0
+  const fromMs = shown?.scenario.fromMs ?? 0
   const alike = useMemo(
     () => stops.map(({ view }) => essayPicture(withoutPreparation(view, fromMs), { nowMs, layers })),
     [shown],
@@ -97,12 +101,12 @@ interface Playback {
   readonly isPlaying: boolean
 }
 
-/** A figure with one button for each trial. A trial plays by itself, and rests at each of its sentences. */
+/** A figure with one button for each scenario. A scenario plays by itself, and rests at each sentence. */
 export function InteractiveChainFigure({
-  trials,
+  scenarios,
   layers = {},
 }: {
-  trials: readonly EssayScenario[]
+  scenarios: readonly EssayScenario[]
   layers?: Layers
 }) {
   const { element, isNearViewport } = useIsNearViewport(AHEAD_PX)
@@ -113,14 +117,14 @@ export function InteractiveChainFigure({
     isPlaying: false,
   })
   const { chosen, restedMs, isPlaying } = playback
-  const trial = trials[chosen ?? 0]
-  const shown = useRun(isNearViewport ? trial : undefined)
+  const scenario = scenarios[chosen ?? 0]
+  const shown = useRun(isNearViewport ? scenario : undefined)
   const stops = shown?.run.stops ?? []
   const nowMs = playback.ms ?? stops[0]?.atMs ?? 0
   const index = stopIndexAt(stops, nowMs)
-  const stop = shown?.trial === trial ? stops[index] : undefined
-  const restMs = (stop?.say.length ?? 0) * READING_MS
-  useAnimationFrames(isPlaying && isNearViewport && shown?.trial === trial, (realMs) => {
+  const stop = shown?.scenario === scenario ? stops[index] : undefined
+  const restMs = (stop?.say.length ?? 0) * READING_MS_PER_CHARACTER
+  useAnimationFrames(isPlaying && isNearViewport && shown?.scenario === scenario, (realMs) => {
     if (shown === null || stop === undefined) return
     if (index === stops.length - 1) setPlayback({ ...playback, isPlaying: false })
     else if (stop.atMs === nowMs && restedMs < restMs)
@@ -134,7 +138,7 @@ export function InteractiveChainFigure({
   return (
     <figure ref={element}>
       <ChoiceButtons
-        choices={trials}
+        choices={scenarios}
         chosen={chosen}
         onChoose={(chosen) =>
           setPlayback({ chosen, ms: null, restedMs: 0, isPlaying: !prefersReducedMotion() })

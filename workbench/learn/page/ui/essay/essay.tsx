@@ -57,7 +57,7 @@ export const CraqIntroEssay = memo(() => {
         <a class="begin" href={`#${ESSAY_URL_FRAGMENT}`}>
           CRAQ in five minutes
         </a>
-        <Elsewhere />
+        <SiteLinks />
       </header>
       <main>
         <Chain />
@@ -72,7 +72,7 @@ export const CraqIntroEssay = memo(() => {
   )
 })
 
-const Elsewhere = () => (
+const SiteLinks = () => (
   <nav>
     <a href="#1">The course</a>
     <a href="#board">The board</a>
@@ -95,7 +95,7 @@ const Chain = () => (
         travels back to the head. Each <Read>read</Read> goes to the tail, because the tail holds only
         committed values.
       </p>
-      <InteractiveChainFigure trials={PLAIN_CHAIN_REPLICATION_SCENARIOS} />
+      <InteractiveChainFigure scenarios={PLAIN_CHAIN_REPLICATION_SCENARIOS} />
       <p class="aside">
         Our data is a single letter. Every figure runs the code of a real key-value store, on a simulated
         network and in slow motion.
@@ -127,7 +127,7 @@ const Reads = () => (
         <Dirty>dirty</Dirty> one first <Query>asks the tail</Query> which of its values is committed, and
         answers with that one.
       </p>
-      <InteractiveChainFigure trials={CLEAN_AND_DIRTY_SCENARIOS} layers={{ dirty: true }} />
+      <InteractiveChainFigure scenarios={CLEAN_AND_DIRTY_SCENARIOS} layers={{ dirty: true }} />
       <p>
         If writes are rare, values are clean most of the time. So three servers answer three times as many
         reads.
@@ -144,7 +144,7 @@ const Reads = () => (
         <Dirty>dirty</Dirty> one and the <Clean>clean</Clean> one. Try both: each goes wrong when a different
         link is slow.
       </p>
-      <InteractiveChainFigure trials={INCORRECT_READ_SCENARIOS} layers={{ dirty: true }} />
+      <InteractiveChainFigure scenarios={INCORRECT_READ_SCENARIOS} layers={{ dirty: true }} />
       <p>
         In both cases the head holds the same two values. It cannot see whether B is still on its way or
         already committed. The tail always knows, because a value is committed when it arrives there.
@@ -162,7 +162,10 @@ const Failures = () => (
         the <em>coordinator</em>, watches the servers. It removes a silent one, and tells the others about the
         shorter chain. No committed value is lost, because every server had it.
       </p>
-      <InteractiveChainFigure trials={DEAD_MEMBER_SCENARIOS} layers={{ dirty: true, coordinators: 'one' }} />
+      <InteractiveChainFigure
+        scenarios={DEAD_MEMBER_SCENARIOS}
+        layers={{ dirty: true, coordinators: 'one' }}
+      />
     </section>
     <section>
       <h2>A server only seems dead</h2>
@@ -177,7 +180,7 @@ const Failures = () => (
         same time, but they must run at nearly the same speed.
       </p>
       <InteractiveChainFigure
-        trials={REMOVED_MEMBER_LEASE_SCENARIOS}
+        scenarios={REMOVED_MEMBER_LEASE_SCENARIOS}
         layers={{ dirty: true, coordinators: 'one', leases: true }}
       />
     </section>
@@ -192,7 +195,7 @@ const Mirror = () => (
       <Lease>lease</Lease> from the head, and answers by itself while its value is <Clean>clean</Clean>.
       Before a write, the head <Query>warns</Query> the mirror, which marks its value as <Dirty>dirty</Dirty>.
     </p>
-    <InteractiveChainFigure trials={MIRROR_SCENARIOS} layers={{ dirty: true }} />
+    <InteractiveChainFigure scenarios={MIRROR_SCENARIOS} layers={{ dirty: true }} />
     <p>
       So most reads need no network, and none is stale. The writer pays: it waits for every mirror, and for a
       dead one until its lease has ended.
@@ -272,7 +275,7 @@ const Questions = () => (
       The course goes on to power cuts, new servers, and how the coordinator survives its own failures. The
       board can show every message and every log of the chain above, and lets you go back in time.
     </p>
-    <Elsewhere />
+    <SiteLinks />
     <p class="aside">
       Chain replication is by van Renesse and Schneider (2004), and CRAQ by Terrace and Freedman (2009).
     </p>

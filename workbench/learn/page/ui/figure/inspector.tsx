@@ -38,24 +38,25 @@ export function MessageInspector(props: {
       )}
       <p class="hint">
         sent at {message.sentMs.toFixed(1)} ms
-        {message.held === null
-          ? ''
-          : message.held === 'visitor'
-            ? ', held by you'
-            : `, waits: ${message.held}`}
+        {heldSuffix(message)}
       </p>
       {pinned ? (
-        <Choices id={message.id} />
+        <MessageActions id={message.id} />
       ) : (
         <p class="hint">Click it, or press Enter, to stop, delay or drop it.</p>
       )}
-      {pinned && <Others messages={others.filter(({ id }) => id !== message.id)} />}
+      {pinned && <OtherMessagesOnLink messages={others.filter(({ id }) => id !== message.id)} />}
     </>
   )
 }
 
+function heldSuffix({ held }: MessageView): string {
+  if (held === null) return ''
+  return held === 'visitor' ? ', held by you' : `, waits: ${held}`
+}
+
 /** Offers the actions for the message that the visitor has selected, such as dropping it. */
-function Choices({ id }: Pick<MessageView, 'id'>) {
+function MessageActions({ id }: Pick<MessageView, 'id'>) {
   const page = usePageStore()
   const { player } = page
   const act = (action: Omit<Extract<VisitorAction, { type: 'message' }>, 'type' | 'id'>) =>
@@ -82,7 +83,7 @@ function Choices({ id }: Pick<MessageView, 'id'>) {
 }
 
 /** Lists the messages with the same sender and receiver. Some of them are hidden behind the displayed one. */
-function Others({ messages }: { readonly messages: readonly MessageView[] }) {
+function OtherMessagesOnLink({ messages }: { readonly messages: readonly MessageView[] }) {
   const page = usePageStore()
   if (messages.length === 0) return null
   return (

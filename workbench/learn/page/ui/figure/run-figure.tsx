@@ -26,15 +26,15 @@ export function RunFigure(props: RunFigureProps) {
   const { pinned, routine } = page.state
   const nowMs = useShownTime()
   const [hovered, setHovered] = useState<number | null>(null)
-  const [menu, setMenu] = useState<string | null>(null)
-  const find = (id: number | null) => board?.view.messages.find((message) => message.id === id)
+  const [menuOwner, setMenuOwner] = useState<string | null>(null)
+  const findMessage = (id: number | null) => board?.view.messages.find((message) => message.id === id)
   useEffect(() => {
-    if (pinned !== null && find(pinned) === undefined) page.set({ pinned: null })
+    if (pinned !== null && findMessage(pinned) === undefined) page.set({ pinned: null })
   })
   if (board === null) return null
   const { view, verdict } = board
   const showsRoutine = routine && layers.logs === true
-  const plain = clusterPicture(view, { ...props, nowMs, culprits: verdict.culprits, showsRoutine })
+  const basePicture = clusterPicture(view, { ...props, nowMs, culprits: verdict.culprits, showsRoutine })
 
   const withMenu = (machine: Machine): Machine => {
     const { name, kind, label, rows } = machine
@@ -45,8 +45,8 @@ export function RunFigure(props: RunFigureProps) {
     }
     const control = {
       label: `${name}: faults`,
-      isOn: menu === name,
-      press: () => setMenu(menu === name ? null : name),
+      isOn: menuOwner === name,
+      press: () => setMenuOwner(menuOwner === name ? null : name),
     }
     const button: Item = { type: 'button', text: 'faults…', tone: 'soft', control }
     const last = rows.at(-1) ?? []
@@ -55,30 +55,30 @@ export function RunFigure(props: RunFigureProps) {
       rows: last[0]?.type === 'button' ? rows.with(-1, [...last, button]) : [...rows, [button]],
     }
   }
-  const inspect = ({ id, hint = '' }: Message): Control => ({
+  const inspectorControl = ({ id, hint = '' }: Message): Control => ({
     label: hint,
     isOn: id === pinned,
     press: () => page.set({ pinned: id === pinned ? null : Number(id) }),
     point: (isOver) => setHovered(isOver ? Number(id) : null),
   })
-  const controlOf = layers.logs ? inspect : touchMessage
+  const controlOf = layers.logs ? inspectorControl : touchMessage
   const picture: Picture = {
-    ...plain,
-    machines: plain.machines
+    ...basePicture,
+    machines: basePicture.machines
       .map((each) => touchMachine(each, view))
       .map((each) => (layers.logs ? withMenu(each) : each)),
-    messages: plain.messages.map((message) =>
+    messages: basePicture.messages.map((message) =>
       controlOf ? { ...message, control: controlOf(message) } : message,
     ),
   }
 
-  const over = (layout: Layout) => {
-    const message = find(pinned) ?? find(hovered)
+  const renderPopovers = (layout: Layout) => {
+    const message = findMessage(pinned) ?? findMessage(hovered)
     const from = layout.boxes.get(message?.from ?? '')
     const to = layout.boxes.get(message?.to ?? '')
     const middle = from && to && pointOnWay(wayBetween(layout, from, to), 0.5)
-    const node = [...view.servers, ...view.coordinators].find(({ name }) => name === menu)
-    const box = layout.boxes.get(menu ?? '')
+    const node = [...view.servers, ...view.coordinators].find(({ name }) => name === menuOwner)
+    const box = layout.boxes.get(menuOwner ?? '')
     return (
       <>
         {message && middle && (
@@ -102,7 +102,7 @@ export function RunFigure(props: RunFigureProps) {
               key={node.name}
               node={node}
               isServer={box.machine.kind === 'server'}
-              onClose={() => setMenu(null)}
+              onClose={() => setMenuOwner(null)}
             />
           </Popover>
         )}
@@ -110,5 +110,5 @@ export function RunFigure(props: RunFigureProps) {
       </>
     )
   }
-  return <Figure {...props} picture={picture} {...(layers.logs && { over })} />
+  return <Figure {...props} picture={picture} {...(layers.logs && { over: renderPopovers })} />
 }

@@ -18,7 +18,7 @@ import '../style/bars.css'
 
 const BARS_MAX = 9
 const VALUES = ['A', 'B', 'C', 'D']
-const GRIPS = [
+const DRAG_HANDLES = [
   ['from', 'the call of '],
   ['whole', ''],
   ['to', 'the answer of '],
@@ -34,12 +34,12 @@ const percent = (time: number) => `${(100 * time) / TIME_AXIS_END}%`
 export function DraggableHistoryView({ scenario }: { readonly scenario: DraggableHistoryScenario }) {
   const [bars, setBars] = useState(scenario.bars)
   const page = usePageStore()
-  const isAsked = page.state.picture > 0
-  const ask = () => page.set({ picture: 1 })
-  const verdict = useMemo(() => (isAsked ? checkBarsLinearizable(bars) : null), [bars, isAsked])
+  const showsVerdict = page.state.picture > 0
+  const showVerdict = () => page.set({ picture: 1 })
+  const verdict = useMemo(() => (showsVerdict ? checkBarsLinearizable(bars) : null), [bars, showsVerdict])
   const change = (next: readonly OperationTimeBar[]) => {
     setBars(next)
-    if (!isAsked) ask()
+    if (!showsVerdict) showVerdict()
   }
   const add = (kind: OperationTimeBar['kind']) => {
     const letter = kind === 'read' ? 'R' : 'W'
@@ -53,7 +53,7 @@ export function DraggableHistoryView({ scenario }: { readonly scenario: Draggabl
         <HistoryBars bars={bars} verdict={verdict} {...(page.state.details && { onChange: change })} />
       </div>
       <NarrationBar
-        at={isAsked ? 1 : 0}
+        at={showsVerdict ? 1 : 0}
         count={2}
         onGo={(picture) => page.set({ picture })}
         tone={verdict === null ? 'plain' : verdict.isLinearizable ? 'good' : 'bad'}
@@ -101,7 +101,7 @@ export function HistoryBars({ bars, verdict, onChange }: HistoryBarsProps) {
             onRemove={bars.length > 1 ? () => onChange?.(bars.toSpliced(index, 1)) : null}
           />
         ))}
-        <Order points={verdict?.points ?? []} rows={bars.length} />
+        <LinearizationLine points={verdict?.points ?? []} rows={bars.length} />
       </div>
       <p class="bars-axis" aria-hidden="true">
         {[0, 4, 8, 12, 16, 20, 24].map((time) => (
@@ -130,7 +130,7 @@ interface RowProps {
 
 function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
   const line = useRef<HTMLDivElement>(null)
-  const held = useRef({ bar, x: 0 })
+  const dragStart = useRef({ bar, x: 0 })
   const name = `${formatOperationBarLabel(bar)} by ${bar.client}`
   const onKey = (event: KeyboardEvent, handle: BarDragHandle) => {
     const by = KEY_STEPS[event.key]
@@ -160,7 +160,7 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
         >
           {onChange === undefined && formatOperationBarLabel(bar)}
           {onChange &&
-            GRIPS.map(([handle, part]) => (
+            DRAG_HANDLES.map(([handle, part]) => (
               <span
                 key={handle}
                 role="slider"
@@ -172,12 +172,13 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
                 onKeyDown={(event) => onKey(event, handle)}
                 onPointerDown={(event) => {
                   event.currentTarget.setPointerCapture(event.pointerId)
-                  held.current = { bar, x: event.clientX }
+                  dragStart.current = { bar, x: event.clientX }
                 }}
                 onPointerMove={(event) => {
                   if (line.current === null || !event.currentTarget.hasPointerCapture(event.pointerId)) return
-                  const by = ((event.clientX - held.current.x) / line.current.clientWidth) * TIME_AXIS_END
-                  onChange?.(dragOperationBar(held.current.bar, handle, by))
+                  const by =
+                    ((event.clientX - dragStart.current.x) / line.current.clientWidth) * TIME_AXIS_END
+                  onChange?.(dragOperationBar(dragStart.current.bar, handle, by))
                 }}
               >
                 {handle === 'whole' && formatOperationBarLabel(bar)}
@@ -204,7 +205,10 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
  * Draws the linearization that the checker found, as a line through the operations' bars. The line never goes
  * back in time.
  */
-function Order({ points, rows }: Pick<OperationBarsVerdict, 'points'> & { readonly rows: number }) {
+function LinearizationLine({
+  points,
+  rows,
+}: Pick<OperationBarsVerdict, 'points'> & { readonly rows: number }) {
   const positions = points.map(({ index, at }) => ({
     x: percent(at),
     y: `${(100 * (index + 0.82)) / rows}%`,

@@ -7,9 +7,9 @@ import { prefersReducedMotion } from '../parts/use-frames.ts'
 import { usePageStore } from '../run/page.ts'
 import { currentGuidePosition, openGuidePosition, slidePositionAdjacentToCurrent } from './open-scenario.ts'
 
-interface StopBarProps {
+interface NarrationBarProps {
   /**
-   * The index of the displayed stop of the scenario, from 0. While playback is between two steps, it
+   * The index of the displayed stop of the scenario, from 0. While playback is between two stops, it
    * is a fraction.
    */
   readonly at?: number
@@ -25,13 +25,11 @@ interface StopBarProps {
   readonly tone?: Tone
   /** The title of the button that shows all details and controls. Without it, there is no such button. */
   readonly details?: string
-  /** The sentence that explains the current step of the scenario. */
+  /** The sentence that explains the current stop of the scenario. */
   readonly children?: ComponentChildren
 }
 
-/**
- * Up to this many steps of a scenario get a numbered button each. With more steps, a slider is shown instead.
- */
+/** Up to this many stops get a numbered button each. With more stops, a slider is shown instead. */
 const NUMBERED_MAX = 8
 /**
  * The page simulates a neighbouring slide's scenario in the background, but only after this delay. So a
@@ -47,7 +45,7 @@ const nameOf = ({ chapter, slide }: GuidePosition): string =>
  * keys, Space and a presentation remote work like the buttons. Next plays to the next stop. It jumps there
  * if the run is playing already, or if the reader prefers reduced motion.
  */
-export function NarrationBar(props: StopBarProps) {
+export function NarrationBar(props: NarrationBarProps) {
   const {
     at = 0,
     count = 1,
@@ -61,19 +59,19 @@ export function NarrationBar(props: StopBarProps) {
     children,
   } = props
   const page = usePageStore()
-  const before = slidePositionAdjacentToCurrent(page, -1)
-  const after = slidePositionAdjacentToCurrent(page, 1)
+  const previousSlide = slidePositionAdjacentToCurrent(page, -1)
+  const nextSlide = slidePositionAdjacentToCurrent(page, 1)
   const isLast = at >= count - 1
   const move = (by: -1 | 1) => {
     const to = by > 0 ? Math.floor(at) + 1 : Math.ceil(at) - 1
-    const slide = by > 0 ? after : before
+    const slide = by > 0 ? nextSlide : previousSlide
     if (by > 0 && onSkip?.()) return
     if (by > 0 && to < count && onAdvance !== undefined && !playing && !prefersReducedMotion()) onAdvance()
     else if (to >= 0 && to < count) onGo?.(to)
     else if (slide !== null) void openGuidePosition(page, slide)
   }
-  usePrepared(at >= (count - 1) / 2 && !playing ? after?.slide : undefined)
-  usePrepared(at <= (count - 1) / 2 && !playing ? before?.slide : undefined)
+  usePrerecordedSlide(at >= (count - 1) / 2 && !playing ? nextSlide?.slide : undefined)
+  usePrerecordedSlide(at <= (count - 1) / 2 && !playing ? previousSlide?.slide : undefined)
   useLayoutEffect(() => {
     page.playbackKeys = { move, toggle: onPlay ?? null }
     return () => {
@@ -92,7 +90,7 @@ export function NarrationBar(props: StopBarProps) {
           type="button"
           aria-label="back"
           title="back (←)"
-          disabled={at === 0 && before === null}
+          disabled={at === 0 && previousSlide === null}
           onClick={() => move(-1)}
         >
           ‹ Back
@@ -106,11 +104,11 @@ export function NarrationBar(props: StopBarProps) {
           type="button"
           class="primary next"
           title="next (→)"
-          disabled={isLast && after === null}
+          disabled={isLast && nextSlide === null}
           onClick={() => move(1)}
         >
-          {isLast && after !== null
-            ? `Next: ${page.state.quiz === 'question' ? 'The run' : nameOf(after)}`
+          {isLast && nextSlide !== null
+            ? `Next: ${page.state.quiz === 'question' ? 'The run' : nameOf(nextSlide)}`
             : 'Next'}{' '}
           ›
         </button>
@@ -148,7 +146,7 @@ export function DetailsButton({ title }: { readonly title: string }) {
 }
 
 /** Records the run of a neighbouring slide in the background, so that it opens without delay. */
-function usePrepared(next: ChapterSlide | undefined): void {
+function usePrerecordedSlide(next: ChapterSlide | undefined): void {
   const { player } = usePageStore()
   useEffect(() => {
     if (typeof next !== 'object' || next.kind !== 'board') return
@@ -157,7 +155,7 @@ function usePrepared(next: ChapterSlide | undefined): void {
   }, [next])
 }
 
-function Stops({ at, count, onGo }: Required<Pick<StopBarProps, 'at' | 'count' | 'onGo'>>) {
+function Stops({ at, count, onGo }: Required<Pick<NarrationBarProps, 'at' | 'count' | 'onGo'>>) {
   if (count > NUMBERED_MAX)
     return (
       <input

@@ -5,8 +5,8 @@ import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePageStore } from '../run/page.ts'
 
-const TYPES = ['put', 'get', 'increment', ['cas', 'compare-and-set'], 'append', 'delete'] as const
-const LEVELS: readonly (readonly [ReadConsistency, string])[] = [
+const OPERATION_TYPES = ['put', 'get', 'increment', ['cas', 'compare-and-set'], 'append', 'delete'] as const
+const CONSISTENCY_LEVELS: readonly (readonly [ReadConsistency, string])[] = [
   ['strong', 'strong'],
   ['bounded-age', 'bounded by age'],
   ['bounded-versions', 'bounded by versions'],
@@ -23,7 +23,7 @@ interface Draft {
   readonly bound: number
 }
 
-const FIRST: Draft = {
+const INITIAL_DRAFT: Draft = {
   type: 'put',
   key: 'x',
   value: 'A',
@@ -49,16 +49,16 @@ function suggestNextValue(value: string): string {
   return /^\d+$/.test(value) ? String((Number(value) + 1) % 1e9) : value
 }
 
-interface ComposerProps {
+interface ClientOperationFormProps {
   /** The names of the clients, separated by spaces. */
   readonly clients: string
   readonly servers: string
   readonly chosen: string
 }
 
-export const ClientOperationForm = memo(({ clients, servers, chosen }: ComposerProps) => {
+export const ClientOperationForm = memo(({ clients, servers, chosen }: ClientOperationFormProps) => {
   const page = usePageStore()
-  const [draft, setDraft] = useState(FIRST)
+  const [draft, setDraft] = useState(INITIAL_DRAFT)
   const change = (part: Partial<Draft>) => setDraft({ ...draft, ...part })
   const names = clients.split(' ')
   const client = names.find((name) => name === chosen) ?? names[0]
@@ -75,15 +75,13 @@ export const ClientOperationForm = memo(({ clients, servers, chosen }: ComposerP
         name="client"
         value={client ?? ''}
         options={names}
-        onChange={(chosenNow) => page.set({ client: chosenNow })}
+        onChange={(selected) => page.set({ client: selected })}
       />
       <Select
         name="operation"
         value={type}
-        options={TYPES}
-        onChange={(chosenNow) =>
-          change({ type: chosenNow, ...(chosenNow === 'increment' && { value: '1' }) })
-        }
+        options={OPERATION_TYPES}
+        onChange={(selected) => change({ type: selected, ...(selected === 'increment' && { value: '1' }) })}
       />
       <TextField label="key" value={draft.key} onChange={(key) => change({ key })} />
       {type === 'cas' && (
@@ -126,7 +124,7 @@ function ReadChoices(props: {
       <Select
         name="consistency"
         value={draft.consistency}
-        options={LEVELS}
+        options={CONSISTENCY_LEVELS}
         onChange={(consistency) => change({ consistency })}
       />
       {draft.consistency.startsWith('bounded') && (

@@ -10,7 +10,9 @@ type NumberName = {
   [Name in keyof BoardOptions]: BoardOptions[Name] extends number ? Name : never
 }[keyof BoardOptions]
 
-const NUMBERS: readonly (readonly [NumberName, string, number, number, number])[] = [
+type NumberField = readonly [name: NumberName, label: string, min: number, max: number, step: number]
+
+const NUMBER_FIELDS: readonly NumberField[] = [
   ['seed', 'seed', 0, 2 ** 31, 1],
   ['servers', 'servers', 1, 7, 1],
   ['replicationFactor', 'members of a chain', 1, 7, 1],
@@ -58,7 +60,7 @@ export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
     <Dialog title="A new run" onClose={onClose}>
       <form class="setup" onSubmit={start}>
         <div class="setup-numbers">
-          {NUMBERS.map(([name, text, min, max, step]) => (
+          {NUMBER_FIELDS.map(([name, text, min, max, step]) => (
             <label key={name}>
               <span>{text}</span>
               <input

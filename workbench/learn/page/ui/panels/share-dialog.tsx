@@ -3,12 +3,12 @@ import { Dialog } from '../parts/dialog.tsx'
 import { shareableUrlFragment } from '../run/address.ts'
 import { showsBoard, usePageStore } from '../run/page.ts'
 
-async function copy(text: string, from: HTMLTextAreaElement | null): Promise<boolean> {
+async function copy(text: string, fallbackArea: HTMLTextAreaElement | null): Promise<boolean> {
   try {
     await navigator.clipboard.writeText(text)
     return true
   } catch {
-    from?.select()
+    fallbackArea?.select()
     return document.execCommand('copy')
   }
 }
@@ -24,7 +24,7 @@ function save(text: string, name: string): void {
 /** The run as a link, and as a scenario that the test suite can run. */
 export function ShareDialog({ onClose }: { readonly onClose: () => void }) {
   const page = usePageStore()
-  const [said, setSaid] = useState('')
+  const [copyStatus, setCopyStatus] = useState('')
   const board = showsBoard(page.state) ? page.player.board : null
   // A `file:` URL would not work on another computer.
   const isFile = location.protocol === 'file:'
@@ -32,7 +32,7 @@ export function ShareDialog({ onClose }: { readonly onClose: () => void }) {
   const scenario = board?.toScenario() ?? ''
   const onCopy = async (event: Event, text: string) => {
     const area = (event.currentTarget as HTMLElement).closest('section')?.querySelector('textarea') ?? null
-    setSaid((await copy(text, area)) ? 'copied' : 'press Ctrl+C to copy what is selected')
+    setCopyStatus((await copy(text, area)) ? 'copied' : 'press Ctrl+C to copy what is selected')
   }
   return (
     <Dialog title="Share this run" onClose={onClose}>
@@ -64,7 +64,7 @@ export function ShareDialog({ onClose }: { readonly onClose: () => void }) {
         </p>
       </section>
       <p class="hint">
-        <span role="status">{said}</span>{' '}
+        <span role="status">{copyStatus}</span>{' '}
         {board !== null && (
           <>
             Hash of the whole run: <code class="hash">{board.hash}</code>

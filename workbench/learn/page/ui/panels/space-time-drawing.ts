@@ -98,10 +98,15 @@ export function drawSpaceTimeDiagram(
   context.clip()
   drawArrows(context, drawing)
   drawOperations(context, drawing)
-  drawNow(context, drawing)
+  drawMarksAndCursor(context, drawing)
   context.restore()
 }
 
+const TIP_LENGTH_PX = 7
+const TIP_ANGLE_RADIANS = 2.7
+const LABELLED_BAR_WIDTH_MIN_PX = 46
+const GRID_STEPS_SHOWN_MAX = 7
+const LABEL_CHARACTERS_MAX = 22
 const LABELS_MAX = 80
 /** The opacity of a label's background. Arrows stay visible through it, and the label stays readable. */
 const LABEL_BACKGROUND_ALPHA = 0.7
@@ -131,7 +136,7 @@ function drawGrid(context: CanvasRenderingContext2D, { x, diagram, colours }: Dr
     context.lineTo(width, Math.round(middle) + 0.5)
     context.stroke()
   }
-  const wanted = (span.toMs - span.fromMs) / 7
+  const wanted = (span.toMs - span.fromMs) / GRID_STEPS_SHOWN_MAX
   const step = GRID_STEPS_MS.find((each) => each >= wanted) ?? wanted
   context.textAlign = 'center'
   context.fillStyle = colours.soft
@@ -159,8 +164,8 @@ function drawArrows(context: CanvasRenderingContext2D, { x, y, diagram, colours 
     const arrived = arrow.receivedMs !== null && arrow.receivedMs <= nowMs
     const until = arrived ? (arrow.receivedMs ?? nowMs) : nowMs
     const endMs = arrow.receivedMs ?? until
-    const isThere = arrived || endMs <= arrow.sentMs
-    const share = isThere ? 1 : Math.min(0.9, (nowMs - arrow.sentMs) / (endMs - arrow.sentMs))
+    const isDrawnInFull = arrived || endMs <= arrow.sentMs
+    const share = isDrawnInFull ? 1 : Math.min(0.9, (nowMs - arrow.sentMs) / (endMs - arrow.sentMs))
     const startX = x(arrow.sentMs)
     const endX = x(until)
     const tipY = startY + (endY - startY) * (arrow.lost ? 0.5 : share)
@@ -176,8 +181,8 @@ function drawArrows(context: CanvasRenderingContext2D, { x, y, diagram, colours 
     if (arrived && !arrow.lost) drawTip(context, { fromX: startX, fromY: startY, x: endX, y: endY })
     if (arrow.lost) context.fillText('✕', endX, tipY)
     if (!arrow.routine)
-      label(context, labelBoxes, {
-        text: arrow.label.slice(0, 22),
+      drawLabel(context, labelBoxes, {
+        text: arrow.label.slice(0, LABEL_CHARACTERS_MAX),
         arrowWidth: Math.abs(endX - startX),
         paper: colours.paper,
         x: (startX + endX) / 2,
@@ -195,7 +200,7 @@ interface LabelBox {
 }
 
 /** Draws a label, unless it would cover another label. */
-function label(
+function drawLabel(
   context: CanvasRenderingContext2D,
   labelBoxes: LabelBox[],
   {
@@ -205,21 +210,23 @@ function label(
     ...middle
   }: { text: string; arrowWidth: number; paper: string; x: number; y: number },
 ): void {
-  const half = (text.length * CHARACTER_WIDTH_PX) / 2 + 3
-  if (arrowWidth < half * ARROW_TO_LABEL_RATIO_MIN) return
+  const halfWidth = (text.length * CHARACTER_WIDTH_PX) / 2 + 3
+  if (arrowWidth < halfWidth * ARROW_TO_LABEL_RATIO_MIN) return
   if (labelBoxes.length > LABELS_MAX) return
   if (middle.x < LEFT_MARGIN_PX) return
   const { y } = middle
-  const x = Math.max(LEFT_MARGIN_PX + half, middle.x)
+  const x = Math.max(LEFT_MARGIN_PX + halfWidth, middle.x)
   if (
-    labelBoxes.some((other) => Math.abs(other.y - y) < 11 && x - half < other.right && x + half > other.left)
+    labelBoxes.some(
+      (other) => Math.abs(other.y - y) < 11 && x - halfWidth < other.right && x + halfWidth > other.left,
+    )
   )
     return
-  labelBoxes.push({ left: x - half, right: x + half, y })
+  labelBoxes.push({ left: x - halfWidth, right: x + halfWidth, y })
   const { fillStyle, globalAlpha } = context
   context.globalAlpha = LABEL_BACKGROUND_ALPHA
   context.fillStyle = paper
-  context.fillRect(x - half, y - 6, 2 * half, 12)
+  context.fillRect(x - halfWidth, y - 6, 2 * halfWidth, 12)
   context.globalAlpha = globalAlpha
   context.fillStyle = fillStyle
   context.fillText(text, x, y)
@@ -232,8 +239,11 @@ function drawTip(
   const angle = Math.atan2(tip.y - tip.fromY, tip.x - tip.fromX)
   context.beginPath()
   context.moveTo(tip.x, tip.y)
-  for (const offset of [2.7, -2.7])
-    context.lineTo(tip.x + 7 * Math.cos(angle + offset), tip.y + 7 * Math.sin(angle + offset))
+  for (const offset of [TIP_ANGLE_RADIANS, -TIP_ANGLE_RADIANS])
+    context.lineTo(
+      tip.x + TIP_LENGTH_PX * Math.cos(angle + offset),
+      tip.y + TIP_LENGTH_PX * Math.sin(angle + offset),
+    )
   context.fill()
 }
 
@@ -255,20 +265,21 @@ function drawOperation(
   if (operation.calledMs > diagram.nowMs) return
   const startX = x(operation.calledMs)
   const endX = x(Math.min(operation.returnedMs ?? diagram.nowMs, diagram.nowMs))
-  const bad = diagram.culprits.has(operation.id)
+  const isCulprit = diagram.culprits.has(operation.id)
   const width = Math.max(3, endX - startX)
-  context.fillStyle = bad ? colours.bad : operation.state === 'ok' ? colours.good : colours.soft
-  context.globalAlpha = bad || operation.checked ? 1 : 0.45
+  context.fillStyle = isCulprit ? colours.bad : operation.state === 'ok' ? colours.good : colours.soft
+  context.globalAlpha = isCulprit || operation.checked ? 1 : 0.45
   context.fillRect(startX, middle - BAR_HEIGHT_PX / 2, width, BAR_HEIGHT_PX)
   context.globalAlpha = 1
   const text = operation.answer === null ? operation.text : `${operation.text} → ${operation.answer}`
   context.textAlign = 'left'
-  context.fillStyle = bad ? colours.bad : colours.ink
-  if (width > 46) context.fillText(text.slice(0, Math.floor(width / 5.4)), startX + 2, middle - 9)
+  context.fillStyle = isCulprit ? colours.bad : colours.ink
+  if (width > LABELLED_BAR_WIDTH_MIN_PX)
+    context.fillText(text.slice(0, Math.floor(width / 5.4)), startX + 2, middle - 9)
   context.textAlign = 'center'
 }
 
-function drawNow(context: CanvasRenderingContext2D, { x, diagram, colours }: Drawing): void {
+function drawMarksAndCursor(context: CanvasRenderingContext2D, { x, diagram, colours }: Drawing): void {
   const { height, nowMs, marks } = diagram
   context.fillStyle = colours.soft
   for (const { atMs, kind } of marks) {

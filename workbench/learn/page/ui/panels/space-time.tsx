@@ -18,14 +18,14 @@ import {
   timeAtCanvasX,
 } from './space-time-drawing.ts'
 
-const WIDTHS = [50, 100, 250, 500, 1000, 3000, 10_000, 60_000]
+const ZOOM_WIDTHS_MS = [50, 100, 250, 500, 1000, 3000, 10_000, 60_000]
 const ARROWS_LISTED_MAX = 12
-const KEYS: Readonly<Record<string, number>> = { ArrowLeft: 0.2, ArrowRight: -0.2 }
+const SCROLL_SHARE_BY_KEY: Readonly<Record<string, number>> = { ArrowLeft: 0.2, ArrowRight: -0.2 }
 
 /** Chooses the zoom level that shows about five seconds of real time at this playback speed. */
 const zoomFor = (speed: number): number => {
-  const index = WIDTHS.findIndex((width) => width >= speed * 5000)
-  return index < 0 ? WIDTHS.length - 1 : index
+  const index = ZOOM_WIDTHS_MS.findIndex((width) => width >= speed * 5000)
+  return index < 0 ? ZOOM_WIDTHS_MS.length - 1 : index
 }
 
 const timeText = (ms: number): string => (ms < 1000 ? `${ms} ms` : `${ms / 1000} s`)
@@ -63,14 +63,14 @@ function spanAt(nowMs: number, { widthMs, back }: VisibleRange): TimeSpan {
 export function SpaceTimeDiagram({ view, verdict }: SpaceTimeProps) {
   const { player } = usePageStore()
   /** Null means that the zoom follows the playback speed. */
-  const [chosen, setZoom] = useState<number | null>(null)
-  const zoom = chosen ?? zoomFor(player.guidedRun === null ? player.speed : 0.2)
+  const [chosenZoom, setZoom] = useState<number | null>(null)
+  const zoom = chosenZoom ?? zoomFor(player.guidedRun === null ? player.speed : 0.2)
   const [back, setBack] = useState(0)
-  const widthMs = WIDTHS[zoom] ?? 500
+  const widthMs = ZOOM_WIDTHS_MS[zoom] ?? 500
   const { canvas, width, height } = useDiagram({ view, verdict, widthMs, back })
   const move = (ms: number) => setBack(Math.max(0, Math.min(player.nowMs, back + ms)))
   const onKey = (event: KeyboardEvent) => {
-    const share = KEYS[event.key]
+    const share = SCROLL_SHARE_BY_KEY[event.key]
     if (share === undefined) return
     event.preventDefault()
     move(share * widthMs)
@@ -86,7 +86,7 @@ export function SpaceTimeDiagram({ view, verdict }: SpaceTimeProps) {
       <Tools
         widthMs={widthMs}
         atEnd={back === 0}
-        onZoom={(by) => setZoom(Math.max(0, Math.min(WIDTHS.length - 1, zoom + by)))}
+        onZoom={(by) => setZoom(Math.max(0, Math.min(ZOOM_WIDTHS_MS.length - 1, zoom + by)))}
         onMove={(by) => move(by * widthMs)}
       />
       <canvas
@@ -99,7 +99,7 @@ export function SpaceTimeDiagram({ view, verdict }: SpaceTimeProps) {
         onClick={onClick}
       />
       {!player.playing && (
-        <Recent arrows={player.board?.arrows(player.nowMs - widthMs, player.nowMs) ?? []} />
+        <RecentMessages arrows={player.board?.arrows(player.nowMs - widthMs, player.nowMs) ?? []} />
       )}
     </div>
   )
@@ -112,15 +112,15 @@ function useDiagram({ view, verdict, widthMs, back }: SpaceTimeProps & VisibleRa
   const { root: canvas, width } = useElementWidth<HTMLCanvasElement>()
   const names = rowsOf(view).map(({ name }) => name)
   const height = diagramHeightPx(names.length)
-  let paint: DiagramColours | null = null
-  let odd = false
+  let colours: DiagramColours | null = null
+  let isOddFrame = false
   useAnimationPainter(
     (nowMs) => {
       const { board } = player
-      odd = !odd
+      isOddFrame = !isOddFrame
       // During playback, redraw only every second frame. That is enough for a diagram.
-      if (canvas.current === null || board === null || (player.playing && odd)) return
-      paint ??= readDiagramColours(canvas.current)
+      if (canvas.current === null || board === null || (player.playing && isOddFrame)) return
+      colours ??= readDiagramColours(canvas.current)
       const span = spanAt(nowMs, { widthMs, back })
       const arrows = board
         .arrows(span.fromMs, Math.min(span.toMs, nowMs))
@@ -140,7 +140,7 @@ function useDiagram({ view, verdict, widthMs, back }: SpaceTimeProps & VisibleRa
           culprits: new Set(verdict.culprits),
           timeText,
         },
-        paint,
+        colours,
       )
     },
     [names.join(), width, widthMs, back, page.state.shade, verdict, page.state.routine, page.state.lecture],
@@ -181,7 +181,7 @@ function Tools(props: {
 }
 
 /** Lists the latest messages in words, for those who cannot see the diagram. */
-function Recent({ arrows }: { readonly arrows: readonly SpaceTimeArrowView[] }) {
+function RecentMessages({ arrows }: { readonly arrows: readonly SpaceTimeArrowView[] }) {
   const last = arrows.filter(({ routine }) => !routine).slice(-ARROWS_LISTED_MAX)
   return (
     <ol class="sr" aria-label="latest messages">

@@ -5,7 +5,7 @@ import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
 import { type PageStore, useAnimationPainter, usePageStore } from '../run/page.ts'
 
-export const PLAYBACK_SPEEDS: readonly (readonly [number, string])[] = [
+export const PLAYBACK_SPEEDS: readonly (readonly [speed: number, label: string])[] = [
   [0.02, '1/50'],
   [0.05, '1/20'],
   [0.1, '1/10'],
@@ -15,7 +15,11 @@ export const PLAYBACK_SPEEDS: readonly (readonly [number, string])[] = [
   [100, '100'],
 ]
 
-export const JUMP_TO_EVENT_CHOICES: readonly (readonly [JumpTargetEventKind, string, string])[] = [
+export const JUMP_TO_EVENT_CHOICES: readonly (readonly [
+  kind: JumpTargetEventKind,
+  label: string,
+  key: string,
+])[] = [
   ['reconfiguration', 'reconfiguration', 'r'],
   ['dirty-read', 'dirty read', 'd'],
   ['election', 'election', 'e'],
@@ -23,10 +27,10 @@ export const JUMP_TO_EVENT_CHOICES: readonly (readonly [JumpTargetEventKind, str
 
 export async function jumpToNextEvent(
   page: PageStore,
-  what: JumpTargetEventKind,
+  eventKind: JumpTargetEventKind,
   text: string,
 ): Promise<void> {
-  const found = await page.player.jump(what)
+  const found = await page.player.jump(eventKind)
   if (!found && page.player.error === null)
     page.player.fail(
       `There is no ${text} in the next minute of this run. Cause one: crash a process, or read a key where it is dirty.`,
@@ -40,8 +44,8 @@ const MARKS_MAX = 300
  * grows slightly.
  */
 function roundUpDuration(spanMs: number): number {
-  const leap = 10 ** Math.floor(Math.log10(Math.max(1, spanMs))) / 100
-  return Math.ceil(spanMs / leap) * leap
+  const stepMs = 10 ** Math.floor(Math.log10(Math.max(1, spanMs))) / 100
+  return Math.ceil(spanMs / stepMs) * stepMs
 }
 
 const Marks = memo(
@@ -61,17 +65,17 @@ const Marks = memo(
   ),
 )
 
-function Scrub({ history }: { readonly history: SimulationTimeline }) {
+function TimeSlider({ history }: { readonly history: SimulationTimeline }) {
   const { player } = usePageStore()
   const input = useRef<HTMLInputElement>(null)
   const time = useRef<HTMLOutputElement>(null)
-  let max = -1
+  let shownSpanMs = -1
   let shownText = ''
   useAnimationPainter((nowMs) => {
     const { spanMs } = player.history
     if (input.current !== null) {
-      if (spanMs !== max) input.current.max = String(Math.max(1, spanMs))
-      max = spanMs
+      if (spanMs !== shownSpanMs) input.current.max = String(Math.max(1, spanMs))
+      shownSpanMs = spanMs
       input.current.value = String(nowMs)
       const spoken = `${(nowMs / 1000).toFixed(player.playing ? 0 : 3)} seconds`
       if (spoken !== shownText) input.current.setAttribute('aria-valuetext', spoken)
@@ -129,7 +133,7 @@ export function PlaybackControlBar() {
           onChange={(speed) => player.setSpeed(Number(speed))}
         />
       </label>
-      <Scrub history={player.history} />
+      <TimeSlider history={player.history} />
       {!player.isLive && (
         <button type="button" class="to-now" onClick={() => void player.seek(Number.MAX_SAFE_INTEGER)}>
           To now
@@ -137,12 +141,12 @@ export function PlaybackControlBar() {
       )}
       <span class="jumps">
         <span class="jumps-label">to the next</span>
-        {JUMP_TO_EVENT_CHOICES.map(([what, text, key]) => (
+        {JUMP_TO_EVENT_CHOICES.map(([eventKind, text, key]) => (
           <button
-            key={what}
+            key={eventKind}
             type="button"
             title={`run to the next ${text} (${key})`}
-            onClick={() => void jumpToNextEvent(page, what, text)}
+            onClick={() => void jumpToNextEvent(page, eventKind, text)}
           >
             {text}
           </button>

@@ -65,33 +65,31 @@ const Answers = memo(({ answers }: Pick<SimulatedClusterView, 'answers'>) => (
 
 const TYPES: readonly ZnodeOperation['type'][] = ['create', 'set', 'get', 'delete', 'sync']
 
-function ZnodeComposer() {
+function ZnodeOperationForm() {
   const { player } = usePageStore()
   const [type, setType] = useState<ZnodeOperation['type']>('create')
   const [path, setPath] = useState('/mine')
   const [data, setData] = useState('1')
   const [flags, setFlags] = useState({ ephemeral: false, sequential: false, watch: false })
+  const buildOperation = (): ZnodeOperation => {
+    const { watch, ...createFlags } = flags
+    if (type === 'create') return { type, path, data, ...createFlags }
+    if (type === 'set') return { type, path, data }
+    if (type === 'get') return { type, path, watch }
+    return { type, path }
+  }
   const send = (event: Event) => {
     event.preventDefault()
-    const { watch, ...kinds } = flags
-    const op: ZnodeOperation =
-      type === 'create'
-        ? { type, path, data, ...kinds }
-        : type === 'set'
-          ? { type, path, data }
-          : type === 'get'
-            ? { type, path, watch }
-            : { type, path }
-    void player.act({ type: 'znode', op })
+    void player.act({ type: 'znode', op: buildOperation() })
   }
-  const shown =
+  const shownFlags =
     type === 'create' ? (['ephemeral', 'sequential'] as const) : type === 'get' ? (['watch'] as const) : []
   return (
     <form class="composer" onSubmit={send} aria-label="a znode operation">
       <Select name="znode operation" value={type} options={TYPES} onChange={setType} />
       <TextField label="path" value={path} onChange={setPath} wide charactersMax={80} />
       {(type === 'create' || type === 'set') && <TextField label="data" value={data} onChange={setData} />}
-      {shown.map((flag) => (
+      {shownFlags.map((flag) => (
         <Checkbox
           key={flag}
           text={flag}
@@ -110,7 +108,7 @@ function ZnodeComposer() {
 export function ZnodesAndSessionsPanel({ view }: { readonly view: SimulatedClusterView }) {
   return (
     <div class="znode-panel">
-      <ZnodeComposer />
+      <ZnodeOperationForm />
       <Answers answers={view.answers} />
       <div class="znode-columns">
         <Tree znodes={view.znodes} sessions={view.sessions} />

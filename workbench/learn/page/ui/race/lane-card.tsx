@@ -15,7 +15,7 @@ interface Moment {
 
 interface LaneCardProps extends Moment {
   /** The statistics of all protocols in the race. */
-  readonly field: readonly LaneStatistics[]
+  readonly allStatistics: readonly LaneStatistics[]
   readonly isLookedAt: boolean
 }
 
@@ -37,27 +37,27 @@ const TIE_MS = 7
 export function LaneCard(props: LaneCardProps) {
   const { lane, nowMs, view, isLookedAt } = props
   const { title } = RACE_PROTOCOLS[lane.protocol]
-  const answers = useCanvasSurface()
-  const chart = useMemo(() => ({ drawnMs: Infinity }), [answers.sheet, lane])
+  const chartCanvas = useCanvasSurface()
+  const chart = useMemo(() => ({ drawnMs: Infinity }), [chartCanvas.surface, lane])
   useLayoutEffect(() => {
     const drawnMs = chart.drawnMs <= nowMs ? chart.drawnMs : null
-    if (answers.sheet !== null) drawLatencyMarks(answers.sheet, lane, { drawnMs, nowMs })
+    if (chartCanvas.surface !== null) drawLatencyMarks(chartCanvas.surface, lane, { drawnMs, nowMs })
     chart.drawnMs = nowMs
-  }, [answers.sheet, lane, nowMs, chart])
+  }, [chartCanvas.surface, lane, nowMs, chart])
   return (
     <section class={`lane ${isLookedAt ? 'lane-looked-at' : ''}`} aria-label={title}>
       <h3>{title}</h3>
-      <Track lane={lane} view={view} />
+      <LaneFigure lane={lane} view={view} />
       <div class="lane-answers">
-        <canvas ref={answers.canvas} role="img" aria-label="the time that each answer took" />
+        <canvas ref={chartCanvas.canvas} role="img" aria-label="the time that each answer took" />
       </div>
-      <FigureTable {...props} />
+      <StatisticsTable {...props} />
     </section>
   )
 }
 
 /** The machines and the messages between them. Only this part is redrawn in every frame. */
-function Track({ lane, view }: Omit<Moment, 'nowMs'>) {
+function LaneFigure({ lane, view }: Omit<Moment, 'nowMs'>) {
   const nowMs = useShownTime()
   const { protocol, conditions } = lane
   const picture = racePicture({ ...view, ...lane.trafficAt(nowMs), protocol, conditions, nowMs })
@@ -71,11 +71,11 @@ function Track({ lane, view }: Omit<Moment, 'nowMs'>) {
   )
 }
 
-function FigureTable({ lane, view: { figures }, field }: LaneCardProps) {
+function StatisticsTable({ lane, view: { figures }, allStatistics }: LaneCardProps) {
   const columns = lane.conditions.distanceMs > 0 ? TWO_SITES : ONE_SITE
   const cell = (kind: 'read' | 'write', column: keyof LaneLatencies) => {
     const ms = figures[kind][column]
-    const all = field.map((each) => each[kind][column] ?? Infinity)
+    const all = allStatistics.map((each) => each[kind][column] ?? Infinity)
     const limitMs = Math.max(Math.min(...all) * TIE_FACTOR, Math.min(...all) + TIE_MS)
     const wins = ms !== null && ms <= limitMs && Math.max(...all) > limitMs
     return <td key={column}>{wins ? <mark>{Math.round(ms)}</mark> : (ms?.toFixed(0) ?? '–')}</td>

@@ -6,7 +6,7 @@ import type { MessagePurpose, RaceLane } from '../../race/record.ts'
 
 /** A canvas. Sizes are in CSS pixels. */
 export interface CanvasSurface {
-  readonly pen: CanvasRenderingContext2D
+  readonly context: CanvasRenderingContext2D
   readonly width: number
   readonly height: number
   readonly em: number
@@ -24,16 +24,16 @@ const GRID = [
 
 /** Writes are squares, so that they differ from reads by more than their colour. */
 function drawMark(
-  { pen, colours }: CanvasSurface,
+  { context, colours }: CanvasSurface,
   { x, y }: Point,
   purpose: MessagePurpose,
   radius: number,
 ): void {
-  pen.fillStyle = colours[purpose]
-  pen.beginPath()
-  if (purpose === 'write') pen.rect(x - radius, y - radius, 2 * radius, 2 * radius)
-  else pen.arc(x, y, radius, 0, 2 * Math.PI)
-  pen.fill()
+  context.fillStyle = colours[purpose]
+  context.beginPath()
+  if (purpose === 'write') context.rect(x - radius, y - radius, 2 * radius, 2 * radius)
+  else context.arc(x, y, radius, 0, 2 * Math.PI)
+  context.fill()
 }
 
 /**
@@ -45,27 +45,27 @@ export function drawLatencyMarks(
   { record, conditions }: RaceLane,
   { drawnMs, nowMs }: { readonly drawnMs: number | null; readonly nowMs: number },
 ): void {
-  const { pen, width, height, colours, em } = surface
-  const left = pen.measureText('200 ms ').width
+  const { context, width, height, colours, em } = surface
+  const left = context.measureText('200 ms ').width
   const x = (atMs: number) => left + ((width - left - 3) * atMs) / raceDurationMs(conditions)
   const y = (ms: number) =>
     em / 4 +
     ((height - em / 2) * Math.log(SLOWEST_MS / Math.min(ms, SLOWEST_MS))) / Math.log(SLOWEST_MS / FASTEST_MS)
   if (drawnMs === null) {
-    pen.clearRect(0, 0, width, height)
-    pen.textAlign = 'right'
-    pen.textBaseline = 'middle'
+    context.clearRect(0, 0, width, height)
+    context.textAlign = 'right'
+    context.textBaseline = 'middle'
     for (const [ms, text] of GRID) {
-      pen.fillStyle = colours.other
-      pen.fillText(`${text} `, left, y(ms))
-      pen.fillStyle = colours.line
-      pen.fillRect(left, y(ms), width, 0.5)
+      context.fillStyle = colours.other
+      context.fillText(`${text} `, left, y(ms))
+      context.fillStyle = colours.line
+      context.fillRect(left, y(ms), width, 0.5)
     }
-    pen.fillStyle = colours.bad
-    if (conditions.crash !== null) pen.fillRect(x(conditions.crash.atMs), 0, em / 10, height)
+    context.fillStyle = colours.bad
+    if (conditions.crash !== null) context.fillRect(x(conditions.crash.atMs), 0, em / 10, height)
   }
-  pen.fillStyle = colours.line
-  pen.fillRect(left, height - em / 8, x(nowMs) - left, em / 8)
+  context.fillStyle = colours.line
+  context.fillRect(left, height - em / 8, x(nowMs) - left, em / 8)
   for (const { request, atMs, tookMs } of record.answers) {
     if (atMs > nowMs) break
     if (atMs > (drawnMs ?? 0)) drawMark(surface, { x: x(atMs), y: y(tookMs) }, request.kind, em / 9)

@@ -32,7 +32,7 @@ const OPENING_SPEED = 1 / 50
  */
 const ADVANCE_MS_MAX = { opening: 1200, load: 4800, all: 6200 }
 /** Play has no time limit, so it keeps the speed that the visitor has chosen. */
-const UNHURRIED = { openingSpeed: OPENING_SPEED, loadSpeed: 0, endMs: Infinity }
+const PLAY_PACE = { openingSpeed: OPENING_SPEED, loadSpeed: 0, endMs: Infinity }
 /**
  * How long the simulation may run, in real time, before it lets the browser draw. `playing` applies during
  * playback, and `waiting` at other times.
@@ -47,7 +47,7 @@ const FRAME_MAX_MS = 100
  * The interval at which the displayed statistics are updated. Updating them in every frame would make them
  * unreadable.
  */
-const NUMBERS_EVERY_MS = 160
+const STATISTICS_EVERY_MS = 160
 
 /**
  * Plays a race, which is a side-by-side run of several protocols. It simulates and records the run ahead of
@@ -63,13 +63,14 @@ export class ProtocolRacePlayer implements AnimationClock {
   lanes: readonly RaceLane[] = []
   playing = false
   speed = 1
+  /** The moment that the visitor wants to see. The simulations may not have reached it yet. */
   #wantedMs = 0
-  #next: readonly SimulatedLane[] = []
+  #simulations: readonly SimulatedLane[] = []
   #changes: string | null = null
-  #frame = 0
+  #frameRequestId = 0
   /** The lowest speeds of this playback, and the real time at which it jumps to its stop. */
-  #pace = UNHURRIED
-  #numbersDueMs = 0
+  #pace = PLAY_PACE
+  #statisticsDueMs = 0
   readonly #page: PageStore
   readonly #scenario: ProtocolRaceScenario
   readonly #stills: readonly RaceLane[]
@@ -86,12 +87,12 @@ export class ProtocolRacePlayer implements AnimationClock {
 
   /** Starts to follow the page's state. @returns a function that stops all work of this player. */
   open(): () => void {
-    this.#follow()
-    const stop = this.#page.onChange(() => this.#follow())
+    this.#syncWithPageState()
+    const stop = this.#page.onChange(() => this.#syncWithPageState())
     return () => {
       stop()
-      cancelAnimationFrame(this.#frame)
-      this.#next = []
+      cancelAnimationFrame(this.#frameRequestId)
+      this.#simulations = []
     }
   }
 
@@ -101,7 +102,7 @@ export class ProtocolRacePlayer implements AnimationClock {
 
   /** True if the simulation has not yet reached the moment that the visitor wants to see. */
   get isBehind(): boolean {
-    return this.#next.some(({ recordedMs }) => recordedMs < this.#wantedMs)
+    return this.#simulations.some(({ recordedMs }) => recordedMs < this.#wantedMs)
   }
 
   /**
@@ -109,10 +110,10 @@ export class ProtocolRacePlayer implements AnimationClock {
    * but cannot play.
    */
   get isWaiting(): boolean {
-    return this.isBehind && (this.playing || this.#still.length === 0)
+    return this.isBehind && (this.playing || this.#stillsAtWantedTime.length === 0)
   }
 
-  get #still(): readonly RaceLane[] {
+  get #stillsAtWantedTime(): readonly RaceLane[] {
     return this.isChanged ? [] : this.#stills.filter(({ recordedMs }) => recordedMs === this.#wantedMs)
   }
 
@@ -141,7 +142,7 @@ export class ProtocolRacePlayer implements AnimationClock {
 
   goTo(atMs: number): void {
     this.playing = false
-    cancelAnimationFrame(this.#frame)
+    cancelAnimationFrame(this.#frameRequestId)
     this.#wantedMs = atMs
     this.#notify()
   }
@@ -153,7 +154,7 @@ export class ProtocolRacePlayer implements AnimationClock {
   toggle(): void {
     if (this.playing) return this.goTo(this.#wantedMs)
     if (this.stop === this.stops.length - 1) this.#wantedMs = this.stops[0]?.atMs ?? 0
-    this.#play(UNHURRIED)
+    this.#play(PLAY_PACE)
   }
 
   /** Plays to the next stop, fast enough to be there in about six seconds. */
@@ -171,10 +172,10 @@ export class ProtocolRacePlayer implements AnimationClock {
     return this.stops.find(({ atMs }) => atMs > this.#wantedMs)?.atMs ?? this.#wantedMs
   }
 
-  #play(pace: typeof UNHURRIED): void {
+  #play(pace: typeof PLAY_PACE): void {
     this.#pace = pace
     this.playing = true
-    this.#awaitFrame(performance.now())
+    this.#requestFrame(performance.now())
     this.#notify()
   }
 
@@ -185,7 +186,7 @@ export class ProtocolRacePlayer implements AnimationClock {
 
   /** Runs the race again with changed conditions. If playback is paused, it displays the end of the race. */
   change(change: Partial<RaceConditions>): void {
-    this.#adopt(
+    this.#startSimulations(
       encodeRaceSettingChanges({ from: this.#scenario.conditions, to: { ...this.conditions, ...change } }),
     )
     this.#wantedMs = Math.min(this.playing ? this.#wantedMs : Infinity, raceDurationMs(this.conditions))
@@ -200,19 +201,21 @@ export class ProtocolRacePlayer implements AnimationClock {
     this.toggle()
   }
 
-  #follow(): void {
+  #syncWithPageState(): void {
     const { scenario, changes, picture } = this.#page.state
     if (scenario !== this.#scenario || (changes === this.#changes && picture === this.stop)) return
-    if (changes !== this.#changes) this.#adopt(changes)
+    if (changes !== this.#changes) this.#startSimulations(changes)
     this.goTo((this.stops[picture] ?? this.stops.at(-1))?.atMs ?? 0)
   }
 
-  #adopt(changes: string): void {
+  #startSimulations(changes: string): void {
     this.#changes = changes
     this.conditions = applyRaceSettingChanges(this.#scenario.conditions, changes)
-    this.#next = this.conditions.protocols.map((protocol) => new SimulatedLane(protocol, this.conditions))
-    if (this.lanes.length === 0) this.lanes = this.#next
-    this.#record(this.#next).catch((error: Error) => {
+    this.#simulations = this.conditions.protocols.map(
+      (protocol) => new SimulatedLane(protocol, this.conditions),
+    )
+    if (this.lanes.length === 0) this.lanes = this.#simulations
+    this.#record(this.#simulations).catch((error: Error) => {
       this.goTo(this.#wantedMs)
       this.#page.player.fail(`The race has stopped: ${error.message}`)
     })
@@ -227,16 +230,16 @@ export class ProtocolRacePlayer implements AnimationClock {
         sliceEndMs =
           performance.now() + (this.playing && !this.isBehind ? SLICE_MS.playing : SLICE_MS.waiting)
       }
-      if (lanes !== this.#next) return
+      if (lanes !== this.#simulations) return
       const wasBehind = this.isBehind
       if (!(await run.next()).done) runs.push(run)
       if (wasBehind && !this.isBehind) this.#notify()
     }
   }
 
-  #awaitFrame(lastMs: number): void {
-    this.#frame = requestAnimationFrame((realMs) => {
-      this.#awaitFrame(realMs)
+  #requestFrame(lastMs: number): void {
+    this.#frameRequestId = requestAnimationFrame((realMs) => {
+      this.#requestFrame(realMs)
       const { openingSpeed, loadSpeed, endMs } = this.#pace
       const stopMs = this.#nextStopMs
       if (realMs >= endMs) return this.goTo(stopMs)
@@ -244,7 +247,7 @@ export class ProtocolRacePlayer implements AnimationClock {
       const speed = this.#wantedMs < LOAD_START_MS ? openingSpeed : Math.max(this.speed, loadSpeed)
       this.#wantedMs += Math.max(0, Math.min(FRAME_MAX_MS, realMs - lastMs)) * speed
       if (this.#wantedMs >= stopMs) this.goTo(stopMs)
-      else if (realMs >= this.#numbersDueMs) this.#notify()
+      else if (realMs >= this.#statisticsDueMs) this.#notify()
       else this.#paint()
     })
   }
@@ -254,10 +257,10 @@ export class ProtocolRacePlayer implements AnimationClock {
     const changes = this.#changes ?? ''
     const picture = this.stop
     if (state.scenario !== this.#scenario) return
-    if (!this.isBehind) this.lanes = this.#next
-    else if (this.#still.length > 0) this.lanes = this.#still
+    if (!this.isBehind) this.lanes = this.#simulations
+    else if (this.#stillsAtWantedTime.length > 0) this.lanes = this.#stillsAtWantedTime
     if (changes !== state.changes || picture !== state.picture) this.#page.set({ changes, picture })
-    this.#numbersDueMs = performance.now() + NUMBERS_EVERY_MS
+    this.#statisticsDueMs = performance.now() + STATISTICS_EVERY_MS
     this.#redraw()
     this.#paint()
   }

@@ -19,12 +19,14 @@ const SPEEDS = [
 /** Two to four protocols side by side, with the same requests on the same machines. */
 export function ProtocolRaceView({ scenario }: { readonly scenario: ProtocolRaceScenario }) {
   const page = usePageStore()
-  const [, again] = useState(0)
-  const [player] = useState(() => new ProtocolRacePlayer(page, scenario, () => again((count) => count + 1)))
+  const [, setRenderCount] = useState(0)
+  const [player] = useState(
+    () => new ProtocolRacePlayer(page, scenario, () => setRenderCount((count) => count + 1)),
+  )
   useLayoutEffect(() => player.open(), [player])
   const { lanes, nowMs, stops, stop, isAtStop, isWaiting } = player
   const rows = lanes.map((lane) => ({ lane, view: lane.viewAt(nowMs) }))
-  const field = rows.map(({ view }) => view.figures)
+  const allStatistics = rows.map(({ view }) => view.figures)
   const look = isAtStop ? (stops[stop]?.look ?? []) : []
   return (
     <div class="race">
@@ -35,7 +37,7 @@ export function ProtocolRaceView({ scenario }: { readonly scenario: ProtocolRace
               key={row.lane.protocol}
               {...row}
               nowMs={nowMs}
-              field={field}
+              allStatistics={allStatistics}
               isLookedAt={look.includes(row.lane.protocol)}
             />
           ))}

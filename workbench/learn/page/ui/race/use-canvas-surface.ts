@@ -2,32 +2,32 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { usePageStore } from '../run/page.ts'
 import type { CanvasSurface } from './latency-chart.ts'
 
-/** Keeps a canvas sharp at any size. `sheet` is a new object after each change of size or colours. */
+/** Keeps a canvas sharp at any size. `surface` is a new object after each change of size or colours. */
 export function useCanvasSurface() {
   const canvas = useRef<HTMLCanvasElement>(null)
-  const [sheet, setSheet] = useState<CanvasSurface | null>(null)
+  const [surface, setSurface] = useState<CanvasSurface | null>(null)
   const { shade } = usePageStore().state
   useLayoutEffect(() => {
     const element = canvas.current
     if (element === null) return
-    const observer = new ResizeObserver(() => setSheet(sheetOf(element)))
+    const observer = new ResizeObserver(() => setSurface(prepareSurface(element)))
     observer.observe(element)
     return () => observer.disconnect()
   }, [shade])
-  return { canvas, sheet }
+  return { canvas, surface }
 }
 
-function sheetOf(canvas: HTMLCanvasElement): CanvasSurface | null {
+function prepareSurface(canvas: HTMLCanvasElement): CanvasSurface | null {
   const { clientWidth: width, clientHeight: height } = canvas
-  const pen = canvas.getContext('2d')
-  if (pen === null || height === 0) return null
+  const context = canvas.getContext('2d')
+  if (context === null || height === 0) return null
   const style = getComputedStyle(canvas)
   const colour = (name: string) => style.getPropertyValue(name)
   const em = Number.parseFloat(style.fontSize)
   canvas.width = width * devicePixelRatio
   canvas.height = height * devicePixelRatio
-  pen.scale(devicePixelRatio, devicePixelRatio)
-  pen.font = `${em}px ${style.fontFamily}`
+  context.scale(devicePixelRatio, devicePixelRatio)
+  context.font = `${em}px ${style.fontFamily}`
   const colours = {
     read: colour('--good'),
     write: colour('--dirty'),
@@ -35,5 +35,5 @@ function sheetOf(canvas: HTMLCanvasElement): CanvasSurface | null {
     line: colour('--line-strong'),
     bad: colour('--bad'),
   }
-  return { pen, width, height, em, colours }
+  return { context, width, height, em, colours }
 }

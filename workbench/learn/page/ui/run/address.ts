@@ -16,23 +16,24 @@ const WRITE_EVERY_MS = 350
 
 /** Opens what the URL names, and from then on keeps the URL and the page in sync. */
 export function syncPageWithUrl(page: PageStore): Promise<void> {
-  let opening = 0
-  let isDue = false
+  let pendingOpenCount = 0
+  let isWriteScheduled = false
   const write = () => {
-    isDue = false
+    isWriteScheduled = false
     const { player, state } = page
-    if (opening > 0 || player.loading || player.error !== null || state.route.type !== 'board') return
+    if (pendingOpenCount > 0 || player.loading || player.error !== null || state.route.type !== 'board')
+      return
     const position = player.guidedRun === null ? null : currentGuidePosition(page)
     const address = position === null ? shareableUrlFragment(page) : formatGuideUrlFragment(position)
     if (address !== location.hash.slice(1)) history.replaceState(null, '', `#${address}`)
   }
   const writeSoon = () => {
-    if (!isDue) setTimeout(write, WRITE_EVERY_MS)
-    isDue = true
+    if (!isWriteScheduled) setTimeout(write, WRITE_EVERY_MS)
+    isWriteScheduled = true
   }
   const open = async (url: string) => {
-    opening++
-    await openAddress(page, new URL(url).hash.slice(1)).finally(() => opening--)
+    pendingOpenCount++
+    await openAddress(page, new URL(url).hash.slice(1)).finally(() => pendingOpenCount--)
     writeSoon()
   }
   page.onChange(writeSoon)
@@ -73,24 +74,24 @@ async function openAddress(page: PageStore, hash: string): Promise<void> {
   })
   if (page.state.route.type !== 'board') return page.player.pause()
   if (hash.startsWith('trace=')) return openTrace(page, hash.slice('trace='.length))
-  const wanted = new URLSearchParams(hash)
-  const run = wanted.get('run')
+  const parameters = new URLSearchParams(hash)
+  const run = parameters.get('run')
   if (run !== null) {
-    const chapter = findChapter(wanted.get('chapter'))
+    const chapter = findChapter(parameters.get('chapter'))
     page.set({ chapter: chapter?.id ?? null })
-    return openRun(page, run, chapter?.scenarios.find(({ id }) => id === wanted.get('scenario')) ?? null)
+    return openRun(page, run, chapter?.scenarios.find(({ id }) => id === parameters.get('scenario')) ?? null)
   }
   if (hash === '' || hash === 'board') return openChapter(page, null)
   // Links of earlier versions say `chapter=07-old-clean-value&scenario=ask`.
   const parsed = parseGuideUrlFragment(
-    wanted.has('chapter') ? `${wanted.get('chapter')}/${wanted.get('scenario') ?? ''}` : hash,
+    parameters.has('chapter') ? `${parameters.get('chapter')}/${parameters.get('scenario') ?? ''}` : hash,
   )
-  if (parsed.type === 'invalid') return refuse(page, parsed.error)
+  if (parsed.type === 'invalid') return showAddressError(page, parsed.error)
   await openGuidePosition(page, parsed.position)
 }
 
 /** Displays why an address cannot be opened, above a run that the visitor can use. */
-async function refuse(page: PageStore, reason: string): Promise<void> {
+async function showAddressError(page: PageStore, reason: string): Promise<void> {
   if (page.player.board === null) await page.player.load(FIRST_RUN)
   page.player.fail(reason)
 }
@@ -98,7 +99,7 @@ async function refuse(page: PageStore, reason: string): Promise<void> {
 /** @param scenario - the scenario from which the run was shared, if any. */
 async function openRun(page: PageStore, text: string, scenario: ChapterScenario | null): Promise<void> {
   const recording = Board.fromLink(text)
-  if ('error' in recording) return refuse(page, recording.error)
+  if ('error' in recording) return showAddressError(page, recording.error)
   page.set({ scenario, quiz: null, pinned: null, chain: null, details: true })
   const { options, untilMs, actions } = recording
   const isDone = ({ atMs }: TimedVisitorAction) => atMs <= untilMs
@@ -110,7 +111,7 @@ async function openRun(page: PageStore, text: string, scenario: ChapterScenario 
 /** Opens the link that `catenary lab grade --link` has printed. */
 async function openTrace(page: PageStore, text: string): Promise<void> {
   const trace = decodeRunTraceFromUrl(text)
-  if ('error' in trace) return refuse(page, trace.error)
+  if ('error' in trace) return showAddressError(page, trace.error)
   const frames = runTraceToSlideshowFrames(trace)
   page.player.pause()
   const { title, failure } = trace

@@ -4,24 +4,29 @@ import { JUMP_TO_EVENT_CHOICES, jumpToNextEvent, PLAYBACK_SPEEDS } from '../pane
 import { setLectureMode } from '../panels/top-bar.tsx'
 import { type PageStore, showsBoard } from './page.ts'
 
-function faster(page: PageStore, by: number): void {
+function changeSpeed(page: PageStore, by: number): void {
   const index = PLAYBACK_SPEEDS.findIndex(([speed]) => speed >= page.player.speed)
   const next = PLAYBACK_SPEEDS[Math.max(0, Math.min(PLAYBACK_SPEEDS.length - 1, index + by))]
   if (next !== undefined) page.player.setSpeed(next[0])
 }
 
 const BUTTON = 'button, [role=button]'
-const TYPED_IN = 'input:not([type=range], [type=checkbox]), textarea, dialog'
+const TEXT_INPUT_OR_DIALOG = 'input:not([type=range], [type=checkbox]), textarea, dialog'
 /** Presentation remotes send Page Up and Page Down. */
-const MOVES: Readonly<Record<string, -1 | 1>> = { ArrowLeft: -1, PageUp: -1, ArrowRight: 1, PageDown: 1 }
+const DIRECTION_BY_KEY: Readonly<Record<string, -1 | 1>> = {
+  ArrowLeft: -1,
+  PageUp: -1,
+  ArrowRight: 1,
+  PageDown: 1,
+}
 
-function pressOnBoard(page: PageStore, key: string): boolean {
+function handleBoardKey(page: PageStore, key: string): boolean {
   const jump = JUMP_TO_EVENT_CHOICES.find(([, , letter]) => letter === key)
   if (jump !== undefined) void jumpToNextEvent(page, jump[0], jump[1])
   else if (key === ' ') page.player.toggle()
   else if (key === '.') void page.player.step()
-  else if (key === '[') faster(page, -1)
-  else if (key === ']') faster(page, 1)
+  else if (key === '[') changeSpeed(page, -1)
+  else if (key === ']') changeSpeed(page, 1)
   else return false
   return true
 }
@@ -29,8 +34,8 @@ function pressOnBoard(page: PageStore, key: string): boolean {
 /** @returns whether the key was handled. */
 function handleKey(page: PageStore, key: string): boolean {
   const { playbackKeys, state } = page
-  const by = MOVES[key]
-  if (showsBoard(state) && pressOnBoard(page, key)) return true
+  const by = DIRECTION_BY_KEY[key]
+  if (showsBoard(state) && handleBoardKey(page, key)) return true
   if (by !== undefined && playbackKeys !== null) playbackKeys.move(by)
   else if (key === ' ' && playbackKeys?.toggle) playbackKeys.toggle()
   else if (state.embed) return false
@@ -45,7 +50,7 @@ function handleKey(page: PageStore, key: string): boolean {
 }
 
 /** True if the control needs this key itself. A presentation remote works wherever the focus is. */
-function needs(control: Element, key: string): boolean {
+function controlNeedsKey(control: Element, key: string): boolean {
   if (control.matches('select')) return !key.startsWith('Page')
   if (control.matches('[type=range]')) return key.startsWith('Arrow')
   return key === ' ' && control.matches(`${BUTTON}, [type=checkbox], summary`)
@@ -67,8 +72,8 @@ export function listenForShortcuts(page: PageStore): () => void {
   const onKey = (event: KeyboardEvent) => {
     if (event.ctrlKey || event.metaKey || event.altKey || page.state.route.type !== 'board') return
     const target = event.target as HTMLElement
-    if (event.defaultPrevented || target.closest(TYPED_IN) !== null) return
-    if ((target === clicked || !needs(target, event.key)) && handleKey(page, event.key))
+    if (event.defaultPrevented || target.closest(TEXT_INPUT_OR_DIALOG) !== null) return
+    if ((target === clicked || !controlNeedsKey(target, event.key)) && handleKey(page, event.key))
       event.preventDefault()
   }
   const listening = new AbortController()

@@ -41,15 +41,19 @@ export interface PageState {
   readonly predictions: Readonly<Record<string, number>>
   /** The chapters whose answer the reader has seen. */
   readonly revealed: ReadonlySet<string>
+  /** The client that sends the visitor's next request. */
   readonly client: string
+  /** The chain that the visitor has chosen to see, or null for the default. */
   readonly chain: string | null
+  /** Whether routine messages, such as heartbeats, are drawn. */
   readonly routine: boolean
+  /** The id of the message whose inspector stays open. */
   readonly pinned: number | null
   readonly dialog: 'setup' | 'share' | 'keys' | 'source' | null
   readonly tab: 'space-time' | 'znodes' | 'story'
 }
 
-const FIRST: PageState = {
+const INITIAL_STATE: PageState = {
   route: { type: 'board' },
   theme: 'system',
   shade: 'light',
@@ -77,7 +81,7 @@ export const showsBoard = ({ route, quiz, scenario }: PageState): boolean =>
 
 export class PageStore {
   readonly player = new SimulationPlayer()
-  state: PageState = FIRST
+  state: PageState = INITIAL_STATE
   /**
    * The handlers of the keyboard shortcuts for playback. `NarrationBar` sets this
    * field.
@@ -105,8 +109,8 @@ export const usePageStore = (): PageStore => useContext(PageStoreContext)
 
 /** Redraws the page when anything has changed. Only the roots of the page use it. */
 export function useRedrawOnPageChange(page: PageStore): void {
-  const [, again] = useState(0)
-  useLayoutEffect(() => page.onChange(() => again((count) => count + 1)), [page])
+  const [, setRenderCount] = useState(0)
+  useLayoutEffect(() => page.onChange(() => setRenderCount((count) => count + 1)), [page])
 }
 
 /** The clock of the animations. It provides the time, and calls each animation when it must be redrawn. */
@@ -119,10 +123,10 @@ export interface AnimationClock {
 export const AnimationClockContext = createContext<AnimationClock | null>(null)
 
 /** Registers an animation with the clock. It draws directly, without rendering the component tree. */
-export function useAnimationPainter(painter: AnimationPainter, depends: readonly unknown[]): void {
+export function useAnimationPainter(painter: AnimationPainter, dependencies: readonly unknown[]): void {
   const { player } = usePageStore()
   const clock = useContext(AnimationClockContext) ?? player
-  useLayoutEffect(() => clock.onPaint(painter), [clock, ...depends])
+  useLayoutEffect(() => clock.onPaint(painter), [clock, ...dependencies])
 }
 
 /** Returns the time of the clock, and redraws the component whenever that time moves. */

@@ -51,7 +51,7 @@ const yieldToBrowser = () => new Promise<void>((resolve) => setTimeout(resolve))
  * True if the newest violation of a protocol rule has not been reported before. A rule that stays broken is
  * reported again and again, but only the first report should pause the run.
  */
-function isNews({ marks }: SimulationTimeline): boolean {
+function isNewViolation({ marks }: SimulationTimeline): boolean {
   const last = marks.findLast(({ kind }) => kind === 'violation' || kind === 'not-linearizable')
   return marks.find(({ text }) => text === last?.text)?.atMs === last?.atMs
 }
@@ -66,7 +66,7 @@ export type AnimationPainter = (nowMs: number) => void
 export class SimulationPlayer {
   board: Board | null = null
   /**
-   * The guide scenario that is being played, with its pauses. Null if there is none, or if the visitor has
+   * The guided run that is being played, with its stops. Null if there is none, or if the visitor has
    * changed the run.
    */
   guidedRun: GuidedRun | null = null
@@ -82,13 +82,14 @@ export class SimulationPlayer {
   #pacer: Pacer | null = null
   #script: TimedVisitorAction[] = []
   #queue: Promise<void> = Promise.resolve()
-  #loads = 0
+  #pendingLoadCount = 0
   /** The guided runs that were most recently displayed or prepared, oldest first. */
   readonly #recorded = new Map<GuidedRunScript, Promise<GuidedRun>>()
   #advancing = false
-  #breathedMs = 0
-  #lastFrame = 0
-  #shown: unknown = null
+  #lastYieldMs = 0
+  #lastFrameMs = 0
+  #lastStatus: string | null = null
+  #lastView: SimulatedClusterView | null = null
   readonly #listeners = new Set<() => void>()
   readonly #painters = new Set<AnimationPainter>()
 
@@ -105,7 +106,7 @@ export class SimulationPlayer {
   }
 
   get loading(): boolean {
-    return this.#loads > 0
+    return this.#pendingLoadCount > 0
   }
 
   /** The index of the last stop of the guided run that playback has reached. */
@@ -171,12 +172,12 @@ export class SimulationPlayer {
    * It does not yield if the reader is waiting for a scenario to load.
    */
   readonly #yieldInBackground = async (): Promise<void> => {
-    if (this.loading || performance.now() < this.#breathedMs + BUDGET_MS) return
+    if (this.loading || performance.now() < this.#lastYieldMs + BUDGET_MS) return
     await yieldToBrowser()
-    this.#breathedMs = performance.now()
+    this.#lastYieldMs = performance.now()
   }
 
-  /** Simulates and records a scenario of the guide, and displays its pause point with the index `stop`. */
+  /** Simulates and records a scenario of the guide, and displays its stop with the index `stop`. */
   loadGuidedRun(runScript: GuidedRunScript, stop: number): Promise<void> {
     return this.#load(async () => {
       if (!this.#recorded.has(runScript)) await yieldToBrowser()
@@ -192,15 +193,15 @@ export class SimulationPlayer {
     this.playing = false
     this.isPaused = false
     this.error = null
-    this.#loads++
-    this.#notify(true)
-    return this.#do(open).finally(() => {
-      this.#loads--
-      this.#notify(true)
+    this.#pendingLoadCount++
+    this.#notify({ always: true })
+    return this.#enqueue(open).finally(() => {
+      this.#pendingLoadCount--
+      this.#notify({ always: true })
     })
   }
 
-  /** Plays until the scenario's next pause point, or until the next violation of a rule. */
+  /** Plays until the scenario's next stop, or until the next violation of a rule. */
   play(): void {
     this.#pacer = null
     this.#start()
@@ -212,7 +213,7 @@ export class SimulationPlayer {
     this.#start()
   }
 
-  /** Performs an action, and plays what follows from it. To hold a message does not end a pause. */
+  /** Performs an action, and plays what follows from it. Holding a message does not end a pause. */
   async touch(action: VisitorAction): Promise<void> {
     await this.act(action)
     if (!(this.isPaused && action.type === 'message' && action.do === 'hold')) this.follow()
@@ -228,14 +229,14 @@ export class SimulationPlayer {
     if (this.playing || this.board === null) return
     this.playing = true
     this.isPaused = false
-    this.#lastFrame = performance.now()
-    requestAnimationFrame(this.#frame)
-    this.#notify(true)
+    this.#lastFrameMs = performance.now()
+    requestAnimationFrame(this.#onFrame)
+    this.#notify({ always: true })
   }
 
   pause(): void {
     this.playing = false
-    this.#notify(true)
+    this.#notify({ always: true })
   }
 
   toggle(): void {
@@ -246,23 +247,23 @@ export class SimulationPlayer {
   setSpeed(speed: number): void {
     this.speed = speed
     this.#pacer = null
-    this.#notify(true)
+    this.#notify({ always: true })
   }
 
   /**
    * Advances to the next significant event. If the visitor has gone back in time, it advances by 5 ms
-   * instead, because the times of past events are unknown. Tutorial scenarios are an exception: they record
+   * instead, because the times of past events are unknown. Guided runs are an exception: they record
    * those times.
    */
   step(): Promise<void> {
     this.playing = false
-    return this.#onBoard(async (board) => {
+    return this.#enqueueOnBoard(async (board) => {
       if (board.isLive) {
         // Do not step past the next scheduled action, so that it happens at the same time as during playback.
-        const atMostMs = this.#untilScript()
+        const atMostMs = this.#msUntilNextAction()
         if (atMostMs > 0) await board.step({ atMostMs })
         this.nowMs = this.history.spanMs
-        this.#actScript(board)
+        this.#performDueActions(board)
       } else this.#seek(board, this.guidedRun?.eventsMs.find((atMs) => atMs > this.nowMs) ?? this.nowMs + 5)
     })
   }
@@ -271,11 +272,11 @@ export class SimulationPlayer {
    * Runs to the next event of the given kind, or gives up after a time limit. @returns whether the event
    * came.
    */
-  jump(what: JumpTargetEventKind): Promise<boolean> {
+  jump(target: JumpTargetEventKind): Promise<boolean> {
     this.playing = false
     let found = false
-    return this.#onBoard(async (board) => {
-      const later = board.history.marks.find(({ atMs, kind }) => atMs > this.nowMs + 0.001 && kind === what)
+    return this.#enqueueOnBoard(async (board) => {
+      const later = board.history.marks.find(({ atMs, kind }) => atMs > this.nowMs + 0.001 && kind === target)
       if (!board.isLive && later !== undefined) {
         found = true
         return this.#seek(board, later.atMs)
@@ -283,17 +284,17 @@ export class SimulationPlayer {
       if (!board.isLive) this.#seek(board, board.history.spanMs)
       const endMs = this.history.spanMs + JUMP_MAX_MS
       while (!found && this.history.spanMs < endMs) {
-        found = await board.runUntil(what, Math.min(JUMP_CHUNK_MS, this.#untilScript()))
+        found = await board.runUntil(target, Math.min(JUMP_CHUNK_MS, this.#msUntilNextAction()))
         this.nowMs = this.history.spanMs
-        this.#actScript(board)
-        this.#notify(false)
+        this.#performDueActions(board)
+        this.#notify({ always: false })
         await yieldToBrowser()
       }
     }).then(() => found)
   }
 
   seek(atMs: number): Promise<void> {
-    return this.#onBoard(async (board) => this.#seek(board, atMs))
+    return this.#enqueueOnBoard(async (board) => this.#seek(board, atMs))
   }
 
   /** Jumps to the given moment and pauses there. */
@@ -304,11 +305,11 @@ export class SimulationPlayer {
 
   /**
    * Performs a visitor's action at the displayed moment, and discards the part of the run after that moment.
-   * In a guide scenario, the later scheduled actions still happen, but playback no longer pauses to
+   * In a guided run, the later scheduled actions still happen, but playback no longer pauses to
    * explain them.
    */
   act(action: VisitorAction): Promise<void> {
-    return this.#onBoard(async (board) => {
+    return this.#enqueueOnBoard(async (board) => {
       if (!board.isLive) {
         const atMs = this.nowMs
         const later = board.actions
@@ -326,22 +327,22 @@ export class SimulationPlayer {
 
   dismiss(): void {
     this.error = null
-    this.#notify(true)
+    this.#notify({ always: true })
   }
 
   fail(text: string): void {
     this.error = text
-    this.#notify(true)
+    this.#notify({ always: true })
   }
 
-  readonly #frame = (now: number): void => {
+  readonly #onFrame = (now: number): void => {
     if (!this.playing) return
-    requestAnimationFrame(this.#frame)
-    const passedMs = Math.max(0, Math.min(FRAME_MAX_MS, now - this.#lastFrame))
-    this.#lastFrame = now
+    requestAnimationFrame(this.#onFrame)
+    const passedMs = Math.max(0, Math.min(FRAME_MAX_MS, now - this.#lastFrameMs))
+    this.#lastFrameMs = now
     if (this.#advancing) return
     this.#advancing = true
-    void this.#onBoard((board) => this.#advance(board, passedMs)).finally(() => {
+    void this.#enqueueOnBoard((board) => this.#advance(board, passedMs)).finally(() => {
       this.#advancing = false
     })
   }
@@ -360,11 +361,11 @@ export class SimulationPlayer {
     const end = performance.now() + BUDGET_MS
     let left = ms
     while (left > 0 && this.playing) {
-      const chunk = Math.min(left, CHUNK_MS, this.#untilScript())
-      if (chunk > 0 && (await board.runUntil('violation', chunk)) && isNews(board.history))
+      const chunk = Math.min(left, CHUNK_MS, this.#msUntilNextAction())
+      if (chunk > 0 && (await board.runUntil('violation', chunk)) && isNewViolation(board.history))
         this.playing = false
       left -= chunk
-      this.#actScript(board)
+      this.#performDueActions(board)
       if (performance.now() > end) break
     }
     this.nowMs = this.history.spanMs
@@ -381,12 +382,12 @@ export class SimulationPlayer {
     this.nowMs = this.history.spanMs
   }
 
-  #untilScript(): number {
+  #msUntilNextAction(): number {
     const next = this.#script[0]
     return next === undefined ? Infinity : Math.max(0, next.atMs - this.history.spanMs)
   }
 
-  #actScript(board: Board): void {
+  #performDueActions(board: Board): void {
     for (let next = this.#script[0]; next !== undefined; next = this.#script[0]) {
       if (next.atMs > board.history.spanMs + 1e-6) return
       this.#script.shift()
@@ -400,22 +401,22 @@ export class SimulationPlayer {
     board.seek(this.nowMs)
   }
 
-  /** Runs `what` on the simulated cluster, once the cluster has been created. */
-  #onBoard(what: (board: Board) => Promise<void>): Promise<void> {
-    return this.#do(async () => {
-      if (this.board !== null) await what(this.board)
+  /** Runs `task` on the simulated cluster, once the cluster has been created. */
+  #enqueueOnBoard(task: (board: Board) => Promise<void>): Promise<void> {
+    return this.#enqueue(async () => {
+      if (this.board !== null) await task(this.board)
     })
   }
 
-  #do(what: () => Promise<void>): Promise<void> {
+  #enqueue(task: () => Promise<void>): Promise<void> {
     const done = this.#queue.then(async () => {
       try {
-        await what()
+        await task()
       } catch (error) {
         this.playing = false
         this.error = error instanceof Error ? error.message : String(error)
       }
-      this.#notify(false)
+      this.#notify({ always: false })
     })
     this.#queue = done
     return done
@@ -425,16 +426,14 @@ export class SimulationPlayer {
    * Notifies the page of a change. Animations are always redrawn. Components are rerendered only if their
    * state has changed, or if `always` is set.
    */
-  #notify(always: boolean): void {
+  #notify({ always }: { readonly always: boolean }): void {
     const { view, error } = this
-    const shown = `${error} ${this.playing} ${this.isLive} ${this.isAtStop}`
-    if (always || view !== this.#lastView || shown !== this.#shown) {
+    const status = `${error} ${this.playing} ${this.isLive} ${this.isAtStop}`
+    if (always || view !== this.#lastView || status !== this.#lastStatus) {
       this.#lastView = view
-      this.#shown = shown
+      this.#lastStatus = status
       for (const listener of this.#listeners) listener()
     }
     for (const painter of this.#painters) painter(this.nowMs)
   }
-
-  #lastView: SimulatedClusterView | null = null
 }

@@ -29,13 +29,13 @@ export function ChainLabView({ state, make }: Props) {
   const messages = nodes.flatMap(({ name: to, inbox }) =>
     inbox.map(({ from, message }, i): Message => {
       const press = () => make({ type: 'deliver', at: to, from })
-      const isDown = chain.indexOf(from) < chain.indexOf(to)
+      const isTowardsTail = chain.indexOf(from) < chain.indexOf(to)
       return {
         id: `${to} ${i}`,
         from,
         to,
         hint: JSON.stringify(message),
-        ...waitingLook(isDown),
+        ...waitingLook(isTowardsTail),
         control: {
           label: `the oldest message from ${from} to ${to}`,
           isDisabled: possible.length === 0,
@@ -44,7 +44,7 @@ export function ChainLabView({ state, make }: Props) {
       }
     }),
   )
-  const machines = nodes.map((node) => replicaOf(node, { state, make }))
+  const machines = nodes.map((node) => replicaMachine(node, { state, make }))
   return (
     <>
       <p class="hint">
@@ -77,7 +77,7 @@ export function ChainLabView({ state, make }: Props) {
   )
 }
 
-function replicaOf(
+function replicaMachine(
   { name, alive, epoch, role, log, versions }: StudentNodeState,
   { state, make }: Props,
 ): Machine {

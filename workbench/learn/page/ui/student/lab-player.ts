@@ -6,7 +6,7 @@ import type { Grade } from '../../../grade/grade.ts'
 import type { LabPageApiResponses, LabPageState } from '../../../grade/lab-page-backend.ts'
 import type { RecordedTestStep, StudentMove } from '../../../grade/run-record.ts'
 
-const PLAY_MS = 900
+const PLAY_STEP_MS = 900
 
 export class LabPlayer {
   grade: Grade | null = null
@@ -45,7 +45,7 @@ export class LabPlayer {
     this.grade = null
     this.#draw()
     this.#enqueue(async () => {
-      this.grade = await ask('load').finally(() => {
+      this.grade = await callBackend('load').finally(() => {
         this.isLoading = false
       })
       await this.#show(this.moves, this.at)
@@ -58,7 +58,7 @@ export class LabPlayer {
   }
 
   openRandom(): void {
-    this.#enqueue(async () => this.#show(movesOf(await ask('random')), 1))
+    this.#enqueue(async () => this.#show(movesOf(await callBackend('random')), 1))
   }
 
   /** Executes a move that the student chose. It replaces the rest of the run. */
@@ -74,19 +74,20 @@ export class LabPlayer {
     this.#enqueue(() => this.#show(this.moves, Math.max(0, this.at - 1)))
   }
 
-  /** Executes the next move. With `plays`, it continues until the run ends or violates a property. */
-  next(plays = false): void {
+  /** Executes the next move. With `keepsPlaying`, it continues until the run ends or violates a property. */
+  next(keepsPlaying = false): void {
     this.#enqueue(async () => {
       const { upcoming, moves, at } = this
       if (upcoming === undefined) return
       await this.#show(at < moves.length ? moves : [...moves, upcoming], at + 1)
       this.isPlaying =
-        plays && this.upcoming !== undefined && !this.state?.violations.some(({ step }) => step > at)
-      if (this.isPlaying) this.#timer = setTimeout(() => this.next(true), PLAY_MS)
+        keepsPlaying && this.upcoming !== undefined && !this.state?.violations.some(({ step }) => step > at)
+      if (this.isPlaying) this.#timer = setTimeout(() => this.next(true), PLAY_STEP_MS)
     })
   }
 
   pause(): void {
+    // Every queued action stops the playback, so an empty one is enough.
     this.#enqueue(async () => {})
   }
 
@@ -107,7 +108,7 @@ export class LabPlayer {
   }
 
   async #show(moves: readonly StudentMove[], step = moves.length): Promise<void> {
-    this.state = await ask('replay', moves.slice(0, step))
+    this.state = await callBackend('replay', moves.slice(0, step))
     this.moves = this.at < step ? moves.slice(0, this.at) : moves
     if (this.at < step) this.notice = `Step ${this.at + 1} is no longer possible, so the run ends before it.`
   }
@@ -115,7 +116,7 @@ export class LabPlayer {
 
 const movesOf = (steps: readonly RecordedTestStep[]): StudentMove[] => steps.flatMap(({ move }) => move ?? [])
 
-async function ask<Type extends keyof LabPageApiResponses>(
+async function callBackend<Type extends keyof LabPageApiResponses>(
   type: Type,
   moves: readonly StudentMove[] = [],
 ): Promise<LabPageApiResponses[Type]> {

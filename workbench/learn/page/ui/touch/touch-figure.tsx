@@ -18,8 +18,8 @@ import { Select } from '../parts/select.tsx'
 import { usePageStore } from '../run/page.ts'
 import type { SimulationPlayer } from '../run/simulation-player.ts'
 
-const CHAIN: Layers = { names: true, dirty: true, leases: true, coordinators: 'one' }
-const QUORUM: Layers = { names: true, versions: true }
+const CHAIN_LAYERS: Layers = { names: true, dirty: true, leases: true, coordinators: 'one' }
+const QUORUM_LAYERS: Layers = { names: true, versions: true }
 /** A client begins with room for three operations, so that the figure does not grow under the finger. */
 const HEIGHTS: Heights = { server: 0, coordinator: 0, client: 76, beside: 0 }
 
@@ -39,8 +39,8 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
   const isRunning = ({ options: { mutant, replication } }: Variant) =>
     mutant === options.mutant && replication === options.replication
   const variant = variants.find(isRunning) ?? { title: 'Your own rules', options }
-  const open = challenge !== null && isRunning(challenge.variant) ? challenge : null
-  const layers = isDetailed ? ALL_LAYERS : isQuorum ? QUORUM : CHAIN
+  const activeChallenge = challenge !== null && isRunning(challenge.variant) ? challenge : null
+  const layers = isDetailed ? ALL_LAYERS : isQuorum ? QUORUM_LAYERS : CHAIN_LAYERS
   return (
     <div class="touch" aria-busy={player.loading}>
       <div class="pills">
@@ -57,10 +57,14 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
           onChange={(wanted) => start(variants.find(({ title }) => title === wanted) ?? variant)}
         />
       </div>
-      {open !== null && (
-        <Task key={open.title} challenge={open} isSolved={!player.loading && open.isSolved(view, verdict)} />
+      {activeChallenge !== null && (
+        <Task
+          key={activeChallenge.title}
+          challenge={activeChallenge}
+          isSolved={!player.loading && activeChallenge.isSolved(view, verdict)}
+        />
       )}
-      <Requests board={board} onRestart={() => start(variant, open)} />
+      <Requests board={board} onRestart={() => start(variant, activeChallenge)} />
       <div class="scene">
         <RunFigure
           label={isQuorum ? 'A quorum that you can touch' : 'A chain that you can touch'}
@@ -71,7 +75,7 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
           showsCoordinatorMessages={isDetailed}
           {...(!isDetailed && { titles: CLIENT_TITLES })}
           touchMachine={(machine, now) => withButtons(machine, now, player)}
-          touchMessage={(message) => holding(message, player)}
+          touchMessage={(message) => holdOrReleaseControl(message, player)}
         />
       </div>
       <VerdictLine verdict={verdict} clients={view.clients} titles={isDetailed ? {} : CLIENT_TITLES} />
@@ -82,7 +86,7 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
           <button
             key={each.title}
             type="button"
-            aria-pressed={each === open}
+            aria-pressed={each === activeChallenge}
             onClick={() => start(each.variant, each)}
           >
             {each.title}
@@ -119,7 +123,7 @@ function Requests({ board, onRestart }: { readonly board: Board; readonly onRest
   const value = String.fromCharCode('A'.charCodeAt(0) + (writes.length % 26))
   const write = { type: 'client', client: WRITING_CLIENT_NAME, op: { type: 'put', key: 'x', value } } as const
   const isQuorum = isLeaderless(board.options.replication)
-  const add = () =>
+  const addServer = () =>
     isQuorum
       ? player.fail(
           'ABD cannot add a server: its members never change. Only a chain has a coordinator that replaces them.',
@@ -137,7 +141,7 @@ function Requests({ board, onRestart }: { readonly board: Board; readonly onRest
       >
         {player.isPaused ? 'Go on' : 'Pause'}
       </button>
-      <button type="button" onClick={add}>
+      <button type="button" onClick={addServer}>
         Add a server
       </button>
       <button type="button" onClick={onRestart}>
@@ -151,29 +155,29 @@ function Requests({ board, onRestart }: { readonly board: Board; readonly onRest
 function Situation({ board, isDetailed }: { readonly board: Board; readonly isDetailed: boolean }) {
   const { player, state } = usePageStore()
   const { view, options } = board
-  const toAllHeld = (what: 'deliver' | 'drop') => {
+  const actOnHeldMessages = (what: 'deliver' | 'drop') => {
     for (const { id, held } of view.messages)
       if (held === 'visitor') void player.touch({ type: 'message', id, do: what })
   }
-  const usual = `Press a server to read there, or a message to ${isDetailed ? 'look into' : 'hold'} it.`
+  const instructions = `Press a server to read there, or a message to ${isDetailed ? 'look into' : 'hold'} it.`
   return (
     <p class="situation" aria-live="polite">
       {(state.route.type === 'essay' ? player.error : null) ??
         (isHolding(view) ? (
           <>
             You hold a message, and all that follows it on its link. You can still read and write.{' '}
-            <button type="button" class="link" onClick={() => toAllHeld('deliver')}>
+            <button type="button" class="link" onClick={() => actOnHeldMessages('deliver')}>
               Let it go
             </button>
             {' or '}
-            <button type="button" class="link" onClick={() => toAllHeld('drop')}>
+            <button type="button" class="link" onClick={() => actOnHeldMessages('drop')}>
               lose it
             </button>
             . Its sender will notice a loss, and send it again.
           </>
         ) : (
           <>
-            {situationInWords(view, options)} <b>{usual}</b>
+            {situationInWords(view, options)} <b>{instructions}</b>
           </>
         ))}
     </p>
@@ -202,7 +206,7 @@ function withButtons(machine: Machine, view: SimulatedClusterView, player: Simul
   return { ...machine, rows: [...machine.rows, buttons], control: { label: `read at ${node}`, press } }
 }
 
-const holding = ({ id, hint, isHeld }: Message, player: SimulationPlayer): Control => ({
+const holdOrReleaseControl = ({ id, hint, isHeld }: Message, player: SimulationPlayer): Control => ({
   label: `${isHeld ? 'let go' : 'hold'} ${hint}`,
   press: () => void player.touch({ type: 'message', id: Number(id), do: isHeld ? 'deliver' : 'hold' }),
 })
