@@ -1,7 +1,8 @@
 /**
- * The pace of a joiner that lacks committed entries. It confirms no more than its disk takes, and its sender
- * commits less than it confirms. So its memory is bounded, and it catches up however much clients write.
- * While two members serve, `join-pace.ts` limits what that costs the writers.
+ * Paces a joiner that lacks committed entries. The joiner confirms entries only as fast as its disk stores
+ * them, which bounds its memory. Its sender commits fewer bytes than the joiner confirms, so the joiner
+ * catches up however much clients write. While two members serve, `join-pace.ts` limits the slowdown of
+ * writes.
  */
 import { asSeq, type Seq } from '../protocol/ids.ts'
 import { unreachable } from '../protocol/invariants.ts'
@@ -11,7 +12,7 @@ import type { DownstreamLink, Replica } from './state.ts'
 /** The sender may commit this many bytes for each byte that a lagging joiner confirms. */
 const WRITE_SHARE = 3 / 4
 /** No write waits for a joiner that has confirmed nothing for this many times `retryMs`. */
-const PATIENCE_RETRIES = 4
+const SILENT_AFTER_RETRIES = 4
 
 /** Notes whether the successor lags. It begins with a credit of `retainedBytesMax` bytes of writes. */
 export function trackCatchUp(replica: Replica, downstream: DownstreamLink): void {
@@ -21,7 +22,8 @@ export function trackCatchUp(replica: Replica, downstream: DownstreamLink): void
       committedBytesMax: committedBytes(replica) + replica.limits.retainedBytesMax,
       confirmedAt: replica.nowMs,
     }
-  // The writes that commit at another rate are not held against later ones.
+  // While a round of `join-pace.ts` sets the rate, commits may exceed the credit. Raise the limit to match,
+  // so that later writes need not make up for the excess.
   const { catchUp } = downstream
   if (catchUp !== null && bytesAllowedByRound(replica, downstream) !== null)
     catchUp.committedBytesMax = Math.max(catchUp.committedBytesMax, committedBytes(replica))
@@ -32,7 +34,7 @@ export function creditCatchUp(replica: Replica, downstream: DownstreamLink, byte
   countConfirmedBytes(replica, downstream, bytes)
   const { catchUp } = downstream
   if (catchUp === null) return
-  // The writes that have not waited for a silent joiner are not held against later ones.
+  // Writes have ignored the limit while the joiner was silent. Later writes need not make up for that.
   if (isSilent(replica, catchUp))
     catchUp.committedBytesMax = Math.max(catchUp.committedBytesMax, committedBytes(replica))
   catchUp.committedBytesMax += WRITE_SHARE * bytes
@@ -40,10 +42,10 @@ export function creditCatchUp(replica: Replica, downstream: DownstreamLink, byte
 }
 
 const isSilent = ({ nowMs, limits }: Replica, { confirmedAt }: { readonly confirmedAt: number }): boolean =>
-  nowMs - confirmedAt >= PATIENCE_RETRIES * limits.retryMs
+  nowMs - confirmedAt >= SILENT_AFTER_RETRIES * limits.retryMs
 
 /**
- * Returns how many of the entries up to `durable` may commit now. A new tail is never held below what the old
+ * Returns the highest seq, at most `durable`, that may commit now. A new tail is never held below what the old
  * one has committed, because a successor that lags has committed less than this replica.
  */
 // Mutant: writes-outrun-joiner

@@ -55,7 +55,7 @@ function takeRole(replica: Replica, previous: PreviousConfigAndRole, out: Replic
   replica.serving ||= standsBy // for the choice below; `serveOrStandBy` decides again at the end
   replica.standsBy = false
   // A replica that has missed an epoch may have been replaced in it, and chosen again since.
-  const hasLed =
+  const wasHeadOfLastEpoch =
     replica.serving && previous.wasHead && previous.config?.epoch === (replica.config?.epoch ?? 0) - 1
   if (member === null) {
     leaveChain(replica, isJoiner(replica) ? 'joins again' : 'is no longer a member of the chain', out)
@@ -75,7 +75,7 @@ function takeRole(replica: Replica, previous: PreviousConfigAndRole, out: Replic
     replica.upstreamDurable = replica.log.commit.seq // committed entries are durable at every member
   }
   if (!replica.serving) return
-  if (!hasLed) logFirstEntryOfRestorer(replica, out)
+  if (!wasHeadOfLastEpoch) logFirstEntryOfRestorer(replica, out)
   serveOrStandBy(replica)
   if (wasServing && replica.standsBy) stopServing(replica, 'waits for a second member', out)
 }
@@ -91,11 +91,11 @@ function beginServing(replica: Replica, out: ReplicaOutbox): void {
   if (config === null) return
   // This process has registered without data, so it was chosen as an empty replica.
   if (replica.incoming?.from === null) becomeEmpty(replica, out)
-  const sole = servingMembers(config).length === 1
+  const isOnlyServingMember = servingMembers(config).length === 1
   // A member of the chain's first configuration has an empty log and was never a member before. The chain is
   // new, so no entry can have committed without this replica.
-  const first = replica.log.last === 0 && replica.store.meta.memberEpoch === NO_EPOCH
-  if ((!sole && !first) || replica.incoming !== null) {
+  const isNewChain = replica.log.last === 0 && replica.store.meta.memberEpoch === NO_EPOCH
+  if ((!isOnlyServingMember && !isNewChain) || replica.incoming !== null) {
     replica.reportState = 'failed'
     out.note(`is named a serving member of epoch ${config.epoch}, but got no handoff: does not serve`)
     return
@@ -146,9 +146,10 @@ function stopServing(replica: Replica, reason: string, out: ReplicaOutbox): void
 function updateLinks(replica: Replica, out: ReplicaOutbox): void {
   const source = upstreamServer(replica)
   const { upstream, downstream } = replica
-  const same =
+  const isSameUpstream =
     upstream !== null && source?.server === upstream.server && source.incarnation === upstream.incarnation
-  if (!same || !(replica.serving || replica.standsBy) || !upstream.linked) reconnectUpstream(replica, out)
+  if (!isSameUpstream || !(replica.serving || replica.standsBy) || !upstream.linked)
+    reconnectUpstream(replica, out)
   const target = downstreamServer(replica)
   if (
     downstream !== null &&
@@ -165,14 +166,14 @@ function updateLinks(replica: Replica, out: ReplicaOutbox): void {
  */
 export function suspectSilentNeighbours(replica: Replica, out: ReplicaOutbox): void {
   const { upstream, downstream, limits } = replica
-  const above =
+  const silentPredecessor =
     upstream !== null && neighbourSilenceMs(replica, upstream, out) >= limits.stallMs ? upstream.server : null
   const expected = replica.serving || replica.standsBy ? downstreamServer(replica) : null
-  const below =
+  const silentSuccessor =
     downstream !== null && expected !== null && neighbourSilenceMs(replica, downstream, out) >= limits.stallMs
       ? downstream.server
       : null
-  replica.suspects = below ?? above
+  replica.suspects = silentSuccessor ?? silentPredecessor
 }
 
 /**

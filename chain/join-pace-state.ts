@@ -2,16 +2,20 @@
 import type { ServerIncarnation } from '../protocol/chain-config.ts'
 import type { Millis } from '../protocol/ids.ts'
 
+/** How fast the sender may commit during one round. */
 export type CommitRate =
+  /** No commit waits for the joiner. */
   | { readonly type: 'free' }
+  /** Commits are limited to a share of the rate that the last free round has measured. */
   | { readonly type: 'limited'; readonly bytesPerMs: number; readonly roundsLeft: number }
   /** The sender itself limits the copy, so no other joiner would be quicker. `catch-up.ts` sets the pace. */
   | { readonly type: 'below-confirmed' }
 
+/** A period with one commit rate, and the sender's measurements during it. */
 export interface Round {
   readonly rate: CommitRate
   readonly beganAt: Millis
-  /** The size of all entries that the log had got, and of those that had committed, at `beganAt`. */
+  /** The total size of the entries that were added, and of those that had committed, at `beganAt`. */
   readonly addedBytes: number
   readonly committedBytes: number
   /** The size of the entries and snapshot pages that the joiner has confirmed in this round. */
@@ -21,7 +25,7 @@ export interface Round {
   hasAlwaysLagged: boolean
 }
 
-/** The sums of the rounds since the last verdict on the joiner. */
+/** The sums of several rounds, from which the sender decides whether the joiner can catch up. */
 export interface Trial {
   rounds: number
   laggingRounds: number
@@ -34,15 +38,18 @@ export interface JoinPace {
   readonly joiner: ServerIncarnation
   round: Round
   trial: Trial
-  /** Since when the joiner has been waiting for the sender, as far as the round has not counted it yet. */
+  /** The start of the joiner's wait for the sender that `starvedMs` does not include yet, or null. */
   starvedSince: Millis | null
   /**
    * Whether the joiner is too far behind to become a member. It cannot know that itself:
-   * 1. n3 gets a small snapshot over a thin link. The appends that arrive with it were sent seconds ago.
+   * 1. n3 gets a small snapshot over a slow link. The appends that arrive with it were sent seconds ago.
    * 2. n3 reaches the commit point that they name, and reports that it has caught up.
    * 3. If n3 became the last member now, no write would commit until it had all that was written since.
    */
   isBehind: boolean
-  /** Whether the joiner has fallen further behind during the last trial, or out of the log since. */
+  /**
+   * Whether the joiner has fallen further behind in the last trial, or needs entries that the log has
+   * dropped.
+   */
   isOutrun: boolean
 }

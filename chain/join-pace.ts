@@ -1,19 +1,19 @@
 /**
- * Limits what a lagging joiner costs the writers, while two members serve (docs/internals/failover.md).
+ * Limits how much a lagging joiner slows down writes, while two members serve (docs/internals/failover.md).
  *
- * Writes that wait do not show how fast they could be. So the sender works in rounds. In a free round it
- * holds no commit back, and measures the writers' rate. In the next rounds it commits most of that rate. A
- * joiner that is as quick as the members thus gains on them, however much clients write. One that gains nothing
- * is reported to the manager.
+ * The clients' natural write rate cannot be measured while writes are throttled. So the sender works in
+ * rounds. In a *free* round it delays no commit, and measures that rate. In the following *limited* rounds it
+ * commits at a slightly lower rate. A joiner that is as fast as the members thus catches up, however much
+ * clients write. A joiner that does not get closer is reported to the manager.
  */
 import type { ServerIncarnation } from '../protocol/chain-config.ts'
 import type { ReplicaOutbox } from './events.ts'
 import type { CommitRate, JoinPace, Round, Trial } from './join-pace-state.ts'
 import type { DownstreamLink, Replica } from './state.ts'
 
-/** Writers keep this share of their rate. The promise is three quarters, and the rest allows for noise. */
+/** The share of their rate that writers keep. We guarantee 3/4, and the margin covers measuring errors. */
 const WRITERS_SHARE = 0.8
-/** A joiner that takes less than this share of the writers' rate cannot gain, so no write waits for it. */
+/** A joiner slower than this share of the write rate cannot catch up, so no write waits for it. */
 const HOPELESS_SHARE = 0.5
 /** A round lasts this many times `retryMs`. */
 const ROUND_RETRIES = 8
@@ -21,12 +21,14 @@ const ROUND_RETRIES = 8
 const LIMITED_ROUNDS_MAX = 8
 /** A joiner's progress is measured over this many rounds, so that they include free and limited ones. */
 const TRIAL_ROUNDS = 10
-/** A longer round trip counts as a queue, even if the link has never measured a shorter one. */
+/** A longer round trip is attributed to queueing and not to distance, even if none was ever shorter. */
 const DISTANCE_MS_MAX = 200
+/** A round trip of this multiple of the shortest one, or longer, also indicates queueing. */
+const QUEUEING_FACTOR = 1.5
 
 export const committedBytes = ({ log }: Replica): number => log.addedBytes - log.dirtyBytes
 
-/** Returns the measurements of the server at the end of a link, or null if it is not a joiner that has any. */
+/** Returns the measurements of the joiner at the end of a link, or null if there are none. */
 export const joinPaceOf = ({ joinPace }: Replica, { server }: DownstreamLink): JoinPace | null =>
   joinPace?.joiner.server === server ? joinPace : null
 
@@ -70,7 +72,10 @@ export function updateJoinPace(replica: Replica, link: DownstreamLink | null, ou
   pace.round = next
 }
 
-/** A chain with one copy needs its joiner more than its speed, so that joiner may cost the writers more. */
+/**
+ * Returns the joiner if at least two members serve, and otherwise null. With only one copy of the data,
+ * finishing the join matters more than the speed of writes.
+ */
 function joinerBesideTwoMembers({ config }: Replica): ServerIncarnation | null {
   if (!config?.joining) return null
   return config.members.filter(({ serving, leaving }) => serving && !leaving).length < 2
@@ -85,7 +90,10 @@ function joinerBesideTwoMembers({ config }: Replica): ServerIncarnation | null {
 function waitsForSender({ nowMs }: Replica, link: DownstreamLink, out: ReplicaOutbox): boolean {
   if (out.maySend?.(link.server) === false) return false
   const waitMs = Math.max(link.hopMs, nowMs - (link.catchUp?.confirmedAt ?? nowMs))
-  return link.unconfirmedBytes === 0 || waitMs < Math.min(DISTANCE_MS_MAX, 1.5 * (link.leastHopMs ?? 0))
+  return (
+    link.unconfirmedBytes === 0 ||
+    waitMs < Math.min(DISTANCE_MS_MAX, QUEUEING_FACTOR * (link.leastHopMs ?? 0))
+  )
 }
 
 /** Returns the rate for the round after this one. */

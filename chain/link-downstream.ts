@@ -34,6 +34,10 @@ type LinkRequest = Extract<ChainMessage, { type: 'link-request' }>
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 type Ack = Extract<ChainMessage, { type: 'ack' }>
 
+/** The weights of the old average and of a new sample in the moving average of the round trip. */
+const HOP_AVERAGE_WEIGHT = 0.8
+const HOP_SAMPLE_WEIGHT = 0.2
+
 // Entries and acks.
 
 /**
@@ -69,13 +73,14 @@ export function sendEntriesDownstream(replica: Replica, out: ReplicaOutbox, last
     downstream.unconfirmed.push({ last: downstream.sent, bytes })
     downstream.unconfirmedBytes += bytes
   }
-  // The link goes before the watches, and reads ahead while its last entries are on their way.
+  // Read the next entries from the disk while the last ones are in flight. This replaces any read that a
+  // watch has requested, because the link has priority.
   if (log.mustRead(downstream.sent)) log.wantedAfter = downstream.sent
   trackCatchUp(replica, downstream)
-  const durableNews = Math.min(durableSeqFromHeadToHere(replica), last) > downstream.sentDurable
-  const commitNews =
+  const hasNewDurable = Math.min(durableSeqFromHeadToHere(replica), last) > downstream.sentDurable
+  const hasNewCommit =
     (isTail(replica) || downstream.snapshot !== null) && log.commit.seq > downstream.sentCommit
-  if (durableNews || commitNews || replica.nowMs - downstream.sentAt >= limits.heartbeatMs) {
+  if (hasNewDurable || hasNewCommit || replica.nowMs - downstream.sentAt >= limits.heartbeatMs) {
     sendAppend(replica, downstream, NO_ENTRIES, out)
   }
   if (downstream.snapshot !== null && downstream.sent === log.last)
@@ -134,7 +139,7 @@ export function updateLinkFromAck(replica: Replica, downstream: DownstreamLink, 
   downstream.readsPerSecond = message.readsPerSecond
   if (message.echo >= 0 && message.echo <= replica.nowMs) {
     const hopMs = replica.nowMs - message.echo
-    downstream.hopMs = downstream.hopMs * 0.8 + hopMs * 0.2
+    downstream.hopMs = downstream.hopMs * HOP_AVERAGE_WEIGHT + hopMs * HOP_SAMPLE_WEIGHT
     downstream.leastHopMs = Math.min(downstream.leastHopMs ?? hopMs, hopMs)
     if (downstream.snapshot !== null) recordJoinerRoundTrip(downstream.snapshot, message.echo, hopMs)
   }
@@ -186,12 +191,12 @@ export function onLinkRequest(
     message.transfer === 0 &&
     (log.commit.seq > REPLAYED_ENTRIES_MAX || log.base.seq > 0)
   const common = isLongReplay ? null : commonPosition(replica, message)
-  const needsRows = common === null || message.transfer !== 0
+  const needsSnapshot = common === null || message.transfer !== 0
   // The receiver's store cannot go back, so an interrupted snapshot goes on only with pages of a later
   // position.
   const mayContinue = common !== null && message.commit.seq <= log.commit.seq
   const rightUpTo = mayContinue ? (message.keptRows?.rightUpTo ?? null) : null
-  const start = !needsRows || rightUpTo !== null ? (common ?? log.commit) : log.commit
+  const start = !needsSnapshot || rightUpTo !== null ? (common ?? log.commit) : log.commit
   if (message.transfer === NEEDS_SNAPSHOT_AFTER_RECOUNT) beginRecount(replica, WHOLE_STORE)
   const accept: LinkAccept = {
     type: 'link-accept',
@@ -199,11 +204,11 @@ export function onLinkRequest(
     incarnation: replica.incarnation,
     attempt: message.attempt,
     from: start,
-    transfer: needsRows ? ++replica.transfers : 0,
+    transfer: needsSnapshot ? ++replica.transfers : 0,
     // Mutant: handoff-to-commit
     last: log.last,
     ...(lacksCommittedEntry(log, message.commit) && { lacksCommit: true }),
-    ...(needsRows && message.keptRows && { keptRows: { rightUpTo } }),
+    ...(needsSnapshot && message.keptRows && { keptRows: { rightUpTo } }),
     ...scrubFindingsForLink(replica),
   }
   replica.downstream = {
@@ -225,7 +230,7 @@ export function onLinkRequest(
     belowMs: 0,
     readsPerSecond: 0,
     catchUp: null,
-    snapshot: needsRows ? beginOutgoingSnapshot(replica, accept) : null,
+    snapshot: needsSnapshot ? beginOutgoingSnapshot(replica, accept) : null,
   }
   out.send(from, accept)
   const held = `${message.last.epoch}/${message.last.seq}`
@@ -258,6 +263,7 @@ function commonPosition({ log }: Replica, { last, commit }: LinkRequest): LogPos
 
 // Throttling the traffic to a joiner.
 
+/** The longest time for which entries are collected for a joiner that is receiving a snapshot. */
 const GATHER_MS = 25
 
 /**

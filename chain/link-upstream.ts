@@ -104,20 +104,20 @@ export function advanceCommitAndRecovery(replica: Replica, out: ReplicaOutbox): 
  * servers share one limit on unacknowledged bytes. Without this ack, one chain could use up the limit and
  * block another chain that its own commit depends on.
  */
-const ACK_EVERY = 256
+const ACK_EVERY_ENTRIES = 256
 
 /** Sends an ack if there is something new to report. Acks are cumulative, so one per iteration is enough. */
 export function sendAck(replica: Replica, out: ReplicaOutbox): void {
   const { upstream, config, log, limits } = replica
   if (upstream === null || !upstream.linked || config === null) return
-  const news = log.commit.seq > upstream.ackedCommit
-  const confirms = !isFarAheadOfDisk(replica)
-  const window =
-    confirms &&
-    (log.last - upstream.ackedReceived >= ACK_EVERY ||
+  const hasNewCommit = log.commit.seq > upstream.ackedCommit
+  const mayConfirm = !isFarAheadOfDisk(replica)
+  const isConfirmationDue =
+    mayConfirm &&
+    (log.last - upstream.ackedReceived >= ACK_EVERY_ENTRIES ||
       log.addedBytes - upstream.ackedBytes >= limits.appendBytesMax)
-  if (!news && !window && !upstream.ackWanted) return
-  if (confirms) {
+  if (!hasNewCommit && !isConfirmationDue && !upstream.ackWanted) return
+  if (mayConfirm) {
     upstream.ackedReceived = log.last
     upstream.ackedBytes = log.addedBytes
   }
@@ -198,12 +198,9 @@ function wantedTransfer(replica: Replica): number {
   if (incoming?.state === 'miscounted' && incoming.from === upstream?.server)
     return NEEDS_SNAPSHOT_AFTER_RECOUNT
   const lacksRows = incoming?.state === 'copying' || incoming?.state === 'miscounted'
-  return lacksRows ||
-    hasCorruptLog(replica) ||
-    needsRebuild(replica) ||
-    outranksMemberThatWentOnAlone(replica)
-    ? NEEDS_SNAPSHOT
-    : 0
+  const needsSnapshot =
+    lacksRows || hasCorruptLog(replica) || needsRebuild(replica) || outranksMemberThatWentOnAlone(replica)
+  return needsSnapshot ? NEEDS_SNAPSHOT : 0
 }
 
 export function onLinkAccept(
@@ -357,6 +354,10 @@ function caughtUp(replica: Replica, out: ReplicaOutbox): void {
 
 // Broken links.
 
+/** The timeouts of a silent link and of a snapshot without progress, as multiples of `retryMs`. */
+const SILENT_LINK_RETRIES = 4
+const STUCK_SNAPSHOT_RETRIES = 8
+
 /**
  * Repeats a handshake that was not answered, under the same number. Begins a new one if the link has gone
  * silent, which discards the appends and pages that are under way.
@@ -368,15 +369,16 @@ export function retryUpstreamHandshake(replica: Replica, out: ReplicaOutbox): vo
     if (nowMs - upstream.requestedAt >= limits.retryMs) requestUpstreamLink(replica, out)
     return
   }
-  const silent =
-    neighbourSilenceMs(replica, upstream, out) >= timeoutWithRoundTripMs(replica, limits.retryMs * 4)
-  const stuck =
+  const isLinkSilent =
+    neighbourSilenceMs(replica, upstream, out) >=
+    timeoutWithRoundTripMs(replica, limits.retryMs * SILENT_LINK_RETRIES)
+  const isSnapshotStuck =
     incoming?.state === 'copying' &&
     incoming.pages.length === 0 &&
     neighbourSilenceMs(replica, { server: upstream.server, heardAt: incoming.progressAt }, out) >=
-      timeoutWithRoundTripMs(replica, limits.retryMs * 8)
-  if (stuck) incoming.progressAt = nowMs
-  if (silent || stuck) reconnectUpstream(replica, out)
+      timeoutWithRoundTripMs(replica, limits.retryMs * STUCK_SNAPSHOT_RETRIES)
+  if (isSnapshotStuck) incoming.progressAt = nowMs
+  if (isLinkSilent || isSnapshotStuck) reconnectUpstream(replica, out)
 }
 
 /**

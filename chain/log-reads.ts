@@ -1,6 +1,6 @@
 /**
- * Reads the older part of the log from the disk, for a successor or a watch that is far behind. They only ask
- * the log whether it has an entry at hand, and try again after the read.
+ * Reads the older part of the log from the disk, for a successor or a watch that is far behind. The code that
+ * needs such entries sets `log.wantedAfter`, and tries again when the read has completed.
  */
 import { invariant } from '../protocol/invariants.ts'
 import type { LogReadEvent, ReplicaOutbox } from './events.ts'

@@ -41,8 +41,11 @@ export interface LogOnDisk {
 const EMPTY: LogPosition = { epoch: NO_EPOCH, seq: NO_SEQ }
 /** Decoded entries are cached up to this size, because all watches read the same ones. */
 const DECODED_BYTES_MAX = 1024 * 1024
-/** A log keeps the entries of this many reads of the disk, until they were not used for this many ticks. */
-const PIECES = { countMax: 4, idleTicksMax: 10 } as const
+/**
+ * A *piece* holds the entries of one read from the disk. The log caches up to `countMax` pieces, and drops
+ * them when none was used for `idleTicksMax` ticks.
+ */
+const PIECE_LIMITS = { countMax: 4, idleTicksMax: 10 } as const
 
 /**
  * The part of a chain's log that a replica keeps in memory: all dirty entries, which are those above
@@ -67,7 +70,9 @@ export class InMemoryChainLog {
   /** The last entry, if this replica has made it. The head needs it for the next one. */
   #newest: EntryHeader | null = null
   #decoded = { entries: new Map<Seq, Entry>(), bytes: 0, leastSeq: Infinity }
-  /** When the dirty entries reached this replica: each element stands for those after the previous one. */
+  /**
+   * When the dirty entries arrived. Each element covers the seqs after the previous element, up to `upTo`.
+   */
   #arrivals: { upTo: Seq; readonly atMs: Millis }[] = []
   /** The dirty entries up to this seq are in `#dirtyKeys`. */
   #keysUpTo = 0
@@ -136,11 +141,11 @@ export class InMemoryChainLog {
     const piece = new InMemoryChainLog()
     piece.reset(after)
     for (const entries of batches) piece.pushBatch(entries, asMillis(0))
-    if (this.#pieces.push(piece) > PIECES.countMax) this.#pieces.shift()
+    if (this.#pieces.push(piece) > PIECE_LIMITS.countMax) this.#pieces.shift()
   }
 
   onTick(): void {
-    if (this.#pieces.length > 0 && ++this.#idleTicks > PIECES.idleTicksMax) this.#pieces = []
+    if (this.#pieces.length > 0 && ++this.#idleTicks > PIECE_LIMITS.idleTicksMax) this.#pieces = []
   }
 
   #batchAt(seq: number): EntryBatch | null {

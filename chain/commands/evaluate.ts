@@ -203,9 +203,11 @@ function evaluateConcatenation(
   return { writes: [write], result: written(context.seq, length) }
 }
 
+const INTEGER_LENGTH_MAX = String(Number.MIN_SAFE_INTEGER).length
+
 /** Parses a decimal integer in canonical form, and returns NaN for anything else. */
 function parseInteger(value: Uint8Array): number {
-  if (value.length > 17) return Number.NaN
+  if (value.length > INTEGER_LENGTH_MAX) return Number.NaN
   let text = ''
   for (let i = 0; i < value.length; i++) text += String.fromCharCode(value[i] as number)
   const number = Number(text)
@@ -271,7 +273,7 @@ function writesOf(mutations: readonly Mutation[], context: EvaluationContext): K
  * A program's reply may exceed the largest value by this many bytes. For example, the reply of Redis's GETSET
  * holds a whole value and some protocol bytes around it.
  */
-const AROUND_VALUE_BYTES = 16 * 1024
+const REPLY_FRAMING_BYTES = 16 * 1024
 
 /**
  * Runs a program and returns its changes as one outcome. Refuses the program if they do not fit into an
@@ -281,7 +283,7 @@ function evaluateProgram(call: ProgramCall, context: EvaluationContext): Command
   const { writes, reply, events } = context.call(call)
   const refusal = validateMutationLimits(writes, context.limits)
   const replyBytesMax = context.keepsResult
-    ? context.limits.valueBytesMax + AROUND_VALUE_BYTES
+    ? context.limits.valueBytesMax + REPLY_FRAMING_BYTES
     : context.limits.readBytesMax
   if (refusal !== null || reply.length > replyBytesMax) {
     const message = refusal?.message ?? `the reply has ${reply.length} bytes; the limit is ${replyBytesMax}`

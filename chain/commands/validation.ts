@@ -122,12 +122,10 @@ function valueBytesIn(writes: readonly Mutation[]): number {
   for (const write of writes) {
     if (write.type === 'delete' || hinted.has(write.key)) continue
     const { key, value } = write
-    if (
-      isReservedKey(key)
-        ? isChangefeedHintKey(key) || decodeCollectionPartKey(key)?.type != null
-        : !isCollectionRoot(value)
-    )
-      bytes += value.length
+    const isMemberOrPlainValue = isReservedKey(key)
+      ? isChangefeedHintKey(key) || decodeCollectionPartKey(key)?.type != null
+      : !isCollectionRoot(value)
+    if (isMemberOrPlainValue) bytes += value.length
   }
   return bytes
 }

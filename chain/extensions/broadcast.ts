@@ -22,16 +22,20 @@ import type { Incarnation, ServerId } from '../../protocol/ids.ts'
 import { invariant, unreachable } from '../../protocol/invariants.ts'
 
 /** Committed entries are kept within both limits, for a server that has missed them. */
-const [KEPT_ENTRIES_MAX, KEPT_BYTES_MAX] = [4096, 16 * 1024 * 1024]
-/** An unanswered request is repeated after the first time, and then less often, up to the second. */
-const [RETRY_MS_MIN, RETRY_MS_MAX] = [250, 2000]
+const KEPT_ENTRIES_MAX = 4096
+const KEPT_BYTES_MAX = 16 * 1024 * 1024
+/** The delay before an unanswered request is repeated. It doubles with each retry. */
+const RETRY_MS_MIN = 250
+const RETRY_MS_MAX = 2000
 /** A large batch gets more time before it is repeated, as if the links carried only this much. */
 const BYTES_PER_MS = 4000
+/** The estimated memory of a message, in addition to its bytes. */
+const MESSAGE_OVERHEAD_BYTES = 100
 
 type Message<Type> = Extract<BroadcastMessage, { type: Type }>
 
 export interface BroadcastOutbox {
-  /** Sends a message at most once. `outside` means all servers that are no members of its route. */
+  /** Sends a message at most once. `outside` means all servers that are not members of its route. */
   send(to: readonly ServerId[] | 'outside', message: RoutedBroadcastMessage): void
   /** Delivers the next committed entry. `isOwn` is true for the batch that this server waits for. */
   deliver(entry: BroadcastEntry, isOwn: boolean): void
@@ -54,9 +58,10 @@ export class BroadcastChain {
   #isLinked = false
   /** Whether this server was linked as a member, and has been one since. Then it has every commit. */
   #isComplete = false
-  /** Whether a `follow` is under way, so that further entries behind the same loss cause no second one. */
-  #hasAsked = false
-  #own: { readonly batch: BroadcastBatch; isSent: boolean } | null = null
+  /** Whether a `follow` is unanswered. Further entries that do not fit the log then cause no second one. */
+  #isFollowPending = false
+  /** This server's own batch, from its submission until its delivery. */
+  #pending: { readonly batch: BroadcastBatch; isSent: boolean } | null = null
   #waitedMs = 0
   #retryMs = RETRY_MS_MIN
 
@@ -70,18 +75,18 @@ export class BroadcastChain {
     return this.#rank >= 0
   }
 
-  /** Takes this server's batch, and repeats it until it is delivered. The one before must have ended. */
+  /** Sends this server's batch, and repeats it until it is delivered. Only one batch may be pending. */
   submit(batch: BroadcastBatch): void {
-    this.#own = { batch, isSent: false }
+    this.#pending = { batch, isSent: false }
     this.#restartTimer()
-    if (this.#isLinked) this.#sendOwn()
+    if (this.#isLinked) this.#sendPendingBatch()
     else this.#link()
   }
 
   /** Stops repeating this server's batch. @returns whether it may still be delivered. */
   giveUp(): boolean {
-    const isSent = this.#own?.isSent === true
-    this.#own = null
+    const isSent = this.#pending?.isSent === true
+    this.#pending = null
     return isSent
   }
 
@@ -98,7 +103,7 @@ export class BroadcastChain {
     if (!wasMember || !this.isMember || !isSameChain) this.#isComplete = false
     if (!isSameChain) this.#log = []
     this.#isLinked = false
-    this.#hasAsked = false
+    this.#isFollowPending = false
     this.#restartTimer()
     if (this.#isWanted) this.#link()
   }
@@ -128,15 +133,15 @@ export class BroadcastChain {
   /** Repeats what may have been lost. A repeated batch also makes each link of the chain check its log. */
   onTick(stepMs: number): void {
     this.#waitedMs += stepMs
-    const sentBytes = this.#isLinked ? bytesOfMessages(this.#own?.batch.messages ?? []) : 0
+    const sentBytes = this.#isLinked ? bytesOfMessages(this.#pending?.batch.messages ?? []) : 0
     if (this.#waitedMs < this.#retryMs + sentBytes / BYTES_PER_MS) return
     this.#waitedMs = 0
     this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS_MAX)
-    this.#hasAsked = false
+    this.#isFollowPending = false
     if (!this.#isLinked) return this.#isWanted ? this.#link() : undefined
-    // The tail sends nothing unasked to a server that it takes for dead.
-    if (this.#own !== null && !this.isMember) this.#ask()
-    this.#sendOwn()
+    // The tail does not push entries to a server that it considers dead, so ask for them.
+    if (this.#pending !== null && !this.isMember) this.#sendFollow()
+    this.#sendPendingBatch()
   }
 
   #restartTimer(): void {
@@ -144,10 +149,11 @@ export class BroadcastChain {
     this.#retryMs = RETRY_MS_MIN
   }
 
+  /** Begins to match this log with the upstream server's. The head has none, and is linked at once. */
   #link(): void {
     this.#isWanted = true
     if (this.#route === null || this.#isLinked) return
-    if (this.#rank !== 0) return this.#ask()
+    if (this.#rank !== 0) return this.#sendFollow()
     // The other servers find this position in none of their logs, so all of them report a gap.
     if (!this.#isComplete) this.#beginAt({ epoch: this.#route.epoch, seq: 0 })
     this.#becomeLinked()
@@ -157,22 +163,23 @@ export class BroadcastChain {
     this.#isLinked = true
     this.#isComplete = this.isMember
     this.#passOn(null)
-    this.#sendOwn()
+    this.#sendPendingBatch()
   }
 
-  #ask(): void {
+  /** Asks the upstream server for the entries that this log lacks. */
+  #sendFollow(): void {
     const upstream = this.#upstream
-    if (this.#hasAsked || upstream === undefined || upstream === this.#server) return
-    this.#hasAsked = true
+    if (this.#isFollowPending || upstream === undefined || upstream === this.#server) return
+    this.#isFollowPending = true
     const [committed, last] = [this.#positionAt(this.#committedSeq), this.#positionAt(this.#lastSeq)]
     this.#send([upstream], { type: 'follow', committed, last })
   }
 
-  #sendOwn(): void {
+  #sendPendingBatch(): void {
     const [head, after] = [this.#route?.members[0], this.#positionAt(this.#committedSeq)]
-    if (this.#own === null || head === undefined || after === null) return
-    this.#own.isSent = true
-    const message = { type: 'submit', batch: this.#own.batch, after } as const
+    if (this.#pending === null || head === undefined || after === null) return
+    this.#pending.isSent = true
+    const message = { type: 'submit', batch: this.#pending.batch, after } as const
     if (head.server === this.#server) this.#onSubmit(message)
     else this.#send([head.server], message)
   }
@@ -194,8 +201,8 @@ export class BroadcastChain {
     const { previous, entry, lastSeq, committedSeq } = message
     if (from !== this.#upstream) return
     this.#isWanted = true
-    if (!this.#has(previous)) return this.#ask()
-    this.#hasAsked = false
+    if (!this.#has(previous)) return this.#sendFollow()
+    this.#isFollowPending = false
     const isNew = entry !== null && !this.#has(entry)
     if (isNew) {
       this.#dropAfter(previous.seq)
@@ -234,8 +241,8 @@ export class BroadcastChain {
     this.#log = [{ epoch, seq, id: '', messages: [] }]
     this.#committedSeq = seq
     this.#logBytes = 0
-    const hasLostOwn = this.#own?.isSent === true
-    if (hasLostOwn) this.#own = null
+    const hasLostOwn = this.#pending?.isSent === true
+    if (hasLostOwn) this.#pending = null
     // Mutant: broadcast-gap-unnoticed
     this.#out.gap(hasLostOwn)
   }
@@ -263,8 +270,8 @@ export class BroadcastChain {
   #commit(seq: number): void {
     for (const entry of this.#entriesAfter(this.#committedSeq)) {
       if (entry.seq > seq) break
-      const isOwn = entry.id === this.#own?.batch.id
-      if (isOwn) this.#own = null
+      const isOwn = entry.id === this.#pending?.batch.id
+      if (isOwn) this.#pending = null
       this.#committedSeq = entry.seq
       this.#out.deliver(entry, isOwn)
     }
@@ -294,7 +301,7 @@ export class BroadcastChain {
     if (this.#route !== null && to.length > 0) this.#out.send(to, { route: this.#route, message })
   }
 
-  /** This server's index among the members, or -1. After a restart it has lost its log, and is none. */
+  /** This server's index among the members, or -1. A restarted server has no log, and is not a member. */
   get #rank(): number {
     const isSelf = ({ server, incarnation }: BroadcastRoute['members'][number]) =>
       server === this.#server && incarnation === this.#incarnation
@@ -335,4 +342,4 @@ const bytesOf = (entry: BroadcastEntry | undefined): number => bytesOfMessages(e
 
 /** Estimates the memory that messages take. */
 export const bytesOfMessages = (messages: readonly Uint8Array[]): number =>
-  messages.reduce((sum, { length }) => sum + length + 100, 0)
+  messages.reduce((sum, { length }) => sum + length + MESSAGE_OVERHEAD_BYTES, 0)

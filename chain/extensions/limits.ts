@@ -4,7 +4,7 @@ import { type ChainLimits, CORE_LIMITS } from '../limits.ts'
 interface ExtensionLimits {
   /** Most long reads that are paused at a time. Further ones run in one piece. */
   readonly longReadsMax: number
-  /** Most bytes of old values that are kept for the paused reads. Their replies so far may have as many. */
+  /** Most bytes of old values kept for paused reads. The same limit applies to their partial replies. */
   readonly longReadBytesMax: number
   /** A page of a scan ends once its values have this many bytes. */
   readonly pageBytesMax: number
@@ -42,9 +42,9 @@ interface ExtensionLimits {
   readonly scrubIntervalMs: number
   /** A replica neither begins nor continues a scrub for this long after its start, unless one is ordered. */
   readonly scrubDelayMs: number
-  /** The pause between two steps of a scrub in the background. A large store takes further steps. */
+  /** The pause between two steps of a background scrub. A large store needs extra steps (`pace.ts`). */
   readonly scrubPauseMs: number
-  /** Most rows that a member reads in one step of a scrub. Those further steps have four times as many. */
+  /** Most rows that a member reads in one step of a scrub. An extra step may read four times as many. */
   readonly scrubRowsMax: number
   /** A step of a scrub ends with the row that reaches this many bytes. */
   readonly scrubBytesMax: number

@@ -29,6 +29,7 @@ export interface DifferingRows {
   readonly compared: NonNullable<SnapshotPage['compared']>
 }
 
+/** A fingerprint is a 32-bit hash of the key and the version, followed by the 32-bit checksum of the row. */
 const FINGERPRINT_BYTES = 8
 const ALL_KEYS = asKey('')
 
@@ -51,8 +52,8 @@ export function describeNextRange(
 ): Pick<SnapshotRange, 'range' | 'until' | 'fingerprints'> {
   const rows: RowChecksum[] = []
   let until = described.after
-  // The message names the last key. A range with long keys has more rows, so that the key adds little to
-  // each.
+  // The message includes the range's last key. If that key is long, add more rows, so that the overhead per
+  // row stays small.
   do {
     const found = store.checksums({ after: until, ...bounds })
     rows.push(...found)
@@ -78,28 +79,38 @@ export function findDifferingRows(
   bounds: RowBounds,
 ): DifferingRows {
   const indexOf = indexFingerprints(fingerprints)
+  // This bitmap has one bit for each fingerprint. A set bit marks a row that the receiver may keep.
   const kept = new Uint8Array(Math.ceil(fingerprints.length / FINGERPRINT_BYTES / 8))
-  const own = fingerprints.length === 0 && until === null ? null : store.checksums({ after, ...bounds })
-  const inRange = own?.filter(({ key }) => until === null || key <= until)
-  const indexes = inRange?.map(indexOf) ?? new Array<number>(bounds.limit).fill(-1)
+  // If the receiver has no further rows, all rows differ, and their checksums need not be read.
+  const ownRows = fingerprints.length === 0 && until === null ? null : store.checksums({ after, ...bounds })
+  const inRange = ownRows?.filter(({ key }) => until === null || key <= until)
+  const fingerprintIndexes = inRange?.map(indexOf) ?? new Array<number>(bounds.limit).fill(-1)
   const items: StoredItem[] = []
-  let [last, bytes, at] = [after, 0, 0]
-  let isAtEnd = indexes.length === 0
-  while (at < indexes.length && bytes < bounds.bytesMax && !isAtEnd) {
-    const index = indexes[at] as number
+  let last = after
+  let bytes = 0
+  let at = 0
+  let isAtEnd = fingerprintIndexes.length === 0
+  while (at < fingerprintIndexes.length && bytes < bounds.bytesMax && !isAtEnd) {
+    const index = fingerprintIndexes[at] as number
     if (index >= 0) {
       kept[index >> 3] = (kept[index >> 3] as number) | (1 << (index & 7))
       last = inRange?.[at++]?.key ?? last
       continue
     }
+    // Read all consecutive rows that the receiver lacks in one scan.
     let limit = 1
-    while (indexes[at + limit] === -1) limit++
-    const run = store.scan({ prefix: ALL_KEYS, after: last, limit, bytesMax: bounds.bytesMax - bytes })
-    for (const { key, value } of run) bytes += key.length + value.length
-    items.push(...run)
-    at += run.length
-    last = run.at(-1)?.key ?? last
-    isAtEnd = run.length === 0
+    while (fingerprintIndexes[at + limit] === -1) limit++
+    const differingRows = store.scan({
+      prefix: ALL_KEYS,
+      after: last,
+      limit,
+      bytesMax: bounds.bytesMax - bytes,
+    })
+    for (const { key, value } of differingRows) bytes += key.length + value.length
+    items.push(...differingRows)
+    at += differingRows.length
+    last = differingRows.at(-1)?.key ?? last
+    isAtEnd = differingRows.length === 0
   }
   const endsRange = isAtEnd || (until !== null && last === until) || !hasRowUpTo(store, last, until)
   return { items, last: endsRange ? (until ?? last) : last, compared: { kept, endsRange } }
@@ -114,11 +125,11 @@ function hasRowUpTo(store: CleanStore, after: Key | null, until: Key | null): bo
 function indexFingerprints(fingerprints: Uint8Array): (row: RowChecksum) => number {
   const view = new DataView(fingerprints.buffer, fingerprints.byteOffset, fingerprints.length)
   // If two rows have the same hash, one of them is not found, and is sent although the receiver has it.
-  const indexes = new Map<number, number>()
+  const fingerprintIndexes = new Map<number, number>()
   for (let at = 0; at + FINGERPRINT_BYTES <= fingerprints.length; at += FINGERPRINT_BYTES)
-    indexes.set(view.getInt32(at), at / FINGERPRINT_BYTES)
+    fingerprintIndexes.set(view.getInt32(at), at / FINGERPRINT_BYTES)
   return (row) => {
-    const index = indexes.get(hashOfKeyAndVersion(row)) ?? -1
+    const index = fingerprintIndexes.get(hashOfKeyAndVersion(row)) ?? -1
     if (index === -1) return index
     // Mutant: versions-alone-compared
     const isEqual = view.getInt32(index * FINGERPRINT_BYTES + 4) === (row.checksum | 0)
@@ -140,9 +151,10 @@ export function deleteUnmarkedRows(
   if (range === undefined || compared === undefined) return null
   const { keys, until } = range
   const isKept = (index: number) => ((compared.kept[index >> 3] ?? 0) & (1 << (index & 7))) !== 0
-  const [lastKept, lastSent] = [keys.findLast((_, index) => isKept(index)), items.at(-1)?.key]
-  const last =
-    (lastSent === undefined || (lastKept !== undefined && lastKept > lastSent) ? lastKept : lastSent) ?? null
+  const lastKept = keys.findLast((_, index) => isKept(index))
+  const lastSent = items.at(-1)?.key
+  const endsWithKeptRow = lastSent === undefined || (lastKept !== undefined && lastKept > lastSent)
+  const last = (endsWithKeptRow ? lastKept : lastSent) ?? null
   const sent = new Set(items.map(({ key }) => key))
   for (; range.settled < keys.length; range.settled++) {
     const key = keys[range.settled] as Key

@@ -139,10 +139,10 @@ export const UNKNOWN_VERSION: VersionedValue = {
 }
 
 /**
- * Returns what a write sees of a damaged row that it replaces whatever it holds: an empty value. So such a
- * write heals a key of which no sound copy is left, or in which the members differ.
+ * Returns an empty value in place of a damaged row, for a write that does not depend on the old value. Such a
+ * write can therefore repair a key that has no sound copy left, or in which the members differ.
  *
- * @throws `error` if it is no `DamagedRowError`, or if another member may repair a failed checksum.
+ * @throws `error` if it is not a `DamagedRowError`, or if another member may still supply the row.
  */
 export function standInForDamagedRow(replica: Replica, error: unknown): VersionedValue {
   if (error instanceof DifferingKeyError) return UNKNOWN_VERSION

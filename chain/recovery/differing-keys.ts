@@ -24,6 +24,7 @@ export function adoptScrubProgress(
   progress: ScrubProgress,
   known = listedKeys(store.meta.scrub),
 ): void {
+  // Find the earliest seq at which a newly listed key was compared.
   let after: number = log.commit.seq
   for (const [key, { at = after }] of listedKeys(progress)) if (!known.has(key)) after = Math.min(after, at)
   let adopted = progress
@@ -90,8 +91,9 @@ export function replaceStaleRow(
   if (at > log.commit.seq || digestOfItem(copy.key, copy) !== rightDigest) return false
   const own = orIfDamaged(() => store.unguarded.get(copy.key), null)
   if (own === null || own.version >= copy.version) return false
-  // The expiry index may lack the stale row's time. The store then marks itself as damaged when the row is
-  // replaced. So that waits until the scrub has listed the keys of which this member has the only good copy.
+  // Replacing a row that has another expiry time may reveal that the expiry index is wrong, and the whole
+  // store is then marked as damaged. So wait until the scrub has compared all items, because this member may
+  // have the only good copy of some of them.
   if (own.expiresAtWallMs !== copy.expiresAtWallMs && store.meta.scrub?.cursor?.table === 'items')
     return false
   store.putSnapshotItem(copy)

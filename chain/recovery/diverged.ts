@@ -12,13 +12,17 @@ import type { Replica } from '../state.ts'
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 
-/** Whether a log certainly lacks the entry that another replica has committed. It forgets its oldest entries. */
+/**
+ * Whether a log certainly lacks the entry that another replica has committed. If the log no longer reaches
+ * back to that seq, only the epochs can be compared.
+ */
 export const lacksCommittedEntry = (log: InMemoryChainLog, commit: LogPosition): boolean =>
   log.reaches(commit.seq) ? !log.has(commit) : commit.epoch > log.start.epoch
 
 /**
- * Whether this log would have won against that of the member that went on alone. Its newer entries may have been
- * acknowledged even if they are dirty here, because the commit point on a disk is only a hint.
+ * Whether this log is newer than the log with which another member has continued the chain alone. The extra
+ * entries may have been acknowledged even if they are dirty here, because the commit point on a disk is only
+ * a hint.
  */
 export function outranksMemberThatWentOnAlone({ config, log, incoming }: Replica): boolean {
   const alone = config?.wentOnAlone

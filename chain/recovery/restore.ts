@@ -52,24 +52,24 @@ export function restoreReplica(
   const { applied, receivingSnapshot, snapshotProgress } = store.meta
   const { decodeFailure } = replayed
   const hasPosition = !receivingSnapshot || (Boolean(snapshotProgress) && decodeFailure === null)
-  const fits = hasPosition && appendReplayed(replica, replayed, applied, out)
-  if (!fits && (decodeFailure === null || receivingSnapshot)) {
+  const logMatchesStore = hasPosition && appendReplayed(replica, replayed, applied, out)
+  if (!logMatchesStore && (decodeFailure === null || receivingSnapshot)) {
     out.note(`log and store do not fit together (applied ${applied.seq}): comes back without a position`)
     setAsideIfStoreLostEntries(replica, replayed, out)
     return store.rowCount === 0 ? becomeEmpty(replica, out) : forgetPosition(replica, out)
   }
   // Mutant: half-copy-counts
   if (receivingSnapshot) replica.incoming = interruptedSnapshot(replica)
-  if (!fits) log.reset(applied)
-  let clean = Math.min(replayed.commit.seq, log.last)
-  if (decodeFailure !== null && (decodeFailure.seq > applied.seq || !fits)) {
+  if (!logMatchesStore) log.reset(applied)
+  let applyUpTo = Math.min(replayed.commit.seq, log.last)
+  if (decodeFailure !== null && (decodeFailure.seq > applied.seq || !logMatchesStore)) {
     replica.decodeFailure = { ...decodeFailure, server: null, times: 1, atMs: replica.nowMs }
     // Apply entries to the store only up to the one before the entry that could not be decoded. An empty
     // entry stands in for that entry. If the empty entry were applied, the store would look complete at the
     // next restart, although it lacks the real entry's writes.
-    clean = Math.min(clean, decodeFailure.seq - 1)
+    applyUpTo = Math.min(applyUpTo, decodeFailure.seq - 1)
   }
-  while (log.commit.seq < clean) store.applyBatch(log.commitNext(clean))
+  while (log.commit.seq < applyUpTo) store.applyBatch(log.commitNext(applyUpTo))
   replica.walDurable = log.last
   replica.hooks.onLogReplaced(replica)
   if (replayed.memberEpoch > store.meta.memberEpoch) store.setMeta({ memberEpoch: replayed.memberEpoch })
@@ -97,7 +97,7 @@ function setAsideIfStoreLostEntries(replica: Replica, replayed: Replayed, out: R
   )
 }
 
-/** Empties a damaged replica that is no member, and that its chain no longer needs. */
+/** Empties a damaged replica that is not a member, and that its chain no longer needs. */
 export function discardDamagedData(replica: Replica, out: ReplicaOutbox): void {
   out.note('deletes its damaged data, because other servers have taken its place')
   out.setStoreAside?.('damaged')
@@ -224,11 +224,12 @@ function appendReplayed(
     if (last.seq < applied.seq) persistTruncateOrReset(replica, { type: 'reset', to: applied }, out)
     return true
   }
-  const known = base !== null && base.seq === first.seq - 1 ? base : first.seq === 1 ? EMPTY : null
+  const positionBeforeFirst =
+    base !== null && base.seq === first.seq - 1 ? base : first.seq === 1 ? EMPTY : null
   // If the position before it is unknown, the first entry becomes the base, unless the store lacks it.
-  const isAfterStore = (known ?? first).seq > applied.seq
+  const isAfterStore = (positionBeforeFirst ?? first).seq > applied.seq
   if (isAfterStore && (first.seq !== applied.seq + 1 || first.epoch < applied.epoch)) return false
-  log.reset(isAfterStore ? applied : (known ?? first))
+  log.reset(isAfterStore ? applied : (positionBeforeFirst ?? first))
   for (const entries of batches) log.pushBatch(entries.between(log.base.seq, Infinity), asMillis(0))
   if (!log.has(applied)) return false
   while (log.commit.seq < applied.seq) log.commitNext(applied.seq)

@@ -22,6 +22,9 @@ import type { IncomingSnapshot, SnapshotPage } from './snapshot-state.ts'
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 
+/** More than one range per iteration lets the number in flight grow. Many would make the iteration slow. */
+const RANGES_PER_ITERATION = 2
+
 /** Returns the state of a snapshot that a restart has interrupted. It goes on with the next link. */
 export const interruptedSnapshot = ({ store, nowMs }: Replica): IncomingSnapshot => ({
   from: null,
@@ -36,9 +39,9 @@ export const interruptedSnapshot = ({ store, nowMs }: Replica): IncomingSnapshot
 })
 
 /**
- * Returns what a link request says about this replica's rows, unless a snapshot should begin with an empty
- * store. A miscounted store is compared once more only with another sender, because its own count may be
- * the wrong one.
+ * Returns the `keptRows` of a link request, or null if a snapshot should begin with an empty store. After a
+ * snapshot with a wrong row count, the rows are kept only if the sender has changed, because the error may be
+ * in this store's own count.
  */
 export function rowsToKeep(replica: Replica): { readonly rightUpTo: Key | null } | null {
   const { store, incoming, upstream } = replica
@@ -122,23 +125,22 @@ function storePage({ store, nowMs }: Replica, incoming: IncomingSnapshot, page: 
 export function askForMorePages(replica: Replica, out: ReplicaOutbox): void {
   const { incoming, upstream, config, store, limits } = replica
   if (incoming === null || upstream?.linked !== true || config === null) return
-  const head = { epoch: config.epoch, attempt: upstream.attempt }
+  const header = { epoch: config.epoch, attempt: upstream.attempt }
   const { unconfirmedPage, described } = incoming
   if (unconfirmedPage !== null) {
     incoming.progressAt = replica.nowMs
     // Mutant: pages-confirmed-from-memory
     if (incoming.state === 'copying' && out.isStoreBehind?.()) return
-    out.send(upstream.server, { type: 'snapshot-ack', ...head, page: unconfirmedPage })
+    out.send(upstream.server, { type: 'snapshot-ack', ...header, page: unconfirmedPage })
     incoming.unconfirmedPage = null
   }
   if (described === null) return
   const bounds = { limit: ROWS_PER_PAGE, bytesMax: limits.snapshotPageBytes }
-  // Two ranges for each that is answered fill the window soon, and no iteration takes long.
-  for (let count = 0; count < 2; count++) {
+  for (let count = 0; count < RANGES_PER_ITERATION; count++) {
     if (described.hasLast || described.open.length > limits.snapshotPagesInFlight) return
     const range = orIfDamaged(() => describeNextRange(store.unguarded, described, bounds), null)
     if (range === null) return
-    out.send(upstream.server, { type: 'snapshot-range', ...head, ...range })
+    out.send(upstream.server, { type: 'snapshot-range', ...header, ...range })
   }
 }
 

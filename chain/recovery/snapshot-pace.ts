@@ -1,4 +1,4 @@
-/** Decides when the next page of a snapshot is sent, so that a snapshot takes the time that clients leave. */
+/** Decides when the next page of a snapshot is sent, so that the snapshot slows clients down little. */
 import { asMillis, type Millis } from '../../protocol/ids.ts'
 import type { DownstreamLink, Replica } from '../state.ts'
 import type { OutgoingSnapshot, SentSnapshotPage } from './snapshot-state.ts'
@@ -21,8 +21,8 @@ export function maySendPage(
 }
 
 /**
- * Returns the time at which the replica must be flushed, because a pause of its snapshot ends, or null. A
- * read on the fast path earns a pause, but causes no flush that could end it.
+ * Returns the time at which the snapshot's pause ends, or null. The server must send a `flush` then, because
+ * reads on the fast path lengthen the pause, but cause no `flush` themselves.
  */
 export function endOfSnapshotPause({ downstream, nowMs }: Replica): Millis | null {
   const snapshot = downstream?.snapshot
@@ -58,18 +58,18 @@ export const handledRequestCount = ({ counters, log }: Replica): number =>
 
 /** The longest pause between two pages of a snapshot. With a longer pause, the link would look stalled. */
 const PAUSE_MS_MAX = 500
-/** Each request of a client earns a pause of this length. So 2,000 requests in a second leave no time. */
+/** Each client request adds this much pause. So 2,000 requests per second count as a full load. */
 const PAUSE_MS_PER_REQUEST = 0.5
 
 /**
- * Computes the pause after some pages were confirmed, which leaves time for clients. Each request since the
- * previous confirmation makes it longer. Clients that could use more time fill a longer pause with more
- * requests, so it grows until the snapshot has only `copyShare`. The rest of what they have earned is owed to
- * them after the next pages, because a busy client sends its reads to each replica in bursts.
+ * Computes the pause after some pages were confirmed, which leaves time for clients. Each client request
+ * since the previous confirmation lengthens the pause. Busy clients send more requests during a longer pause,
+ * so it grows until the snapshot gets only `copyShare` of the time. Any excess is carried over in
+ * `owedPauseMs`, because a busy client sends its reads to each replica in bursts.
  *
- * A page's round trip measures its cost at this server, on the network, and at the joiner, which may run on
- * the same machine. The distance is not work. So a far joiner has several pages in flight, and gets as many
- * in a second as a near one.
+ * The cost of a page (`workMs`) is estimated from its round trip. That covers this server, the network, and
+ * the joiner, which may run on the same machine. For a distant joiner, the network's latency (`distanceMs`)
+ * is subtracted, and several pages may be in flight. So it gets as many pages per second as a near one.
  */
 export function pauseAfter(
   replica: Replica,
@@ -90,13 +90,14 @@ export function pauseAfter(
     // The time that these pages have waited behind the previous one is the previous page's work.
     const begunAt = Math.max((pages[0] ?? page).sentAt + distanceMs, snapshot.confirmedAt)
     const latestMs = Math.max(WORK_MS_MIN, (nowMs - begunAt) / pages.length)
-    workMs = snapshot.workMs === 0 ? latestMs : snapshot.workMs * 0.75 + latestMs * 0.25
+    workMs =
+      snapshot.workMs === 0 ? latestMs : snapshot.workMs * (1 - SAMPLE_WEIGHT) + latestMs * SAMPLE_WEIGHT
     snapshot.workMs = workMs
     snapshot.busyPagesMax = Math.ceil(distanceMs / periodFor(workMs))
   }
   const periodMs = periodFor(workMs)
   snapshot.owedPauseMs = Math.min(PAUSE_MS_MAX, (workMs + owedMs - periodMs) * pages.length)
-  // A single request earns less than the shortest timer.
+  // Ignore a single request, because its pause is shorter than any timer.
   snapshot.isBusy = owedMs > PAUSE_MS_PER_REQUEST
   snapshot.confirmedAt = nowMs
   snapshot.requestsAtConfirmation = handledRequestCount(replica)
@@ -106,6 +107,8 @@ export function pauseAfter(
 
 /** The least cost of a page. A smaller measurement is an error in the distance. */
 const WORK_MS_MIN = 0.5
+/** The weight of the newest measurement in the moving average of a page's cost. */
+const SAMPLE_WEIGHT = 0.25
 
 const pagesBytes = (pages: OutgoingSnapshot['unconfirmed']): number =>
   pages.reduce((sum, { bytes }) => sum + bytes, 0)

@@ -23,8 +23,10 @@ export function sessionsPage(store: CleanStore, from: SnapshotCursor, bytesMax: 
       bytes += part.bytes
       session = record.session
       result = part.next
+    } else {
       // The session has expired since its first results were sent.
-    } else result = null
+      result = null
+    }
   }
   const isLast = result === null && store.sessionsAfter(session, 1).length === 0
   return { sessions, sent: { ...from, session, result }, isLast }
@@ -51,6 +53,7 @@ function partOf(record: ClientSessionRecord, after: Seq, bytesMax: number) {
   return { session: { session, owner, lastSeq: next ?? lastSeq, origins }, bytes, next }
 }
 
+/** The approximate size of a session in a page, without its results. */
 const SESSION_BYTES = 32
 
 /**

@@ -36,7 +36,7 @@ export interface OutgoingSnapshot {
   /** When the last page was confirmed, and the replica's count of client requests at that time. */
   confirmedAt: Millis
   requestsAtConfirmation: number
-  /** The part of the pauses that requests have earned, and that has not been made yet. */
+  /** The pause for client requests that is carried over to the next pages (`snapshot-pace.ts`). */
   owedPauseMs: number
   /** The shortest round trip that was measured while no page was in flight, or null before the first one. */
   distanceMs: number | null
@@ -84,12 +84,14 @@ export interface IncomingSnapshot {
   progressAt: Millis
 }
 
+/** The ranges of rows whose fingerprints the receiver has sent (`compare-ranges.ts`). */
 export interface DescribedRanges {
   /** The ranges that are not wholly answered yet. Pages have passed the first `settled` keys of a range. */
   readonly open: { readonly until: Key | null; readonly keys: readonly Key[]; settled: number }[]
   count: number
   /** The next range begins after this key. */
   after: Key | null
+  /** Whether the range that reaches the end of the store has been sent. */
   hasLast: boolean
 }
 
@@ -100,6 +102,6 @@ export interface RowRecount {
   rows: number
   /** Whether all rows were read, and none was missing. */
   isComplete: boolean
-  /** Rows that are also counted apart. Their count is kept up to date after the recount is complete. */
+  /** A subset of the rows with its own count, which is kept up to date after the recount is complete. */
   readonly part: { readonly includes: (key: Key) => boolean; rows: number } | null
 }

@@ -52,7 +52,7 @@ export interface StoredItem extends VersionedValue {
 export interface RowChecksum {
   readonly key: Key
   readonly version: Seq
-  /** 32 bits that cover the value and the expiry time. Stores of the same kind give equal items the same. */
+  /** A 32-bit checksum of the value and the expiry time. It is comparable between stores of one kind. */
   readonly checksum: number
 }
 
@@ -83,7 +83,7 @@ export interface StoreMeta {
   readonly applied: LogPosition
   /** The highest epoch in which this replica was a member, or 0 for a new or emptied store. */
   readonly memberEpoch: Epoch
-  /** Whether a snapshot is being received. The store is then no copy of anything. */
+  /** Whether a snapshot is being received. The store then does not count as a copy of the chain. */
   readonly receivingSnapshot: boolean
   /**
    * How far that snapshot has come: the items up to `rightUpTo` are those of the chain at `applied`. Without
@@ -155,11 +155,11 @@ export interface CleanStore {
   putSnapshotSession(record: ClientSessionRecord): void
   deleteSessions(): void
   /**
-   * Writes a row anew that may be damaged. The item must be the one at `meta.applied`. The store derives the
+   * Rewrites a row that may be damaged. The item must be the one at `meta.applied`. The store derives the
    * key's row in the expiry index from it.
    */
   repairItem(item: StoredItem): void
-  /** Writes a session's row anew. The record must be the one at `meta.applied`. */
+  /** Rewrites a session's row. The record must be the one at `meta.applied`. */
   repairSession(record: ClientSessionRecord): void
   /**
    * Deletes all data and metadata except `memberEpoch`, the last epoch in which the replica was a member.

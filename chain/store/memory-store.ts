@@ -228,7 +228,7 @@ export class OrderedKeys {
   }
 
   delete(key: Key): void {
-    this.#all().delete(key)
+    this.#sortAddedKeys().delete(key)
   }
 
   clear(): void {
@@ -238,10 +238,10 @@ export class OrderedKeys {
 
   /** Yields the keys that are `start` or greater, ascending. No key may be added or deleted meanwhile. */
   from(start: Key): Generator<Key, void> {
-    return this.#all().from(start)
+    return this.#sortAddedKeys().from(start)
   }
 
-  #all(): SortedList<Key> {
+  #sortAddedKeys(): SortedList<Key> {
     for (const key of this.#added.splice(0)) this.#sorted.add(key)
     return this.#sorted
   }
@@ -280,7 +280,7 @@ export class ExpiryIndex {
   }
 }
 
-/** Takes the first items, at most `limit`. */
+/** Returns the first items that pass `isWanted`, at most `limit`. */
 export function takeFirstMatching<Item>(
   items: Iterable<Item>,
   limit: number,
@@ -295,12 +295,12 @@ export function takeFirstMatching<Item>(
 export const expiresBefore = (a: ExpiryIndexEntry, b: ExpiryIndexEntry) =>
   a.at < b.at || (a.at === b.at && a.key < b.key)
 
-const NOTHING: SessionQuotaUsage = { count: 0, bytes: 0 }
+const NO_USAGE: SessionQuotaUsage = { count: 0, bytes: 0 }
 
 /** The client sessions of one chain, with the write results that answer retries. */
 export class SessionTable {
   readonly #sessions = new Map<SessionId, SessionResultBuffer>()
-  readonly #used = new Map<string, { count: number; bytes: number }>()
+  readonly #usageByOwner = new Map<string, { count: number; bytes: number }>()
   #bytes = 0
   readonly #ids = new SortedList<SessionId>((a, b) => a < b)
 
@@ -312,7 +312,7 @@ export class SessionTable {
   use(owner?: string): SessionQuotaUsage {
     return owner === undefined
       ? { count: this.count, bytes: this.#bytes }
-      : (this.#used.get(owner) ?? NOTHING)
+      : (this.#usageByOwner.get(owner) ?? NO_USAGE)
   }
 
   /** Returns a session's stored write results. They are not copied, so later entries change them. */
@@ -333,8 +333,8 @@ export class SessionTable {
 
   /** Stores the record unless the stored one is newer. */
   put(record: ClientSessionRecord): void {
-    const live = this.#sessions.get(record.session)
-    if (live !== undefined && live.lastSeq > record.lastSeq) return
+    const buffer = this.#sessions.get(record.session)
+    if (buffer !== undefined && buffer.lastSeq > record.lastSeq) return
     this.#set(SessionResultBuffer.of(record))
   }
 
@@ -353,10 +353,10 @@ export class SessionTable {
       opened !== null && !this.#sessions.has(opened) ? this.#open(opened, sessions?.owner) : null
     if (opened !== null) onTouched?.(opened)
     if (origin !== null) {
-      const live = this.#sessions.get(origin.session) ?? this.#open(origin.session)
-      const before = live.weight
-      live.apply(seq, origin, count)
-      this.#use(live.owner, 0, live.weight - before)
+      const buffer = this.#sessions.get(origin.session) ?? this.#open(origin.session)
+      const before = buffer.weight
+      buffer.apply(seq, origin, count)
+      this.#addUsage(buffer.owner, 0, buffer.weight - before)
       onTouched?.(origin.session)
     }
     if (created !== null) created.lastSeq = seq
@@ -373,43 +373,43 @@ export class SessionTable {
 
   clear(): void {
     this.#sessions.clear()
-    this.#used.clear()
+    this.#usageByOwner.clear()
     this.#bytes = 0
     this.#ids.clear()
   }
 
   /** Opens a session. While a snapshot is received, the owner may be unknown until a later page names it. */
   #open(session: SessionId, owner = NON_USER_SESSION_OWNER): SessionResultBuffer {
-    const live = new SessionResultBuffer(session, owner)
-    this.#set(live)
-    return live
+    const buffer = new SessionResultBuffer(session, owner)
+    this.#set(buffer)
+    return buffer
   }
 
-  #set(live: SessionResultBuffer): void {
-    const old = this.#sessions.get(live.session)
-    if (old === undefined) this.#ids.add(live.session)
-    else this.#use(old.owner, -1, -old.weight)
-    this.#sessions.set(live.session, live)
-    this.#use(live.owner, 1, live.weight)
+  #set(buffer: SessionResultBuffer): void {
+    const old = this.#sessions.get(buffer.session)
+    if (old === undefined) this.#ids.add(buffer.session)
+    else this.#addUsage(old.owner, -1, -old.weight)
+    this.#sessions.set(buffer.session, buffer)
+    this.#addUsage(buffer.owner, 1, buffer.weight)
   }
 
   #delete(session: SessionId): void {
-    const live = this.#sessions.get(session)
-    if (live === undefined) return
+    const buffer = this.#sessions.get(session)
+    if (buffer === undefined) return
     this.#sessions.delete(session)
-    this.#use(live.owner, -1, -live.weight)
+    this.#addUsage(buffer.owner, -1, -buffer.weight)
     this.#ids.delete(session)
   }
 
-  #use(owner: string, sessions: number, bytes: number): void {
-    let used = this.#used.get(owner)
+  #addUsage(owner: string, sessions: number, bytes: number): void {
+    let used = this.#usageByOwner.get(owner)
     if (used === undefined) {
-      used = { ...NOTHING }
-      this.#used.set(owner, used)
+      used = { ...NO_USAGE }
+      this.#usageByOwner.set(owner, used)
     }
     used.count += sessions
     used.bytes += bytes
     this.#bytes += bytes
-    if (used.count === 0) this.#used.delete(owner)
+    if (used.count === 0) this.#usageByOwner.delete(owner)
   }
 }

@@ -4,8 +4,8 @@ import { asSeq, asSessionRequestNumber, type Seq } from '../../protocol/ids.ts'
 import type { ClientSessionRecord } from './clean-store.ts'
 
 /**
- * The requests with the numbers from `from` up to `to`. Each has the seq and the version of `origin`, plus
- * the difference between its number and that of `origin`.
+ * The results of the requests from `from` up to but excluding `to`. Only one request is stored, as `origin`
+ * and its `seq`. A request whose number is n higher has a seq and a version that are n higher, too.
  */
 interface Range {
   readonly seq: Seq

@@ -91,16 +91,16 @@ export const newChangefeedState = (): Changefeed => ({
  * number. The limit on the reply's size is not enough, because most entries may be for keys that the client
  * does not watch.
  */
-const LOOKED_AT_MAX = 8192
+const SCANNED_PER_REPLY_MAX = 8192
 /** One request may scan this many entries, however many other requests wait. */
-const LOOKED_AT_MIN = 1024
+const SCANNED_PER_REPLY_MIN = 1024
 /**
  * After this many scanned entries, the remaining requests wait for a later iteration. Otherwise a client that
  * sends a thousand requests at once would block the server.
  */
-const LOOKED_AT_IN_ITERATION = 2048
+const SCANNED_PER_ITERATION_MAX = 2048
 /** A request that is further behind waits for the end of the iteration, to share its search with others. */
-const LOOKED_AT_ON_ARRIVAL = 64
+const SCANNED_ON_ARRIVAL_MAX = 64
 /**
  * Large entries count more against the changefeed's limits on scanned entries: an entry counts as one, plus
  * one for every 8 writes in it.
@@ -109,9 +109,10 @@ const WRITES_PER_ENTRY = 8
 /** A request is answered after this time if its client's position has reached the older half of the log. */
 const AGING_WAIT_MS = 2_000
 /**
- * The timeouts of thousands of requests are not checked at each tick. A client allows a second for the reply.
+ * The pause between two checks of the timeouts grows with the number of waiting requests. It stays below the
+ * extra second that a client allows for the reply.
  */
-const REVIEW = { requestsPerMs: 5, pauseMsMax: 500 } as const
+const TIMEOUT_CHECK = { requestsPerMs: 5, pauseMsMax: 500 } as const
 /** A client names one position for each epoch in which it has read a page of its snapshot. */
 const SEEN_POSITIONS_MAX = 1024
 const NEVER = asMillis(0)
@@ -131,8 +132,8 @@ export function onChangefeedRequest(
   const seen = [after, ...(command.seen ?? []).map((one) => clientPositionToLogPosition(replica, one))]
   const isBeyondLog = seen.some(({ seq }) => seq > log.last)
   const waiting = { request, command, after, knownSeq: after.seq, seen, since: nowMs, isBeyondLog, sender }
-  const isNear = log.commit.seq - after.seq <= LOOKED_AT_ON_ARRIVAL
-  if (isNear && changefeed.lookedAt < LOOKED_AT_IN_ITERATION) return answerOrKeep(replica, waiting, out)
+  const isNear = log.commit.seq - after.seq <= SCANNED_ON_ARRIVAL_MAX
+  if (isNear && changefeed.lookedAt < SCANNED_PER_ITERATION_MAX) return answerOrKeep(replica, waiting, out)
   changefeed.waiting.active.push(waiting)
   changefeed.waiting.isDue = true
 }
@@ -318,7 +319,10 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
   let bytes = 0
   let next = after
   let move: ChangefeedSlotMove | null = null
-  const share = Math.max(LOOKED_AT_MIN, Math.floor(LOOKED_AT_MAX / (changefeed.waiting.active.length + 1)))
+  const share = Math.max(
+    SCANNED_PER_REPLY_MIN,
+    Math.floor(SCANNED_PER_REPLY_MAX / (changefeed.waiting.active.length + 1)),
+  )
   const shownWrites = command.mirror === undefined ? writesForChangefeed : writesForMirror
   let lookedAt = 0
   // Mutant: changes-before-commit
@@ -386,19 +390,19 @@ export function answerChangefeedRequests(replica: Replica, out: ReplicaOutbox): 
   if (waiting.isDue || log.commit.seq !== changefeed.shownUpTo) {
     const count = waiting.active.length
     const lag = log.commit.seq - (waiting.active[0]?.after.seq ?? 0)
-    if (count * lag > LOOKED_AT_IN_ITERATION)
+    if (count * lag > SCANNED_PER_ITERATION_MAX)
       skipUnwatchedEntries(
         log,
         waiting.active.filter((one) => maySkip(replica, one)),
       )
-    let looked = 0
+    let handledCount = 0
     for (const one of waiting.active) {
-      if (looked === count || changefeed.lookedAt >= LOOKED_AT_IN_ITERATION) break
-      looked++
+      if (handledCount === count || changefeed.lookedAt >= SCANNED_PER_ITERATION_MAX) break
+      handledCount++
       if (out.isWanted?.(one.request) !== false) answerOrKeep(replica, one, out)
     }
-    if (looked > 0) waiting.active.splice(0, looked)
-    waiting.isDue = looked < count
+    if (handledCount > 0) waiting.active.splice(0, handledCount)
+    waiting.isDue = handledCount < count
     changefeed.shownUpTo = log.commit.seq
   }
   changefeed.lookedAt = 0
@@ -421,8 +425,8 @@ export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox):
   const { count } = changefeed.waiting
   if (count === 0) return
   wakeMirrorsWithNews(replica)
-  if (nowMs - changefeed.reviewedAtMs < Math.min(Math.floor(count / REVIEW.requestsPerMs), REVIEW.pauseMsMax))
-    return
+  const pauseMs = Math.min(Math.floor(count / TIMEOUT_CHECK.requestsPerMs), TIMEOUT_CHECK.pauseMsMax)
+  if (nowMs - changefeed.reviewedAtMs < pauseMs) return
   changefeed.reviewedAtMs = nowMs
   // A client that waits for long could not resume at another replica once its position is trimmed.
   const agingSeq = log.base.seq === 0 ? 0 : (log.base.seq + log.commit.seq) / 2
@@ -433,9 +437,9 @@ export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox):
     const waitMs = isBeyondLog && !isOvertakenByLog(replica, waiting) ? Infinity : command.waitMs
     return nowMs - since >= Math.min(waitMs, limits.changesWaitMsMax)
   }
-  const isOver = (waiting: WaitingChangefeedRequest) =>
+  const isLateOrAbandoned = (waiting: WaitingChangefeedRequest) =>
     isLate(waiting) || out.isWanted?.(waiting.request) === false
-  for (const waiting of changefeed.waiting.take(isOver, log.commit))
+  for (const waiting of changefeed.waiting.take(isLateOrAbandoned, log.commit))
     if (isLate(waiting) && out.isWanted?.(waiting.request) !== false) endWait(replica, waiting, out)
 }
 

@@ -38,13 +38,13 @@ export function writesForChangefeed(writes: readonly KeyWrite[]): readonly KeyWr
    * Maps the key of each deleted collection to the prefix under which its parts, such as hash fields, are
    * stored.
    */
-  const dead = new Map<Key, Key>()
+  const deletedPrefixes = new Map<Key, Key>()
   for (const write of withHintsApplied(writes)) {
     const isTombstone = write.key.startsWith(TOMBSTONE_KEY_PREFIX)
     const part = decodeCollectionPartKey(isTombstone ? partPrefixOfTombstoneOrTrim(write.key) : write.key)
     if (part === null || (part.type === null && !isTombstone)) continue
     const siblings = parts.get(part.siblings)
-    if (isTombstone) dead.set(part.key, part.siblings)
+    if (isTombstone) deletedPrefixes.set(part.key, part.siblings)
     else if (siblings === undefined) parts.set(part.siblings, [write])
     else siblings.push(write)
   }
@@ -52,10 +52,11 @@ export function writesForChangefeed(writes: readonly KeyWrite[]): readonly KeyWr
   for (const write of writes) {
     const { key, value, expiresAtWallMs } = write
     if (isReservedKey(key)) continue
-    const old = dead.get(key)
-    if (old !== undefined) shown.push(...(parts.get(old) ?? []))
+    const deletedPrefix = deletedPrefixes.get(key)
+    if (deletedPrefix !== undefined) shown.push(...(parts.get(deletedPrefix) ?? []))
     const root = value === null ? null : decodeCollectionRoot(value)
-    if (root !== null && old !== undefined) shown.push({ key, value: null, expiresAtWallMs: asMillis(0) })
+    if (root !== null && deletedPrefix !== undefined)
+      shown.push({ key, value: null, expiresAtWallMs: asMillis(0) })
     const changed = root === null ? [] : (parts.get(collectionPartKeyPrefix(key, root.born)) ?? [])
     if (changed.length === 0) shown.push(write)
     for (const part of changed) shown.push({ ...part, expiresAtWallMs })

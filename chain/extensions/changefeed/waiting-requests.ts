@@ -7,7 +7,10 @@ import { PrefixIndex } from './prefix-index.ts'
 export interface WaitingChangefeedRequest {
   readonly request: RequestId
   readonly command: ChangefeedCommand
-  /** It is not updated while the request is idle, because its position is then the commit point. */
+  /**
+   * The position up to which the log has been searched. While the request is idle, its real position is the
+   * commit point, and this field is not updated.
+   */
   after: LogPosition
   /** The seq of the position that the client knows. */
   readonly knownSeq: Seq
@@ -44,8 +47,8 @@ export class WaitingChangefeedRequests {
 
   addIdle(waiting: WaitingChangefeedRequest): void {
     const { prefix } = waiting.command
-    const same = this.#idle.get(prefix) ?? this.#idle.add(prefix, new Set())
-    same.add(waiting)
+    const requests = this.#idle.get(prefix) ?? this.#idle.add(prefix, new Set())
+    requests.add(waiting)
     if (waiting.command.mirror !== undefined) this.#idleOfMirrors.add(waiting)
     this.#idleCount++
   }
@@ -57,13 +60,13 @@ export class WaitingChangefeedRequests {
 
   /** Wakes the idle requests that watch `key`. They have seen everything up to `at`. */
   wakeWatchersOf(key: Key, at: LogPosition): void {
-    for (const same of this.#idle.matching(key)) for (const waiting of same) this.#wake(waiting, at)
+    for (const requests of this.#idle.matching(key)) for (const waiting of requests) this.#wake(waiting, at)
   }
 
   /** Wakes the idle requests that pass a test. */
   wakeIf(test: RequestTest, at: LogPosition): void {
-    for (const same of this.#idle.values())
-      for (const waiting of same) if (test(waiting)) this.#wake(waiting, at)
+    for (const requests of this.#idle.values())
+      for (const waiting of requests) if (test(waiting)) this.#wake(waiting, at)
   }
 
   /** Wakes the idle requests of mirrors that pass a test: of exactly one prefix, or of all. */
@@ -74,9 +77,9 @@ export class WaitingChangefeedRequests {
 
   #wake(waiting: WaitingChangefeedRequest, at: LogPosition): void {
     const { prefix } = waiting.command
-    const same = this.#idle.get(prefix)
-    same?.delete(waiting)
-    if (same?.size === 0) this.#idle.delete(prefix)
+    const requests = this.#idle.get(prefix)
+    requests?.delete(waiting)
+    if (requests?.size === 0) this.#idle.delete(prefix)
     this.#idleOfMirrors.delete(waiting)
     this.#idleCount--
     waiting.after = at

@@ -39,19 +39,24 @@ export function skipUnwatchedEntries(
   log: InMemoryChainLog,
   requests: readonly WaitingChangefeedRequest[],
 ): void {
-  const middle = requests[0]?.after.seq ?? 0
-  const near = requests.filter(({ after }) => Math.abs(after.seq - middle) <= SKIPPED_MAX / 2)
-  const from = near.reduce((least, { after }) => Math.min(least, after.seq), Infinity)
+  const firstRequestSeq = requests[0]?.after.seq ?? 0
+  const nearbyRequests = requests.filter(
+    ({ after }) => Math.abs(after.seq - firstRequestSeq) <= SKIPPED_MAX / 2,
+  )
+  const from = nearbyRequests.reduce((least, { after }) => Math.min(least, after.seq), Infinity)
   const upTo = Math.min(from + SKIPPED_MAX, log.commit.seq)
   const seqsByPrefix = new PrefixIndex<Seq[]>()
-  for (const { command } of near) if (!seqsByPrefix.get(command.prefix)) seqsByPrefix.add(command.prefix, [])
+  for (const { command } of nearbyRequests)
+    if (!seqsByPrefix.get(command.prefix)) seqsByPrefix.add(command.prefix, [])
   for (const entries of log.batchesAfter(from, upTo))
     visitWatchedKeys(entries, (key, seq) => {
       for (const seqs of key === null ? seqsByPrefix.values() : seqsByPrefix.matching(key)) seqs.push(seq)
     })
   for (const seqs of seqsByPrefix.values()) seqs.sort((a, b) => a - b)
-  for (const waiting of near) {
-    const next = seqsByPrefix.get(waiting.command.prefix)?.find((seq) => seq > waiting.after.seq) ?? upTo + 1
-    if (next - 1 > waiting.after.seq) waiting.after = log.positionAt(asSeq(next - 1)) ?? waiting.after
+  for (const waiting of nearbyRequests) {
+    const nextWatchedSeq =
+      seqsByPrefix.get(waiting.command.prefix)?.find((seq) => seq > waiting.after.seq) ?? upTo + 1
+    if (nextWatchedSeq - 1 > waiting.after.seq)
+      waiting.after = log.positionAt(asSeq(nextWatchedSeq - 1)) ?? waiting.after
   }
 }

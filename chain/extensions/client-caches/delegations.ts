@@ -36,7 +36,7 @@ declare module '../../state.ts' {
  * A client gets a delegation only if it lasts at least this long. A shorter one would not save enough reads
  * to pay for its messages.
  */
-const SHORTEST_MS = 50
+const DELEGATION_MS_MIN = 50
 /** The wall clock counts whole milliseconds, so a key may expire this much sooner than it seems. */
 const WALL_CLOCK_STEP_MS = 1
 
@@ -54,7 +54,7 @@ export function delegationLengthMs(replica: Replica): number {
   // Mutant: delegation-outlasts-lease
   const leaseMs = leaseUntil - nowMs
   const ms = Math.floor(Math.min(limits.delegationMs, leaseMs))
-  return ms < SHORTEST_MS ? 0 : ms
+  return ms < DELEGATION_MS_MIN ? 0 : ms
 }
 
 /**
@@ -80,13 +80,14 @@ export function withCacheDelegation(
   const move = moveBeforeHandover(replica)
   if ((move !== null && isInSlots(move.slots)(key)) || usesHandedOverSlots(replica, command)) return answer
   const found = command.type === 'get' ? (answer.values[0] ?? null) : replica.store.get(key)
-  // Each change of a hash writes its root, so that stands for all fields. The head's background work may
-  // write the root of another collection, and cannot wait for a client.
+  // Of the collections, only a hash may be cached. Each change of a field writes the root, so a delegation of
+  // the root covers all fields. The roots of other types may be written by the head's background work, which
+  // cannot wait for a client.
   const type = found === null ? undefined : decodeCollectionRoot(found.value)?.type
   if (type !== undefined && (type !== 'hash' || command.type === 'get')) return answer
   const expires = found !== null && found.expiresAtWallMs !== 0
   const keyMs = expires ? Math.floor(found.expiresAtWallMs - replica.wallMs) - WALL_CLOCK_STEP_MS : Infinity
-  if (keyMs < SHORTEST_MS) return answer
+  if (keyMs < DELEGATION_MS_MIN) return answer
   const recalls = delegations.add(key, holder, nowMs, asMillis(nowMs + ms), asMillis(nowMs + keyMs))
   return { delegation: expires ? { ms, recalls, keyMs } : { ms, recalls }, ...answer }
 }
@@ -118,8 +119,8 @@ export function recallForWrite(
   const isCached = recallKey(replica, key, out)
   if (seq !== null) delegations.waitFor(key, seq)
   if (delegations.mirrors.count === 0 || isReservedKey(key)) return isCached
-  // A mirror reads two kinds of keys at the chain: those past their time, and collections. So the head's own
-  // background work, which cannot be held, need not wait for it.
+  // A mirror does not answer reads of expired keys or of collections, but sends them to the chain. So the
+  // head's background work, which writes only such keys and cannot be held, need not wait for mirrors.
   const expiredAtWallMs = 'value' in write && write.value === null ? write.expiresAtWallMs : 0
   const isCollection = () => {
     const found = orIfDamaged(() => store.get(key), null)

@@ -1,8 +1,9 @@
 /**
- * Tracks the delegations of mirrors, and the open notices of their prefixes. `mirrors.ts` has the protocol.
+ * Tracks the delegations of mirrors, and the open notices of their prefixes. A *notice* tells the mirrors
+ * that a key is being written. `mirrors.ts` has the protocol.
  *
- * One counter numbers both. A delegation lists all notices that were open when it was granted. So a notice
- * must wait exactly for the delegations with a lower number.
+ * Delegations and notices get their numbers from one counter. A delegation lists all notices that were open
+ * when it was granted. So a write waits only for the delegations with a lower number than its notice.
  */
 import type { MirrorRequest } from '../../../protocol/commands.ts'
 import type { Key, Millis, Seq } from '../../../protocol/ids.ts'
@@ -16,14 +17,14 @@ export interface MirrorRound extends MirrorRequest {
   readonly prefix: Key
 }
 
-interface Times {
+interface DelegationTimes {
   readonly renewAtMs: number
   readonly untilMs: number
   /** The mirror shows no key whose expiry time is below this replica's monotonic time plus this lead. */
   readonly wallLeadMs: number
 }
 
-interface Delegation extends Times {
+interface Delegation extends DelegationTimes {
   readonly holder: MirrorRound
   readonly number: number
   /** When the first write began to wait for this delegation, or null if none has. */
@@ -58,9 +59,9 @@ export class MirrorTable {
   readonly changed = new Set<Key>()
   readonly #prefixes = new PrefixIndex<MirroredPrefix>()
   /** The prefixes that have open notices. */
-  readonly #noticed = new Set<MirroredPrefix>()
+  readonly #prefixesWithNotices = new Set<MirroredPrefix>()
   /** The entries that may not commit while their prefix has a delegation below `number`. */
-  #awaited: { readonly mirrored: MirroredPrefix; readonly number: number; readonly seq: Seq }[] = []
+  #waitingEntries: { readonly mirrored: MirroredPrefix; readonly number: number; readonly seq: Seq }[] = []
   readonly #recalls: RecallLog
   #counter = CONFIRMED
 
@@ -76,7 +77,7 @@ export class MirrorTable {
   /** The seq of the first entry that waits for a mirror, or infinity. */
   get firstWaiting(): number {
     let first = Infinity
-    for (const { seq } of this.#awaited) first = Math.min(first, seq)
+    for (const { seq } of this.#waitingEntries) first = Math.min(first, seq)
     return first
   }
 
@@ -88,24 +89,31 @@ export class MirrorTable {
   /** Tells whether the delegation that a mirror still uses needs no replacement yet. */
   stateOf(holder: MirrorRound, nowMs: Millis): 'none' | 'current' | 'outdated' {
     const mirrored = this.#prefixes.get(holder.prefix)
-    const own = holder.returnsBelow < holder.round ? mirrored?.byMirror.get(nameOf(holder)) : undefined
+    const own = holder.returnsBelow < holder.round ? mirrored?.byMirror.get(mirrorName(holder)) : undefined
     const used = own?.find((delegation) => delegation.holder.round === holder.returnsBelow)
     if (mirrored === undefined || used === undefined) return 'none'
     return used.number > mirrored.changedAt && nowMs < used.renewAtMs ? 'current' : 'outdated'
   }
 
   hasRoomFor(holder: MirrorRound): boolean {
-    const own = this.#prefixes.get(holder.prefix)?.byMirror.get(nameOf(holder))
+    const own = this.#prefixes.get(holder.prefix)?.byMirror.get(mirrorName(holder))
     return (own?.length ?? 0) < DELEGATIONS_OF_MIRROR_MAX
   }
 
-  /** @param dirty - the keys that the delegation lists. The first one of a prefix opens their notices. */
-  add(holder: MirrorRound, times: Times, dirty: readonly Key[]): void {
+  /**
+   * Records a new delegation.
+   *
+   * @param dirty - the keys that it lists. The first delegation of a prefix opens a notice for each of them.
+   */
+  add(holder: MirrorRound, times: DelegationTimes, dirty: readonly Key[]): void {
     const mirrored = this.#prefixes.get(holder.prefix) ?? this.#addPrefix(holder.prefix, dirty)
     const delegation: Delegation = { holder, number: ++this.#counter, recalledAtMs: null, ...times }
     mirrored.delegations.add(delegation)
     mirrored.unrecalled.add(delegation)
-    mirrored.byMirror.set(nameOf(holder), [...(mirrored.byMirror.get(nameOf(holder)) ?? []), delegation])
+    mirrored.byMirror.set(mirrorName(holder), [
+      ...(mirrored.byMirror.get(mirrorName(holder)) ?? []),
+      delegation,
+    ])
     this.count++
   }
 
@@ -119,7 +127,7 @@ export class MirrorTable {
       unconfirmed: new Set(),
       changedAt: CONFIRMED,
     })
-    if (dirty.length > 0) this.#noticed.add(mirrored)
+    if (dirty.length > 0) this.#prefixesWithNotices.add(mirrored)
     return mirrored
   }
 
@@ -145,14 +153,14 @@ export class MirrorTable {
       if (isPast || !answersKey(mirrored, key)) continue
       mustWait = true
       const number = mirrored.notices.get(key) ?? Infinity
-      if (write.seq !== null) this.#awaited.push({ mirrored, number, seq: write.seq })
+      if (write.seq !== null) this.#waitingEntries.push({ mirrored, number, seq: write.seq })
     }
     return mustWait
   }
 
   #openNotice(mirrored: MirroredPrefix, key: Key, isConfirmed: boolean, nowMs: Millis): void {
     this.#noteChange(mirrored)
-    this.#noticed.add(mirrored)
+    this.#prefixesWithNotices.add(mirrored)
     // Mutant: mirror-write-not-held
     const number = isConfirmed ? CONFIRMED : mirrored.changedAt
     mirrored.notices.set(key, number)
@@ -172,14 +180,14 @@ export class MirrorTable {
 
   /** Ends the notices of the keys that are no longer being written. */
   endNotices(isBeingWritten: (key: Key) => boolean): void {
-    for (const mirrored of this.#noticed) {
+    for (const mirrored of this.#prefixesWithNotices) {
       for (const key of mirrored.notices.keys()) {
         if (isBeingWritten(key)) continue
         mirrored.notices.delete(key)
         mirrored.unconfirmed.delete(key)
         this.#noteChange(mirrored)
       }
-      if (mirrored.notices.size === 0) this.#noticed.delete(mirrored)
+      if (mirrored.notices.size === 0) this.#prefixesWithNotices.delete(mirrored)
     }
   }
 
@@ -187,19 +195,19 @@ export class MirrorTable {
   recallAll(seq: Seq | null = null): void {
     for (const mirrored of this.#prefixes.values()) {
       this.#noteChange(mirrored)
-      if (seq !== null) this.#awaited.push({ mirrored, number: mirrored.changedAt, seq })
+      if (seq !== null) this.#waitingEntries.push({ mirrored, number: mirrored.changedAt, seq })
     }
   }
 
   /** Removes the delegations that a request returns. @returns the keys whose notices are now confirmed. */
   confirm(holder: MirrorRound, nowMs: Millis): Key[] {
     const mirrored = this.#prefixes.get(holder.prefix)
-    const own = mirrored?.byMirror.get(nameOf(holder)) ?? []
+    const own = mirrored?.byMirror.get(mirrorName(holder)) ?? []
     const returned = own.filter((delegation) => delegation.holder.round < holder.returnsBelow)
     return mirrored === undefined ? [] : this.#remove(mirrored, returned, nowMs, true)
   }
 
-  /** Removes the delegations of one round, which `call` names. It returns what `confirm` does. */
+  /** Removes the delegations of the round `call`. @returns the keys whose notices are now confirmed. */
   giveBack(prefix: Key, { client, call }: CacheDelegationHolder, nowMs: Millis): Key[] {
     const mirrored = this.#prefixes.get(prefix)
     if (mirrored === undefined) return []
@@ -220,9 +228,9 @@ export class MirrorTable {
     if (ended.length === 0) return []
     for (const delegation of ended) {
       const { holder, recalledAtMs } = delegation
-      const others = mirrored.byMirror.get(nameOf(holder))?.filter((other) => other !== delegation) ?? []
-      if (others.length > 0) mirrored.byMirror.set(nameOf(holder), others)
-      else mirrored.byMirror.delete(nameOf(holder))
+      const others = mirrored.byMirror.get(mirrorName(holder))?.filter((other) => other !== delegation) ?? []
+      if (others.length > 0) mirrored.byMirror.set(mirrorName(holder), others)
+      else mirrored.byMirror.delete(mirrorName(holder))
       mirrored.delegations.delete(delegation)
       mirrored.unrecalled.delete(delegation)
       this.count--
@@ -231,10 +239,12 @@ export class MirrorTable {
     }
     if (mirrored.delegations.size === 0) {
       this.#prefixes.delete(mirrored.prefix)
-      this.#noticed.delete(mirrored)
+      this.#prefixesWithNotices.delete(mirrored)
     }
-    if (this.#awaited.length > 0)
-      this.#awaited = this.#awaited.filter((entry) => oldestNumber(entry.mirrored) < entry.number)
+    if (this.#waitingEntries.length > 0)
+      this.#waitingEntries = this.#waitingEntries.filter(
+        (entry) => oldestNumber(entry.mirrored) < entry.number,
+      )
     const confirmed: Key[] = []
     for (const key of mirrored.unconfirmed) {
       if (answersKey(mirrored, key)) break
@@ -245,7 +255,7 @@ export class MirrorTable {
   }
 }
 
-const nameOf = ({ client, id }: MirrorRound): string => `${id} ${client}`
+const mirrorName = ({ client, id }: MirrorRound): string => `${id} ${client}`
 
 const oldestNumber = ({ delegations }: MirroredPrefix): number =>
   delegations.values().next().value?.number ?? Infinity
@@ -254,7 +264,10 @@ const oldestNumber = ({ delegations }: MirroredPrefix): number =>
 const answersKey = (mirrored: MirroredPrefix, key: Key): boolean =>
   oldestNumber(mirrored) < (mirrored.notices.get(key) ?? Infinity)
 
-/** Whether all mirrors have stopped showing the keys that expire at this time. A clock's jump prevents it. */
+/**
+ * Whether all mirrors have stopped showing the keys that expire at `wallMs`. They may not have, if the head's
+ * wall clock has jumped forward since it granted a delegation.
+ */
 // Mutant: mirror-trusts-the-wall-clock
 function hasPassedAtAllMirrors({ delegations }: MirroredPrefix, wallMs: number, nowMs: Millis): boolean {
   for (const { wallLeadMs } of delegations) if (nowMs + wallLeadMs < wallMs) return false

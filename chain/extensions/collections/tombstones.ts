@@ -127,8 +127,8 @@ export function findPurgeablePartsAndTombstones(
           budget.spend(key.length)
         }
       } catch (error) {
-        // A part with a damaged value is garbage like the others. If it stayed in the only copy, no backup or
-        // join could ever pass it. The next pass goes on behind it.
+        // Delete a damaged part like any other. If it stayed in the only copy, every backup and join would
+        // fail at that row. The next pass continues with the remaining parts.
         if (!(error instanceof DamagedRowError && error.key?.startsWith(prefix))) throw error
         return { keys: [...keys, error.key], next: null }
       }

@@ -41,7 +41,7 @@ const NONE: readonly StoredItem[] = []
  * wall clock. But if the read has already asked the head about expired keys, it is the time of the head's
  * answer. Otherwise more keys could expire during each round trip, and the read could wait forever.
  */
-const timeOf = ({ wallMs }: Replica, { verdictAtWallMs = wallMs }: CleanStoreRead): Millis =>
+const expiryCutoffWallMs = ({ wallMs }: Replica, { verdictAtWallMs = wallMs }: CleanStoreRead): Millis =>
   asMillis(Math.min(wallMs, verdictAtWallMs))
 
 /** Returns the expired values with their keys. It allocates nothing if there are none. */
@@ -81,7 +81,7 @@ function holdReadOfExpiredItems(
   read: CleanStoreRead,
   seen: readonly StoredItem[],
 ): boolean {
-  const wallMs = timeOf(replica, read)
+  const wallMs = expiryCutoffWallMs(replica, read)
   const expired = seen.filter((item) => isExpired(item, wallMs))
   // Mutant: expired-key-shown
   if (expired.length === 0) return false
@@ -107,7 +107,7 @@ function holdReadOfExpiredItems(
  */
 export function cutPageAtExpiredKey(replica: Replica, read: CleanStoreRead, page: Page): Page {
   if (read.verdictAtWallMs === undefined) return page
-  const first = page.items.findIndex((item) => isExpired(item, timeOf(replica, read)))
+  const first = page.items.findIndex((item) => isExpired(item, expiryCutoffWallMs(replica, read)))
   return first > 0 ? { items: page.items.slice(0, first), more: true } : page
 }
 
@@ -137,11 +137,11 @@ export function advanceReadsOfExpiredKeys(
     }
   }
   repeatDecided()
-  runUnlessDamaged(replica, out, ask)
+  runUnlessDamaged(replica, out, askHeadAboutExpiredKeys)
   repeatDecided() // the head may just have answered its own query
 }
 
-function ask(replica: Replica, out: ReplicaOutbox): void {
+function askHeadAboutExpiredKeys(replica: Replica, out: ReplicaOutbox): void {
   const { config, limits, nowMs } = replica
   const { readsAwaitingVerdict } = replica.expiry
   const head = config?.members[0]

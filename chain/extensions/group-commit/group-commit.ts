@@ -1,7 +1,7 @@
 /**
  * Adaptive group commit. Each batch of entries costs every member several wake-ups, socket writes and a sync,
- * however small it is. Beside many reads the batches are small, and that price takes most of the members'
- * time. So the head of a chain that is busy with reads collects writes, and starts batches less often.
+ * however small it is. Under a heavy read load the batches are small, and this overhead takes most of the
+ * members' time. So the head of such a chain collects writes, and starts batches less often.
  *
  * The wait ends by the clock, and does not depend on an ack. To the protocol it looks like a slower disk and
  * a slower link, so no guarantee depends on this file.
@@ -56,8 +56,8 @@ export const newBatching = (): Batching => ({
   countedAt: asMillis(0),
 })
 
-/** A batch with this many entries or bytes is worth its price, and does not wait for more. */
-const FULL = { entries: 256, bytes: 128 * 1024 }
+/** A batch with this many entries or bytes starts at once. */
+const FULL_BATCH = { entries: 256, bytes: 128 * 1024 }
 /** Timers count whole milliseconds, so a wait ends when less than this is left. */
 const WAIT_MS_MIN = 0.5
 /** The rate of reads is a moving average over about this time, so that it follows a burst. */
@@ -89,7 +89,7 @@ export function releaseBatchIfDue(replica: Replica, out: ReplicaOutbox): Seq {
   if (out.holdLog === undefined || replica.limits.batchIntervalMsMax === 0) return log.last
   measureReads(replica)
   if (log.last === batching.started) return log.last
-  const startAt = asMillis(batching.startedAt + intervalOf(replica))
+  const startAt = asMillis(batching.startedAt + batchIntervalMs(replica))
   if (startAt - nowMs >= WAIT_MS_MIN) {
     out.holdLog(startAt)
     return batching.started
@@ -102,11 +102,12 @@ export function releaseBatchIfDue(replica: Replica, out: ReplicaOutbox): Seq {
 }
 
 /** Returns the least time between the last batch and the next one. It grows with the rate of reads. */
-function intervalOf(replica: Replica): number {
+function batchIntervalMs(replica: Replica): number {
   const { batching, log, limits } = replica
   if (!isServingHead(replica)) return 0
   const count = log.last - batching.started // negative if the log has been truncated
-  if (count < 0 || count >= FULL.entries || log.addedBytes - batching.startedBytes >= FULL.bytes) return 0
+  if (count < 0 || count >= FULL_BATCH.entries || log.addedBytes - batching.startedBytes >= FULL_BATCH.bytes)
+    return 0
   // If writes come one after the other, waiting would only slow the writer down.
   if (!batching.wasShared && log.dirtyCount <= 1) return 0
   return (

@@ -29,6 +29,9 @@ declare module '../../state.ts' {
   }
 }
 
+/** The timeout of draining, as a multiple of `retryMs`. */
+const DRAIN_TIMEOUT_RETRIES = 4
+
 /**
  * Whether this replica is a head that is yielding. Its successor may already have become the head, and this
  * replica may not know that yet.
@@ -46,7 +49,8 @@ export const isYieldingHead = (replica: Replica): boolean =>
 export const isDrainingWrites = (replica: Replica): boolean =>
   replica.leavingSince !== null &&
   replica.delegations.count === 0 &&
-  replica.nowMs - replica.leavingSince < timeoutWithRoundTripMs(replica, replica.limits.retryMs * 4)
+  replica.nowMs - replica.leavingSince <
+    timeoutWithRoundTripMs(replica, replica.limits.retryMs * DRAIN_TIMEOUT_RETRIES)
 
 /** Keeps the timeout of draining from running before the draining has begun. It is called at each tick. */
 export function postponeDrainingWhileDelegating(replica: Replica): void {

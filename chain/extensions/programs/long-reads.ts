@@ -76,6 +76,7 @@ export class LongRead {
     for (let from = after; ; ) {
       const stored = store.scan({ prefix, after: from, limit, bytesMax })
       if (this.#old.size === 0) return stored
+      // Replace the changed parts with their old values, but only up to the last key of the stored page.
       const last = stored.at(-1)?.key ?? null
       const items = stored.filter(({ key }) => !this.#old.has(key))
       const itemsMax = items.length + limit
@@ -86,6 +87,7 @@ export class LongRead {
       }
       if (items.length > 0 || last === null)
         return items.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit)
+      // All parts of this page were created after the read began, so try the next page.
       from = last
     }
   }

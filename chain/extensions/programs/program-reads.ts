@@ -45,7 +45,8 @@ export function answerReadOnlyProgram(
     onExpired: (item) => expired.push(item),
     isOwn: () => ownedKeyFilter(replica),
   })
-  if (isDiscarded(replica, read, used.all, out) || holdReadIfKeyExpired(replica, read, expired)) return
+  if (refuseOrHoldForUsedKeys(replica, read, used.all, out) || holdReadIfKeyExpired(replica, read, expired))
+    return
   if (outcome.paused !== undefined) return pauseLongRead(replica, read, new LongRead(outcome.paused, at), out)
   const answer = readOnlyProgramAnswer(outcome, at, replica.limits)
   const mayBeCached = holder !== undefined && answer.type === 'values' && used.all === null
@@ -88,7 +89,7 @@ export function forgetUnwantedLongReads({ longReads }: Replica, out: ReplicaOutb
  * true if the program's result must be discarded. The read was then refused, or it waits and will run again,
  * for example because one of those keys is dirty.
  */
-function isDiscarded(
+function refuseOrHoldForUsedKeys(
   replica: Replica,
   read: CleanStoreRead,
   usedKeys: UsedKeysReadCommand | null,

@@ -78,11 +78,15 @@ class ProgramRun extends UndeclaredKeyCollector implements ProgramStoreView {
 export function refuseOrHoldForUndeclaredKeys(
   replica: Replica,
   write: ClientWrite,
-  all: UsedKeysReadCommand | null,
+  usedKeys: UsedKeysReadCommand | null,
   out: ReplicaOutbox,
 ): boolean {
-  if (all === null) return false
-  const refusal = validateKeysUsedByProgram(all, replica, isAboutToOwnMovedKeys(replica, keysOfCommand(all)))
+  if (usedKeys === null) return false
+  const refusal = validateKeysUsedByProgram(
+    usedKeys,
+    replica,
+    isAboutToOwnMovedKeys(replica, keysOfCommand(usedKeys)),
+  )
   if (refusal !== null) out.reply(write.request, refusal)
-  return refusal !== null || refuseOrHoldIfNotSlotOwner(replica, write, out, all)
+  return refusal !== null || refuseOrHoldIfNotSlotOwner(replica, write, out, usedKeys)
 }

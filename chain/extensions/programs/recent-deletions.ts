@@ -25,7 +25,7 @@ export class RecentDeletions {
   /** All deletions after this version are known. Null until an entry is added. */
   #knownAfter: number | null = null
 
-  /** Notes that all deletions from these new entries on are added, unless an earlier beginning is known. */
+  /** Records the version from which deletions are known. Only the first call since `clear` has an effect. */
   beginAt(entries: EntryBatch): void {
     this.#knownAfter ??= entryVersion(entries.headerAt(entries.firstSeq)) - 1
   }
@@ -45,7 +45,7 @@ export class RecentDeletions {
   }
 
   /**
-   * Whether a key may have been deleted after the version `since`. In doubt it was.
+   * Whether a key may have been deleted after the version `since`. Returns true if that is not known.
    *
    * @param last - the version of the log's last entry.
    */

@@ -51,8 +51,9 @@ export class UndeclaredKeyCollector implements UndeclaredKeyAccess {
   }
 
   /**
-   * All keys that the run has used, or null if it has used only declared keys. A scan stands for all keys of
-   * this chain, so it must not hide one of another chain.
+   * A command that reads all keys that the run has used, or null if it has used only declared keys. If the
+   * program has listed keys, this is a scan. But if it has also used a key of another chain, it is a `get`,
+   * because the checks of a scan would not find that key.
    */
   get all(): UsedKeysReadCommand | null {
     if (this.#keys === null && !this.#usesAll) return null

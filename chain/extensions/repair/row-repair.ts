@@ -64,10 +64,11 @@ export function onRowMessage(
     resumeWorkThatNeededRow(replica)
     return out.reportRow?.(row, 'replaced')
   }
-  if (!otherServingMembers(replica).includes(from)) return // a joiner's row is believed only by its digest
+  // A joiner's row is accepted only above, where its digest is checked.
+  if (!otherServingMembers(replica).includes(from)) return
   if (rowRequest?.row === row && rowRequest.server === from) replica.rowRequest = null
-  const mark = damagedRows.get(row)
-  if (mark !== undefined && !mark.reply?.copy) mark.reply = { ...message, from }
+  const damagedRow = damagedRows.get(row)
+  if (damagedRow !== undefined && !damagedRow.reply?.copy) damagedRow.reply = { ...message, from }
 }
 
 /** Installs the rows that have arrived, and asks for the next one. Called at each flush. */
@@ -80,35 +81,41 @@ export function repairRows(replica: Replica, out: ReplicaOutbox): void {
   if (silentMs !== null && silentMs >= timeoutWithRoundTripMs(replica, limits.retryMs))
     replica.rowRequest = null
 
-  for (const [row, mark] of [...damagedRows]) {
-    const { reply } = mark
+  for (const [row, damagedRow] of [...damagedRows]) {
+    const { reply } = damagedRow
     // Mutant: early-row-installed
     const isEarly = reply !== null && reply.at > log.commit.seq
-    if (isEarly || (reply === null && (replica.rowRequest !== null || replica.nowMs < mark.pausedUntil)))
-      continue
+    if (isEarly) continue
+    const mayAsk = replica.rowRequest === null && replica.nowMs >= damagedRow.pausedUntil
+    if (reply === null && !mayAsk) continue
     // The store can read the row if an entry has replaced it, or if it still has a sound copy in memory.
-    const copy = takeReply(replica, row, mark) ?? orIfDamaged(() => readRow(store, row), undefined)
-    if (copy !== undefined) install(replica, row, copy, out)
-    else if (replica.serving && replica.nowMs >= mark.pausedUntil && otherServingMembers(replica).length > 0)
-      askNextMember(replica, row, mark, out)
-    else waitWithoutCopy(replica, row, mark, out)
+    const copy = takeReply(replica, row, damagedRow) ?? orIfDamaged(() => readRow(store, row), undefined)
+    if (copy !== undefined) finishRepair(replica, row, copy, out)
+    else if (
+      replica.serving &&
+      replica.nowMs >= damagedRow.pausedUntil &&
+      otherServingMembers(replica).length > 0
+    )
+      askNextMember(replica, row, damagedRow, out)
+    else waitWithoutCopy(replica, row, damagedRow, out)
   }
 }
 
+/** Reads one row. A numeric `RowId` names a client session, and a string names a key. */
 const readRow = (store: CleanStore, row: RowId): RowCopy => {
   if (typeof row === 'number') return store.session(row)
   const found = store.get(row)
   return found && { ...found, key: row }
 }
 
-/** Returns the row of a mark's reply as it is at this member's commit point, or null if there is none. */
-function takeReply(replica: Replica, row: RowId, mark: DamagedRow): RowCopy {
+/** Returns the row from the stored reply as it is at this member's commit point, or null if there is none. */
+function takeReply(replica: Replica, row: RowId, damagedRow: DamagedRow): RowCopy {
   const { log, limits, nowMs } = replica
-  const { reply } = mark
-  mark.reply = null
+  const { reply } = damagedRow
+  damagedRow.reply = null
   if (reply === null || !replica.serving) return null
   if (reply.at < log.base.seq) {
-    mark.pausedUntil = asMillis(nowMs + limits.retryMs) // the log has dropped the entries after the reply
+    damagedRow.pausedUntil = asMillis(nowMs + limits.retryMs) // the log has dropped the entries after the reply
     return null
   }
   const scratch = new MemoryStore()
@@ -118,8 +125,8 @@ function takeReply(replica: Replica, row: RowId, mark: DamagedRow): RowCopy {
     for (const entry of entries) if (changesRow(entry, row)) scratch.apply(entry)
   // An entry holds the whole value of a key, but only one result of a session.
   const copy = reply.copy === null && typeof row === 'number' ? null : readRow(scratch, row)
-  if (copy === null) mark.lackedBy.add(reply.from)
-  if (isRowLost(replica, row)) mark.pausedUntil = asMillis(nowMs + LOST_ROW_RETRIES * limits.retryMs)
+  if (copy === null) damagedRow.lackedBy.add(reply.from)
+  if (isRowLost(replica, row)) damagedRow.pausedUntil = asMillis(nowMs + LOST_ROW_RETRIES * limits.retryMs)
   return copy
 }
 
@@ -135,7 +142,7 @@ function putRow(store: CleanStore, copy: RowCopy): void {
 }
 
 /** Ends the repair of a row. `copy` is null if an entry has deleted it. */
-function install(replica: Replica, row: RowId, copy: RowCopy, out: ReplicaOutbox): void {
+function finishRepair(replica: Replica, row: RowId, copy: RowCopy, out: ReplicaOutbox): void {
   putRow(replica.store, copy)
   replica.damagedRows.delete(row)
   if (replica.rowRequest?.row === row) replica.rowRequest = null
@@ -150,17 +157,17 @@ export function resumeWorkThatNeededRow(replica: Replica): void {
   if (replica.downstream?.snapshot) replica.downstream.snapshot.blockedUntil = asMillis(0)
 }
 
-function askNextMember(replica: Replica, row: RowId, mark: DamagedRow, out: ReplicaOutbox): void {
+function askNextMember(replica: Replica, row: RowId, damagedRow: DamagedRow, out: ReplicaOutbox): void {
   const { config, damagedRows, nowMs } = replica
   const others = otherServingMembers(replica)
-  const last = mark.lastAsked === null ? -1 : others.indexOf(mark.lastAsked)
+  const last = damagedRow.lastAsked === null ? -1 : others.indexOf(damagedRow.lastAsked)
   const server = others[(last + 1) % others.length]
   if (config === null || server === undefined || replica.rowRequest !== null) return
-  mark.lastAsked = server
+  damagedRow.lastAsked = server
   replica.rowRequest = { row, server, requestedAt: nowMs }
   // The row goes to the end of the map, so that a silent member does not keep the other rows waiting.
   damagedRows.delete(row)
-  damagedRows.set(row, mark)
+  damagedRows.set(row, damagedRow)
   out.send(server, { type: 'row-request', epoch: config.epoch, row })
 }
 
@@ -168,9 +175,10 @@ function askNextMember(replica: Replica, row: RowId, mark: DamagedRow, out: Repl
  * Pauses the repair of a row that no member can supply now. The head expires such a session, so that its
  * client opens a new one. A key stays damaged until a client replaces it.
  */
-function waitWithoutCopy(replica: Replica, row: RowId, mark: DamagedRow, out: ReplicaOutbox): void {
+function waitWithoutCopy(replica: Replica, row: RowId, damagedRow: DamagedRow, out: ReplicaOutbox): void {
   const { nowMs, limits } = replica
-  if (nowMs >= mark.pausedUntil) mark.pausedUntil = asMillis(nowMs + LOST_ROW_RETRIES * limits.retryMs)
+  if (nowMs >= damagedRow.pausedUntil)
+    damagedRow.pausedUntil = asMillis(nowMs + LOST_ROW_RETRIES * limits.retryMs)
   if (typeof row !== 'number' || !isRowLost(replica, row) || !isServingHead(replica)) return
   if (isDrainingWrites(replica) || dirtySessionIndex(replica).isExpiring(row)) return
   const expiry = { origin: null, writes: [], sessions: { expired: [row] } }
@@ -180,9 +188,9 @@ function waitWithoutCopy(replica: Replica, row: RowId, mark: DamagedRow, out: Re
 /** Forgets the replies of an older epoch or log. A new member may also have a row that the others lack. */
 export function restartRowRepairs(replica: Replica): void {
   replica.rowRequest = null
-  for (const mark of replica.damagedRows.values()) {
-    mark.lackedBy.clear()
-    mark.reply = null
-    mark.pausedUntil = asMillis(0)
+  for (const damagedRow of replica.damagedRows.values()) {
+    damagedRow.lackedBy.clear()
+    damagedRow.reply = null
+    damagedRow.pausedUntil = asMillis(0)
   }
 }

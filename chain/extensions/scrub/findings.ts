@@ -4,23 +4,24 @@ import { isSameRow, type ScrubDifference, type ScrubProgress } from '../../../pr
 import type { RowVerdict } from './scrub-state.ts'
 
 /** The limits of each list. The lists are part of every request of a scrub, and of every batch of a store. */
-const LISTED = { rowsMax: 256, keyBytesMax: 32 * 1024 } as const
+const LIST_LIMITS = { rowsMax: 256, keyBytesMax: 32 * 1024 } as const
 
 type TableRow = Pick<ScrubDifference, 'table' | 'row'>
 
+/** Returns a test for whether something names the same row of the same table as `a`. */
 export const isAbout = (a: TableRow) => (b: TableRow) => a.table === b.table && isSameRow(a.row, b.row)
 
 export const isListFull = (list: readonly ScrubDifference[]): boolean =>
-  list.length >= LISTED.rowsMax ||
-  list.reduce((bytes, { row }) => bytes + row.key.length, 0) >= LISTED.keyBytesMax
+  list.length >= LIST_LIMITS.rowsMax ||
+  list.reduce((bytes, { row }) => bytes + row.key.length, 0) >= LIST_LIMITS.keyBytesMax
 
 /** Returns the progress after a comparison of one row. */
 export function withVerdict(progress: ScrubProgress, verdict: RowVerdict, wallMs: number): ScrubProgress {
   const { difference } = verdict
   const isSame = isAbout(difference)
   const differences = [...progress.differences]
-  const found = differences.findIndex(isSame)
-  const index = found === -1 ? differences.length : found
+  const listedIndex = differences.findIndex(isSame)
+  const index = listedIndex === -1 ? differences.length : listedIndex
   const settled = (progress.settled ?? []).filter((one) => !isSame(one))
   const stale = [...(progress.stale ?? [])]
   if (verdict.type === 'agreed') differences.splice(index, 1)
@@ -35,7 +36,10 @@ export function withVerdict(progress: ScrubProgress, verdict: RowVerdict, wallMs
   return { ...progress, differences, settled, stale }
 }
 
-/** Returns the progress without the votes of a server that is to be rebuilt. A row that has won stays right. */
+/**
+ * Returns the progress without the votes of a server that is to be rebuilt. The rows whose right value has
+ * already been decided are not changed.
+ */
 export function withoutVotesOf(progress: ScrubProgress, server: ServerId): ScrubProgress {
   const { differences, stale } = progress
   return {

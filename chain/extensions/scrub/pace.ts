@@ -1,7 +1,8 @@
 /**
- * The pace that the size of a store demands. Time adds to the bytes that a scrub *owes*, and each range that
- * it reads pays some of them. While it owes a whole step, it takes steps beyond those of `scrubPauseMs`, also
- * beside busy clients. The pace depends on nothing but the size, so a restart or a new head needs no history.
+ * Paces a scrub, so that it reads the whole store within `scrubIntervalMs`. `owedBytes` is how far the scrub
+ * is behind that schedule: it grows with time, and shrinks with each range that is read. While the scrub is a
+ * whole step behind, it takes extra steps without waiting for `scrubPauseMs`, even if the server is busy. The
+ * pace depends only on the store's size, so a restart or a new head needs no history.
  */
 import type { ScrubbedMember } from './scrub-state.ts'
 
@@ -10,12 +11,12 @@ import type { ScrubbedMember } from './scrub-state.ts'
  * than the items, and for pauses.
  */
 const ITEMS_TIME_SHARE = 1 / 2
-/** A scrub that was held up makes up for at most this much time, so that clients feel no burst. */
+/** A scrub that was held up makes up for at most this much time, so that no burst delays clients. */
 const CATCH_UP_MS = 1000
 /** A row has at least this many bytes in the store's file, apart from its key and its value. */
 export const ROW_OVERHEAD_BYTES = 24
 /**
- * A step that is owed may have this many times `scrubRowsMax` rows. Each step takes a round trip through the
+ * An extra step may have this many times `scrubRowsMax` rows. Each step takes a round trip through the
  * chain, so short steps could not keep the pace in a store of small rows.
  */
 export const OWED_ROWS_FACTOR = 4
@@ -29,7 +30,7 @@ export function addOwedBytes({ scrub, store, limits, nowMs }: ScrubbedMember): v
   scrub.owedBytes = Math.min(scrub.owedBytes + bytesPerMs * sinceMs, bytesMax)
 }
 
-/** A scrub that is ahead of its pace saves up no more than its last step. */
+/** Subtracts the bytes that a step has read. The scrub never counts as more than that step ahead. */
 export function payOwedBytes({ scrub }: ScrubbedMember, bytes: number): void {
   scrub.owedBytes = Math.max(scrub.owedBytes, 0) - bytes
 }

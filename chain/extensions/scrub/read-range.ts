@@ -1,4 +1,4 @@
-/** Reads one range of a member's own rows, checks what one member alone can check, and sums the rows up. */
+/** Reads one range of a member's own rows, checks what one member alone can check, and summarizes them. */
 import { asKey, asMillis, asSessionId, type Key, NO_SEQ } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
@@ -25,7 +25,7 @@ const NO_KEY = asKey('')
 const RESULT_BYTES = 64
 
 /**
- * Reads and sums up a range. The work is bounded by the range's limit and by `scrubBytesMax`, whatever the
+ * Reads and summarizes a range. The work is bounded by the range's limit and by `scrubBytesMax`, whatever the
  * other members have. Members with equal rows end at the same row.
  *
  * @param isLost - whether a key's value is damaged at every member. Default: no key's is.
@@ -68,7 +68,9 @@ function readRows(
   bytesMax: number,
   isLost: (key: Key) => boolean,
 ): DigestedRow[] {
-  const [row, after, limit] = range.type === 'row' ? [range.row, null, 1] : [null, range.after, range.limit]
+  const row = range.type === 'row' ? range.row : null
+  const after = range.type === 'row' ? null : range.after
+  const limit = range.type === 'row' ? 1 : range.limit
   const { table } = range
   switch (table) {
     case 'items':
@@ -97,7 +99,10 @@ function readRows(
   }
 }
 
-/** A lost row gets a range of its own, and counts as empty. So the members agree, and the scrub goes on. */
+/**
+ * Scans items, but stops before a lost row, which is damaged at every member. If that row comes first, it is
+ * returned alone with an empty value. So the members agree on it, and the scrub continues.
+ */
 function scanUpToLostRow(
   store: CleanStore,
   options: ScanOptions,
@@ -132,7 +137,7 @@ function readSessions(
   return rows
 }
 
-/** A misplaced page can hold valid rows in the wrong order. The scrub would then go round in a circle. */
+/** A misplaced page can hold valid rows in the wrong order. The scrub would then never end. */
 function checkOrder(after: ScrubRowId | null, rows: readonly DigestedRow[]): void {
   let previous = after
   for (const row of rows) {

@@ -52,7 +52,7 @@ export function onScrubTick(replica: Replica, out: ReplicaOutbox): void {
   const voters = [replica.self, ...otherServingMembers(replica)]
   const progress = planScrubSteps(replica, out.scrubConditions ?? ALONE_AND_IDLE, voters)
   // The end of a scrub is repeated now and then, because members change and messages get lost.
-  if (progress?.isRunning === false) announce(replica, progress, out)
+  if (progress?.isRunning === false) announceEnd(replica, progress, out)
 }
 
 /**
@@ -111,12 +111,14 @@ function beginStep(replica: Replica, out: ReplicaOutbox): boolean {
   forgetStepsOfOldEpoch(replica)
   if (config === null || !leadsScrub(replica) || out.mayWork?.() === false) return false
   const stored = store.meta.scrub
+  // When a key has just been listed, `copiesFrom` lies beyond the log. It gets the seq of a new entry here.
   const needsEntry = (stored?.copiesFrom ?? 0) > log.last
   if (stored === undefined || (needsEntry && isDrainingWrites(replica))) return false
   const range = takeNextScrubRange(replica)
   if (range === null) return false
   const progress = needsEntry ? { ...stored, copiesFrom: log.last + 1 } : stored
-  const [request, at] = [++scrub.requests, log.lastPosition]
+  const request = ++scrub.requests
+  const at = log.lastPosition
   scrub.round = { request, range, at, sentAt: nowMs, summaries: new Map() }
   onRequest(replica, { type: 'scrub-request', epoch: config.epoch, request, at, range, progress }, out)
   if (needsEntry) {
@@ -130,7 +132,7 @@ function beginStep(replica: Replica, out: ReplicaOutbox): boolean {
   return true
 }
 
-function announce(replica: Replica, progress: ScrubProgress, out: ReplicaOutbox): void {
+function announceEnd(replica: Replica, progress: ScrubProgress, out: ReplicaOutbox): void {
   const { config } = replica
   if (config === null) return
   for (const server of otherServingMembers(replica))
@@ -218,11 +220,8 @@ function onReply(
   scrub.round = null
   const before = store.meta.scrub
   const refusedCount = store.refused.size
-  for (const [server, reason] of endScrubStep(
-    replica,
-    { range: round.range, at: round.at.seq },
-    round.summaries,
-  ))
+  const membersToRebuild = endScrubStep(replica, { range: round.range, at: round.at.seq }, round.summaries)
+  for (const [server, reason] of membersToRebuild)
     if (server === self) out.reportDamage?.(reason)
     else out.send(server, { type: 'scrub-verdict', epoch: config.epoch, reason })
   if (store.meta.scrub !== undefined) adoptScrubProgress(replica, store.meta.scrub, listedKeys(before))
@@ -233,5 +232,5 @@ function onReply(
   for (const difference of progress.differences.slice(hasEnded ? 0 : before.differences.length))
     out.note(`the members differ: ${describeDifference(difference)}`)
   if (hasEnded) out.note(`a scrub of ${progress.rows} rows has ended`)
-  if (!progress.isRunning) announce(replica, progress, out)
+  if (!progress.isRunning) announceEnd(replica, progress, out)
 }

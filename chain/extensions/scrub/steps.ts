@@ -3,8 +3,9 @@
  * 1. It goes through all tables, range by range.
  * 2. If the members differ in a range, it halves the range until one row is left, and lists that row.
  *    The members refuse a listed key. A stale one is repaired before the scrub goes on.
- * 3. At the end it reads the listed rows again, and only then accuses anybody. By then each member has checked
- *    its own checksums and its row count, so a member that can know of its damage does not vote.
+ * 3. At the end it reads the listed rows again, and only then *accuses* members, which orders their rebuild.
+ *    By then each member has checked its own checksums and its row count, so a member that can detect its
+ *    own damage does not vote.
  * 4. If a member that serves now has missed ranges, the scrub goes back for those (`gaps.ts`).
  *
  * This file knows no messages, so it also serves a member that only checks itself.
@@ -29,7 +30,7 @@ import type { ScrubbedMember, ScrubConditions } from './scrub-state.ts'
 import { accusedMembers, compareRow, membersOutsideMajority, type SummariesByMember } from './verdict.ts'
 
 /** Between two scrubs, the leader looks this often whether one is due, and reads the listed rows again. */
-const LOOK_EVERY_MS = 60_000
+const IDLE_CHECK_INTERVAL_MS = 60_000
 /** An urgent scrub has pauses that are this many times shorter. */
 const URGENT_FACTOR = 4
 /** An urgent scrub takes up to this many steps after each pause while the server has few clients. */
@@ -65,15 +66,17 @@ export function planScrubSteps(
   // The difference is negative if the wall clock was set back.
   const isOld = Math.abs(wallMs - (progress?.endedAtWallMs ?? 0)) >= limits.scrubIntervalMs
   const isDue = isOld || (progress?.unlisted !== undefined && progress.differences.length === 0)
-  if (progress === undefined || isOrdered || (isDue && !progress.isRunning)) progress = begin(member, order)
-  else if (mustRepeat) progress = goBack(member, progress, voters)
+  if (progress === undefined || isOrdered || (isDue && !progress.isRunning))
+    progress = beginScrub(member, order)
+  else if (mustRepeat) progress = resumeForMissedRanges(member, progress, voters)
   const { isRunning, differences } = progress
   scrub.pacedAtMs = isRunning ? nowMs : null
   const isUrgent = (order !== null && order === progress.order) || hasOpenFindings(progress)
   const pauseMs = (limits.scrubPauseMs * Math.max(runningCount, 1)) / (isUrgent ? URGENT_FACTOR : 1)
   // An operator who waits for the order also waits until every member has heard of the scrub's end.
   const isAwaited = isRunning || order !== null
-  scrub.nextStepAtMs = nowMs + (isAwaited ? pauseMs : Math.min(LOOK_EVERY_MS, limits.scrubIntervalMs))
+  scrub.nextStepAtMs =
+    nowMs + (isAwaited ? pauseMs : Math.min(IDLE_CHECK_INTERVAL_MS, limits.scrubIntervalMs))
   if (isRunning) scrub.stepsLeft = isUrgent && !isBusy ? URGENT_STEPS : 1
   else scrub.stepsLeft = differences.length
   return progress
@@ -89,17 +92,22 @@ function hasSkippedVoter(progress: ScrubProgress | undefined, voters: readonly S
  * Lets a scrub that has ended go on with the ranges that voters have missed. Those voters cannot check their
  * row counts in this way, and so nobody may be accused. If the members differ, a whole scrub begins instead.
  */
-function goBack(member: ScrubbedMember, ended: ScrubProgress, voters: readonly ServerId[]): ScrubProgress {
+function resumeForMissedRanges(
+  member: ScrubbedMember,
+  ended: ScrubProgress,
+  voters: readonly ServerId[],
+): ScrubProgress {
   const span = findMissedSpan(ended, voters)
   const isNewcomer = (voter: ServerId) => !ended.readers?.includes(voter)
-  if (span === null || hasOpenFindings(ended) || voters.some(isNewcomer)) return begin(member, ended.order)
+  if (span === null || hasOpenFindings(ended) || voters.some(isNewcomer))
+    return beginScrub(member, ended.order)
   const gaps = (ended.gaps ?? []).filter(({ server }) => !voters.includes(server))
   const progress = { ...ended, isRunning: true, cursor: span.from, until: span.to, gaps }
   member.store.setMeta({ scrub: progress })
   return progress
 }
 
-function begin({ scrub, store, wallMs }: ScrubbedMember, order: string | null): ScrubProgress {
+function beginScrub({ scrub, store, wallMs }: ScrubbedMember, order: string | null): ScrubProgress {
   const { endedAtWallMs = 0, differences = [], settled, stale, copiesFrom } = store.meta.scrub ?? {}
   const progress: ScrubProgress = {
     order,
@@ -148,7 +156,7 @@ export function endScrubStep(
   if (progress === undefined) return NOBODY
   const voters = [...summaries.keys()].sort()
   if (range.type === 'rows') {
-    progress = advance(member, progress, { ...range, at }, summaries)
+    progress = advanceCursor(member, progress, { ...range, at }, summaries)
     const from = { table: range.table, after: range.after }
     progress = endAtGap(withReaders(progress, { from, to: progress.cursor }, voters))
   } else {
@@ -168,17 +176,17 @@ export function endScrubStep(
       if (progress.stale !== undefined) progress = { ...progress, stale: [] }
     }
     // After an accusation the scrub goes on until those rows agree. That also repeats a lost verdict.
-    if (progress.isRunning && accused.size === 0) progress = end(member, progress)
+    if (progress.isRunning && accused.size === 0) progress = endScrub(member, progress)
     pauseSteps(member)
   }
   saveScrubProgress(member, progress)
   // This does not wait for the next tick, so that an operator never sees an end that leaves a member out.
-  if (hasSkippedVoter(progress, voters)) goBack(member, progress, voters)
+  if (hasSkippedVoter(progress, voters)) resumeForMissedRanges(member, progress, voters)
   return accused
 }
 
 /** Ends a scrub, and forgets the keys that were settled a whole interval before it began. */
-function end({ wallMs, limits }: ScrubbedMember, progress: ScrubProgress): ScrubProgress {
+function endScrub({ wallMs, limits }: ScrubbedMember, progress: ScrubProgress): ScrubProgress {
   const settled = progress.settled?.filter(
     ({ sinceWallMs }) => progress.beganAtWallMs - sinceWallMs < limits.scrubIntervalMs,
   )
@@ -186,7 +194,8 @@ function end({ wallMs, limits }: ScrubbedMember, progress: ScrubProgress): Scrub
 }
 
 /**
- * Ends a scrub that has gone back where the gaps end. If it has found a difference, it reads all rows again.
+ * Stops a scrub that was resumed for missed ranges, once it has passed the last of them. If it has found a
+ * difference, it starts again and reads all rows.
  */
 function endAtGap(progress: ScrubProgress): ScrubProgress {
   const { until, readers: _, gaps: __, ...whole } = progress
@@ -196,7 +205,7 @@ function endAtGap(progress: ScrubProgress): ScrubProgress {
 }
 
 /** Moves the cursor past a range in which the members agree, or narrows down their difference. */
-function advance(
+function advanceCursor(
   member: ScrubbedMember,
   progress: ScrubProgress,
   { table, limit, at }: Extract<ScrubRange, { type: 'rows' }> & { readonly at: Seq },
@@ -204,6 +213,7 @@ function advance(
 ): ScrubProgress {
   const { scrub, limits } = member
   const all = [...summaries.values()]
+  // The members' ranges may end at different rows. Find the earliest end, which all of them have reached.
   let row: ScrubRowId | null = null
   let count = 0
   for (const summary of all)
@@ -219,7 +229,7 @@ function advance(
   const mayHaveSameKeys = all.every(
     (one) => one.count === count && one.last !== null && isSameRow(one.last, row),
   )
-  // Stale rows are still looked for when the list is full, because they leave it at once.
+  // Look for stale rows even if the list is full, because they are repaired and leave the list at once.
   if (differs && (mayHaveSameKeys || !isListFull(progress.differences))) {
     const mostRows = Math.max(...all.map((summary) => summary.count))
     scrub.narrowedLimit = Math.ceil(mostRows / 2)
@@ -254,6 +264,7 @@ function listRow(
   )
   if (found.table !== 'items' || known?.at !== undefined) return listed
   scrub.stepsLeft = Math.max(scrub.stepsLeft, 1)
+  // This seq is a placeholder. `beginStep` in `scrub.ts` replaces it with the seq of the next entry.
   return { ...listed, copiesFrom: Number.MAX_SAFE_INTEGER }
 }
 

@@ -1,4 +1,4 @@
-/** Decides which members are wrong if they differ. In doubt it accuses nobody. */
+/** Decides which members are wrong if they differ. If that is uncertain, no member is rebuilt. */
 import type { ServerId } from '../../../protocol/ids.ts'
 import {
   isSameRow,
@@ -20,8 +20,8 @@ interface Vote {
 const ROW_NAMES = { items: 'a key', expiries: 'an entry of the expiry index', sessions: 'a client session' }
 
 /**
- * Compares the members in one row. Each summary covers at most one row, and a member whose row is another one
- * lacks this row.
+ * Compares the members' copies of one row. Each summary covers at most one row. If it covers a different row,
+ * the member lacks this one.
  *
  * @param listed - what earlier comparisons of this row have shown.
  */
@@ -65,8 +65,9 @@ function mayRightRowBeAway(
 }
 
 /**
- * Returns the one vote with the newest version, if every member has a sound row. All have read it at the same
- * entry, and a lost write can only leave an older version. A row without a version is lost, or in the index.
+ * Returns the only vote with the newest version, or undefined if there is no such vote. All members have read
+ * the row at the same entry, and a lost write can only leave an older version. Versions decide nothing if a
+ * member lacks the row or has version 0, as lost rows and the rows of the expiry index do.
  */
 // Mutant: only-majorities-win
 function onlyVoteWithVersion(votes: readonly Vote[], newest: number): Vote | undefined {
@@ -99,8 +100,9 @@ export function membersOutsideMajority(summaries: SummariesByMember): ServerId[]
  *
  * So an older version never outvotes a newer one. And if the members were once tied, only versions decide.
  */
-function outvotes({ found: many }: Vote, { found: few }: Vote, mayBeCopied: boolean): boolean {
-  if (many !== null && few !== null && many.version !== few.version) return many.version > few.version
+function outvotes({ found: majorityRow }: Vote, { found: minorityRow }: Vote, mayBeCopied: boolean): boolean {
+  if (majorityRow !== null && minorityRow !== null && majorityRow.version !== minorityRow.version)
+    return majorityRow.version > minorityRow.version
   return !mayBeCopied
 }
 

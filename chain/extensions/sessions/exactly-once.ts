@@ -18,9 +18,12 @@ import { validateSessionNotFull } from './quotas.ts'
 import { dirtySessionIndex } from './session-state.ts'
 
 /**
- * Answers a write that the client has sent before, so that it is not executed twice (docs/internals/PROTOCOL.md, trap
- * 13). If the first attempt has committed, the retry gets the stored result. If its entry is still dirty, the
- * retry waits for the commit. @returns false for a new request that may be executed.
+ * Answers a write that the client has sent before, so that it is not executed twice
+ * (docs/internals/PROTOCOL.md, trap 13). If the first attempt has committed, the retry gets the stored
+ * result. If its entry is still dirty, the retry waits for the commit. It also refuses a write whose session
+ * is unknown or full.
+ *
+ * @returns false for a new request that may be executed.
  */
 export function answerWriteIfRetried(
   replica: Replica,
@@ -38,7 +41,7 @@ export function answerWriteIfRetried(
     // The session may have expired, may never have existed, or may belong to another user. Give the same
     // reply in all three cases, so that a user cannot discover other users' sessions.
     const message = `client session ${session} is unknown to ${replica.chain}: it expired after being idle, or is not yours`
-    answerBehindEntry(replica, write, newFailure('SESSION_EXPIRED', message), out)
+    refuseAfterNextCommit(replica, write, newFailure('SESSION_EXPIRED', message), out)
     return true
   }
   replica.clientSessions.heard.set(session, replica.nowMs)
@@ -77,7 +80,12 @@ export function answerWriteIfRetried(
  * Appends an empty entry, and sends the refusal only when that entry has committed. The commit proves that
  * this replica is still the head. A replaced head does not know newer sessions, and could refuse a valid one.
  */
-function answerBehindEntry(replica: Replica, write: ClientWrite, answer: Failure, out: ReplicaOutbox): void {
+function refuseAfterNextCommit(
+  replica: Replica,
+  write: ClientWrite,
+  answer: Failure,
+  out: ReplicaOutbox,
+): void {
   if (holdWriteWhileLeaving(replica, write, out)) return
   appendAtHead(replica, { origin: null, writes: [], sessions: null }, out)
   deferReplyUntilCommit(replica, { seq: replica.log.last, request: write.request, result: answer })

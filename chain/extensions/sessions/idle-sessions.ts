@@ -28,7 +28,7 @@ interface SessionSearch extends Pick<Replica, 'limits' | 'nowMs'> {
   readonly store: CleanStore
   /** When each session sent its last request. */
   readonly heard: Map<SessionId, Millis>
-  /** When a search first met each session that was not heard. The step adds to it. */
+  /** When a search first found each session that has sent no request. Each step adds to this map. */
   readonly firstMet: Map<SessionId, Millis>
 }
 
@@ -70,7 +70,7 @@ export function scanForIdleSessionsStep(
 }
 
 /**
- * Appends an entry that expires idle client sessions. A session that this head has never heard is idle too if
+ * Appends an entry that expires idle client sessions. A session that has sent this head nothing is idle too if
  * a time mark shows that it has not written for the timeout. But the head waits one search interval for it.
  * So neither a long outage nor a wrong clock ends the session of a client that is still retrying.
  *

@@ -11,7 +11,7 @@ interface ClientSessions {
   readonly dirty: DirtySessionIndex
   /** When the head last received a request of each session. */
   readonly heard: Map<SessionId, Millis>
-  /** When a search first met each session that the head has not heard. */
+  /** When a search first found each session that has sent this head no request. */
   readonly firstMet: Map<SessionId, Millis>
   /** When the last search for idle sessions began. */
   searchedAt: Millis

@@ -36,8 +36,8 @@ export function updateSlotMoveProgress({ slots, store, limits, nowMs }: Replica)
 /** Adds this replica's progress in a move of slots to its report, if it has any. */
 export function withSlotMoveProgress(replica: Replica, report: ReplicaReport): ReplicaReport {
   const took = durableSlotMoveReport(replica)
-  const copied = copiedOf(replica)
-  const caughtUp = caughtUpOf(replica)
+  const copied = copyProgressToReport(replica)
+  const caughtUp = caughtUpMoveToReport(replica)
   if (took === undefined && copied === undefined && caughtUp === undefined) return report
   return {
     ...report,
@@ -48,7 +48,7 @@ export function withSlotMoveProgress(replica: Replica, report: ReplicaReport): R
 }
 
 /** Returns the progress that the target's head reports. Any other replica reports none. */
-function copiedOf(replica: Replica): ReplicaReport['copied'] {
+function copyProgressToReport(replica: Replica): ReplicaReport['copied'] {
   const { progress } = replica.slots
   if (progress === null || progress.move !== replica.config?.moving?.number) return undefined
   return isHead(replica) ? progress.report : undefined
@@ -59,7 +59,7 @@ function copiedOf(replica: Replica): ReplicaReport['copied'] {
  * asks for the order only when no client caches keys of those slots, because the whole log would wait for
  * that client.
  */
-function caughtUpOf(replica: Replica): ReplicaReport['caughtUp'] {
+function caughtUpMoveToReport(replica: Replica): ReplicaReport['caughtUp'] {
   const { caughtUp } = replica.slots
   const move = replica.config?.moving
   if (caughtUp === null || caughtUp.move !== move?.number || !isHead(replica)) return undefined

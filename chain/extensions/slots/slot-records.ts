@@ -117,6 +117,7 @@ export const decodeStoredSlotMoveState = (
  * other chain. The changefeed tells its clients about it. For any other entry, returns null.
  */
 export function slotMoveInEntry({ writes, copied }: Entry): ChangefeedSlotMove | null {
+  // The record of a slot move is the last write of its entry.
   const last = writes.at(-1)
   if (last?.value == null) return null
   if (copied === undefined)

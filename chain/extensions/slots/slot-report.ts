@@ -21,15 +21,16 @@ export function flushMovedSlots(replica: Replica, out: ReplicaOutbox): void {
   const { slots } = replica
   // Mutant: deleted-before-durable
   const isOnDisk = out.isSynced?.() === true
-  const part = completeMoveData(replica, isOnDisk)
-  if (part?.move === slots.kept?.move && part?.epoch === slots.kept?.epoch) return
-  slots.kept = part === undefined ? null : { ...part, isOnDisk }
-  if (part === undefined || isOnDisk) return
+  const completeMove = findCompleteMove(replica, isOnDisk)
+  if (completeMove?.move === slots.kept?.move && completeMove?.epoch === slots.kept?.epoch) return
+  slots.kept = completeMove === undefined ? null : { ...completeMove, isOnDisk }
+  if (completeMove === undefined || isOnDisk) return
   replica.flushesPending++
   out.flushStore()
 }
 
-function completeMoveData(replica: Replica, isSynced: boolean): ReplicaReport['took'] {
+/** Returns the current slot move if this replica has all of its data for it, and otherwise undefined. */
+function findCompleteMove(replica: Replica, isSynced: boolean): ReplicaReport['took'] {
   const { config, store, log, slots } = replica
   if (config?.moving === undefined || !replica.serving) return undefined
   const { number: move, from } = config.moving

@@ -28,7 +28,7 @@ type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
  * Most keys that one request of a slot move scans in the store. The limit counts scanned keys and not sent
  * keys, because most keys may be in slots that do not move.
  */
-const KEYS_LOOKED_AT = 512
+const SCANNED_KEYS_MAX = 512
 
 export function onSlotsPageRequest(
   replica: Replica,
@@ -59,13 +59,10 @@ export function onSlotsPageRequest(
     replica.slots.heldRequest = { from, message }
     return
   }
-  if (
-    handover !== null &&
-    message.isChecked &&
-    message.upTo !== null &&
-    isNotBefore(message.upTo, handover.at)
-  )
-    return out.tellChain?.(message.chain, { server: from }, lastPage(replica, message, message.upTo))
+  const { upTo, isChecked } = message
+  // The target already has everything up to the handover, and only asks whether that is still all.
+  if (handover !== null && isChecked && upTo !== null && isAtOrAfter(upTo, handover.at))
+    return out.tellChain?.(message.chain, { server: from }, lastPage(replica, message, upTo))
   if (replica.lacksRows) return
   const page = pageFor(replica, message, move.slots, out)
   const { commit } = replica.log
@@ -104,7 +101,7 @@ function waitsForOrder({ slots, log }: Replica, { epoch, request, upTo }: SlotsR
  * Whether `position` is at or after the position `entry`. The log is not consulted, because it may no longer
  * hold either entry.
  */
-const isNotBefore = (position: LogPosition, entry: LogPosition): boolean =>
+const isAtOrAfter = (position: LogPosition, entry: LogPosition): boolean =>
   position.epoch >= entry.epoch && position.seq >= entry.seq
 
 /**
@@ -201,6 +198,7 @@ function pageFor(
   // After the handover, the slots take no writes, and cannot wait for a whole new copy.
   const mayBeWrong = mayCopyHoldWrongRow(replica, from.seq) && newestSlotHandover(replica) === null
   if (mayBeWrong) replica.slots.caughtUp = null
+  // The copy cannot be continued from this log. A page without a position makes the target start again.
   if (from.seq > log.commit.seq || from.seq < log.base.seq || !log.has(from) || mayBeWrong)
     return { ...base, items: [], upTo: null, after: null, hasAll: false }
   const isCopied = (key: Key) => hasAll || (after !== null && key <= after)
@@ -213,7 +211,7 @@ function pageFor(
   const found = replica.store.scan({
     prefix: asKey(''),
     after,
-    limit: KEYS_LOOKED_AT,
+    limit: SCANNED_KEYS_MAX,
     bytesMax: replica.limits.snapshotPageBytes,
   })
   for (const item of found) if (isMoving(item.key)) items.set(item.key, item)
@@ -248,6 +246,7 @@ function addChanges(
     const entry = log.entryAt(asSeq(seq + 1))
     if (entry === null) break
     seq = entry.seq
+    // Charge for the entry itself, even if it has no writes.
     budget.skip(0)
     for (const [i, { key, value, expiresAtWallMs }] of entry.writes.entries()) {
       budget.skip(key.length)

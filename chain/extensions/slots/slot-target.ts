@@ -41,7 +41,7 @@ const DIRTY_BYTES_MAX = 4 * 1024 * 1024
 /**
  * One step deletes at most this many keys of other chains, because clients' writes wait behind the deletions.
  */
-const SWEPT_AT_ONCE = 512
+const SWEEP_STEP_KEYS_MAX = 512
 
 /** No move has this number. So with it as `swept`, the keys that were copied so far are deleted. */
 const NEEDS_SWEEP = -1
@@ -57,8 +57,8 @@ export function requestSlotsPage(replica: Replica, out: ReplicaOutbox): void {
   const { config, slots, log, nowMs, limits } = replica
   const move = config?.moving
   if (config === null || move?.to !== replica.chain || !isServingHead(replica)) return
-  const waits = slots.pageRequest !== null && nowMs - slots.pageRequest.askedAt < limits.retryMs
-  if ((slots.pageRequest?.isOpen === true && waits) || log.dirtyBytes >= DIRTY_BYTES_MAX) return
+  const hasAskedRecently = slots.pageRequest !== null && nowMs - slots.pageRequest.askedAt < limits.retryMs
+  if ((slots.pageRequest?.isOpen === true && hasAskedRecently) || log.dirtyBytes >= DIRTY_BYTES_MAX) return
   // Leave the last room on the disks to clients. The manager takes the move back if no room appears.
   if (memberShortOfSpace(replica, 'low') !== null || isSpaceWindowFull(replica)) return
   // After a page with new keys, wait until that page has committed. So the copy slows down when clients keep
@@ -69,7 +69,7 @@ export function requestSlotsPage(replica: Replica, out: ReplicaOutbox): void {
   if (swept !== lastSlotMoveNumber(config)) return
   // All keys have been copied, so ask the old owner of the slots only once per `retryMs`. Its replies are
   // still needed, because they show whether it has changed its epoch since the copy was completed.
-  if (copy?.wholeIn != null && waits) return
+  if (copy?.wholeIn != null && hasAskedRecently) return
   // A repeated request keeps its number. If it got a new number, and the link were slower than the retry
   // interval, every reply would carry an old number and be ignored.
   const { id: last = 0, isOpen = false } = slots.pageRequest ?? {}
@@ -118,7 +118,8 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
   if (state.copy !== null && state.copy.wholeIn === wholeIn && wholeIn !== null) return
   const rows = (state.copy?.rows ?? 0) + growth.rows
   if (page.rowCount !== null && page.rowCount !== rows) {
-    // The source's head has just recounted its rows. So an earlier head has skipped some, or this store has.
+    // The source's head has just recounted its rows. So either an earlier head of the source has skipped
+    // rows, or this store has lost some.
     out.note(
       `has ${rows} rows of move ${move.number}, but ${move.from} has ${page.rowCount}: it begins again`,
     )
@@ -232,11 +233,11 @@ export function sweepAfterSlotMove(replica: Replica, out: ReplicaOutbox): void {
   }
   const { foreign, upTo } = findForeignItems(replica, sweep.upTo, log.last === sweep.last, isForeign)
   recordSlotCopyStep(replica) // the next copy to this chain waits for the sweep, which may take long
-  const own = log.last + 1 + newestShift(replica)
+  const nextVersion = log.last + 1 + newestShift(replica)
   const deletes = foreign.map(({ key, version }) => ({
     key,
     value: null,
-    version: asSeq(Math.max(version, own)),
+    version: asSeq(Math.max(version, nextVersion)),
     expiresAtWallMs: asMillis(0),
   }))
   if (deletes.length > 0) appendCopies(replica, deletes, newestShift(replica), out)
@@ -257,8 +258,9 @@ function findForeignItems(
   const budget = new BackgroundStepBudget(replica.limits)
   for (let upTo = after; ; ) {
     const { limit, bytesMax } = budget.scanBounds
-    const bounds = { limit: Math.min(limit, SWEPT_AT_ONCE), bytesMax, keysOnly: true }
-    // A key of another chain is deleted whatever it holds, and no client could overwrite it here.
+    const bounds = { limit: Math.min(limit, SWEEP_STEP_KEYS_MAX), bytesMax, keysOnly: true }
+    // Include the keys that a scrub has found to differ. A key of another chain is deleted whatever its value
+    // is, and no client could repair it here by overwriting it.
     const found = replica.store.unguarded.scan({ prefix: asKey(''), after: upTo, ...bounds })
     for (const { key } of found) budget.skip(key.length)
     const foreign = found.filter(isForeign)

@@ -42,8 +42,10 @@ export function clientPositionToLogPosition(
 ): LogPosition {
   const { log } = replica
   const shift = newestShift(replica)
-  const direct = asSeq(version - shift)
-  if (shift === 0 || direct >= log.last || log.shiftAt(direct) === shift) return { epoch, seq: direct }
+  const seqWithNewestShift = asSeq(version - shift)
+  if (shift === 0 || seqWithNewestShift >= log.last || log.shiftAt(seqWithNewestShift) === shift)
+    return { epoch, seq: seqWithNewestShift }
+  // The shift has changed since the client's position. Versions grow with seqs, so use a binary search.
   let [low, high] = [log.start.seq as number, log.last as number]
   while (low < high) {
     const middle = Math.ceil((low + high) / 2)
@@ -59,10 +61,12 @@ export function logPositionToClientPosition(replica: Replica, { epoch, seq }: Lo
   const { log } = replica
   const shift = newestShift(replica)
   if (shift === 0 || seq >= log.last) return { epoch, seq: asSeq(seq + shift) }
+  // If the log has dropped the entry at `seq`, use the version just below that of the next entry.
   const version = Math.min(versionAt(replica, seq), versionAt(replica, seq + 1) - 1)
   return { epoch, seq: asSeq(Number.isFinite(version) ? version : seq) }
 }
 
+/** Returns the version of the entry at `seq`, or infinity if the log does not have that entry. */
 function versionAt({ log }: Replica, seq: number): number {
   return seq + (log.shiftAt(asSeq(seq)) ?? Number.POSITIVE_INFINITY)
 }

@@ -57,8 +57,8 @@ export const newSpaceLimits = (): SpaceLimits => ({
 })
 
 /**
- * An exhausted disk does not count a result up to this size, so that a Redis client still gets the reply to a
- * command that changes nothing.
+ * A result up to this size is stored even on an exhausted disk, so that a Redis client still gets the reply
+ * to a command that changes nothing.
  */
 const SMALL_RESULT_BYTES = 1024
 
@@ -137,7 +137,7 @@ export function outcomeWithinSpace(replica: Replica, outcome: CommandOutcome): C
   // Mutant: full-disk-takes-writes
   if (full === null || fits(replica, outcome, full.level)) return outcome
   const what = `the disk of ${full.server} is full`
-  if (mayLeave(replica))
+  if (willFullMembersLeave(replica))
     return newFailure('OVERLOADED', `${replica.chain}: ${what}; writes go on when it has left the chain`)
   const message = `${what}, so ${replica.chain} takes no write that needs more room. Nothing was changed. Delete keys, or enlarge the disk`
   return { writes: [], result: { type: 'refused', code: 'DISK_FULL', message } }
@@ -147,12 +147,12 @@ function fits(replica: Replica, { writes, result }: CommandOutcome, level: Space
   const growth = storeGrowthBytes(writes, (key) => versionToOverwrite(replica, key))
   if (level === 'full') return growth <= 0
   // Overwrites and recorded results need room, too, for example while a backup keeps the old pages in use.
-  const kept = Math.max(0, bytesOfWriteResult(result) - SMALL_RESULT_BYTES)
-  return growth + kept < 0 || (kept === 0 && writes.every(({ value }) => value === null))
+  const resultBytes = Math.max(0, bytesOfWriteResult(result) - SMALL_RESULT_BYTES)
+  return growth + resultBytes < 0 || (resultBytes === 0 && writes.every(({ value }) => value === null))
 }
 
 /** Whether the manager is about to remove the full members, because enough others have ample room. */
-function mayLeave({ config, space }: Replica): boolean {
+function willFullMembersLeave({ config, space }: Replica): boolean {
   const ample = config?.members.filter(
     ({ server, serving, leaving }) =>
       serving && !leaving && space.all.every((limit) => limit.server !== server || limit.level === 'ample'),

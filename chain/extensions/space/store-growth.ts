@@ -21,7 +21,8 @@ export function storeGrowthBytes(
     if (isChangefeedHintKey(key)) continue // no store keeps it
     const old = newest(key)?.value ?? null
     bytes += rowBytes(key, value) - rowBytes(key, old)
-    // A collection that loses members may first need a new record, and frees their parts only later.
+    // Removing members may first add a record, and free their parts only later. Subtract an allowance for
+    // that record, so that the removal counts as shrinking the store.
     if (memberCount(value) < memberCount(old)) bytes -= key.length + PACKED_COLLECTION_BYTES_MAX
   }
   return bytes

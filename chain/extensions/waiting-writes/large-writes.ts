@@ -10,8 +10,10 @@ import type { ClientWrite, ReplicaOutbox } from '../../events.ts'
 import type { Replica } from '../../state.ts'
 import { holdWrite } from './hold-and-release.ts'
 
-/** Two large entries may always be uncommitted, and more while they are below this many `largeWriteBytes`. */
-const WINDOW = 16
+/** This many large entries may be uncommitted, whatever their size. */
+const WINDOW_ENTRIES_MIN = 2
+/** More are allowed while their total size is below this multiple of `largeWriteBytes`. */
+const WINDOW_BYTES_FACTOR = 16
 
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
@@ -21,7 +23,8 @@ declare module '../../state.ts' {
 }
 
 /**
- * Holds an evaluated write if it is large, and it is not its turn. Otherwise it must be appended next.
+ * Holds an evaluated write if it is large, and other large writes fill the window or are waiting. If the
+ * write is not held, the caller must append it next.
  *
  * @returns whether the write was held, or refused because too many are held.
  */
@@ -46,5 +49,5 @@ export function holdLargeWrite(
 export function hasRoomForLargeWrite({ largeEntries, log, limits }: Replica): boolean {
   while ((largeEntries[0]?.seq ?? Infinity) <= log.commit.seq) largeEntries.shift()
   const bytes = largeEntries.reduce((sum, entry) => sum + entry.bytes, 0)
-  return largeEntries.length < 2 || bytes < WINDOW * limits.largeWriteBytes
+  return largeEntries.length < WINDOW_ENTRIES_MIN || bytes < WINDOW_BYTES_FACTOR * limits.largeWriteBytes
 }

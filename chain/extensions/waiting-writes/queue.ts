@@ -137,7 +137,7 @@ export class WaitingWriteQueue {
     this.#usage[kind].bytes += waiting.bytes
     const { identity } = write
     if (identity === null) return waiting
-    if (kind === 'conflict') this.#byIdentity.set(nameOf(identity), waiting)
+    if (kind === 'conflict') this.#byIdentity.set(identityKey(identity), waiting)
     const session = this.#sessions.get(identity.session) ?? {
       count: 0,
       answeredBelow: identity.answeredBelow,
@@ -173,7 +173,8 @@ export class WaitingWriteQueue {
     this.#usage[waiting.kind].bytes -= waiting.bytes
     this.#unpredictable.delete(waiting)
     if (identity !== null) {
-      if (this.#byIdentity.get(nameOf(identity)) === waiting) this.#byIdentity.delete(nameOf(identity))
+      if (this.#byIdentity.get(identityKey(identity)) === waiting)
+        this.#byIdentity.delete(identityKey(identity))
       const session = this.#sessions.get(identity.session)
       if (session !== undefined && --session.count === 0) this.#sessions.delete(identity.session)
     }
@@ -197,7 +198,9 @@ export class WaitingWriteQueue {
 
   /** Returns the writes that wait because of a conflict, and that a write names as its predecessors. */
   namedBy({ session, after = [] }: ExactlyOnceWriteId): WaitingWrite[] {
-    return after.flatMap((requestNumber) => this.#byIdentity.get(nameOf({ session, requestNumber })) ?? [])
+    return after.flatMap(
+      (requestNumber) => this.#byIdentity.get(identityKey({ session, requestNumber })) ?? [],
+    )
   }
 
   /** Notes which writes a client has given up, as a later write of its session says. */
@@ -247,7 +250,10 @@ export class WaitingWriteQueue {
     return this.hasKey(key)
   }
 
-  /** Whether a script that writes other keys in each run has met this prefix, so that mirrors could starve it. */
+  /**
+   * Whether a waiting script that writes different keys in each run has written a key with this prefix. New
+   * delegations to mirrors could then starve the script.
+   */
   blocksPrefix(prefix: Key): boolean {
     for (const { keys } of this.#unpredictable)
       for (const key of keys) if (key.startsWith(prefix)) return true
@@ -255,8 +261,10 @@ export class WaitingWriteQueue {
   }
 }
 
-const nameOf = ({ session, requestNumber }: Pick<ExactlyOnceWriteId, 'session' | 'requestNumber'>): string =>
-  `${session}/${requestNumber}`
+const identityKey = ({
+  session,
+  requestNumber,
+}: Pick<ExactlyOnceWriteId, 'session' | 'requestNumber'>): string => `${session}/${requestNumber}`
 
 function addToIndex<Name>(index: Map<Name, Set<WaitingWrite>>, name: Name, waiting: WaitingWrite): void {
   index.set(name, (index.get(name) ?? new Set()).add(waiting))

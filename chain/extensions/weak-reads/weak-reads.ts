@@ -135,7 +135,7 @@ function visibleDirty(
 ): DirtyVersion | null {
   const versions = replica.log.dirtyVersions(key)
   if (versions === null) return null
-  let count = withinBound(replica, versions, consistency)
+  let count = countVersionsWithinBound(replica, versions, consistency)
   // Never return an older version than the client has already seen, even if the read's bound would allow
   // fewer dirty versions.
   while ((versions[count]?.version ?? Number.POSITIVE_INFINITY) <= atLeast) count++
@@ -145,7 +145,11 @@ function visibleDirty(
 /**
  * Returns how many of a key's dirty versions, counted from the oldest, a read with this consistency may see.
  */
-function withinBound(replica: Replica, versions: readonly DirtyVersion[], consistency: Consistency): number {
+function countVersionsWithinBound(
+  replica: Replica,
+  versions: readonly DirtyVersion[],
+  consistency: Consistency,
+): number {
   switch (consistency.type) {
     case 'strong':
       return 0
@@ -157,8 +161,8 @@ function withinBound(replica: Replica, versions: readonly DirtyVersion[], consis
       // Check only the age of the oldest dirty version. If it has waited longer than `maxAgeMs` for its
       // commit, return no dirty version at all, because the newer ones cannot commit before it.
       const oldest = versions[0]
-      const young = oldest !== undefined && replica.nowMs - oldest.receivedAt <= consistency.maxAgeMs
-      return young ? versions.length : 0
+      const isRecent = oldest !== undefined && replica.nowMs - oldest.receivedAt <= consistency.maxAgeMs
+      return isRecent ? versions.length : 0
     }
     default:
       return unreachable(consistency)
