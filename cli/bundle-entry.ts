@@ -10,7 +10,7 @@ async function run(words: readonly string[]): Promise<void> {
     console.log(formatHelpOverview())
   } else {
     const { runCommandLine } = await import('./command-line.ts')
-    const meant = words[0] === 'help' ? [...words.slice(1), '--help'] : words
-    await runCommandLine(meant, await loadCommands(meant[0] ?? ''))
+    const args = words[0] === 'help' ? [...words.slice(1), '--help'] : words
+    await runCommandLine(args, await loadCommands(args[0] ?? ''))
   }
 }

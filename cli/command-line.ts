@@ -11,6 +11,8 @@ import { refuseRepeatedOptions } from './options/repeated-options.ts'
 import { exitWithError } from './output/exit-with-error.ts'
 import { exitOnBrokenPipe } from './output/print.ts'
 
+const HELP_COLUMNS_MAX = 110
+
 /** Runs the command that these words of a command line name. */
 export async function runCommandLine(given: readonly string[], commands: CommandModule[]): Promise<void> {
   setPrivateUmask()
@@ -47,10 +49,10 @@ export async function runCommandLine(given: readonly string[], commands: Command
     .strict()
     .alias('h', 'help')
     .group(['config', 'help'], 'Every command:')
-    .wrap(Math.min(110, process.stdout.columns ?? 110))
+    .wrap(Math.min(HELP_COLUMNS_MAX, process.stdout.columns ?? HELP_COLUMNS_MAX))
     .fail((message, error, usage) => {
-      const written = usageErrorMessage(error)
-      return exitWithError(written ?? message, written === null ? error : undefined, usage)
+      const usageMessage = usageErrorMessage(error)
+      return exitWithError(usageMessage ?? message, usageMessage === null ? error : undefined, usage)
     })
 
   await parser.parseAsync()

@@ -3,15 +3,15 @@ import type { Argv, CommandModule, InferredOptionTypes, Options } from 'yargs'
 import { refuseStoreOnWindows } from '../runtime/supported-systems.ts'
 import { COLLAPSED_HELP_GROUPS, HELP_ALL_FLAG } from './options/option-groups.ts'
 
-type Table = Readonly<Record<string, Options>>
+type OptionTable = Readonly<Record<string, Options>>
 
-interface Definition<Positionals extends Table, Given extends Table> {
+interface Definition<Positionals extends OptionTable, Flags extends OptionTable> {
   /** Name and positional arguments in the notation of yargs, such as `get <keys..>`. */
   readonly command: string
   readonly aliases?: readonly string[]
   readonly describe: string
   readonly positionals?: Positionals
-  readonly options?: Given
+  readonly options?: Flags
   /** Examples of command lines, each with its effect. */
   readonly examples?: Readonly<Record<string, string>>
   readonly epilogue?: string
@@ -19,18 +19,18 @@ interface Definition<Positionals extends Table, Given extends Table> {
   readonly commands?: readonly CommandModule[]
   /** Whether the command runs a part of the store, or changes its directory. Windows refuses such a command. */
   readonly hostsStore?: boolean
-  readonly handler?: (args: InferredOptionTypes<Positionals & Given>) => void | Promise<void>
+  readonly handler?: (args: InferredOptionTypes<Positionals & Flags>) => void | Promise<void>
 }
 
 /**
  * Builds a yargs command. The types of its arguments are inferred from the tables of positionals and options.
  */
 export function defineCommand<
-  Positionals extends Table = Record<never, never>,
-  Given extends Table = Record<never, never>,
->(definition: Definition<Positionals, Given>): CommandModule {
+  Positionals extends OptionTable = Record<never, never>,
+  Flags extends OptionTable = Record<never, never>,
+>(definition: Definition<Positionals, Flags>): CommandModule {
   const { command, aliases = [], describe, handler = () => {} } = definition
-  const builder = (yargs: Argv) => build(yargs, definition as unknown as Definition<Table, Table>)
+  const builder = (yargs: Argv) => build(yargs, definition as unknown as Definition<OptionTable, OptionTable>)
   // yargs reports the error of a rejected promise, but lets one that is thrown end the process with a stack
   // trace.
   const run: CommandModule['handler'] = async (args) => {
@@ -40,7 +40,7 @@ export function defineCommand<
   return { command, aliases, describe, builder, handler: run }
 }
 
-function build(yargs: Argv, definition: Definition<Table, Table>): Argv {
+function build(yargs: Argv, definition: Definition<OptionTable, OptionTable>): Argv {
   const { positionals = {}, options = {}, examples = {}, epilogue, commands = [], handler } = definition
   if ('version' in options) yargs.version(false)
   else if (commands.length === 0) yargs.hide('version')
@@ -48,9 +48,9 @@ function build(yargs: Argv, definition: Definition<Table, Table>): Argv {
   const hasDefault = handler !== undefined || commands.some(({ aliases }) => aliases?.includes('$0'))
   if (!hasDefault) yargs.demandCommand(1, `Name a subcommand: ${namesOf(commands)}`)
   for (const [name, positional] of Object.entries(positionals)) yargs.positional(name, positional as never)
-  // yargs prints groups in the order in which it hears of them.
-  const own = Object.keys(options).filter((name) => options[name]?.group === undefined)
-  yargs.group(own, 'Options:').options(options)
+  // yargs prints groups in the order in which they are declared.
+  const ungrouped = Object.keys(options).filter((name) => options[name]?.group === undefined)
+  yargs.group(ungrouped, 'Options:').options(options)
   // If a command has its own handler, its subcommands neither accept nor list its options.
   if (handler !== undefined && commands.length > 0)
     for (const name of Object.keys(options)) yargs.option(name, { global: false })
@@ -58,12 +58,12 @@ function build(yargs: Argv, definition: Definition<Table, Table>): Argv {
   if (epilogue !== undefined) yargs.epilogue(epilogue)
   // The shell's completion would leave out hidden options, too.
   if (![HELP_ALL_FLAG, '--get-yargs-completions'].some((word) => process.argv.includes(word)))
-    fold(yargs, options)
+    hideCollapsedGroups(yargs, options)
   return yargs
 }
 
 /** Hides the options of rarely used groups, and adds a line that says how to see them. */
-function fold(yargs: Argv, options: Table): void {
+function hideCollapsedGroups(yargs: Argv, options: OptionTable): void {
   const titles = new Set<string>()
   for (const [name, { group = '' }] of Object.entries(options)) {
     if (!COLLAPSED_HELP_GROUPS.includes(group)) continue

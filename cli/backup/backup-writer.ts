@@ -72,8 +72,8 @@ interface Destination {
 export class BackupWriter {
   readonly #destination: Destination
   #hash: Hash = createHash('sha256')
-  #at = 0
-  /** The size of the draft. After `rewind`, it is greater than `#at`. */
+  #offset = 0
+  /** The size of the draft. After `rewind`, it is greater than `#offset`. */
   #size = 0
   #items = 0
   /** The point in the file at which the current chain begins (see `rewind`). */
@@ -89,7 +89,7 @@ export class BackupWriter {
   }
 
   get bytes(): number {
-    return this.#at
+    return this.#offset
   }
 
   /** Begins the backup, and discards all that was written before. */
@@ -106,9 +106,9 @@ export class BackupWriter {
     this.#hash.update(bytes)
     // A disk that fills takes a part of the bytes without an error. Only the next write fails.
     for (let done = 0; done < bytes.length; )
-      done += tryWrite(location, () => writeSync(fd, bytes, done, bytes.length - done, this.#at + done))
-    this.#at += bytes.length
-    this.#size = Math.max(this.#size, this.#at)
+      done += tryWrite(location, () => writeSync(fd, bytes, done, bytes.length - done, this.#offset + done))
+    this.#offset += bytes.length
+    this.#size = Math.max(this.#size, this.#offset)
   }
 
   addItems(count: number): void {
@@ -117,12 +117,12 @@ export class BackupWriter {
 
   /** Sets the point that `rewind` returns to. A chain may have to be copied again from another server. */
   beginChain(): void {
-    this.#mark = { at: this.#at, items: this.#items, hash: this.#hash.copy() }
+    this.#mark = { at: this.#offset, items: this.#items, hash: this.#hash.copy() }
   }
 
   rewind(): void {
     if (this.#mark === null) return
-    this.#at = this.#mark.at
+    this.#offset = this.#mark.at
     this.#items = this.#mark.items
     this.#hash = this.#mark.hash.copy()
   }
@@ -133,7 +133,7 @@ export class BackupWriter {
     const end: BackupTrailer = { items: this.#items, sha256: this.#hash.copy().digest('hex') }
     this.write(encodeJsonBlock('end', end))
     // Mounts of object stores cannot truncate, so do not ask for it without need.
-    if (this.#size > this.#at) tryWrite(location, () => ftruncateSync(fd, this.#at))
+    if (this.#size > this.#offset) tryWrite(location, () => ftruncateSync(fd, this.#offset))
     await this.#destination.deliver()
     return end
   }
@@ -195,8 +195,8 @@ function openStream(path: string): Destination {
   const name = out === STDOUT ? 'the standard output' : path
   const location = `a temporary file in ${tmpdir()} (TMPDIR names another directory)`
   const fd = tryWrite(location, openTempFile)
-  // Node.js makes such an output non-blocking, so only its own stream can wait for a slow reader. But for a
-  // file, that stream ignores a write that is only partly done.
+  // Node.js makes a piped standard output non-blocking, so only `process.stdout` can wait for a slow reader.
+  // But if the output is a file, `process.stdout` ignores partial writes, so we write to it directly.
   const isPipe = out === STDOUT && (fstatSync(out).isFIFO() || fstatSync(out).isSocket())
   return {
     fd,

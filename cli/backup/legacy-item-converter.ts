@@ -18,14 +18,14 @@ const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
  */
 export class LegacyBackupItemConverter {
   /** The key prefixes of deleted collections. Their members may still be in the backup, and are skipped. */
-  readonly #dead = new Set<Key>()
+  readonly #deletedPrefixes = new Set<Key>()
   /** The collection whose members are being read. */
   #open: { readonly siblings: Key; readonly batch: CollectionRecordBatcher } | null = null
   /**
    * Records that set a collection's expiry time, but were read before the collection's members. They are held
    * back until the end of the chain, when the members have been restored.
    */
-  readonly #early: CollectionRecord[] = []
+  readonly #heldExpiries: CollectionRecord[] = []
 
   /** Takes the next item, and returns the records that it completes. It copies the bytes that it keeps. */
   take(item: StoredItem): ImportExportRecord[] {
@@ -33,26 +33,26 @@ export class LegacyBackupItemConverter {
     const part = decodeLegacyPartKey(key)
     if (part !== null) return this.#takeMember(part, item.value)
     if (key.startsWith(TOMBSTONE_KEY_PREFIX)) {
-      this.#dead.add(partPrefixOfTombstoneOrTrim(key))
+      this.#deletedPrefixes.add(partPrefixOfTombstoneOrTrim(key))
       return []
     }
     const record = recordOf(item)
     if (record === null) return []
     if (key > RESERVED_KEYS_START || 'value' in record) return [...this.#close(), record]
-    this.#early.push(record)
+    this.#heldExpiries.push(record)
     return []
   }
 
   /** Returns the records that are still buffered. Call this after the last item of a chain. */
   end(): ImportExportRecord[] {
-    return [...this.#close(), ...this.#early]
+    return [...this.#close(), ...this.#heldExpiries]
   }
 
   #takeMember(
     { key, siblings, type, member }: LegacyCollectionPart,
     value: Uint8Array,
   ): ImportExportRecord[] {
-    if (member === null || this.#dead.has(siblings)) return []
+    if (member === null || this.#deletedPrefixes.has(siblings)) return []
     const records = this.#open?.siblings === siblings ? [] : this.#close()
     this.#open ??= {
       siblings,

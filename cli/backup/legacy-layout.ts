@@ -6,21 +6,25 @@
 import { type CollectionType, isCollectionRoot, RESERVED_KEYS_START } from '../../protocol/collections.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
 
-const PART = `${RESERVED_KEYS_START}p`
+/**
+ * The key of a part consists of this prefix, the length of the collection's key (big-endian), that key, the
+ * seq at which the collection was created (`born`), a letter for the type, a position, and the member's
+ * name.
+ */
+const PART_PREFIX = `${RESERVED_KEYS_START}p`
+const KEY_LENGTH_BYTES = 2
 const BORN_BYTES = 7
 const POSITION_BYTES = 4
 /** A root's type is the byte at this offset. It is an index into `TYPES`. */
-const TYPE_AT = 8
+const TYPE_OFFSET = 8
 const TYPES = ['hash', 'set', 'zset', 'list'] as const
-/**
- * The type of collection for each letter of a part. Parts with `ORDER` repeat the members of a sorted set.
- */
-const ORDER = 'o'
-const LETTERS: Readonly<Record<string, CollectionType>> = {
+/** Parts with this letter only repeat the members of a sorted set. */
+const ORDER_LETTER = 'o'
+const TYPE_BY_LETTER: Readonly<Record<string, CollectionType>> = {
   m: 'hash',
   s: 'set',
   z: 'zset',
-  [ORDER]: 'zset',
+  [ORDER_LETTER]: 'zset',
   l: 'list',
 }
 
@@ -39,22 +43,23 @@ export interface LegacyCollectionPart {
  * @returns null for any other key.
  */
 export function decodeLegacyPartKey(key: Key): LegacyCollectionPart | null {
-  if (!key.startsWith(PART)) return null
-  const from = PART.length + 2
-  const end = from + key.charCodeAt(from - 2) * 0x100 + key.charCodeAt(from - 1)
-  const letterAt = end + BORN_BYTES
+  if (!key.startsWith(PART_PREFIX)) return null
+  const keyStart = PART_PREFIX.length + KEY_LENGTH_BYTES
+  const keyEnd =
+    keyStart + key.charCodeAt(PART_PREFIX.length) * 0x100 + key.charCodeAt(PART_PREFIX.length + 1)
+  const letterAt = keyEnd + BORN_BYTES
   const letter = key.charAt(letterAt)
-  const type = LETTERS[letter]
+  const type = TYPE_BY_LETTER[letter]
   if (type === undefined) return null
   const name = type === 'list' ? '' : key.slice(letterAt + 1 + POSITION_BYTES)
   return {
-    key: asKey(key.slice(from, end)),
+    key: asKey(key.slice(keyStart, keyEnd)),
     siblings: asKey(key.slice(0, letterAt)),
     type,
-    member: letter === ORDER ? null : name,
+    member: letter === ORDER_LETTER ? null : name,
   }
 }
 
 /** Returns the type of a root that an earlier build wrote, or null for a plain value. */
 export const legacyCollectionType = (value: Uint8Array): CollectionType | null =>
-  isCollectionRoot(value) ? (TYPES[value[TYPE_AT] ?? 0] ?? null) : null
+  isCollectionRoot(value) ? (TYPES[value[TYPE_OFFSET] ?? 0] ?? null) : null

@@ -9,13 +9,13 @@ import type { ServerStatusSurvey } from '../recover/from-servers.ts'
 import type { BackupClusterInfo } from './take-backup.ts'
 
 /** Collects what a backup needs to know about the cluster from the data servers, without the coordinators. */
-export function toBackupClusterInfo({ asked, statuses: heard }: ServerStatusSurvey): BackupClusterInfo {
-  const options = newestClusterOptions(heard.flatMap(({ cluster }) => cluster ?? []))
+export function toBackupClusterInfo({ asked, statuses }: ServerStatusSurvey): BackupClusterInfo {
+  const options = newestClusterOptions(statuses.flatMap(({ cluster }) => cluster ?? []))
   if (options === null)
     throw new Error(
       `no data server reported its cluster: ${asked.map(({ address, error }) => `${address}: ${error}`).join('; ')}`,
     )
-  const reports = heard.map(toCoordinatorRecoveryReport)
+  const reports = statuses.map(toCoordinatorRecoveryReport)
   const names = chainIdsForCount(withChainCountCoveringKnownChains(options, reports).chainCount)
   const { configurations } = recoverChainConfigs(names, reports)
   return {
@@ -27,7 +27,7 @@ export function toBackupClusterInfo({ asked, statuses: heard }: ServerStatusSurv
       }))
       .filter(({ config }) => !config?.removed),
     servers: new Map(
-      heard.map(({ server, address, httpPort }) => [
+      statuses.map(({ server, address, httpPort }) => [
         server,
         { host: address?.host ?? '127.0.0.1', httpPort },
       ]),

@@ -33,37 +33,38 @@ export async function restoreBackup(
   const { overwrite = false, outstandingMax, progress } = options
   const prefix = Buffer.from(options.prefix ?? '')
   const importer = new RecordImporter(createImportDestination(client), { outstandingMax, unit: 'record' })
-  let records = 0
-  let keys = 0
+  let recordCount = 0
+  let keyCount = 0
   let expired = 0
   // This is decided once for each key, because a collection may have several records.
   let hasExpired = false
-  const put = async (made: readonly ImportExportRecord[]) => {
-    for (const record of made) {
+  const put = async (records: readonly ImportExportRecord[]) => {
+    for (const record of records) {
       if (!record.key.subarray(0, prefix.length).equals(prefix)) continue
-      if (!('more' in record && record.more)) {
-        keys++
+      const continuesCollection = 'more' in record && record.more
+      if (!continuesCollection) {
+        keyCount++
         hasExpired = record.expiresAt !== null && Number(record.expiresAt) <= Date.now()
         if (hasExpired) expired++
       }
-      if (!(hasExpired && overwrite)) await importer.put(++records, record)
+      if (!(hasExpired && overwrite)) await importer.put(++recordCount, record)
     }
     if (importer.error !== null) throw importer.error
   }
-  let collections: BackupItemConverter | LegacyBackupItemConverter = new BackupItemConverter()
+  let converter: BackupItemConverter | LegacyBackupItemConverter = new BackupItemConverter()
   try {
     await readAndVerifyBackup(backup, {
       onBytes: (count) => progress?.addBytes(count),
       onBlock: async (block) => {
         const { type, payload } = block
         if (type === 'chain')
-          collections =
+          converter =
             parseJsonBlock(backupChainHeaderSchema, block).format === undefined
               ? new LegacyBackupItemConverter()
               : new BackupItemConverter()
-        if (type === 'chain-end') await put(collections.end())
+        if (type === 'chain-end') await put(converter.end())
         if (type !== 'items') return
-        for (const item of decodeItemBlock(payload)) await put(collections.take(item))
+        for (const item of decodeItemBlock(payload)) await put(converter.take(item))
         progress?.records(importer.stored)
       },
     })
@@ -71,5 +72,5 @@ export async function restoreBackup(
     await importer.drain()
   }
   if (importer.error !== null) throw importer.error
-  return { stored: keys - expired, expired }
+  return { stored: keyCount - expired, expired }
 }

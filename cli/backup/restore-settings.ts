@@ -26,58 +26,66 @@ interface SettingsPlan {
   readonly warnings: readonly string[]
 }
 
+const DEFAULT_COORDINATOR_COUNT = 3
+
 /**
+ * Returns the changes that give the target cluster the saved settings, as far as it can meet them.
+ *
  * Only the options that are listed here are ever copied. The others, such as the cluster's id, its generation
  * and its protocol version, belong to the machines, and not to the service.
  */
 export function planSettings(saved: SavedSettings, target: RestoreTarget): SettingsPlan {
   const old = saved.options
-  const now = target.options
+  const current = target.options
   const change: Partial<ClusterOptions> = {}
   const warnings: string[] = []
-  const take = (...names: (keyof ClusterOptions)[]) => {
+  const restore = (...names: (keyof ClusterOptions)[]) => {
     for (const name of names) Object.assign(change, { [name]: old[name] })
   }
-  const leave = (setting: string, why: string) =>
+  const skipWithWarning = (setting: string, why: string) =>
     warnings.push(`the setting ${setting} is not restored: ${why}`)
 
-  take('durability', 'sessionTimeoutMs', 'silenceMs', 'aloneAfterMs', 'autoCompact')
-  take('openSentinel', 'splitMset', 'scriptWork')
-  if (old.replication !== now.replication)
-    leave(`replication ${old.replication}`, `this cluster was created with ${now.replication}`)
-  if (countChains(old) !== countChains(now))
-    leave(
+  restore('durability', 'sessionTimeoutMs', 'silenceMs', 'aloneAfterMs', 'autoCompact')
+  restore('openSentinel', 'splitMset', 'scriptWork')
+  if (old.replication !== current.replication)
+    skipWithWarning(`replication ${old.replication}`, `this cluster was created with ${current.replication}`)
+  if (countChains(old) !== countChains(current))
+    skipWithWarning(
       `chains ${countChains(old)}`,
-      `this cluster has ${countChains(now)}; see \`catenary scale --chains\``,
+      `this cluster has ${countChains(current)}; see \`catenary scale --chains\``,
     )
 
-  const replicas = `replicas ${[old.replicationFactor, ...Object.entries(old.chainReplicas ?? {}).map(([chain, count]) => `${chain} has ${count}`)].join(', ')}`
-  const obstacle = obstacleToReplicas(old, target)
-  if (obstacle === null) take('replicationFactor', 'chainReplicas')
-  else leave(replicas, obstacle)
-  if (!hasFixedMembers(now.replication)) take('autoBalance', 'demoteSlow')
-  const misfit = obstacleToPlacement(old, { ...target, options: { ...now, ...change } })
-  if (misfit === null) take('placement')
+  const countsOfChains = Object.entries(old.chainReplicas ?? {}).map(
+    ([chain, count]) => `${chain} has ${count}`,
+  )
+  const replicas = `replicas ${[old.replicationFactor, ...countsOfChains].join(', ')}`
+  const replicasObstacle = obstacleToReplicas(old, target)
+  if (replicasObstacle === null) restore('replicationFactor', 'chainReplicas')
+  else skipWithWarning(replicas, replicasObstacle)
+  if (!hasFixedMembers(current.replication)) restore('autoBalance', 'demoteSlow')
+  const placementObstacle = obstacleToPlacement(old, { ...target, options: { ...current, ...change } })
+  if (placementObstacle === null) restore('placement')
   else {
-    leave(`placement ${placementToText(old.placement ?? [])}`, misfit)
-    if (!placementFits({ ...now, ...change })) Object.assign(change, { placement: [] })
+    skipWithWarning(`placement ${placementToText(old.placement ?? [])}`, placementObstacle)
+    if (!placementFits({ ...current, ...change })) Object.assign(change, { placement: [] })
   }
 
-  const { coordinators = 3 } = old
-  if (coordinators !== (now.coordinators ?? 3) && saved.hasNodes) {
+  const { coordinators = DEFAULT_COORDINATOR_COUNT } = old
+  if (coordinators !== (current.coordinators ?? DEFAULT_COORDINATOR_COUNT) && saved.hasNodes) {
     if (target.hasNodes && target.servers.length >= coordinators) Object.assign(change, { coordinators })
-    else leave(`coordinators ${coordinators}`, 'see `catenary scale --coordinators`')
+    else skipWithWarning(`coordinators ${coordinators}`, 'see `catenary scale --coordinators`')
   }
   // A cluster without nodes has no settings for their ports, so its backup says nothing about them.
   for (const [name, setting, needsTls] of saved.hasNodes ? portSettings(old) : []) {
-    if (old[name] !== undefined && !target.hasNodes) leave(setting, 'it is for `catenary node`')
-    else if (needsTls && !target.usesTls) leave(setting, 'this cluster has no TLS')
-    else take(name)
+    if (old[name] !== undefined && !target.hasNodes) skipWithWarning(setting, 'it is for `catenary node`')
+    else if (needsTls && !target.usesTls) skipWithWarning(setting, 'this cluster has no TLS')
+    else restore(name)
   }
-  const loss = describeDurabilityReduction(now, { ...now, ...change })
+  const loss = describeDurabilityReduction(current, { ...current, ...change })
   return { change, warnings: loss === null ? warnings : [...warnings, `as in the old cluster: ${loss}`] }
 }
 
+/** Lists the options of ports, each with its text for warnings, and whether its value needs TLS. */
 const portSettings = ({ plainRedis, zookeeperApps }: ClusterOptions) =>
   [
     ['plainRedis', 'plain-redis off', plainRedis === false],
@@ -97,16 +105,19 @@ function placementFits(options: ClusterOptions): boolean {
   return placed === 0 || replicaCounts(options).every((count) => count === placed)
 }
 
-function obstacleToReplicas(old: ClusterOptions, { options: now, servers }: RestoreTarget): string | null {
+function obstacleToReplicas(
+  old: ClusterOptions,
+  { options: current, servers }: RestoreTarget,
+): string | null {
   const wanted = replicaCounts(old)
-  const present = replicaCounts(now)
-  if (hasFixedMembers(now.replication) && wanted.join() !== present.join())
+  const present = replicaCounts(current)
+  if (hasFixedMembers(current.replication) && wanted.join() !== present.join())
     return 'the members of a quorum are fixed'
   if (Math.max(...wanted) > Math.max(servers.length, ...present))
     return `this cluster has ${servers.length} data servers`
   if (Math.min(...wanted) < 2 && Math.min(...present) > 1)
     return 'it would leave one copy of the data; see `catenary scale --replicas`'
-  if (old.chainReplicas !== undefined && old.chainCount !== now.chainCount)
+  if (old.chainReplicas !== undefined && old.chainCount !== current.chainCount)
     return 'this cluster has other chains'
   return null
 }

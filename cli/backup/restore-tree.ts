@@ -26,12 +26,15 @@ export interface SavedTree {
   readonly znodes: readonly SavedZnode[]
 }
 
-/** Our leader raises the zxid at its next tick. Coordinators that answer so many polls first never will. */
-const RAISE_POLLS = 50
+/**
+ * How often to check whether the zxid was raised. Catenary's coordinators raise it at the leader's next tick.
+ * If it has not risen after this many polls, the coordinators do not support that.
+ */
+const ZXID_POLLS_MAX = 50
 const POLL_MS = 100
-/** The distance that is kept from the old cluster's floor, if this machine's clock is behind that. */
+/** This is added to the old cluster's zxid floor if this machine's clock does not give a higher one. */
 const ZXID_MARGIN = 2 ** 32
-const USERS = `${CLUSTER_ZNODE_PATHS.users}/`
+const USER_PATH_PREFIX = `${CLUSTER_ZNODE_PATHS.users}/`
 
 const warn = (text: string) => printToStderr(`warning: ${text}`)
 
@@ -43,6 +46,7 @@ const savedText = (saved: SavedTree, path: string) =>
 export async function raiseFencingTokens(client: CoordinatorClient, saved: SavedTree): Promise<void> {
   const path = CLUSTER_ZNODE_PATHS.zxidFloor
   const oldFloor = zxidFloorFromText(savedText(saved, path)) ?? 0
+  // The floor is a time in microseconds.
   let floor = 1000 * Math.max(Date.now(), Date.parse(saved.head.begunAt) || 0)
   if (floor <= oldFloor) {
     warn('the fencing tokens of the old cluster were ahead of the clock of this machine: check that clock')
@@ -54,7 +58,7 @@ export async function raiseFencingTokens(client: CoordinatorClient, saved: Saved
     if ((await client.exists(path)) === null) await client.create(path, String(floor))
     else await client.setData(path, String(floor))
   })
-  for (let polls = 0; polls < RAISE_POLLS; polls++) {
+  for (let polls = 0; polls < ZXID_POLLS_MAX; polls++) {
     await repeatUntilAnswered(() => client.sync(path))
     if (client.session.lastZxid >= floor) return
     await sleep(POLL_MS)
@@ -126,7 +130,7 @@ export async function restoreUsers(
   { ticket }: DiscoveredClusterTarget,
   replaces: boolean,
 ): Promise<void> {
-  const users = znodes.filter(({ path }) => path.startsWith(USERS))
+  const users = znodes.filter(({ path }) => path.startsWith(USER_PATH_PREFIX))
   // A backup without users may be one of a cluster without logins, or of somebody who could not read them.
   if (users.length === 0 && head.znodesLeftOut !== undefined) return
   const present = await repeatUntilAnswered(() => nullIfNoNode(client.getChildren(CLUSTER_ZNODE_PATHS.users)))
@@ -135,9 +139,9 @@ export async function restoreUsers(
     return
   }
   // Replacing the user who is logged in would end this session, and may lock the operator out.
-  const isOther = (path: string) => ticket === null || path !== userZnodePath(ticket.user)
+  const isOtherUser = (path: string) => ticket === null || path !== userZnodePath(ticket.user)
   await repeatUntilAnswered(() => client.ensurePath(CLUSTER_ZNODE_PATHS.users))
-  const wanted = users.filter(({ path }) => isOther(path)).map((user) => ({ ...user, version: 0 }))
+  const wanted = users.filter(({ path }) => isOtherUser(path)).map((user) => ({ ...user, version: 0 }))
   const { created, replaced, kept, refused } = await restoreZnodes(client, wanted, replaces)
   if (refused.length > 0) throw new Error(`${refused.join(', ')}: only an admin may restore users`)
   printToStderr(`restored ${created + replaced} users${kept.length > 0 ? `; ${kept.length} existed` : ''}`)
@@ -145,7 +149,7 @@ export async function restoreUsers(
   const saved = new Set(users.map(({ path }) => path))
   for (const name of present ?? []) {
     const path = userZnodePath(name)
-    if (saved.has(path) || !isOther(path)) continue
+    if (saved.has(path) || !isOtherUser(path)) continue
     await repeatUntilAnswered(() => client.delete(path)).catch((error: unknown) => {
       if (!isCoordinatorError(error, 'NO_NODE')) throw error
     })

@@ -36,12 +36,15 @@ import type { ZnodeBackup } from './znode-backup.ts'
 
 /** A server that sends nothing for this long counts as failed. */
 const SILENT_MS = 30_000
-const TRIES = 5
+const CHAIN_TRIES_MAX = 5
 /** Pause before the second try. Each further pause is twice as long. */
 const PAUSE_MS = 100
 
 /** A backup restarts if the cluster changes meanwhile, but at most this many times. */
 const RESTARTS_MAX = 20
+
+const HTTP_FORBIDDEN = 403
+const HTTP_NOT_IMPLEMENTED = 501
 
 /** Slots have moved between chains, or a restore has begun. */
 class ClusterChangedError extends Error {}
@@ -153,28 +156,29 @@ async function takeOnce(
   })
   writer.begin(head)
   for (const block of znodes?.blocks ?? []) writer.write(encodeJsonBlock('znodes', block))
-  const heads: BackupChainHeader[] = []
+  const chainHeaders: BackupChainHeader[] = []
   for (const chain of chains) {
     const copy = { chain, clusterId, readCluster, authorization, tls, callbacks }
     writer.beginChain()
-    heads.push(
-      await (survivors === null ? copyChain(writer, copy, TRIES) : copyWhatIsLeft(writer, copy, survivors)),
-    )
+    if (survivors === null) chainHeaders.push(await copyChain(writer, copy, CHAIN_TRIES_MAX))
+    else chainHeaders.push(await copyChainAllowingStale(writer, copy, survivors))
   }
   checkSlots(
-    heads,
+    chainHeaders,
     chainsLeftOut.flatMap((chain) => assignSlots(metadata.chains).get(chain) ?? []),
   )
   // The loss of the coordinators at this point must not cost a backup that is complete.
   if (restores.length === 0 && (await readRestores().catch(() => [])).length > 0)
     throw new ClusterChangedError('a restore has begun while the chains were copied')
   const end = await writer.finish()
-  return { head, bytes: writer.bytes, chains: heads, znodes: znodes?.count ?? 0, end }
+  return { head, bytes: writer.bytes, chains: chainHeaders, znodes: znodes?.count ?? 0, end }
 }
 
 /**
- * Keeps 0.4.0, which ignores unknown fields, from taking a backup with warnings for a whole one. While the
- * cluster may go back, 0.4.0 must be able to restore it. Any `znodesLeftOut` then makes it count as incomplete.
+ * Marks a backup that has warnings, so that release 0.4.0, which ignores unknown fields, does not treat it as
+ * complete. Normally it gets a newer format, which 0.4.0 refuses. But while the cluster may still be
+ * downgraded, 0.4.0 must be able to restore it. It then gets `znodesLeftOut`, which 0.4.0 reads as
+ * incomplete.
  */
 function guardAgainstOlderReaders({ options }: BackupClusterInfo, head: BackupHeader): BackupHeader {
   if (!head.isStale && head.unfinishedRestores === undefined) return head
@@ -184,14 +188,14 @@ function guardAgainstOlderReaders({ options }: BackupClusterInfo, head: BackupHe
 }
 
 /** @throws if slots moved between two chains during the backup, so that keys may be missing or duplicated. */
-function checkSlots(heads: readonly BackupChainHeader[], leftOut: readonly SlotRange[]): void {
-  if (heads.some(({ slots }) => slots === undefined)) return
-  const all = [...heads.flatMap(({ slots = [] }) => slots), ...leftOut]
+function checkSlots(chainHeaders: readonly BackupChainHeader[], leftOut: readonly SlotRange[]): void {
+  if (chainHeaders.some(({ slots }) => slots === undefined)) return
+  const all = [...chainHeaders.flatMap(({ slots = [] }) => slots), ...leftOut]
   if (countSlots(all) !== SLOT_COUNT || countSlots(mergeRanges(all)) !== SLOT_COUNT)
     throw new ClusterChangedError('slots were moved between chains while they were copied')
 }
 
-interface Copy {
+interface ChainCopyOptions {
   readonly chain: string
   readonly clusterId: string
   readonly readCluster: () => Promise<BackupClusterInfo>
@@ -206,7 +210,7 @@ interface Copy {
  */
 async function copyChain(
   writer: BackupWriter,
-  copy: Copy,
+  copy: ChainCopyOptions,
   unavailableMax: number,
 ): Promise<BackupChainHeader> {
   const { chain, readCluster } = copy
@@ -217,15 +221,15 @@ async function copyChain(
     const outcome = await copyFromAny(writer, listBackupSourceServers(metadata, chain), copy, null)
     if (outcome.type === 'copied') return outcome.head
     if (outcome.type === 'unavailable' && tries >= unavailableMax) throw new UnconfirmedError(outcome.message)
-    if (tries === TRIES) throw new Error(outcome.message)
+    if (tries === CHAIN_TRIES_MAX) throw new Error(outcome.message)
     await new Promise((resolve) => setTimeout(resolve, PAUSE_MS * 2 ** (tries - 1)))
   }
 }
 
 /** Copies one chain of a stale backup. A chain that can still confirm its copy does so. */
-async function copyWhatIsLeft(
+async function copyChainAllowingStale(
   writer: BackupWriter,
-  copy: Copy,
+  copy: ChainCopyOptions,
   survivors: readonly DataServerStatus[],
 ): Promise<BackupChainHeader> {
   const confirmed = await copyChain(writer, copy, 1).catch((error: unknown) => {
@@ -255,7 +259,7 @@ type CopyOutcome =
 async function copyFromAny(
   writer: BackupWriter,
   sources: readonly BackupSource[],
-  copy: Copy,
+  copy: ChainCopyOptions,
   staleSlots: readonly SlotRange[] | null,
 ): Promise<CopyOutcome> {
   const { chain, callbacks } = copy
@@ -266,7 +270,7 @@ async function copyFromAny(
   for (const source of sources) {
     try {
       const response = await httpRequestToDataServer(source, path, copy)
-      type = 'failed'
+      type = 'failed' // the server has answered, so a later error does not mean that the chain is unavailable
       return { type: 'copied', head: await copyFrom(writer, response, copy) }
     } catch (error) {
       if (error instanceof RefusedError || error instanceof BackupWriteError) throw error
@@ -299,7 +303,7 @@ export function listBackupSourceServers(
 async function copyFrom(
   writer: BackupWriter,
   response: IncomingMessage,
-  copy: Copy,
+  copy: ChainCopyOptions,
 ): Promise<BackupChainHeader> {
   const { chain, clusterId, callbacks } = copy
   let head: BackupChainHeader | null = null
@@ -334,7 +338,7 @@ async function copyFrom(
 export async function httpRequestToDataServer(
   { host, httpPort: port }: Omit<BackupSource, 'name'>,
   path: string,
-  { authorization, tls }: Pick<Copy, 'authorization' | 'tls'>,
+  { authorization, tls }: Pick<ChainCopyOptions, 'authorization' | 'tls'>,
 ): Promise<IncomingMessage> {
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const request = httpGet({ host, port, path, authorization, tls }, resolve)
@@ -345,5 +349,7 @@ export async function httpRequestToDataServer(
   let text = ''
   for await (const chunk of response.setEncoding('utf8')) text += chunk
   if (response.statusCode === BACKUP_BUSY_STATUS) throw new BusyError(text)
-  throw [403, 501].includes(response.statusCode ?? 0) ? new RefusedError(text.trim()) : new Error(text)
+  throw [HTTP_FORBIDDEN, HTTP_NOT_IMPLEMENTED].includes(response.statusCode ?? 0)
+    ? new RefusedError(text.trim())
+    : new Error(text)
 }

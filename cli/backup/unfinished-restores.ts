@@ -80,12 +80,12 @@ export function optionsToContinue(part: RestorePart): string {
 
 /** Returns one message for each command that the operator has to run. */
 export function describeUnfinishedRestores(restores: readonly UnfinishedRestore[]): string[] {
-  const followsKeys = ({ takenAt }: UnfinishedRestore) =>
+  const hasUnfinishedFullRestore = ({ takenAt }: UnfinishedRestore) =>
     restores.some(
       ({ part, ...other }) => other.takenAt === takenAt && part.type === 'keys' && part.prefix === null,
     )
   const messages = restores
-    .filter((restore) => restore.part.type === 'keys' || !followsKeys(restore))
+    .filter((restore) => restore.part.type === 'keys' || !hasUnfinishedFullRestore(restore))
     .map(({ backup, takenAt, part }) => {
       const effect =
         part.type === 'keys'

@@ -15,12 +15,12 @@ import {
 import { printToStderr } from '../output/print.ts'
 
 const RETRY_PAUSE_MS = 200
-/** How often another client may create a znode between our look and our write. */
+/** The number of retries if another client creates a znode between our check and our `create`. */
 const RACES_MAX = 3
 /** Number of znodes that are read at a time. */
 const READ_AT_ONCE = 100
 /** A znode that the coordinators write themselves. */
-const CONFIG = '/zookeeper/config'
+const ENSEMBLE_CONFIG_PATH = '/zookeeper/config'
 
 export interface ZnodeBackup {
   /** The znodes in blocks of about 64 KiB. */
@@ -36,7 +36,7 @@ export async function readZnodesForBackup(client: CoordinatorClient): Promise<Zn
   const saved = new Set(['/'])
   const refused: string[] = []
   const blocks: SavedZnode[][] = []
-  let bytes = ITEM_BLOCK_TARGET_BYTES
+  let bytes = ITEM_BLOCK_TARGET_BYTES // so that the first znode begins a block
   let count = 0
   for (let i = 0; i < paths.length; i += READ_AT_ONCE) {
     const found = await Promise.all(paths.slice(i, i + READ_AT_ONCE).map((path) => readZnode(client, path)))
@@ -67,7 +67,7 @@ async function listPaths(client: CoordinatorClient, path: string, paths: string[
   })
   for (const name of [...names].sort()) {
     const child = childPath(path, name)
-    if (child === CONFIG) continue
+    if (child === ENSEMBLE_CONFIG_PATH) continue
     paths.push(child)
     await listPaths(client, child, paths)
   }
@@ -112,15 +112,15 @@ interface RestoredTree {
  * to repeat, and must look whether a znode exists before it creates it.
  */
 export async function repeatUntilAnswered<Result>(work: () => Promise<Result>): Promise<Result> {
-  for (let hasSaid = false, races = 0; ; await sleep(RETRY_PAUSE_MS)) {
+  for (let hasWarned = false, races = 0; ; await sleep(RETRY_PAUSE_MS)) {
     try {
       return await work()
     } catch (error) {
       if (isCoordinatorError(error, 'NODE_EXISTS') && ++races <= RACES_MAX) continue
       if (!isCoordinatorError(error, 'CONNECTION_LOSS', 'SESSION_EXPIRED', 'SESSION_MOVED', 'THROTTLED'))
         throw error
-      if (!hasSaid) printToStderr(`catenary: ${error.message}; trying again`)
-      hasSaid = true
+      if (!hasWarned) printToStderr(`catenary: ${error.message}; trying again`)
+      hasWarned = true
     }
   }
 }
@@ -167,11 +167,11 @@ async function restoreZnode(
   // based on the cluster's current secret.
   const isOwn = isClusterOwnedZnodePath(path)
   if (stat === null) {
-    const list = isOwn ? {} : { acl }
-    const first: MultiStep = { type: 'create', path, data: version === 0 ? data : null, ...list }
-    await write(client, path, data, version, [first])
+    const aclOption = isOwn ? {} : { acl }
+    const first: MultiStep = { type: 'create', path, data: version === 0 ? data : null, ...aclOption }
+    await writeRepeatedly(client, path, data, version, [first])
   } else {
-    await write(client, path, data, Math.max(1, version - stat.version), [])
+    await writeRepeatedly(client, path, data, Math.max(1, version - stat.version), [])
     if (!isOwn) await client.setAcl(path, acl)
   }
   await advanceSequenceCounter(
@@ -186,14 +186,14 @@ async function restoreZnode(
  * The writes are grouped into transactions. The last write of each transaction holds the data, so no reader
  * sees the znode empty.
  */
-async function write(
+async function writeRepeatedly(
   client: CoordinatorClient,
   path: string,
   data: Uint8Array,
   times: number,
-  before: readonly MultiStep[],
+  firstSteps: readonly MultiStep[],
 ): Promise<void> {
-  let steps = [...before]
+  let steps = [...firstSteps]
   for (let left = times; left > 0 || steps.length > 0; steps = []) {
     const count = Math.min(left, STEPS_MAX)
     for (let i = 1; i < count; i++) steps.push({ type: 'setData', path, data: null })

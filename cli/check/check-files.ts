@@ -26,14 +26,19 @@ interface CheckFilesOptions {
   readonly json: boolean
 }
 
-const STATUS: Readonly<Record<LinearizabilityConclusion | 'unreadable', number>> = {
+const EXIT_STATUS: Readonly<Record<LinearizabilityConclusion | 'unreadable', number>> = {
   linearizable: 0,
   'not-linearizable': 1,
   unreadable: 2,
   unknown: 3,
 }
 /** Exit statuses, worst first. The command exits with the worst status of any file. */
-const WORST_FIRST = [1, 2, 3, 0]
+const WORST_FIRST = [
+  EXIT_STATUS['not-linearizable'],
+  EXIT_STATUS.unreadable,
+  EXIT_STATUS.unknown,
+  EXIT_STATUS.linearizable,
+]
 
 /** Checks each file and prints the result. Returns the exit status. */
 export async function checkHistoryFiles(
@@ -41,7 +46,7 @@ export async function checkHistoryFiles(
   options: CheckFilesOptions,
 ): Promise<number> {
   const statuses = new Set<number>()
-  for (const file of files) statuses.add(STATUS[await checkFile(file, options)])
+  for (const file of files) statuses.add(EXIT_STATUS[await checkFile(file, options)])
   return WORST_FIRST.find((status) => statuses.has(status)) ?? 0
 }
 
@@ -52,10 +57,7 @@ async function checkFile(
   const name = file === '-' ? 'standard input' : file
   let history: ParsedHistory
   try {
-    history = parseHistoryInAnyFormat(
-      file === '-' ? await textOf(process.stdin) : await readFile(file, 'utf8'),
-      options.nil,
-    )
+    history = parseHistoryInAnyFormat(await readFileOrStdin(file), options.nil)
     refuseOtherModel(history.model, options.model)
   } catch (error) {
     printToStderr(`catenary: ${name}: ${whyUnreadable(error)}`)
@@ -72,9 +74,12 @@ async function checkFile(
   return verdict.conclusion
 }
 
+const readFileOrStdin = (file: string): Promise<string> =>
+  file === '-' ? textOf(process.stdin) : readFile(file, 'utf8')
+
 function verdictOn(history: ParsedHistory, options: CheckFilesOptions): LinearizabilityVerdict {
   const progress = new SearchProgress()
-  const end = options.timeoutMs === null ? null : performance.now() + options.timeoutMs
+  const deadlineMs = options.timeoutMs === null ? null : performance.now() + options.timeoutMs
   try {
     return checkLinearizability(history.operations, {
       model: options.model ?? history.model,
@@ -83,7 +88,7 @@ function verdictOn(history: ParsedHistory, options: CheckFilesOptions): Lineariz
       limits: {
         cacheBytesMax: options.cacheBytesMax,
         progress: (now) => progress.show(now),
-        ...(end === null ? {} : { expired: () => performance.now() > end }),
+        ...(deadlineMs === null ? {} : { expired: () => performance.now() > deadlineMs }),
       },
     })
   } finally {

@@ -81,8 +81,8 @@ export const replicaLagInEntries = ({ last }: ReportedChain, replica: ReplicaSta
  * the notes, and the newest copy is used.
  */
 export function newestChainStatusNotes(servers: readonly ServerStatus[]): readonly ChainStatusNote[] {
-  const heard = statusesOfAnsweringServers(servers).flatMap(({ managerNotes }) => managerNotes ?? [])
-  return heard.sort((a, b) => b.zxid - a.zxid)[0]?.notes ?? []
+  const copies = statusesOfAnsweringServers(servers).flatMap(({ managerNotes }) => managerNotes ?? [])
+  return copies.sort((a, b) => b.zxid - a.zxid)[0]?.notes ?? []
 }
 
 /**
@@ -209,6 +209,8 @@ function leaseText(ms: number, hearsCoordinators: boolean): string {
 }
 
 export const MIB = 1024 * 1024
+/** A failed compaction is an alarm only if more than this share of the file is free. */
+const ALARM_FREE_SHARE = 0.5
 
 function spaceAlarms({ server, space, replicas }: DataServerStatus): string[] {
   if (!space?.isShort) return []
@@ -233,7 +235,7 @@ export function listClusterAlarms(
       alarms.push(unready === status.cutOff ? unready : `${server} is not ready: ${unready}`)
     alarms.push(...spaceAlarms(status))
     for (const { chain, file } of status.replicas)
-      if (file?.compactionProblem && file.freeShare > 0.5)
+      if (file?.compactionProblem && file.freeShare > ALARM_FREE_SHARE)
         alarms.push(
           `${server}: its store of ${chain} is mostly free, and was not compacted: ${file.compactionProblem}`,
         )

@@ -90,26 +90,25 @@ export function describePendingChainCountChange({
   notes,
 }: ClusterMetadata): string | null {
   const growing = [...new Set(slotOrders.map(({ to }) => to))]
-  const late =
+  const pendingChains =
     growing.length > 0
       ? growing
       : chains.map(({ chain }) => asChainId(chain)).filter((chain) => !isChainMeantToExist(options, chain))
-  if (late.length === 0) return null
-  const why = notes.filter(({ chain }) => late.includes(chain)).map(({ reason }) => `; ${reason}`)
-  return `${late.join(', ')} will ${growing.length > 0 ? 'get more slots' : 'be removed'}${why.join('')}`
+  if (pendingChains.length === 0) return null
+  const why = notes.filter(({ chain }) => pendingChains.includes(chain)).map(({ reason }) => `; ${reason}`)
+  return `${pendingChains.join(', ')} will ${growing.length > 0 ? 'get more slots' : 'be removed'}${why.join('')}`
 }
 
 /**
- * Returns a function for `waitForClusterState` that waits for the orders to move slots that it sees at its
- * first call. That function throws if the orders have ended although slots have not arrived, as after
- * `slots cancel`.
+ * Returns a function for `waitForClusterState`. At its first call, that function remembers the pending orders
+ * to move slots. It throws if those orders end before their slots have arrived, as after `slots cancel`.
  */
 export function createPendingSlotMovesDescriber(): (metadata: ClusterMetadata) => string | null {
   let orders: ClusterMetadata['slotOrders'] | null = null
   return (metadata) => {
     orders ??= metadata.slotOrders
-    const story = describePendingChainCountChange(metadata)
-    if (story !== null) return story
+    const pending = describePendingChainCountChange(metadata)
+    if (pending !== null) return pending
     for (const { to, slots } of orders) {
       const left = subtractRanges(
         slots,

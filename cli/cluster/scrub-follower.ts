@@ -23,11 +23,11 @@ interface ChainScrub {
   /** The sum of the rows and bytes that the replicas have read, and when that number last changed. */
   work: number
   progressAtMs: number | null
-  /** Null while the scrub runs. Then what it has found, apart from damaged members. */
+  /** What the scrub has found, apart from damaged members. It is null while the scrub runs. */
   findings: string[] | null
 }
 
-const ON_RETURN = 'it is compared with the members when it returns'
+const COMPARED_LATER_TEXT = 'it is compared with the members when it returns'
 
 export class ScrubFollower {
   readonly #options: ScrubFollowerOptions
@@ -99,14 +99,15 @@ export class ScrubFollower {
     scrub.work = work
     const running = members.filter(isRunningAt)
     const hasEnded = reportedChain !== undefined && serving.length > 0 && running.length === 0
-    const isPatient = nowMs - scrub.progressAtMs < patienceMs
-    if (isPatient && (!hasEnded || outsiders.some(isRunningAt))) return null
+    const hasRecentProgress = nowMs - scrub.progressAtMs < patienceMs
+    if (hasRecentProgress && (!hasEnded || outsiders.some(isRunningAt))) return null
     for (const server of outsiders) {
       const what = isRunningAt(server) ? 'was skipped' : 'has checked only its own rows'
-      this.#skipped.add(`${server} is out of ${name}, and ${what}: ${ON_RETURN}`)
+      this.#skipped.add(`${server} is out of ${name}, and ${what}: ${COMPARED_LATER_TEXT}`)
     }
     for (const { server, status } of servers)
-      if (status === null) this.#skipped.add(`${server} does not answer, and was skipped: ${ON_RETURN}`)
+      if (status === null)
+        this.#skipped.add(`${server} does not answer, and was skipped: ${COMPARED_LATER_TEXT}`)
     if (hasEnded) return describeDifferences(reportedChain)
     const where = running.length === 0 ? '' : ` at ${running.join(' and ')}`
     return [`the scrub of ${name} makes no progress${where}, and did not end: see \`catenary health\``]

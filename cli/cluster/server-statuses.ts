@@ -22,12 +22,8 @@ export async function fetchServerStatuses(given: ClusterTarget): Promise<readonl
   const ids = statuses.map(({ server }) => server)
   const members = collectReportedChains(statuses).flatMap((chain) => chain.members)
   if (members.every(({ server }) => ids.includes(server))) return statuses
-  return [
-    ...statuses,
-    ...statusesIn(await askServersForStatus(toConnectOptions(target))).filter(
-      ({ server }) => !ids.includes(server),
-    ),
-  ]
+  const askedDirectly = toServerStatuses(await askServersForStatus(toConnectOptions(target)))
+  return [...statuses, ...askedDirectly.filter(({ server }) => !ids.includes(server))]
 }
 
 /** Whether a second try would fail in the same way. */
@@ -37,18 +33,18 @@ export const isPermanentError = (error: Error & { code?: unknown }): boolean =>
 /** Completes a target that names only coordinators with the data servers that are registered there. */
 export async function completeTargetWithDataServers(target: ClusterTarget): Promise<ClusterTarget> {
   if (target.servers.length > 0) return target
-  const metadata = await treeOf(target)
+  const metadata = await fetchClusterMetadata(target)
   if (metadata.servers.size === 0)
     throw new Error(
       `no data server is registered at the coordinators ${target.coordinators.join(',')}: are they running?`,
     )
-  return { ...target, servers: registeredIn(metadata, target) }
+  return { ...target, servers: registeredAddresses(metadata, target) }
 }
 
-const treeOf = async (target: ClusterTarget) =>
+const fetchClusterMetadata = async (target: ClusterTarget) =>
   withCoordinatorSession(await discoverCluster(target), {}, readClusterMetadata)
 
-const registeredIn = ({ servers }: ClusterMetadata, { transport }: ClusterTarget): string[] =>
+const registeredAddresses = ({ servers }: ClusterMetadata, { transport }: ClusterTarget): string[] =>
   transport === 'tcp' ? [...servers.values()].map(formatAddress) : [...servers.keys()]
 
 /**
@@ -58,12 +54,12 @@ const registeredIn = ({ servers }: ClusterMetadata, { transport }: ClusterTarget
 async function askOneByOne(target: ClusterTarget, failure: Error): Promise<ServerStatus[]> {
   if (isPermanentError(failure) || failure instanceof RefusedError) throw failure
   const asked = await askServersForStatus(toConnectOptions(target))
-  if (asked.some(({ status }) => status !== null)) return statusesIn(asked)
-  const metadata = await treeOf(target).catch(() => null)
+  if (asked.some(({ status }) => status !== null)) return toServerStatuses(asked)
+  const metadata = await fetchClusterMetadata(target).catch(() => null)
   if (metadata === null) throw failure
-  const others = registeredIn(metadata, target).filter((address) => !target.servers.includes(address))
+  const others = registeredAddresses(metadata, target).filter((address) => !target.servers.includes(address))
   const found = await askServersForStatus(toConnectOptions({ ...target, servers: others }))
-  if (found.some(({ status }) => status !== null)) return statusesIn(found)
+  if (found.some(({ status }) => status !== null)) return toServerStatuses(found)
   if (metadata.notes.length === 0) throw failure
   throw new Error(
     [failure.message, 'The manager says:', ...formatChainStatusNotes(metadata.notes)].join('\n'),
@@ -74,7 +70,7 @@ async function askOneByOne(target: ClusterTarget, failure: Error): Promise<Serve
 }
 
 /** Lists each server once, under its id if any server knows that. A server may have several addresses. */
-function statusesIn(asked: readonly SurveyedServer[]): ServerStatus[] {
+function toServerStatuses(asked: readonly SurveyedServer[]): ServerStatus[] {
   const known = asked.flatMap(({ map }) => Object.entries(map?.addresses ?? {}))
   const ids = new Map(known.map(([id, address]) => [formatAddress(address), id]))
   const byId = new Map<string, ServerStatus>()

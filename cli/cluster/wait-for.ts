@@ -9,12 +9,12 @@ const POLL_EVERY_MS = 250
 type DescribeWait = (metadata: ClusterMetadata) => string | null | Promise<string | null>
 
 /**
- * Polls the cluster's state until `reason` returns null. Until then, `reason` says what we are waiting for,
- * and each new text is printed. Ctrl-C prints `ifInterrupted` and ends the process.
+ * Polls the cluster's state until `describeWait` returns null. Until then, it returns what we are waiting
+ * for, and each new text is printed. Ctrl-C prints `ifInterrupted` and ends the process.
  */
 export async function waitForClusterState(
   client: CoordinatorClient,
-  reason: DescribeWait,
+  describeWait: DescribeWait,
   ifInterrupted: string,
 ): Promise<void> {
   waitForInterrupt().then((signal) => {
@@ -23,17 +23,17 @@ export async function waitForClusterState(
   })
   let lastPrinted: string | null = null
   for (;;) {
-    const now = await readWaitReason(client, reason)
-    if (now === null) return
-    if (now !== lastPrinted) printToStderr(`${new Date().toISOString()}  waiting: ${now}`)
-    lastPrinted = now
+    const reason = await readWaitReason(client, describeWait)
+    if (reason === null) return
+    if (reason !== lastPrinted) printToStderr(`${new Date().toISOString()}  waiting: ${reason}`)
+    lastPrinted = reason
     await sleep(POLL_EVERY_MS)
   }
 }
 
-async function readWaitReason(client: CoordinatorClient, reason: DescribeWait): Promise<string | null> {
+async function readWaitReason(client: CoordinatorClient, describeWait: DescribeWait): Promise<string | null> {
   try {
-    return await reason(await readClusterMetadata(client))
+    return await describeWait(await readClusterMetadata(client))
   } catch (error) {
     // Retry: this coordinator is gone, and another one will answer.
     if (isCoordinatorError(error, 'CONNECTION_LOSS', 'SESSION_EXPIRED', 'SESSION_MOVED')) return error.message

@@ -43,7 +43,7 @@ interface Store {
 type Outcome = Extract<CompactionReport, { state: 'done' | 'failed' }>
 
 const POLL_EVERY_MS = 100
-/** A server reports once a second, so a shorter `--timeout` would not be fair to it. */
+/** The shortest time to wait for a server's report, whatever `--timeout` says. It reports once a second. */
 const ANSWER_MS_MIN = 3000
 
 export const compactCommand = defineCommand({
@@ -67,9 +67,9 @@ export const compactCommand = defineCommand({
   ].join('\n'),
   handler: (args) =>
     withDiscoveredCoordinatorSession({ ...args, endless: true }, async (client) => {
-      const patienceMs = Math.max(parseDurationMs(args.timeout, '--timeout'), ANSWER_MS_MIN)
+      const timeoutMs = Math.max(parseDurationMs(args.timeout, '--timeout'), ANSWER_MS_MIN)
       const stores = selectStores(await readClusterMetadata(client), args)
-      const outcome = await runUntilInterrupt(() => compactAll(client, stores, patienceMs, args.json))
+      const outcome = await runUntilInterrupt(() => compactAll(client, stores, timeoutMs, args.json))
       if (outcome.type === 'finished')
         return args.json
           ? printJson({ stores: outcome.result })
@@ -81,11 +81,11 @@ export const compactCommand = defineCommand({
 })
 
 /** Compacts the stores one after another. It prints each failure, and each success unless `isQuiet`. */
-async function compactAll(client: CoordinatorClient, stores: Store[], patienceMs: number, isQuiet: boolean) {
+async function compactAll(client: CoordinatorClient, stores: Store[], timeoutMs: number, isQuiet: boolean) {
   await client.ensurePath(CLUSTER_ZNODE_PATHS.compactionOrders)
   const results: (Store & Outcome)[] = []
   for (const store of stores) {
-    const outcome = await compactStore(client, store, patienceMs)
+    const outcome = await compactStore(client, store, timeoutMs)
     results.push({ ...store, ...outcome })
     if (outcome.state === 'failed')
       printErrorAndSetExitCode(`${nameOf(store)} was not compacted: ${outcome.reason}`)
@@ -132,7 +132,7 @@ function selectStores(
 }
 
 /** Orders the compaction of one store, and shows its progress until it has ended. */
-async function compactStore(client: CoordinatorClient, store: Store, patienceMs: number): Promise<Outcome> {
+async function compactStore(client: CoordinatorClient, store: Store, timeoutMs: number): Promise<Outcome> {
   const registration = (await readClusterMetadata(client)).servers.get(store.server)
   if (registration === undefined) return { state: 'failed', reason: `${store.server} is not running` }
   const path = await client.create(compactionOrderPathPrefix(store), null, {
@@ -145,10 +145,10 @@ async function compactStore(client: CoordinatorClient, store: Store, patienceMs:
   for (; ; await sleep(POLL_EVERY_MS)) {
     const report = await readReport(client, path, registration)
     if (report === null) {
-      if (performance.now() - heardMs < patienceMs) continue
+      if (performance.now() - heardMs < timeoutMs) continue
       const who = client.state === 'connected' ? store.server : 'a majority of the coordinators'
       void client.delete(path).catch(() => {}) // the order also ends with our session
-      return { state: 'failed', reason: `${who} has not answered in ${formatShortDuration(patienceMs)}` }
+      return { state: 'failed', reason: `${who} has not answered in ${formatShortDuration(timeoutMs)}` }
     }
     heardMs = performance.now()
     if (report.state === 'done' || report.state === 'failed') {

@@ -19,7 +19,7 @@ const DEFAULT_EXPERIMENT = 'chain-or-quorum'
 const repeatableOption = (describe: string) => ({ ...stringOption(describe), array: true, nargs: 1 }) as const
 
 /** The options that say what is measured. Without any, the default experiment runs. */
-const CONDITIONS = {
+const CONDITION_OPTIONS = {
   ...inHelpGroup('Cluster:', {
     replicas: stringOption('Number of replicas. Default: 3'),
     chains: stringOption('Number of chains or groups, all on the same servers. Default: 1'),
@@ -58,7 +58,7 @@ const CONDITIONS = {
   }),
 }
 
-const METHOD = inHelpGroup('Measurement:', {
+const MEASUREMENT_OPTIONS = inHelpGroup('Measurement:', {
   protocols: stringOption(
     'Protocols or stores, comma-separated; --list names them. The first also runs as the control',
   ),
@@ -80,9 +80,9 @@ const METHOD = inHelpGroup('Measurement:', {
   }),
 })
 
-const { timeout: _, ...CONNECTION } = storeConnectionOptions
-const EXISTING = {
-  ...CONNECTION,
+const { timeout: _, ...CONNECTION_OPTIONS } = storeConnectionOptions
+const EXISTING_CLUSTER_OPTIONS = {
+  ...CONNECTION_OPTIONS,
   url: {
     ...stringOption('Run the load against the running store with this URL, under a key prefix of its own'),
     group: CONNECTION_OPTION_GROUP,
@@ -96,8 +96,8 @@ export const compareCommand = defineCommand({
     experiments: { type: 'string', array: true, describe: 'JSON files, or names that --list shows' },
   },
   options: {
-    ...METHOD,
-    ...CONDITIONS,
+    ...MEASUREMENT_OPTIONS,
+    ...CONDITION_OPTIONS,
     ...inHelpGroup('Output:', {
       out: stringOptionWithDefault(
         'catenary-comparison',
@@ -114,7 +114,7 @@ export const compareCommand = defineCommand({
         "A machine for one replica: its address, and how to run a program there, as '10.0.0.1=ssh m1'",
       ),
     }),
-    ...EXISTING,
+    ...EXISTING_CLUSTER_OPTIONS,
   },
   examples: {
     '$0 compare': 'chain or quorum?',
@@ -140,11 +140,11 @@ export const compareCommand = defineCommand({
     }
     // CATENARY_URL and the profile are meant for other commands, and must not direct a load at a cluster.
     const named = optionsOnCommandLine().find((name) => name === 'url' || name === 'servers')
-    const isExisting = named !== undefined
-    if (isExisting) refuseOptionsIfGiven(['simulate', 'host'], `cannot be combined with --${named}`)
-    else refuseOptionsIfGiven(Object.keys(EXISTING), 'needs --servers or --url')
+    const usesExistingCluster = named !== undefined
+    if (usesExistingCluster) refuseOptionsIfGiven(['simulate', 'host'], `cannot be combined with --${named}`)
+    else refuseOptionsIfGiven(Object.keys(EXISTING_CLUSTER_OPTIONS), 'needs --servers or --url')
 
-    const { 'warm-up': warmUp, ...settings } = pick(args, { ...METHOD, ...CONDITIONS })
+    const { 'warm-up': warmUp, ...settings } = pick(args, { ...MEASUREMENT_OPTIONS, ...CONDITION_OPTIONS })
     const flags = {
       ...settings,
       warmUp,
@@ -152,11 +152,12 @@ export const compareCommand = defineCommand({
       show: args.show === undefined ? undefined : splitCommaList(args.show),
       ycsb: args.ycsb?.toUpperCase(),
     }
-    const isOwn = given.length > 0 || isExisting || Object.keys(pick(args, CONDITIONS)).length > 0
+    const isCustomExperiment =
+      given.length > 0 || usesExistingCluster || Object.keys(pick(args, CONDITION_OPTIONS)).length > 0
     const status = await runComparisonExperiments({
-      files: isOwn ? given : [DEFAULT_EXPERIMENT],
+      files: isCustomExperiment ? given : [DEFAULT_EXPERIMENT],
       flags,
-      cluster: isExisting
+      cluster: usesExistingCluster
         ? toConnectOptions(resolveClusterTarget({ ...args, timeout: storeConnectionOptions.timeout.default }))
         : null,
       hosts: args.host ?? [],

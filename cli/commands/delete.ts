@@ -7,7 +7,7 @@ import { escapeToOneLine } from '../output/bytes-as-text.ts'
 import { BufferedLineWriter } from '../output/print.ts'
 import { printConditionalWriteResult } from './put.ts'
 
-const OUTSTANDING = 256
+const CONCURRENT_DELETES_MAX = 256
 
 export const deleteCommand = defineCommand({
   command: 'delete <keys..>',
@@ -38,10 +38,10 @@ export const deleteCommand = defineCommand({
 
 async function deleteAll(client: Client, keys: readonly string[], json: boolean): Promise<void> {
   const lines = new BufferedLineWriter()
-  for (let i = 0; i < keys.length; i += OUTSTANDING) {
-    const some = keys.slice(i, i + OUTSTANDING)
-    const outcomes = await Promise.all(some.map((key) => client.delete(key)))
-    for (const [j, key] of some.entries()) {
+  for (let i = 0; i < keys.length; i += CONCURRENT_DELETES_MAX) {
+    const batch = keys.slice(i, i + CONCURRENT_DELETES_MAX)
+    const outcomes = await Promise.all(batch.map((key) => client.delete(key)))
+    for (const [j, key] of batch.entries()) {
       const outcome = outcomes[j]
       const version = outcome?.applied ? outcome.version : 0
       const deleted = version > 0

@@ -73,7 +73,8 @@ export const devCommand = defineCommand({
       })
       const page = await serveDevPageOnDemand(ports['page-port'], store, logger)
       log.onReady()
-      for (const remark of [...remarksOn(args, store), ...otherTarget(store)]) printToStderr(remark)
+      for (const remark of [...takenPortWarnings(args, store), ...otherStoreWarnings(store)])
+        printToStderr(remark)
       printToStdout(readyText(store, args.data, page.port))
       return {
         async stop() {
@@ -89,7 +90,7 @@ export const devCommand = defineCommand({
 })
 
 /** Warns of the default ports that another program has, because clients without an address will go there. */
-function remarksOn(
+function takenPortWarnings(
   given: Readonly<Record<'port' | 'redis-port' | 'coordinator-port', number | undefined>>,
   { ports }: DevStore,
 ): string[] {
@@ -104,7 +105,7 @@ function remarksOn(
 }
 
 /** Warns if commands without an address go to another store, which may be one with real data. */
-function otherTarget({ ports }: DevStore): string[] {
+function otherStoreWarnings({ ports }: DevStore): string[] {
   const url = process.env['CATENARY_URL'] ?? ''
   if (url.includes(`${LOOPBACK_ADDRESS}:${ports.native}`) || url.includes(`localhost:${ports.native}`))
     return []

@@ -50,13 +50,16 @@ export const getCommand = defineCommand({
     const { keys, raw, json } = args
     if (raw && keys.length > 1) throw new UsageError('--raw prints one value: name one key')
     if (raw && json) throw new UsageError('use --raw or --json, not both')
-    const how = { consistency: parseConsistencyOption(args.consistency), readPolicy: args['read-policy'] }
+    const readOptions = {
+      consistency: parseConsistencyOption(args.consistency),
+      readPolicy: args['read-policy'],
+    }
     await withStoreClient(args, async (client) => {
       const lines = new BufferedLineWriter()
       for (let i = 0; i < keys.length; i += KEYS_AT_ONCE) {
-        const some = keys.slice(i, i + KEYS_AT_ONCE)
-        const values = await client.getMany(some, how)
-        for (const [j, key] of some.entries()) {
+        const batch = keys.slice(i, i + KEYS_AT_ONCE)
+        const values = await client.getMany(batch, readOptions)
+        for (const [j, key] of batch.entries()) {
           const value = values[j] ?? null
           if (json) await lines.line(JSON.stringify(storedItemToJson(Buffer.from(key), value)))
           else if (value !== null && raw) process.stdout.write(value.value)

@@ -50,7 +50,7 @@ export const healthCommand = defineCommand({
         machines: describeSingleMachine(findings),
         unencrypted: describePlainTraffic(findings),
         refused: describeRefusedWork(findings),
-        processes: rowsOf(findings),
+        processes: processRows(findings),
       })
     else printToStdout(formatHealthReport(findings, problems))
   },
@@ -62,15 +62,15 @@ export async function collectHealthForLiveView(target: ClusterTarget): Promise<L
   return {
     command: `catenary health --servers ${target.servers}`,
     problems: describeHealthProblems(findings),
-    head: HEAD,
-    rows: cellsOf(findings),
+    head: COLUMNS,
+    rows: tableCells(findings),
   }
 }
 
-function rowsOf({ coordinators, servers, certificates, metadata, nodes = [] }: CollectedClusterState) {
+function processRows({ coordinators, servers, certificates, metadata, nodes = [] }: CollectedClusterState) {
   const nodeOf = (client: string) => nodeNameOfCoordinator(nodes, client)
   const removed = nodes.flatMap(({ name, isRemoved }) => (isRemoved ? name : []))
-  const ofCoordinators = coordinators.map(({ client, state, version, freeMiB }) => ({
+  const coordinatorRows = coordinators.map(({ client, state, version, freeMiB }) => ({
     process: `coordinator ${nodeOf(client) ?? client}`,
     state:
       nodeOf(client) === undefined
@@ -82,7 +82,7 @@ function rowsOf({ coordinators, servers, certificates, metadata, nodes = [] }: C
     sessionMs: null,
     certificateDays: certificates.get(`coordinator ${client}`) ?? null,
   }))
-  const ofServers = servers
+  const serverRows = servers
     .filter(({ server }) => !removed.includes(server))
     .map(({ server, status }) => ({
       process: server,
@@ -94,13 +94,13 @@ function rowsOf({ coordinators, servers, certificates, metadata, nodes = [] }: C
       sessionMs: metadata?.servers.get(server)?.sessionTimeoutMs ?? null,
       certificateDays: certificates.get(server) ?? null,
     }))
-  return [...ofCoordinators, ...ofServers]
+  return [...coordinatorRows, ...serverRows]
 }
 
-const HEAD = ['process', 'state', 'version', 'MiB free', 'MiB RAM', 'ms session', 'certificate']
+const COLUMNS = ['process', 'state', 'version', 'MiB free', 'MiB RAM', 'ms session', 'certificate']
 
-const cellsOf = (findings: CollectedClusterState) =>
-  rowsOf(findings).map(({ process, state, version, freeMiB, memoryMiB, sessionMs, certificateDays }) => [
+const tableCells = (findings: CollectedClusterState) =>
+  processRows(findings).map(({ process, state, version, freeMiB, memoryMiB, sessionMs, certificateDays }) => [
     process,
     state,
     version ?? '',
@@ -112,7 +112,7 @@ const cellsOf = (findings: CollectedClusterState) =>
 
 export function formatHealthReport(findings: CollectedClusterState, problems: readonly string[]): string {
   return [
-    formatTable(HEAD, cellsOf(findings)),
+    formatTable(COLUMNS, tableCells(findings)),
     ...describeOngoingClusterChanges(findings),
     ...describeRepairsAndScrubs(findings),
     ...describeSingleMachine(findings),

@@ -121,9 +121,9 @@ async function importAll(client: Client, run: ImportRun): Promise<void> {
     source.close()
   })
   let problem: string | null = null
-  let bad = 0
+  let skippedCount = 0
   try {
-    bad = await importLines(run, importer, progress)
+    skippedCount = await importLines(run, importer, progress)
   } catch (error) {
     // If a signal destroyed the stream, the error is not a problem of the input.
     if (signal === null) problem = (error as Error).message
@@ -131,13 +131,15 @@ async function importAll(client: Client, run: ImportRun): Promise<void> {
   await importer.drain()
   progress.records(importer.stored)
   progress.stop()
-  printToStderr(`imported ${progress.summary}${bad === 0 ? '' : `; invalid lines skipped: ${bad}`}`)
+  printToStderr(
+    `imported ${progress.summary}${skippedCount === 0 ? '' : `; invalid lines skipped: ${skippedCount}`}`,
+  )
   if (importer.error !== null) problem = `${source.name}: ${importer.error.message}`
   const { storedBelow } = importer
-  const goOn = `All lines before ${storedBelow} are stored; continue with --from-line ${storedBelow}`
-  if (problem !== null) throw new Error(`${problem}\n${goOn}`)
+  const resumeAdvice = `All lines before ${storedBelow} are stored; continue with --from-line ${storedBelow}`
+  if (problem !== null) throw new Error(`${problem}\n${resumeAdvice}`)
   if (signal === null) return
-  printToStderr(goOn)
+  printToStderr(resumeAdvice)
   exitWithSignalStatus(signal)
 }
 
@@ -147,10 +149,9 @@ async function importLines(
   importer: RecordImporter,
   progress: ProgressIndicator,
 ): Promise<number> {
-  let bad = 0
-  for await (const line of readNumberedLines(source.chunks, RECORD_BYTES_MAX, (count) =>
-    progress.addBytes(count),
-  )) {
+  let skippedCount = 0
+  const lines = readNumberedLines(source.chunks, RECORD_BYTES_MAX, (count) => progress.addBytes(count))
+  for await (const line of lines) {
     importer.reach(line.number)
     if (importer.error !== null) break
     let record: ImportExportRecord | null = null
@@ -161,12 +162,12 @@ async function importLines(
       const complaint = `${source.name}:${line.number}: ${error.message}`
       if (!skipBad) throw new Error(complaint)
       printToStderr(`catenary: skipped ${complaint}`)
-      bad++
+      skippedCount++
     }
     if (record !== null) await importer.put(line.number, record)
     progress.records(importer.stored)
   }
-  return bad
+  return skippedCount
 }
 
 /**

@@ -61,6 +61,8 @@ async function writeSite(directory: string, { connect }: Arguments): Promise<voi
 }
 
 async function serve(args: Arguments): Promise<void> {
+  // An empty `connect` means --connect without a value, which shows the cluster that other commands use.
+  // --url implies it.
   const { port, connect = optionsOnCommandLine().includes('url') ? '' : undefined } = args
   if (connect === undefined) {
     refuseOptionsExcept(['port'], 'needs --connect')
@@ -74,7 +76,11 @@ async function serve(args: Arguments): Promise<void> {
       ? resolveClusterTarget(args)
       : resolveClusterTarget(args, connectionSettingsFromUrl(args, connect))
   const target = await discoverCluster(given)
-  const watch = watchOf(target, toHttpCredentials(target), await findReachableHttpAddresses(target))
+  const watch = statusPollerOptions(
+    target,
+    toHttpCredentials(target),
+    await findReachableHttpAddresses(target),
+  )
   const health = ({ servers }: ClientListenerAddresses) =>
     collectHealthForLiveView({
       ...given,
@@ -102,13 +108,13 @@ async function serveNamed(args: Arguments, addresses: readonly string[]): Promis
   const keys = { connect: ({ servers }: ClientListenerAddresses) => connectStore({ ...target, servers }) }
   await serveLabPageUntilInterrupt({
     port: args.port,
-    watch: watchOf(target, access, addresses),
+    watch: statusPollerOptions(target, access, addresses),
     health,
     keys,
   })
 }
 
-function watchOf(
+function statusPollerOptions(
   target: ClusterTarget,
   access: HttpCredentials,
   addresses: readonly string[],

@@ -53,7 +53,8 @@ export const loginCommand = defineCommand({
       ...(typeof ca === 'string' && { ca }),
     }
     const fingerprint = clusterCaFingerprint(target.tls?.ca ?? '')
-    // Another CA also demands the right host name, which the login has not checked yet.
+    // With a CA that is not the cluster's own, later commands also verify the host name. The first connection
+    // has not done that, so connect again before saving the profile.
     if (target.learnsCa && fingerprint === null)
       await discoverClusterViaServer(resolveClusterTarget(args, { ...settings, servers, pinnedBy: profile }))
     writeProfile(profile)

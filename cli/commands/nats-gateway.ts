@@ -39,11 +39,12 @@ export const natsGatewayCommand = defineCommand({
     if (!url.startsWith('nats:'))
       throw new UsageError('no broker was given: use --broker nats://host:port, or --transport')
     const target = resolveClusterTarget(args)
-    const rights = rightsOfAskers(target, args.insecure)
+    const rights = describeNatsClientRights(target, args.insecure)
     return runServerUntilSignal(args['log-level'], async (logger) => {
       const client = await connectStore(target)
       const { openNatsGateway } = await import('../nats-gateway/gateway.ts')
-      const [{ cluster }, { feed }] = [target, args]
+      const { cluster } = target
+      const { feed } = args
       const gateway = await openNatsGateway({
         client,
         url,
@@ -77,7 +78,10 @@ const EVERYTHING = 'read and write all keys'
  * same, because the gateway cannot tell them apart and uses one login for all.
  * @throws {UsageError} if they would get the operator's permissions without `--insecure`.
  */
-function rightsOfAskers({ transport, user, secret, tls, profile }: ClusterTarget, insecure: boolean): string {
+function describeNatsClientRights(
+  { transport, user, secret, tls, profile }: ClusterTarget,
+  insecure: boolean,
+): string {
   // Over nats the servers have no logins, because the broker's accounts control access.
   if (transport.startsWith('nats:')) return EVERYTHING
   // An admin's profile was saved for that person's commands, and not for everybody at the broker.

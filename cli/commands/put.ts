@@ -39,7 +39,7 @@ export const putCommand = defineCommand({
       throw new UsageError('use only one of --if-absent, --if-present and --if-version')
     if (expiresIn !== undefined && args['keep-expiry'])
       throw new UsageError('use --expires-in or --keep-expiry, not both')
-    const how: PutOptions = {
+    const putOptions: PutOptions = {
       ifAbsent: args['if-absent'],
       ifPresent: args['if-present'],
       ...(ifVersion === undefined ? {} : { ifVersion: parseWholeNumber(ifVersion, '--if-version', 1) }),
@@ -47,7 +47,7 @@ export const putCommand = defineCommand({
       keepExpiry: args['keep-expiry'],
     }
     const value = args.value === '-' ? await readAll(process.stdin) : args.value
-    const outcome = await withStoreClient(args, (client) => client.put(args.key, value, how))
+    const outcome = await withStoreClient(args, (client) => client.put(args.key, value, putOptions))
     printConditionalWriteResult('stored', args, outcome)
   },
 })
@@ -82,9 +82,9 @@ export function printConditionalWriteResult(
   const { current } = outcome
   if (json)
     printJson({ applied, current: current === null ? null : storedItemToJson(Buffer.from(key), current) })
-  const met =
+  const currentState =
     current === null
       ? 'there is no such key'
       : `it has version ${current.version}, value ${quoteForMessage(current.value)}`
-  printErrorAndSetExitCode(`not ${done}: ${quoteForMessage(key)}: ${met}`)
+  printErrorAndSetExitCode(`not ${done}: ${quoteForMessage(key)}: ${currentState}`)
 }

@@ -118,7 +118,8 @@ export const restoreCommand = defineCommand({
       printToStderr(`warning: ${backup.name} ${warning}`)
     restore = { args: { ...args, outstandingMax }, target, backup, saved, partsLeft: null }
     try {
-      await (args.prefix === undefined || args.tree ? restoreWithTree(restore) : restorePrefix(restore))
+      if (args.prefix === undefined || args.tree) await restoreWithTree(restore)
+      else await restorePrefix(restore)
     } catch (cause) {
       if (!restore.partsLeft?.length) throw cause
       throw new Error(`${(cause as Error).message}\n${describeProgress(restore.partsLeft)}`, { cause })
@@ -142,13 +143,14 @@ async function restoreWithTree(restore: Restore): Promise<void> {
         await restoreUsers(session, saved, found, replaces)
       },
     }
-    // The tokens come first, and the users last. So an application that is already trying to log in gets in
-    // only when all is there.
-    const run = async (...first: Step[]) => {
+    // Raise the fencing tokens first, and restore the users last. So an application that is already trying to
+    // log in succeeds only when everything has been restored.
+    const run = async (...keySteps: Step[]) => {
       await raiseFencingTokens(session, saved)
-      await runSteps(restore, session, saved.head.znodes === undefined ? first : [...first, treeStep])
+      await runSteps(restore, session, saved.head.znodes === undefined ? keySteps : [...keySteps, treeStep])
     }
-    await (args.tree ? run() : withKeysStep(restore, run))
+    if (args.tree) await run()
+    else await withKeysStep(restore, run)
   })
 }
 

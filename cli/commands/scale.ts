@@ -47,7 +47,7 @@ const options = {
 
 type Arguments = InferredOptionTypes<typeof options>
 
-const COMMON_TAG =
+const COMMON_TAG_WARNING =
   'warning: keys that share a chain now may be in different chains afterwards. Commands, transactions and scripts over several keys will then need a common {tag} in their keys, as in {user:1}.name and {user:1}.mail. A script also has to name one of its keys in KEYS.'
 
 export const scaleCommand = defineCommand({
@@ -123,7 +123,7 @@ async function scaleChains(
   const names = await requestChainCount(client, chains, chooseCoordinatorLoginAndAcl(target).acl)
   const counted = `${chains} ${chains === 1 ? 'chain' : 'chains'}`
   printToStdout(`the cluster will have ${counted}: the slots are divided among ${names.join(', ')}`)
-  if (chains > 1 && chains !== before.chains.length) printToStderr(COMMON_TAG)
+  if (chains > 1 && chains !== before.chains.length) printToStderr(COMMON_TAG_WARNING)
   if (!wait)
     return printToStdout('the manager continues in the background; `catenary slots list` shows the progress')
   await waitForClusterState(
@@ -185,15 +185,15 @@ export function describePendingReplicaScaling(
   metadata: ClusterMetadata,
   only: string | undefined,
 ): string | null {
-  const stories = metadata.chains.flatMap(({ chain, config }) => {
+  const descriptions = metadata.chains.flatMap(({ chain, config }) => {
     if (only !== undefined && chain !== only) return []
     if (config === null) return [`${chain}: its znode has no valid configuration`]
     const { members, joining } = config
-    const isWell = joining === null && members.every(({ serving, leaving }) => serving && !leaving)
+    const isStable = joining === null && members.every(({ serving, leaving }) => serving && !leaving)
     const wanted = desiredChainLength(metadata.options, config.chain)
-    return isWell && members.length === wanted
+    return isStable && members.length === wanted
       ? []
       : [`${describeChainProgress(metadata, config)} (${wanted} are wanted)`]
   })
-  return stories.length === 0 ? null : stories.join('; ')
+  return descriptions.length === 0 ? null : descriptions.join('; ')
 }

@@ -34,6 +34,7 @@ import { allowIncompleteOption, formatBackupChainTable, reportMissingParts } fro
 
 /** Coordinators that have no leader get this long to elect one. */
 const ELECTION_MS = 5000
+const ELECTION_POLL_MS = 250
 
 const options = {
   'allow-stale': flagOption(
@@ -76,15 +77,15 @@ export const takeBackupCommand = defineCommand({
       printToStderr(
         'catenary: no data server answers this user. One that has started without coordinators needs --secret-file',
       )
-    if (target.servers.length === 0 || target.silence !== null) return throughCoordinators(args, target)
-    const obstacle = await obstacleToTree(target)
-    if (obstacle === null) return throughCoordinators(args, target)
+    if (target.servers.length === 0 || target.silence !== null) return backUpWithCoordinators(args, target)
+    const obstacle = await whyCoordinatorsAreUnusable(target)
+    if (obstacle === null) return backUpWithCoordinators(args, target)
     printToStderr(`catenary: users and znodes are left out: ${obstacle}`)
-    return withoutCoordinators(args, target)
+    return backUpWithoutCoordinators(args, target)
   },
 })
 
-async function savedTree(client: CoordinatorClient): Promise<ZnodeBackup> {
+async function readZnodesAndWarn(client: CoordinatorClient): Promise<ZnodeBackup> {
   const znodes = await readZnodesForBackup(client)
   for (const path of znodes.refused)
     printToStderr(
@@ -93,40 +94,39 @@ async function savedTree(client: CoordinatorClient): Promise<ZnodeBackup> {
   return znodes
 }
 
-async function throughCoordinators(args: Arguments, target: DiscoveredClusterTarget): Promise<void> {
+async function backUpWithCoordinators(args: Arguments, target: DiscoveredClusterTarget): Promise<void> {
   const findSurvivors = async () =>
     (await surveyServerStatuses(await completeTargetWithDataServers(target))).statuses
   const taken = await withCoordinatorSession(target, { ...args, endless: true }, async (client) =>
-    take(args, target, () => readClusterMetadata(client), {
-      znodes: await savedTree(client),
+    takeWithProgress(args, target, () => readClusterMetadata(client), {
+      znodes: await readZnodesAndWarn(client),
       readRestores: () => readUnfinishedRestores(client),
       ...(args['allow-stale'] && { findSurvivors }),
     }),
   )
-  show(args, taken)
+  printResult(args, taken)
 }
 
-async function withoutCoordinators(args: Arguments, target: DiscoveredClusterTarget): Promise<void> {
-  // Each survey waits for the lost servers until its timeout, so a backup that expects some makes only one.
+async function backUpWithoutCoordinators(args: Arguments, target: DiscoveredClusterTarget): Promise<void> {
+  // Each survey waits for lost servers until its timeout. With --allow-stale some are probably lost, so
+  // survey only once.
   const survey = args['allow-stale'] ? await surveyServerStatuses(target) : null
-  const look = async () => toBackupClusterInfo(survey ?? (await surveyServerStatuses(target)))
-  show(
-    args,
-    await take(args, target, look, survey === null ? {} : { findSurvivors: async () => survey.statuses }),
-  )
+  const readCluster = async () => toBackupClusterInfo(survey ?? (await surveyServerStatuses(target)))
+  const sources = survey === null ? {} : { findSurvivors: async () => survey.statuses }
+  printResult(args, await takeWithProgress(args, target, readCluster, sources))
 }
 
 /** Returns why the coordinators cannot tell us about this cluster, or null if they can. */
-async function obstacleToTree(target: DiscoveredClusterTarget): Promise<string | null> {
+async function whyCoordinatorsAreUnusable(target: DiscoveredClusterTarget): Promise<string | null> {
   const { coordinators, tls } = target
   const addresses = coordinators.length === 0 ? [] : parseCoordinatorAddresses(coordinators).addresses
-  let seen = await probeCoordinators(addresses, tls)
-  const isElecting = () => seen.some(({ answers }) => answers) && !seen.some(({ serves }) => serves)
+  let probes = await probeCoordinators(addresses, tls)
+  const isElecting = () => probes.some(({ answers }) => answers) && !probes.some(({ serves }) => serves)
   for (const endMs = performance.now() + ELECTION_MS; isElecting() && performance.now() < endMs; ) {
-    await sleep(ELECTION_MS / 20)
-    seen = await probeCoordinators(addresses, tls)
+    await sleep(ELECTION_POLL_MS)
+    probes = await probeCoordinators(addresses, tls)
   }
-  if (!seen.some(({ serves }) => serves))
+  if (!probes.some(({ serves }) => serves))
     return `none of the coordinators ${coordinators.join(',')} serves the tree of this cluster`
   const clusterId =
     target.clusterId ?? toBackupClusterInfo(await surveyServerStatuses(target)).options.clusterId
@@ -136,17 +136,17 @@ async function obstacleToTree(target: DiscoveredClusterTarget): Promise<string |
   )
 }
 
-async function take(
+async function takeWithProgress(
   args: Arguments,
   target: DiscoveredClusterTarget,
-  look: () => Promise<BackupClusterInfo>,
+  readCluster: () => Promise<BackupClusterInfo>,
   sources: Pick<TakeOptions, 'znodes' | 'readRestores' | 'findSurvivors'>,
 ): Promise<BackupResult> {
   const access = toHttpCredentials(target)
   const progress = new ProgressIndicator('copying', null)
   // The incomplete file is removed when the process ends.
   waitForInterrupt().then(exitWithSignalStatus)
-  return takeBackup(resolveBackupPath(args.path, new Date()), look, {
+  return takeBackup(resolveBackupPath(args.path, new Date()), readCluster, {
     ...access,
     ...sources,
     callbacks: {
@@ -164,7 +164,7 @@ async function take(
     .finally(progress.stop)
 }
 
-function show(args: Arguments, { head, ...taken }: BackupResult): void {
+function printResult(args: Arguments, { head, ...taken }: BackupResult): void {
   const isPiped = isStandardOutput(args.path)
   const print = isPiped ? printToStderr : printToStdout
   if (args.json) print(JSON.stringify({ ...taken, head }))

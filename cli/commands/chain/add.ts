@@ -103,10 +103,10 @@ export function describePendingJoin(metadata: ClusterMetadata, server: string): 
   if (serves) return null
   const incomplete = underReplicatedChainNames(metadata)
   if (chains.length === 0 && incomplete.length === 0) return null
-  const stories = chains.map(
+  const descriptions = chains.map(
     ({ chain, members, joining }) => `${chain}: ${formatChainMembers(members, joining)}`,
   )
-  if (stories.length > 0) return stories.join('; ')
+  if (descriptions.length > 0) return descriptions.join('; ')
   const why = metadata.notes
     .filter(({ chain }) => incomplete.includes(chain))
     .map(({ reason }) => `; ${reason}`)

@@ -33,6 +33,9 @@ import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
 import { formatTable, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
 
+/** The exit status by which shells report SIGINT. */
+const EXIT_INTERRUPTED = 130
+
 export const resetChainCommand = defineCommand({
   command: 'reset <chain>',
   describe: 'Restart a chain that is down with the data of one server; MAY LOSE DATA',
@@ -56,17 +59,17 @@ export const resetChainCommand = defineCommand({
     await withDiscoveredCoordinatorSession({ ...args, endless: true }, async (client) => {
       const metadata = await readClusterMetadata(client)
       const znode = requireChainByName(metadata, chain)
-      const seed = metadata.servers.get(to)
+      const registration = metadata.servers.get(to)
       printToStderr(formatChainResetCandidates(metadata, znode))
-      if (seed === undefined)
+      if (registration === undefined)
         throw new Error(`${to} is not registered (${describeRegisteredServers(metadata)}): start it first`)
-      const order: ChainResetOrder = { server: asServerId(to), incarnation: seed.incarnation }
+      const order: ChainResetOrder = { server: asServerId(to), incarnation: registration.incarnation }
       const outcome = predictChainReset(metadata, znode, order, await readHealthOfMembers(client, znode))
       if ('refused' in outcome) throw new Error(outcome.refused)
       printToStderr(`\nACKNOWLEDGED WRITES MAY BE LOST.\n${outcome.reason}.\n`)
       if (!yes) await confirm(chain)
       await submitChainManagerOrder(client, chainResetOrderPath(chain), JSON.stringify(order))
-      await untilTaken(client, chain)
+      await waitUntilResetIsHandled(client, chain)
       const { config = null } = (await readChainZnode(client, chain)) ?? {}
       if (
         config === null ||
@@ -84,11 +87,11 @@ export const resetChainCommand = defineCommand({
  * Waits until the chain manager has handled the request to reset this chain. The manager deletes the
  * request's znode, whether it carries out the reset or refuses it.
  */
-async function untilTaken(client: CoordinatorClient, chain: string): Promise<void> {
+async function waitUntilResetIsHandled(client: CoordinatorClient, chain: string): Promise<void> {
   const path = chainResetOrderPath(chain)
   waitForInterrupt().then(() => {
     printToStderr(`The reset is still pending; catenary znode delete ${path} cancels it`)
-    process.exit(130)
+    process.exit(EXIT_INTERRUPTED)
   })
   printToStderr('The reset is requested; waiting for the manager.')
   await new Promise<void>((resolve) => {
@@ -105,14 +108,10 @@ export function formatChainResetCandidates(metadata: ClusterMetadata, { chain, c
   const rows = [...metadata.servers.values()].map((server) => {
     const held = server.holds[asChainId(chain)]
     const member = config?.members.find((other) => other.server === server.server)
-    const role =
-      member === undefined
-        ? config?.lastMembers?.includes(server.server)
-          ? 'a last member'
-          : ''
-        : member.incarnation === server.incarnation
-          ? 'a member, alive'
-          : 'a member, restarted'
+    let role = ''
+    if (member !== undefined)
+      role = member.incarnation === server.incarnation ? 'a member, alive' : 'a member, restarted'
+    else if (config?.lastMembers?.includes(server.server)) role = 'a last member'
     return { server: server.server as string, held, role }
   })
   rows.sort((a, b) => {
@@ -178,7 +177,7 @@ async function readHealthOfMembers(client: CoordinatorClient, { config }: ChainZ
 async function confirm(chain: string): Promise<void> {
   if (!process.stdin.isTTY) throw new UsageError('there is no terminal to ask for confirmation: give --yes')
   const terminal = createInterface({ input: process.stdin, output: process.stderr })
-  terminal.once('SIGINT', () => process.exit(130))
+  terminal.once('SIGINT', () => process.exit(EXIT_INTERRUPTED))
   const closed = once(terminal, 'close').then(() => '')
   const question = `Type the name of the chain (${chain}) to continue, or anything else to cancel: `
   const typed = await Promise.race([terminal.question(question), closed])

@@ -88,17 +88,18 @@ async function fromServers(args: Arguments): Promise<void> {
     { ...args, servers, endless: true },
     async (client, target) => {
       const old = await readZnodesBeforeRecovery(client)
-      let heard = await surveyServerStatuses(target)
-      const there = old.cluster?.options ?? null
-      const isTheirs = heard.statuses.some(({ clusterId }) => clusterId === there?.clusterId)
-      if (there !== null && !isTheirs && old.chains.length > 0 && !args.overwrite)
+      let survey = await surveyServerStatuses(target)
+      const storedOptions = old.cluster?.options ?? null
+      const isSameCluster = survey.statuses.some(({ clusterId }) => clusterId === storedOptions?.clusterId)
+      if (storedOptions !== null && !isSameCluster && old.chains.length > 0 && !args.overwrite)
         throw new Error(
-          `the coordinators serve another cluster (${there.clusterId}), which has chains: nothing was changed. Name other coordinators with --coordinator, or add --overwrite, if nothing of that cluster is needed`,
+          `the coordinators serve another cluster (${storedOptions.clusterId}), which has chains: nothing was changed. Name other coordinators with --coordinator, or add --overwrite, if nothing of that cluster is needed`,
         )
-      if (!isTheirs) heard = await waitUntilServersLoseCoordinators(target)
+      if (!isSameCluster) survey = await waitUntilServersLoseCoordinators(target)
       const configurations = old.chains.flatMap(({ config }) => (config === null ? [] : [config]))
-      const kept = there === null || !isTheirs ? null : { options: there, configurations }
-      const newest = chooseNewestClusterState(heard, kept, args.force)
+      const kept =
+        storedOptions === null || !isSameCluster ? null : { options: storedOptions, configurations }
+      const newest = chooseNewestClusterState(survey, kept, args.force)
       return { recovered: newest, written: await writeRecoveredClusterState(client, old, newest) }
     },
   )

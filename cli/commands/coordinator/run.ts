@@ -154,7 +154,7 @@ export const runCoordinatorCommand = defineCommand({
         httpPort: args['http-port'],
         clusterName: args.cluster,
         transport: args.transport,
-        limits: limitsOf(args),
+        limits: parseListenerSettings(args),
         secret: readSecretOption(args),
         tls: parseServerTlsOptions(args),
         tlsNames: splitCommaList(args['tls-names'] ?? ''),
@@ -170,6 +170,7 @@ export const runCoordinatorCommand = defineCommand({
         start: (onFailure) => startCoordinatorProcess({ ...settings, onFailure }),
         onFatal: crashOnBug,
       })
+      // Only a node passes --closed.
       if (args.closed) await reportToNode(restarts)
       await restarts.running
       return restarts
@@ -179,7 +180,7 @@ export const runCoordinatorCommand = defineCommand({
 
 const REPORT_EVERY_MS = 250
 
-/** Begins to tell the node, which is the parent process, how its coordinator is. */
+/** Sends the coordinator's status to its node, which is the parent process: once now, and then regularly. */
 async function reportToNode(restarts: { readonly running: Promise<CoordinatorProcess> }): Promise<void> {
   const send = (report: CoordinatorReport) =>
     new Promise((resolve) => (process.send === undefined ? resolve(null) : process.send(report, resolve)))
@@ -190,7 +191,10 @@ async function reportToNode(restarts: { readonly running: Promise<CoordinatorPro
     )
   await report()
   void (async () => {
-    for (; ; await report()) await sleep(REPORT_EVERY_MS, null, { ref: false })
+    for (;;) {
+      await sleep(REPORT_EVERY_MS, null, { ref: false })
+      await report()
+    }
   })()
 }
 
@@ -200,14 +204,18 @@ const INT32_MAX = 0x7fffffff
  * Reads the coordinator's limits and timeouts from the command line.
  * @throws if they are out of range or contradict each other.
  */
-function limitsOf(args: InferredOptionTypes<typeof options>): ZookeeperListenerSettings {
-  const whole = (name: keyof typeof args, min = 1, max = INT32_MAX) =>
+function parseListenerSettings(args: InferredOptionTypes<typeof options>): ZookeeperListenerSettings {
+  const integerOption = (name: keyof typeof args, min = 1, max = INT32_MAX) =>
     requireIntegerInRange(Number(args[name]), `--${name}`, min, max)
-  const tickMs = whole('tick-time')
+  const tickMs = integerOption('tick-time')
   const { minMs, maxMs } = sessionTimeoutBounds({
     zookeeperTickMs: tickMs,
-    ...(args['min-session-timeout'] !== undefined && { minSessionTimeoutMs: whole('min-session-timeout') }),
-    ...(args['max-session-timeout'] !== undefined && { maxSessionTimeoutMs: whole('max-session-timeout') }),
+    ...(args['min-session-timeout'] !== undefined && {
+      minSessionTimeoutMs: integerOption('min-session-timeout'),
+    }),
+    ...(args['max-session-timeout'] !== undefined && {
+      maxSessionTimeoutMs: integerOption('max-session-timeout'),
+    }),
   })
   if (minMs > maxMs)
     throw new Error(
@@ -228,13 +236,13 @@ function limitsOf(args: InferredOptionTypes<typeof options>): ZookeeperListenerS
     zookeeperTickMs: tickMs,
     minSessionTimeoutMs: minMs,
     maxSessionTimeoutMs: maxMs,
-    maxClientConnections: whole('max-client-connections', 0),
-    packetBytesMax: whole('jute-max-buffer', 1024, CONFIGURABLE_PACKET_BYTES_MAX),
-    treeBytesMax: whole('max-tree-bytes', 1, Number.MAX_SAFE_INTEGER),
+    maxClientConnections: integerOption('max-client-connections', 0),
+    packetBytesMax: integerOption('jute-max-buffer', 1024, CONFIGURABLE_PACKET_BYTES_MAX),
+    treeBytesMax: integerOption('max-tree-bytes', 1, Number.MAX_SAFE_INTEGER),
     fourLetterWords: words,
     ...(superDigest === undefined ? {} : { superDigest }),
     isClosed: args.closed,
     extendedTypesEnabled: args['extended-types'],
-    containerCheckMs: whole('container-check-interval'),
+    containerCheckMs: integerOption('container-check-interval'),
   }
 }

@@ -30,11 +30,11 @@ export const initNodeCommand = defineCommand({
   hostsStore: true,
   handler: async (args) => {
     const address = parseNodeAddressOptions(args)
-    const files = parseServerTlsOptions(args)
-    if (args.insecure && files !== null) throw new UsageError('give --insecure or --tls-cert, not both')
+    const tlsFiles = parseServerTlsOptions(args)
+    if (args.insecure && tlsFiles !== null) throw new UsageError('give --insecure or --tls-cert, not both')
     const directory = new NodeDirectory(args.data)
     const options = { ...address, isPlain: args.insecure, logger: SILENT_LOGGER }
-    const tls = files && (await openNodeTls(directory, { ...options, tls: files }))
+    const tls = tlsFiles && (await openNodeTls(directory, { ...options, tls: tlsFiles }))
     if (args.peers !== undefined) {
       if (args.insecure) throw new UsageError('nodes with --peers always use TLS: leave out --insecure')
       const addresses = parsePeers({ ...args, peers: args.peers })

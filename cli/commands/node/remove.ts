@@ -66,10 +66,11 @@ const keptSecretText = ({ name }: ClusterNode) =>
   `Start ${name} once more, or destroy its disk. Otherwise the secret must be replaced: see "A disk was stolen" in docs/operating/SECRET.md.`
 
 /**
- * How long a node gets to confirm that it has deleted the secret. One without a session gets as long, because
- * it may only be slow, or have lost that session with its coordinator.
+ * How long a node gets to confirm that it has deleted the secret. We wait even for a node without a session,
+ * because it may only be slow, or may have lost the session when its coordinator was removed.
  */
 const CONFIRM_MS = 15_000
+const POLL_EVERY_MS = 100
 
 /** Returns the node, the names of those that remain, and whether the node has deleted its secret. */
 async function remove(
@@ -87,7 +88,7 @@ async function remove(
     yes: removal.yes,
     countWorking: async (rows, config) => {
       const seen = await probeCoordinators(ensembleClientAddresses({ ...config, rows }), target.tls)
-      // One that only answers, and follows no leader, cannot confirm anything.
+      // A coordinator that answers but has no leader does not count, because it cannot confirm a change.
       return (await discountForeignCoordinators(target, config, seen)).filter(({ serves }) => serves).length
     },
     awaitDrain: (describe) => {
@@ -100,7 +101,7 @@ async function remove(
 
 async function awaitDeletedSecret(client: CoordinatorClient, node: ClusterNode): Promise<boolean> {
   printToStdout(`Waiting up to ${CONFIRM_MS / 1000} s for ${node.name} to delete the secret.`)
-  for (const untilMs = performance.now() + CONFIRM_MS; ; await sleep(100)) {
+  for (const untilMs = performance.now() + CONFIRM_MS; ; await sleep(POLL_EVERY_MS)) {
     const { roster } = await readEnsembleAndRoster(client)
     if (roster.some(({ number, hasDeletedSecret }) => number === node.number && hasDeletedSecret)) return true
     if (performance.now() >= untilMs) return false
