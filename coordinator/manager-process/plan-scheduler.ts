@@ -13,7 +13,7 @@ export class PlanScheduler {
    * after a fence was raised. The manager then plans without the `GATHER_MS` delay.
    */
   isUrgent = false
-  /** The time at which the manager plans at the latest, because a lease ends then. It counts once. */
+  /** The latest time for the next plan, because a lease ends then. `untilNextRound` resets it. */
   wakeAtMs = Number.POSITIVE_INFINITY
   readonly #timers: Timers
   #isStopped = false
@@ -45,11 +45,11 @@ export class PlanScheduler {
   /** Resolves after the next change, and at the latest after `ms`. */
   async untilNextRound(ms: number): Promise<void> {
     const nowMs = this.#timers.nowMs()
-    const leftMs = Math.max(0, Math.ceil(this.wakeAtMs - nowMs))
+    const untilWakeAtMs = Math.max(0, Math.ceil(this.wakeAtMs - nowMs))
     this.wakeAtMs = Number.POSITIVE_INFINITY
-    const gatheredMs = nowMs + Math.min(this.isUrgent ? 0 : GATHER_MS, leftMs)
-    if (!this.#isWoken) await this.#untilWoken(Math.min(ms, leftMs))
-    await this.pause(gatheredMs - this.#timers.nowMs())
+    const earliestPlanAtMs = nowMs + Math.min(this.isUrgent ? 0 : GATHER_MS, untilWakeAtMs)
+    if (!this.#isWoken) await this.#untilWoken(Math.min(ms, untilWakeAtMs))
+    await this.pause(earliestPlanAtMs - this.#timers.nowMs())
     this.#isWoken = false
   }
 

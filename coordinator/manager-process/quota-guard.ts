@@ -15,10 +15,10 @@ export const CLUSTER_QUOTA_PATH = `${QUOTAS}/catenary`
  * Name of a dummy child that keeps other clients from deleting the znode `CLUSTER_QUOTA_PATH`. Any client may
  * delete a child of `/zookeeper/quota`, but ZooKeeper never deletes a znode that has children.
  */
-const KEPT = 'kept'
+const PLACEHOLDER_CHILD = 'kept'
 /**
  * Maximum number of attempts to protect the znode `CLUSTER_QUOTA_PATH`. An attempt fails if another client
- * deletes that znode before we have created its child `KEPT`.
+ * deletes that znode before we have created its child `PLACEHOLDER_CHILD`.
  */
 const TRIES_MAX = 20
 
@@ -38,12 +38,14 @@ export async function protectQuotaZnode(
   if ((await client.exists(QUOTAS)) === null) return { isGuarded: true, deleted: [] }
   for (let tries = 0; tries < TRIES_MAX; tries++) {
     try {
-      await ensure(client, CLUSTER_QUOTA_PATH, acl)
+      await createIfMissing(client, CLUSTER_QUOTA_PATH, acl)
       const { refused } = await setAclRecursively(client, CLUSTER_QUOTA_PATH, acl)
       if (refused.includes(CLUSTER_QUOTA_PATH)) break
-      await ensure(client, `${CLUSTER_QUOTA_PATH}/${KEPT}`, acl)
-      const others = (await client.getChildren(CLUSTER_QUOTA_PATH)).filter((name) => name !== KEPT)
-      for (const name of others) await deleteAll(client, `${CLUSTER_QUOTA_PATH}/${name}`)
+      await createIfMissing(client, `${CLUSTER_QUOTA_PATH}/${PLACEHOLDER_CHILD}`, acl)
+      const others = (await client.getChildren(CLUSTER_QUOTA_PATH)).filter(
+        (name) => name !== PLACEHOLDER_CHILD,
+      )
+      for (const name of others) await deleteRecursively(client, `${CLUSTER_QUOTA_PATH}/${name}`)
       return { isGuarded: true, deleted: others }
     } catch (error) {
       if (isCoordinatorError(error, 'NO_AUTH', 'QUOTA_EXCEEDED')) break
@@ -57,7 +59,7 @@ export async function protectQuotaZnode(
  * Creates a znode if it is missing. It checks first, because another client's ACL or quota on the parent
  * could make a needless `create` fail.
  */
-async function ensure(client: CoordinatorClient, path: string, acl: readonly Acl[]): Promise<void> {
+async function createIfMissing(client: CoordinatorClient, path: string, acl: readonly Acl[]): Promise<void> {
   if ((await client.exists(path)) !== null) return
   try {
     await client.create(path, null, { acl })
@@ -66,7 +68,7 @@ async function ensure(client: CoordinatorClient, path: string, acl: readonly Acl
   }
 }
 
-async function deleteAll(client: CoordinatorClient, path: string): Promise<void> {
-  for (const name of await client.getChildren(path)) await deleteAll(client, `${path}/${name}`)
+async function deleteRecursively(client: CoordinatorClient, path: string): Promise<void> {
+  for (const name of await client.getChildren(path)) await deleteRecursively(client, `${path}/${name}`)
   await client.delete(path)
 }

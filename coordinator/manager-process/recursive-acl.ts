@@ -6,7 +6,7 @@ import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 
-interface ClosedTree {
+interface AclChangeResult {
   /** Number of znodes whose ACL we replaced, because the old ACL gave access to other clients. */
   readonly closed: number
   /** Znodes whose ACL we could not replace, because our session lacks the permission. */
@@ -22,33 +22,33 @@ interface ClosedTree {
  */
 export async function setAclRecursively(
   client: CoordinatorClient,
-  top: string,
+  rootPath: string,
   acl: readonly Acl[],
-): Promise<ClosedTree> {
+): Promise<AclChangeResult> {
   const refused: string[] = []
   let closed = 0
-  const close = async (path: string): Promise<void> => {
+  const restrictSubtree = async (path: string): Promise<void> => {
     try {
       const found = await client.getAcl(path)
-      if (!isSame(found.acl, acl)) {
+      if (!isSameAcl(found.acl, acl)) {
         await client.setAcl(path, acl, found.stat.aversion)
         closed++
       }
       const names = await client.getChildren(path)
       // Handle the children in parallel, because a newly elected manager has other work waiting.
-      await Promise.all(names.map((name) => close(`${path}/${name}`)))
+      await Promise.all(names.map((name) => restrictSubtree(`${path}/${name}`)))
     } catch (error) {
       if (isCoordinatorError(error, 'NO_AUTH')) refused.push(path)
       else if (!isCoordinatorError(error, 'NO_NODE')) throw error // NO_NODE: deleted meanwhile
     }
   }
-  await close(top)
+  await restrictSubtree(rootPath)
   return { closed, refused }
 }
 
-const isSame = (one: readonly Acl[], other: readonly Acl[]): boolean =>
+const isSameAcl = (one: readonly Acl[], other: readonly Acl[]): boolean =>
   one.length === other.length &&
   one.every(({ perms, id }, i) => {
-    const its = other[i]
-    return its?.perms === perms && its.id.scheme === id.scheme && its.id.id === id.id
+    const otherEntry = other[i]
+    return otherEntry?.perms === perms && otherEntry.id.scheme === id.scheme && otherEntry.id.id === id.id
   })

@@ -65,30 +65,30 @@ export async function writeRecoveredClusterState(
   const { clusterId } = options
   const isOurs = old.cluster?.options.clusterId === clusterId
   const written = configurations.filter(({ chain, epoch }) => {
-    const there = old.chains.find((one) => one.chain === chain)
-    return !(isOurs && there?.config != null && there.config.epoch >= epoch)
+    const existing = old.chains.find((one) => one.chain === chain)
+    return !(isOurs && existing?.config != null && existing.config.epoch >= epoch)
   })
-  const steps = (config: ChainConfig): MultiStep[] => {
+  const stepsToWrite = (config: ChainConfig): MultiStep[] => {
     const path = chainConfigPath(config.chain)
     const data = JSON.stringify({ ...config, clusterId, reason: 'recovered from the data servers' })
-    const there = old.chains.find(({ chain }) => chain === config.chain)
-    if (there !== undefined) return [{ type: 'setData', path, data, version: there.dataVersion }]
+    const existing = old.chains.find(({ chain }) => chain === config.chain)
+    if (existing !== undefined) return [{ type: 'setData', path, data, version: existing.dataVersion }]
     return [
       { type: 'create', path, data },
       { type: 'create', path: replicaReportsParentPath(config.chain), data: null },
     ]
   }
   for (let i = 0; i < written.length; i += CHAINS_AT_ONCE)
-    await client.multi(written.slice(i, i + CHAINS_AT_ONCE).flatMap(steps))
-  const present = old.cluster?.options
+    await client.multi(written.slice(i, i + CHAINS_AT_ONCE).flatMap(stepsToWrite))
+  const storedOptions = old.cluster?.options
   // Keep the options that the coordinators have, unless the recovered options are newer. That happens if the
   // coordinators have lost an operator's last change. The generation is always the recovered one or higher,
   // because a server that has seen a move ignores coordinators that were set back to before it.
-  const kept = isOurs ? present : undefined
+  const ownStoredOptions = isOurs ? storedOptions : undefined
   const data = JSON.stringify({
-    ...newestClusterOptions([kept ?? options, options]),
-    generation: Math.max(kept?.generation ?? 0, options.generation ?? 0) || undefined,
-    replaced: kept ? kept.replaced : (present?.clusterId ?? options.replaced),
+    ...newestClusterOptions([ownStoredOptions ?? options, options]),
+    generation: Math.max(ownStoredOptions?.generation ?? 0, options.generation ?? 0) || undefined,
+    replaced: ownStoredOptions ? ownStoredOptions.replaced : (storedOptions?.clusterId ?? options.replaced),
   })
   if (old.cluster !== null) {
     await client.setData(CLUSTER_ZNODE_PATHS.cluster, data, old.cluster.version)

@@ -33,7 +33,7 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
     invariant('OneOwner', isEmpty, () => `a chain with slots is removed: ${describeProposal(proposal)}`)
     return
   }
-  const seeds = proposal.step === 'create' || proposal.step === 'reset'
+  const isCreationOrReset = proposal.step === 'create' || proposal.step === 'reset'
   invariant('ServingNeverEmpty', servingMembers(after).length > 0, () => describeProposal(proposal))
   const stays = servingMembers(after).some(({ leaving }) => !leaving)
   invariant(
@@ -43,9 +43,11 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
   )
   const staying = servingMembers(after).filter((member) => !member.leaving && isMemberAlive(view, member))
   invariant('TwoServeOn', proposal.step !== 'demote' || staying.length >= 2, () => describeProposal(proposal))
-  const rise = after.epoch - (before?.epoch ?? 0)
+  const epochIncrease = after.epoch - (before?.epoch ?? 0)
   const mayJump = after.wentOnAlone?.epoch === after.epoch
-  invariant('EpochFence', seeds || rise === 1 || (mayJump && rise > 1), () => describeProposal(proposal))
+  invariant('EpochFence', isCreationOrReset || epochIncrease === 1 || (mayJump && epochIncrease > 1), () =>
+    describeProposal(proposal),
+  )
   for (const { server } of [...after.members, ...(after.joining ? [after.joining] : [])]) {
     const registration = view.servers.get(server)
     const isOurs = registration === undefined || !isServerOfOtherCluster(view, registration)
@@ -55,15 +57,15 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
       () => `${server} holds data of another cluster: ${describeProposal(proposal)}`,
     )
   }
-  if (!before || seeds) {
-    checkSeed(view, proposal, before)
+  if (!before || isCreationOrReset) {
+    checkCreationOrReset(view, proposal, before)
     return
   }
   const reports = chain?.reports ?? []
   for (const member of after.members) {
-    const was = sameIncarnation(before, member)
-    if (!member.serving || was?.serving) continue
-    const handedOff = was !== null && currentReplicaReport(reports, before, member)?.state === 'serving'
+    const previous = findSameIncarnation(before, member)
+    if (!member.serving || previous?.serving) continue
+    const handedOff = previous !== null && currentReplicaReport(reports, before, member)?.state === 'serving'
     invariant('HandoffBeforeServing', handedOff || isReturn(view, before, member), () =>
       describeProposal(proposal),
     )
@@ -83,7 +85,10 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
   }
 }
 
-/** Checks that a chain that waits for a second member forgets no last member, unless one goes on alone. */
+/**
+ * Checks that a chain keeps its list of last members while it waits for a second member. The list may change
+ * only when two members serve, or when one member goes on alone.
+ */
 function checkLastMembers(proposal: ChainConfigProposal, before: ChainConfig): void {
   const { config: after, step } = proposal
   if (!awaitsSecondMember(before) && !awaitsSecondMember(after)) return
@@ -121,13 +126,14 @@ function checkSlots(view: ManagerClusterView, proposal: ChainConfigProposal, bef
   // configuration may be from before the end of the move and the other's from after it. Then neither lists
   // these slots.
   const moving = pair === undefined ? [] : (before.moving?.slots ?? partner?.moving?.slots ?? [])
-  const had = mergeRanges([...before.slots, ...(partner?.slots ?? []), ...moving])
-  const has = mergeRanges([...config.slots, ...(pair?.config.slots ?? [])])
-  const isOnce = countSlots(has) === countSlots(config.slots) + countSlots(pair?.config.slots ?? [])
-  const isSame = JSON.stringify(had) === JSON.stringify(has)
+  const slotsBefore = mergeRanges([...before.slots, ...(partner?.slots ?? []), ...moving])
+  const slotsAfter = mergeRanges([...config.slots, ...(pair?.config.slots ?? [])])
+  const areDisjoint =
+    countSlots(slotsAfter) === countSlots(config.slots) + countSlots(pair?.config.slots ?? [])
+  const areSameSlots = JSON.stringify(slotsBefore) === JSON.stringify(slotsAfter)
   invariant(
     'OneOwner',
-    isSame && isOnce,
+    areSameSlots && areDisjoint,
     () => `slots are lost or owned twice: ${describeProposal(proposal)}`,
   )
   if (pair === undefined) {
@@ -148,8 +154,8 @@ function checkSlots(view: ManagerClusterView, proposal: ChainConfigProposal, bef
 function checkDropped(view: ManagerClusterView, proposal: ChainConfigProposal, before: ChainConfig): void {
   const after = proposal.config
   const reports = view.chains.get(proposal.chain)?.reports ?? []
-  const remaining = before.members.filter((member) => sameIncarnation(after, member) !== null)
-  const kept = after.members.filter((member) => sameIncarnation(before, member) !== null)
+  const remaining = before.members.filter((member) => findSameIncarnation(after, member) !== null)
+  const kept = after.members.filter((member) => findSameIncarnation(before, member) !== null)
   const inOrder = remaining.every((member, i) => kept[i]?.server === member.server)
   const isRotation =
     before.yielding === true &&
@@ -161,17 +167,24 @@ function checkDropped(view: ManagerClusterView, proposal: ChainConfigProposal, b
     () => `members changed positions: ${describeProposal(proposal)}`,
   )
   for (const member of before.members) {
-    const givesWay = proposal.step === 'return' && isOutOfService(view, before, member)
-    const mayGo = remaining.includes(member) || member.leaving || !isMemberAlive(view, member) || givesWay
+    const isReplacedByReturn = proposal.step === 'return' && isOutOfService(view, before, member)
+    const isKeptOrDroppable =
+      remaining.includes(member) || member.leaving || !isMemberAlive(view, member) || isReplacedByReturn
     invariant(
       'ReadUnderLease',
-      mayGo,
+      isKeptOrDroppable,
       () => `${member.server} was not asked to leave: ${describeProposal(proposal)}`,
     )
   }
-  const servesOn = servingMembers(before).some((member) => sameIncarnation(after, member)?.serving === true)
-  const returns = servingMembers(after).some((member) => isReturn(view, before, member))
-  invariant('ServingNeverEmpty', servesOn || returns, () => `nobody serves on: ${describeProposal(proposal)}`)
+  const keepsServingMember = servingMembers(before).some(
+    (member) => findSameIncarnation(after, member)?.serving === true,
+  )
+  const hasReturningMember = servingMembers(after).some((member) => isReturn(view, before, member))
+  invariant(
+    'ServingNeverEmpty',
+    keepsServingMember || hasReturningMember,
+    () => `nobody serves on: ${describeProposal(proposal)}`,
+  )
 }
 
 /**
@@ -192,24 +205,28 @@ function isReturn(view: ManagerClusterView, before: ChainConfig, member: Member)
  * Checks that a chain is created only on empty servers or by an operator's reset, and never while a serving
  * member can carry it.
  */
-function checkSeed(
+function checkCreationOrReset(
   view: ManagerClusterView,
   proposal: ChainConfigProposal,
   before: ChainConfig | null,
 ): void {
-  const alone =
+  const areAllOutOfService =
     before === null || servingMembers(before).every((member) => isOutOfService(view, before, member))
-  invariant('ServingNeverEmpty', alone, () => `a seed beside a living member: ${describeProposal(proposal)}`)
-  if (proposal.step === 'reset') return
-  const empty = [...view.servers.values()].every(({ holds }) => holds[proposal.chain] === undefined)
   invariant(
     'ServingNeverEmpty',
-    empty,
+    areAllOutOfService,
+    () => `a seed beside a living member: ${describeProposal(proposal)}`,
+  )
+  if (proposal.step === 'reset') return
+  const areAllEmpty = [...view.servers.values()].every(({ holds }) => holds[proposal.chain] === undefined)
+  invariant(
+    'ServingNeverEmpty',
+    areAllEmpty,
     () => `created although somebody holds its data: ${describeProposal(proposal)}`,
   )
 }
 
-const sameIncarnation = (config: ChainConfig, { server, incarnation }: Member): Member | null =>
+const findSameIncarnation = (config: ChainConfig, { server, incarnation }: Member): Member | null =>
   config.members.find((member) => member.server === server && member.incarnation === incarnation) ?? null
 
 const describeProposal = ({ chain, config, step, reason }: ChainConfigProposal) =>

@@ -66,7 +66,10 @@ export interface ChainConfigChange {
 export const reportedReplicaState = ({ config, reports }: ChainContext, who: ServerIncarnation) =>
   currentReplicaReport(reports, config, who)?.state
 
-/** Whether every plan of the last `waitMs` milliseconds has found this incarnation in the state `what`. */
+/**
+ * Records that this plan finds an incarnation in the state `what`, and returns whether that has lasted for
+ * `waitMs`. The time starts again after a plan that does not make this call.
+ */
 export function hasLasted(
   { view, state, config }: ChainContext,
   { server, incarnation }: ServerIncarnation,

@@ -65,30 +65,34 @@ export function deferDropsUntilLeasesExpire(
     leaving,
   }: { readonly proposals: readonly ChainConfigProposal[]; readonly leaving: Iterable<ServerId> },
 ): Pick<ClusterChangePlan, 'proposals' | 'fences' | 'wakeAtMs'> {
-  const wanted = new Set(leaving)
+  const serversToFence = new Set(leaving)
   const ready: ChainConfigProposal[] = []
   for (const proposal of proposals) {
     const dropped = serversDroppedBy(view, proposal)
-    for (const server of dropped) wanted.add(server)
+    for (const server of dropped) serversToFence.add(server)
     if (!dropped.every((server) => hasFencedLeaseExpired(view, state, server))) continue
-    const fenced = dropped.map((server) => ({ server, version: versionOf(view, server) }))
+    const fenced = dropped.map((server) => ({ server, version: fenceVersion(view, server) }))
     ready.push(fenced.length === 0 ? proposal : { ...proposal, fenced })
   }
   for (const proposal of ready) checkDroppedMembersAreFenced(view, proposal)
   // Mutant: fence-never-lifted
   const found = view.fences.keys()
-  const fences = [...new Set([...wanted, ...found])]
-    .filter((server) => wanted.has(server) !== (view.fences.get(server)?.isRaised ?? false))
+  const fences = [...new Set([...serversToFence, ...found])]
+    .filter((server) => serversToFence.has(server) !== (view.fences.get(server)?.isRaised ?? false))
     .map(
       (server): LeaseFenceWrite => ({
         server,
-        isRaised: wanted.has(server),
-        version: versionOf(view, server),
+        isRaised: serversToFence.has(server),
+        version: fenceVersion(view, server),
       }),
     )
-  const ends = [...wanted].map((server) => leaseEndOf(view, state, server))
-  return { proposals: ready, fences, wakeAtMs: Math.min(...ends.filter((endMs) => endMs > view.nowMs)) }
+  const leaseEndsMs = [...serversToFence].map((server) => leaseEndOf(view, state, server))
+  return {
+    proposals: ready,
+    fences,
+    wakeAtMs: Math.min(...leaseEndsMs.filter((endMs) => endMs > view.nowMs)),
+  }
 }
 
-const versionOf = ({ fences }: ManagerClusterView, server: ServerId): number =>
+const fenceVersion = ({ fences }: ManagerClusterView, server: ServerId): number =>
   fences.get(server)?.version ?? -1

@@ -5,7 +5,7 @@
  * with an old view, or two managers at once, can do no harm.
  *
  * Each chain passes three stages:
- * 1. assess/ turns the reports into grades (grades.ts). Only this stage knows the sensors.
+ * 1. assess/ turns the reports into grades (grades.ts). Only this stage reads the health measurements.
  * 2. choose/ finds the best chain for those grades, by a list of aims (cost.ts).
  * 3. step/ moves the chain one configuration towards that, by a table (steps.ts).
  */
@@ -71,7 +71,7 @@ import {
  * Advice for operators when the coordinators have lost a chain's configuration. It suggests `recover`, which
  * loses no data, and not a reset, which may lose data.
  */
-const RECOVER = '`catenary coordinator recover --from-servers ...` brings the configuration back'
+const RECOVERY_ADVICE = '`catenary coordinator recover --from-servers ...` brings the configuration back'
 
 /**
  * Computes at most one next configuration for each chain. Mutates `state` and nothing else. The same view and
@@ -82,7 +82,7 @@ const RECOVER = '`catenary coordinator recover --from-servers ...` brings the co
  * for (const { chain, config, expectedVersion } of proposals) await write(chain, config, expectedVersion)
  */
 export function planClusterChanges(
-  tree: ManagerClusterView,
+  unfilteredView: ManagerClusterView,
   state: PlannerState = newPlannerState(),
 ): ClusterChangePlan {
   const draft: Draft = {
@@ -98,14 +98,14 @@ export function planClusterChanges(
     endedMoves: [],
     isBalanced: false,
   }
-  const view = withoutOtherClusters(tree, draft)
+  const view = withoutOtherClusters(unfilteredView, draft)
   updatePlannerTimers(view, state)
   recordLeaseFenceTimes(view, state)
   const loads = new ServerLoads(view)
   const wanted = chainIdsForCount(view.options.chainCount)
   const others = [...view.chains.keys()].filter((chain) => !wanted.includes(chain))
   const missing = wanted.filter((chain) => (view.chains.get(chain)?.dataVersion ?? -1) === -1)
-  const readyToCreate = missing.length > 0 && hasGathered(view, state)
+  const readyToCreate = missing.length > 0 && isDoneWaitingForServers(view, state)
   for (const [i, chain] of [...wanted, ...others.sort((a, b) => compareTuples([a], [b]))].entries()) {
     const chainView = view.chains.get(chain) ?? { config: null, dataVersion: -1, reports: [], reset: null }
     if (chainView.reset) planReset(view, chain, chainView, i, draft)
@@ -231,7 +231,7 @@ interface Draft {
  * servers, until none has registered for `quietMs`. It waits only if more servers could improve the
  * placement. A cluster with one chain and no zones does not wait.
  */
-function hasGathered(view: ManagerClusterView, state: PlannerState): boolean {
+function isDoneWaitingForServers(view: ManagerClusterView, state: PlannerState): boolean {
   const count = serversEligibleForNewChain(view).length
   const { limits, gathering } = state
   const { nowMs } = view
@@ -267,7 +267,7 @@ function planCreation(
   if (holders.length > 0) {
     // Do not create the chain. A first configuration is safe only on empty servers, but these servers have
     // data of the chain. So the chain existed, and the coordinators have lost its configuration.
-    const reason = `${chain} has no configuration, but ${formatServerIds(holders)} ${holders.length > 1 ? 'hold' : 'holds'} data of it: ${RECOVER}`
+    const reason = `${chain} has no configuration, but ${formatServerIds(holders)} ${holders.length > 1 ? 'hold' : 'holds'} data of it: ${RECOVERY_ADVICE}`
     draft.waiting.push({ chain, reason })
     return
   }
@@ -320,25 +320,25 @@ function planChange(context: ChainContext, draft: Draft): void {
   if (ahead.length > 0) {
     // Some servers have seen a newer epoch, so our configuration is outdated. Change nothing: the members
     // that it lists may lack recent writes. They would serve stale data, or overwrite the newer data.
-    const reason = `${config.chain}: ${formatServerIds(ahead)} ${ahead.length > 1 ? 'have' : 'has'} seen a newer epoch than the configuration (${config.epoch}): the coordinators have lost changes. ${RECOVER}. For nodes, see "A node was set back" in docs/operating/OUTAGES.md`
+    const reason = `${config.chain}: ${formatServerIds(ahead)} ${ahead.length > 1 ? 'have' : 'has'} seen a newer epoch than the configuration (${config.epoch}): the coordinators have lost changes. ${RECOVERY_ADVICE}. For nodes, see "A node was set back" in docs/operating/OUTAGES.md`
     draft.waiting.push({ chain: config.chain, reason })
     return
   }
   if (mayZnodesBeStale(view, state)) return
   const chain = assessChain(context)
   const change = nextChainConfigChange(chain)
-  const tell = (notes: ChainStatusNote[], reason: string | null) => {
+  const addNote = (notes: ChainStatusNote[], reason: string | null) => {
     if (reason !== null) notes.push({ chain: config.chain, reason })
   }
   draft.assessed.push(chain)
-  for (const reason of chain.waiting) tell(draft.waiting, reason)
+  for (const reason of chain.waiting) addNote(draft.waiting, reason)
   if (!isChainDown(chain) && (change?.step === 'stay' || mayDropLeavers(chain)))
     for (const { server, leaving } of change?.members ?? config.members)
       if (leaving) draft.leaving.push(server)
   if (change) return propose(chain, change, draft)
-  tell(draft.joins, describeRunningJoin(chain))
-  tell(draft.endedMoves, whyHeadOrderEnds(chain))
-  tell(draft.misplaced, sitePlacementWarning(view, config) ?? zoneSpreadWarning(view, config))
+  addNote(draft.joins, describeRunningJoin(chain))
+  addNote(draft.endedMoves, whyHeadOrderEnds(chain))
+  addNote(draft.misplaced, sitePlacementWarning(view, config) ?? zoneSpreadWarning(view, config))
 }
 
 /** Proposes the configuration that a step leads to, and remembers what follows from that step. */

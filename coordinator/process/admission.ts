@@ -4,8 +4,8 @@
  * - A member answers no request of a sender that has not admitted its directory.
  * - A member counts no reply from a directory that its own log has not admitted.
  *
- * A request from such a directory is still handled. Our log may be old, and the sender only stands or leads
- * if its own log admits it.
+ * A request from such a directory is still handled. Our log may be old, and the sender is a candidate
+ * or a leader only if its own log admits it.
  */
 import type { Logger } from '../../runtime/logger.ts'
 import { admittedDirectory, NO_DIRECTORY, notePeerDirectory } from '../raft/directories.ts'
@@ -18,8 +18,8 @@ import { type AdmissionProblem, describeAdmissionProblem } from './status.ts'
 /** A message without effect. It is sent for the sake of its payload's header, or to make a transport dial. */
 export const GREETING: CoordinatorMessage = { type: 'heard', sessions: [] }
 
-/** Says what each message of Raft asks for or promises. */
-const KINDS = {
+/** Groups Raft's messages. `election` and `replication` are requests; `vote` and `ack` are their replies. */
+const RAFT_MESSAGE_KINDS = {
   'pre-vote-request': 'election',
   'vote-request': 'election',
   'timeout-now': 'election',
@@ -33,7 +33,8 @@ const KINDS = {
   'read-index-reply': 'read',
 } as const satisfies Record<RaftMessageType, string>
 
-const kindOf = (message: CoordinatorMessage) => (message.type === 'raft' ? KINDS[message.message.type] : null)
+const kindOf = (message: CoordinatorMessage) =>
+  message.type === 'raft' ? RAFT_MESSAGE_KINDS[message.message.type] : null
 
 interface ScreenedBatch {
   /** The messages that may be handled. */
@@ -68,7 +69,12 @@ export class AdmissionGuard {
     return this.#raft.log.last === 0 && !this.#hasMetEnsemble
   }
 
-  /** @param own - our ensemble's id (empty if unknown), and whether our log lists the sender. */
+  /**
+   * Decides which messages of a batch may be handled. It also records the sender's directory, and updates
+   * `problem`.
+   *
+   * @param own - our ensemble's id (empty if unknown), and whether our log lists the sender.
+   */
   screen(
     from: RaftMemberId,
     batch: CoordinatorMessageBatch,
@@ -84,10 +90,12 @@ export class AdmissionGuard {
     if (isSenderNew && !(isSenderAdmitted && own.isSenderMember))
       return { messages: [], isRefraining: false, needsGreeting: true }
 
+    // The directory that the sender's log admits for us. If it is not ours, we refrain from answering.
     const offered = directories?.receiver ?? null
     // Mutant: emptied-member-answers
     const isRefraining = offered !== null && offered !== raft.directory
-    // The sender admits no directories, so it cannot tell whether this is our first start.
+    // With an empty log, we abstain from the elections of an existing ensemble if the sender admits no
+    // directories. That sender cannot tell whether this is our first start, or we have lost our disk.
     // Mutant: empty-log-votes
     const isAbstaining = offered === null && raft.log.last === 0 && !this.mayFound
     if (isRefraining || isAbstaining) this.#noteProblem(batch, offered)
@@ -122,7 +130,7 @@ export class AdmissionGuard {
   }
 
   #noteProblem({ ensembleId, messages }: CoordinatorMessageBatch, offered: string | null): void {
-    // Only a leader's word counts against a member that has a log, because any other sender may be behind.
+    // If we have a log, only a leader's message shows a problem, because any other sender may be behind.
     const isFromLeader = messages.some((message) => kindOf(message) === 'replication')
     if (!isFromLeader && (this.#raft.log.last > 0 || ensembleId === '')) return
     const problem = offered === null || offered === NO_DIRECTORY ? 'waiting' : 'refused'

@@ -9,13 +9,16 @@ import type { CoordinatorSecurityOptions } from '../../runtime/node-control-envi
 import { type EnsembleConfig, type EnsembleConfigLine, parseEnsembleConfig } from '../znodes/ensemble-rows.ts'
 import type { EnsembleMember } from './options.ts'
 
-const PATIENCE_MS = 10_000
+const ANSWER_TIMEOUT_MS = 10_000
+const SESSION_TIMEOUT_MS = 6000
+const RETRY_PAUSE_MS = 100
 
 /**
  * Returns the members of a running ensemble, from `/zookeeper/config`.
  *
  * @param access - the TLS settings and credentials for the connection.
- * @param ownId - that znode has only numbers. The ids of all members differ from this one only in theirs.
+ * @param ownId - this coordinator's id. The znode lists only numbers, so each member's id is built by
+ * replacing the number at the end of `ownId`.
  * @throws if no server answers within ten seconds, or the znode lists no members.
  */
 export async function fetchEnsembleMembers(
@@ -23,16 +26,16 @@ export async function fetchEnsembleMembers(
   access: CoordinatorSecurityOptions,
   ownId: string,
 ): Promise<readonly EnsembleMember[]> {
-  const client = coordinator({ servers: servers.join(','), sessionTimeoutMs: 6000, ...access })
+  const client = coordinator({ servers: servers.join(','), sessionTimeoutMs: SESSION_TIMEOUT_MS, ...access })
   let timer: NodeJS.Timeout | undefined
-  const late = new Promise<never>((_, reject) => {
+  const timeout = new Promise<never>((_, reject) => {
     const error = new Error(
-      `--join: none of ${servers.join(', ')} has answered in ${PATIENCE_MS / 1000} s. Give the client addresses of running members`,
+      `--join: none of ${servers.join(', ')} has answered in ${ANSWER_TIMEOUT_MS / 1000} s. Give the client addresses of running members`,
     )
-    timer = setTimeout(() => reject(error), PATIENCE_MS)
+    timer = setTimeout(() => reject(error), ANSWER_TIMEOUT_MS)
   })
   try {
-    const { data } = await Promise.race([read(client), late])
+    const { data } = await Promise.race([readConfigWithRetries(client), timeout])
     const config = parseEnsembleConfig(new TextDecoder().decode(data))
     if (config === null) throw new Error(`--join: ${servers.join(', ')} list no members in /zookeeper/config`)
     return config.rows.map((row) => ({
@@ -61,13 +64,13 @@ export const configLineToEnsembleMember = ({
 export const ensembleClientAddresses = ({ rows }: EnsembleConfig) =>
   rows.map(({ clientHost, clientPort }) => ({ host: unbracketedHost(clientHost), port: clientPort }))
 
-async function read(client: ReturnType<typeof coordinator>) {
+async function readConfigWithRetries(client: ReturnType<typeof coordinator>) {
   for (;;) {
     try {
       return await client.getData('/zookeeper/config')
     } catch (error) {
       if (client.state === 'expired' || client.state === 'closed') throw error
     }
-    await new Promise((resolve) => setTimeout(resolve, 100))
+    await new Promise((resolve) => setTimeout(resolve, RETRY_PAUSE_MS))
   }
 }

@@ -1,8 +1,7 @@
 /**
- * Describes for the audit what a request would change. Operators act by writing znodes, so every write of
- * theirs gets a phrase, also one to a znode that this file does not know. Of the routine writes of the
- * cluster's processes, only those to users get one. No phrase has the record of a password, or the data of an
- * application.
+ * Turns a write request into phrases for the audit log. Operators act by writing znodes, so their writes are
+ * described even if this file does not know the znode. Writes of the cluster's own processes are described
+ * only if they change users. A phrase never contains a password record or an application's data.
  */
 import * as v from 'valibot'
 import { grantToText } from '../../protocol/access.ts'
@@ -19,10 +18,10 @@ interface Change {
 }
 
 /** A phrase shows at most this many characters of a path or a value. */
-const SHOWN_MAX = 300
+const SHOWN_LENGTH_MAX = 300
 
 /** The audit texts for writing and for deleting the znodes that match. The pattern's group replaces `%`. */
-const MEANINGS: readonly (readonly [pattern: RegExp, written: string, deleted: string])[] = [
+const AUDIT_TEXTS: readonly (readonly [pattern: RegExp, written: string, deleted: string])[] = [
   [new RegExp(`^${PATHS.tokens}/(.+)`), 'make the token %', 'revoke the token %'],
   [new RegExp(`^${PATHS.drain}/(.+)`), 'drain the server %', 'end the drain of the server %'],
   [new RegExp(`^${PATHS.chains}/([^/]+)/reset$`), 'reset the chain %', 'cancel the reset of the chain %'],
@@ -46,8 +45,10 @@ export const describeChanges: DescribeChanges = (request, { stored, isOperator }
     if (!('data' in op)) return [{ verb: 'delete', path, data: '' }]
     return [{ verb: op.type === 'setData' ? 'set' : 'create', path, data: textOf(op.data) }]
   })
-  const own = changes.filter((change) => isClusterOwnedZnodePath(change.path) && !createsFolder(change))
-  const phrases = own.map((change) => describeClusterChange(change, textOf(stored(change.path))))
+  const clusterChanges = changes.filter(
+    (change) => isClusterOwnedZnodePath(change.path) && !createsFolder(change),
+  )
+  const phrases = clusterChanges.map((change) => describeClusterChange(change, textOf(stored(change.path))))
   // A restore or a copy writes the znodes of applications in large batches. Each batch gets one phrase.
   const [first, ...more] = changes.filter(({ path }) => !isClusterOwnedZnodePath(path))
   const rest = more.length === 0 ? '' : `, and to make ${more.length} more changes of znodes`
@@ -56,7 +57,7 @@ export const describeChanges: DescribeChanges = (request, { stored, isOperator }
 
 const isAboutUsers = (path: string) => `${path}/`.startsWith(`${PATHS.users}/`)
 
-/** Commands make sure that the parent of their znode exists. */
+/** Whether a change only creates an empty parent znode. Commands do that routinely, so it is not logged. */
 const createsFolder = ({ verb, path, data }: Change) =>
   verb === 'create' && data === '' && FOLDERS.includes(path)
 
@@ -76,8 +77,8 @@ function describeClusterChange(change: Change, before: string): string {
   if (path.startsWith(`${PATHS.users}/`)) return describeUserChange(change, before)
   const special = verb === 'set' ? describeNewContent(change, before) : null
   if (special !== null) return special
-  const content = data === '' ? '' : `: ${cut(data)}`
-  for (const [pattern, written, deleted] of MEANINGS) {
+  const content = data === '' ? '' : `: ${truncate(data)}`
+  for (const [pattern, written, deleted] of AUDIT_TEXTS) {
     const match = pattern.exec(path)
     if (match !== null)
       return (verb === 'delete' ? deleted : written).replace('%', () => formatValue(match[1])) + content
@@ -97,7 +98,7 @@ function describeNewContent({ path, data }: Change, before: string): string | nu
       (name) => JSON.stringify(old[name]) !== JSON.stringify(next[name]),
     )
     const differences = names.map(
-      (name) => `${cut(name)} from ${formatValue(old[name])} to ${formatValue(next[name])}`,
+      (name) => `${truncate(name)} from ${formatValue(old[name])} to ${formatValue(next[name])}`,
     )
     return `change the settings: ${differences.join(', ') || 'all stay as they are'}`
   }
@@ -125,5 +126,7 @@ function describeUserChange({ verb, path, data }: Change, stored: string): strin
 
 const recordText = ({ record }: UserZnode) => userToJson({ grants: [], record })
 const textOf = (data: Uint8Array | null) => new TextDecoder().decode(data ?? undefined)
-const cut = (text: string) => (text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}...` : text)
-const formatValue = (value: unknown): string => (value === undefined ? 'unset' : cut(JSON.stringify(value)))
+const truncate = (text: string) =>
+  text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}...` : text
+const formatValue = (value: unknown): string =>
+  value === undefined ? 'unset' : truncate(JSON.stringify(value))

@@ -2,7 +2,7 @@ import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { CLUSTER_ZNODE_PATHS, clusterOptionsFromJson } from '../../runtime/cluster-znodes.ts'
 import type { ZnodeTree } from '../znodes/tree.ts'
 
-/** The parsed options by the znode's data, because a coordinator asks after every entry. */
+/** Caches the parsed options for each value of the znode, because they are read after every log entry. */
 const parsed = new WeakMap<Uint8Array, ClusterOptions | null>()
 
 /** Returns the options of the cluster that this tree holds, or null if it holds no valid ones. */

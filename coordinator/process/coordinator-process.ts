@@ -144,11 +144,11 @@ export async function startCoordinatorProcess(
   })
   // The manager connects to the coordinators that the Raft log lists, in preference to those in the options.
   // The options may still name a coordinator that has been removed, and whose znodes are stale.
-  const known = member.memberAddresses.map(formatAddress)
-  const named = members.map(({ host, clientPort }) =>
+  const addressesInLog = member.memberAddresses.map(formatAddress)
+  const addressesInOptions = members.map(({ host, clientPort }) =>
     formatAddress({ host, port: clientPort || member.clientAddress.port }),
   )
-  const addresses = known.length > 0 ? known : [...named, ...(join ?? [])]
+  const addresses = addressesInLog.length > 0 ? addressesInLog : [...addressesInOptions, ...(join ?? [])]
   const source = ownEnsembleAt(addresses, member)
   const manage: CoordinatorProcess['manage'] = (settings) => {
     manager = startManager({ coordinator: addresses, name: id, ...settings, access, source, logger })
@@ -163,7 +163,7 @@ export async function startCoordinatorProcess(
     logins: guard.logins,
     certificates: guard.certificates,
     tls,
-    ...httpAnswers({ member, manager: () => manager, tls, dataPath: data.path }),
+    ...httpHandlers({ member, manager: () => manager, tls, dataPath: data.path }),
   })
   httpPort = advertisedPort(binding, http.port)
   logger.info(
@@ -193,7 +193,7 @@ export async function startCoordinatorProcess(
 }
 
 /**
- * Keeps this process's manager and its users from a foreign ensemble at the address of a member. Another
+ * Keeps this process's sessions from using another ensemble that listens at the address of a member. Another
  * coordinator is used only if its tree names the same cluster as ours.
  */
 const ownEnsembleAt = (addresses: readonly string[], member: Coordinator): CoordinatorSource => ({
@@ -206,7 +206,7 @@ const ownEnsembleAt = (addresses: readonly string[], member: Coordinator): Coord
 })
 
 /** Returns the functions that answer the http listener's status, health and metrics requests. */
-function httpAnswers(parts: {
+function httpHandlers(parts: {
   readonly member: Coordinator
   readonly manager: () => Manager | null
   readonly tls: ProcessTlsCertificates | null

@@ -87,7 +87,10 @@ export async function startCoordinator(options: CoordinatorOptions): Promise<Coo
   return coordinator
 }
 
-/** The ensemble has admitted the id in `identity.json`, so it could not tell that only the log is gone. */
+/**
+ * Refuses a directory that has joined an ensemble but has no log. The other members would not notice the
+ * loss, because the admitted id in `identity.json` is unchanged.
+ */
 function checkLogIsNotDeleted({ path, clusterId, wal }: DataDirectory): void {
   if (clusterId === null || (existsSync(wal.directory) && readdirSync(wal.directory).length > 0)) return
   throw new DamagedFilesError(
@@ -111,7 +114,7 @@ class MemberHost implements Coordinator {
   /** The snapshot that is being written. */
   #snapshotting: Promise<void> | null = null
   /** The members as the log had them at the start, if the options have newer addresses. */
-  #outdated: readonly RaftMember[] = []
+  #membersWithOldAddresses: readonly RaftMember[] = []
   #failed = false
   #stopped = false
 
@@ -147,7 +150,7 @@ class MemberHost implements Coordinator {
   }
 
   #addressesOf(member: RaftMember): ReturnType<typeof parseMemberAddresses> {
-    const isOutdated = this.#outdated.some(
+    const isOutdated = this.#membersWithOldAddresses.some(
       ({ id, address }) => id === member.id && address === member.address,
     )
     const given = this.#options.members.find(({ id }) => id === member.id)
@@ -171,7 +174,7 @@ class MemberHost implements Coordinator {
     this.#member = member
     const stored = newestMembership(member.raft.memberships).members
     checkEnsemblePortsAreNonZero(this.#options, stored.length)
-    if (this.#options.haveMembersMoved) this.#outdated = stored
+    if (this.#options.haveMembersMoved) this.#membersWithOldAddresses = stored
     await this.#openPeers(member)
     const listener = new ZookeeperSocketServer(member.listener, logger, tls)
     this.#listener = listener

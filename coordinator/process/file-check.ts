@@ -42,12 +42,12 @@ export class CoordinatorFileChecker {
 
   async #run(files: CoordinatorFiles, logger: Logger): Promise<void> {
     const { signal } = this.#stopped
-    for (
-      let pauseMs = PAUSE_MS_MIN;
-      await sleep(pauseMs, true, { signal, ref: false }).catch(() => false);
-    ) {
+    let pauseMs = PAUSE_MS_MIN
+    for (;;) {
+      const isRunning = await sleep(pauseMs, true, { signal, ref: false }).catch(() => false)
+      if (!isRunning) return
       const beganMs = performance.now()
-      // Any other error, such as a lack of file descriptors, says nothing about the files.
+      // If the check itself fails, for example for lack of file descriptors, keep the previous result.
       const damage = await findDamage(files).catch(() => this.damage)
       if (signal.aborted) return
       if (damage !== null && this.damage === null)
@@ -58,7 +58,7 @@ export class CoordinatorFileChecker {
   }
 }
 
-/** Returns what a start would refuse, or null. It may run while the files are written. */
+/** Describes damage that would prevent a restart, or returns null. It may run while the files are written. */
 export async function findDamage({ data, wal, snapshots }: CoordinatorFiles): Promise<string | null> {
   try {
     const identity = join(data.path, IDENTITY_FILE)

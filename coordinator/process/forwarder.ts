@@ -30,12 +30,13 @@ export interface CommandForwarderDependencies {
   heard(session: bigint): void
   /** Closes a client's connection, because the outcome of its command is unknown. */
   closeClient(connection: number): void
+  /** Asks the owner to propose and send the queued commands at the end of this event loop iteration. */
   touched(): void
   wallMs(): number
 }
 
 /** A command that waits to be proposed to Raft, and whom to notify if Raft rejects it. */
-interface Candidate {
+interface QueuedProposal {
   readonly bytes: Uint8Array
   /** The member that forwarded the command, or `null` for this member. */
   readonly from: RaftMemberId | null
@@ -50,21 +51,22 @@ interface Leadership {
 
 export class CommandForwarder {
   readonly #self: RaftMemberId
-  readonly #number: number
+  readonly #memberNumber: number
   readonly #services: CommandForwarderDependencies
   /** The last known leader. Pending commands were sent to it. */
   #leadership: Leadership | null = null
   /** True while this coordinator knows of no current leader, for example during an election. */
   #leaderless = true
-  #leads = false
+  #isLeader = false
   /** Commands of our clients that arrived while there was no leader. They are sent once there is one. */
   #unsent: ZnodeCommand[] = []
   /**
    * Commands that this coordinator, as the leader, will propose to Raft in one batch at the end of this event
    * loop iteration.
    */
-  #candidates: Candidate[] = []
-  #proposing: readonly Candidate[] = []
+  #queuedProposals: QueuedProposal[] = []
+  /** The batch that `takeProposals` returned last. */
+  #proposing: readonly QueuedProposal[] = []
   /**
    * For each client connection of this coordinator, the number of its commands that were sent to the leader
    * and are not applied yet.
@@ -77,7 +79,7 @@ export class CommandForwarder {
 
   constructor(options: { self: RaftMemberId; number: number; services: CommandForwarderDependencies }) {
     this.#self = options.self
-    this.#number = options.number
+    this.#memberNumber = options.number
     this.#services = options.services
   }
 
@@ -103,7 +105,7 @@ export class CommandForwarder {
   #send(command: ZnodeCommand, leader: RaftMemberId): void {
     const bytes = encodeZnodeCommand(command)
     const connection = command.owner?.connection ?? 0
-    if (leader === this.#self) this.#add(command.session, { bytes, from: null, connection })
+    if (leader === this.#self) this.#queueProposal(command.session, { bytes, from: null, connection })
     else this.#services.sendCommand(leader, bytes)
     this.#services.touched()
   }
@@ -135,14 +137,14 @@ export class CommandForwarder {
   onForwarded(from: RaftMemberId, bytes: Uint8Array): void {
     const { session, owner } = decodeForwarded(bytes)
     const connection = owner?.connection ?? 0
-    if (this.#leads) this.#add(session, { bytes, from, connection })
+    if (this.#isLeader) this.#queueProposal(session, { bytes, from, connection })
     else this.#services.sendRejected(from, connection)
     this.#services.touched()
   }
 
-  #add(session: bigint, candidate: Candidate): void {
+  #queueProposal(session: bigint, proposal: QueuedProposal): void {
     if (session !== 0n) this.#services.heard(session)
-    this.#candidates.push(candidate)
+    this.#queuedProposals.push(proposal)
   }
 
   expire(sessions: readonly bigint[]): void {
@@ -170,11 +172,12 @@ export class CommandForwarder {
   /** Proposes a command of the ensemble itself, for which no client waits. */
   #proposeOwn(op: ZnodeCommand['op'], { timeWallMs = 0, session = 0n } = {}): void {
     const bytes = encodeZnodeCommand({ timeWallMs, session, owner: null, order: 0, identities: null, op })
-    this.#candidates.push({ bytes, from: null, connection: 0 })
+    this.#queuedProposals.push({ bytes, from: null, connection: 0 })
   }
 
+  /** Proposes the founding entry, which gives a new ensemble its id and secret. */
   found(ensemble: EnsembleIdentity): void {
-    this.#candidates.push({ bytes: encodeEnsembleIdentityEntry(ensemble), from: null, connection: 0 })
+    this.#queuedProposals.push({ bytes: encodeEnsembleIdentityEntry(ensemble), from: null, connection: 0 })
   }
 
   /**
@@ -182,8 +185,8 @@ export class CommandForwarder {
    * `onRejected` uses.
    */
   takeProposals(): { readonly id: ProposalId; readonly command: Uint8Array }[] {
-    this.#proposing = this.#candidates
-    this.#candidates = []
+    this.#proposing = this.#queuedProposals
+    this.#queuedProposals = []
     const wallMs = this.#services.wallMs()
     return this.#proposing.map(({ bytes, connection }, position) => {
       if (connection !== 0) stampCommandWithWallTime(bytes, wallMs)
@@ -192,18 +195,18 @@ export class CommandForwarder {
   }
 
   onRejected(id: ProposalId): void {
-    const candidate = this.#proposing[id]
+    const proposal = this.#proposing[id]
     // If no client waits for the rejected command, this coordinator created the command itself, and will
     // propose it again.
-    if (candidate === undefined || candidate.connection === 0) return
-    if (candidate.from === null) this.onLost(candidate.connection)
-    else this.#services.sendRejected(candidate.from, candidate.connection)
+    if (proposal === undefined || proposal.connection === 0) return
+    if (proposal.from === null) this.onLost(proposal.connection)
+    else this.#services.sendRejected(proposal.from, proposal.connection)
   }
 
   /** Records that an entry was applied, in case it is a pending command of one of our clients. */
   onApplied(command: ZnodeCommand): void {
     const { owner } = command
-    if (owner === null || owner.member !== this.#number) return
+    if (owner === null || owner.member !== this.#memberNumber) return
     if (isOpening(command) && !this.#openings.delete(owner.connection)) return // the command was sent twice
     const count = this.#pending.get(owner.connection)
     if (count === undefined) return
@@ -216,13 +219,13 @@ export class CommandForwarder {
    * may still be committed and applied.
    */
   onRole(leader: RaftMemberId | null, term: Term): void {
-    this.#leads = leader === this.#self
+    this.#isLeader = leader === this.#self
     this.#leaderless = leader === null
     if (leader === null) return
     const known = this.#leadership
     if (known?.leader !== leader || known.term !== term) {
       this.#leadership = { leader, term }
-      this.#closePending()
+      this.#treatPendingAsLost()
     }
     this.repeatOpenings()
     for (const command of this.#unsent.splice(0)) this.forward(command)
@@ -233,10 +236,10 @@ export class CommandForwarder {
    * to it count as lost.
    */
   onLinkLost(peer: RaftMemberId): void {
-    if (this.#leadership?.leader === peer) this.#closePending()
+    if (this.#leadership?.leader === peer) this.#treatPendingAsLost()
   }
 
-  #closePending(): void {
+  #treatPendingAsLost(): void {
     for (const connection of [...this.#pending.keys()]) this.onLost(connection)
   }
 

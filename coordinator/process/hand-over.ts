@@ -18,22 +18,24 @@ export function handOverLeadership(raftHost: RaftHost, timers: Timers, done: () 
   if (best === undefined || raftHost.isStopped) return done()
   raftHost.step({ type: 'transfer-leadership', to: best[0] })
   const untilMs = timers.nowMs() + HAND_OVER_MS
-  const looks = timers.every(HAND_OVER_POLL_MS, () => {
+  const pollTimer = timers.every(HAND_OVER_POLL_MS, () => {
     if (raftHost.raft.role.type === 'leader' && timers.nowMs() < untilMs) return
-    looks.cancel()
+    pollTimer.cancel()
     done()
   })
 }
 
-/** A tick is late if it comes this long after the one before, and after at least five times its interval. */
+/** A tick is late if the time since the last one is at least `LATE_MS`, and `LATE_INTERVALS` intervals. */
 const LATE_MS = 250
+const LATE_INTERVALS = 5
 /** A pause makes one tick late. Overload makes this many in a row late, for at least `OVERLOAD_MS`. */
 const OVERLOAD_TICKS = 5
 const OVERLOAD_MS = 3000
 /**
- * If the load itself is too much, the next leader is overloaded, too. So a member gives way only this often.
+ * The shortest time between two hand-overs by one member. If the load is too high for every member, frequent
+ * hand-overs would not help.
  */
-const GIVE_WAY_EVERY_MS = 60_000
+const HAND_OVER_INTERVAL_MS_MIN = 60_000
 
 /**
  * Notices that a leader's process has too little CPU time. Its heartbeats may still be just frequent enough
@@ -43,10 +45,10 @@ export class LeaderOverloadDetector {
   readonly #lateMs: number
   #tickedAtMs = 0
   #late = { ticks: 0, ms: 0 }
-  #gaveWayAtMs = Number.NEGATIVE_INFINITY
+  #handedOverAtMs = Number.NEGATIVE_INFINITY
 
   constructor(tickMs: number) {
-    this.#lateMs = Math.max(LATE_MS, 5 * tickMs)
+    this.#lateMs = Math.max(LATE_MS, LATE_INTERVALS * tickMs)
   }
 
   /** Counts a tick. Returns whether this member should hand its leadership over now. */
@@ -57,8 +59,8 @@ export class LeaderOverloadDetector {
     this.#late =
       isLeader && gapMs >= this.#lateMs ? { ticks: ticks + 1, ms: ms + gapMs } : { ticks: 0, ms: 0 }
     const isOverloaded = this.#late.ticks >= OVERLOAD_TICKS && this.#late.ms >= OVERLOAD_MS
-    if (!isOverloaded || nowMs - this.#gaveWayAtMs < GIVE_WAY_EVERY_MS) return false
-    this.#gaveWayAtMs = nowMs
+    if (!isOverloaded || nowMs - this.#handedOverAtMs < HAND_OVER_INTERVAL_MS_MIN) return false
+    this.#handedOverAtMs = nowMs
     return true
   }
 }

@@ -27,7 +27,7 @@ export function initialRaftMember(member: Pick<EnsembleMember, 'id'> & Partial<E
     clientHost: bracketedHost(host),
     clientPort: clientPort || 1,
   }
-  return { id: asRaftMemberId(id), voter: true, address: rowText(ensembleRow) }
+  return { id: asRaftMemberId(id), voter: true, address: formatStoredAddress(ensembleRow) }
 }
 
 /**
@@ -35,20 +35,23 @@ export function initialRaftMember(member: Pick<EnsembleMember, 'id'> & Partial<E
  * `server.N=`. The role in the text is always `participant`, because the real role is stored separately, in
  * `voter`.
  */
-const rowText = (row: EnsembleConfigLine): string =>
+const formatStoredAddress = (row: EnsembleConfigLine): string =>
   formatEnsembleConfigLine({ ...row, role: 'participant' }).replace(/^[^=]*=/, '')
 
 /**
  * Converts a line of `/zookeeper/config` to a Raft member. A new member's id gets the same prefix as the ids
- * in `like`: if they include `coordinator-1`, then number 4 becomes `coordinator-4`.
+ * in `existingMembers`: if they include `coordinator-1`, then number 4 becomes `coordinator-4`.
  */
-export function configLineToRaftMember(row: EnsembleConfigLine, like: readonly RaftMember[]): RaftMember {
-  const known = like.find(({ id }) => parseMemberNumber(id) === row.number)
-  const name = (like[0]?.id ?? 'coordinator-1').replace(/\d+$/, '')
+export function configLineToRaftMember(
+  row: EnsembleConfigLine,
+  existingMembers: readonly RaftMember[],
+): RaftMember {
+  const known = existingMembers.find(({ id }) => parseMemberNumber(id) === row.number)
+  const name = (existingMembers[0]?.id ?? 'coordinator-1').replace(/\d+$/, '')
   return {
     id: known?.id ?? asRaftMemberId(`${name}${row.number}`),
     voter: row.role === 'participant',
-    address: rowText(row),
+    address: formatStoredAddress(row),
   }
 }
 
@@ -60,7 +63,10 @@ export function withDistinctElectionPorts(members: readonly RaftMember[]): reado
   const corrected = members.map((member) => {
     const row = parseEnsembleConfigLine(`server.${parseMemberNumber(member.id)}=${member.address}`)
     if (row === null || row.peerPort !== row.electionPort) return member
-    return { ...member, address: rowText({ ...row, electionPort: placeholderElectionPort(row.peerPort) }) }
+    return {
+      ...member,
+      address: formatStoredAddress({ ...row, electionPort: placeholderElectionPort(row.peerPort) }),
+    }
   })
   return corrected.some((member, n) => member !== members[n]) ? corrected : null
 }
@@ -79,7 +85,7 @@ export function raftMemberWithPorts(member: RaftMember, ports: CoordinatorPorts)
   const clientPort = ports.clientPort
   if (row.peerPort === peerPort && row.clientPort === clientPort) return member
   const electionPort = placeholderElectionPort(peerPort)
-  return { ...member, address: rowText({ ...row, peerPort, electionPort, clientPort }) }
+  return { ...member, address: formatStoredAddress({ ...row, peerPort, electionPort, clientPort }) }
 }
 
 /**

@@ -58,7 +58,7 @@ import type { CoordinatorMemberStatus } from './status.ts'
 const TICK_MS = 50
 const TREE_BYTES_MAX = 512 * 1024 * 1024
 /** How often a coordinator tells the leader which client sessions were active, so that they do not expire. */
-const HEARD_MS = 100
+const SESSION_REPORT_INTERVAL_MS = 100
 /**
  * How often a follower dials its leader again at once, after a link broke. One attempt is not enough: the two
  * connections to a dying process break one after the other, and it may still accept a new one in between.
@@ -74,7 +74,7 @@ export class CoordinatorMember {
   readonly #machine = new CoordinatorStateMachine()
   readonly #watches = new ConnectionWatchRegistry()
   readonly #sessions = new LeaderSessionExpirer(() => this.#machine.tree.sessions.values())
-  readonly #numbers: ConnectionNumberAllocator
+  readonly #connectionNumbers: ConnectionNumberAllocator
   readonly #forwarder: CommandForwarder
   readonly #queue: RequestQueue
   readonly #raftHost: RaftHost
@@ -82,7 +82,7 @@ export class CoordinatorMember {
   readonly #duties: LeaderDuties
   readonly #snapshots: SnapshotTaker
   readonly #overload: LeaderOverloadDetector
-  #learnt: RaftNodeState['memberships'] | null = null
+  #membershipsGivenToTransport: RaftNodeState['memberships'] | null = null
   #ticker: TimerHandle | null = null
   #wasFull = false
   readonly #startedMs: number
@@ -98,8 +98,8 @@ export class CoordinatorMember {
    * The time at which this coordinator lost its leader. It is `null` while there is a leader. It is also
    * reset to `null` when the coordinator gives up waiting and disconnects its clients.
    */
-  #leaderlessMs: number | null = null
-  #saidHeardMs = 0
+  #leaderlessSinceMs: number | null = null
+  #sessionsReportedAtMs = 0
   /** How often we have dialled the leader again since its last payload. */
   #redials = 0
   /**
@@ -127,7 +127,7 @@ export class CoordinatorMember {
     const number = parseMemberNumber(settings.id)
     if (recovered.snapshot !== null) this.#machine.restore(recovered.snapshot)
     if (this.#machine.ensemble !== null) environment.identity.adoptCluster(this.#machine.ensemble.id)
-    this.#numbers = new ConnectionNumberAllocator(environment.identity)
+    this.#connectionNumbers = new ConnectionNumberAllocator(environment.identity)
     this.#forwarder = new CommandForwarder({
       self: this.#self,
       number,
@@ -157,7 +157,7 @@ export class CoordinatorMember {
       storage: recovered.storage,
       snapshots: environment.snapshots,
       rng: environment.rng,
-      user: this.#raftUser,
+      user: this.#raftCallbacks,
     })
     this.#admission = new AdmissionGuard(this.raft, environment.logger)
     this.#duties = new LeaderDuties({
@@ -182,8 +182,8 @@ export class CoordinatorMember {
    * even before this call.
    */
   start(): void {
-    this.#leaderlessMs = this.#nowMs
-    this.#learnMembers()
+    this.#leaderlessSinceMs = this.#nowMs
+    this.#updatePeerAddresses()
     this.#ticker = this.#environment.timers.every(this.#settings.tickMs ?? TICK_MS, () => this.#onTick())
   }
 
@@ -214,19 +214,23 @@ export class CoordinatorMember {
   onPayload(from: RaftMemberId, batch: CoordinatorMessageBatch): void {
     if (this.#stopped) return
     const { ensembleId } = batch
-    const isMember = this.#knows(from)
+    const isMember = this.#isMember(from)
     // Reject members of another ensemble: one of them could win an election here, with its foreign log.
-    const own = this.#environment.identity.clusterId ?? ''
-    if (ensembleId !== '' && own !== '' && ensembleId !== own)
-      throw new FrameError(`it belongs to ensemble ${ensembleId}, not ${own}`)
+    const ownEnsembleId = this.#environment.identity.clusterId ?? ''
+    if (ensembleId !== '' && ownEnsembleId !== '' && ensembleId !== ownEnsembleId)
+      throw new FrameError(`it belongs to ensemble ${ensembleId}, not ${ownEnsembleId}`)
     // Accept an unknown sender from our own ensemble, because it may have been added by a log entry that we
     // have not received yet. A coordinator that is joining has no ensemble id yet, so it accepts any sender.
-    const mayKnowMore = own === '' ? this.#settings.joins === true : ensembleId === own
+    const mayBeUnknownMember =
+      ownEnsembleId === '' ? this.#settings.joins === true : ensembleId === ownEnsembleId
     // A founder that was removed and emptied is told of this ensemble, so that it founds no other.
-    const isFormerMember = own !== '' && this.#settings.members.some(({ id }) => id === from)
-    if (!isMember && !mayKnowMore && !isFormerMember)
+    const isFormerMember = ownEnsembleId !== '' && this.#settings.members.some(({ id }) => id === from)
+    if (!isMember && !mayBeUnknownMember && !isFormerMember)
       throw new FrameError('it is not a member of this ensemble')
-    const screened = this.#admission.screen(from, batch, { ensembleId: own, isSenderMember: isMember })
+    const screened = this.#admission.screen(from, batch, {
+      ensembleId: ownEnsembleId,
+      isSenderMember: isMember,
+    })
     for (const message of screened.messages)
       if (isMember || message.type === 'raft' || message.type === 'address')
         this.#onPeerMessage(from, message, screened.isRefraining)
@@ -242,7 +246,7 @@ export class CoordinatorMember {
     return { ensembleId: clusterId ?? '', directories }
   }
 
-  #knows(peer: RaftMemberId): boolean {
+  #isMember(peer: RaftMemberId): boolean {
     return newestMembership(this.raft.memberships).members.some(({ id }) => id === peer)
   }
 
@@ -261,8 +265,9 @@ export class CoordinatorMember {
         for (const session of message.sessions) this.#sessions.heard(session, this.#nowMs)
         break
       case 'address':
-        // Only a leader is believed. A clone cannot become one, because no vote reaches its address.
-        // Until we are admitted, we follow no leader, but must be able to tell it our directory.
+        // Accept an address only from the leader. A copy of a member that runs at another address cannot
+        // become the leader, because the votes go to the original. There is one exception: a new member
+        // follows no leader until it is admitted, but needs the address to report its directory.
         if (from === this.raft.leader || (isRefraining && this.raft.log.last === 0))
           this.#environment.peers.learn?.([{ id: from, voter: true, address: message.address }])
         break
@@ -300,20 +305,20 @@ export class CoordinatorMember {
     for (const id of this.#refusedReads.splice(0)) this.#raftHost.askRead(id)
     this.#forwarder.repeatOpenings()
     const nowMs = this.#nowMs
-    if (nowMs - this.#saidHeardMs >= HEARD_MS) {
-      this.#saidHeardMs = nowMs
-      this.#sayHeard(nowMs)
+    if (nowMs - this.#sessionsReportedAtMs >= SESSION_REPORT_INTERVAL_MS) {
+      this.#sessionsReportedAtMs = nowMs
+      this.#reportActiveSessions(nowMs)
       // A member of an existing ensemble answers, so that two emptied members do not found a second one.
       if (this.#admission.mayFound)
         for (const peer of otherVoters(this.raft)) this.#environment.peers.send(peer, GREETING)
     }
-    this.#sendClientsAway(nowMs)
+    this.#disconnectClientsIfLeaderless(nowMs)
     this.#duties.onTick(nowMs)
-    if (this.#overload.onTick(nowMs, this.#leader === this.#self)) this.#giveWay()
+    if (this.#overload.onTick(nowMs, this.#leader === this.#self)) this.#handOverBecauseOverloaded()
     this.#scheduleIterationEnd()
   }
 
-  #giveWay(): void {
+  #handOverBecauseOverloaded(): void {
     if (this.raft.voters.length < 2) return
     this.#environment.logger.warn(
       {},
@@ -323,7 +328,7 @@ export class CoordinatorMember {
     handOverLeadership(this.#raftHost, this.#environment.timers, () => {})
   }
 
-  #sayHeard(nowMs: number): void {
+  #reportActiveSessions(nowMs: number): void {
     const sessions = this.#queue.takeTouched()
     if (sessions.length === 0 || this.#leader === null) return
     if (this.#leader !== this.#self) this.#environment.peers.send(this.#leader, { type: 'heard', sessions })
@@ -335,12 +340,12 @@ export class CoordinatorMember {
    * It may be cut off from the majority. It waits for two election timeouts, because the first election may
    * end in a split vote.
    */
-  #sendClientsAway(nowMs: number): void {
-    if (this.#leaderlessMs === null) return
+  #disconnectClientsIfLeaderless(nowMs: number): void {
+    if (this.#leaderlessSinceMs === null) return
     const { electionTicksMax } = { ...DEFAULT_RAFT_LIMITS, ...this.#settings.raftLimits }
     const patienceMs = 2 * electionTicksMax * (this.#settings.tickMs ?? TICK_MS)
-    if (nowMs - this.#leaderlessMs < patienceMs) return
-    this.#leaderlessMs = null
+    if (nowMs - this.#leaderlessSinceMs < patienceMs) return
+    this.#leaderlessSinceMs = null
     this.#queue.step({ type: 'stop-serving' })
   }
 
@@ -364,7 +369,7 @@ export class CoordinatorMember {
     this.#raftHost.propose(this.#forwarder.takeProposals())
     this.#raftHost.endIteration()
     this.#snapshots.takeIfDue()
-    this.#learnMembers()
+    this.#updatePeerAddresses()
     this.#isEndingIteration = false
     for (const peer of this.#environment.peers.flush()) this.onLinkLost(peer)
     this.listener.flush()
@@ -374,16 +379,16 @@ export class CoordinatorMember {
    * Passes the members' addresses to the transport as soon as a configuration is in the log, because Raft
    * uses it from then on.
    */
-  #learnMembers(): void {
+  #updatePeerAddresses(): void {
     const { memberships } = this.raft
-    if (memberships === this.#learnt) return
-    this.#learnt = memberships
+    if (memberships === this.#membershipsGivenToTransport) return
+    this.#membershipsGivenToTransport = memberships
     this.#environment.peers.learn?.(newestMembership(memberships).members)
   }
 
   // Callbacks that carry out the effects of Raft and of the request queue.
 
-  readonly #raftUser: RaftHostCallbacks = {
+  readonly #raftCallbacks: RaftHostCallbacks = {
     send: (to, message) => {
       this.#environment.peers.send(to, { type: 'raft', message })
       if (!this.#isEndingIteration) this.#scheduleIterationEnd()
@@ -399,8 +404,8 @@ export class CoordinatorMember {
     readRefused: (id) => this.#refusedReads.push(id),
     roleChanged: (role, term, leader) => {
       this.#environment.logger.info({ role, term, leader }, 'role')
-      if (leader === null) this.#leaderlessMs ??= this.#nowMs
-      else this.#leaderlessMs = null
+      if (leader === null) this.#leaderlessSinceMs ??= this.#nowMs
+      else this.#leaderlessSinceMs = null
       if (role === 'leader') this.#sessions.becomeLeader(this.#nowMs)
       else this.#sessions.stopLeading()
       if (leader !== null && leader !== this.#leader) this.#elections += 1
@@ -455,9 +460,9 @@ export class CoordinatorMember {
     const { op, owner } = command
     if (op.type !== 'reconfig' || owner === null) return command
     const { trusted, superDigest } = this.#settings
-    const mayAsk =
+    const isLocalOperator =
       trusted === undefined && superDigest === undefined && this.listener.isLocal(owner.connection)
-    return mayAsk ? { ...command, identities: null } : command
+    return isLocalOperator ? { ...command, identities: null } : command
   }
 
   /**
@@ -510,7 +515,7 @@ export class CoordinatorMember {
     // Refuse them only when we have had no leader for too long, and have disconnected all clients.
     takesClients: () =>
       this.isServing ||
-      (this.#leaderlessMs !== null && this.#machine.ensemble !== null && this.#failure === null),
+      (this.#leaderlessSinceMs !== null && this.#machine.ensemble !== null && this.#failure === null),
     isFull: () => this.#isFull(),
     sessionCount: () => this.#machine.tree.sessions.size,
     znodeData: (path) => this.#machine.tree.nodes.get(path)?.data ?? null,
@@ -542,7 +547,7 @@ export class CoordinatorMember {
 
   #nextConnection(): number | null {
     try {
-      return this.#numbers.next()
+      return this.#connectionNumbers.next()
     } catch (error) {
       this.fail(asError(error))
       return null
@@ -608,7 +613,7 @@ export class CoordinatorMember {
     if (this.#failure !== null || this.#stopped) return
     this.#failure = error
     this.#environment.logger.error({ err: error }, 'this member no longer takes part')
-    this.#end()
+    this.#stopParts()
     this.#environment.onFailure(error)
   }
 
@@ -625,10 +630,10 @@ export class CoordinatorMember {
   stop(): void {
     if (this.#stopped) return
     this.#stopped = true
-    this.#end()
+    this.#stopParts()
   }
 
-  #end(): void {
+  #stopParts(): void {
     this.#ticker?.cancel()
     this.#raftHost.stop()
     this.#snapshots.stop()

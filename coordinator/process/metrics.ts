@@ -24,19 +24,24 @@ export interface CoordinatorMetricsSource extends CertificateMetricsSource {
 }
 
 export const createCoordinatorMetricsPage = (
-  look: () => CoordinatorMetricsSource,
+  readSource: () => CoordinatorMetricsSource,
 ): PrometheusMetricsPage<CoordinatorMetricsSource> =>
-  new PrometheusMetricsPage([...MEMBER, ...CERTIFICATE_METRICS, ...RAFT, ...MANAGER_METRICS], look)
+  new PrometheusMetricsPage(
+    [...MEMBER_METRICS, ...CERTIFICATE_METRICS, ...RAFT_METRICS, ...MANAGER_METRICS],
+    readSource,
+  )
 
-type NumberIn<Status> = { [Name in keyof Status]-?: Status[Name] extends number ? Name : never }[keyof Status]
+type NumericFieldName<Status> = {
+  [Name in keyof Status]-?: Status[Name] extends number ? Name : never
+}[keyof Status]
 
 /** Returns a function that reads one numeric field of the coordinator's status. */
-const the =
-  (name: NumberIn<CoordinatorStatus>) =>
+const statusField =
+  (name: NumericFieldName<CoordinatorStatus>) =>
   ({ status }: CoordinatorMetricsSource): number =>
     status[name]
 
-const MEMBER: readonly MetricFamily<CoordinatorMetricsSource>[] = [
+const MEMBER_METRICS: readonly MetricFamily<CoordinatorMetricsSource>[] = [
   defineGauge('catenary_ready', '1 if /readyz answers 200', ({ status }) =>
     whyCoordinatorNotReady(status) === null ? 1 : 0,
   ),
@@ -57,17 +62,21 @@ const MEMBER: readonly MetricFamily<CoordinatorMetricsSource>[] = [
     help: 'Duration of each fdatasync of the log',
     times: ({ syncTimes }) => [[{}, syncTimes.summary]],
   },
-  defineGauge('catenary_coordinator_outstanding', 'Requests that are not answered yet', the('outstanding')),
-  defineGauge('catenary_coordinator_connections', 'Clients connected here', the('connections')),
-  defineGauge('catenary_coordinator_sessions', 'Sessions of the ensemble', the('sessions')),
-  defineGauge('catenary_coordinator_watches', 'Watches of clients connected here', the('watches')),
-  defineGauge('catenary_coordinator_znodes', 'Znodes of the tree', the('znodes')),
-  defineGauge('catenary_coordinator_ephemerals', 'Ephemeral znodes', the('ephemerals')),
-  defineGauge('catenary_coordinator_data_bytes', 'Size of all paths and data', the('dataBytes')),
+  defineGauge(
+    'catenary_coordinator_outstanding',
+    'Requests that are not answered yet',
+    statusField('outstanding'),
+  ),
+  defineGauge('catenary_coordinator_connections', 'Clients connected here', statusField('connections')),
+  defineGauge('catenary_coordinator_sessions', 'Sessions of the ensemble', statusField('sessions')),
+  defineGauge('catenary_coordinator_watches', 'Watches of clients connected here', statusField('watches')),
+  defineGauge('catenary_coordinator_znodes', 'Znodes of the tree', statusField('znodes')),
+  defineGauge('catenary_coordinator_ephemerals', 'Ephemeral znodes', statusField('ephemerals')),
+  defineGauge('catenary_coordinator_data_bytes', 'Size of all paths and data', statusField('dataBytes')),
 ]
 
-const RAFT: readonly MetricFamily<CoordinatorMetricsSource>[] = [
-  defineGauge('catenary_raft_term', 'Raft’s term', the('term')),
+const RAFT_METRICS: readonly MetricFamily<CoordinatorMetricsSource>[] = [
+  defineGauge('catenary_raft_term', 'Raft’s term', statusField('term')),
   defineGauge(
     'catenary_raft_role',
     '1 for the role of this member: leader, follower, candidate, pre-candidate, learner',
@@ -76,12 +85,12 @@ const RAFT: readonly MetricFamily<CoordinatorMetricsSource>[] = [
   defineGauge('catenary_raft_has_leader', '1 if a leader is known', ({ status }) =>
     status.leader === null ? 0 : 1,
   ),
-  defineCounter('catenary_raft_elections_total', 'Leaders since the start', the('elections')),
-  defineCounter('catenary_raft_commit_index', 'Newest entry known to be committed', the('commit')),
-  defineCounter('catenary_raft_applied_index', 'Newest entry in the tree here', the('applied')),
-  defineCounter('catenary_raft_last_index', 'Newest entry in the log here', the('lastIndex')),
-  defineCounter('catenary_raft_snapshot_index', 'End of the last snapshot', the('snapshotIndex')),
-  defineGauge('catenary_raft_log_bytes', 'Commands that a restart has to apply', the('logBytes')),
+  defineCounter('catenary_raft_elections_total', 'Leaders since the start', statusField('elections')),
+  defineCounter('catenary_raft_commit_index', 'Newest entry known to be committed', statusField('commit')),
+  defineCounter('catenary_raft_applied_index', 'Newest entry in the tree here', statusField('applied')),
+  defineCounter('catenary_raft_last_index', 'Newest entry in the log here', statusField('lastIndex')),
+  defineCounter('catenary_raft_snapshot_index', 'End of the last snapshot', statusField('snapshotIndex')),
+  defineGauge('catenary_raft_log_bytes', 'Commands that a restart has to apply', statusField('logBytes')),
   defineGauge('catenary_raft_peer_lag_entries', 'At the leader: entries that a member lacks', ({ status }) =>
     status.peers.map(({ member, lag }): MetricSample => [{ member }, lag]),
   ),

@@ -16,19 +16,32 @@ const DEPTH_MAX = 5
  * How many bytes follow the first byte of a msgpack value that is not an array. Either the number is fixed
  * (`bytes`), or a length prefix of `lengthBytes` bytes gives it.
  */
-type Rest = { readonly bytes: number } | { readonly lengthBytes: number }
+type ValueSize = { readonly bytes: number } | { readonly lengthBytes: number }
 
-const NONE: Rest = { bytes: 0 }
 /**
  * The msgpack types that coordinators send, by first byte: numbers, strings, bytes, booleans and null. Maps
  * and extensions are not allowed.
  */
-const PLAIN: ReadonlyMap<number, Rest> = new Map<number, Rest>([
-  ...[0xc0, 0xc2, 0xc3].map((byte): [number, Rest] => [byte, NONE]),
-  ...[1, 2, 4].map((lengthBytes, i): [number, Rest] => [0xc4 + i, { lengthBytes }]),
-  ...[4, 8].map((bytes, i): [number, Rest] => [0xca + i, { bytes }]),
-  ...[1, 2, 4, 8, 1, 2, 4, 8].map((bytes, i): [number, Rest] => [0xcc + i, { bytes }]),
-  ...[1, 2, 4].map((lengthBytes, i): [number, Rest] => [0xd9 + i, { lengthBytes }]),
+const SCALAR_SIZES: ReadonlyMap<number, ValueSize> = new Map<number, ValueSize>([
+  [0xc0, { bytes: 0 }], // nil
+  [0xc2, { bytes: 0 }], // false
+  [0xc3, { bytes: 0 }], // true
+  [0xc4, { lengthBytes: 1 }], // bin 8
+  [0xc5, { lengthBytes: 2 }], // bin 16
+  [0xc6, { lengthBytes: 4 }], // bin 32
+  [0xca, { bytes: 4 }], // float 32
+  [0xcb, { bytes: 8 }], // float 64
+  [0xcc, { bytes: 1 }], // uint 8
+  [0xcd, { bytes: 2 }], // uint 16
+  [0xce, { bytes: 4 }], // uint 32
+  [0xcf, { bytes: 8 }], // uint 64
+  [0xd0, { bytes: 1 }], // int 8
+  [0xd1, { bytes: 2 }], // int 16
+  [0xd2, { bytes: 4 }], // int 32
+  [0xd3, { bytes: 8 }], // int 64
+  [0xd9, { lengthBytes: 1 }], // str 8
+  [0xda, { lengthBytes: 2 }], // str 16
+  [0xdb, { lengthBytes: 4 }], // str 32
 ])
 
 /**
@@ -38,47 +51,49 @@ const PLAIN: ReadonlyMap<number, Rest> = new Map<number, Rest>([
 export function checkMsgpackShape(payload: Uint8Array): void {
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)
   /** Number of items still to come, for each open array. */
-  const open: number[] = []
+  const remainingItems: number[] = []
   let items = 0
-  let at = 0
-  const lengthAt = (bytes: number): number => {
-    if (at + bytes > payload.length) throw cut()
-    const length = bytes === 1 ? view.getUint8(at) : bytes === 2 ? view.getUint16(at) : view.getUint32(at)
-    at += bytes
+  let offset = 0
+  const readUint = (bytes: number): number => {
+    if (offset + bytes > payload.length) throw truncatedPayloadError()
+    const length =
+      bytes === 1 ? view.getUint8(offset) : bytes === 2 ? view.getUint16(offset) : view.getUint32(offset)
+    offset += bytes
     return length
   }
   do {
-    if (open.length > 0) open[open.length - 1] = (open.at(-1) ?? 0) - 1
-    const first = lengthAt(1)
-    const count = arrayLength(first, lengthAt)
+    if (remainingItems.length > 0)
+      remainingItems[remainingItems.length - 1] = (remainingItems.at(-1) ?? 0) - 1
+    const typeByte = readUint(1)
+    const count = arrayLength(typeByte, readUint)
     if (count === null) {
-      const bytes = bytesToSkip(first, lengthAt) // also advances `at` past a length prefix
-      at += bytes
+      const bytes = bytesToSkip(typeByte, readUint) // also advances `offset` past a length prefix
+      offset += bytes
     } else {
       items += count
-      if (count > payload.length - at || items > PAYLOAD_LIST_ITEMS_MAX)
+      if (count > payload.length - offset || items > PAYLOAD_LIST_ITEMS_MAX)
         throw new FrameError('an array is too long')
-      if (open.push(count) > DEPTH_MAX) throw new FrameError('arrays are nested too deeply')
+      if (remainingItems.push(count) > DEPTH_MAX) throw new FrameError('arrays are nested too deeply')
     }
-    if (at > payload.length) throw cut()
-    while (open.at(-1) === 0) open.pop()
-  } while (open.length > 0)
-  if (at !== payload.length) throw new FrameError('a payload has bytes after its end')
+    if (offset > payload.length) throw truncatedPayloadError()
+    while (remainingItems.at(-1) === 0) remainingItems.pop()
+  } while (remainingItems.length > 0)
+  if (offset !== payload.length) throw new FrameError('a payload has bytes after its end')
 }
 
 /** Returns the length of an array, or null if the value is not an array. */
-function arrayLength(first: number, lengthAt: (bytes: number) => number): number | null {
-  if (first >= 0x90 && first <= 0x9f) return first & 0x0f
-  if (first === 0xdc) return lengthAt(2)
-  return first === 0xdd ? lengthAt(4) : null
+function arrayLength(typeByte: number, readUint: (bytes: number) => number): number | null {
+  if (typeByte >= 0x90 && typeByte <= 0x9f) return typeByte & 0x0f // fixarray
+  if (typeByte === 0xdc) return readUint(2) // array 16
+  return typeByte === 0xdd ? readUint(4) : null // array 32
 }
 
-function bytesToSkip(first: number, lengthAt: (bytes: number) => number): number {
-  if (first <= 0x7f || first >= 0xe0) return 0
-  if (first >= 0xa0 && first <= 0xbf) return first & 0x1f
-  const rest = PLAIN.get(first)
-  if (rest === undefined) throw new FrameError(`unexpected value of kind 0x${first.toString(16)}`)
-  return 'bytes' in rest ? rest.bytes : lengthAt(rest.lengthBytes)
+function bytesToSkip(typeByte: number, readUint: (bytes: number) => number): number {
+  if (typeByte <= 0x7f || typeByte >= 0xe0) return 0 // positive or negative fixint
+  if (typeByte >= 0xa0 && typeByte <= 0xbf) return typeByte & 0x1f // fixstr
+  const size = SCALAR_SIZES.get(typeByte)
+  if (size === undefined) throw new FrameError(`unexpected value of kind 0x${typeByte.toString(16)}`)
+  return 'bytes' in size ? size.bytes : readUint(size.lengthBytes)
 }
 
-const cut = () => new FrameError('a payload is cut short')
+const truncatedPayloadError = () => new FrameError('a payload is cut short')

@@ -93,10 +93,7 @@ export interface CoordinatorMemberSettings {
    * znodes. Default: 60,000.
    */
   readonly containerCheckMs?: number
-  /**
-   * A `reconfig` is aborted if the new ones have not caught up within
-   * this time. Default: 30,000.
-   */
+  /** A `reconfig` is aborted if the new members have not caught up within this time. Default: 30,000. */
   readonly reconfigPatienceMs?: number
   /** A client that does not read its replies for this long is closed. Default: 30,000. */
   readonly slowClientMs?: number

@@ -20,6 +20,11 @@ import {
  */
 const PAYLOAD_BYTES = 4 * 1024 * 1024
 
+// Rough sizes of the fields around a command or a chunk. They only decide when a batch is full.
+const MESSAGE_OVERHEAD_BYTES = 64
+const FORWARD_OVERHEAD_BYTES = 16
+const ENTRY_OVERHEAD_BYTES = 24
+
 interface Batch {
   arrays: unknown[][]
   bytes: number
@@ -44,7 +49,7 @@ export class CoordinatorPeerLinks {
       this.#batches.set(to, batch)
     }
     batch.arrays.push(coordinatorMessageToArray(message))
-    batch.bytes += bytesOf(message)
+    batch.bytes += estimateMessageBytes(message)
     if (batch.bytes >= PAYLOAD_BYTES) this.#sendBatch(to, batch)
   }
 
@@ -69,11 +74,14 @@ export class CoordinatorPeerLinks {
   }
 }
 
-function bytesOf(peerMessage: CoordinatorMessage): number {
-  if (peerMessage.type === 'forward') return 16 + peerMessage.command.length
-  if (peerMessage.type !== 'raft') return 64
+function estimateMessageBytes(peerMessage: CoordinatorMessage): number {
+  if (peerMessage.type === 'forward') return FORWARD_OVERHEAD_BYTES + peerMessage.command.length
+  if (peerMessage.type !== 'raft') return MESSAGE_OVERHEAD_BYTES
   const { message } = peerMessage
-  if (message.type === 'snapshot-chunk') return 64 + message.bytes.length
-  if (message.type !== 'append-entries') return 64
-  return message.entries.reduce((bytes, entry) => bytes + 24 + raftEntryBytes(entry), 64)
+  if (message.type === 'snapshot-chunk') return MESSAGE_OVERHEAD_BYTES + message.bytes.length
+  if (message.type !== 'append-entries') return MESSAGE_OVERHEAD_BYTES
+  return message.entries.reduce(
+    (bytes, entry) => bytes + ENTRY_OVERHEAD_BYTES + raftEntryBytes(entry),
+    MESSAGE_OVERHEAD_BYTES,
+  )
 }

@@ -68,7 +68,10 @@ export interface CoordinatorMessageBatch extends CoordinatorPayloadHeader {
   readonly messages: readonly CoordinatorMessage[]
 }
 
-/** The directories are further items of a leading, empty `heard`. */
+/**
+ * Encodes a payload as `[ensembleId, ...messages]`. The directory ids travel as two extra items of a first
+ * `heard` message that lists no sessions. A receiver that does not know these items ignores them.
+ */
 export function encodeCoordinatorMessageBatch(
   ensembleId: string,
   arrays: readonly (readonly unknown[])[],

@@ -101,13 +101,13 @@ interface RaftHostOptions {
 }
 
 /** The proposal id for membership changes. No client's proposal has this id. */
-const NOBODYS_PROPOSAL = asProposalId(-1)
+const MEMBERSHIP_PROPOSAL_ID = asProposalId(-1)
 
 export class RaftHost implements RaftOutbox {
   readonly raft: RaftNodeState
   readonly #storage: RaftStorage
   readonly #snapshots: SnapshotStore
-  readonly #user: RaftHostCallbacks
+  readonly #callbacks: RaftHostCallbacks
   readonly #messages: MessagesAwaitingDisk
   /** Snapshot chunks that followers need. They are read from disk at the end of this event loop iteration. */
   #snapshotReads: {
@@ -124,8 +124,8 @@ export class RaftHost implements RaftOutbox {
   constructor(options: RaftHostOptions) {
     this.#storage = options.storage
     this.#snapshots = options.snapshots
-    this.#user = options.user
-    this.#messages = new MessagesAwaitingDisk((to, message) => this.#user.send(to, message))
+    this.#callbacks = options.user
+    this.#messages = new MessagesAwaitingDisk((to, message) => this.#callbacks.send(to, message))
     this.raft = createRaftNodeState({
       self: options.self,
       voters: options.voters,
@@ -160,7 +160,7 @@ export class RaftHost implements RaftOutbox {
 
   /** Proposes a new list of members. Check `raft.memberships` to see whether it was accepted. */
   changeMembership(members: readonly RaftMember[]): void {
-    this.step({ type: 'change-membership', id: NOBODYS_PROPOSAL, members })
+    this.step({ type: 'change-membership', id: MEMBERSHIP_PROPOSAL_ID, members })
   }
 
   /**
@@ -169,14 +169,14 @@ export class RaftHost implements RaftOutbox {
    */
   askRead(id: ReadIndexRequestId): void {
     this.#reads.push(id)
-    this.#user.touched()
+    this.#callbacks.touched()
   }
 
   onDurable(write: DiskWriteId): void {
     if (this.#stopped) return
     this.#messages.onDurable(write)
     this.step({ type: 'durable', write })
-    this.#user.touched()
+    this.#callbacks.touched()
   }
 
   /**
@@ -187,7 +187,7 @@ export class RaftHost implements RaftOutbox {
     for (const id of this.#reads.splice(0)) this.step({ type: 'read-index', id })
     for (const { to, part } of this.#snapshotReads.splice(0)) {
       if (this.#snapshots.isWantedBy?.(to) === false) continue
-      const read = this.#trying(() => this.#snapshots.read(part))
+      const read = this.#stopOnDiskError(() => this.#snapshots.read(part))
       if (read !== null) this.step({ type: 'snapshot-chunk-read', to, ...read })
     }
   }
@@ -201,28 +201,28 @@ export class RaftHost implements RaftOutbox {
   }
 
   commit(entries: readonly LogEntry[]): void {
-    this.#user.commit(entries)
+    this.#callbacks.commit(entries)
   }
 
   proposed(id: ProposalId, at: { readonly index: LogIndex; readonly term: Term }): void {
-    this.#user.proposed(id, at)
+    this.#callbacks.proposed(id, at)
   }
 
   rejectProposal(id: ProposalId, _leader: RaftMemberId | null, reason: ProposalRejectReason): void {
-    this.#user.rejected(id, reason)
+    this.#callbacks.rejected(id, reason)
   }
 
   readReady(id: ReadIndexRequestId): void {
-    this.#user.readReady(id)
+    this.#callbacks.readReady(id)
   }
 
   readRefused(id: ReadIndexRequestId): void {
-    this.#user.readRefused(id)
+    this.#callbacks.readRefused(id)
   }
 
   readSnapshot(to: RaftMemberId, part: Parameters<RaftOutbox['readSnapshot']>[1]): void {
     this.#snapshotReads.push({ to, part })
-    this.#user.touched()
+    this.#callbacks.touched()
   }
 
   /**
@@ -232,13 +232,13 @@ export class RaftHost implements RaftOutbox {
   installSnapshot(part: SnapshotChunkFromDisk, write: DiskWriteId): void {
     const payload = this.#stage(part)
     if (payload === null) return
-    this.#user.restore({ meta: part.meta, payload })
+    this.#callbacks.restore({ meta: part.meta, payload })
     this.#storage.installed(write, part.meta)
   }
 
   /** @returns the whole snapshot, if this part was the last one. */
   #stage(part: SnapshotChunkFromDisk): Uint8Array | null {
-    return this.#trying(() => {
+    return this.#stopOnDiskError(() => {
       this.#snapshots.stage(part)
       return part.done ? this.#snapshots.finishStaged(part.meta) : null
     })
@@ -249,13 +249,13 @@ export class RaftHost implements RaftOutbox {
    * not stored. That is safe, because no further write is reported as durable, so that data is never
    * acknowledged.
    */
-  #trying<Result>(access: () => Result | null): Result | null {
+  #stopOnDiskError<Result>(access: () => Result | null): Result | null {
     if (this.#stopped) return null
     try {
       return access()
     } catch (error) {
       this.#stopped = true
-      this.#user.failed(asError(error))
+      this.#callbacks.failed(asError(error))
       return null
     }
   }
@@ -268,6 +268,6 @@ export class RaftHost implements RaftOutbox {
   }
 
   roleChanged(role: RaftRoleName, term: Term, leader: RaftMemberId | null): void {
-    this.#user.roleChanged(role, term, leader)
+    this.#callbacks.roleChanged(role, term, leader)
   }
 }

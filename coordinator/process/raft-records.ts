@@ -29,22 +29,22 @@ export const RAFT_RECORD_TYPES = {
 export function encodeRaftRecordPayload(record: RaftRecord): Uint8Array {
   switch (record.type) {
     case 'hard-state':
-      return twoNumbers(record.hardState.term, 0, encoder.encode(record.hardState.votedFor ?? ''))
+      return encodePayload(record.hardState.term, 0, encoder.encode(record.hardState.votedFor ?? ''))
     case 'entry': {
       const { term, index, command } = record.entry
-      if (command === null) return twoNumbers(term, index, EMPTY)
+      if (command === null) return encodePayload(term, index, EMPTY)
       // Put a marker byte before the command. Without it, an empty command would look like a no-op entry,
       // which has no command.
       const rest = new Uint8Array(1 + command.length)
-      rest[0] = MARK
+      rest[0] = COMMAND_MARKER
       rest.set(command, 1)
-      return twoNumbers(term, index, rest)
+      return encodePayload(term, index, rest)
     }
     case 'truncate':
-      return twoNumbers(record.from, 0, EMPTY)
+      return encodePayload(record.from, 0, EMPTY)
     case 'installed':
     case 'compacted':
-      return twoNumbers(record.meta.lastIndex, record.meta.lastTerm, EMPTY)
+      return encodePayload(record.meta.lastIndex, record.meta.lastTerm, EMPTY)
   }
 }
 
@@ -83,11 +83,12 @@ const NUMBERS_BYTES = 16
 const numberBytes = new Uint8Array(NUMBERS_BYTES)
 const numbers = new DataView(numberBytes.buffer)
 const EMPTY = new Uint8Array(0)
-const MARK = 1
+const COMMAND_MARKER = 1
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
-function twoNumbers(first: number, second: number, rest: Uint8Array): Uint8Array {
+/** Every payload is two big-endian float64 numbers followed by `rest`. An unused number is 0. */
+function encodePayload(first: number, second: number, rest: Uint8Array): Uint8Array {
   numbers.setFloat64(0, first)
   numbers.setFloat64(8, second)
   const bytes = new Uint8Array(NUMBERS_BYTES + rest.length)

@@ -41,7 +41,7 @@ export interface StoredRaftState {
  * Maps a range of consecutive Raft entries to the position in the write-ahead log where the first of them is
  * stored.
  */
-interface Mark {
+interface EntryRange {
   readonly position: number
   readonly first: LogIndex
   last: number
@@ -49,21 +49,21 @@ interface Mark {
 
 export class RaftStorage {
   readonly #log: RaftRecordLog
-  readonly #where: string
+  readonly #logName: string
   #hardState: HardState = EMPTY_HARD_STATE
   /**
    * Where each range of Raft entries is stored in the write-ahead log, in ascending order. This shows which
    * records can be deleted after a snapshot: those before the first range that is still needed.
    */
-  #marks: Mark[] = []
+  #ranges: EntryRange[] = []
   /** Writes that are not reported durable yet. */
   #writes: { readonly write: DiskWriteId; readonly position: number }[] = []
   /** The entries to drop once the records that replace them are durable. */
-  #drop: { readonly afterPosition: number; readonly upTo: LogIndex } | null = null
+  #pendingDrop: { readonly afterPosition: number; readonly upTo: LogIndex } | null = null
 
   private constructor(log: RaftRecordLog, where: string) {
     this.#log = log
-    this.#where = where
+    this.#logName = where
   }
 
   /**
@@ -87,7 +87,7 @@ export class RaftStorage {
 
   #recover(records: Iterable<WalRecord>, snapshot: SnapshotMeta): StoredRaftState {
     const entries: LogEntry[] = []
-    let needed = EMPTY_SNAPSHOT_META
+    let requiredSnapshot = EMPTY_SNAPSHOT_META
     for (const { type, payload, position } of records) {
       const record = decodeRaftRecord(type, payload)
       if (record === null) throw this.#corrupt(position, `record ${position} has unknown type ${type}`)
@@ -100,20 +100,20 @@ export class RaftStorage {
           break
         case 'truncate':
           truncate(entries, record.from)
-          this.#truncateMarks(record.from)
+          this.#truncateRanges(record.from)
           break
         case 'installed':
           entries.length = 0
-          this.#marks = []
-          needed = newer(needed, record.meta)
+          this.#ranges = []
+          requiredSnapshot = newer(requiredSnapshot, record.meta)
           break
         case 'compacted':
-          needed = newer(needed, record.meta)
+          requiredSnapshot = newer(requiredSnapshot, record.meta)
           break
       }
     }
-    if (needed.lastIndex > snapshot.lastIndex)
-      throw this.#corrupt(0, `it continues a snapshot at ${needed.lastIndex}, which is not there`)
+    if (requiredSnapshot.lastIndex > snapshot.lastIndex)
+      throw this.#corrupt(0, `it continues a snapshot at ${requiredSnapshot.lastIndex}, which is not there`)
     const first = entries[0]?.index ?? 0
     if (first > snapshot.lastIndex + 1)
       throw this.#corrupt(0, `it begins at entry ${first}, the snapshot ends at ${snapshot.lastIndex}`)
@@ -125,11 +125,11 @@ export class RaftStorage {
     if (last !== undefined && entry.index !== last.index + 1)
       throw this.#corrupt(position, `entry ${entry.index} follows ${last.index}`)
     entries.push(entry)
-    this.#marks.push({ position, first: entry.index, last: entry.index })
+    this.#ranges.push({ position, first: entry.index, last: entry.index })
   }
 
   #corrupt(position: number, what: string): WalCorruptError {
-    return new WalCorruptError(this.#where, position, what)
+    return new WalCorruptError(this.#logName, position, what)
   }
 
   /**
@@ -142,7 +142,7 @@ export class RaftStorage {
       this.#append({ type: 'hard-state', hardState })
     }
     if (truncateFrom !== undefined) {
-      this.#truncateMarks(truncateFrom)
+      this.#truncateRanges(truncateFrom)
       this.#append({ type: 'truncate', from: truncateFrom })
     }
     this.#appendEntries(entries)
@@ -153,7 +153,7 @@ export class RaftStorage {
     const [first] = entries
     if (first !== undefined) {
       const last = first.index + entries.length - 1
-      this.#marks.push({ position: this.#log.lastPosition + 1, first: first.index, last })
+      this.#ranges.push({ position: this.#log.lastPosition + 1, first: first.index, last })
     }
     if (this.#log.appendEntries !== undefined) this.#log.appendEntries(entries)
     else for (const entry of entries) this.#append({ type: 'entry', entry })
@@ -161,16 +161,16 @@ export class RaftStorage {
 
   /** Records that the leader's snapshot, which is already on disk, has replaced the log. */
   installed(write: DiskWriteId, meta: SnapshotMeta): void {
-    this.#marks = []
+    this.#ranges = []
     this.#append({ type: 'installed', meta })
     this.#writes.push({ write, position: this.#log.lastPosition })
-    this.#dropUpTo(meta)
+    this.#scheduleDrop(meta)
   }
 
   /** Records that this member's own snapshot, which is already on disk, covers the log up to its index. */
   compacted(meta: SnapshotMeta): void {
     this.#append({ type: 'compacted', meta })
-    this.#dropUpTo(meta)
+    this.#scheduleDrop(meta)
   }
 
   /**
@@ -178,7 +178,7 @@ export class RaftStorage {
    * snapshot. The log must put these records in the place of all earlier ones, in one atomic step.
    */
   restate(meta: SnapshotMeta, entries: readonly LogEntry[]): void {
-    this.#marks = []
+    this.#ranges = []
     this.#append({ type: 'compacted', meta })
     this.#append({ type: 'hard-state', hardState: this.#hardState })
     this.#appendEntries(entries)
@@ -190,18 +190,18 @@ export class RaftStorage {
    * durable. By then every earlier truncation is durable too, so a restart cannot bring truncated entries
    * back.
    */
-  #dropUpTo({ lastIndex }: SnapshotMeta): void {
+  #scheduleDrop({ lastIndex }: SnapshotMeta): void {
     const afterPosition = this.#append({ type: 'hard-state', hardState: this.#hardState })
-    this.#drop = { afterPosition, upTo: lastIndex }
+    this.#pendingDrop = { afterPosition, upTo: lastIndex }
   }
 
   #append(record: RaftRecord): number {
     return this.#log.append(RAFT_RECORD_TYPES[record.type], encodeRaftRecordPayload(record))
   }
 
-  #truncateMarks(from: LogIndex): void {
-    while ((this.#marks.at(-1)?.first ?? 0) >= from) this.#marks.pop()
-    const last = this.#marks.at(-1)
+  #truncateRanges(from: LogIndex): void {
+    while ((this.#ranges.at(-1)?.first ?? 0) >= from) this.#ranges.pop()
+    const last = this.#ranges.at(-1)
     if (last !== undefined && last.last >= from) last.last = from - 1
   }
 
@@ -214,13 +214,14 @@ export class RaftStorage {
     const newest = this.#writes[count - 1]
     this.#writes = this.#writes.slice(count)
     if (newest !== undefined) report(newest.write)
-    if (this.#drop !== null && this.#drop.afterPosition <= position) this.#dropNow(this.#drop)
+    if (this.#pendingDrop !== null && this.#pendingDrop.afterPosition <= position)
+      this.#dropNow(this.#pendingDrop)
   }
 
   #dropNow({ afterPosition, upTo }: { readonly afterPosition: number; readonly upTo: LogIndex }): void {
-    this.#drop = null
-    this.#marks = this.#marks.filter((mark) => mark.last > upTo)
-    this.#log.dropBefore(Math.min(this.#marks[0]?.position ?? afterPosition, afterPosition))
+    this.#pendingDrop = null
+    this.#ranges = this.#ranges.filter((range) => range.last > upTo)
+    this.#log.dropBefore(Math.min(this.#ranges[0]?.position ?? afterPosition, afterPosition))
   }
 }
 

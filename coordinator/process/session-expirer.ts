@@ -18,40 +18,40 @@ const STALL_MS = 500
 export class LeaderSessionExpirer {
   readonly #activity = new SessionClock()
   readonly #sessions: () => Iterable<Session>
-  #leads = false
-  #lookedMs = 0
+  #isLeader = false
+  #checkedAtMs = 0
 
   constructor(sessions: () => Iterable<Session>) {
     this.#sessions = sessions
   }
 
   becomeLeader(nowMs: number): void {
-    this.#leads = true
-    this.#lookedMs = nowMs
+    this.#isLeader = true
+    this.#checkedAtMs = nowMs
     // Mutant: new-leader-keeps-no-clocks
     this.#activity.restartAll(this.#sessions(), nowMs)
   }
 
   stopLeading(): void {
-    this.#leads = false
+    this.#isLeader = false
   }
 
   heard(session: bigint, nowMs: number): void {
-    if (this.#leads) this.#activity.touch(session, nowMs)
+    if (this.#isLeader) this.#activity.touch(session, nowMs)
   }
 
   onApplied({ op }: ZnodeCommand, { opened, closed }: ZnodeCommandResult, nowMs: number): void {
-    if (!this.#leads) return
+    if (!this.#isLeader) return
     if (opened !== 0n && 'timeoutMs' in op) this.#activity.open(opened, op.timeoutMs, nowMs)
     for (const session of closed) this.#activity.close(session)
   }
 
   /** Returns the sessions that should be expired now. Call it often, and after the sockets have been read. */
   expired(nowMs: number): readonly bigint[] {
-    if (!this.#leads) return []
-    const stoodMs = nowMs - this.#lookedMs
-    this.#lookedMs = nowMs
-    if (stoodMs > STALL_MS) this.#activity.stoodStill(2 * stoodMs, nowMs)
+    if (!this.#isLeader) return []
+    const sinceLastCheckMs = nowMs - this.#checkedAtMs
+    this.#checkedAtMs = nowMs
+    if (sinceLastCheckMs > STALL_MS) this.#activity.extendDeadlines(2 * sinceLastCheckMs, nowMs)
     return this.#activity.expired(nowMs)
   }
 }

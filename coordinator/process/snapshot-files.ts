@@ -16,15 +16,20 @@ import { EMPTY_SNAPSHOT_META } from '../raft/state.ts'
 
 const MAGIC = Buffer.from('CATENSNP', 'latin1')
 const FORMAT = 1
-const SUM_BYTES = 32
-const HEADER_BYTES = 36 + SUM_BYTES
+const CHECKSUM_BYTES = 32
+const FORMAT_OFFSET = 8
+const LAST_INDEX_OFFSET = 12
+const LAST_TERM_OFFSET = 20
+const PAYLOAD_BYTES_OFFSET = 28
+const CHECKSUM_OFFSET = 36
+const HEADER_BYTES = CHECKSUM_OFFSET + CHECKSUM_BYTES
 /**
  * Number of snapshot files that are kept: the newest one, and the previous one, which a follower may still be
  * receiving.
  */
 const KEPT_SNAPSHOTS = 2
-const NAME = /^(\d{16})-(\d+)\.snapshot$/
-const STAGED = 'incoming.tmp'
+const FILE_NAME_PATTERN = /^(\d{16})-(\d+)\.snapshot$/
+const STAGED_FILE_NAME = 'incoming.tmp'
 
 /** A snapshot file is corrupt. */
 export class SnapshotCorruptError extends DamagedFilesError {
@@ -84,10 +89,10 @@ export class SnapshotFiles {
     const file = await fs.promises.open(path)
     try {
       const { buffer: header } = await file.read(Buffer.alloc(HEADER_BYTES), 0, HEADER_BYTES, 0)
-      const hash = beginSum(header)
+      const hash = beginChecksum(header)
       for await (const part of file.createReadStream({ start: HEADER_BYTES, autoClose: false }))
         hash.update(part)
-      if (!hash.digest().equals(header.subarray(HEADER_BYTES - SUM_BYTES)))
+      if (!hash.digest().equals(header.subarray(CHECKSUM_OFFSET)))
         throw new SnapshotCorruptError(path, 'has a wrong checksum')
     } finally {
       await file.close()
@@ -103,7 +108,7 @@ export class SnapshotFiles {
     const file = await fs.promises.open(temporary, 'w')
     try {
       const header = headerOf(meta, bytesIn(parts))
-      const hash = beginSum(header)
+      const hash = beginChecksum(header)
       let position = HEADER_BYTES
       // Hash the parts one by one, so that hashing does not block the event loop for long.
       for (const part of parts) {
@@ -111,7 +116,7 @@ export class SnapshotFiles {
         await file.write(part, 0, part.length, position)
         position += part.length
       }
-      hash.digest().copy(header, HEADER_BYTES - SUM_BYTES)
+      hash.digest().copy(header, CHECKSUM_OFFSET)
       await file.write(header, 0, header.length, 0)
       await file.sync()
     } finally {
@@ -136,10 +141,10 @@ export class SnapshotFiles {
     readonly offset: number
     readonly bytesMax: number
   }): SnapshotChunkFromDisk | null {
-    const goesOn = wanted.meta !== null && fs.existsSync(this.#file(wanted.meta))
-    const meta = goesOn && wanted.meta !== null ? wanted.meta : this.#newest
+    const isStillOnDisk = wanted.meta !== null && fs.existsSync(this.#file(wanted.meta))
+    const meta = isStillOnDisk && wanted.meta !== null ? wanted.meta : this.#newest
     if (meta.lastIndex === 0) return null
-    const offset = goesOn ? wanted.offset : 0
+    const offset = isStillOnDisk ? wanted.offset : 0
     const fd = fs.openSync(this.#file(meta), 'r')
     try {
       const size = fs.fstatSync(fd).size
@@ -155,7 +160,7 @@ export class SnapshotFiles {
   stage({ offset, bytes }: SnapshotChunkFromDisk): void {
     if (offset === 0) {
       this.#dropStaged()
-      this.#staged = { fd: fs.openSync(join(this.#directory, STAGED), 'w'), bytes: 0 }
+      this.#staged = { fd: fs.openSync(join(this.#directory, STAGED_FILE_NAME), 'w'), bytes: 0 }
     }
     const staged = this.#staged
     if (staged === null || staged.bytes !== offset)
@@ -170,7 +175,7 @@ export class SnapshotFiles {
    * @throws {SnapshotCorruptError}
    */
   finishStaged(meta: SnapshotMeta): Uint8Array {
-    const file = join(this.#directory, STAGED)
+    const file = join(this.#directory, STAGED_FILE_NAME)
     const payload = verify(file, fs.readFileSync(file), meta)
     this.#dropStaged()
     this.#publish(file, meta)
@@ -194,7 +199,7 @@ export class SnapshotFiles {
   #list(): SnapshotMeta[] {
     const found: SnapshotMeta[] = []
     for (const name of fs.readdirSync(this.#directory)) {
-      const match = NAME.exec(name)
+      const match = FILE_NAME_PATTERN.exec(name)
       if (match !== null)
         found.push({ lastIndex: asLogIndex(Number(match[1])), lastTerm: asTerm(Number(match[2])) })
     }
@@ -209,10 +214,10 @@ export class SnapshotFiles {
 function headerOf({ lastIndex, lastTerm }: SnapshotMeta, payloadBytes: number): Buffer {
   const header = Buffer.alloc(HEADER_BYTES)
   MAGIC.copy(header, 0)
-  header.writeUInt32BE(FORMAT, 8)
-  header.writeDoubleBE(lastIndex, 12)
-  header.writeDoubleBE(lastTerm, 20)
-  header.writeDoubleBE(payloadBytes, 28)
+  header.writeUInt32BE(FORMAT, FORMAT_OFFSET)
+  header.writeDoubleBE(lastIndex, LAST_INDEX_OFFSET)
+  header.writeDoubleBE(lastTerm, LAST_TERM_OFFSET)
+  header.writeDoubleBE(payloadBytes, PAYLOAD_BYTES_OFFSET)
   return header
 }
 
@@ -220,34 +225,33 @@ const bytesIn = (parts: readonly Uint8Array[]): number =>
   parts.reduce((bytes, part) => bytes + part.length, 0)
 
 /** Begins the checksum with the header. The payload follows. */
-const beginSum = (header: Uint8Array): Hash =>
-  createHash('sha256').update(header.subarray(0, HEADER_BYTES - SUM_BYTES))
+const beginChecksum = (header: Uint8Array): Hash =>
+  createHash('sha256').update(header.subarray(0, CHECKSUM_OFFSET))
 
 function verify(file: string, bytes: Buffer, meta: SnapshotMeta): Uint8Array {
-  if (bytes.length < HEADER_BYTES || !bytes.subarray(0, 8).equals(MAGIC))
+  if (bytes.length < HEADER_BYTES || !bytes.subarray(0, MAGIC.length).equals(MAGIC))
     throw new SnapshotCorruptError(file, 'is not a snapshot')
-  const version = bytes.readUInt32BE(8)
+  const version = bytes.readUInt32BE(FORMAT_OFFSET)
   const payload = bytes.subarray(HEADER_BYTES)
   if (version !== FORMAT) {
     // The file has an unknown format number. Either another release wrote it, or the number is corrupt. To
     // tell which, put our own format number into the header and compute the checksum. If the checksum
     // matches, the number is corrupt.
     const header = Buffer.from(bytes.subarray(0, HEADER_BYTES))
-    header.writeUInt32BE(FORMAT, 8)
-    if (
-      beginSum(header)
-        .update(payload)
-        .digest()
-        .equals(header.subarray(HEADER_BYTES - SUM_BYTES))
-    )
+    header.writeUInt32BE(FORMAT, FORMAT_OFFSET)
+    if (beginChecksum(header).update(payload).digest().equals(header.subarray(CHECKSUM_OFFSET)))
       throw new SnapshotCorruptError(file, 'has a damaged format number')
     throw new FormatError(`snapshot ${file}`, version, FORMAT)
   }
-  if (payload.length !== bytes.readDoubleBE(28)) throw new SnapshotCorruptError(file, 'has the wrong length')
-  const sum = beginSum(bytes).update(payload).digest()
-  if (!sum.equals(bytes.subarray(HEADER_BYTES - SUM_BYTES, HEADER_BYTES)))
+  if (payload.length !== bytes.readDoubleBE(PAYLOAD_BYTES_OFFSET))
+    throw new SnapshotCorruptError(file, 'has the wrong length')
+  const sum = beginChecksum(bytes).update(payload).digest()
+  if (!sum.equals(bytes.subarray(CHECKSUM_OFFSET, HEADER_BYTES)))
     throw new SnapshotCorruptError(file, 'has a wrong checksum')
-  if (bytes.readDoubleBE(12) !== meta.lastIndex || bytes.readDoubleBE(20) !== meta.lastTerm)
+  if (
+    bytes.readDoubleBE(LAST_INDEX_OFFSET) !== meta.lastIndex ||
+    bytes.readDoubleBE(LAST_TERM_OFFSET) !== meta.lastTerm
+  )
     throw new SnapshotCorruptError(file, `does not belong to entry ${meta.lastIndex}`)
   return payload
 }

@@ -114,6 +114,7 @@ export class CoordinatorStateMachine {
     const isInternal = bytes === null || founding !== null || members !== null
     const command = isInternal ? NO_OP_COMMAND : decodeZnodeCommand(bytes)
     this.#snapshot?.keep(command)
+    // The zxid is the log index plus the numbers that earlier `raise-zxid` entries have skipped.
     // Mutant: zxid-falls-back
     const skipped = this.#tree.zxid - this.#applied.lastIndex
     const next = index + skipped

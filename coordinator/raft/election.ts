@@ -57,27 +57,27 @@ export function onElectionTick(raft: RaftNodeState, out: RaftOutbox): void {
   raft.electionElapsed += 1
   if (raft.vacancy !== null) {
     raft.vacancy.ticks += 1
-    standInTurn(raft, out)
+    startPreVoteInTurn(raft, out)
   }
   if (raft.electionElapsed < raft.electionTimeout) return
-  if (mayStand(raft)) return startPreVote(raft, out)
+  if (mayBecomeCandidate(raft)) return startPreVote(raft, out)
   // A learner or a removed member cannot become leader, so it starts no election.
   restartElectionTimer(raft)
   raft.leader = null
 }
 
 /**
- * Handles the news that a member's process has ended. If it was our leader, we stop protecting it, and ask
- * for pre-votes.
+ * Handles the news that a member's process has ended. If it was our leader, we no longer refuse the pre-votes
+ * of others, and ask for pre-votes when it is our turn.
  *
- * Departs: Raft notices a dead leader only by the election timeout. A wrong report still deposes nobody,
- * because a pre-vote needs a majority of members that have all lost the leader.
+ * Departs: Raft notices a dead leader only by the election timeout. A wrong report cannot remove a live
+ * leader, because a pre-vote needs a majority of members that have all lost the leader.
  */
 export function onMemberProcessEnded(raft: RaftNodeState, member: RaftMemberId, out: RaftOutbox): void {
   if (raft.role.type !== 'follower' || raft.leader !== member) return
   raft.leader = null
   raft.vacancy = { leader: member, term: raft.term, ticks: 0 }
-  standInTurn(raft, out)
+  startPreVoteInTurn(raft, out)
 }
 
 /**
@@ -86,7 +86,7 @@ export function onMemberProcessEnded(raft: RaftNodeState, member: RaftMemberId, 
  * turns repeat, because a pre-vote fails if the others have not had the news yet, or have longer logs. They
  * end after one election timeout, or when a real election begins, which must have time for its disk writes.
  */
-function standInTurn(raft: RaftNodeState, out: RaftOutbox): void {
+function startPreVoteInTurn(raft: RaftNodeState, out: RaftOutbox): void {
   const { vacancy } = raft
   if (vacancy === null) return
   if (raft.leader !== null || raft.term !== vacancy.term || vacancy.ticks > raft.limits.electionTicksMin) {
@@ -94,8 +94,11 @@ function standInTurn(raft: RaftNodeState, out: RaftOutbox): void {
     return
   }
   if (vacancy.ticks % TURN_TICKS !== 0) return
-  const line = raft.voters.filter((voter) => voter !== vacancy.leader)
-  if (line[(vacancy.ticks / TURN_TICKS) % line.length] === raft.self && mayStand(raft))
+  const remainingVoters = raft.voters.filter((voter) => voter !== vacancy.leader)
+  if (
+    remainingVoters[(vacancy.ticks / TURN_TICKS) % remainingVoters.length] === raft.self &&
+    mayBecomeCandidate(raft)
+  )
     startPreVote(raft, out)
 }
 
@@ -104,7 +107,7 @@ function standInTurn(raft: RaftNodeState, out: RaftOutbox): void {
  * removal is committed. The reason: the remaining voters may all have shorter logs, and then only this member
  * can be elected (thesis §4.2.2).
  */
-function mayStand(raft: RaftNodeState): boolean {
+function mayBecomeCandidate(raft: RaftNodeState): boolean {
   if (!isSelfAdmitted(raft)) return false
   if (isSelfVoter(raft)) return true
   const before = raft.memberships.at(-2)
@@ -178,7 +181,7 @@ export function onPreVoteReply(
   if (!raft.voters.includes(from)) return
   raft.role.grants.add(from)
   if (raft.role.grants.size < quorumSize(raft)) return
-  const extraTicks = distanceTicks(raft)
+  const extraTicks = slowRoundTripTicks(raft)
   startElection(raft, { transfer: false }, out)
   raft.electionTimeout += extraTicks
 }
@@ -190,7 +193,7 @@ export function onPreVoteReply(
  *
  * Departs: Raft assumes that a round trip is much shorter than the election timeout (Raft §5.6).
  */
-function distanceTicks({ electionElapsed, limits }: RaftNodeState): number {
+function slowRoundTripTicks({ electionElapsed, limits }: RaftNodeState): number {
   return electionElapsed > limits.electionTicksMin / 2 ? electionElapsed : 0
 }
 
@@ -263,7 +266,7 @@ function becomeLeader(raft: RaftNodeState, out: RaftOutbox): void {
     round: 1,
     snapshotSerial: 0,
     heartbeatElapsed: 0,
-    quorumElapsed: 0 - distanceTicks(raft),
+    quorumElapsed: 0 - slowRoundTripTicks(raft),
     transfer: null,
     reads: { waiting: [], confirming: null },
   }
@@ -306,7 +309,7 @@ export const stepDown = (raft: RaftNodeState, out: RaftOutbox): void =>
 export function onTimeoutNow(raft: RaftNodeState, from: RaftMemberId, out: RaftOutbox): void {
   // The leader may have aborted the leadership transfer since it sent this message. Obeying it is still safe,
   // because it only causes an election.
-  if (raft.role.type !== 'follower' || raft.leader !== from || !mayStand(raft)) return
+  if (raft.role.type !== 'follower' || raft.leader !== from || !mayBecomeCandidate(raft)) return
   startElection(raft, { transfer: true }, out)
 }
 

@@ -16,21 +16,21 @@ import { highestValueReachedByQuorum, newestPendingDiskWrite } from './state.ts'
 export function onLocalReadIndexRequest(raft: RaftNodeState, id: ReadIndexRequestId, out: RaftOutbox): void {
   const { reads, limits, role } = raft
   if (role.type === 'leader') {
-    if (pendingAt(role) >= limits.pendingReadsMax) return out.readRefused(id)
+    if (countLeaderReads(role) >= limits.pendingReadsMax) return out.readRefused(id)
     role.reads.waiting.push({ type: 'local', id })
     return
   }
-  if (raft.leader === null || forwardedBy(raft) >= limits.pendingReadsMax) return out.readRefused(id)
+  if (raft.leader === null || countForwardedReads(raft) >= limits.pendingReadsMax) return out.readRefused(id)
   reads.waiting.push(id)
 }
 
-const forwardedBy = ({ reads }: RaftNodeState): number =>
+const countForwardedReads = ({ reads }: RaftNodeState): number =>
   reads.answered.reduce(
     (sum, { ids }) => sum + ids.length,
     reads.waiting.length + (reads.asked?.ids.length ?? 0),
   )
 
-const pendingAt = ({ reads }: LeaderState): number =>
+const countLeaderReads = ({ reads }: LeaderState): number =>
   reads.waiting.length + (reads.confirming?.requests.length ?? 0)
 
 /**
@@ -44,7 +44,7 @@ export function onReadIndexRequest(
   { incarnation, batch }: ReadIndexRequest,
   out: RaftOutbox,
 ): void {
-  if (raft.role.type !== 'leader' || pendingAt(raft.role) >= raft.limits.pendingReadsMax) {
+  if (raft.role.type !== 'leader' || countLeaderReads(raft.role) >= raft.limits.pendingReadsMax) {
     out.send(
       from,
       { type: 'read-index-reply', term: raft.term, incarnation, batch, index: null },

@@ -1,6 +1,7 @@
 /**
- * Decides what a member does while a disk stalls. A short stall must not cost the leader its office, because
- * an election needs the same disks. A long one must not keep the healthy members from electing one of theirs.
+ * Decides what a member does while a disk stalls. A short stall must not make the leader step down, because
+ * an election needs the same disks. A long stall must not keep the healthy members from electing a new
+ * leader.
  *
  * Departs: Raft does not say how long a disk may take.
  */
@@ -11,7 +12,7 @@ import { isSelfVoter, quorumSize, type RaftNodeState } from './state.ts'
 
 /** A disk counts as hung if it finishes no write in this many of the longest election timeouts. */
 const HUNG_AFTER_ELECTION_TIMEOUTS = 5
-/** A follower that has given up on its leader returns after this many, if nobody else was elected. */
+/** A follower ignores a stalled leader for at most this many of the longest election timeouts. */
 const IGNORE_FOR_ELECTION_TIMEOUTS = 3
 
 export function onDiskWaitTick(raft: RaftNodeState, out: RaftOutbox): void {
@@ -19,12 +20,12 @@ export function onDiskWaitTick(raft: RaftNodeState, out: RaftOutbox): void {
   if (waitedTicks === 0) return
   const isHung = waitedTicks > HUNG_AFTER_ELECTION_TIMEOUTS * raft.limits.electionTicksMax
   if (raft.role.type === 'leader') {
-    // The others have committed without us, so they are a majority. Under us, each commit needs all of them.
+    // The others have committed entries that our disk lacks, so they are a majority and can elect a leader.
     // Mutant: hung-leader-stays
     if (isHung && raft.commit > raft.writes.durableLast) stepDown(raft, out)
     return
   }
-  // A hung follower falls silent. Otherwise it would keep a leader in office that can commit nothing.
+  // A follower with a hung disk stops answering, so that a leader that can commit nothing steps down.
   // Mutant: hung-follower-answers
   if (!isHung && waitedTicks % raft.limits.heartbeatTicks === 0) sendSignOfLife(raft, out)
 }
@@ -41,10 +42,13 @@ function sendSignOfLife(raft: RaftNodeState, out: RaftOutbox): void {
 }
 
 /**
- * Gives up on a leader that has committed nothing for an election timeout, if we are a majority together with
- * members that do not hear it. Such a leader needs its own disk for each commit, and does not know that the
- * others could do without it. We do not stand at once, but ignore it, as if the network had lost its
- * messages. So our election timer runs out first, and every promise that rests on this timer is kept.
+ * Makes a follower ignore a leader that has committed nothing for an election timeout. For example:
+ * 1. A leads, and reaches B but not C. So each commit needs the disk of A, which hangs.
+ * 2. C asks for pre-votes. B refuses, because it still hears A.
+ * 3. B sees that B and C are a majority, and begins to drop the messages of A.
+ *
+ * B does not become a candidate at once. Its election timer runs out first, as if the network had lost the
+ * messages, so every guarantee that depends on this timer still holds.
  */
 export function onCommitWaitTick(raft: RaftNodeState): void {
   const { term, commit, commitWait: wait, limits } = raft

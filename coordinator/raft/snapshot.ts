@@ -34,7 +34,8 @@ export function onLogCompacted(raft: RaftNodeState, meta: SnapshotMeta): void {
  * takes time for each remaining entry, so it waits until there are an eighth too many.
  *
  * A leader deletes nothing here while a follower can still use older entries. Otherwise a follower whose
- * snapshot takes longer than `bytesMax` bytes last would get one snapshot after another.
+ * snapshot is still on its way after `bytesMax` bytes of new entries
+ * would get one snapshot after another.
  */
 export function trimRaftLogToBytes({ log, limits, role }: RaftNodeState, bytesMax: number): void {
   const { base, snapshot } = log
@@ -48,7 +49,10 @@ export function trimRaftLogToBytes({ log, limits, role }: RaftNodeState, bytesMa
   log.compact(log.retainedFrom(snapshot.lastIndex, room), snapshot)
 }
 
-/** Returns the index after which a follower needs entries. A snapshot counts once the follower takes it. */
+/**
+ * Returns the index after which a follower needs entries. Once the follower has accepted the first chunk of a
+ * snapshot, that is the snapshot's last index.
+ */
 function neededAfter({ mode, match }: FollowerProgress): LogIndex {
   if (mode.type !== 'snapshot' || mode.transfer.offset === 0) return match
   return mode.transfer.meta?.lastIndex ?? match
@@ -60,9 +64,9 @@ export function onSnapshotResendTick(raft: RaftNodeState, leader: LeaderState, o
     if (progress.mode.type !== 'snapshot') continue
     const { transfer } = progress.mode
     transfer.ticks += 1
-    // On a narrow link the chunk may still be on its way, unless a heartbeat behind it has been answered.
-    const isOvertaken = transfer.reading || progress.round > transfer.round
-    if (isOvertaken && transfer.ticks >= raft.limits.snapshotRetryTicks) readChunk(raft, to, transfer, out)
+    // On a slow link the chunk may still be on its way, unless a later heartbeat has been answered.
+    const mayBeLost = transfer.reading || progress.round > transfer.round
+    if (mayBeLost && transfer.ticks >= raft.limits.snapshotRetryTicks) readChunk(raft, to, transfer, out)
   }
 }
 
@@ -87,9 +91,9 @@ export function onSnapshotChunkRead(
   const mode = raft.role.progress.get(to)?.mode
   if (mode?.type !== 'snapshot' || !mode.transfer.reading) return // the chunk is no longer needed
   const { transfer } = mode
-  const goesOn = transfer.meta?.lastIndex === part.meta.lastIndex && transfer.offset === part.offset
+  const isRequestedChunk = transfer.meta?.lastIndex === part.meta.lastIndex && transfer.offset === part.offset
   // Ignore a chunk that is neither the requested one nor the start of a newer snapshot.
-  if (!goesOn && part.offset !== 0) return
+  if (!isRequestedChunk && part.offset !== 0) return
   if (part.bytes.length > raft.limits.snapshotChunkBytesMax) {
     throw new RangeError(
       `snapshot chunk of ${part.bytes.length} bytes, asked for ${raft.limits.snapshotChunkBytesMax}`,
@@ -97,7 +101,7 @@ export function onSnapshotChunkRead(
   }
   // A chunk that is resent keeps its serial, so the reply to the earlier copy still counts. With a new one, a
   // link that needs longer than `snapshotRetryTicks` for a chunk would never get past the first.
-  const serial = goesOn && transfer.serial !== 0 ? transfer.serial : ++raft.role.snapshotSerial
+  const serial = isRequestedChunk && transfer.serial !== 0 ? transfer.serial : ++raft.role.snapshotSerial
   Object.assign(transfer, {
     meta: part.meta,
     offset: part.offset,
@@ -139,11 +143,11 @@ export function onSnapshotReply(
   if (progress === undefined) return
   recordFollowerContact(progress, reply.round)
   if (reply.installed) {
-    const ends =
+    const endsTransfer =
       progress.mode.type === 'snapshot' && (progress.mode.transfer.meta?.lastIndex ?? 0) <= reply.lastIndex
     // Continue with the entries that follow the installed snapshot. If we have deleted those meanwhile, the
     // follower will be sent a newer snapshot.
-    if (ends) becomeProbing(progress, reply.lastIndex + 1)
+    if (endsTransfer) becomeProbing(progress, reply.lastIndex + 1)
     return onAppendMatched(raft, leader, from, reply.lastIndex, out)
   }
   if (progress.mode.type !== 'snapshot') return

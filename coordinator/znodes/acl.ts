@@ -18,7 +18,7 @@ export const READ_ONLY_ACL: readonly Acl[] = [
  * For each authentication scheme, a function that checks the syntax of an id. The scheme `auth` is not
  * listed, because it stands for the client's own identities and is replaced by them. `sasl` is not supported.
  */
-const ID_FORMS: Readonly<Record<string, (id: string) => boolean>> = {
+const ID_VALIDATORS: Readonly<Record<string, (id: string) => boolean>> = {
   world: (id) => id === 'anyone',
   digest: (id) => id.split(':').length === 2,
   ip: (id) => parseCidrNetwork(id) !== null,
@@ -39,13 +39,13 @@ export function validateAndExpandAcl(
   for (const entry of acl) {
     const { scheme, id } = entry.id
     if (scheme === 'auth') {
-      const shown = parseIdentities(identities).filter((identity) => identity.scheme === 'digest')
-      if (shown.length === 0) return null
-      list.push(...shown.map((identity) => ({ perms: entry.perms, id: identity })))
+      const clientIdentities = parseIdentities(identities).filter((identity) => identity.scheme === 'digest')
+      if (clientIdentities.length === 0) return null
+      list.push(...clientIdentities.map((identity) => ({ perms: entry.perms, id: identity })))
       continue
     }
-    const isForm = Object.hasOwn(ID_FORMS, scheme) ? ID_FORMS[scheme] : undefined
-    if (isForm === undefined || !isForm(id)) return null
+    const isValidId = Object.hasOwn(ID_VALIDATORS, scheme) ? ID_VALIDATORS[scheme] : undefined
+    if (isValidId === undefined || !isValidId(id)) return null
     list.push(entry)
   }
   return list.length === 0 ? null : deduplicateAcl(list)
@@ -76,14 +76,14 @@ export function isAllowedByAcl(
   identities: AuthIdentities | null,
 ): boolean {
   if (acl === OPEN_ACL || identities === null) return true
-  const shown = parseIdentities(identities)
-  if (shown.some(({ scheme }) => scheme === SUPERUSER.scheme)) return true
-  return acl.some((entry) => (entry.perms & perms) !== 0 && names(entry.id, shown))
+  const clientIdentities = parseIdentities(identities)
+  if (clientIdentities.some(({ scheme }) => scheme === SUPERUSER.scheme)) return true
+  return acl.some((entry) => (entry.perms & perms) !== 0 && matchesAnyIdentity(entry.id, clientIdentities))
 }
 
-function names({ scheme, id }: AclIdentity, shown: readonly AclIdentity[]): boolean {
+function matchesAnyIdentity({ scheme, id }: AclIdentity, clientIdentities: readonly AclIdentity[]): boolean {
   if (scheme === 'world') return id === 'anyone'
-  return shown.some((identity) => {
+  return clientIdentities.some((identity) => {
     if (identity.scheme !== scheme) return false
     return scheme === 'ip' ? isAddressInCidrNetwork(identity.id, id) : identity.id === id
   })

@@ -114,9 +114,10 @@ export function configLinesAfterReconfig(
     newMembers,
   }: { readonly joining: string; readonly leaving: string; readonly newMembers: string },
 ): readonly EnsembleConfigLine[] | null {
-  const whole = newMembers !== ''
-  if (whole === (joining !== '' || leaving !== '')) return null
-  const rows = whole ? parseEnsembleConfigLines(newMembers) : changedRows(current, joining, leaving)
+  const replacesAll = newMembers !== ''
+  // A request must give either a complete new list or changes to the current one, and not both.
+  if (replacesAll === (joining !== '' || leaving !== '')) return null
+  const rows = replacesAll ? parseEnsembleConfigLines(newMembers) : changedRows(current, joining, leaving)
   return rows?.some(({ role }) => role === 'participant') ? rows : null
 }
 
@@ -126,9 +127,9 @@ function changedRows(
   leaving: string,
 ): readonly EnsembleConfigLine[] | null {
   const added = parseEnsembleConfigLines(joining)
-  const gone = leaving.split(',').filter((part) => part.trim() !== '')
-  if (added === null || gone.some((part) => !/^\s*\d{1,3}\s*$/.test(part))) return null
-  const numbers = new Set([...added.map(({ number }) => number), ...gone.map(Number)])
-  if (numbers.size !== added.length + gone.length) return null
+  const leavingNumbers = leaving.split(',').filter((part) => part.trim() !== '')
+  if (added === null || leavingNumbers.some((part) => !/^\s*\d{1,3}\s*$/.test(part))) return null
+  const numbers = new Set([...added.map(({ number }) => number), ...leavingNumbers.map(Number)])
+  if (numbers.size !== added.length + leavingNumbers.length) return null
   return [...current.filter(({ number }) => !numbers.has(number)), ...added]
 }

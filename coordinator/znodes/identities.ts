@@ -51,5 +51,7 @@ const entriesOf = (identities: AuthIdentities): string[] =>
  * Returns the part of an identity that may be shown to clients. A digest identity is `user:passwordHash`, so
  * only its user name is returned.
  */
-export const identityUserName = ({ scheme, id }: AclIdentity): string =>
-  scheme === 'digest' ? id.slice(0, (id.indexOf(':') + 1 || id.length + 1) - 1) : id
+export function identityUserName({ scheme, id }: AclIdentity): string {
+  const colon = id.indexOf(':')
+  return scheme === 'digest' && colon >= 0 ? id.slice(0, colon) : id
+}

@@ -19,7 +19,7 @@ const SLICE_BYTES = 512 * 1024
 
 export class IncrementalSnapshot {
   readonly #tree: ZnodeTree
-  readonly #head: JuteWriter
+  readonly #headerWriter: JuteWriter
   /**
    * All paths at the start of the snapshot, in order. Only references are copied, so starting a snapshot is
    * cheap.
@@ -30,7 +30,7 @@ export class IncrementalSnapshot {
    * For each znode that has changed since the snapshot began, a copy of its earlier state. A shallow copy is
    * enough, because a snapshot does not store a znode's set of children.
    */
-  readonly #kept = new Map<Znode, Znode>()
+  readonly #savedCopies = new Map<Znode, Znode>()
   #next = 0
 
   /** Starts a snapshot of the current state. From now on, call `keep` before each entry is applied. */
@@ -38,22 +38,22 @@ export class IncrementalSnapshot {
     this.#tree = tree
     this.#paths = [...tree.nodes.keys()]
     this.#nodes = [...tree.nodes.values()]
-    this.#head = new JuteWriter()
-    writeSnapshotHeaderAndSessions(this.#head, tree)
+    this.#headerWriter = new JuteWriter()
+    writeSnapshotHeaderAndSessions(this.#headerWriter, tree)
   }
 
   /** Returns the next slice of the snapshot, or null at its end. */
   next(): Uint8Array | null {
     if (this.#next >= this.#nodes.length) return null
-    const writer = this.#next === 0 ? this.#head : new JuteWriter()
+    const writer = this.#next === 0 ? this.#headerWriter : new JuteWriter()
     const end = Math.min(this.#nodes.length, this.#next + SLICE_NODES)
     while (this.#next < end && writer.length < SLICE_BYTES) {
       const node = this.#nodes[this.#next]
       const path = this.#paths[this.#next]
       this.#next += 1
       if (node === undefined || path === undefined) continue
-      writeZnodeToSnapshot(writer, path, this.#kept.get(node) ?? node)
-      this.#kept.delete(node)
+      writeZnodeToSnapshot(writer, path, this.#savedCopies.get(node) ?? node)
+      this.#savedCopies.delete(node)
     }
     return writer.take()
   }
@@ -62,7 +62,7 @@ export class IncrementalSnapshot {
   keep({ op, session }: ZnodeCommand): void {
     switch (op.type) {
       case 'noop': // also used for a change of the coordinators, which rewrites `/zookeeper/config`
-        return this.#keepNode(ENSEMBLE_CONFIG_PATH)
+        return this.#saveZnode(ENSEMBLE_CONFIG_PATH)
       case 'create-session':
       case 'resume-session':
       case 'abandon-reconfig':
@@ -71,13 +71,13 @@ export class IncrementalSnapshot {
         return
       case 'expire-session':
       case 'closeSession':
-        for (const path of this.#tree.sessions.get(session)?.ephemerals ?? []) this.#keepAround(path)
+        for (const path of this.#tree.sessions.get(session)?.ephemerals ?? []) this.#saveAffectedZnodes(path)
         return
       case 'multi':
-        for (const { path } of op.ops) this.#keepAround(path)
+        for (const { path } of op.ops) this.#saveAffectedZnodes(path)
         return
       default:
-        return this.#keepAround(op.path)
+        return this.#saveAffectedZnodes(op.path)
     }
   }
 
@@ -85,17 +85,17 @@ export class IncrementalSnapshot {
    * Saves the old state of every znode that a write to `path` can change: the znode itself, its parent, and
    * the usage counters of the quotas above it.
    */
-  #keepAround(path: string): void {
-    this.#keepNode(path)
-    this.#keepNode(parentPath(path))
-    if (path.startsWith(QUOTA_ROOT)) this.#keepNode(`${parentPath(path)}/${QUOTA_STATS_ZNODE_NAME}`)
-    if (this.#tree.governed.size === 0) return
+  #saveAffectedZnodes(path: string): void {
+    this.#saveZnode(path)
+    this.#saveZnode(parentPath(path))
+    if (path.startsWith(QUOTA_ROOT)) this.#saveZnode(`${parentPath(path)}/${QUOTA_STATS_ZNODE_NAME}`)
+    if (this.#tree.quotaPaths.size === 0) return
     for (let above = path; above !== ROOT_ZNODE_PATH; above = parentPath(above))
-      this.#keepNode(`${QUOTA_ROOT}${above}/${QUOTA_STATS_ZNODE_NAME}`)
+      this.#saveZnode(`${QUOTA_ROOT}${above}/${QUOTA_STATS_ZNODE_NAME}`)
   }
 
-  #keepNode(path: string): void {
+  #saveZnode(path: string): void {
     const node = znodeAt(this.#tree, path)
-    if (node !== undefined && !this.#kept.has(node)) this.#kept.set(node, { ...node })
+    if (node !== undefined && !this.#savedCopies.has(node)) this.#savedCopies.set(node, { ...node })
   }
 }

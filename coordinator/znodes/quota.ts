@@ -25,10 +25,10 @@ const decoder = new TextDecoder()
 
 /** Whether the tree may grow by this much at `path`. A change that shrinks it is always allowed. */
 export function fitsQuota(tree: ZnodeTree, path: string, growth: Usage): boolean {
-  const governed = governingPath(tree, path)
-  if (governed === null) return true
-  const limits = numbersIn(tree, `${QUOTA_ROOT}${governed}/${QUOTA_LIMITS_ZNODE_NAME}`)
-  const used = numbersIn(tree, `${QUOTA_ROOT}${governed}/${QUOTA_STATS_ZNODE_NAME}`)
+  const quotaPath = governingPath(tree, path)
+  if (quotaPath === null) return true
+  const limits = numbersIn(tree, `${QUOTA_ROOT}${quotaPath}/${QUOTA_LIMITS_ZNODE_NAME}`)
+  const used = numbersIn(tree, `${QUOTA_ROOT}${quotaPath}/${QUOTA_STATS_ZNODE_NAME}`)
   if (limits === null || used === null) return true
   const fits = (grows: number, usedName: string, limitName: string) => {
     const limit = limits.get(limitName) ?? -1
@@ -42,13 +42,13 @@ export function updateQuotaUsage(edit: TreeEdit, path: string, change: Usage): v
   const { tree } = edit
   const counted = countedFrom(path)
   if (counted !== null && change.count > 0) setStats(edit, counted, usageOf(tree, counted))
-  const governed = governingPath(tree, path)
-  if (governed === null) return
-  const used = numbersIn(tree, `${QUOTA_ROOT}${governed}/${QUOTA_STATS_ZNODE_NAME}`)
+  const quotaPath = governingPath(tree, path)
+  if (quotaPath === null) return
+  const used = numbersIn(tree, `${QUOTA_ROOT}${quotaPath}/${QUOTA_STATS_ZNODE_NAME}`)
   if (used === null) return
   const count = (used.get('count') ?? 0) + change.count
   const bytes = (used.get('bytes') ?? 0) + change.bytes
-  setStats(edit, governed, { count, bytes })
+  setStats(edit, quotaPath, { count, bytes })
 }
 
 /**
@@ -63,15 +63,15 @@ const countedFrom = (path: string): string | null =>
  * null if there is none.
  */
 function governingPath(tree: ZnodeTree, path: string): string | null {
-  if (tree.governed.size === 0) return null
+  if (tree.quotaPaths.size === 0) return null
   for (let at = path; at !== ROOT_ZNODE_PATH; at = parentPath(at)) {
-    if (tree.governed.has(at)) return at
+    if (tree.quotaPaths.has(at)) return at
   }
   return null
 }
 
-function setStats({ tree, undo }: TreeEdit, governed: string, { count, bytes }: Usage): void {
-  const node = znodeAt(tree, `${QUOTA_ROOT}${governed}/${QUOTA_STATS_ZNODE_NAME}`)
+function setStats({ tree, undo }: TreeEdit, quotaPath: string, { count, bytes }: Usage): void {
+  const node = znodeAt(tree, `${QUOTA_ROOT}${quotaPath}/${QUOTA_STATS_ZNODE_NAME}`)
   if (node === undefined) return
   const { data } = node
   replaceZnodeData(tree, node, encoder.encode(`count=${count},bytes=${bytes}`))

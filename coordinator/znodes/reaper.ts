@@ -30,7 +30,7 @@ export function isZnodeExpired(node: Znode, nowWallMs: number): boolean {
 /** Returns the paths of expired container and TTL znodes, at most `countMax` of them. */
 export function expiredZnodePaths(tree: ZnodeTree, nowWallMs: number, countMax: number): readonly string[] {
   const paths: string[] = []
-  for (const path of tree.mortal) {
+  for (const path of tree.expiringPaths) {
     if (paths.length >= countMax) break
     const node = tree.nodes.get(path)
     if (node !== undefined && isZnodeExpired(node, nowWallMs)) paths.push(path)

@@ -53,9 +53,9 @@ export function beginReconfig(
   request: ZkRequestOfOp<'reconfig'>,
 ): ReconfigEffects {
   const node = znodeAt(tree, ENSEMBLE_CONFIG_PATH)
-  const mayAsk = node !== undefined && isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.write, identities)
+  const isAuthorized = node !== undefined && isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.write, identities)
   const current = currentConfig(tree)
-  if (current === null) return { err: mayAsk ? ZK_ERRORS.ReconfigInProgress : ZK_ERRORS.NoAuth }
+  if (current === null) return { err: isAuthorized ? ZK_ERRORS.ReconfigInProgress : ZK_ERRORS.NoAuth }
   // Run the checks in ZooKeeper's order, with the ACL last. The tests of kazoo (a Python client) depend on
   // it: they send invalid requests without authenticating, and expect the validation errors.
   if (request.currentConfigId !== -1 && request.currentConfigId !== current.version)
@@ -65,11 +65,11 @@ export function beginReconfig(
     leaving: request.leaving ?? '',
     newMembers: request.newMembers ?? '',
   })
-  const isSense = [request.joining, request.newMembers].every((text) =>
+  const hasValidSyntax = [request.joining, request.newMembers].every((text) =>
     hasEnsembleConfigLineSyntax(text ?? ''),
   )
-  if (!isSense) return { err: ZK_ERRORS.BadArguments }
-  if (!mayAsk) return { err: ZK_ERRORS.NoAuth }
+  if (!hasValidSyntax) return { err: ZK_ERRORS.BadArguments }
+  if (!isAuthorized) return { err: ZK_ERRORS.NoAuth }
   if (rows === null) return { err: ZK_ERRORS.BadArguments }
   if (tree.reconfig !== null) return { err: ZK_ERRORS.ReconfigInProgress }
   if (formatEnsembleConfigLines(rows) === formatEnsembleConfigLines(current.rows))

@@ -301,10 +301,10 @@ export class RequestQueue {
     this.#firedZxid = zxid
     // Mutant: watch-after-reply
     for (const change of result.changes) this.#watches.fire(change, this.#notify)
-    const asker =
+    const sender =
       command.owner?.member === this.#member ? this.#connections.get(command.owner.connection) : undefined
-    if (result.opened !== 0n) this.#leaveTo(asker, result.opened)
-    if (asker !== undefined) this.#onOwnApplied(asker, command, result)
+    if (result.opened !== 0n) this.#closeOldConnection(sender, result.opened)
+    if (sender !== undefined) this.#onOwnApplied(sender, command, result)
     if (result.reconfig?.type === 'ended') this.#onReconfigured(result.reconfig.err)
     for (const session of result.closed) {
       const connection = this.#bySession.get(session)
@@ -331,7 +331,7 @@ export class RequestQueue {
    * Called when a client has resumed its session on a new connection, here or at another coordinator. Closes
    * the session's old connection, if it is one of ours.
    */
-  #leaveTo(opener: Connection | undefined, session: bigint): void {
+  #closeOldConnection(opener: Connection | undefined, session: bigint): void {
     const connection = this.#bySession.get(session)
     if (connection !== undefined && connection !== opener) this.#failAll(connection, ZK_ERRORS.SessionMoved)
   }
@@ -415,7 +415,7 @@ export class RequestQueue {
     item.answer = successReply({ type: 'sync', path: item.request.path })
     connection.syncs -= 1
     this.#drain(connection)
-    this.#startHeld(connection)
+    this.#forwardHeldWrites(connection)
     this.#pauseOrResume(connection)
   }
 
@@ -423,11 +423,11 @@ export class RequestQueue {
    * Forwards to the leader the writes that were held back behind a `sync` request, now that the `sync` is
    * answered.
    */
-  #startHeld(connection: Connection): void {
+  #forwardHeldWrites(connection: Connection): void {
     if (!this.#connections.has(connection.id)) return
     const unanswered = connection.pending.findIndex(({ token, answer }) => token !== 0 && answer === null)
-    const free = unanswered < 0 ? connection.pending : connection.pending.slice(0, unanswered)
-    for (const item of free) {
+    const releasable = unanswered < 0 ? connection.pending : connection.pending.slice(0, unanswered)
+    for (const item of releasable) {
       if (item.command !== null || item.request === null || !isWriteRequest(item.request)) continue
       this.#forward(connection, item, item.request)
     }

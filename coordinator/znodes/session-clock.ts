@@ -30,7 +30,7 @@ export class SessionClock {
    * Extends every deadline by `forMs`. This process was stalled for that long, and could not receive
    * heartbeats.
    */
-  stoodStill(forMs: number, nowMs: number): void {
+  extendDeadlines(forMs: number, nowMs: number): void {
     for (const deadline of this.#sessions.values())
       deadline.heardMs = Math.min(nowMs, deadline.heardMs + forMs)
   }

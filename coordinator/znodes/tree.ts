@@ -83,9 +83,9 @@ export interface ZnodeTree {
   readonly nodes: Map<string, Znode>
   readonly sessions: Map<bigint, Session>
   /** Paths of containers and TTL znodes. */
-  readonly mortal: Set<string>
+  readonly expiringPaths: Set<string>
   /** Paths that have a quota. */
-  readonly governed: Set<string>
+  readonly quotaPaths: Set<string>
   /** Bytes of all paths and data. */
   dataBytes: number
   /**
@@ -119,8 +119,8 @@ export const emptyTree = (zxid: number): ZnodeTree => ({
   zxid,
   nodes: new Map(),
   sessions: new Map(),
-  mortal: new Set(),
-  governed: new Set(),
+  expiringPaths: new Set(),
+  quotaPaths: new Set(),
   dataBytes: 0,
   reconfig: null,
 })
@@ -137,7 +137,7 @@ export function newTreeWithBuiltInZnodes(): ZnodeTree {
     addZnodeToPathIndex(tree, path, node)
     // As in ZooKeeper, the built-in znodes are not counted in their parent's `createCount`. So the root of a
     // new tree shows a `cversion` of -1.
-    if (path !== ROOT_ZNODE_PATH) hang(tree, path, node)
+    if (path !== ROOT_ZNODE_PATH) linkToParent(tree, path, node)
   }
   return tree
 }
@@ -205,14 +205,14 @@ export const treeMemoryBytes = ({ dataBytes, nodes }: ZnodeTree): number =>
 
 const sizeOf = (path: string, { data }: Znode): number => path.length + (data?.length ?? 0)
 
-function hang(tree: ZnodeTree, path: string, node: Znode): void {
+function linkToParent(tree: ZnodeTree, path: string, node: Znode): void {
   node.parent = tree.nodes.get(parentPath(path)) ?? null
   node.parent?.children.add(lastPathSegment(path))
-  countAbove(node, 1)
+  adjustDescendantCounts(node, 1)
 }
 
-function countAbove(node: Znode, by: 1 | -1): void {
-  for (let above = node.parent; above !== null; above = above.parent) above.descendants += by
+function adjustDescendantCounts(node: Znode, change: 1 | -1): void {
+  for (let above = node.parent; above !== null; above = above.parent) above.descendants += change
 }
 
 /**
@@ -221,10 +221,10 @@ function countAbove(node: Znode, by: 1 | -1): void {
  */
 export function insertZnodeIntoTree(tree: ZnodeTree, path: string, node: Znode): void {
   addZnodeToPathIndex(tree, path, node)
-  hang(tree, path, node)
-  if (node.lifetime !== 'endless') tree.mortal.add(path)
-  const governed = subtreeOfQuotaLimitsZnode(path)
-  if (governed !== null) tree.governed.add(governed)
+  linkToParent(tree, path, node)
+  if (node.lifetime !== 'endless') tree.expiringPaths.add(path)
+  const quotaPath = subtreeOfQuotaLimitsZnode(path)
+  if (quotaPath !== null) tree.quotaPaths.add(quotaPath)
   if (node.ephemeralOwner === 0n) return
   const session = tree.sessions.get(node.ephemeralOwner)
   invariant('EphemeralOwner', session !== undefined, () => `${path} is of no session`)
@@ -234,11 +234,11 @@ export function insertZnodeIntoTree(tree: ZnodeTree, path: string, node: Znode):
 export function deleteZnodeFromTree(tree: ZnodeTree, path: string, node: Znode): void {
   tree.nodes.delete(path)
   tree.dataBytes -= sizeOf(path, node)
-  countAbove(node, -1)
+  adjustDescendantCounts(node, -1)
   node.parent?.children.delete(lastPathSegment(path))
   node.parent = null
-  tree.mortal.delete(path)
-  const governed = subtreeOfQuotaLimitsZnode(path)
-  if (governed !== null) tree.governed.delete(governed)
+  tree.expiringPaths.delete(path)
+  const quotaPath = subtreeOfQuotaLimitsZnode(path)
+  if (quotaPath !== null) tree.quotaPaths.delete(quotaPath)
   if (node.ephemeralOwner !== 0n) tree.sessions.get(node.ephemeralOwner)?.ephemerals.delete(path)
 }

@@ -23,7 +23,7 @@ export class WatchIndex {
   #count = 0
   #bytes = 0
   /** Number of recursive watches. While it is 0, `take` need not check a path's ancestors. */
-  #recursive = 0
+  #recursiveCount = 0
 
   /** Number of watches. Each pair of a path and a connection counts once. */
   get count(): number {
@@ -54,12 +54,12 @@ export class WatchIndex {
       this.#byPath.set(path, watchers)
     }
     const modes = watchers.get(connection)
-    if (modes === undefined) this.#hold(path, connection)
+    if (modes === undefined) this.#addToConnection(path, connection)
     this.#countRecursive(modes ?? 0, (modes ?? 0) | mode)
     watchers.set(connection, (modes ?? 0) | mode)
   }
 
-  #hold(path: string, connection: number): void {
+  #addToConnection(path: string, connection: number): void {
     let held = this.#byConnection.get(connection)
     if (held === undefined) {
       held = { paths: new Set(), bytes: 0 }
@@ -82,12 +82,12 @@ export class WatchIndex {
     else {
       watchers.delete(connection)
       if (watchers.size === 0) this.#byPath.delete(path)
-      this.#release(path, connection)
+      this.#removeFromConnection(path, connection)
     }
     return true
   }
 
-  #release(path: string, connection: number): void {
+  #removeFromConnection(path: string, connection: number): void {
     const held = this.#byConnection.get(connection)
     if (held === undefined) return
     held.paths.delete(path)
@@ -98,7 +98,8 @@ export class WatchIndex {
   }
 
   #countRecursive(before: number, after: number): void {
-    this.#recursive += ((after & WATCH_MODES.recursive) - (before & WATCH_MODES.recursive)) >> 2
+    if ((before & WATCH_MODES.recursive) !== 0) this.#recursiveCount -= 1
+    if ((after & WATCH_MODES.recursive) !== 0) this.#recursiveCount += 1
   }
 
   /**
@@ -108,19 +109,19 @@ export class WatchIndex {
    */
   take(path: string): ReadonlySet<number> {
     const own = this.#byPath.get(path)
-    if (own === undefined && this.#recursive === 0) return NOBODY
-    const concerned = new Set<number>()
+    if (own === undefined && this.#recursiveCount === 0) return NOBODY
+    const toNotify = new Set<number>()
     for (const [connection, modes] of own ?? []) {
-      concerned.add(connection)
+      toNotify.add(connection)
       if ((modes & WATCH_MODES.standard) !== 0) this.remove(path, connection, WATCH_MODES.standard)
     }
-    if (this.#recursive === 0) return concerned
+    if (this.#recursiveCount === 0) return toNotify
     for (let at = path; at !== ROOT_ZNODE_PATH; ) {
       at = parentPath(at)
       for (const [connection, modes] of this.#byPath.get(at) ?? [])
-        if ((modes & WATCH_MODES.recursive) !== 0) concerned.add(connection)
+        if ((modes & WATCH_MODES.recursive) !== 0) toNotify.add(connection)
     }
-    return concerned
+    return toNotify
   }
 
   drop(connection: number): void {

@@ -162,7 +162,7 @@ export class ConnectionWatchRegistry {
   }
 
   /** Returns the number of connections that have a watch, and the number of watched paths. */
-  breadth(): { readonly connections: number; readonly paths: number } {
+  countConnectionsAndPaths(): { readonly connections: number; readonly paths: number } {
     const { data, child } = this.#tables
     return {
       connections: new Set([...data.connections(), ...child.connections()]).size,
@@ -177,31 +177,31 @@ export class ConnectionWatchRegistry {
   fire(change: ZnodeChange, notify: Notify): void {
     const { path, acl, parentAcl } = change
     const { data, child } = this.#tables
-    const tell = (
+    const notifyAll = (
       connections: ReadonlySet<number>,
       type: WatchEventTypeCode,
-      at: string,
-      of: readonly Acl[],
+      eventPath: string,
+      eventAcl: readonly Acl[],
     ) => {
-      for (const connection of connections) notify({ connection, type, path: at, acl: of })
+      for (const connection of connections) notify({ connection, type, path: eventPath, acl: eventAcl })
     }
-    const tellParent = () => {
+    const notifyParentWatchers = () => {
       const parent = parentPath(path)
-      tell(child.take(parent), WATCH_EVENT_TYPES.childrenChanged, parent, parentAcl)
+      notifyAll(child.take(parent), WATCH_EVENT_TYPES.childrenChanged, parent, parentAcl)
     }
     switch (change.type) {
       case 'data-changed':
-        tell(data.take(path), WATCH_EVENT_TYPES.dataChanged, path, acl)
+        notifyAll(data.take(path), WATCH_EVENT_TYPES.dataChanged, path, acl)
         break
       case 'created':
-        tell(data.take(path), WATCH_EVENT_TYPES.created, path, acl)
-        tellParent()
+        notifyAll(data.take(path), WATCH_EVENT_TYPES.created, path, acl)
+        notifyParentWatchers()
         break
       case 'deleted': {
         // A connection with a data watch and a child watch on the znode gets only one `deleted` event.
         const watchers = new Set([...data.take(path), ...child.take(path)])
-        tell(watchers, WATCH_EVENT_TYPES.deleted, path, acl)
-        tellParent()
+        notifyAll(watchers, WATCH_EVENT_TYPES.deleted, path, acl)
+        notifyParentWatchers()
         break
       }
       default:

@@ -45,25 +45,28 @@ export function formatServerStats(view: AdminCommandDataSource): string {
   ].join('\n')
 }
 
-/** Formats the short description of a connection that the admin commands `stat` and `cons` both print. */
-function briefly({ remote, isReading, traffic }: ClientConnectionInfo): string {
+/**
+ * Formats the short description of a connection that the admin commands `stat` and `cons` both print. The
+ * caller may append fields, and must close the parenthesis.
+ */
+function formatConnectionSummary({ remote, isReading, traffic }: ClientConnectionInfo): string {
   const { outstanding: queued, received, sent } = traffic
   return ` /${remote}[${isReading ? 1 : 0}](queued=${queued},recved=${received},sent=${sent}`
 }
 
 export const formatClientList = ({ connections }: AdminCommandDataSource): string =>
-  connections.map((connection) => `${briefly(connection)})\n`).join('')
+  connections.map((connection) => `${formatConnectionSummary(connection)})\n`).join('')
 
 export const formatConnectionDetails = ({ connections, wallOffsetMs }: AdminCommandDataSource): string =>
-  connections.map((connection) => `${inFull(connection, wallOffsetMs)})\n`).join('')
+  connections.map((connection) => `${formatConnectionInFull(connection, wallOffsetMs)})\n`).join('')
 
-function inFull(connection: ClientConnectionInfo, wallOffsetMs: number): string {
+function formatConnectionInFull(connection: ClientConnectionInfo, wallOffsetMs: number): string {
   const { session, timeoutMs, openedMs, traffic } = connection
-  if (session === 0n) return briefly(connection)
+  if (session === 0n) return formatConnectionSummary(connection)
   const { latency } = traffic
   const wall = (ms: number) => (ms === 0 ? 0 : Math.round(ms + wallOffsetMs))
   const parts = [
-    briefly(connection),
+    formatConnectionSummary(connection),
     `sid=${hex(session)}`,
     `lop=${traffic.lastOperation}`,
     `est=${wall(openedMs)}`,
@@ -143,7 +146,7 @@ export function formatSessionDump({ sessions, connections }: AdminCommandDataSou
 }
 
 export function formatWatchSummary({ watches }: AdminCommandDataSource): string {
-  const { connections, paths } = watches.breadth()
+  const { connections, paths } = watches.countConnectionsAndPaths()
   return `${connections} connections watching ${paths} paths\nTotal watches:${watches.count}\n`
 }
 

@@ -21,7 +21,7 @@ const OUTPUT_PAUSE_BYTES = 1024 * 1024
 const OUTPUT_BYTES_MAX = 32 * 1024 * 1024
 
 /** How long we handle one connection's requests before we yield to other connections. */
-const TAKE_MS = 5
+const TIME_SLICE_MS = 5
 
 /** The part of a `net.Socket` that the listener uses. */
 export interface ClientSocket {
@@ -86,7 +86,9 @@ export class ClientConnection {
   /** Whether the client, or its proxy, is on this machine. */
   readonly isLocal: boolean
   readonly openedMs: number
+  /** Identities that the client has without logging in, such as the one from its TLS certificate. */
   readonly shown: readonly AclIdentity[]
+  /** Null until the client's ConnectRequest has been accepted. */
   greeting: Greeting | null = null
   /** Whether the client has authenticated as a process of the cluster. */
   isTrusted = false
@@ -105,16 +107,18 @@ export class ClientConnection {
   readonly #events: ClientConnectionCallbacks
   readonly #splitter: PacketSplitter
   readonly #memoryLimit: BufferMemoryLimit
-  #head: Uint8Array | null = new Uint8Array(0)
+  /** The bytes so far, while they may still be an admin command. Null once that is decided. */
+  #firstBytes: Uint8Array | null = new Uint8Array(0)
   /**
    * Packets that were received but are not handled yet, because the connection is paused. The list stays
    * short, because it holds the data of at most one socket read.
    */
   #packets: Uint8Array[] = []
-  #taking = false
+  #isHandlingPackets = false
   /** Whether the connection has more packets, but has yielded to other connections. */
-  #resting = false
+  #hasYielded = false
   #pausedByQueue = false
+  /** Whether `mayTake` has refused the next packet, which now waits for `retry`. */
   #isPostponed = false
   #output: Uint8Array[] = []
   #outputBytes = 0
@@ -185,10 +189,11 @@ export class ClientConnection {
   onData(chunk: Uint8Array): void {
     if (this.#ended) return
     try {
-      const bytes = this.#head === null ? chunk : this.#takeHead(concatBytes([this.#head, chunk]))
+      const bytes =
+        this.#firstBytes === null ? chunk : this.#checkForAdminCommand(concatBytes([this.#firstBytes, chunk]))
       if (bytes === null) return
       for (const packet of this.#splitter.push(bytes)) this.#packets.push(packet)
-      this.#take()
+      this.#handlePackets()
       this.#memoryLimit.measure(this)
     } catch (error) {
       this.#onError(error, chunk)
@@ -226,26 +231,26 @@ export class ClientConnection {
    * Checks whether the first four bytes are a four-letter command. This is unambiguous: as a packet length,
    * four letters would be far too large.
    */
-  #takeHead(head: Uint8Array): Uint8Array | null {
-    this.#head = head
+  #checkForAdminCommand(head: Uint8Array): Uint8Array | null {
+    this.#firstBytes = head
     if (head.length < 4) return null
     const word = String.fromCharCode(...head.subarray(0, 4))
     if (!isFourLetterWord(word)) {
-      this.#head = null
+      this.#firstBytes = null
       return head
     }
     const end = 4 + adminCommandArgumentBytes(word)
     if (head.length < end) return null
-    this.#head = null
+    this.#firstBytes = null
     this.#events.word(this, word, head.subarray(4, end))
     return null
   }
 
-  #take(): void {
-    if (this.#taking || this.#resting) return // a reply can end a pause and re-enter this method
-    this.#taking = true
+  #handlePackets(): void {
+    if (this.#isHandlingPackets || this.#hasYielded) return // a reply can end a pause and re-enter this method
+    this.#isHandlingPackets = true
     let taken = 0
-    const endMs = this.#environment.timers.nowMs() + TAKE_MS
+    const endMs = this.#environment.timers.nowMs() + TIME_SLICE_MS
     try {
       for (const packet of this.#packets) {
         if (this.#blocked) break
@@ -256,24 +261,24 @@ export class ClientConnection {
         if (this.#environment.timers.nowMs() >= endMs) break
       }
     } finally {
-      this.#taking = false
+      this.#isHandlingPackets = false
       this.#packets.splice(0, taken)
     }
-    if (this.#packets.length > 0 && !this.#blocked) this.#rest()
-    this.#readOrWait()
+    if (this.#packets.length > 0 && !this.#blocked) this.#yieldToOthers()
+    this.#pauseOrResumeSocket()
   }
 
-  #rest(): void {
-    this.#resting = true
+  #yieldToOthers(): void {
+    this.#hasYielded = true
     this.#environment.atIterationEnd(() => {
-      this.#resting = false
-      this.#goOn()
+      this.#hasYielded = false
+      this.#continueHandling()
     })
   }
 
-  #readOrWait(): void {
+  #pauseOrResumeSocket(): void {
     if (this.#ended) return
-    if (this.#blocked || this.#resting) this.#socket.pause()
+    if (this.#blocked || this.#hasYielded) this.#socket.pause()
     else if (this.#socket.isPaused()) this.#socket.resume()
   }
 
@@ -289,20 +294,20 @@ export class ClientConnection {
    */
   resume(): void {
     this.#pausedByQueue = false
-    this.#environment.atIterationEnd(() => this.#goOn())
+    this.#environment.atIterationEnd(() => this.#continueHandling())
   }
 
   /** Offers a packet again that `mayTake` has refused. */
   retry(): void {
     if (!this.#isPostponed) return
     this.#isPostponed = false
-    this.#goOn()
+    this.#continueHandling()
   }
 
-  #goOn(): void {
+  #continueHandling(): void {
     if (this.#ended || this.#blocked) return
     try {
-      this.#take()
+      this.#handlePackets()
     } catch (error) {
       this.#onError(error)
     }
@@ -333,7 +338,7 @@ export class ClientConnection {
     this.#write(this.#takeOutput())
     if (last !== undefined) this.#write(last)
     this.#memoryLimit.measure(this)
-    this.#readOrWait()
+    this.#pauseOrResumeSocket()
   }
 
   #write(bytes: Uint8Array): void {
@@ -342,7 +347,7 @@ export class ClientConnection {
       this.#writtenBytes -= bytes.length
       this.#progressMs = this.#environment.timers.nowMs()
       if (this.isEncrypted) this.flush()
-      if (this.#packets.length > 0 || this.#socket.isPaused()) this.#goOn()
+      if (this.#packets.length > 0 || this.#socket.isPaused()) this.#continueHandling()
     })
   }
 
@@ -355,9 +360,9 @@ export class ClientConnection {
   }
 
   /** Sends what is left, and then closes. Further input is ignored. */
-  end(lastWords?: string): void {
+  end(finalText?: string): void {
     if (this.#ended) return
-    if (lastWords !== undefined) this.send(new TextEncoder().encode(lastWords))
+    if (finalText !== undefined) this.send(new TextEncoder().encode(finalText))
     const rest = this.#takeOutput()
     this.#ended = true
     this.#packets = []

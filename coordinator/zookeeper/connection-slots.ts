@@ -14,7 +14,7 @@ const UNAUTHENTICATED_MAX = 10_000
 /** If more than this many connections are on trial, the oldest is closed. */
 const TRIALS_MAX = 1000
 
-/** A process with few file descriptors lowers those two bounds. */
+/** The most slots, and the most connections on trial. A process with few file descriptors lowers both. */
 export interface OutsideConnectionBounds {
   readonly slotsMax: number
   readonly trialsMax: number
@@ -78,7 +78,7 @@ export class ConnectionSlots {
    * Buffers a packet of a connection that has no slot and must still authenticate. Returns all its packets so
    * far, or null if they exceed the limits.
    */
-  heard(connection: ClientConnection, packet: Uint8Array): readonly Uint8Array[] | null {
+  bufferTrialPacket(connection: ClientConnection, packet: Uint8Array): readonly Uint8Array[] | null {
     const packets = this.#trials.get(connection) ?? []
     packets.push(packet)
     return packets.length > TRIAL_PACKETS_MAX || packet.length > TRIAL_PACKET_BYTES_MAX ? null : packets

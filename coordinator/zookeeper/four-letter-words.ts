@@ -88,7 +88,7 @@ const WHILE_SERVING: Readonly<Record<string, Answer>> = {
  * ZooKeeper's four-letter admin commands that we do not implement. We still recognise them. Otherwise their
  * four bytes would be read as a packet length, which would give a confusing error.
  */
-const SILENT = new Set(['hash', 'lead', 'wcpp'])
+const UNIMPLEMENTED_COMMANDS = new Set(['hash', 'lead', 'wcpp'])
 
 export const FOUR_LETTER_WORDS: readonly string[] = [...Object.keys(ANYTIME), ...Object.keys(WHILE_SERVING)]
 /**
@@ -99,7 +99,7 @@ export const FOUR_LETTER_WORDS: readonly string[] = [...Object.keys(ANYTIME), ..
 export const DEFAULT_ENABLED_ADMIN_COMMANDS: readonly string[] = ['srvr', 'isro', 'envi']
 
 export const isFourLetterWord = (word: string): boolean =>
-  FOUR_LETTER_WORDS.includes(word) || SILENT.has(word)
+  FOUR_LETTER_WORDS.includes(word) || UNIMPLEMENTED_COMMANDS.has(word)
 
 /** Number of argument bytes that follow an admin command (four-letter word). Only `stmk` has an argument. */
 export const adminCommandArgumentBytes = (word: string): number => (word === 'stmk' ? MASK_BYTES : 0)

@@ -39,6 +39,9 @@ const SHORT_NAMES: Partial<Record<OpName, string>> = {
   closeSession: 'CLOS',
 }
 
+/** Answered requests are removed from a connection's list at the latest when there are this many. */
+const ANSWERED_KEPT_MAX = 1024
+
 /** A request that is not answered yet. Such requests are kept in order of arrival. */
 interface UnansweredRequest {
   readonly xid: number
@@ -76,7 +79,7 @@ export class ConnectionTrafficCounters {
     zxid: number,
     nowMs: number,
   ): { readonly op: OpName | null; readonly ms: number } | null {
-    const waiting = this.#take(xid)
+    const waiting = this.#removeRequest(xid)
     if (waiting === null) return null
     const ms = Math.max(0, nowMs - waiting.sinceMs)
     if (waiting.op !== null) this.lastOperation = SHORT_NAMES[waiting.op] ?? waiting.op
@@ -88,7 +91,7 @@ export class ConnectionTrafficCounters {
     return { op: waiting.op, ms }
   }
 
-  #take(xid: number): UnansweredRequest | null {
+  #removeRequest(xid: number): UnansweredRequest | null {
     const next = this.#waiting[this.#answered]
     if (next?.xid !== xid) {
       // Search by xid, because an auth request may be answered before earlier requests.
@@ -96,7 +99,7 @@ export class ConnectionTrafficCounters {
       return position < 0 ? null : (this.#waiting.splice(position, 1)[0] ?? null)
     }
     this.#answered += 1
-    if (this.#answered === this.#waiting.length || this.#answered >= 1024) {
+    if (this.#answered === this.#waiting.length || this.#answered >= ANSWERED_KEPT_MAX) {
       this.#waiting.splice(0, this.#answered)
       this.#answered = 0
     }

@@ -149,8 +149,8 @@ const TRIAL_MS = 2_000
 /** Time for a client to read its remaining replies after we have closed its connection. */
 const CLOSING_MS = 5_000
 const SWEEP_MS = 500
-const DELAYED = 'a ZooKeeper login was delayed, because its address has tried too many'
-const NOT_AN_ADMIN =
+const LOGIN_DELAYED_WARNING = 'a ZooKeeper login was delayed, because its address has tried too many'
+const NOT_AN_ADMIN_WARNING =
   'a ZooKeeper client was refused, because it is not an admin: see `catenary settings --zookeeper-apps`'
 const TICKET_BYTES_MAX = 256
 const NO_PASSWORD = new Uint8Array(16)
@@ -158,20 +158,19 @@ const NO_PASSWORD = new Uint8Array(16)
 export class ZookeeperListener {
   readonly #options: ListenerOptions
   readonly #services: ZookeeperListenerDependencies
-  /** All connections. */
-  readonly #sockets = new Set<ClientConnection>()
+  readonly #allConnections = new Set<ClientConnection>()
   /** Connections that have sent their handshake (ConnectRequest), by connection number. */
-  readonly #connections = new Map<number, ClientConnection>()
+  readonly #connectionsByNumber = new Map<number, ClientConnection>()
   /** Closed connections that still have unsent bytes, and the deadline at which each is destroyed. */
   readonly #closing = new Map<ClientConnection, number>()
   readonly #slots: ConnectionSlots
   readonly #memoryLimit: BufferMemoryLimit
   /** Connections with output that is to be sent at the end of this event loop iteration. */
-  readonly #dirty = new Set<ClientConnection>()
+  readonly #awaitingFlush = new Set<ClientConnection>()
   readonly #sweeper: TimerHandle
   readonly #digests = new DigestLoginLimiter()
-  readonly #delayedLogins = new CountedWarning(DELAYED)
-  readonly #refusals = new CountedWarning(NOT_AN_ADMIN)
+  readonly #delayedLogins = new CountedWarning(LOGIN_DELAYED_WARNING)
+  readonly #refusals = new CountedWarning(NOT_AN_ADMIN_WARNING)
   readonly traffic = new ListenerTrafficCounters()
 
   constructor(options: ListenerOptions) {
@@ -188,13 +187,13 @@ export class ZookeeperListener {
   }
 
   get connectionCount(): number {
-    return this.#sockets.size
+    return this.#allConnections.size
   }
 
   /** Number of requests without an answer. */
   get outstanding(): number {
     let sum = 0
-    for (const { traffic } of this.#connections.values()) sum += traffic.outstanding
+    for (const { traffic } of this.#connectionsByNumber.values()) sum += traffic.outstanding
     return sum
   }
 
@@ -219,7 +218,7 @@ export class ZookeeperListener {
       if (trusted.length === 0) return null
       this.#slots.putOnTrial(connection)
     }
-    this.#sockets.add(connection)
+    this.#allConnections.add(connection)
     return connection
   }
 
@@ -236,7 +235,7 @@ export class ZookeeperListener {
   }
 
   /** Closes a connection that has not shown a `trusted` identity when it had to. */
-  #turnAway(connection: ClientConnection, apps = this.#apps): void {
+  #closeUntrusted(connection: ClientConnection, apps = this.#apps): void {
     connection.destroy()
     if (!mayHaveSession(connection, apps)) this.#refusals.add(connection.remote)
   }
@@ -248,7 +247,7 @@ export class ZookeeperListener {
   /**
    * Gives processes of the cluster the rights of an administrator, so that no access list can lock them out.
    */
-  #withRights(identities: AuthIdentities): AuthIdentities {
+  #withSuperuserIfTrusted(identities: AuthIdentities): AuthIdentities {
     return this.#isTrusted(identities) ? withIdentity(identities, SUPERUSER) : identities
   }
 
@@ -256,7 +255,7 @@ export class ZookeeperListener {
    * Marks a connection as coming from a process of the cluster, so that it no longer counts towards the
    * connection limits.
    */
-  #admit(connection: ClientConnection): void {
+  #markTrusted(connection: ClientConnection): void {
     connection.isTrusted = true
     this.#slots.free(connection)
   }
@@ -265,7 +264,7 @@ export class ZookeeperListener {
     word: (connection, word, argument) => this.#answerFourLetterWord(connection, word, argument),
     mayTake: (connection, packet) => this.#mayTake(connection, packet),
     packet: (connection, packet) => this.#onPacket(connection, packet),
-    malformed: (connection, reason) => this.#giveUp(connection, reason),
+    malformed: (connection, reason) => this.#closeWithWarning(connection, reason),
     closed: (connection) => this.#onClosed(connection),
   }
 
@@ -283,18 +282,18 @@ export class ZookeeperListener {
     const { fourLetterWords: allowed } = this.#options.limits
     const answer = answerFourLetterWord(word, argument, {
       allowed,
-      view: { ...this.#services.view(), connections: [...this.#sockets], traffic: this.traffic },
-      effects: this.#wordEffects,
+      view: { ...this.#services.view(), connections: [...this.#allConnections], traffic: this.traffic },
+      effects: this.#adminCommandState,
     })
     connection.end(escapeOutput(answer))
     this.#closing.set(connection, this.#nowMs + CLOSING_MS)
   }
 
-  readonly #wordEffects: AdminCommandMutableState = {
+  readonly #adminCommandState: AdminCommandMutableState = {
     traceMask: DEFAULT_TRACE_MASK,
     resetServer: () => this.traffic.reset(),
     resetConnections: () => {
-      for (const { traffic } of this.#sockets) traffic.reset()
+      for (const { traffic } of this.#allConnections) traffic.reset()
     },
   }
 
@@ -309,15 +308,15 @@ export class ZookeeperListener {
    * client causes no write. Our own clients authenticate right after the handshake.
    */
   #onTrialPacket(connection: ClientConnection, packet: Uint8Array): void {
-    const packets = this.#slots.heard(connection, packet)
+    const packets = this.#slots.bufferTrialPacket(connection, packet)
     if (packets === null) return connection.destroy()
     if (packets.length === 1) return // the first packet is the ConnectRequest
     const decoded = decodeRequest(packet)
-    if (decoded.type !== 'request' || decoded.request.type !== 'auth') return this.#turnAway(connection)
+    if (decoded.type !== 'request' || decoded.request.type !== 'auth') return this.#closeUntrusted(connection)
     const identities = this.#withLogin(connection, NO_IDENTITIES, decoded.request)
     // Keep waiting: the client may log in again with another identity.
     if (identities === null || identities === 'busy' || !this.#isTrusted(identities)) return
-    this.#admit(connection)
+    this.#markTrusted(connection)
     for (const held of packets) if (!connection.isEnded) this.#onPacket(connection, held)
   }
 
@@ -408,8 +407,8 @@ export class ZookeeperListener {
     const identities = this.#withLogin(connection, greeting.identities, request)
     if (identities === 'busy') return connection.destroy() // the client tries again, or another coordinator
     if (identities !== null) {
-      greeting.identities = this.#withRights(identities)
-      if (this.#isTrusted(identities)) this.#admit(connection)
+      greeting.identities = this.#withSuperuserIfTrusted(identities)
+      if (this.#isTrusted(identities)) this.#markTrusted(connection)
     } else
       this.#options.logger.warn(
         { remote: connection.remote, scheme: request.scheme },
@@ -443,9 +442,9 @@ export class ZookeeperListener {
       connection.destroy() // the client will try another coordinator
       return
     }
-    const identities = this.#withRights(identitiesOf(connection))
+    const identities = this.#withSuperuserIfTrusted(identitiesOf(connection))
     connection.greeting = { number, readOnlyAware: readOnly !== null, identities }
-    this.#connections.set(number, connection)
+    this.#connectionsByNumber.set(number, connection)
     this.#services.step({
       type: 'connect',
       connection: number,
@@ -459,24 +458,24 @@ export class ZookeeperListener {
   }
 
   isLocal(number: number): boolean {
-    return this.#connections.get(number)?.isLocal ?? false
+    return this.#connectionsByNumber.get(number)?.isLocal ?? false
   }
 
   connected(number: number, session: bigint, timeoutMs: number): void {
-    const connection = this.#connections.get(number)
+    const connection = this.#connectionsByNumber.get(number)
     if (connection !== undefined) {
       connection.session = session
       connection.timeoutMs = timeoutMs
     }
-    this.#greet(number, session, timeoutMs, this.#services.passwordOf(session))
+    this.#sendConnectResponse(number, session, timeoutMs, this.#services.passwordOf(session))
   }
 
   refused(number: number): void {
-    this.#greet(number, 0n, 0, NO_PASSWORD)
+    this.#sendConnectResponse(number, 0n, 0, NO_PASSWORD)
   }
 
-  #greet(number: number, sessionId: bigint, timeoutMs: number, password: Uint8Array): void {
-    const connection = this.#taker(number)
+  #sendConnectResponse(number: number, sessionId: bigint, timeoutMs: number, password: Uint8Array): void {
+    const connection = this.#writableConnection(number)
     if (connection === null) return
     const readOnly = connection.greeting?.readOnlyAware ? false : null
     this.#send(
@@ -486,7 +485,7 @@ export class ZookeeperListener {
   }
 
   reply(number: number, xid: number, zxid: number, err: ZkErrorCode, response: ZkResponse | null): void {
-    const connection = this.#taker(number)
+    const connection = this.#writableConnection(number)
     if (connection === null) return
     const answered = connection.traffic.answered(xid, zxid, this.#nowMs)
     if (answered !== null) this.traffic.add(answered.op, answered.ms)
@@ -494,7 +493,7 @@ export class ZookeeperListener {
   }
 
   notify(number: number, event: WatcherEvent): void {
-    const connection = this.#taker(number)
+    const connection = this.#writableConnection(number)
     if (connection !== null) this.#send(connection, encodeWatchNotification(event))
   }
 
@@ -502,11 +501,11 @@ export class ZookeeperListener {
    * Returns the connection to send a reply on. Returns null if it is closed or has too many unsent replies,
    * so that the caller does not waste time encoding the reply.
    */
-  #taker(number: number): ClientConnection | null {
-    const connection = this.#connections.get(number)
+  #writableConnection(number: number): ClientConnection | null {
+    const connection = this.#connectionsByNumber.get(number)
     if (connection === undefined || connection.isEnded) return null
     if (!connection.isOverfull) return connection
-    this.#giveUp(connection, 'its output buffer is full, because it does not read its replies')
+    this.#closeWithWarning(connection, 'its output buffer is full, because it does not read its replies')
     return null
   }
 
@@ -514,56 +513,56 @@ export class ZookeeperListener {
     this.traffic.sent += 1
     connection.traffic.sent += 1
     connection.send(packet)
-    this.#dirty.add(connection)
+    this.#awaitingFlush.add(connection)
     this.#services.touched()
   }
 
   pause(number: number): void {
-    this.#connections.get(number)?.pause()
+    this.#connectionsByNumber.get(number)?.pause()
   }
 
   resume(number: number): void {
-    this.#connections.get(number)?.resume()
+    this.#connectionsByNumber.get(number)?.resume()
   }
 
   /** Ends a connection after its replies have been sent. */
   close(number: number): void {
-    const connection = this.#connections.get(number)
+    const connection = this.#connectionsByNumber.get(number)
     if (connection === undefined) return
-    this.#connections.delete(number)
-    this.#dirty.delete(connection)
+    this.#connectionsByNumber.delete(number)
+    this.#awaitingFlush.delete(connection)
     connection.end()
     this.#closing.set(connection, this.#nowMs + CLOSING_MS)
   }
 
   /** Ends a connection at once, because the outcome of its requests is unknown. */
   drop(number: number): void {
-    this.#connections.get(number)?.destroy()
+    this.#connectionsByNumber.get(number)?.destroy()
   }
 
   /** Sends the queued output of all connections. It is called at the end of an event loop iteration. */
   flush(): void {
-    for (const connection of this.#dirty) {
+    for (const connection of this.#awaitingFlush) {
       if (connection.isOverfull)
-        this.#giveUp(connection, 'its output buffer is full, because it does not read its replies')
+        this.#closeWithWarning(connection, 'its output buffer is full, because it does not read its replies')
       else connection.flush()
     }
-    this.#dirty.clear()
+    this.#awaitingFlush.clear()
   }
 
   /** Closes a connection and logs the reason. */
-  #giveUp(connection: ClientConnection, reason: string): void {
+  #closeWithWarning(connection: ClientConnection, reason: string): void {
     this.#options.logger.warn({ remote: connection.remote, reason }, 'client connection closed')
     connection.destroy()
   }
 
   #onClosed(connection: ClientConnection): void {
-    this.#sockets.delete(connection)
+    this.#allConnections.delete(connection)
     this.#closing.delete(connection)
-    this.#dirty.delete(connection)
+    this.#awaitingFlush.delete(connection)
     this.#slots.free(connection)
     const number = connection.greeting?.number
-    if (number === undefined || !this.#connections.delete(number)) return
+    if (number === undefined || !this.#connectionsByNumber.delete(number)) return
     this.#services.step({ type: 'connection-lost', connection: number })
     this.#services.touched()
   }
@@ -571,18 +570,18 @@ export class ZookeeperListener {
   #sweep(nowMs: number): void {
     const { checkTicket } = this.#options.limits
     const apps = this.#apps
-    for (const connection of this.#sockets) {
+    for (const connection of this.#allConnections) {
       connection.retry()
       const isLate = this.#slots.isOnTrial(connection) && nowMs - connection.openedMs > TRIAL_MS
       if (isLate || (connection.greeting !== null && !mayHaveSession(connection, apps)))
-        this.#turnAway(connection, apps)
+        this.#closeUntrusted(connection, apps)
       const stuckSinceMs = connection.stuckSinceMs ?? nowMs
       if (connection.greeting === null && nowMs - connection.openedMs > GREETING_MS)
-        this.#giveUp(connection, 'it sent no connect request in time')
+        this.#closeWithWarning(connection, 'it sent no connect request in time')
       else if (nowMs - stuckSinceMs > this.#options.limits.slowClientMs)
-        this.#giveUp(connection, 'it does not read its replies')
+        this.#closeWithWarning(connection, 'it does not read its replies')
       else if (connection.ticket !== null && checkTicket?.(connection.ticket) === 'refused')
-        this.#giveUp(connection, 'its user is no longer an admin, or has a new password')
+        this.#closeWithWarning(connection, 'its user is no longer an admin, or has a new password')
       else if ((this.#closing.get(connection) ?? nowMs) < nowMs) connection.destroy()
     }
     for (const warning of [this.#refusals, this.#delayedLogins]) warning.flush(this.#options.logger)
@@ -590,7 +589,7 @@ export class ZookeeperListener {
 
   stop(): void {
     this.#sweeper.cancel()
-    for (const connection of this.#sockets) connection.destroy()
+    for (const connection of this.#allConnections) connection.destroy()
   }
 }
 

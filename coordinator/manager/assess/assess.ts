@@ -12,37 +12,41 @@ import { isLinkCut } from './reports.ts'
 import { assessRoom } from './room.ts'
 
 /**
- * Assesses the servers for one chain. The first thing that is found against a server is its condition. This
- * advances the hearings and probations in `chain.state`, so it runs once in a plan. Most chains need no
- * spare, and a cluster may have many, so they are assessed only when they are asked for.
+ * Assesses the servers for one chain. A server's condition is the first problem that is found, in this order:
+ * a fault, a nearly full disk, slowness.
+ *
+ * Call it once for each chain in a plan, because it advances the hearings (blame.ts) and probations in
+ * `chain.state`. Spares are assessed lazily, because a cluster may have many and most chains need none.
  */
 export function assessChain(chain: ChainContext): AssessedChain {
   const { view, config } = chain
   const members = config.members.map((member): ListedServer => ({ role: 'member', ...member }))
-  const listed = config.joining ? [...members, outsider(config.joining, 'joiner')] : members
+  const listed = config.joining ? [...members, asNonMember(config.joining, 'joiner')] : members
   const faults = new Map(listed.map((who) => [who, findOwnFault(chain, who)]))
   const faultOf = (who: ListedServer) => {
     if (!faults.has(who)) faults.set(who, findOwnFault(chain, who))
     return faults.get(who) ?? null
   }
-  const isWell = (who: ListedServer) => !who.leaving && faultOf(who) === null
+  const isHealthyAndStaying = (who: ListedServer) => !who.leaving && faultOf(who) === null
 
-  const witnesses = members.filter((who) => who.leaving && faultOf(who) === null)
-  for (const [who, fault] of blameStayingMembers(chain, witnesses, members.filter(isWell)))
+  const healthyLeavers = members.filter((who) => who.leaving && faultOf(who) === null)
+  for (const [who, fault] of blameStayingMembers(chain, healthyLeavers, members.filter(isHealthyAndStaying)))
     faults.set(who, fault)
-  const stall = blameStall(chain, members.filter(isWell))
+  // If exactly one member is to blame for a stall, that is its fault. A tie becomes `dispute` below.
+  const stall = blameStall(chain, members.filter(isHealthyAndStaying))
   if (stall?.equals.length === 0) faults.set(stall.who, stall.condition)
 
   const spares = once(() =>
     [...view.servers.values()]
       .filter(({ server }) => !listed.some((who) => who.server === server))
-      .map((registration) => outsider(registration, 'spare')),
+      .map((registration) => asNonMember(registration, 'spare')),
   )
-  const lowRoomOf = assessRoom(chain, () => [...listed, ...spares()].filter(isWell))
-  // A member's slowness is followed also during a hearing, which may end in its favour.
+  const lowRoomOf = assessRoom(chain, () => [...listed, ...spares()].filter(isHealthyAndStaying))
+  // Keep tracking a member's slowness during its hearing, because the member may stay after all.
   const staying = listed.filter(({ leaving }) => !leaving)
-  const rivals = () => [...staying, ...spares().filter(isWell)].filter((who) => lowRoomOf(who) === null)
-  const { slownessOf, ...delays } = assessDelays(chain, staying, rivals, isWell)
+  const rivals = () =>
+    [...staying, ...spares().filter(isHealthyAndStaying)].filter((who) => lowRoomOf(who) === null)
+  const { slownessOf, ...delays } = assessDelays(chain, staying, rivals, isHealthyAndStaying)
 
   const isInHearing = (who: ListedServer, condition: Condition | null) =>
     condition?.hearingMs !== undefined && !hasLasted(chain, who, `${condition.cause}`, condition.hearingMs)
@@ -64,6 +68,7 @@ export function assessChain(chain: ChainContext): AssessedChain {
   }
   const servers = listed.map(assess)
   const assessedSpares = once(() => spares().map(assess))
+  // The probation of a spare advances only when that spare is assessed.
   if (hasRunningProbation(chain)) assessedSpares()
 
   const dispute = stall?.equals.length === 0 ? null : stall
@@ -84,7 +89,7 @@ export function assessChain(chain: ChainContext): AssessedChain {
   }
 }
 
-const outsider = ({ server, incarnation }: ServerIncarnation, role: 'joiner' | 'spare'): ListedServer => ({
+const asNonMember = ({ server, incarnation }: ServerIncarnation, role: 'joiner' | 'spare'): ListedServer => ({
   server,
   incarnation,
   role,

@@ -48,11 +48,11 @@ export function blameStall(chain: ChainContext, members: readonly ListedServer[]
   const equals = accused
     .filter((one) => accusers.includes(one.who) && one.accusers.includes(who))
     .flatMap((one) => (compareTuples(one.rank, rank) === 0 ? one.who : []))
-  return { who, equals, condition: cutOffFrom(cut, hearingFor(chain, members, who, accusers)) }
+  return { who, equals, condition: cutOffFrom(cut, hearingDurationMs(chain, members, who, accusers)) }
 }
 
 /** Returns how long the manager waits for further reports before it acts on the silence of `who`. */
-function hearingFor(
+function hearingDurationMs(
   chain: ChainContext,
   members: readonly ListedServer[],
   who: ListedServer,
@@ -63,39 +63,46 @@ function hearingFor(
   const [accuser] = accusers
   if (accuser === undefined || accusers.length > 1)
     return accusers.length === members.length - 1 ? 0 : hearingMs
-  const thirds = [...view.servers.values()].filter(
+  const otherServers = [...view.servers.values()].filter(
     (third) => third.server !== who.server && third.server !== accuser.server,
   )
-  const isConfirmed = thirds.some((third) => isLinkCut(view, third, who) && !isLinkCut(view, third, accuser))
+  const isConfirmed = otherServers.some(
+    (third) => isLinkCut(view, third, who) && !isLinkCut(view, third, accuser),
+  )
   if (members.length > 2) {
     // An accuser that reaches no member may itself be the one that is cut off.
     const isAlone = members.every((other) => other === accuser || isLinkCut(view, accuser, other))
     return isAlone && !isConfirmed ? longHearingMs : hearingMs
   }
-  if (isConfirmed || (thirds.length === 0 && who === members.at(-1))) return 0
+  if (isConfirmed || (otherServers.length === 0 && who === members.at(-1))) return 0
   // Both members are alive, and only a spare can tell which is cut off. Spares are probed less often.
-  return thirds.length > 0 && reportsUnreachable(view, who.server, accuser.server) ? longHearingMs : hearingMs
+  return otherServers.length > 0 && reportsUnreachable(view, who.server, accuser.server)
+    ? longHearingMs
+    : hearingMs
 }
 
-/** All servers answer probes, so only the link of this chain can be stuck. Its later end takes the blame. */
+/**
+ * Handles the case that all members answer probes, but one reports that a neighbour sends it nothing for this
+ * chain. That neighbour is blamed. If there are several, it is the one nearest to the tail.
+ */
 function blameStuckLink(
   chain: ChainContext,
   members: readonly ListedServer[],
   replaceable: readonly ListedServer[],
 ): Blame | null {
   for (const who of replaceable.toReversed()) {
-    const by = members.find((other) => other !== who && stuckNeighbourOf(chain, other) === who.server)
-    if (by === undefined) continue
-    const why = `sends nothing to ${by.server}, although it answers probes`
-    return { who, equals: [], condition: { ...cutOffFrom([by], hearingsOf(chain).longHearingMs), why } }
+    const reporter = members.find((other) => other !== who && stuckNeighbourOf(chain, other) === who.server)
+    if (reporter === undefined) continue
+    const why = `sends nothing to ${reporter.server}, although it answers probes`
+    return { who, equals: [], condition: { ...cutOffFrom([reporter], hearingsOf(chain).longHearingMs), why } }
   }
   return null
 }
 
 /**
- * Returns what a leaving member says against the members that serve on. Usually it leaves because of its own
- * fault, so it is believed only if it finds all of them dead or frozen. If one accuses it in turn, both were
- * alive a moment ago, and the earlier decision stands.
+ * Returns the faults that a leaving member reports about the serving members that stay. The leaving member is
+ * usually the faulty one, so its report counts only if it finds all of them dead or frozen. If one of them
+ * accuses it too, both were alive a moment ago, and the earlier decision stands.
  */
 export function blameStayingMembers(
   chain: ChainContext,
@@ -113,12 +120,12 @@ export function blameStayingMembers(
       (isFrozen ? cutOffFrom([leaver], hearingsOf(chain).hearingMs) : null)
     )
   }
-  const testimonies = leavers
+  const accusationsByLeaver = leavers
     .filter(({ serving }) => serving)
     .map((leaver) =>
       staying.filter(({ serving }) => serving).map((who) => [who, accuse(leaver, who)] as const),
     )
-  return testimonies.find((found) => found.every(([, condition]) => condition !== null)) ?? []
+  return accusationsByLeaver.find((found) => found.every(([, condition]) => condition !== null)) ?? []
 }
 
 /**
@@ -132,8 +139,8 @@ export function findRefusedBy(
 ): Condition | null {
   const refuses = (from: ServerIncarnation, to: ServerIncarnation) =>
     reportedLinkHealth(view, from.server, to.server)?.state === 'refuses'
-  const by = members.find((other) => refuses(other, who) && !refuses(who, other))
-  return by ? { grade: 'gone', why: `is gone: it refuses connections from ${by.server}` } : null
+  const reporter = members.find((other) => refuses(other, who) && !refuses(who, other))
+  return reporter ? { grade: 'gone', why: `is gone: it refuses connections from ${reporter.server}` } : null
 }
 
 export const cutOffFrom = (others: readonly ServerIncarnation[], hearingMs: number): Condition => ({
@@ -143,7 +150,10 @@ export const cutOffFrom = (others: readonly ServerIncarnation[], hearingMs: numb
   hearingMs,
 })
 
-/** Servers notice a silence at different moments, but within the cluster's time of silence of each other. */
+/**
+ * Returns the durations of a normal and a long hearing. A normal one lasts for the cluster's silence timeout,
+ * because all servers notice a silent peer within that time of each other.
+ */
 export function hearingsOf({ view, state }: ChainContext) {
   const hearingMs = serverSilenceTimeoutMs(view.options)
   return { hearingMs, longHearingMs: hearingMs + state.limits.longerHearingMs }

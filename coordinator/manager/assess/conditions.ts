@@ -14,10 +14,10 @@ import type { Condition, ListedServer } from './grades.ts'
 import { hasHungDisk, isLinkCut, registeredMembersNotLeaving, reportedHealth } from './reports.ts'
 import { roomOf } from './room.ts'
 
-type Row = (chain: ChainContext, who: ListedServer) => Condition | false | null
+type FaultCheck = (chain: ChainContext, who: ListedServer) => Condition | false | null
 
 /** The first row that finds something decides, so the worse conditions come first. */
-const FAULTS: readonly Row[] = [
+const FAULTS: readonly FaultCheck[] = [
   ({ view }, who) =>
     !isMemberAlive(view, who) && {
       grade: 'expired',
@@ -50,7 +50,7 @@ const FAULTS: readonly Row[] = [
       why: who.role === 'member' ? 'reports that it cannot take part' : 'failed to catch up',
     },
 
-  // A leaving member counts as working only once it has shown that, and if it can read its log.
+  // A leaving member counts as working only if it has reported in this epoch, and can read its log.
   (chain, who) => {
     const held = chain.view.servers.get(who.server)?.holds[chain.config.chain]
     const isInDoubt = who.leaving && (!hasReported(chain, who) || held?.unreadable !== undefined)
@@ -103,7 +103,8 @@ export function findOwnFault(chain: ChainContext, who: ListedServer): Condition 
 }
 
 /**
- * Returns why a working server is to leave once its replacement serves, or null. It follows the server's id.
+ * Returns why a working server must leave once its replacement serves, or null. The text continues a sentence
+ * that begins with the server's id.
  */
 export const whyRetiring = (view: ManagerClusterView, server: ServerId): string | null =>
   isServerDraining(view, server) ? 'is being drained' : null

@@ -11,7 +11,7 @@ import type { ListedServer } from './grades.ts'
 const WHOLE_COPY_BYTES_MIN = 1024 * 1024
 /** The assumed size of a missed entry that has not made the store grow, such as an overwrite. */
 const ENTRY_BYTES = 128
-/** The rows of a partial copy count as lacking by this share, because they may not have been compared yet. */
+/** This fraction of a partial copy counts as missing, because its rows may not have been compared yet. */
 const UNCOMPARED_SHARE = 1 / 4
 /** A server may go ahead of a joiner this often without a wait. */
 const JOINS_WITHOUT_WAIT = 2
@@ -20,7 +20,7 @@ const JOINS_WITHOUT_WAIT = 2
 export const chainBytesOf = ({ view, config }: ChainContext): number =>
   Math.max(0, ...config.members.map(({ server }) => view.servers.get(server)?.bytes?.[config.chain] ?? 0))
 
-/** Whether a joiner says that it has caught up, and its sender does not know better. */
+/** Whether a joiner reports that it has caught up, and no member reports that the joiner is behind. */
 export function hasCaughtUp(chain: ChainContext, who: ListedServer): boolean {
   const { config, reports } = chain
   if (reportedReplicaState(chain, who) !== 'synced') return false
@@ -28,8 +28,9 @@ export function hasCaughtUp(chain: ChainContext, who: ListedServer): boolean {
 }
 
 /**
- * Returns about how many bytes a server lacks. The result is infinite if it needs a snapshot while the members
- * have lost a row. No snapshot can pass that row, whereas a server with a whole copy may bring it back.
+ * Estimates how many bytes a server must copy. The result is infinite if the server needs a snapshot while a
+ * member has lost a row, because that snapshot could never finish. A server that has a complete copy needs no
+ * snapshot, and may still have the lost row.
  */
 export function estimateLackingBytes(chain: ChainContext, who: ListedServer): number {
   if (who.role === 'member' || hasCaughtUp(chain, who)) return 0
@@ -37,24 +38,27 @@ export function estimateLackingBytes(chain: ChainContext, who: ListedServer): nu
   const heldBy = ({ server }: { server: ServerId }) => view.servers.get(server)?.holds[config.chain]
   const held = heldBy(who)
   const chainBytes = chainBytesOf(chain)
-  const wholeBytes = Math.max(WHOLE_COPY_BYTES_MIN, chainBytes)
+  const fullCopyBytes = Math.max(WHOLE_COPY_BYTES_MIN, chainBytes)
   const ownBytes = Math.min(chainBytes, view.servers.get(who.server)?.bytes?.[config.chain] ?? 0)
   if (held === undefined || held.damage !== undefined || held.unreadable !== undefined) {
     if (config.members.some((one) => !one.leaving && currentReplicaReport(reports, config, one)?.hasLostRow))
       return Number.POSITIVE_INFINITY
-    return held === undefined ? wholeBytes - (1 - UNCOMPARED_SHARE) * ownBytes : wholeBytes
+    return held === undefined ? fullCopyBytes - (1 - UNCOMPARED_SHARE) * ownBytes : fullCopyBytes
   }
   const last = Math.max(held.last, ...config.members.map((one) => heldBy(one)?.last ?? 0))
-  const missed = last - held.last
+  const missedEntries = last - held.last
   // Two stores with the same rows may differ much in size, so the missed entries must explain the growth.
-  const grownBytes = Math.min(chainBytes - ownBytes, (chainBytes * missed) / Math.max(1, last))
+  const grownBytes = Math.min(chainBytes - ownBytes, (chainBytes * missedEntries) / Math.max(1, last))
   // However old a whole copy is, it counts as better than an empty disk, because some rows may still be right.
-  return Math.min(wholeBytes - 1, grownBytes + missed * ENTRY_BYTES)
+  return Math.min(fullCopyBytes - 1, grownBytes + missedEntries * ENTRY_BYTES)
 }
 
 /**
- * Whether the chain's writes outrun this joiner, or have recently outrun this spare. A spare that lacks little
- * would otherwise displace its own successor at once. A chain with one copy waits for any joiner.
+ * Whether the chain's writes arrive faster than this joiner can copy them. The finding is stored in
+ * `state.outrunUntilMs`, so it still holds when the joiner has become a spare again. Otherwise that spare,
+ * which lacks little, would at once displace the next joiner.
+ *
+ * The result is always false for a chain with one serving member, which needs even a slow joiner.
  */
 // Mutant: outrun-joiner-stays
 export function isOutrun(chain: ChainContext, who: ListedServer): boolean {

@@ -5,7 +5,9 @@
  *
  * A *part* of a chain is one server or one link. It is slow if it alone delays a write far more than the
  * quickest chain that the servers could form. So no part is slow if all are equally slow, and two slow
- * members cannot shield each other.
+ * members cannot hide each other's slowness.
+ *
+ * A slow part is at first only *suspected*. It is *proven* slow after a waiting time, called the *patience*.
  */
 import { toServerIds } from '../../../protocol/chain-config.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
@@ -19,8 +21,8 @@ import { hasHungDisk, reportedHealth, reportedLinkHealth } from './reports.ts'
 const DISTANCE_TOLERANCE = 1.7
 
 /**
- * Load explains this many times the lag that it causes at the two ends of a link. A timer waits for half an
- * iteration of the event loop on average, and a probe for up to two.
+ * A round trip may include this many times the event loop lag that load causes at the two ends of the link.
+ * The lag is measured by a timer, which waits for half an iteration on average. A probe waits for up to two.
  */
 const LOAD_TOLERANCE = 4
 
@@ -50,7 +52,7 @@ export function assessDelays(
   )
   const tracked = isEnabled ? partsOf(staying) : []
   const records = withoutToleratedParts(chain, tracked, trackSlowParts(chain, tracked, quickest))
-  // A spare gets no patience, because it costs nothing to pass it over for a moment.
+  // A slow spare counts as proven at once, because it costs nothing to skip a spare for a moment.
   const slownessIn = (
     part: Part,
   ): Pick<SlownessRecord, 'delayMs' | 'quickestMs' | 'isProven'> | undefined => {
@@ -60,7 +62,7 @@ export function assessDelays(
     const isSlow = delayMs >= state.limits.slowMs && delayMs >= quickest().toleratedMs
     return isSlow ? { delayMs, isProven: true, ...quickest() } : undefined
   }
-  // The members sync at the same time, and their links follow each other.
+  // The members sync in parallel, so only the slowest counts. The delays of the links add up.
   const delayOf = (list: readonly ListedServer[], isProvenOnly: boolean): number => {
     const msOf = (part: Part) => {
       const found = slownessIn(part)
@@ -116,15 +118,16 @@ function trackSlowParts(
     const provenForMs = isProven && last?.isProven ? last.provenForMs + view.nowMs - last.atMs : 0
     const times = { share: Math.max(0, share), atMs: view.nowMs, isProven, provenForMs }
     // The load of a joiner must not excuse the member that it is to replace.
-    const isKept = last && isProven && config.joining !== null && last.toleratedMs < quickest().toleratedMs
-    const compared = isKept ? last : quickest()
+    const keepsEarlierBaseline =
+      last && isProven && config.joining !== null && last.toleratedMs < quickest().toleratedMs
+    const baseline = keepsEarlierBaseline ? last : quickest()
     // The slower a part is, the sooner the manager loses its patience.
     const patienceMs = Math.max(
       slowPatienceMinMs,
-      (slowPatienceMaxMs * slowMs) / (delayMs - compared.quickestMs),
+      (slowPatienceMaxMs * slowMs) / (delayMs - baseline.quickestMs),
     )
-    if (delayMs >= compared.toleratedMs)
-      records.set(key, { ...compared, ...times, delayMs, sharePerMs: 1 / patienceMs })
+    if (delayMs >= baseline.toleratedMs)
+      records.set(key, { ...baseline, ...times, delayMs, sharePerMs: 1 / patienceMs })
     else if (last && share > 0) records.set(key, { ...last, ...times, sharePerMs: -1 / SLOWNESS_FADES_MS })
   }
   if (records.size === 0) state.slowness.delete(config.chain)
@@ -173,9 +176,10 @@ const partsOf = (servers: readonly ListedServer[]): Part[] =>
 type Quickest = Pick<SlownessRecord, 'size' | 'quickestMs' | 'toleratedMs'>
 
 /**
- * Finds the chain of `size` servers beside which a part seems slowest. It must have a member, because an idle
- * spare may be quick only for lack of load. Its normal distance counts on both sides of the comparison, so a
- * chain across sites keeps a member whose delay is small beside the distance.
+ * Finds the baseline for slowness: the chain of `size` servers that gives the lowest tolerated delay. It must
+ * include a member, because a spare may be quick only because it is idle. The normal round trip of that chain
+ * is added to both sides of the comparison. So a chain across sites keeps a member whose delay is small
+ * compared with the distance.
  */
 // Mutant: slow-members-shield-each-other
 function findQuickestChain(
@@ -197,8 +201,8 @@ function findQuickestChain(
 }
 
 /**
- * Returns the jitter that three quarters of all links have. No chain escapes it, although some always seem
- * quick for a moment.
+ * Returns the jitter that at least three quarters of all links have. Every chain is assumed to have this
+ * delay, even if its links happen to be quick at the moment.
  */
 function sharedJitterOf({ health }: ManagerClusterView): number {
   const jitters = [...(health?.values() ?? [])]

@@ -15,13 +15,13 @@ import { lowestBy, type RejoinProbationTimers } from '../view.ts'
 import type { ListedServer } from './grades.ts'
 
 /** Returns the probation of the server that has last made the chain's streak longer. */
-const endOfStreak = ({ state, config }: ChainContext): RejoinProbationTimers | undefined =>
+const lastProbationOfStreak = ({ state, config }: ChainContext): RejoinProbationTimers | undefined =>
   lowestBy(
     [...state.probations.values()].filter(({ record }) => record.chain === config.chain && record.streak),
     ({ record }) => [-(record.streak ?? 0)],
   )
 
-/** The last replacement of a streak may still turn out to be a gain. All earlier ones were not. */
+/** Counts the replacements of a streak that gained nothing. The last one is left out, as it may yet help. */
 // Mutant: futile-replacements-go-on
 function countFutileReplacements(record: ServerDemotionRecord | undefined): number {
   return Math.max(0, (record?.streak ?? 0) - 1)
@@ -34,12 +34,15 @@ export function waitAfterStreakMs(limits: PlannerLimits, record: ServerDemotionR
 
 /** Returns for how long a member must have been proven slow, without a break, before it is replaced. */
 export const slowMemberWaitMs = (chain: ChainContext): number =>
-  waitAfterStreakMs(chain.state.limits, endOfStreak(chain)?.record)
+  waitAfterStreakMs(chain.state.limits, lastProbationOfStreak(chain)?.record)
 
 /** Returns how much longer a member's sync may hang. That stays short, because the disk may have failed. */
 export function hungMemberWaitMs(chain: ChainContext): number {
   const { futileHangWaitMs, passingHangMs } = chain.state.limits
-  return Math.min(passingHangMs, futileHangWaitMs * countFutileReplacements(endOfStreak(chain)?.record))
+  return Math.min(
+    passingHangMs,
+    futileHangWaitMs * countFutileReplacements(lastProbationOfStreak(chain)?.record),
+  )
 }
 
 /**
@@ -51,13 +54,13 @@ export function noteRecovery(chain: ChainContext, probation: RejoinProbationTime
   const { passingHangMs, passingSlownessMs } = chain.state.limits
   if (record.cause !== 'slow' && record.cause !== 'hung') return
   if (chain.view.nowMs - sinceMs > (record.cause === 'slow' ? passingSlownessMs : passingHangMs)) return
-  const last = endOfStreak(chain)
+  const last = lastProbationOfStreak(chain)
   if (last !== probation) probation.record = { ...record, streak: (last?.record.streak ?? 0) + 1 }
 }
 
 /** Keeps a streak from being forgotten, as long as the slowness goes on moving between the members. */
 export function noteSlowMembers(chain: ChainContext, members: readonly ListedServer[]): void {
-  const last = members.length === 0 ? undefined : endOfStreak(chain)
+  const last = members.length === 0 ? undefined : lastProbationOfStreak(chain)
   if (!last?.record.isOver) return
   const servers = toServerIds(members)
   if (!servers.some((server) => last.slowMembers.includes(server))) last.sinceMs = chain.view.nowMs

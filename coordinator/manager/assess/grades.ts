@@ -67,7 +67,7 @@ export interface AssessedServer extends ListedServer {
 /** Each of these returns what the slow servers and links of a chain add to a write, in milliseconds. */
 export interface Delays {
   readonly provenDelayOf: (members: readonly ListedServer[]) => number
-  /** This also counts the delays for which the manager still has patience. */
+  /** This also counts the delays that have not yet lasted long enough to be proven. */
   readonly suspectedDelayOf: (members: readonly ListedServer[]) => number
 }
 
@@ -96,8 +96,10 @@ export const describeCondition = ({ why, evidence }: Condition): string =>
   evidence === undefined ? why : `${why} (${evidence})`
 
 /**
- * Speed and room are compared with the best chain of this many of these servers. Two servers are compared
- * with each other. Neither can leave for that, but operators hear of it, and it decides a dispute.
+ * Returns the length of the alternative chain with which a server's speed and room are compared.
+ *
+ * With only two servers the length is 1, so they are compared with each other. Neither is removed for being
+ * worse, but operators are told, and the result breaks the tie in a dispute.
  */
 export const alternativeSize = ({ wanted }: ChainContext, servers: readonly ListedServer[]): number =>
   servers.length > SERVING_MEMBERS_MIN ? Math.min(wanted, SERVING_MEMBERS_MIN) : 1

@@ -74,8 +74,8 @@ export function updateRejoinProbations(view: ManagerClusterView, state: PlannerS
   for (const [key, { record, sinceMs }] of probations) {
     const config = view.chains.get(record.chain)?.config
     const isIdle = record.isOver || !view.servers.has(record.server) || !config || config.removed
-    const keptMs = limits.probationForgottenMs + waitAfterStreakMs(limits, record)
-    const isOld = view.nowMs - sinceMs >= keptMs + (record.isOver ? 0 : record.lengthMs)
+    const retentionMs = limits.probationForgottenMs + waitAfterStreakMs(limits, record)
+    const isOld = view.nowMs - sinceMs >= retentionMs + (record.isOver ? 0 : record.lengthMs)
     if ((isIdle && isOld) || view.orders.lifts?.includes(record.server)) probations.delete(key)
   }
 }
@@ -103,28 +103,32 @@ export function reviewProbation(
   const probation = probations.get(keyOf(config.chain, server))
   if (probation === undefined || probation.record.isOver) return null
   const { record, sinceMs } = probation
-  const isIll =
-    condition?.cause === 'slow'
-      ? record.cause === 'slow'
-      : !['fine', 'refuses-writes', 'cannot-join'].includes(condition?.grade ?? 'fine')
-  if (isIll) probation.well = null
+  const isUnhealthy = preventsRecovery(condition, record.cause)
+  if (isUnhealthy) probation.well = null
   else if (probation.well?.incarnation !== incarnation) probation.well = { incarnation, sinceMs: view.nowMs }
   if (leaving) probation.awaitsRecovery = true
-  else if (probation.awaitsRecovery && role !== 'member' && !isIll) {
+  else if (probation.awaitsRecovery && role !== 'member' && !isUnhealthy) {
     probation.awaitsRecovery = false
     noteRecovery(chain, probation)
   }
   const lengthMs = presentLengthMs(view, limits, config, record)
-  const goodMs = Math.min(limits.goodProbesMaxMs, Math.max(limits.probationMs, lengthMs / 4))
-  const isServed =
-    view.nowMs - sinceMs >= lengthMs && view.nowMs - (probation.well?.sinceMs ?? view.nowMs) >= goodMs
+  const requiredHealthyMs = Math.min(limits.goodProbesMaxMs, Math.max(limits.probationMs, lengthMs / 4))
+  const isCompleted =
+    view.nowMs - sinceMs >= lengthMs &&
+    view.nowMs - (probation.well?.sinceMs ?? view.nowMs) >= requiredHealthyMs
   const isMember = role === 'member' && !leaving
   probation.hasLeft ||= !isMember
-  if (isServed || (isMember && probation.hasLeft)) {
+  if (isCompleted || (isMember && probation.hasLeft)) {
     probations.set(keyOf(config.chain, server), startTimers(view, { ...probation.record, isOver: true }))
     return null
   }
   return role === 'spare' && isSuspended(chain, record.cause) ? null : record.cause
+}
+
+/** Whether a condition keeps a probation from ending. Slowness counts only if it caused that probation. */
+function preventsRecovery(condition: Condition | null, probationCause: DemotionCause): boolean {
+  if (condition?.cause === 'slow') return probationCause === 'slow'
+  return !['fine', 'refuses-writes', 'cannot-join'].includes(condition?.grade ?? 'fine')
 }
 
 export const hasRunningProbation = ({ state, config }: ChainContext): boolean =>
@@ -147,9 +151,9 @@ function presentLengthMs(
   { lengthMs, cause }: ServerDemotionRecord,
 ): number {
   const count = registeredMembersNotLeaving(view, config).length + Number(config.joining !== null)
-  const isShort = count < desiredChainLength(view.options, config.chain)
-  const isCut = isShort && cause !== 'full'
-  return isCut ? Math.min(lengthMs, limits.slowProbationMs) : lengthMs
+  const lacksMembers = count < desiredChainLength(view.options, config.chain)
+  const isShortened = lacksMembers && cause !== 'full'
+  return isShortened ? Math.min(lengthMs, limits.slowProbationMs) : lengthMs
 }
 
 /** Tells operators which of the running servers are on probation, and why. */

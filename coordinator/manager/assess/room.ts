@@ -11,6 +11,13 @@ import { chainBytesOf } from './copies.ts'
 import { alternativeSize, type Condition, type ListedServer } from './grades.ts'
 import { registeredMembersNotLeaving } from './reports.ts'
 
+/** A spare has enough room if this fraction of its reserve's size is left as room after the copy. */
+const ENOUGH_ROOM_FRACTION = 1 / 2
+/** A spare that is low on room may use this fraction of its reserve for the copy. */
+const USABLE_RESERVE_FRACTION = 1 / 4
+/** A former member with an exhausted disk may join if it lacks at most this fraction of its reserve's size. */
+const SMALL_COPY_FRACTION = 1 / 8
+
 /**
  * Returns a function that finds a nearly full disk, if the chain could do clearly better without that server.
  * The disks of a chain usually fill together, and then no change would gain anything.
@@ -57,7 +64,10 @@ export function roomOf(
   const { space, full, holds, bytes } = view.servers.get(server) ?? {}
   const store = space?.chains[chain]
   const level = store?.level ?? 'ample'
-  if (role === 'member') return level === 'ample' ? level : isSpaceAtOrBelow(level, 'low') ? 'low' : 'enough'
+  if (role === 'member') {
+    if (level === 'ample') return 'ample'
+    return isSpaceAtOrBelow(level, 'low') ? 'low' : 'enough'
+  }
   // A joiner's old copy may still fill its disk. It gives up by itself if it runs out of room.
   if (role === 'joiner') return 'ample'
   const holdsData = holds?.[chain] !== undefined
@@ -69,11 +79,19 @@ export function roomOf(
   // One store may need more pages than another for the same keys. So an old copy counts as freeing room
   // only as far as it is over twice as large.
   const freedBytes = Math.max(0, ownBytes - 2 * chainBytes)
-  const leftBytes = (store ?? space).roomBytes - lackingBytes + freedBytes
-  if (leftBytes >= space.reserveBytes / 2 && (level !== 'exhausted' || freedBytes > 0))
-    return leftBytes >= space.reserveBytes ? 'ample' : 'enough'
+  const roomAfterCopyBytes = (store ?? space).roomBytes - lackingBytes + freedBytes
+  if (
+    roomAfterCopyBytes >= space.reserveBytes * ENOUGH_ROOM_FRACTION &&
+    (level !== 'exhausted' || freedBytes > 0)
+  )
+    return roomAfterCopyBytes >= space.reserveBytes ? 'ample' : 'enough'
   // A former member may lack less than the sizes suggest. And a chain that was down serves nobody, not even
   // deletes, until a second member is back.
-  const mayFit = level !== 'exhausted' || lackingBytes <= space.reserveBytes / 8 || awaitsSecondMember(config)
-  return leftBytes >= -space.reserveBytes / 4 || (holdsData && mayFit) ? 'low' : 'none'
+  const mayFit =
+    level !== 'exhausted' ||
+    lackingBytes <= space.reserveBytes * SMALL_COPY_FRACTION ||
+    awaitsSecondMember(config)
+  return roomAfterCopyBytes >= -space.reserveBytes * USABLE_RESERVE_FRACTION || (holdsData && mayFit)
+    ? 'low'
+    : 'none'
 }

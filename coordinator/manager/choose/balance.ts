@@ -45,19 +45,20 @@ export const nextBalancingMove = (chains: readonly AssessedChain[]): BalancingMo
 
 function movesOf(chain: AssessedChain): BalancingMove[] {
   const { state, members: present, config } = chain
-  const before = placementCost(chain, toServerIds(present))
-  const ifGain = (
+  const presentCost = placementCost(chain, toServerIds(present))
+  // Returns a list with the move to `members`, or an empty list if that gains nothing or harms an aim.
+  const moveIfBetter = (
     members: Lineup,
     aims: typeof MEMBER_AIMS,
-    what: string,
+    description: string,
     effort: number,
-    elements?: number,
+    comparedElementCount?: number,
   ) => {
-    const changes = placementCost(chain, toServerIds(members)).map((cost, i) => cost - (before[i] ?? 0))
-    const first = changes.slice(0, elements).findIndex((change) => change !== 0)
-    if ((changes[first] ?? 0) >= 0) return []
+    const changes = placementCost(chain, toServerIds(members)).map((cost, i) => cost - (presentCost[i] ?? 0))
+    const firstChangedIndex = changes.slice(0, comparedElementCount).findIndex((change) => change !== 0)
+    if ((changes[firstChangedIndex] ?? 0) >= 0) return []
     if (compareTuples(costOf(aims, chain, members), costOf(aims, chain, present)) > 0) return []
-    const reason = `${what}: then ${PLACEMENT_GAINS[first]}`
+    const reason = `${description}: then ${PLACEMENT_GAINS[firstChangedIndex]}`
     return [{ chain: config.chain, members, reason, rank: [...changes, effort] }]
   }
   const replacements = chain
@@ -66,28 +67,30 @@ function movesOf(chain: AssessedChain): BalancingMove[] {
     .flatMap((joins) =>
       present.flatMap((leaves) => {
         const members = [...present.filter((one) => one !== leaves), joins]
-        const what = `${joins.server} joins ${config.chain}, and ${leaves.server} leaves it`
-        return ifGain(members, MEMBER_AIMS, what, present.length, GAINS_WORTH_A_COPY).map((move) => ({
-          joins,
-          ...move,
-        }))
+        const description = `${joins.server} joins ${config.chain}, and ${leaves.server} leaves it`
+        return moveIfBetter(members, MEMBER_AIMS, description, present.length, GAINS_WORTH_A_COPY).map(
+          (move) => ({
+            joins,
+            ...move,
+          }),
+        )
       }),
     )
   const headChanges = rotationsOf(state.rotationBackoffs.has(config.chain) ? [] : present).flatMap(
     ({ members, rotations }) => {
       const head = members[0]?.server
       if (head === undefined) return []
-      const what = `${head} becomes the head of ${config.chain}`
-      return ifGain(members, ORDER_AIMS, what, rotations).map((move) => ({ head, ...move }))
+      const description = `${head} becomes the head of ${config.chain}`
+      return moveIfBetter(members, ORDER_AIMS, description, rotations).map((move) => ({ head, ...move }))
     },
   )
   return [...replacements, ...headChanges]
 }
 
 /** Predicts all balancing moves that the manager would make, in order, if nothing else changed. */
-export function predictBalancingMoves(found: ManagerClusterView): BalancingMove[] {
-  const chains = new Map(found.chains)
-  const view = { ...found, chains }
+export function predictBalancingMoves(initialView: ManagerClusterView): BalancingMove[] {
+  const chains = new Map(initialView.chains)
+  const view = { ...initialView, chains }
   const state = newPlannerState()
   const moves: BalancingMove[] = []
   updateRejoinProbations(view, state)

@@ -25,9 +25,10 @@ export function chooseMembers(chain: AssessedChain, staying: Lineup = chain.stay
 }
 
 /**
- * Returns the server that should be copying now, or nothing if no join helps. A join that helps gives way only
- * to a spare that lacks less, or if the writes outrun it. A spare that is better in other ways
- * may fail to join again and again.
+ * Returns the server that should be copying now, or undefined if no join helps.
+ *
+ * A useful joiner is replaced only by a spare that has less to copy, or if it cannot keep up with the writes.
+ * It is not replaced by a spare that is better in other ways, because that spare may keep failing to join.
  */
 export function chooseJoiner(chain: AssessedChain): AssessedServer | undefined {
   const { newcomer: joiner, staying } = chain
@@ -55,18 +56,18 @@ function chooseNextSpare(chain: AssessedChain): AssessedServer | undefined {
 }
 
 /**
- * Returns the best members among these servers, in the same order. It begins with each server in turn, and
- * always adds the best next one. All subsets would be too many, and single changes would miss a gain that
- * needs two, as with two full members.
+ * Returns the best members among these servers, in the same order. The search is greedy: it starts once from
+ * each server, and keeps adding the best next one. Trying all subsets would take too long. Changing one
+ * member at a time would miss a gain that needs two changes, as when two members have full disks.
  */
 export function chooseAmong(chain: AssessedChain, servers: Lineup): Lineup {
   if (reachesAll(MEMBER_AIMS, chain, servers)) return servers
-  const known = new Map<string, Candidate>()
-  const candidateOf = (isIn: (one: AssessedServer) => boolean): Candidate => {
-    const members = servers.filter(isIn)
+  const candidatesByMembers = new Map<string, Candidate>()
+  const candidateOf = (isIncluded: (one: AssessedServer) => boolean): Candidate => {
+    const members = servers.filter(isIncluded)
     const key = toServerIds(members).join()
-    const candidate = known.get(key) ?? { members, cost: costOf(MEMBER_AIMS, chain, members) }
-    known.set(key, candidate)
+    const candidate = candidatesByMembers.get(key) ?? { members, cost: costOf(MEMBER_AIMS, chain, members) }
+    candidatesByMembers.set(key, candidate)
     return candidate
   }
   const bestOf = (candidates: readonly Candidate[]): Lineup | undefined => {
@@ -86,10 +87,10 @@ export function chooseAmong(chain: AssessedChain, servers: Lineup): Lineup {
     }
   }
   // A newcomer begins to serve only if the chain commits. Otherwise it cannot replace the last member.
-  const commits = present.some((one) => canCarry(one) || one.grade === 'damaged')
+  const canCommit = present.some((one) => canCarry(one) || one.grade === 'damaged')
   const isReachable = ({ members }: Candidate) =>
-    members.length <= chain.wanted && (commits || members.some(({ serving }) => serving))
-  return bestOf([...known.values()].filter(isReachable)) ?? present
+    members.length <= chain.wanted && (canCommit || members.some(({ serving }) => serving))
+  return bestOf([...candidatesByMembers.values()].filter(isReachable)) ?? present
 }
 
 interface Candidate {
@@ -99,22 +100,23 @@ interface Candidate {
 }
 
 /**
- * Decides between chains that reach the aims equally well. First comes the price of the change: each newcomer
- * copies the data. So nothing after that is worth a copy, unless balancing has begun that join (balance.ts).
+ * Ranks chains that reach the aims equally well. The number of newcomers is compared first, because each must
+ * copy the data. So the later criteria never cause a copy. The joiner is not counted while balancing is on,
+ * because balancing may have begun that join (balance.ts).
  */
 function tieBreakers(chain: AssessedChain, servers: Lineup, members: Lineup): number[] {
   const { view, config } = chain
   const spares = members.filter(({ role }) => role === 'spare')
-  const positions = (some: Lineup) => some.reduce((sum, one) => sum + servers.indexOf(one), 0)
+  const sumOfPositions = (some: Lineup) => some.reduce((sum, one) => sum + servers.indexOf(one), 0)
   return [
     spares.length,
     isLoadBalancingEnabled(view) ? 0 : members.filter(({ role }) => role === 'joiner').length,
     // If one link of a member is proven slow, its other links show who is to blame.
     chain.suspectedDelayOf(members),
     Number(!members.some(({ server }) => server === view.orders.heads.get(config.chain))),
-    positions(spares),
+    sumOfPositions(spares),
     ...placementCost(chain, toServerIds(members)),
-    positions(members), // the later member leaves, so that the head stays
+    sumOfPositions(members), // the later member leaves, so that the head stays
   ]
 }
 
@@ -171,18 +173,21 @@ export const rotationsOf = (members: Lineup): Reordering[] =>
 export function chooseOrder(chain: AssessedChain, mayRejoin: boolean): Reordering | undefined {
   const { view, config } = chain
   if (reachesAll(ORDER_AIMS, chain, chain.members)) return undefined
-  const strays = (members: Lineup) =>
+  const countStrays = (members: Lineup) =>
     countMembersOutOfSiteOrder(view, toServerIds(members), view.orders.heads.get(config.chain))
   const rotated = rotationsOf(chain.members)
-  const rejoined = (mayRejoin && strays(chain.members) > 0 ? rotated : []).flatMap(({ rotations, members }) =>
-    members.toReversed().flatMap((rejoins) => {
-      const others = members.filter((one) => one !== rejoins)
-      const isReplaceable =
-        rejoins.server !== view.orders.heads.get(config.chain) &&
-        countServersInSite(view, toServerIds(others), siteOfServer(view, rejoins.server)) > 0
-      const after = [...others, rejoins]
-      return isReplaceable && strays(after) < strays(members) ? { rotations, rejoins, members: after } : []
-    }),
+  const rejoined = (mayRejoin && countStrays(chain.members) > 0 ? rotated : []).flatMap(
+    ({ rotations, members }) =>
+      members.toReversed().flatMap((rejoins) => {
+        const others = members.filter((one) => one !== rejoins)
+        const isReplaceable =
+          rejoins.server !== view.orders.heads.get(config.chain) &&
+          countServersInSite(view, toServerIds(others), siteOfServer(view, rejoins.server)) > 0
+        const after = [...others, rejoins]
+        return isReplaceable && countStrays(after) < countStrays(members)
+          ? { rotations, rejoins, members: after }
+          : []
+      }),
   )
   return lowestBy([...rotated, ...rejoined], (one) => [
     ...costOf(ORDER_AIMS, chain, one.members),

@@ -70,14 +70,14 @@ export function sitePlacementWarning(view: ManagerClusterView, config: ChainConf
   const staying = config.members.filter(
     (one) => isMemberAlive(view, one) && !isServerDraining(view, one.server),
   )
-  const stories = underfilledSites(view, toServerIds(staying)).map(({ site, wanted, count }) => {
+  const warnings = underfilledSites(view, toServerIds(staying)).map(({ site, wanted, count }) => {
     const remedy =
       countServersInSite(view, toServerIds(serversEligibleForNewChain(view)), site) < wanted
         ? `start a server with --site ${site}, or change \`catenary settings --placement\``
         : 'a server there joins as soon as it can'
     return `${config.chain} has ${count} of ${wanted} members in site ${site}: ${remedy}`
   })
-  return stories.join('; ') || null
+  return warnings.join('; ') || null
 }
 
 /**
@@ -87,11 +87,11 @@ export function sitePlacementWarning(view: ManagerClusterView, config: ChainConf
  */
 export function zoneSpreadWarning(view: ManagerClusterView, config: ChainConfig): string | null {
   const staying = config.members.filter(({ server, leaving }) => !leaving && !isServerDraining(view, server))
-  const homes = registrationsOf(view, toServerIds(staying))
+  const registrations = registrationsOf(view, toServerIds(staying))
   const members = desiredChainLength(view.options, config.chain)
   const wanted = zonesPossible(view, members)
-  const used = zoneCount(homes)
-  if (used >= wanted || homes.length < members) return null
+  const used = zoneCount(registrations)
+  if (used >= wanted || registrations.length < members) return null
   return `${config.chain} has its members in ${used} of ${wanted} zones that it could use; catenary rebalance moves some of them`
 }
 
@@ -113,20 +113,24 @@ export function buildInitialChainConfig(
       servers.filter((one) => !chosen.includes(one)),
       (one) => {
         const { heads, tails, replicas } = loads.of(one.server)
+        const tailLoad = position === size - 1 ? tails : 0
+        // The multiple of `servers.length` only keeps the remainder from being negative.
+        const roundRobinRank =
+          (servers.indexOf(one) - index - position + servers.length * (index + size)) % servers.length
         return [
           rankSiteForTail(view, toServerIds(chosen), one.site),
           Number(position === 0 && !mayBeHead(view, one.server)),
           chosen.filter(({ host }) => host === one.host).length,
           countInZoneOf(view, one.server, toServerIds(chosen)),
-          position === 0 ? heads : position === size - 1 ? tails : 0,
+          position === 0 ? heads : tailLoad,
           replicas,
-          (servers.indexOf(one) - index - position + servers.length * (index + size)) % servers.length,
+          roundRobinRank,
         ]
       },
     )
     if (best) chosen.push(best)
   }
-  const members = withNeighbours(chosen, loads).map(
+  const members = groupBySiteAndZone(chosen, loads).map(
     ({ server, incarnation }): Member => ({ server, incarnation, serving: true, leaving: false }),
   )
   const { protocolVersion } = view.options
@@ -144,7 +148,7 @@ export function buildInitialChainConfig(
  * Orders the members of a new chain so that those of one site are neighbours. So are those of one zone,
  * unless the chain's tail would then be on a server that is the tail of more chains.
  */
-function withNeighbours(chosen: readonly ServerRegistration[], loads: ServerLoads): ServerRegistration[] {
+function groupBySiteAndZone(chosen: readonly ServerRegistration[], loads: ServerLoads): ServerRegistration[] {
   const bySite = groupAdjacentBy(chosen, ({ site }) => site)
   const byZone = groupAdjacentBy(bySite, failureDomain)
   const tailsOf = ([tail]: readonly ServerRegistration[]) => (tail ? loads.of(tail.server).tails : 0)

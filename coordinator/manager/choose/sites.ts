@@ -39,7 +39,7 @@ export const underfilledSites = (view: ManagerClusterView, servers: readonly Ser
     .map(({ site, members }) => ({ site, wanted: members, count: countServersInSite(view, servers, site) }))
     .filter(({ wanted, count }) => count < wanted)
 
-/** Returns how many members the placement asks for in vain, if a chain consists of these servers. */
+/** Returns how many members a chain of these servers lacks in the sites of the placement. */
 export const countMembersMissingInSites = (view: ManagerClusterView, servers: readonly ServerId[]): number =>
   underfilledSites(view, servers).reduce((sum, { wanted, count }) => sum + wanted - count, 0)
 

@@ -71,6 +71,7 @@ export function isChainDown(chain: AssessedChain): boolean {
   return liveServing.length === 0 || (allGiveWay && lastMembersOf(config).length > liveServing.length)
 }
 
+/** Whether a live member is unfit to continue the chain, so that another last member may restore it. */
 const givesWay = (chain: AssessedChain, member: AssessedServer): boolean =>
   member.grade === 'damaged' ||
   (awaitsSecondMember(chain.config) && reportedReplicaState(chain, member) === 'failed')
@@ -79,7 +80,7 @@ const givesWay = (chain: AssessedChain, member: AssessedServer): boolean =>
 function restoreDeadChain(chain: AssessedChain): ChainConfigChange | null {
   const { config } = chain
   const back = lastMembersBack(chain.view, config)
-  const restorer = newBeginning(chain, back) ?? chooseRestorer(chain, back)
+  const restorer = restorerOfUnusedChain(chain, back) ?? chooseRestorer(chain, back)
   if (restorer === null) return null
   if (isInManagerElectionGracePeriod(chain.view, chain.state) && lastMembersOf(config).length > 1) {
     chain.waiting.push(
@@ -146,30 +147,32 @@ function restoreChainFromMember(
   const held = registration.holds[config.chain]
   const last = lastMembersOf(config)
   const others = last.filter((other) => other !== server).join(', ')
-  const staysBehind = (who: ServerIncarnation) => who.server !== server && isMemberAlive(view, who)
+  const isOtherLiveServer = (who: ServerIncarnation) => who.server !== server && isMemberAlive(view, who)
   const isChainOfOne = last.length === 1 && chain.wanted === 1
-  const hasList = rebuildsDamagedMembers(view.options.replication) && !isChainOfOne
+  const recordsLastMembers = rebuildsDamagedMembers(view.options.replication) && !isChainOfOne
   const isShared = basis === 'compared' && chain.wanted > 1
   // Mutant: one-copy-commits
   const lastMembers = isShared ? last : [server]
   const back = `${server} is back${held === undefined ? '' : ' with its data'}`
   const loss = isInDoubt ? `. Writes that only ${lastMembersAway(chain).join(', ')} held are lost` : ''
+  const describeReturn = (): string => {
+    if (basis === 'alone')
+      return `${back} and GOES ON ALONE in ${config.chain}: writes that only ${others} held are lost`
+    if (isShared)
+      return `${back}, and has the newest log of ${config.chain}; the chain serves when a second member has it${loss}`
+    return `${back} and serves ${config.chain} again${others === '' ? '' : `; ${others} must rejoin`}`
+  }
   return {
     step: 'return',
     members: [
       { server, incarnation, serving: true, leaving: false },
-      ...config.members.filter((member) => !member.serving && staysBehind(member)),
+      ...config.members.filter((member) => !member.serving && isOtherLiveServer(member)),
     ],
-    joining: config.joining && staysBehind(config.joining) ? config.joining : null,
-    ...(hasList && { lastMembers }),
+    joining: config.joining && isOtherLiveServer(config.joining) ? config.joining : null,
+    ...(recordsLastMembers && { lastMembers }),
     ...((basis === 'alone' || isInDoubt) && { aloneFrom: lastEntryOf(held) }),
     ...(isInDoubt && { skipsEpochs: true }),
-    reason:
-      basis === 'alone'
-        ? `${back} and GOES ON ALONE in ${config.chain}: writes that only ${others} held are lost`
-        : isShared
-          ? `${back}, and has the newest log of ${config.chain}; the chain serves when a second member has it${loss}`
-          : `${back} and serves ${config.chain} again${others === '' ? '' : `; ${others} must rejoin`}`,
+    reason: describeReturn(),
   }
 }
 
@@ -185,7 +188,10 @@ const lastMembersAway = ({ config, view }: AssessedChain): ServerId[] =>
  * Handles a new chain whose first members lost their sessions before they had stored anything. The chain was
  * never used, so it can start again without data.
  */
-function newBeginning({ config, view }: AssessedChain, back: readonly ServerRegistration[]): Restorer | null {
+function restorerOfUnusedChain(
+  { config, view }: AssessedChain,
+  back: readonly ServerRegistration[],
+): Restorer | null {
   const [registration] = back
   const beginsAnew =
     wasNeverUsed(view, config) &&
@@ -262,7 +268,8 @@ function hasNeverStopped(
 }
 
 /**
- * The wait begins when this incarnation is first seen in this state. A chain of one has nobody to wait for.
+ * Whether a server has waited long enough for a second member. The wait begins when this incarnation is first
+ * seen in this state. A chain that wants only one member does not wait.
  */
 const hasWaitedAlone = (
   chain: AssessedChain,

@@ -52,18 +52,18 @@ export const FORCED_RECOVERY_EPOCH_JUMP = 1_000_000
  * Returns the configurations to continue from. This function is pure: the caller decides which servers are
  * asked, and how.
  *
- * @param kept - the configurations of a coordinator that was not lost; perhaps old ones.
+ * @param survivingConfigs - the configurations of a coordinator that was not lost; perhaps old ones.
  */
 export function recoverChainConfigs(
   chains: readonly ChainId[],
-  heard: readonly ServerChainsReport[],
-  kept: readonly ChainConfig[] = [],
+  reports: readonly ServerChainsReport[],
+  survivingConfigs: readonly ChainConfig[] = [],
 ): RecoveredChains {
   const configurations: ChainConfig[] = []
   const doubts: string[] = []
   const unknown: ChainId[] = []
   for (const chain of chains) {
-    const newest = [...kept, ...heard.flatMap((one) => one.configurations)]
+    const newest = [...survivingConfigs, ...reports.flatMap((one) => one.configurations)]
       .filter((config) => config.chain === chain)
       .reduce<ChainConfig | null>(
         (best, one) => (best !== null && best.epoch >= one.epoch ? best : one),
@@ -73,11 +73,11 @@ export function recoverChainConfigs(
       unknown.push(chain)
       continue
     }
-    const found = doubtsAbout(newest, heard)
-    doubts.push(...found)
-    const epochs = heard.map(({ held }) => held.get(chain) ?? 0)
+    const chainDoubts = doubtsAbout(newest, reports)
+    doubts.push(...chainDoubts)
+    const epochs = reports.map(({ held }) => held.get(chain) ?? 0)
     const epoch = Math.max(newest.epoch, ...epochs) + FORCED_RECOVERY_EPOCH_JUMP
-    configurations.push(found.length === 0 ? newest : { ...newest, epoch: asEpoch(epoch) })
+    configurations.push(chainDoubts.length === 0 ? newest : { ...newest, epoch: asEpoch(epoch) })
   }
   return { configurations, doubts, unknown }
 }
@@ -89,9 +89,9 @@ export function recoverChainConfigs(
  */
 export function withChainCountCoveringKnownChains(
   options: ClusterOptions,
-  heard: readonly ServerChainsReport[],
+  reports: readonly ServerChainsReport[],
 ): ClusterOptions {
-  const chainCount = heard
+  const chainCount = reports
     .flatMap(({ configurations }) => configurations)
     .reduce((count, { chain }) => Math.max(count, Number(chain.slice(1)) + 1 || 0), options.chainCount)
   return chainCount === options.chainCount
@@ -99,11 +99,11 @@ export function withChainCountCoveringKnownChains(
     : { ...options, chainCount, revision: (options.revision ?? 0) + 1 }
 }
 
-function doubtsAbout(newest: ChainConfig, heard: readonly ServerChainsReport[]): string[] {
+function doubtsAbout(newest: ChainConfig, reports: readonly ServerChainsReport[]): string[] {
   const { chain, epoch, members } = newest
   const doubts: string[] = []
   for (const server of new Set([...toServerIds(members), ...lastMembersOf(newest)])) {
-    const one = heard.find((other) => other.server === server)
+    const one = reports.find((other) => other.server === server)
     const remembers = one?.held.has(chain) || one?.configurations.some((config) => config.chain === chain)
     if (remembers) continue
     const what = one === undefined ? 'did not answer' : 'has no record of it'
@@ -111,7 +111,7 @@ function doubtsAbout(newest: ChainConfig, heard: readonly ServerChainsReport[]):
       `${chain}: ${server}, a member in epoch ${epoch}, ${what}; it may have served alone since, and hold acknowledged writes that nobody else has`,
     )
   }
-  for (const { server, held } of heard) {
+  for (const { server, held } of reports) {
     const seen = held.get(chain) ?? 0
     if (seen > epoch)
       doubts.push(

@@ -33,26 +33,26 @@ export function planForcedChainReset(
   // A group without a leader would go on with its old members beside the new one.
   if (hasFixedMembers(view.options.replication) && isLeaderless(view.options.replication))
     return { refused: `reset of ${chain}: the members of a quorum without a leader never change` }
-  const seed = view.servers.get(reset.server)
-  if (!seed) return { refused: `reset of ${chain}: ${reset.server} is not registered` }
-  if (reset.incarnation !== null && reset.incarnation !== seed.incarnation) {
+  const target = view.servers.get(reset.server)
+  if (!target) return { refused: `reset of ${chain}: ${reset.server} is not registered` }
+  if (reset.incarnation !== null && reset.incarnation !== target.incarnation) {
     return {
-      refused: `reset of ${chain}: ${reset.server} has restarted since (incarnation ${seed.incarnation}, not ${reset.incarnation})`,
+      refused: `reset of ${chain}: ${reset.server} has restarted since (incarnation ${target.incarnation}, not ${reset.incarnation})`,
     }
   }
-  if (protocolVersionOf(seed) < protocolVersionOf(view.options))
-    return { refused: `reset of ${chain}: ${seed.server} runs an earlier release; upgrade it first` }
-  const isLastMember = config !== null && lastMembersOf(config).includes(seed.server)
-  const alive = config?.members.find(
+  if (protocolVersionOf(target) < protocolVersionOf(view.options))
+    return { refused: `reset of ${chain}: ${target.server} runs an earlier release; upgrade it first` }
+  const isLastMember = config !== null && lastMembersOf(config).includes(target.server)
+  const liveMember = config?.members.find(
     (member) =>
       isMemberAlive(view, member) &&
-      (member.serving || member.server !== seed.server) &&
+      (member.serving || member.server !== target.server) &&
       !(isLastMember && isOutOfService(view, config, member)),
   )
-  if (alive)
-    return { refused: `reset of ${chain}: member ${alive.server} is alive; stop or drain it instead` }
-  const held = seed.holds[chain]
-  const what = held ? `epoch ${held.epoch}, last ${held.last}, commit ${held.commit}` : 'NO DATA'
+  if (liveMember)
+    return { refused: `reset of ${chain}: member ${liveMember.server} is alive; stop or drain it instead` }
+  const held = target.holds[chain]
+  const dataDescription = held ? `epoch ${held.epoch}, last ${held.last}, commit ${held.commit}` : 'NO DATA'
   // Choose an epoch above every epoch that any server has seen, in case the coordinator has lost changes.
   const epochs = [...view.servers.values()].map((server) => newestEpochSeen(server, chain))
   const isInDoubt = config !== null && whyLastMembersMayBeOld(view, config) !== null
@@ -60,21 +60,21 @@ export function planForcedChainReset(
     Math.max(config?.epoch ?? 0, ...epochs) + (isInDoubt ? FORCED_RECOVERY_EPOCH_JUMP : 1),
   )
   const former = config === null ? [] : (config.lastMembers ?? toServerIds(config.members))
-  const lost = former.filter((server) => server !== seed.server).join(', ') || 'nobody'
+  const replacedMembers = former.filter((server) => server !== target.server).join(', ') || 'nobody'
   // A member that has served until now, or that the manager has chosen, lacks no acknowledged write.
-  const hasAll = config?.members.some(
-    (member) => member.serving && member.server === seed.server && isMemberAlive(view, member),
+  const hasAllWrites = config?.members.some(
+    (member) => member.serving && member.server === target.server && isMemberAlive(view, member),
   )
-  const wentOnAlone = hasAll ? config?.wentOnAlone : { epoch, last: lastEntryOf(held) }
+  const wentOnAlone = hasAllWrites ? config?.wentOnAlone : { epoch, last: lastEntryOf(held) }
   return {
     config: {
       chain,
       epoch,
-      members: [{ server: seed.server, incarnation: seed.incarnation, serving: true, leaving: false }],
+      members: [{ server: target.server, incarnation: target.incarnation, serving: true, leaving: false }],
       joining: null,
       slots: config?.slots ?? initialHashSlots(view, index),
       ...(rebuildsDamagedMembers(view.options.replication) && {
-        lastMembers: [seed.server],
+        lastMembers: [target.server],
         ...(wentOnAlone && { wentOnAlone }),
       }),
       ...(config?.protocolVersion !== undefined && { protocolVersion: config.protocolVersion }),
@@ -83,6 +83,6 @@ export function planForcedChainReset(
       ...(config?.moved !== undefined && { moved: config.moved }),
       ...(config?.givenUpTo !== undefined && { givenUpTo: config.givenUpTo }),
     },
-    reason: `OPERATOR RESET of ${chain}: it restarts from ${seed.server}, which has ${what}; writes that only its former members (${lost}) had are lost`,
+    reason: `OPERATOR RESET of ${chain}: it restarts from ${target.server}, which has ${dataDescription}; writes that only its former members (${replacedMembers}) had are lost`,
   }
 }

@@ -36,7 +36,7 @@ export function whyLastMembersMayBeOld(view: ManagerClusterView, config: ChainCo
     const other = view.chains.get(asChainId(chain))?.config
     if (!other) continue
     for (const registration of back) {
-      const sign = findSign(view, other, registration)
+      const sign = findSignOfOldData(view, other, registration)
       if (sign !== null) return sign
     }
   }
@@ -44,7 +44,11 @@ export function whyLastMembersMayBeOld(view: ManagerClusterView, config: ChainCo
 }
 
 /** Says how a last member that has returned differs from what it must have had when it stopped. */
-function findSign(view: ManagerClusterView, config: ChainConfig, who: ServerRegistration): string | null {
+function findSignOfOldData(
+  view: ManagerClusterView,
+  config: ChainConfig,
+  who: ServerRegistration,
+): string | null {
   const { chain } = config
   const { server, holds } = who
   if (!lastMembersOf(config).includes(server)) return null
@@ -59,7 +63,10 @@ function findSign(view: ManagerClusterView, config: ChainConfig, who: ServerRegi
   return ahead === undefined ? null : `${server} lacks writes of ${chain} that ${ahead.server} has committed`
 }
 
-/** A longer log lacks the other's last entry, too, if it ends in an earlier epoch. */
+/**
+ * Whether the log `held` lacks an entry that `other` has committed. That is so if it is too short, or if it
+ * ends in an earlier epoch than the committed last entry of `other`.
+ */
 const lacksCommitOf = (held: StoredChainData, other: StoredChainData | undefined): boolean =>
   other !== undefined &&
   (held.last < other.commit ||

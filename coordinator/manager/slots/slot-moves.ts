@@ -57,21 +57,21 @@ export function planSlotMoves(view: ManagerClusterView, isOverdue: boolean): Slo
     if (config !== null) chains.set(chain, { config, expectedVersion: dataVersion })
   const moves = [...chains.values()].flatMap(({ config }) => config.moving ?? [])
   const [move] = moves.sort((a, b) => a.number - b.number)
-  return move === undefined ? beginNext(view, chains) : goOn(view, chains, move, isOverdue)
+  return move === undefined ? beginNextMove(view, chains) : continueMove(view, chains, move, isOverdue)
 }
 
-const waits = (chain: ChainId, reason: string): SlotPlan => ({
+const waitingPlan = (chain: ChainId, reason: string): SlotPlan => ({
   proposal: null,
   waiting: { chain, reason },
   done: [],
 })
 
-function beginNext(view: ManagerClusterView, chains: ReadonlyMap<ChainId, VersionedConfig>): SlotPlan {
+function beginNextMove(view: ManagerClusterView, chains: ReadonlyMap<ChainId, VersionedConfig>): SlotPlan {
   const done: SlotMoveOrder[] = []
-  for (const order of [...(view.slotOrders ?? []), ...leftBehind(view, chains)]) {
+  for (const order of [...(view.slotOrders ?? []), ...ordersForRemainingSlots(view, chains)]) {
     const to = chains.get(order.to)
     if (to === undefined)
-      return { ...waits(order.to, `${order.to} is to get slots, and does not exist`), done }
+      return { ...waitingPlan(order.to, `${order.to} is to get slots, and does not exist`), done }
     const from = [...chains.values()].find(
       ({ config }) => config.chain !== order.to && intersectRanges(config.slots, order.slots).length > 0,
     )
@@ -80,13 +80,17 @@ function beginNext(view: ManagerClusterView, chains: ReadonlyMap<ChainId, Versio
       continue
     }
     const last = Math.max(...[...chains.values()].map(({ config }) => lastSlotMoveNumber(config)))
-    const obstacle = whySlotsCannotMove(view) ?? whoLags(view, chains, last)
-    if (obstacle !== null) return { ...waits(order.to, obstacle), done }
+    const obstacle = whySlotsCannotMove(view) ?? describeLaggingMember(view, chains, last)
+    if (obstacle !== null) return { ...waitingPlan(order.to, obstacle), done }
     const slots = intersectRanges(from.config.slots, order.slots)
     const move = { number: last + 1, from: from.config.chain, to: order.to, slots }
     const begun = ({ config }: VersionedConfig) => ({ ...config, moving: move })
     const reason = `${describeSlotMove(move)}: the copying begins`
-    return { proposal: both(from, to, begun(from), begun(to), 'begin-move', reason), waiting: null, done }
+    return {
+      proposal: proposeForBothChains(from, to, begun(from), begun(to), 'begin-move', reason),
+      waiting: null,
+      done,
+    }
   }
   return { proposal: null, waiting: null, done }
 }
@@ -99,7 +103,7 @@ const takesSlots = ({ options }: ManagerClusterView, { chain, removed }: ChainCo
  * to the surviving chain that has the fewest. This is a fallback, in case the operator's orders were lost or
  * left out some slots.
  */
-function leftBehind(
+function ordersForRemainingSlots(
   view: ManagerClusterView,
   chains: ReadonlyMap<ChainId, VersionedConfig>,
 ): SlotMoveOrder[] {
@@ -123,7 +127,7 @@ export function whySlotsCannotMove({ options }: ManagerClusterView): string | nu
  * numbers to detect that it has missed moved keys. After a further move, the client might not notice that
  * this member is behind.
  */
-function whoLags(
+function describeLaggingMember(
   view: ManagerClusterView,
   chains: ReadonlyMap<ChainId, VersionedConfig>,
   last: number,
@@ -137,7 +141,7 @@ function whoLags(
   return null
 }
 
-function goOn(
+function continueMove(
   view: ManagerClusterView,
   chains: ReadonlyMap<ChainId, VersionedConfig>,
   move: SlotMove,
@@ -146,22 +150,26 @@ function goOn(
   const from = chains.get(move.from)
   const to = chains.get(move.to)
   if (from === undefined || to === undefined)
-    return waits(move.to, `${describeSlotMove(move)}, and one of the two has no configuration`)
-  const decided = decisionOf(from.config, to.config, move)
+    return waitingPlan(move.to, `${describeSlotMove(move)}, and one of the two has no configuration`)
+  const decided = outcomeAtOneChain(from.config, to.config, move)
   const isOrdered =
     takesSlots(view, to.config) &&
-    [...(view.slotOrders ?? []), ...leftBehind(view, chains)].some(
+    [...(view.slotOrders ?? []), ...ordersForRemainingSlots(view, chains)].some(
       (order) => order.to === move.to && rangesContainRanges(order.slots, move.slots),
     )
   // Mutant: stalled-move-stays
   const ifUnfinished = isOverdue ? 'cancel' : null
-  const decision =
-    decided ?? (isOrdered ? (isWhole(view, from.config, to.config, move) ? 'end' : ifUnfinished) : 'cancel')
-  if (decision === null) return { proposal: handover(view, from, to.config, move), waiting: null, done: [] }
+  const decide = () => {
+    if (!isOrdered) return 'cancel'
+    return isWhole(view, from.config, to.config, move) ? 'end' : ifUnfinished
+  }
+  const decision = decided ?? decide()
+  if (decision === null)
+    return { proposal: proposeHandover(view, from, to.config, move), waiting: null, done: [] }
   const isEnd = decision === 'end'
   const fromSlots = subtractRanges(from.config.slots, move.slots)
   const toSlots = subtractRanges(to.config.slots, move.slots)
-  const proposal = both(
+  const proposal = proposeForBothChains(
     from,
     to,
     withMoveEnded(
@@ -183,7 +191,7 @@ function goOn(
  * from then on, so the move must be able to end soon: the copy has caught up, and no member of either chain
  * is about to change.
  */
-function handover(
+function proposeHandover(
   view: ManagerClusterView,
   from: VersionedConfig,
   to: ChainConfig,
@@ -214,11 +222,14 @@ function handover(
  * both configurations are written together. They can differ only after a recovery from the servers, which may
  * find a newer configuration for one chain than for the other.
  */
-function decisionOf(from: ChainConfig, to: ChainConfig, move: SlotMove): 'end' | 'cancel' | null {
+function outcomeAtOneChain(from: ChainConfig, to: ChainConfig, move: SlotMove): 'end' | 'cancel' | null {
   if (from.moving?.number === move.number && to.moving?.number === move.number) return null
-  const [left, has] = from.moving?.number === move.number ? [to, true] : [from, false]
-  if (lastSlotMoveNumber(left) < move.number) return 'cancel'
-  return intersectRanges(left.slots, move.slots).length > 0 === has ? 'end' : 'cancel'
+  const isOverAtTarget = from.moving?.number === move.number
+  const finished = isOverAtTarget ? to : from
+  if (lastSlotMoveNumber(finished) < move.number) return 'cancel'
+  const ownsSlots = intersectRanges(finished.slots, move.slots).length > 0
+  const haveSlotsMoved = isOverAtTarget ? ownsSlots : !ownsSlots
+  return haveSlotsMoved ? 'end' : 'cancel'
 }
 
 /**
@@ -262,7 +273,7 @@ function withMoveEnded(
   return { ...rest, slots, moved: { number, with: config.chain === from ? to : from } }
 }
 
-function both(
+function proposeForBothChains(
   from: VersionedConfig,
   to: VersionedConfig,
   nextFrom: ChainConfig,

@@ -11,7 +11,7 @@ interface WeighedMove {
   readonly slots: readonly SlotRange[]
 }
 
-interface Scale {
+interface ChainLoad {
   readonly chain: ChainId
   slots: number[]
   weight: number
@@ -22,6 +22,8 @@ interface Scale {
  * move is not worth its cost.
  */
 const LOAD_TOLERANCE = 0.1
+/** A chain has reached the mean load if it differs from it by at most this fraction. */
+const NEAR_MEAN_TOLERANCE = LOAD_TOLERANCE / 10
 /**
  * How many hash slots a move may skip because they are too heavy. The limit exists because each skipped slot
  * splits a range of slots, and every client must know all ranges.
@@ -38,9 +40,9 @@ export function planLoadBalancingSlotMoves(
   owned: ReadonlyMap<ChainId, readonly SlotRange[]>,
   weights: readonly number[],
 ): WeighedMove[] {
-  const scales = [...owned]
+  const loads = [...owned]
     .map(
-      ([chain, ranges]): Scale => ({
+      ([chain, ranges]): ChainLoad => ({
         chain,
         slots: ranges.flatMap(([first, last]) =>
           Array.from({ length: last - first + 1 }, (_, i) => first + i),
@@ -49,14 +51,16 @@ export function planLoadBalancingSlotMoves(
       }),
     )
     .sort((a, b) => b.weight - a.weight)
-  const mean = scales.reduce((sum, { weight }) => sum + weight, 0) / scales.length
-  const takers = scales.filter(({ weight }) => weight < mean).reverse()
-  return scales
+  const mean = loads.reduce((sum, { weight }) => sum + weight, 0) / loads.length
+  const takers = loads.filter(({ weight }) => weight < mean).reverse()
+  return loads
     .filter(({ weight }) => weight > mean)
     .flatMap((giver) =>
       takers.flatMap((taker) => {
         const slots =
-          giver.weight - taker.weight > LOAD_TOLERANCE * mean ? shift(giver, taker, mean, weights) : []
+          giver.weight - taker.weight > LOAD_TOLERANCE * mean
+            ? transferSlots(giver, taker, mean, weights)
+            : []
         return slots.length === 0 ? [] : [{ from: giver.chain, to: taker.chain, slots }]
       }),
     )
@@ -66,16 +70,22 @@ export function planLoadBalancingSlotMoves(
  * Moves hash slots from the overloaded chain `giver` to `taker`, last slot first, until one of the two
  * reaches the mean load. Slots that are too heavy are skipped.
  */
-function shift(giver: Scale, taker: Scale, mean: number, weights: readonly number[]): SlotRange[] {
+function transferSlots(
+  giver: ChainLoad,
+  taker: ChainLoad,
+  mean: number,
+  weights: readonly number[],
+): SlotRange[] {
   const taken: number[] = []
   let count = 0
-  let holes = 0
+  let skippedCount = 0
   for (const slot of [...giver.slots].reverse()) {
     const room = Math.min(giver.weight - mean, mean - taker.weight)
-    if (room <= (LOAD_TOLERANCE / 10) * mean) break
+    if (room <= NEAR_MEAN_TOLERANCE * mean) break
     const weight = weights[slot] ?? 0
+    // Such a slot would overshoot the mean by at least as much as the chain misses it now.
     if (weight >= 2 * room) {
-      if (++holes > HOLES_MAX) break
+      if (++skippedCount > HOLES_MAX) break
       continue
     }
     // Moving a slot of weight 0 is useful only to keep a range of slots contiguous. So `count` ends at the
@@ -85,7 +95,7 @@ function shift(giver: Scale, taker: Scale, mean: number, weights: readonly numbe
     giver.weight -= weight
     taker.weight += weight
   }
-  const gone = new Set(taken.slice(0, count))
-  giver.slots = giver.slots.filter((slot) => !gone.has(slot))
-  return mergeRanges([...gone].map((slot) => [slot, slot]))
+  const movedSlots = new Set(taken.slice(0, count))
+  giver.slots = giver.slots.filter((slot) => !movedSlots.has(slot))
+  return mergeRanges([...movedSlots].map((slot) => [slot, slot]))
 }

@@ -47,13 +47,13 @@ export const joinOf = ({ server, incarnation }: AssessedServer, reason: string):
 })
 
 /** Ends a join that is no longer needed, changes to the chosen joiner, or appends one that has caught up. */
-export function tendJoiner(chain: AssessedChain): ChainConfigChange | null {
+export function advanceJoin(chain: AssessedChain): ChainConfigChange | null {
   const { config, newcomer: joiner } = chain
   if (joiner?.role !== 'joiner') return null
   const { server, incarnation } = joiner
   const chosen = chooseJoiner(chain)
   if (chosen === undefined) {
-    // The reason for the join may come and go.
+    // Wait before cancelling the join of a healthy server, because the chain may soon need it again.
     if (!joiner.condition && !hasLasted(chain, joiner, 'needless', chain.state.limits.needlessJoinMs))
       return null
     const { why, demotions } = dismissalOf([joiner], 'is no longer needed')

@@ -70,9 +70,9 @@ export function evictAtOnce(chain: AssessedChain): ChainConfigChange | null {
 }
 
 /**
- * Asks a working member to leave, one at a time. The best chain must have no place for it. If that chain has
- * a newcomer, the member must also be unneeded until the newcomer serves: the best chain of the members that
- * serve now has no place for it either. Otherwise it stays, and is replaced first.
+ * Asks one working member to leave, if it is not part of the best chain. If the best chain includes a server
+ * that does not serve yet, the member may be needed until then. So it also stays if it is part of the best
+ * chain that the serving members can form.
  */
 export function releaseMember(chain: AssessedChain): ChainConfigChange | null {
   const serving = chain.staying.filter(isServing)
@@ -90,16 +90,16 @@ export function releaseMember(chain: AssessedChain): ChainConfigChange | null {
   return { ...askToLeave(chain, [who], why), step: who.condition && chain.wanted > 1 ? 'demote' : 'leave' }
 }
 
-/** @param otherwise - the reason that is given for a healthy server. */
-export function askToLeave(chain: AssessedChain, servers: Lineup, otherwise: string): ChainConfigChange {
-  const { why, demotions } = dismissalOf(servers, otherwise)
+/** @param defaultReason - the reason that is given for a healthy server. */
+export function askToLeave(chain: AssessedChain, servers: Lineup, defaultReason: string): ChainConfigChange {
+  const { why, demotions } = dismissalOf(servers, defaultReason)
   const reason = `${why}: asked to leave ${chain.config.chain}`
   return { step: 'leave', members: withLeaving(chain, servers), demotions, reason }
 }
 
 /** Says why these servers go, and lists the probations that begin with that. */
-export function dismissalOf(servers: Lineup, otherwise: string): { why: string; demotions: Demotion[] } {
-  const whyOf = ({ condition }: AssessedServer) => (condition ? describeCondition(condition) : otherwise)
+export function dismissalOf(servers: Lineup, defaultReason: string): { why: string; demotions: Demotion[] } {
+  const whyOf = ({ condition }: AssessedServer) => (condition ? describeCondition(condition) : defaultReason)
   return {
     why: servers.map((one) => `${one.server} ${whyOf(one)}`).join(', and '),
     demotions: servers.flatMap((one) =>
@@ -127,7 +127,7 @@ export const mayDropLeavers = ({ staying }: AssessedChain): boolean =>
 export function dropLeavers(chain: AssessedChain): ChainConfigChange | null {
   const { config, state, view, newcomer } = chain
   const dropped = chain.members.filter(
-    (one) => one.leaving && hasFencedLeaseExpired(view, state, one.server) && !endsItsWork(chain, one),
+    (one) => one.leaving && hasFencedLeaseExpired(view, state, one.server) && !mayFinishItsWrites(chain, one),
   )
   if (dropped.length === 0 || !mayDropLeavers(chain)) return null
   const waitedMs = Math.min(...dropped.map((member) => leavingForMs(chain, member)))
@@ -158,12 +158,12 @@ const leavingForMs = ({ view, state, config }: AssessedChain, { server }: Assess
  * Redis client cannot repeat a write whose outcome is unknown. A member that holds the chain up gets no time,
  * unless it is a slow head. Safety does not rest on this wait.
  */
-function endsItsWork(chain: AssessedChain, member: AssessedServer): boolean {
+function mayFinishItsWrites(chain: AssessedChain, member: AssessedServer): boolean {
   const reported = reportedReplicaState(chain, member)
   if (member.grade === 'expired' || reported === 'left' || reported === 'failed') return false
   const cause = member.condition?.cause ?? member.probation
-  const holdsUp = cause === 'slow' ? member !== chain.members[0] : cause !== null && cause !== 'full'
-  if (holdsUp || chain.staying.some((other) => chain.isCut(other, member))) return false
+  const delaysChain = cause === 'slow' ? member !== chain.members[0] : cause !== null && cause !== 'full'
+  if (delaysChain || chain.staying.some((other) => chain.isCut(other, member))) return false
   // Mutant: leaver-not-awaited
   return leavingForMs(chain, member) < chain.state.limits.leaveMs
 }

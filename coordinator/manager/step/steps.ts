@@ -9,7 +9,7 @@ import type { ChainConfigChange } from '../chain-context.ts'
 import { decidingAim, type Lineup } from '../choose/cost.ts'
 import { restoreFromLastMembers } from '../restore/last-member.ts'
 import { isChainSteady } from '../view.ts'
-import { beginJoin, markServing, tendJoiner } from './joining.ts'
+import { advanceJoin, beginJoin, markServing } from './joining.ts'
 import { dropLeavers, evictAtOnce, keepBetterLeavers, releaseMember } from './leaving.ts'
 import { reorder, replaceHead } from './reordering.ts'
 
@@ -20,7 +20,10 @@ interface Step {
   readonly take: (chain: AssessedChain) => ChainConfigChange | 'wait' | null
 }
 
-/** The first row that applies decides. Those before the hearing let the chain commit. The docs print them. */
+/**
+ * The first row that applies decides. The rows that get a stalled chain to commit again come first, so they
+ * do not wait for a hearing (assess/blame.ts). The docs print this table.
+ */
 export const STEPS: readonly Step[] = [
   { when: 'A new member reports its handoff.', effect: 'It serves.', take: markServing },
   {
@@ -51,7 +54,7 @@ export const STEPS: readonly Step[] = [
   {
     when: 'A joiner is unfit, or has not been needed for some time. Or a spare is chosen in its place. Or it has caught up.',
     effect: 'Its join ends. Or the spare joins first. Or it becomes the last member.',
-    take: tendJoiner,
+    take: advanceJoin,
   },
   {
     when: 'The best chain has no place for a member, and nor has the best one of those that serve now.',
@@ -109,7 +112,7 @@ function explainFlaws(assessed: AssessedChain): void {
   const { config, members, staying, newcomer, spares, wanted, waiting } = assessed
   const { chain } = config
   if (staying.length < members.length) return
-  const aimAgainst = (worse: Lineup) => {
+  const describeDecidingAim = (worse: Lineup) => {
     const aim = decidingAim(assessed, { better: staying, worse })
     return aim === null ? '' : ` (the aim "${aim}" decides)`
   }
@@ -119,7 +122,7 @@ function explainFlaws(assessed: AssessedChain): void {
     spares()
       .map(
         (spare) =>
-          `${spare.server} ${whyNotChosen(spare)}${canCarry(spare) ? aimAgainst([...kept, spare]) : ''}`,
+          `${spare.server} ${whyNotChosen(spare)}${canCarry(spare) ? describeDecidingAim([...kept, spare]) : ''}`,
       )
       .join(', ') || 'there is no spare server'
   const missing = wanted - staying.filter(({ whyRetiring }) => !whyRetiring).length
@@ -135,18 +138,18 @@ function explainFlaws(assessed: AssessedChain): void {
     }
   for (const member of staying.filter(({ serving }) => serving)) {
     const { condition, whyRetiring } = member
-    const tell = (text: string) => waiting.push(`${member.server} ${text}`)
+    const addNote = (text: string) => waiting.push(`${member.server} ${text}`)
     const isAlone = !staying.some((other) => other !== member && other.serving && canCarry(other))
-    if (!canCarry(member)) tell(`${condition?.why}, but no other member can serve ${chain}`)
+    if (!canCarry(member)) addNote(`${condition?.why}, but no other member can serve ${chain}`)
     else if (whyRetiring && isAlone)
-      tell(`${whyRetiring}, but nobody else serves ${chain}: start another server`)
+      addNote(`${whyRetiring}, but nobody else serves ${chain}: start another server`)
     else if (whyRetiring)
-      tell(
+      addNote(
         `${whyRetiring}, and serves ${chain} until ${wanted} others do; \`catenary chain drain --force\` does not wait for that`,
       )
     else if (condition)
-      tell(
-        `${condition.why}, but stays in ${chain} until others can take over${aimAgainst(staying.filter((other) => other !== member))}${newcomer ? '' : `; ${whyNoSpare()}`}`,
+      addNote(
+        `${condition.why}, but stays in ${chain} until others can take over${describeDecidingAim(staying.filter((other) => other !== member))}${newcomer ? '' : `; ${whyNoSpare()}`}`,
       )
   }
 }

@@ -30,7 +30,7 @@ describe('containers', () => {
     expect(reap(driver, '/c').changes).toMatchObject([{ type: 'deleted', path: '/c' }])
     expect(znodeAt(driver.tree, '/c')).toBeUndefined()
     expect(reap(driver, '/c').changes).toEqual([])
-    expect(driver.tree.mortal.size).toBe(0)
+    expect(driver.tree.expiringPaths.size).toBe(0)
   })
 
   test('one that was never used gets five minutes', () => {
@@ -69,11 +69,11 @@ describe('TTL znodes', () => {
   test('a multi that fails leaves none behind', () => {
     const { driver, write } = openTree()
     write(multi(container('/c'), ttl('/t', 5), remove('/none')))
-    expect(driver.tree.mortal.size).toBe(0)
+    expect(driver.tree.expiringPaths.size).toBe(0)
     expect(write(multi(container('/c'), ttl('/t', 5))).response).toMatchObject({
       results: [{ type: 'createContainer' }, { type: 'createTTL' }],
     })
-    expect([...driver.tree.mortal]).toEqual(['/c', '/t'])
+    expect([...driver.tree.expiringPaths]).toEqual(['/c', '/t'])
   })
 })
 
@@ -136,7 +136,7 @@ describe('snapshots', () => {
     write(create('/a', 0, [{ perms: 1, id: { scheme: 'ip', id: '10.0.0.0/8' } }]))
     const restored = decodeTreeSnapshot(encodeTreeSnapshot(driver.tree))
     expect(restored).toEqual(driver.tree)
-    expect([...restored.mortal]).toEqual(['/c', '/t'])
-    expect([...restored.governed]).toEqual(['/app'])
+    expect([...restored.expiringPaths]).toEqual(['/c', '/t'])
+    expect([...restored.quotaPaths]).toEqual(['/app'])
   })
 })

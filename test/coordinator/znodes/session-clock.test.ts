@@ -48,7 +48,7 @@ test('a stall of the leader neither counts against sessions nor restarts their t
   const activity = new SessionClock()
   activity.open(1n, 40_000, 0)
   activity.open(2n, 40_000, 29_000)
-  activity.stoodStill(2_000, 30_000)
+  activity.extendDeadlines(2_000, 30_000)
   expect(activity.expired(42_000)).toEqual([])
   expect(activity.expired(42_001)).toEqual([1n])
   // Session 2 opened only 1 s before the stall of 2 s ended, so its deadline is extended by 1 s only.
