@@ -109,7 +109,7 @@ export const isAdmin = (principal: Principal): boolean => hasRoleOnPrefix(princi
 export function whyAccessDenied(principal: Principal, message: ClientToServerMessage): string | null {
   switch (message.type) {
     case 'read':
-      return whyRoleMissing(principal, 'read', areaOfRead(message.command))
+      return whyRoleMissing(principal, 'read', prefixesOfRead(message.command))
     case 'changes':
       return refusalOfChanges(principal, message.command)
     case 'write':
@@ -130,7 +130,7 @@ function refusalOfChanges(principal: Principal, { prefix, mirror }: ChangefeedCo
   return `user ${principal.name} may not mirror these keys; that needs the grant ${JSON.stringify(grant)}, or the right to write them`
 }
 
-const areaOfRead = (command: ReadCommand): readonly Key[] =>
+const prefixesOfRead = (command: ReadCommand): readonly Key[] =>
   command.type === 'scan' ? [command.prefix] : command.keys
 
 /**
@@ -158,12 +158,12 @@ function refusalOfWrite(principal: Principal, command: WriteCommand): string | n
 const QUOTED_KEY_BYTES_MAX = 64
 
 /** Returns why `principal` lacks `role` on one of these keys or prefixes, or null if it has it on all. */
-export function whyRoleMissing(principal: Principal, role: Role, areas: readonly Key[]): string | null {
+export function whyRoleMissing(principal: Principal, role: Role, prefixes: readonly Key[]): string | null {
   const [only] = principal.grants
   if (principal.grants.length === 1 && only?.role === 'admin' && only.prefix === '') return null
-  const area = areas.find((prefix) => !hasRoleOnPrefix(principal, role, prefix))
-  if (area === undefined) return null
-  return `user ${principal.name} may not ${role} ${area === '' ? 'all keys' : JSON.stringify(area.slice(0, QUOTED_KEY_BYTES_MAX))}`
+  const denied = prefixes.find((prefix) => !hasRoleOnPrefix(principal, role, prefix))
+  if (denied === undefined) return null
+  return `user ${principal.name} may not ${role} ${denied === '' ? 'all keys' : JSON.stringify(denied.slice(0, QUOTED_KEY_BYTES_MAX))}`
 }
 
 const GRANT = /^(read|read\+cache|write|admin):(.*)$/s

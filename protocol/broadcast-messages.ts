@@ -29,7 +29,8 @@ export interface BroadcastEntry extends BroadcastPosition, BroadcastBatch {}
 
 export type BroadcastMessage =
   /**
-   * Asks the head to append a batch. The sender has delivered all up to `after`, and it is not among them.
+   * Asks the head to append a batch. The sender has delivered all batches up to `after`, and this batch was
+   * not one of them.
    */
   | { readonly type: 'submit'; readonly batch: BroadcastBatch; readonly after: BroadcastPosition }
   /** Passes on the entry that follows `previous`, or none. The sender's log ends at `lastSeq`. */
@@ -49,7 +50,8 @@ export type BroadcastMessage =
       readonly last: BroadcastPosition | null
     }
   /**
-   * Answers a `follow` from `asked` that the sender's log cannot continue. The receiver begins anew at `at`.
+   * Answers a `follow` if the sender's log cannot continue from the requested position `asked`. The receiver
+   * starts again at the position `at`.
    */
   | { readonly type: 'gap'; readonly asked: BroadcastPosition | null; readonly at: BroadcastPosition }
   /** Answers a message of an older route. */
@@ -89,7 +91,10 @@ const routedMessage = v.object({
 export const encodeBroadcastMessage = (message: RoutedBroadcastMessage): Uint8Array =>
   encodePlainData(message)
 
-/** Decodes a copy of the bytes, so that a kept entry holds on to no socket's buffer. Null: malformed. */
+/**
+ * Decodes a message, or returns null if it is malformed. The bytes are copied first, so that a stored entry
+ * does not keep the socket's buffer in memory.
+ */
 export function decodeBroadcastMessage(payload: Uint8Array): RoutedBroadcastMessage | null {
   try {
     return v.parse(routedMessage, decodePlainData(new Uint8Array(payload)))

@@ -144,9 +144,9 @@ export type ChainMessage =
       readonly items: readonly ({ readonly key: Key } & VersionedValue)[]
       readonly sessions: readonly SnapshotClientSession[]
       /**
-       * Set if the page answers the receiver's oldest open range. `kept` has a bit for each of its rows,
-       * which is set if this page has found the row equal. Unless it `endsRange`, it ends at its last such
-       * row or item.
+       * Set if the page answers the receiver's oldest unanswered `snapshot-range`. `kept` has one bit for
+       * each row of that range, which is set if the sender has an equal row. If `endsRange` is false, the
+       * page covers the range only up to its last equal row or item.
        */
       readonly compared?: { readonly kept: Uint8Array; readonly endsRange: boolean }
       /** Whether this is the snapshot's last page. */
@@ -328,7 +328,10 @@ export type ChainMessage =
   | { readonly type: 'slots-unwritten'; readonly epoch: Epoch; readonly query: number }
 
 export interface KeptRows {
-  /** The rows up to this key are those of the chain at the successor's commit point. Null if none may be. */
+  /**
+   * The successor's rows up to this key match the chain at the successor's commit point. Null if that is not
+   * known of any row.
+   */
   readonly rightUpTo: Key | null
 }
 

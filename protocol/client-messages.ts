@@ -56,10 +56,10 @@ export type ClientToServerMessage =
    */
   | { readonly type: 'returned'; readonly call: number; readonly chain: ChainId; readonly key: Key }
   /**
-   * Asks a member other than the head for an `early-answer` to each later write of a session, or ends that.
-   * It is sent only if the map has `answersEarly`. There is no
-   * reply. A member ignores it unless it serves and the sender owns the session, and forgets it when it stops
-   * serving or the connection breaks.
+   * Asks a member other than the head to send an `early-answer` for each later write of a session, or to stop
+   * if `isOn` is false. It is sent only if the map has `answersEarly`. There is no reply. A member ignores it
+   * unless it serves and the sender owns the session, and forgets it when it stops serving or the connection
+   * breaks.
    */
   | {
       readonly type: 'listen'

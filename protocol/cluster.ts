@@ -147,7 +147,7 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema(
 
 export const DEFAULT_SERVER_SILENCE_TIMEOUT_MS = 500
 
-/** The cluster's time of silence, in milliseconds. */
+/** Returns after how many milliseconds without a message a server reports another one as silent. */
 export const serverSilenceTimeoutMs = ({
   silenceMs = DEFAULT_SERVER_SILENCE_TIMEOUT_MS,
 }: Pick<ClusterOptions, 'silenceMs'>): number => silenceMs
@@ -297,7 +297,7 @@ export interface ReplicaReport {
   readonly suspects: ServerId | null
   /** Why the replica's data is damaged. The manager then drops the member, and lets it join again. */
   readonly damage?: string
-  /** Set while no serving member has a sound copy of some row. No copy of the store can pass that row. */
+  /** Set while no serving member has a sound copy of some row. A snapshot cannot finish meanwhile. */
   readonly hasLostRow?: true
   /** Set by the joiner's sender while the joiner is far behind, even if that one has reported `synced`. */
   readonly isJoinerBehind?: true

@@ -18,39 +18,41 @@
 import { asKey, asSeq, type Key, type Seq } from './ids.ts'
 
 /** The prefix of the store's internal keys. Keys that clients write never begin with it. */
-const AREA = '\0catenary\0'
-export const RESERVED_KEYS_START = asKey(AREA)
+const RESERVED_PREFIX = '\0catenary\0'
+export const RESERVED_KEYS_START = asKey(RESERVED_PREFIX)
 /**
  * The greatest key that is reserved for internal use. It sorts directly after all keys that begin with
- * `AREA`.
+ * `RESERVED_PREFIX`.
  */
 export const RESERVED_KEYS_END = asKey('\0catenary\x01')
-const PART = `${AREA}p`
-const TOMBSTONE_PREFIX = `${AREA}g`
+const PART_PREFIX = `${RESERVED_PREFIX}p`
+const TOMBSTONE_PREFIX = `${RESERVED_PREFIX}g`
 export const TOMBSTONE_KEY_PREFIX = asKey(TOMBSTONE_PREFIX)
 /** The prefix of the keys of all trim records (see `trimRecordKey`). */
-export const TRIM_RECORD_KEY_PREFIX = asKey(`${AREA}t`)
-const HINT = `${AREA}n`
+export const TRIM_RECORD_KEY_PREFIX = asKey(`${RESERVED_PREFIX}t`)
+const HINT_PREFIX = `${RESERVED_PREFIX}n`
 /** The prefix of the hints that hide the write of a part from watchers. */
-const HIDING_HINT = `${HINT}-`
+const HIDING_HINT_PREFIX = `${HINT_PREFIX}-`
 /**
  * Returns a key for the store's internal use, which no client can write. `name` must not begin with `p`,
  * `g`, `t` or `n`, because those prefixes are taken by parts, tombstones, trim records and hints.
  */
-export const reservedKey = (name: string): Key => asKey(AREA + name)
+export const reservedKey = (name: string): Key => asKey(RESERVED_PREFIX + name)
 /**
  * The marker bytes at the start of a collection's root, which is stored under the key of a
  * collection such as a hash. A client's plain value never begins with these bytes.
  */
-const MARK = Uint8Array.from([0, 0xc5, 0xa7, 0x3e, 0x91, 0xd2, 0x6b, 0x0f])
+const ROOT_MARKER = Uint8Array.from([0, 0xc5, 0xa7, 0x3e, 0x91, 0xd2, 0x6b, 0x0f])
 const NUMBER_BYTES = 7
 /**
  * The byte after the marker holds the type in its two lowest bits, and the flag `PACKED`. Its upper half is 0
  * in a root without a body, and otherwise the number of counters plus one. `born`, the counters and the body
  * follow.
  */
-const [TYPE_BITS, PACKED, NUMBERS_SHIFT] = [0b11, 0b1000, 4]
-const NUMBERS_AT = MARK.length + 1
+const TYPE_BITS = 0b11
+const PACKED = 0b1000
+const NUMBERS_SHIFT = 4
+const NUMBERS_AT = ROOT_MARKER.length + 1
 
 /** A packed collection has at most this many members. */
 export const PACKED_COLLECTION_MEMBERS_MAX = 128
@@ -76,12 +78,12 @@ export interface CollectionRoot {
 }
 
 export const isReservedKey = (key: Key): boolean =>
-  key.charCodeAt(0) === 0 && (key.startsWith(AREA) || key === RESERVED_KEYS_END)
+  key.charCodeAt(0) === 0 && (key.startsWith(RESERVED_PREFIX) || key === RESERVED_KEYS_END)
 
 /** Whether a stored value is a root: the header of a collection, such as a hash, and not a plain value. */
 export function isCollectionRoot(value: Uint8Array): boolean {
-  if (value.length <= MARK.length || value[1] !== MARK[1]) return false
-  for (let i = 0; i < MARK.length; i++) if (value[i] !== MARK[i]) return false
+  if (value.length <= ROOT_MARKER.length || value[1] !== ROOT_MARKER[1]) return false
+  for (let i = 0; i < ROOT_MARKER.length; i++) if (value[i] !== ROOT_MARKER[i]) return false
   return true
 }
 
@@ -89,8 +91,8 @@ export function encodeCollectionRoot({ type, born, counts, body, isPacked }: Col
   const numbers = 1 + counts.length
   const bodyAt = NUMBERS_AT + numbers * NUMBER_BYTES
   const bytes = new Uint8Array(bodyAt + (body?.length ?? 0))
-  bytes.set(MARK)
-  bytes[MARK.length] =
+  bytes.set(ROOT_MARKER)
+  bytes[ROOT_MARKER.length] =
     COLLECTION_TYPES.indexOf(type) |
     (isPacked ? PACKED : 0) |
     (body === undefined ? 0 : numbers << NUMBERS_SHIFT)
@@ -109,17 +111,17 @@ export function encodeCollectionRoot({ type, born, counts, body, isPacked }: Col
  */
 export function decodeCollectionRoot(value: Uint8Array): CollectionRoot | null {
   if (!isCollectionRoot(value)) return null
-  const form = value[MARK.length] ?? 0
-  const numbers = form >>> NUMBERS_SHIFT
+  const layoutByte = value[ROOT_MARKER.length] ?? 0
+  const numbers = layoutByte >>> NUMBERS_SHIFT
   const bodyAt = numbers === 0 ? value.length : NUMBERS_AT + numbers * NUMBER_BYTES
   const counts: number[] = []
   for (let at = NUMBERS_AT + NUMBER_BYTES; at < bodyAt; at += NUMBER_BYTES) counts.push(numberAt(value, at))
   return {
-    type: COLLECTION_TYPES[form & TYPE_BITS] ?? 'hash',
+    type: COLLECTION_TYPES[layoutByte & TYPE_BITS] ?? 'hash',
     born: asSeq(numberAt(value, NUMBERS_AT)),
     counts,
     body: numbers === 0 ? undefined : value.subarray(bodyAt),
-    isPacked: (form & PACKED) !== 0,
+    isPacked: (layoutByte & PACKED) !== 0,
   }
 }
 
@@ -147,7 +149,8 @@ export function encodeSortableNumber(number: number): string {
  * Returns the common prefix of the internal keys that store a collection's parts, such as the fields of a
  * hash. `born` is the seq that created the collection.
  */
-export const collectionPartKeyPrefix = (key: Key, born: Seq): Key => asKey(PART + payloadOf(key, born))
+export const collectionPartKeyPrefix = (key: Key, born: Seq): Key =>
+  asKey(PART_PREFIX + encodeCollectionId(key, born))
 
 /** Returns the common prefix of the parts of every collection that has ever been stored under this key. */
 export const partKeyPrefixOfAnyCollection = (key: Key): Key =>
@@ -155,20 +158,21 @@ export const partKeyPrefixOfAnyCollection = (key: Key): Key =>
 
 /** Given the key of a part, returns that of its collection's tombstone. */
 export const tombstoneKeyForPart = ({ siblings }: DecodedCollectionPartKey): Key =>
-  asKey(TOMBSTONE_PREFIX + siblings.slice(PART.length))
+  asKey(TOMBSTONE_PREFIX + siblings.slice(PART_PREFIX.length))
 
 /**
  * Returns the key of a tombstone: the record that a collection was deleted, and that its members still have
  * to be removed from the store.
  */
-export const tombstoneKey = (key: Key, born: Seq): Key => asKey(TOMBSTONE_PREFIX + payloadOf(key, born))
+export const tombstoneKey = (key: Key, born: Seq): Key =>
+  asKey(TOMBSTONE_PREFIX + encodeCollectionId(key, born))
 
 /**
  * Returns the key of a trim record. It exists while a living collection has parts that a large trim has made
  * unreachable, and that still have to be removed from the store.
  */
 export const trimRecordKey = (key: Key, born: Seq): Key =>
-  asKey(TRIM_RECORD_KEY_PREFIX + payloadOf(key, born))
+  asKey(TRIM_RECORD_KEY_PREFIX + encodeCollectionId(key, born))
 
 /** Returns the collection that the key of a trim record names. */
 export function collectionOfTrimRecord(record: Key): { readonly key: Key; readonly born: Seq } {
@@ -180,31 +184,37 @@ export function collectionOfTrimRecord(record: Key): { readonly key: Key; readon
 
 /** Given the key of a tombstone or of a trim record, returns the common prefix of its collection's parts. */
 export const partPrefixOfTombstoneOrTrim = (record: Key): Key =>
-  asKey(PART + record.slice(TOMBSTONE_PREFIX.length))
+  asKey(PART_PREFIX + record.slice(TOMBSTONE_PREFIX.length))
 
 /** Given the common prefix of a collection's parts, returns the key of its trim record. */
 export const trimRecordKeyForPartPrefix = (siblings: Key): Key =>
-  asKey(TRIM_RECORD_KEY_PREFIX + siblings.slice(PART.length))
+  asKey(TRIM_RECORD_KEY_PREFIX + siblings.slice(PART_PREFIX.length))
 
 /** Whether a write with this key is a hint, which no store keeps. */
-export const isChangefeedHintKey = (key: Key): boolean => key.charCodeAt(0) === 0 && key.startsWith(HINT)
+export const isChangefeedHintKey = (key: Key): boolean =>
+  key.charCodeAt(0) === 0 && key.startsWith(HINT_PREFIX)
 
 /**
  * Returns the key of the hint that the changefeed treats as a write of this part or tombstone. If the entry
  * also writes the part itself, only the hint is shown.
  */
-export const changefeedHintKey = (key: Key): Key => asKey(HINT + key.slice(AREA.length))
+export const changefeedHintKey = (key: Key): Key => asKey(HINT_PREFIX + key.slice(RESERVED_PREFIX.length))
 
 /** Returns the key of the hint that hides the entry's write of this part, whose member has only moved. */
-export const hideFromChangefeedHintKey = (part: Key): Key => asKey(HIDING_HINT + part.slice(AREA.length))
+export const hideFromChangefeedHintKey = (part: Key): Key =>
+  asKey(HIDING_HINT_PREFIX + part.slice(RESERVED_PREFIX.length))
 
-export const isHideFromChangefeedHintKey = (key: Key): boolean => key.startsWith(HIDING_HINT)
+export const isHideFromChangefeedHintKey = (key: Key): boolean => key.startsWith(HIDING_HINT_PREFIX)
 
 /** Returns the key of the part or tombstone that a hint is about. */
 export const targetKeyOfChangefeedHint = (hint: Key): Key =>
-  asKey(AREA + hint.slice((isHideFromChangefeedHintKey(hint) ? HIDING_HINT : HINT).length))
+  asKey(
+    RESERVED_PREFIX +
+      hint.slice((isHideFromChangefeedHintKey(hint) ? HIDING_HINT_PREFIX : HINT_PREFIX).length),
+  )
 
-const payloadOf = (key: Key, born: Seq): string =>
+/** Identifies a collection inside internal keys: the key's length in two bytes, the key, and `born`. */
+const encodeCollectionId = (key: Key, born: Seq): string =>
   String.fromCharCode(key.length >>> 8, key.length & 0xff) + key + encodeSortableNumber(born)
 
 /**
@@ -218,8 +228,8 @@ export const MEMBER_KEY_TYPE_TAGS = { hash: 'm', set: 's', zset: 'z', list: 'l' 
 >
 /**
  * The size of a member's position in its collection. The position is a hash of the member's name. The
- * internal key of a member, such as a field of a hash, ends with a letter from `MEMBERS`, the position, and
- * the name. For a list, the key ends with the letter and the member's number instead.
+ * internal key of a member, such as a field of a hash, ends with a letter from `MEMBER_KEY_TYPE_TAGS`, the
+ * position, and the name. For a list, the key ends with the letter and the member's number instead.
  */
 export const MEMBER_NAME_HASH_BYTES = 4
 
@@ -245,8 +255,8 @@ export interface DecodedCollectionPartKey {
  * @returns null for any other key.
  */
 export function decodeCollectionPartKey(key: Key): DecodedCollectionPartKey | null {
-  if (!key.startsWith(PART)) return null
-  const from = PART.length + 2
+  if (!key.startsWith(PART_PREFIX)) return null
+  const from = PART_PREFIX.length + 2
   const end = from + key.charCodeAt(from - 2) * 0x100 + key.charCodeAt(from - 1)
   const kindAt = end + NUMBER_BYTES
   const type = COLLECTION_TYPES.find((each) => MEMBER_KEY_TYPE_TAGS[each] === key[kindAt]) ?? null

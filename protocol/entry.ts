@@ -92,11 +92,16 @@ export const emptyEntry = (epoch: Epoch, seq: Seq): Entry => ({
   sessions: null,
 })
 
+// Estimates of the memory for an entry's objects, for one copied version, and for one read in a result.
+const ENTRY_OVERHEAD_BYTES = 120
+const VERSION_BYTES = 8
+const READ_OVERHEAD_BYTES = 40
+
 /** Returns the approximate size of an entry in memory, for memory limits. */
 export const entryBytes = (entry: Entry): number => bytesBesideWrites(entry) + bytesOfWrites(entry.writes)
 
 export function bytesBesideWrites({ copied, events, origin }: EntryHeader): number {
-  const bytes = 120 + 8 * (copied?.length ?? 0) + (events?.length ?? 0)
+  const bytes = ENTRY_OVERHEAD_BYTES + VERSION_BYTES * (copied?.length ?? 0) + (events?.length ?? 0)
   return origin === null ? bytes : bytes + bytesOfWriteResult(origin.result)
 }
 
@@ -114,6 +119,6 @@ export function bytesOfWriteResult(result: WriteResult | Failure): number {
   if (result.type === 'unmatched') return result.current?.value.length ?? 0
   if (result.type !== 'read-back') return 0
   let bytes = 0
-  for (const read of result.reads) bytes += 40 + (read?.value.length ?? 0)
+  for (const read of result.reads) bytes += READ_OVERHEAD_BYTES + (read?.value.length ?? 0)
   return bytes
 }

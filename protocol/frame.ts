@@ -189,6 +189,10 @@ export const HANDSHAKE_FRAME_BYTES_MAX = 1024
 const FIXED_BYTES = 6
 const FLAGS = { listens: 1, scram: 2 } as const
 
+/**
+ * Encodes a hello: `MAGIC` (4 bytes), the newest version (1), the flags (1), three names that each begin with
+ * their length (1), and the oldest version (1).
+ */
 export function encodeHello(hello: Hello): Uint8Array {
   const texts = [hello.from, hello.to, hello.cluster].map((text) => new TextEncoder().encode(text))
   const payload = new Uint8Array(texts.reduce((bytes, text) => bytes + 1 + text.length, FIXED_BYTES + 1))

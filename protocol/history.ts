@@ -41,8 +41,9 @@ export function isSetBackSince({ known, heard }: { known: ChainConfig; heard: Ch
 }
 
 /**
- * The positions that a log must have, or else what a mirror or a watch has read is from another history.
- * Usually that is only the end of the last page of changes. The pages of a snapshot add later ones.
+ * The log positions that a mirror or a watch has read. If the chain's log lacks one of them, the data came
+ * from another history. Usually the only position is the end of the last page of changes. The pages of a
+ * snapshot add later ones.
  */
 export class SeenPositions {
   #positions: readonly LogPosition[]
@@ -55,7 +56,7 @@ export class SeenPositions {
     return this.#positions
   }
 
-  /** Notes the position of a page of a snapshot. Among those with one stamp, the last implies the others. */
+  /** Records the position of a page of a snapshot. Only the highest position of each stamp is kept. */
   add(position: LogPosition): void {
     const same = this.#positions.find(({ epoch }) => epoch === position.epoch)
     if (position.epoch === NO_EPOCH || (same !== undefined && same.seq >= position.seq)) return
@@ -69,7 +70,7 @@ export class SeenPositions {
     this.add(next)
   }
 
-  /** Returns the field `seen` of a request for the changes after a position, unless that position says all. */
+  /** Returns the field `seen` for a request for changes. It is omitted if `after` is the only position. */
   fieldOfRequest(after: LogPosition | null): { readonly seen?: readonly LogPosition[] } {
     const seen = this.#positions.filter(({ epoch, seq }) => epoch !== after?.epoch || seq !== after.seq)
     return seen.length === 0 ? {} : { seen }

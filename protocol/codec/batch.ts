@@ -9,11 +9,11 @@ import { PAYLOAD_KIND } from './payloads.ts'
  * clients and of other servers on the same port.
  */
 export type MessageBatch =
-  | (MeantFor & { readonly type: 'client'; readonly messages: readonly ClientToServerMessage[] })
+  | (ClusterAddressed & { readonly type: 'client'; readonly messages: readonly ClientToServerMessage[] })
   | { readonly type: 'server'; readonly messages: readonly ServerToClientMessage[] }
-  | (MeantFor & { readonly type: 'chain'; readonly items: readonly PeerMessageWithChainId[] })
+  | (ClusterAddressed & { readonly type: 'chain'; readonly items: readonly PeerMessageWithChainId[] })
 
-interface MeantFor {
+interface ClusterAddressed {
   /**
    * The id of the cluster that the messages are for. Absent if the sender does not know it yet, like a client
    * before its first map.

@@ -543,10 +543,10 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
   }
 }
 
-/** @returns null if the message is of another kind. */
 const readScrubJson = <Value>(reader: FieldReader, schema: Schema<Value>): Value =>
   parseJsonOrThrow(schema, reader.text(SCRUB_JSON_BYTES_MAX), (problem) => new CodecError(problem))
 
+/** @returns null if the message is of another kind. */
 function readScrubMessage(reader: FieldReader, kind: number, epoch: Epoch): ChainMessage | null {
   const json = <Value>(schema: Schema<Value>): Value => readScrubJson(reader, schema)
   switch (kind) {

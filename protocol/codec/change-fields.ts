@@ -41,7 +41,7 @@ export const MIRROR_PAGE: AddedMessageField<MirrorPage> = {
   },
 }
 
-/** Follows a request for changes. */
+/** Encodes `ChangefeedCommand.seen`. It follows a request for changes. */
 export const SEEN_POSITIONS: AddedMessageField<readonly LogPosition[]> = {
   tag: 1,
   isRequired: false,

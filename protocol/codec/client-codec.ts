@@ -228,19 +228,19 @@ function writeClientMessage(to: FieldWriter, message: ClientToServerMessage): vo
       writeChanges(to, message)
       break
     case 'map-request':
-      writeHead(to, CLIENT.map, message.call)
+      writeKindAndCall(to, CLIENT.map, message.call)
       break
     case 'status-request':
-      writeHead(to, CLIENT.status, message.call)
+      writeKindAndCall(to, CLIENT.status, message.call)
       break
     case 'ticket-request':
-      writeHead(to, CLIENT.ticket, message.call)
+      writeKindAndCall(to, CLIENT.ticket, message.call)
       break
     case 'returned':
-      writeDelegated(to, CLIENT.returned, message)
+      writeDelegationEnd(to, CLIENT.returned, message)
       break
     case 'listen':
-      writeHead(to, CLIENT.listen, message.call)
+      writeKindAndCall(to, CLIENT.listen, message.call)
       to.name(message.chain)
       to.count(message.session)
       to.flag(message.isOn)
@@ -250,18 +250,18 @@ function writeClientMessage(to: FieldWriter, message: ClientToServerMessage): vo
   }
 }
 
-function writeHead(to: FieldWriter, kind: number, call: number): void {
+function writeKindAndCall(to: FieldWriter, kind: number, call: number): void {
   to.byte(kind)
   to.count(call)
 }
 
 /** Writes a `recall` or `returned` message. These end a client's right to cache one key. */
-function writeDelegated(
+function writeDelegationEnd(
   to: FieldWriter,
   kind: number,
   { call, chain, key }: { readonly call: number; readonly chain: ChainId; readonly key: Key },
 ): void {
-  writeHead(to, kind, call)
+  writeKindAndCall(to, kind, call)
   to.name(chain)
   to.key(key)
 }
@@ -270,12 +270,12 @@ function writeRead(to: FieldWriter, message: ClientToServerMessage & { type: 're
   const { call, chain, command, options } = message
   const only = onlyKey(command)
   if (only !== null && options.consistency.type === 'strong' && options.atLeast === NO_SEQ) {
-    writeHead(to, CLIENT[message.delegate === true ? 'delegated-get' : 'strong-get'], call)
+    writeKindAndCall(to, CLIENT[message.delegate === true ? 'delegated-get' : 'strong-get'], call)
     to.name(chain)
     to.key(only)
     return
   }
-  writeHead(to, CLIENT[command.type], call)
+  writeKindAndCall(to, CLIENT[command.type], call)
   to.name(chain)
   if (command.type === 'call') {
     writeProgramCall(to, command)
@@ -302,7 +302,7 @@ function writeWrite(to: FieldWriter, message: ClientToServerMessage & { type: 'w
     command.condition === null &&
     command.expiry.type === 'set' &&
     command.expiry.atWallMs === 0
-  writeHead(to, plain ? CLIENT['plain-put'] : CLIENT.write, message.call)
+  writeKindAndCall(to, plain ? CLIENT['plain-put'] : CLIENT.write, message.call)
   to.name(message.chain)
   writeIdentity(to, message.identity)
   if (!plain) return writeWriteCommand(to, command)
@@ -314,7 +314,7 @@ function writeChanges(
   to: FieldWriter,
   { call, chain, command }: ClientToServerMessage & { type: 'changes' },
 ): void {
-  writeHead(to, CLIENT.changes, call)
+  writeKindAndCall(to, CLIENT.changes, call)
   to.name(chain)
   writeChangefeedCommand(to, command)
   if (command.mirror !== undefined) writeAddedField(to, MIRROR_REQUEST, command.mirror)
@@ -427,7 +427,7 @@ function writeServerMessage(to: FieldWriter, message: ServerToClientMessage): vo
       writeWriteReply(to, call, message.result)
       break
     case 'early-answer':
-      writeHead(to, SERVER['early-answer'], call)
+      writeKindAndCall(to, SERVER['early-answer'], call)
       to.count(message.requestNumber)
       to.count(message.at)
       writeWriteResult(to, message.result)
@@ -436,25 +436,25 @@ function writeServerMessage(to: FieldWriter, message: ServerToClientMessage): vo
       writeChangesReply(to, call, message.result)
       break
     case 'failed':
-      writeHead(to, SERVER.failed, call)
+      writeKindAndCall(to, SERVER.failed, call)
       to.name(message.failure.code)
       to.text(message.failure.message)
       to.flag(message.map !== null)
       if (message.map !== null) to.text(clusterMapToJson(message.map))
       break
     case 'map-reply':
-      writeHead(to, SERVER.map, call)
+      writeKindAndCall(to, SERVER.map, call)
       to.text(clusterMapToJson(message.map))
       break
     case 'status-reply':
-      writeHead(to, SERVER.status, call)
+      writeKindAndCall(to, SERVER.status, call)
       to.text(message.json)
       break
     case 'recall':
-      writeDelegated(to, SERVER.recall, message)
+      writeDelegationEnd(to, SERVER.recall, message)
       break
     case 'held':
-      writeHead(to, SERVER.held, call)
+      writeKindAndCall(to, SERVER.held, call)
       break
     default:
       unreachable(message)
@@ -463,7 +463,7 @@ function writeServerMessage(to: FieldWriter, message: ServerToClientMessage): vo
 
 function writeChangesReply(to: FieldWriter, call: number, result: ChangefeedPage): void {
   const { move, mirror, cacheRefusal } = result
-  writeHead(to, move === undefined ? SERVER.changes : SERVER['changes-moved'], call)
+  writeKindAndCall(to, move === undefined ? SERVER.changes : SERVER['changes-moved'], call)
   writeChangefeedPage(to, result)
   if (move !== undefined) writeChangefeedSlotMove(to, move)
   if (mirror !== undefined) writeAddedField(to, MIRROR_PAGE, mirror)
@@ -480,16 +480,16 @@ function readChangesReply(reader: FieldReader, hasMove: boolean): ChangefeedPage
 
 function writeWriteReply(to: FieldWriter, call: number, result: WriteResult): void {
   if (result.type === 'written' && result.number === null) {
-    writeHead(to, SERVER.written, call)
+    writeKindAndCall(to, SERVER.written, call)
     return to.count(result.version)
   }
-  writeHead(to, SERVER.result, call)
+  writeKindAndCall(to, SERVER.result, call)
   writeWriteResult(to, result)
 }
 
 function writeReadResult(to: FieldWriter, call: number, result: ReadResult): void {
   if (result.type === 'page') {
-    writeHead(to, SERVER.page, call)
+    writeKindAndCall(to, SERVER.page, call)
     to.count(result.at)
     to.flag(result.committed)
     to.flag(result.more)
@@ -505,7 +505,7 @@ function writeReadResult(to: FieldWriter, call: number, result: ReadResult): voi
   const only = result.values.length === 1 ? result.values[0] : undefined
   if (only !== undefined && result.committed) {
     const { delegation } = result
-    writeHead(to, delegation === undefined ? SERVER.value : SERVER['delegated-value'], call)
+    writeKindAndCall(to, delegation === undefined ? SERVER.value : SERVER['delegated-value'], call)
     if (delegation !== undefined) {
       to.count(delegation.ms)
       to.count(delegation.recalls)
@@ -518,7 +518,7 @@ function writeReadResult(to: FieldWriter, call: number, result: ReadResult): voi
     if (result.cacheRefusal !== undefined) writeAddedField(to, CACHE_REFUSAL, result.cacheRefusal)
     return
   }
-  writeHead(to, SERVER.values, call)
+  writeKindAndCall(to, SERVER.values, call)
   to.count(result.at)
   to.flag(result.committed)
   to.list(result.values, writeVersionedValue)

@@ -1,7 +1,7 @@
 /**
- * The batch is the unit of replication. The head encodes each entry once, behind the one before it. The link,
- * the log on disk and the log in memory pass those bytes on as they are, and the store points into them. A
- * replica keeps a few numbers for each entry, and decodes an entry only for somebody who asks for it.
+ * The batch is the unit of replication. The head encodes each entry once, directly after the previous one.
+ * The link, the log on disk and the log in memory pass those bytes on unchanged, and the store points into
+ * them. A replica keeps a small index row for each entry, and decodes an entry only on demand.
  */
 import {
   bytesBesideWrites,
@@ -55,13 +55,18 @@ export interface BatchVisitor {
 }
 
 /**
- * The columns of a row in a block's index. `to` is the offset at which the entry ends. `size` and `items` are
- * sums over the block up to there: of `entryBytes`, and of the list items, which a payload limits.
+ * The columns of an entry's row in a block's index:
+ * - `to`: the offset at which the entry ends.
+ * - `size`: the sum of `entryBytes` over the block, up to and including this entry.
+ * - `items`: the same sum for list items, whose number in one payload is limited.
+ * - `writesAt`: the offset of the entry's list of writes.
+ * - `flags`: the bits `PLAIN` and `CONTINUES_RUN`.
  */
 const COLUMN = { to: 0, size: 1, items: 2, writesAt: 3, flags: 4 } as const
 const COLUMNS = 5
-/** Each write of the entry stores a value for ever, under a key that is not reserved. */
+/** Each write of the entry stores a value without an expiry time, under a key that is not reserved. */
 const PLAIN = 1
+/** The entry belongs to the same run as the previous one (see `BatchVisitor.onRun`). */
 const CONTINUES_RUN = 2
 
 /** Entries that lie one after the other in a buffer, and their index. A block only grows. */
@@ -254,7 +259,7 @@ export class EntryBatch implements Iterable<Entry> {
     return asSeq(this.firstSeq + this.length - 1)
   }
 
-  // The next four take a seq that the batch has.
+  // The seq that is passed to `positionAt`, `headerAt` or `entryAt` must be in the batch.
 
   positionAt(seq: Seq): LogPosition {
     return { epoch: asEpoch(this.#block.seek(seq - this.#block.firstSeq).count()), seq }
@@ -295,7 +300,7 @@ export class EntryBatch implements Iterable<Entry> {
       found ??= []
       found.push(this.#decode(i))
     }
-    return found ?? NOTHING
+    return found ?? NO_DECODED_ENTRIES
   }
 
   /** Goes through the runs and their writes in order. It copies no value. */
@@ -308,10 +313,10 @@ export class EntryBatch implements Iterable<Entry> {
       while (next < end && (block.get(next, COLUMN.flags) & CONTINUES_RUN) !== 0)
       onRun?.(first, next - start)
       if (onWrite === undefined) continue
-      let later = 0
+      let indexInRun = 0
       const visit = (write: WriteInPlace, position: number) =>
-        onWrite(write, asSeq(versionOfWrite(first, position) + later), asSeq(first.seq + later))
-      for (; start + later < next; later++) block.visitWrites(start + later, visit)
+        onWrite(write, asSeq(versionOfWrite(first, position) + indexInRun), asSeq(first.seq + indexInRun))
+      for (; start + indexInRun < next; indexInRun++) block.visitWrites(start + indexInRun, visit)
     }
   }
 
@@ -336,7 +341,7 @@ export class EntryBatch implements Iterable<Entry> {
   }
 }
 
-const NOTHING: readonly Entry[] = []
+const NO_DECODED_ENTRIES: readonly Entry[] = []
 export const NO_ENTRIES = new EntryBatch(new EntryBlock(new FieldReader(new Uint8Array(0)), 0))
 
 /**
@@ -364,18 +369,18 @@ export function decodeEntries(bytes: Uint8Array): {
 const SHARED_BYTES_MAX = 16 * 1024
 
 /**
- * Puts the new entries of one log behind the earlier ones, in buffers that hold nothing else. So a log of
- * many small batches is a few large ones, and keeps no buffer of a socket in memory.
+ * Packs the entries of one log one after the other into buffers that hold nothing else. So many small batches
+ * can be joined into a few large ones, and the log keeps no socket's buffer in memory.
  */
 export class EntryPacker {
   readonly #writer = new FieldWriter()
-  #open: EntryBlock | null = null
+  #openBlock: EntryBlock | null = null
 
   encode(entry: Entry): EntryBatch {
     const to = this.#writer
     to.begin()
     writeEntry(to, entry)
-    if (to.length > SHARED_BYTES_MAX) return decodeEntries(ownBytes(to.end())).entries
+    if (to.length > SHARED_BYTES_MAX) return decodeEntries(withOwnBuffer(to.end())).entries
     const block = this.#blockFor(entry.seq)
     const { length } = block
     block.read(block.seek(length))
@@ -385,7 +390,7 @@ export class EntryPacker {
   copy(entries: EntryBatch): EntryBatch {
     const { bytes } = entries
     let block: EntryBlock
-    if (bytes.length > SHARED_BYTES_MAX) block = new EntryBlock(new FieldReader(ownBytes(bytes)), 0)
+    if (bytes.length > SHARED_BYTES_MAX) block = new EntryBlock(new FieldReader(withOwnBuffer(bytes)), 0)
     else {
       this.#writer.begin()
       this.#writer.copy(bytes)
@@ -400,14 +405,14 @@ export class EntryPacker {
   #blockFor(seq: Seq): EntryBlock {
     const { memory } = this.#writer
     const from = this.#writer.endInPlace()
-    const open = this.#open
+    const open = this.#openBlock
     const isAtEnd = open?.reader.payload === memory && open.get(open.length - 1, COLUMN.to) === from
-    this.#open =
+    this.#openBlock =
       isAtEnd && open.firstSeq + open.length === seq ? open : new EntryBlock(new FieldReader(memory), from)
-    return this.#open
+    return this.#openBlock
   }
 }
 
 /** Copies bytes, unless they fill nearly all of their buffer. */
-const ownBytes = (bytes: Uint8Array): Uint8Array =>
+const withOwnBuffer = (bytes: Uint8Array): Uint8Array =>
   bytes.length > 0.9 * bytes.buffer.byteLength ? bytes : bytes.slice()

@@ -29,22 +29,23 @@ export const NO_ORIGIN_SESSION_ID = 0
 const SESSIONS = { some: 1, opens: 2, expired: 4, owner: 8 } as const
 const MOVES = 16
 const EVENTS = 32
+const ALL_FLAGS = 0b11_1111
 
 /** The position of the entry that is being read or was read last, for error messages. */
-let begunEpoch = NO_EPOCH
-let begunSeq = NO_SEQ
+let lastReadEpoch = NO_EPOCH
+let lastReadSeq = NO_SEQ
 
-export const positionLastRead = (): LogPosition => ({ epoch: begunEpoch, seq: begunSeq })
+export const positionLastRead = (): LogPosition => ({ epoch: lastReadEpoch, seq: lastReadSeq })
 
 export function resetEntryErrorLocation(): void {
-  begunEpoch = NO_EPOCH
-  begunSeq = NO_SEQ
+  lastReadEpoch = NO_EPOCH
+  lastReadSeq = NO_SEQ
 }
 
 /** Adds the chain and the seq of the entry to a decoding error. Returns any other error unchanged. */
 export const addEntryLocationToError = (chain: ChainId, error: unknown): unknown =>
   error instanceof CodecError && !(error instanceof UndecodableMessageError)
-    ? new UndecodableMessageError(chain, begunSeq, error)
+    ? new UndecodableMessageError(chain, lastReadSeq, error)
     : error
 
 export const readSeq = (reader: FieldReader): Seq => asSeq(reader.count())
@@ -54,7 +55,7 @@ export function writeEntry(to: FieldWriter, entry: Entry): void {
   to.count(entry.seq)
   if (entry.origin === null) to.count(NO_ORIGIN_SESSION_ID)
   else writeEntryOrigin(to, entry.origin)
-  writeSessionChange(to, entry)
+  writeOptionalFields(to, entry)
   to.list(entry.writes, writeKeyWrite)
 }
 
@@ -62,11 +63,13 @@ export function writeEntry(to: FieldWriter, entry: Entry): void {
 export function readEntryHeader(reader: FieldReader): EntryHeader {
   const epoch = asEpoch(reader.count())
   const seq = readSeq(reader)
-  begunEpoch = epoch
-  begunSeq = seq
+  lastReadEpoch = epoch
+  lastReadSeq = seq
   const origin = readEntryOrigin(reader)
-  const changes = readSessionChange(reader)
-  return changes === NO_CHANGES ? { epoch, seq, origin, sessions: null } : { epoch, seq, origin, ...changes }
+  const optional = readOptionalFields(reader)
+  return optional === NO_OPTIONAL_FIELDS
+    ? { epoch, seq, origin, sessions: null }
+    : { epoch, seq, origin, ...optional }
 }
 
 export function writeEntryOrigin(to: FieldWriter, origin: EntryOriginRequest): void {
@@ -99,16 +102,16 @@ export const readKeyWrite = (reader: FieldReader): KeyWrite => ({
   expiresAtWallMs: reader.millis(),
 })
 
-type EntryChanges = Pick<Entry, 'sessions' | 'shift' | 'copied' | 'events'>
+type OptionalFields = Pick<Entry, 'sessions' | 'shift' | 'copied' | 'events'>
 
-function writeSessionChange(to: FieldWriter, { sessions, shift = 0, copied, events }: EntryChanges): void {
+function writeOptionalFields(to: FieldWriter, { sessions, shift = 0, copied, events }: OptionalFields): void {
   const moves = shift === 0 && copied === undefined ? 0 : MOVES
-  const more = moves | (events === undefined ? 0 : EVENTS)
-  if (sessions === null) to.byte(more)
+  const otherFlags = moves | (events === undefined ? 0 : EVENTS)
+  if (sessions === null) to.byte(otherFlags)
   else {
     const { opens = false, expired = null, owner = null } = sessions
     const bits = SESSIONS.some | (opens ? SESSIONS.opens : 0) | (expired === null ? 0 : SESSIONS.expired)
-    to.byte(more | bits | (owner === null ? 0 : SESSIONS.owner))
+    to.byte(otherFlags | bits | (owner === null ? 0 : SESSIONS.owner))
     if (owner !== null) to.text(owner)
     if (expired !== null) to.list(expired, writeSessionId)
   }
@@ -119,10 +122,10 @@ function writeSessionChange(to: FieldWriter, { sessions, shift = 0, copied, even
   if (copied !== undefined) to.list(copied, (_, version) => to.count(version))
 }
 
-function readSessionChange(reader: FieldReader): EntryChanges {
+function readOptionalFields(reader: FieldReader): OptionalFields {
   const bits = reader.byte()
-  if (bits === 0) return NO_CHANGES
-  if (bits > 63) return throwUnknownKind('session change', bits)
+  if (bits === 0) return NO_OPTIONAL_FIELDS
+  if (bits > ALL_FLAGS) return throwUnknownKind('session change', bits)
   const sessions: SessionTableChange | null =
     (bits & SESSIONS.some) === 0
       ? null
@@ -131,17 +134,17 @@ function readSessionChange(reader: FieldReader): EntryChanges {
           ...((bits & SESSIONS.opens) !== 0 && { opens: true }),
           ...((bits & SESSIONS.expired) !== 0 && { expired: reader.list(readSessionId) }),
         }
-  const changes = (bits & EVENTS) === 0 ? { sessions } : { sessions, events: reader.bytes() }
-  if ((bits & MOVES) === 0) return changes
+  const optional = (bits & EVENTS) === 0 ? { sessions } : { sessions, events: reader.bytes() }
+  if ((bits & MOVES) === 0) return optional
   const shift = reader.count()
   return {
-    ...changes,
+    ...optional,
     ...(shift > 0 && { shift }),
     ...(reader.flag() && { copied: reader.list(readSeq) }),
   }
 }
 
-const NO_CHANGES: EntryChanges = { sessions: null }
+const NO_OPTIONAL_FIELDS: OptionalFields = { sessions: null }
 
 const writeSessionId = (to: FieldWriter, session: SessionId): void => to.count(session)
 

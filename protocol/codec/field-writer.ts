@@ -60,7 +60,7 @@ export class FieldWriter {
 
   /**
    * Ends the payload like `end`.
-   * @returns the offset at which it begins in what has been `memory`.
+   * @returns the payload's offset in `memory`. Read `memory` first, because this call may replace it.
    */
   endInPlace(): number {
     const start = this.#start

@@ -42,7 +42,9 @@ export function throwUnknownKind(what: string, kind: number): never {
 const SHORT_BYTES = 64
 /** The most characters that are passed to one call of `String.fromCharCode`. */
 const CHARACTERS_MAX = 4096
+/** Values up to this size are copied into a shared slab. */
 const SMALL_BYTES = 512
+/** Values of at least this size are not copied if they fill nearly all of their buffer. */
 const LARGE_BYTES = 64 * 1024
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const { fromCharCode } = String
@@ -109,7 +111,7 @@ export class FieldReader {
   }
 
   byte(): number {
-    if (this.#at >= this.payload.length) return this.#refuse('a byte')
+    if (this.#at >= this.payload.length) return this.#throwExpected('a byte')
     return this.payload[this.#at++] as number
   }
 
@@ -120,12 +122,12 @@ export class FieldReader {
   }
 
   skip(bytes: number): void {
-    this.#take(bytes)
+    this.#advance(bytes)
   }
 
   flag(): boolean {
     const byte = this.byte()
-    return byte <= 1 ? byte === 1 : this.#refuse('a flag')
+    return byte <= 1 ? byte === 1 : this.#throwExpected('a flag')
   }
 
   /** Reads a whole number from 0 to 2^53 - 1. */
@@ -140,9 +142,9 @@ export class FieldReader {
       const byte = this.byte()
       value += (byte & 0x7f) * scale
       if (byte >= 0x80) continue
-      return value <= WIRE_INTEGER_MAX ? value : this.#refuse('a count')
+      return value <= WIRE_INTEGER_MAX ? value : this.#throwExpected('a count')
     }
-    return this.#refuse('a count')
+    return this.#throwExpected('a count')
   }
 
   integer(): number {
@@ -154,9 +156,9 @@ export class FieldReader {
   /** Reads a time. It is not negative, and may have a fraction. */
   millis(): Millis {
     if (!this.flag()) return asMillis(0)
-    const at = this.#take(8)
+    const at = this.#advance(8)
     const value = this.#view.getFloat64(at)
-    return isValidMillis(value) ? asMillis(value) : this.#refuse('a time')
+    return isValidMillis(value) ? asMillis(value) : this.#throwExpected('a time')
   }
 
   /** Reads a key. Each character is one byte. */
@@ -171,7 +173,7 @@ export class FieldReader {
    */
   skipKey(): number {
     const length = this.count()
-    const at = this.#take(length)
+    const at = this.#advance(length)
     this.#keyBytes += length
     if (this.#keyBytes > this.#keyBytesMax)
       throw new CodecError(`a payload with more than ${this.#keyBytesMax} bytes of keys`)
@@ -186,12 +188,12 @@ export class FieldReader {
    */
   text(bytesMax = Number.POSITIVE_INFINITY): string {
     const length = this.count()
-    if (length > bytesMax) return this.#refuse(`a text of at most ${bytesMax} bytes`)
-    const at = this.#take(length)
+    if (length > bytesMax) return this.#throwExpected(`a text of at most ${bytesMax} bytes`)
+    const at = this.#advance(length)
     try {
       return utf8.decode(this.payload.subarray(at, at + length))
     } catch {
-      return this.#refuse('a text')
+      return this.#throwExpected('a text')
     }
   }
 
@@ -204,7 +206,7 @@ export class FieldReader {
     const length = this.count()
     const lastName = lastNames[length]
     if (lastName?.length !== length) return this.#newName(from)
-    const at = this.#take(length)
+    const at = this.#advance(length)
     for (let i = 0; i < length; i++)
       if (this.payload[at + i] !== lastName.charCodeAt(i)) return this.#newName(from)
     return lastName
@@ -218,12 +220,12 @@ export class FieldReader {
   }
 
   bytes(): Uint8Array {
-    return this.#keep(this.count())
+    return this.#readValue(this.count())
   }
 
   bytesOrNull(): Uint8Array | null {
     const length = this.count() - 1
-    return length < 0 ? null : this.#keep(length)
+    return length < 0 ? null : this.#readValue(length)
   }
 
   /**
@@ -232,7 +234,7 @@ export class FieldReader {
    */
   skipBytesOrNull(): number {
     const length = this.count() - 1
-    if (length > 0) this.#take(length)
+    if (length > 0) this.#advance(length)
     return length
   }
 
@@ -240,11 +242,11 @@ export class FieldReader {
    * Copies a value out of the payload, so that a stored value does not keep the socket's whole buffer in
    * memory. A large value that fills nearly all of that buffer is not copied.
    */
-  #keep(length: number): Uint8Array {
-    const at = this.#take(length)
+  #readValue(length: number): Uint8Array {
+    const at = this.#advance(length)
     if (length <= SMALL_BYTES) return slab.copySmall(this.#view, at, length)
-    const isAlone = length >= LARGE_BYTES && length > 0.9 * this.payload.buffer.byteLength
-    return isAlone ? this.payload.subarray(at, at + length) : this.payload.slice(at, at + length)
+    const fillsBuffer = length >= LARGE_BYTES && length > 0.9 * this.payload.buffer.byteLength
+    return fillsBuffer ? this.payload.subarray(at, at + length) : this.payload.slice(at, at + length)
   }
 
   /**
@@ -253,7 +255,7 @@ export class FieldReader {
    */
   listLength(): number {
     const length = this.count()
-    if (length > this.payload.length - this.#at) return this.#refuse('a shorter list')
+    if (length > this.payload.length - this.#at) return this.#throwExpected('a shorter list')
     this.#items += length
     if (this.#items > this.#itemsMax) throw new CodecError(`a payload of more than ${this.#itemsMax} items`)
     return length
@@ -272,17 +274,17 @@ export class FieldReader {
 
   /** Checks that everything has been read. */
   end(): void {
-    if (!this.done) this.#refuse('the end')
+    if (!this.done) this.#throwExpected('the end')
   }
 
-  #take(bytes: number): number {
+  #advance(bytes: number): number {
     const at = this.#at
-    if (bytes > this.payload.length - at) return this.#refuse(`${bytes} bytes`)
+    if (bytes > this.payload.length - at) return this.#throwExpected(`${bytes} bytes`)
     this.#at = at + bytes
     return at
   }
 
-  #refuse(expected: string): never {
+  #throwExpected(expected: string): never {
     throw new CodecError(`byte ${this.#at} of ${this.payload.length}: expected ${expected}`)
   }
 }
