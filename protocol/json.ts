@@ -2,7 +2,7 @@
  * Reads JSON from disks, znodes and peers with a schema of the library valibot. A schema drops the fields
  * that it does not know, so a newer version may add some.
  *
- * The message of a schema says what was expected, as a noun: "a whole number". `problemOf` makes a sentence
+ * The message of a schema says what was expected, as a noun: "a whole number". `describeMismatch` makes a sentence
  * of it.
  */
 
@@ -35,40 +35,40 @@ export function parseJsonWithSchema<Value>(schema: Schema<Value>, text: string):
   } catch {
     return null
   }
-  const result = v.safeParse(schema, data, FIRST_ISSUE)
+  const result = v.safeParse(schema, data, PARSE_OPTIONS)
   return result.success ? result.output : null
 }
 
-/** @throws the error that `refuse` creates from a description such as `epoch: "7" is not a number`. */
+/** @throws the error that `createError` creates from a description such as `epoch: "7" is not a number`. */
 export function parseJsonOrThrow<Value>(
   schema: Schema<Value>,
   text: string,
-  refuse: (problem: string) => Error,
+  createError: (problem: string) => Error,
 ): Value {
   let data: unknown
   try {
     data = JSON.parse(text)
   } catch {
-    throw refuse('it is not JSON')
+    throw createError('it is not JSON')
   }
   return parseWithSchemaOrThrow(schema, data, ({ where, what }) =>
-    refuse(where === '' ? what : `${where}: ${what}`),
+    createError(where === '' ? what : `${where}: ${what}`),
   )
 }
 
-/** @throws the error that `refuse` makes, if the data does not fit the schema. */
+/** @throws the error that `createError` makes, if the data does not fit the schema. */
 export function parseWithSchemaOrThrow<Value>(
   schema: Schema<Value>,
   data: unknown,
-  refuse: (problem: SchemaMismatch) => Error,
+  createError: (problem: SchemaMismatch) => Error,
 ): Value {
-  const result = v.safeParse(schema, data, FIRST_ISSUE)
+  const result = v.safeParse(schema, data, PARSE_OPTIONS)
   if (result.success) return result.output
-  throw refuse(problemOf(result.issues[0]))
+  throw createError(describeMismatch(result.issues[0]))
 }
 
-const FIRST_ISSUE = { abortEarly: true, message: expectationOf }
-const SHOWN_MAX = 60
+const PARSE_OPTIONS = { abortEarly: true, message: describeExpectedValue }
+const QUOTED_INPUT_LENGTH_MAX = 60
 const EXPECTATIONS: Readonly<Record<string, string>> = {
   string: 'a string',
   number: 'a number',
@@ -78,14 +78,14 @@ const EXPECTATIONS: Readonly<Record<string, string>> = {
 }
 
 /** Describes the expected value, for a schema that has no message of its own. */
-function expectationOf({ type, expected }: v.GenericIssue): string {
+function describeExpectedValue({ type, expected }: v.GenericIssue): string {
   if (expected === 'Object') return 'an object'
   if (type === 'picklist' || type === 'variant')
     return `one of ${expected?.replace(/["()]/g, '').replaceAll(' | ', ', ')}`
   return EXPECTATIONS[type] ?? expected ?? 'allowed here'
 }
 
-function problemOf(issue: v.GenericIssue): SchemaMismatch {
+function describeMismatch(issue: v.GenericIssue): SchemaMismatch {
   const where = v.getDotPath(issue) ?? ''
   return {
     where,
@@ -96,7 +96,7 @@ function problemOf(issue: v.GenericIssue): SchemaMismatch {
 function formatInput({ input, received }: v.GenericIssue): string {
   try {
     const text = JSON.stringify(input)
-    return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX - 3)}...` : text
+    return text.length > QUOTED_INPUT_LENGTH_MAX ? `${text.slice(0, QUOTED_INPUT_LENGTH_MAX - 3)}...` : text
   } catch {
     return received // the value is nested too deeply to be printed
   }

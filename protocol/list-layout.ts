@@ -34,7 +34,12 @@ const MINUS = 45
 const ZERO = 48
 const CR = 13
 const LF = 10
-const CHUNK = 'c'
+const CRLF_BYTES = 2
+/** The bytes of an inline item beside its digits and its content: `$` and two line ends. */
+const INLINE_FRAME_BYTES = 5
+/** The bytes of a large item's placeholder beside its digits: `$-` and one line end. */
+const LARGE_FRAME_BYTES = 4
+const CHUNK_KEY_TAG = 'c'
 const NO_BYTES = new Uint8Array(0)
 
 export const listCountersOfRoot = ({ counts }: CollectionRoot): ListRootCounters => ({
@@ -44,9 +49,9 @@ export const listCountersOfRoot = ({ counts }: CollectionRoot): ListRootCounters
 })
 
 /** Returns the end of the key of the chunk whose range begins at `start`. */
-export const chunkKeySuffix = (start: number): string => CHUNK + encodeSortableNumber(start)
+export const chunkKeySuffix = (start: number): string => CHUNK_KEY_TAG + encodeSortableNumber(start)
 
-/** Returns the end of the key of a large item. Notes about any item use that key, too. */
+/** Returns the end of the key of a large item. The changefeed's hints name any item by such a key. */
 export const largeItemKeySuffix = (number: number): string =>
   MEMBER_KEY_TYPE_TAGS.list + encodeSortableNumber(number)
 
@@ -65,10 +70,10 @@ export function itemEndOffset(bytes: Uint8Array, at: number): number {
   let i = isLarge ? at + 2 : at + 1
   let length = 0
   for (let digit = bytes[i] ?? CR; digit !== CR; digit = bytes[++i] ?? CR) length = length * 10 + digit - ZERO
-  return isLarge ? i + 2 : i + length + 4
+  return isLarge ? i + CRLF_BYTES : i + length + 2 * CRLF_BYTES
 }
 
-/** Returns the offset of an item, or of the end of the run if `number` follows its last item. */
+/** Returns the offset of an item. For the number after the last item, returns where that item ends. */
 export function itemOffset({ bytes, at, first }: EncodedListItems, number: number): number {
   let offset = at
   for (let left = number - first; left > 0; left--) offset = itemEndOffset(bytes, offset)
@@ -77,14 +82,15 @@ export function itemOffset({ bytes, at, first }: EncodedListItems, number: numbe
 
 /** Returns the item that is encoded from `at` to `end`. It shares the memory of `bytes`. */
 export const sliceItem = (bytes: Uint8Array, at: number, end: number): Uint8Array =>
-  bytes.subarray(bytes.indexOf(LF, at) + 1, end - 2)
+  bytes.subarray(bytes.indexOf(LF, at) + 1, end - CRLF_BYTES)
 
-const digitsOf = (length: number): number => (length < 10 ? 1 : String(length).length)
+const digitCount = (length: number): number => (length < 10 ? 1 : String(length).length)
 
-/** Returns the size of encoded items, of which those with more than `inlineMax` bytes are left out. */
+/** Returns the encoded size of items. For an item above `inlineMax` bytes, only its length is encoded. */
 export function encodedItemsBytes(items: readonly Uint8Array[], inlineMax: number): number {
   let bytes = 0
-  for (const { length } of items) bytes += digitsOf(length) + (length > inlineMax ? 4 : 5 + length)
+  for (const { length } of items)
+    bytes += digitCount(length) + (length > inlineMax ? LARGE_FRAME_BYTES : INLINE_FRAME_BYTES + length)
   return bytes
 }
 
@@ -130,16 +136,16 @@ export function* iterateListItems(
   const end = first + size
   for (let number = first; number < end; ) {
     const start = chunkItems === 0 ? first : number - (number % chunkItems)
-    const run =
+    const encoded =
       chunkItems === 0
         ? { bytes: root.body ?? NO_BYTES, at: 0, first }
         : encodedItemsOfChunk(requireStoredListPart(part(chunkKeySuffix(start))), start)
     const stop = chunkItems === 0 ? end : Math.min(end, start + chunkItems)
-    for (let at = itemOffset(run, number); number < stop; number++) {
-      const next = itemEndOffset(run.bytes, at)
-      yield isLargeItemAt(run.bytes, at)
+    for (let at = itemOffset(encoded, number); number < stop; number++) {
+      const next = itemEndOffset(encoded.bytes, at)
+      yield isLargeItemAt(encoded.bytes, at)
         ? requireStoredListPart(part(largeItemKeySuffix(number)))
-        : sliceItem(run.bytes, at, next)
+        : sliceItem(encoded.bytes, at, next)
       at = next
     }
   }

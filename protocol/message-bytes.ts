@@ -22,6 +22,8 @@ import type { PeerMessage } from './peer-messages.ts'
 const MESSAGE_BYTES = 64
 /** Size of one item of a list without its key and value. */
 const ITEM_BYTES = 32
+/** Size of a message that carries the cluster map, without the map. */
+const MAP_MESSAGE_BYTES = 1024
 
 /** Returns the size of a key with its value in a page of a snapshot or a scan. */
 const itemBytes = ({ key, value }: { readonly key: Key; readonly value: Uint8Array | null }): number =>
@@ -61,7 +63,7 @@ export function serverToClientMessageBytes(message: ServerToClientMessage): numb
   if (message.type === 'held') return MESSAGE_BYTES
   if (message.type === 'recall') return MESSAGE_BYTES + message.key.length
   const { map } = message
-  return 1024 + (map === null ? 0 : clusterMapToJson(map).length)
+  return MAP_MESSAGE_BYTES + (map === null ? 0 : clusterMapToJson(map).length)
 }
 
 function changesBytes({ changes }: ChangefeedPage): number {

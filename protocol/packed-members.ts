@@ -1,14 +1,17 @@
 /**
- * The body of a packed hash or set. It begins with an index, which has the position (four bytes) and the
- * start (two bytes) of each member, for a binary search. The members follow in the same order, by position
- * and then by name, which is also the order of a large collection's parts.
+ * The body of a packed hash or set. It begins with an index for binary search, which has two numbers for each
+ * member: its position (a hash of its name, four bytes) and its start (its offset after the index, two
+ * bytes). The members follow. Like the parts of a large collection, they are sorted by position and then by
+ * name.
  *
  * Each name, and in a hash each value, is stored as a bulk string of the Redis protocol (`$3\r\nabc\r\n`). So
  * a reply that lists all members is one copy of these bytes.
  */
 import { MEMBER_NAME_HASH_BYTES } from './collections.ts'
 
-const INDEX_BYTES = MEMBER_NAME_HASH_BYTES + 2
+const START_BYTES = 2
+const INDEX_ENTRY_BYTES = MEMBER_NAME_HASH_BYTES + START_BYTES
+const CRLF_BYTES = 2
 const CR = 13
 const LF = 10
 const DOLLAR = 36
@@ -61,22 +64,25 @@ export class PackedCollectionMembers {
     const { body } = this
     const start = this.startOf(index)
     let name = ''
-    for (let i = contentAt(body, start), end = this.nameEndOf(index) - 2; i < end; i++)
+    for (let i = contentAt(body, start), end = this.nameEndOf(index) - CRLF_BYTES; i < end; i++)
       name += String.fromCharCode(body[i] ?? 0)
     return { name, value: this.valueAt(index), position: this.#positionAt(index) }
   }
 
   valueAt(index: number): Uint8Array {
     if (!this.#hasValues) return NO_VALUE
-    return this.body.subarray(contentAt(this.body, this.nameEndOf(index)), this.startOf(index + 1) - 2)
+    return this.body.subarray(
+      contentAt(this.body, this.nameEndOf(index)),
+      this.startOf(index + 1) - CRLF_BYTES,
+    )
   }
 
   /** Returns where a member begins in the body. For the index `size`, that is the end of the body. */
   startOf(index: number): number {
     const { body, size } = this
     if (index === size) return body.length
-    const at = index * INDEX_BYTES + MEMBER_NAME_HASH_BYTES
-    return size * INDEX_BYTES + (((body[at] ?? 0) << 8) | (body[at + 1] ?? 0))
+    const at = index * INDEX_ENTRY_BYTES + MEMBER_NAME_HASH_BYTES
+    return size * INDEX_ENTRY_BYTES + (((body[at] ?? 0) << 8) | (body[at + 1] ?? 0))
   }
 
   /** Returns where the bulk string of a member's name ends, and that of its value begins. */
@@ -85,12 +91,12 @@ export class PackedCollectionMembers {
     let at = this.startOf(index) + 1
     let length = 0
     for (; at < body.length && body[at] !== CR; at++) length = 10 * length + (body[at] ?? 0) - ZERO
-    return at + length + 4
+    return at + length + 2 * CRLF_BYTES
   }
 
   /** Returns the length that the body has after `with`. */
   bytesWith(found: number, { name, value }: PackedCollectionMember): number {
-    const replaced = found < 0 ? -INDEX_BYTES : this.startOf(found + 1) - this.startOf(found)
+    const replaced = found < 0 ? -INDEX_ENTRY_BYTES : this.startOf(found + 1) - this.startOf(found)
     return this.body.length - replaced + this.#bytesOf(name, value)
   }
 
@@ -106,20 +112,27 @@ export class PackedCollectionMembers {
   /** Replaces the members from index `from` to before `to` by `member`, or by none. */
   #spliced(from: number, to: number, member: PackedCollectionMember | null): PackedCollectionMembers {
     const old = this.body
-    const first = this.size * INDEX_BYTES
+    const oldIndexBytes = this.size * INDEX_ENTRY_BYTES
     const start = this.startOf(from)
     const end = this.startOf(to)
-    const next = member === null ? from : from + 1
-    const size = next + this.size - to
+    const firstShifted = member === null ? from : from + 1
+    const size = firstShifted + this.size - to
     const growth = (member === null ? 0 : this.#bytesOf(member.name, member.value)) - (end - start)
-    const body = new Uint8Array(size * INDEX_BYTES + old.length - first + growth)
-    body.set(old.subarray(0, from * INDEX_BYTES))
+    const body = new Uint8Array(size * INDEX_ENTRY_BYTES + old.length - oldIndexBytes + growth)
+    // Copy the index. The members after the replaced ones start `growth` bytes later.
+    body.set(old.subarray(0, from * INDEX_ENTRY_BYTES))
     for (let i = to; i < this.size; i++)
-      writeIndex(body, next + i - to, this.#positionAt(i), this.startOf(i) - first + growth)
-    body.set(old.subarray(first, start), size * INDEX_BYTES)
-    let at = size * INDEX_BYTES + start - first
+      writeIndexEntry(
+        body,
+        firstShifted + i - to,
+        this.#positionAt(i),
+        this.startOf(i) - oldIndexBytes + growth,
+      )
+    // Copy the members, and put the new one between them.
+    body.set(old.subarray(oldIndexBytes, start), size * INDEX_ENTRY_BYTES)
+    let at = size * INDEX_ENTRY_BYTES + start - oldIndexBytes
     if (member !== null) {
-      writeIndex(body, from, member.position, start - first)
+      writeIndexEntry(body, from, member.position, start - oldIndexBytes)
       at = writeBulk(body, at, member.name)
       if (this.#hasValues) at = writeBulk(body, at, member.value)
     }
@@ -133,7 +146,7 @@ export class PackedCollectionMembers {
 
   #positionAt(index: number): number {
     const { body } = this
-    const at = index * INDEX_BYTES
+    const at = index * INDEX_ENTRY_BYTES
     const low = ((body[at + 1] ?? 0) << 16) | ((body[at + 2] ?? 0) << 8) | (body[at + 3] ?? 0)
     return (body[at] ?? 0) * 2 ** 24 + low
   }
@@ -142,7 +155,7 @@ export class PackedCollectionMembers {
   #compareName(index: number, name: string): number {
     const { body } = this
     const start = contentAt(body, this.startOf(index))
-    const length = this.nameEndOf(index) - 2 - start
+    const length = this.nameEndOf(index) - CRLF_BYTES - start
     for (let i = 0; i < length && i < name.length; i++) {
       const order = (body[start + i] ?? 0) - name.charCodeAt(i)
       if (order !== 0) return order
@@ -153,15 +166,15 @@ export class PackedCollectionMembers {
 
 /** Returns where the content of the bulk string at `at` begins. */
 function contentAt(body: Uint8Array, at: number): number {
-  let end = at + 2
+  let end = at + 2 // skips the `$` and the first digit
   while (end < body.length && body[end] !== CR) end++
-  return end + 2
+  return end + CRLF_BYTES
 }
 
-const bulkBytes = (length: number): number => String(length).length + length + 5
+const bulkBytes = (length: number): number => '$'.length + String(length).length + length + 2 * CRLF_BYTES
 
-function writeIndex(body: Uint8Array, index: number, position: number, start: number): void {
-  const at = index * INDEX_BYTES
+function writeIndexEntry(body: Uint8Array, index: number, position: number, start: number): void {
+  const at = index * INDEX_ENTRY_BYTES
   for (let i = 0; i < MEMBER_NAME_HASH_BYTES; i++) body[at + i] = position >>> (24 - 8 * i)
   body[at + MEMBER_NAME_HASH_BYTES] = start >>> 8
   body[at + MEMBER_NAME_HASH_BYTES + 1] = start

@@ -41,7 +41,7 @@ export interface HealthProbe {
   readonly sentAt: Millis
   /** Whether the probe had to wait behind bulk data. Its round trip then says nothing about the link. */
   readonly wasQueued: boolean
-  /** Whether the receiver is silent to the sender. So both ends learn of a cut in one direction. */
+  /** Whether the sender has stopped hearing from the receiver. So both learn of a one-way link failure. */
   readonly isUnheard: boolean
 }
 
@@ -53,7 +53,9 @@ export interface HealthProbeReply {
   readonly wasQueued: boolean
   /** The incarnation of the server that answers. */
   readonly incarnation: Incarnation
-  /** The wall clock of the server that answers. Absent: that clock has no vote. */
+  /**
+   * The wall clock of the server that answers. If absent, that server is left out when clocks are compared.
+   */
   readonly clock?: WallClockReading
 }
 
@@ -76,7 +78,10 @@ export interface WorkSign {
 
 export interface WallClockReading {
   readonly wallMs: Millis
-  /** The time for which the clock has neither jumped nor been outvoted. It is 0 while the clock is outvoted. */
+  /**
+   * For how long the clock has neither jumped nor been outvoted, which means that most servers' clocks
+   * disagree with it. It is 0 while the clock is outvoted.
+   */
   readonly trustedMs: Millis
 }
 

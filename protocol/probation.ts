@@ -18,8 +18,8 @@ export interface ServerDemotionRecord {
   /** Whether the probation has ended. The record is kept for a while, so that the next one is longer. */
   readonly isOver: boolean
   /**
-   * How many members in a row, up to this server, were demoted as slow or hung and then seemed well at once.
-   * Absent: this server never did. Release 0.4.0 ignores it.
+   * How many members in a row, up to this server, were demoted as slow or hung and looked healthy right after
+   * their demotion. It is absent if this server did not look healthy then. Release 0.4.0 ignores it.
    */
   readonly streak?: number
 }

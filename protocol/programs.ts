@@ -65,7 +65,7 @@ export interface ProgramFlags {
   readonly mayEndEarly?: boolean
 }
 
-const PROTOCOL = 0b11
+const PROTOCOL_MASK = 0b11
 const REPORTS_KEYS = 0b100
 const OF_PROXY = 0b1000
 const MAY_END_EARLY = 0b10000
@@ -92,6 +92,7 @@ export function encodeProgram(
   writer.byte(protocol | bits)
   writer.list([...watched], (_, [key, version]) => {
     writer.key(key)
+    // Version 0 stands for an absent key. A flag then says whether an `AbsentSince` follows.
     writer.count(typeof version === 'number' ? version : 0)
     if (typeof version === 'number') return
     writer.flag(version !== null)
@@ -122,7 +123,7 @@ function writeArguments(to: FieldWriter, { area, buffer, starts, ends, count }: 
 export function readProgramFlags(reader: FieldReader): ProgramFlags {
   const byte = reader.byte()
   return {
-    protocol: (byte & PROTOCOL) === 3 ? 3 : 2,
+    protocol: (byte & PROTOCOL_MASK) === 3 ? 3 : 2,
     reportsKeys: (byte & REPORTS_KEYS) !== 0,
     isOfProxy: (byte & OF_PROXY) !== 0,
     mayEndEarly: (byte & MAY_END_EARLY) !== 0,
@@ -277,20 +278,21 @@ export function programAnswerBytesFromResult(result: WriteResult | ReadResult): 
   return values[0]?.value ?? NO_BYTES
 }
 
-export function decodeProgramAnswer(made: Uint8Array): ProgramAnswer {
-  const answer = decodeAnswerWithJoinedReplies(made)
+export function decodeProgramAnswer(encoded: Uint8Array): ProgramAnswer {
+  const answer = decodeAnswerWithJoinedReplies(encoded)
   if (answer.type !== 'replies') return answer
   const { joined, bounds } = answer
   return { type: 'replies', replies: bounds.slice(1).map((end, i) => joined.subarray(bounds[i], end)) }
 }
 
 /**
- * Decodes an answer, but leaves its replies in one array, because a view of each costs more than its copy.
+ * Decodes an answer, but leaves its replies in one array. Creating a subarray for each reply would cost more
+ * than copying its bytes out.
  */
 export function decodeAnswerWithJoinedReplies(
-  made: Uint8Array,
+  encoded: Uint8Array,
 ): Exclude<ProgramAnswer, { type: 'replies' }> | JoinedReplies {
-  const answer = splitAnswer(made).rest
+  const answer = splitAnswer(encoded).rest
   if (answer[0] === KIND.changed) return { type: 'changed' }
   if (answer[0] === KIND.reply) return { type: 'replies', joined: answer, bounds: [1, answer.length] }
   if (answer[0] !== KIND.replies) return { type: 'refused', reason: answer.subarray(1) }

@@ -91,7 +91,7 @@ const SALT_BYTES = 16
  * 2. It passes her messages on to a real server, over TLS of its own.
  * 3. The login succeeds, and the impostor has her connection.
  */
-const PLAIN_NONCE = 'plain.'
+const PLAIN_NONCE_PREFIX = 'plain.'
 
 const encoder = new TextEncoder()
 const utf8 = (text: string): Uint8Array => encoder.encode(text)
@@ -125,7 +125,7 @@ const bindingText = (bindings: Bindings): string =>
     Uint8Array.of(...utf8(headerOf(bindings)), ...(bindings.binding ?? []), ...(bindings.tlsBinding ?? [])),
   )
 
-interface Sides extends Bindings {
+interface ScramOptions extends Bindings {
   readonly primitives: ScramCrypto
   /** Whether this side of the connection has TLS. Default: that is not known, and not checked. */
   readonly isEncrypted?: boolean
@@ -163,20 +163,20 @@ export class ScramClient {
   readonly #iterationsMin: number
   #challenge = ''
   #wholeNonce = ''
-  #expected: Uint8Array | null = null
+  #expectedSignature: Uint8Array | null = null
 
   /**
    * @param options.iterationsMin - a server that asks for fewer gets no proof. Default:
    * `PBKDF2_ITERATIONS_MIN`.
    */
-  constructor(options: Sides & { readonly user: string; readonly iterationsMin?: number }) {
+  constructor(options: ScramOptions & { readonly user: string; readonly iterationsMin?: number }) {
     const { primitives, nonce, user, iterationsMin = PBKDF2_ITERATIONS_MIN } = options
     this.#iterationsMin = iterationsMin
     this.#primitives = primitives
     this.#binding = bindingText(options)
     this.#nonce =
       nonce ??
-      `${options.isEncrypted === false ? PLAIN_NONCE : ''}${toBase64(primitives.random(NONCE_BYTES))}`
+      `${options.isEncrypted === false ? PLAIN_NONCE_PREFIX : ''}${toBase64(primitives.random(NONCE_BYTES))}`
     this.first = `${headerOf(options)}n=${toSaslName(user)},r=${this.#nonce}`
   }
 
@@ -185,7 +185,7 @@ export class ScramClient {
    * range.
    */
   onChallenge(text: string): Pick<ScramPasswordRecord, 'salt' | 'iterations'> {
-    throwRefusal(text)
+    throwIfRefusal(text)
     const [, nonce = '', saltText = '', count] =
       /^r=([\x21-\x2b\x2d-\x7e]+),s=([^,]+),i=([1-9]\d{0,9})$/.exec(text) ?? []
     const salt = fromBase64(saltText)
@@ -208,9 +208,9 @@ export class ScramClient {
     const primitives = this.#primitives
     const clientKey = primitives.hmac(salted, utf8('Client Key'))
     const final = `c=${this.#binding},r=${this.#wholeNonce}`
-    const message = utf8(`${bare(this.first)},${this.#challenge},${final}`)
+    const message = utf8(`${withoutHeader(this.first)},${this.#challenge},${final}`)
     const signature = primitives.hmac(primitives.sha256(clientKey), message)
-    this.#expected = primitives.hmac(primitives.hmac(salted, utf8('Server Key')), message)
+    this.#expectedSignature = primitives.hmac(primitives.hmac(salted, utf8('Server Key')), message)
     return `${final},p=${toBase64(xor(clientKey, signature))}`
   }
 
@@ -219,9 +219,9 @@ export class ScramClient {
    * @throws {ScramError} the server refuses us, or has failed to authenticate.
    */
   onVerdict(text: string): void {
-    throwRefusal(text)
+    throwIfRefusal(text)
     const signature = fromBase64(/^v=(.+)$/.exec(text)?.[1] ?? '')
-    const expected = this.#expected
+    const expected = this.#expectedSignature
     if (signature === null || expected === null)
       throw malformed('the server sent an invalid final SCRAM message')
     if (signature.length !== expected.length || !this.#primitives.areEqual(signature, expected))
@@ -247,9 +247,9 @@ const INTERCEPTED = 'sent a login that was made for another connection: somethin
  * gets a challenge like any other user, but every proof fails.
  */
 export class ScramServer {
-  readonly #options: Sides & { readonly users: UserDirectory; readonly unknownUsersKey: Uint8Array }
+  readonly #options: ScramOptions & { readonly users: UserDirectory; readonly unknownUsersKey: Uint8Array }
   #user = ''
-  #found: ScramPasswordRecord | null = null
+  #record: ScramPasswordRecord | null = null
   #principal: Principal | null = null
   #binding = ''
   #firstBare = ''
@@ -260,7 +260,9 @@ export class ScramServer {
    * @param options.unknownUsersKey - a secret from which fake salts for unknown user names are derived. All
    * servers of the cluster have the same one, so that they give the same answer for a name.
    */
-  constructor(options: Sides & { readonly users: UserDirectory; readonly unknownUsersKey: Uint8Array }) {
+  constructor(
+    options: ScramOptions & { readonly users: UserDirectory; readonly unknownUsersKey: Uint8Array },
+  ) {
     this.#options = options
   }
 
@@ -271,7 +273,7 @@ export class ScramServer {
 
   /** Whether the named user has a password that cannot be guessed. */
   get isPasswordGenerated(): boolean {
-    return this.#found?.isGenerated === true
+    return this.#record?.isGenerated === true
   }
 
   /**
@@ -285,22 +287,22 @@ export class ScramServer {
     const bindings = text.startsWith(headerOf(this.#options)) ? this.#options : { binding }
     const header = headerOf(bindings)
     this.#binding = bindingText(bindings)
-    const [, name = '', theirs = ''] =
+    const [, name = '', clientNonce = ''] =
       /^n=([^,]+),r=([\x21-\x2b\x2d-\x7e]{8,128})$/.exec(
         text.startsWith(header) ? text.slice(header.length) : '',
       ) ?? []
     const user = fromSaslName(name)
-    if (user === null || theirs === '') throw malformed('the first SCRAM message is malformed')
+    if (user === null || clientNonce === '') throw malformed('the first SCRAM message is malformed')
     this.#user = user
     const found = users.find(user)
     // Compute the fake password record, which only an unknown user needs, for known users too. Then the
     // timing does not reveal whether a user name exists.
-    const madeUp = this.#unknownUsersRecord(user)
+    const fakeRecord = this.#unknownUsersRecord(user)
     this.#principal = found?.principal ?? null
-    this.#found = found ?? madeUp
+    this.#record = found ?? fakeRecord
     this.#firstBare = text.slice(header.length)
-    this.#wholeNonce = `${theirs}${nonce ?? toBase64(primitives.random(NONCE_BYTES))}`
-    const { salt, iterations } = this.#found
+    this.#wholeNonce = `${clientNonce}${nonce ?? toBase64(primitives.random(NONCE_BYTES))}`
+    const { salt, iterations } = this.#record
     this.#challenge = `r=${this.#wholeNonce},s=${toBase64(salt)},i=${iterations}`
     return this.#challenge
   }
@@ -311,13 +313,14 @@ export class ScramServer {
    */
   onFinal(text: string): ScramVerdict {
     const { primitives, isEncrypted } = this.#options
-    const found = this.#found
-    const [, final = '', bound, nonce, proofText = ''] = /^(c=([^,]+),r=([^,]+)),p=([^,]+)$/.exec(text) ?? []
+    const found = this.#record
+    const [, final = '', clientBinding, nonce, proofText = ''] =
+      /^(c=([^,]+),r=([^,]+)),p=([^,]+)$/.exec(text) ?? []
     const proof = fromBase64(proofText)
     if (found === null || proof?.length !== found.storedKey.length)
       throw malformed('the final SCRAM message is malformed')
     if (nonce !== this.#wholeNonce) throw malformed('the SCRAM nonce does not match')
-    if (bound !== this.#binding || (isEncrypted && nonce.startsWith(PLAIN_NONCE)))
+    if (clientBinding !== this.#binding || (isEncrypted && nonce.startsWith(PLAIN_NONCE_PREFIX)))
       return { type: 'refused', code: 'channel-bindings-dont-match', reason: INTERCEPTED }
     const message = utf8(`${this.#firstBare},${this.#challenge},${final}`)
     const clientKey = xor(proof, primitives.hmac(found.storedKey, message))
@@ -338,13 +341,13 @@ export class ScramServer {
    */
   #unknownUsersRecord(user: string): ScramPasswordRecord {
     const { primitives, unknownUsersKey } = this.#options
-    const drawn = (label: string) => primitives.hmac(unknownUsersKey, utf8(`${label} ${user}`))
-    const salt = drawn('salt').slice(0, SALT_BYTES)
+    const derive = (label: string) => primitives.hmac(unknownUsersKey, utf8(`${label} ${user}`))
+    const salt = derive('salt').slice(0, SALT_BYTES)
     return {
       salt,
       iterations: DEFAULT_PBKDF2_ITERATIONS,
-      storedKey: drawn('stored'),
-      serverKey: drawn('server'),
+      storedKey: derive('stored'),
+      serverKey: derive('server'),
     }
   }
 }
@@ -352,7 +355,7 @@ export class ScramServer {
 /** Returns the text for a client that is refused. */
 export const loginRefusalMessage = (code: ScramRefusalCode): string => `e=${code}`
 
-function throwRefusal(text: string): void {
+function throwIfRefusal(text: string): void {
   const code = /^e=([a-z-]+)$/.exec(text)?.[1]
   if (code === 'invalid-proof') throw new ScramError('invalid-proof', 'wrong user name or password')
   if (code === 'channel-bindings-dont-match')
@@ -370,7 +373,7 @@ function throwRefusal(text: string): void {
 const malformed = (message: string) => new ScramError('malformed', message)
 
 /** Returns the first message without its header. */
-const bare = (first: string): string => first.slice(first.indexOf(',,') + 2)
+const withoutHeader = (first: string): string => first.slice(first.indexOf(',,') + 2)
 
 const xor = (one: Uint8Array, other: Uint8Array): Uint8Array => one.map((byte, at) => byte ^ (other[at] ?? 0))
 

@@ -21,7 +21,11 @@ const keySchema = v.pipe(v.string(), v.transform(asKey))
 export type ScrubRowId = SchemaOutput<typeof rowIdSchema>
 const rowIdSchema = v.object({ number: v.number(), key: keySchema })
 
-/** The first `limit` rows after `after`, or fewer if they are large. Or just one row, if it exists. */
+/**
+ * The rows that the members compare in one step.
+ * - `rows`: the first `limit` rows after `after`, or fewer if they are large.
+ * - `row`: one row, if it exists.
+ */
 export type ScrubRange = SchemaOutput<typeof scrubRangeSchema>
 export const scrubRangeSchema = v.variant('type', [
   v.object({
@@ -52,7 +56,7 @@ const differenceSchema = v.object({
   text: v.string(),
   /** Whether the members' votes have ever failed to show which of them is right. */
   wasUndecided: v.boolean(),
-  // Release 0.4.0 drops the other fields. Every member then refuses the key until it is compared again.
+  // Release 0.4.0 drops the following fields. Every member then refuses the key until it is compared again.
   /** The seq at which the members were compared. A later write of the key ends the difference. */
   at: v.exactOptional(countSchema),
   /** The newest version that any member has had. */
@@ -97,7 +101,7 @@ export const scrubProgressSchema = v.object({
   /** When the last whole scrub ended, or 0 if none has. */
   endedAtWallMs: v.number(),
   differences: v.array(differenceSchema),
-  // The other fields are absent until the members differ, and in release 0.4.0.
+  // The following fields are absent until the members differ, and in release 0.4.0.
   /**
    * Keys in which the members agree again. A server that was away or was joining may still have a wrong row.
    */
@@ -135,7 +139,7 @@ export function listedKeys(progress: ScrubProgress | undefined): ReadonlyMap<Key
   return new Map(items.map((difference) => [difference.row.key, difference]))
 }
 
-/** Takes the keys off the lists that these entries have written after their comparison. */
+/** Removes from `differences` and `settled` each key that `entries` have written since it was compared. */
 export function withoutOverwrittenKeys(progress: ScrubProgress, entries: Iterable<Entry>): ScrubProgress {
   const writtenAt = new Map<Key, number>()
   for (const { seq, writes } of entries) for (const { key } of writes) writtenAt.set(key, seq)

@@ -53,26 +53,23 @@ export function intersectRanges(a: readonly SlotRange[], b: readonly SlotRange[]
 
 /** Returns the slots of `ranges` that are not in `others`. */
 export function subtractRanges(ranges: readonly SlotRange[], others: readonly SlotRange[]): SlotRange[] {
-  let left = [...ranges]
+  let remaining = [...ranges]
   for (const [from, to] of others)
-    left = left.flatMap(([first, last]) =>
-      (
-        [
-          [first, Math.min(last, from - 1)],
-          [Math.max(first, to + 1), last],
-        ] as const
-      ).filter(([start, end]) => start <= end),
-    )
-  return mergeRanges(left)
+    remaining = remaining.flatMap(([first, last]) => {
+      const below: SlotRange = [first, Math.min(last, from - 1)]
+      const above: SlotRange = [Math.max(first, to + 1), last]
+      return [below, above].filter(([start, end]) => start <= end)
+    })
+  return mergeRanges(remaining)
 }
 
 /** Sorts ranges, and joins those that touch or overlap. */
 export function mergeRanges(ranges: readonly SlotRange[]): SlotRange[] {
   const result: SlotRange[] = []
   for (const [first, last] of [...ranges].sort(([a], [b]) => a - b)) {
-    const before = result.at(-1)
-    if (before !== undefined && before[1] + 1 >= first)
-      result[result.length - 1] = [before[0], Math.max(before[1], last)]
+    const previous = result.at(-1)
+    if (previous !== undefined && previous[1] + 1 >= first)
+      result[result.length - 1] = [previous[0], Math.max(previous[1], last)]
     else result.push([first, last])
   }
   return result

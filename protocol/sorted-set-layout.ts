@@ -19,9 +19,9 @@ export const MEMBER_NAME_OFFSET = SCORE_BYTES + 2
 export const TREE_NODE_ID_BYTES = 6
 export const SUBTREE_SIZE_BYTES = 4
 /** The letter in the keys of nodes. */
-const NODE = 'n'
+const NODE_KEY_TAG = 'n'
 
-export const treeNodeKeySuffix = (id: number): string => NODE + encodeTreeNodeId(id)
+export const treeNodeKeySuffix = (id: number): string => NODE_KEY_TAG + encodeTreeNodeId(id)
 
 /** Encodes an id with one character for each byte. */
 export function encodeTreeNodeId(id: number): string {
@@ -39,25 +39,28 @@ export function encodeTreeNodeId(id: number): string {
 /**
  * Yields the members of a stored sorted set, the least first.
  *
- * @param part - reads the part whose key is that of `collectionPartKeyPrefix` followed by `suffix`.
+ * @param readPart - reads the part whose key is that of `collectionPartKeyPrefix` followed by `suffix`.
  */
 export function iterateSortedSetMembers(
   root: CollectionRoot,
-  part: (suffix: string) => Uint8Array | null,
+  readPart: (suffix: string) => Uint8Array | null,
 ): Generator<ScoredMember, void> {
-  function* below(node: Uint8Array): Generator<ScoredMember, void> {
+  function* membersBelow(node: Uint8Array): Generator<ScoredMember, void> {
     const view = new DataView(node.buffer, node.byteOffset, node.length)
+    // Names and ids are sliced from this string, which has one character for each byte.
     const text: string = Reflect.apply(String.fromCharCode, null, node)
     const isLeaf = node[0] === 0
     for (let at = 1; at < node.length; ) {
       const nameEnd = at + MEMBER_NAME_OFFSET + view.getUint16(at + SCORE_BYTES)
       if (isLeaf) yield { name: text.slice(at + MEMBER_NAME_OFFSET, nameEnd), score: view.getFloat64(at) }
-      else
-        yield* below(part(NODE + text.slice(nameEnd, nameEnd + TREE_NODE_ID_BYTES)) ?? throwMissingTreeNode())
+      else {
+        const childId = text.slice(nameEnd, nameEnd + TREE_NODE_ID_BYTES)
+        yield* membersBelow(readPart(NODE_KEY_TAG + childId) ?? throwMissingTreeNode())
+      }
       at = isLeaf ? nameEnd : nameEnd + TREE_NODE_ID_BYTES + SUBTREE_SIZE_BYTES
     }
   }
-  return below(root.body ?? throwMissingTreeNode())
+  return membersBelow(root.body ?? throwMissingTreeNode())
 }
 
 export function throwMissingTreeNode(): never {

@@ -17,8 +17,8 @@ export const adminTicketSchema = v.object({
 })
 
 /**
- * The reply to a request for a ticket also names the CA, in PEM, by which a command knows the other
- * listeners.
+ * The reply to a request for a ticket also has the CA's certificate, in PEM. A command uses it to verify the
+ * certificates of the other listeners.
  */
 export const ticketReplyCaSchema = v.object({ ca: v.string() })
 

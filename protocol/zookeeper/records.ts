@@ -1,6 +1,6 @@
-import { defineRecordLayout, type RecordOfLayout, vectorOf } from './jute.ts'
+/** The layouts of all records of ZooKeeper's client protocol. */
 
-/** The layouts of all records of ZooKeeper's client protocol. `EMPTY` is a record without fields. */
+import { defineRecordLayout, type RecordOfLayout, vectorOf } from './jute.ts'
 
 export const EMPTY_RECORD = defineRecordLayout('Empty', [])
 
