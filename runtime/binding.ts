@@ -7,7 +7,7 @@ import type { Address } from '../protocol/transport.ts'
 export interface Binding {
   /** The address to listen on. Null means the advertised host. */
   readonly host: string | null
-  /** The ports to listen on, by the advertised ports. No port is named twice. The others are not changed. */
+  /** Maps an advertised port to the port to listen on. Any other port is bound as it is advertised. */
   readonly ports: ReadonlyMap<number, number>
 }
 

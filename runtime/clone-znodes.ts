@@ -29,7 +29,7 @@ interface ServerCopy {
 const POLL_MS = 50
 const challengePath = (server: string) => `${CLUSTER_ZNODE_PATHS.clones}/${server}`
 const decoder = new TextDecoder()
-const challengeIn = (data: Uint8Array) => parseJsonWithSchema(challengeSchema, decoder.decode(data))
+const parseChallenge = (data: Uint8Array) => parseJsonWithSchema(challengeSchema, decoder.decode(data))
 
 /**
  * Returns the registration of a server that runs under our name with another copy of our directory, or null.
@@ -40,20 +40,21 @@ export async function findRunningOriginal(
   { server, copyId, host }: ServerCopy & { readonly host: string },
 ): Promise<ServerRegistration | null> {
   const path = challengePath(server)
-  for (let challenged = ''; ; await sleep(POLL_MS)) {
+  for (let challengedCopyId = ''; ; await sleep(POLL_MS)) {
     const znode = await readIfThere(client, serverRegistrationPath(server))
-    const other = znode && serverRegistrationFromJson(decoder.decode(znode.data))
-    if (other?.copyId === undefined || other.copyId === copyId) return null
-    const last = challenged === other.copyId ? await readIfThere(client, path) : null
-    const found = last && challengeIn(last.data)
-    if (found?.original === other.copyId) {
-      if (found.isAnswered) return other
+    const registered = znode && serverRegistrationFromJson(decoder.decode(znode.data))
+    if (registered?.copyId === undefined || registered.copyId === copyId) return null
+    // Read the challenge only after we have written it, so that an answer to an old one does not count.
+    const challengeZnode = challengedCopyId === registered.copyId ? await readIfThere(client, path) : null
+    const pending = challengeZnode && parseChallenge(challengeZnode.data)
+    if (pending?.original === registered.copyId) {
+      if (pending.isAnswered) return registered
       continue
     }
-    const challenge: Challenge = { host, original: other.copyId, isAnswered: false }
+    const challenge: Challenge = { host, original: registered.copyId, isAnswered: false }
     await client.ensurePath(path)
     await client.setData(path, JSON.stringify(challenge))
-    challenged = other.copyId
+    challengedCopyId = registered.copyId
   }
 }
 
@@ -68,7 +69,7 @@ export function answerCloneChallenges(
     for (;;) {
       try {
         const { data, stat } = await client.getData(path)
-        const challenge = challengeIn(data)
+        const challenge = parseChallenge(data)
         if (challenge?.original !== copyId || challenge.isAnswered) return
         await client.setData(path, JSON.stringify({ ...challenge, isAnswered: true }), stat.version)
         return onClone(challenge.host)
@@ -97,7 +98,7 @@ export async function readRefusedClones(client: CoordinatorClient): Promise<Refu
   const clones: RefusedClone[] = []
   for (const server of await client.getChildren(CLUSTER_ZNODE_PATHS.clones)) {
     const znode = await readIfThere(client, challengePath(server))
-    const challenge = znode && challengeIn(znode.data)
+    const challenge = znode && parseChallenge(znode.data)
     if (znode && challenge?.isAnswered)
       clones.push({ server, host: challenge.host, original: challenge.original, atWallMs: znode.stat.mtime })
   }

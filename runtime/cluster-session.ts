@@ -1,5 +1,6 @@
 /**
- * Opens sessions that only the coordinators of one cluster can serve, because an address is not an identity.
+ * Opens sessions that only the coordinators of one cluster can serve. The address alone is not enough,
+ * because a coordinator of another cluster may have taken it over.
  */
 
 import type { CoordinatorClient, CoordinatorOptions } from '../client/coordinator/api.ts'
@@ -13,8 +14,8 @@ import { CLUSTER_ZNODE_PATHS, clusterIdInZnodeData } from './cluster-znodes.ts'
 /**
  * Opens a session like `coordinator`, but first reads the cluster's id from the tree.
  *
- * @param refusalOf - gets that id, or null if the tree has none or is closed to us. It returns why the
- * coordinator at `address` must be skipped, or null.
+ * @param refusalOf - returns why the coordinator at `address` must be skipped, or null. `clusterId` is null
+ * if the tree has no id, or if we may not read it (`isClosed`).
  * @param dial - opens the connections. Default: sockets of this thread.
  */
 export function openClusterSession(

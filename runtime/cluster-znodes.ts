@@ -212,7 +212,10 @@ export const leaseMsFromJson = (json: string): number =>
 
 const fenceSchema = v.object({ isRaised: v.boolean() })
 
-/** Parses `/catenary/fences/<server>`. An invalid fence is not raised, so no drop rests on it. */
+/**
+ * Parses `/catenary/fences/<server>`. An invalid fence counts as not raised, so the manager never relies on
+ * it to drop a member.
+ */
 export const leaseFenceFromJson = (json: string): LeaseFence =>
   parseJsonWithSchema(fenceSchema, json) ?? { isRaised: false }
 

@@ -12,7 +12,10 @@ import type { Logger } from './logger.ts'
 /** The credentials, ACL and TLS settings with which a process connects to the coordinators. */
 export type CoordinatorSecurityOptions = Pick<CoordinatorOptions, 'auth' | 'acl' | 'tls'>
 
-/** Where a process finds its coordinators. They may change while it runs, and an address may change hands. */
+/**
+ * Where a process finds its coordinators. They may change while it runs, and another cluster may take over
+ * one of their addresses.
+ */
 export interface CoordinatorSource {
   addresses(): readonly string[]
   /** Returns why the coordinator at `address` must be skipped, given the id in its tree; or null. */
@@ -29,15 +32,19 @@ export function ownClusterSource(
   ownClusterId: () => string | null,
   logger: Logger,
 ): CoordinatorSource {
-  const count = new Set(parseCoordinatorAddresses(addresses).addresses.map(formatAddress)).size
+  const coordinatorCount = new Set(parseCoordinatorAddresses(addresses).addresses.map(formatAddress)).size
   const foreign = new Set<string>()
   const reported = new Set<string>()
   return {
     addresses: () => addresses,
     refusalOf(theirs, address) {
       const refusal = foreignCoordinatorRefusal(ownClusterId(), theirs)
-      if (refusal === null) foreign.clear()
-      if (refusal === null || foreign.add(address).size >= count) return null
+      if (refusal === null) {
+        foreign.clear()
+        return null
+      }
+      foreign.add(address)
+      if (foreign.size >= coordinatorCount) return null
       if (!reported.has(address)) logger.warn(`the coordinator at ${address} is skipped: ${refusal}`)
       reported.add(address)
       return refusal

@@ -8,6 +8,7 @@ import { escapeOutput } from '../protocol/escape-text.ts'
 const WAITING_BYTES_MAX = 1024 * 1024
 /** A process that has stopped waits this long for a slow reader. */
 const EXIT_GRACE_MS = 1000
+const PINO_WARN_LEVEL = 40
 
 let droppedCount = 0
 
@@ -25,7 +26,8 @@ export class LossyOutput {
 
   constructor(stream: NodeJS.WriteStream) {
     this.#stream = stream
-    // Commands end when their reader is gone. Here, the callback of `write` gets each error instead.
+    // Remove the listener that ends a command when its reader is gone. The callback of `write` handles
+    // errors.
     stream.removeAllListeners('error').on('error', () => {})
     // Node.js writes to a terminal synchronously, and has no public way to change that. Ctrl-S would stop us.
     if (stream.isTTY)
@@ -48,7 +50,7 @@ export class LossyOutput {
     if (count === 0 || this.#stream.writableLength > 0) return
     this.#unreportedCount = 0
     const msg = `${count} lines were dropped, because they could not be written`
-    this.#stream.write(`${JSON.stringify({ level: 40, time: new Date().toISOString(), msg })}\n`)
+    this.#stream.write(`${JSON.stringify({ level: PINO_WARN_LEVEL, time: new Date().toISOString(), msg })}\n`)
   }
 }
 

@@ -7,12 +7,12 @@ interface Connection {
   readonly socket: Socket
   readonly network: string
   /** The requests without an answer. */
-  readonly asks: Set<IncomingMessage>
-  hasAsked: boolean
+  readonly unanswered: Set<IncomingMessage>
+  hasSentRequest: boolean
   /** Whether its client has passed the login, or the listener needs none. */
-  isKnown: boolean
-  /** The request that another quota counts. */
-  exempted?: IncomingMessage
+  isAuthenticated: boolean
+  /** A request that another quota limits. While it is unanswered, this connection is not counted here. */
+  exemptRequest?: IncomingMessage
 }
 
 /**
@@ -36,15 +36,15 @@ export class HttpConnectionLimiter {
     this.#max = max
   }
 
-  /** Returns false if there is no room for this connection. */
-  opened(socket: Socket): boolean {
+  /** Adds a new connection, and closes another one if necessary. Returns false if there is no room. */
+  admit(socket: Socket): boolean {
     const remote = formatRemoteAddress(socket)
     const connection = {
       socket,
       network: connectionLimitKeyOfAddress(socket.remoteAddress ?? ''),
-      asks: new Set<IncomingMessage>(),
-      hasAsked: false,
-      isKnown: false,
+      unanswered: new Set<IncomingMessage>(),
+      hasSentRequest: false,
+      isAuthenticated: false,
     }
     if (!this.#makeRoom(connection)) return false
     this.#open.set(remote, connection)
@@ -55,47 +55,54 @@ export class HttpConnectionLimiter {
   }
 
   #makeRoom({ network }: Connection): boolean {
-    const all = [...this.#open].filter(([, { asks, exempted }]) => !exempted || !asks.has(exempted))
-    const neighbours = all.filter(([, other]) => other.network === network)
-    const isFull = all.length >= this.#max
-    if (!isFull && neighbours.length < Math.ceil(this.#max / 2)) return true
-    const crowd = isFull ? all : neighbours
-    const silent = crowd.filter(([, { asks }]) => ![...asks].some(({ complete }) => complete))
-    const mute = silent.filter(([, { hasAsked }]) => !hasAsked)
+    const counted = [...this.#open].filter(
+      ([, { unanswered, exemptRequest }]) => !exemptRequest || !unanswered.has(exemptRequest),
+    )
+    const sameNetwork = counted.filter(([, other]) => other.network === network)
+    const isFull = counted.length >= this.#max
+    if (!isFull && sameNetwork.length < Math.ceil(this.#max / 2)) return true
+    const candidates = isFull ? counted : sameNetwork
+    const idle = candidates.filter(([, { unanswered }]) => ![...unanswered].some(({ complete }) => complete))
+    const unused = idle.filter(([, { hasSentRequest }]) => !hasSentRequest)
     // Choose an idle connection to close. If most connections have never sent a request, close one of those.
     // Otherwise prefer a connection that has been used before, because an unused one is probably new, and its
     // first request is in flight.
-    const [idle] = mute.length > crowd.length / 2 ? mute : [...silent].sort(byAsked)
-    const victim = idle ?? crowd.find(([, { isKnown }]) => !isKnown)
+    const [firstIdle] = unused.length > candidates.length / 2 ? unused : [...idle].sort(usedFirst)
+    const victim = firstIdle ?? candidates.find(([, { isAuthenticated }]) => !isAuthenticated)
     if (victim === undefined) return false
-    this.#open.delete(victim[0])
-    victim[1].socket.destroy()
+    const [remote, { socket }] = victim
+    this.#open.delete(remote)
+    socket.destroy()
     return true
   }
 
   /** Keeps a connection from being closed for another one while it waits for an answer. */
-  know(socket: Socket): void {
+  markAuthenticated(socket: Socket): void {
     const connection = this.#open.get(formatRemoteAddress(socket))
-    if (connection !== undefined) connection.isKnown = true
+    if (connection !== undefined) connection.isAuthenticated = true
   }
 
   /** Leaves the connection of a request out of the count until the request is answered. */
   exempt(request: IncomingMessage): void {
     const connection = this.#open.get(formatRemoteAddress(request.socket))
-    if (connection !== undefined) connection.exempted = request
+    if (connection !== undefined) connection.exemptRequest = request
   }
 
-  /** Counts a request until it is answered. Returns the number of unanswered requests on its connection. */
-  asked(request: IncomingMessage, response: ServerResponse): number {
+  /** Records a request as unanswered until its response is closed. */
+  trackRequest(request: IncomingMessage, response: ServerResponse): void {
     const remote = formatRemoteAddress(request.socket)
     const connection = this.#open.get(remote)
-    if (connection === undefined) return 1 // the connection is being closed
-    connection.asks.add(request)
-    connection.hasAsked = true
+    if (connection === undefined) return // the connection is being closed
+    connection.unanswered.add(request)
+    connection.hasSentRequest = true
     this.#open.delete(remote)
     this.#open.set(remote, connection)
-    response.once('close', () => connection.asks.delete(request))
-    return connection.asks.size
+    response.once('close', () => connection.unanswered.delete(request))
+  }
+
+  /** Returns the number of unanswered requests on a connection, or 0 if it is being closed. */
+  unansweredCount(socket: Socket): number {
+    return this.#open.get(formatRemoteAddress(socket))?.unanswered.size ?? 0
   }
 }
 
@@ -103,5 +110,5 @@ export class HttpConnectionLimiter {
  * A comparator that puts connections that have sent a request before those that never have. Otherwise it
  * keeps the order.
  */
-const byAsked = ([, one]: [string, Connection], [, other]: [string, Connection]): number =>
-  Number(other.hasAsked) - Number(one.hasAsked)
+const usedFirst = ([, one]: [string, Connection], [, other]: [string, Connection]): number =>
+  Number(other.hasSentRequest) - Number(one.hasSentRequest)

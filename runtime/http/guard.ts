@@ -14,9 +14,9 @@ import type { ListenerTlsCertificates } from '../../transport/tls-options.ts'
 import { HttpConnectionLimiter } from './connections.ts'
 
 /** How often Node.js checks the connections for timeouts. */
-const CHECK_MS = 1000
-const HEADERS_MS = 5_000
-const REQUEST_MS = 10_000
+const TIMEOUT_CHECK_INTERVAL_MS = 1000
+const HEADERS_TIMEOUT_MS = 5_000
+const REQUEST_TIMEOUT_MS = 10_000
 /** A connection without traffic for so long is closed. */
 const SILENCE_MS = 60_000
 const CONNECTIONS_MAX = 256
@@ -41,7 +41,10 @@ export interface GuardedHttpOptions extends Address {
 }
 
 interface PathRules {
-  /** Whether a caller of this path has to prove who it is, or learns nothing. If not, `Host` is checked. */
+  /**
+   * Whether this path requires a login or reveals nothing private. For other paths, a listener on a loopback
+   * address checks the `Host` header (`isForeignHost`).
+   */
   readonly isProtected: (path: string) => boolean
   /** Whether this path is also served without TLS at a port with TLS. Default: none is. */
   readonly allowsPlain?: (path: string) => boolean
@@ -51,10 +54,13 @@ export interface RequestTarget {
   readonly path: string
   /** The part after the question mark. */
   readonly query: string
-  /** Says that the client has passed the login, so that no new connection takes the place of this one. */
-  readonly keep: () => void
-  /** Says that another quota counts this request. Until it is answered, its connection keeps nobody out. */
-  readonly exempt: () => void
+  /** Marks the client as logged in. While it waits for an answer, it is not disconnected to make room. */
+  readonly markAuthenticated: () => void
+  /**
+   * Leaves this connection out of `connectionsMax` until the request is answered. Use it for a request that
+   * another quota limits.
+   */
+  readonly exemptFromLimit: () => void
 }
 
 export type GuardedHandler = (
@@ -81,9 +87,10 @@ export async function openGuardedHttpServer(
     options.connectionsMax ?? unidentifiedConnectionsMax(CONNECTIONS_MAX),
   )
   let isOnLoopback = true
-  const limits = { connectionsCheckingInterval: CHECK_MS, maxHeaderSize: HEADER_BYTES_MAX }
+  const limits = { connectionsCheckingInterval: TIMEOUT_CHECK_INTERVAL_MS, maxHeaderSize: HEADER_BYTES_MAX }
   const server = createServer(limits, (request, response) => {
-    if (connections.asked(request, response) > UNANSWERED_MAX) return void request.socket.destroy()
+    connections.trackRequest(request, response)
+    if (connections.unansweredCount(request.socket) > UNANSWERED_MAX) return void request.socket.destroy()
     // Do not use `new URL`: it throws for some paths that a client may send, such as `//`.
     const target = (request.url ?? '/').replace(/^https?:\/\/[^/]*/i, '')
     const path = target.replace(/[?#].*$/s, '')
@@ -92,12 +99,13 @@ export async function openGuardedHttpServer(
       return refuse('this port speaks TLS: use https, and give --tls-ca to a command')
     if (isOnLoopback && !isProtected(path) && isForeignHost(request.headers.host, host))
       return refuse('this port serves only this machine: use the name localhost, or its address')
-    const keep = () => connections.know(request.socket)
-    const exempt = () => connections.exempt(request)
-    handle(request, response, { path, query: target.replace(/^[^?]*\??/s, ''), keep, exempt })
+    const markAuthenticated = () => connections.markAuthenticated(request.socket)
+    const exemptFromLimit = () => connections.exempt(request)
+    const query = target.replace(/^[^?]*\??/s, '')
+    handle(request, response, { path, query, markAuthenticated, exemptFromLimit })
   })
-  server.headersTimeout = HEADERS_MS
-  server.requestTimeout = REQUEST_MS
+  server.headersTimeout = HEADERS_TIMEOUT_MS
+  server.requestTimeout = REQUEST_TIMEOUT_MS
   // Cut off clients that do not read a long answer.
   server.timeout = SILENCE_MS
   // The server of Node.js gets a connection only after its first byte has shown whether it speaks TLS.
@@ -105,7 +113,7 @@ export async function openGuardedHttpServer(
   const serve = (socket: Socket) => void serveHttp?.call(server, socket)
   const handshakes = tls && new Handshakes(tls, serve, { takesPlain: () => true })
   server.removeAllListeners('connection').on('connection', (socket: Socket) => {
-    if (!connections.opened(socket)) socket.destroy()
+    if (!connections.admit(socket)) socket.destroy()
     else if (handshakes === null) serve(socket)
     else handshakes.begin(socket)
   })

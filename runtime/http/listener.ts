@@ -50,7 +50,7 @@ interface HttpListenerOptions extends GuardedHttpOptions {
   readonly unready: () => string | null
   /**
    * The answer to `/syncedz`: null if a rolling restart may go on with the next process, otherwise what this
-   * one waits for. Default: that to `/readyz`.
+   * one waits for. Default: the answer to `/readyz`.
    */
   readonly unsynced?: (query: URLSearchParams) => string | null
   /** The page for `/metrics` (Prometheus). */
@@ -85,7 +85,7 @@ export type RouteHandler = (
   query: URLSearchParams,
 ) => void
 
-/** Load balancers ask these, under any name, without a login, and without TLS. */
+/** The paths that load balancers poll. They accept any `Host` header, and need neither a login nor TLS. */
 const CHECK_PATHS = ['/healthz', '/readyz', '/syncedz']
 
 /**
@@ -99,7 +99,7 @@ export function openHttpListener(options: HttpListenerOptions): Promise<HttpList
   const isProtected = (path: string) =>
     logins !== null || certificates !== null || allowsPlain(path) || Object.hasOwn(posts, path)
   return openGuardedHttpServer({ ...options, isProtected, allowsPlain }, (request, response, target) => {
-    const { path, query, keep } = target
+    const { path, query, markAuthenticated } = target
     if (keys?.serves(path))
       return void keys.answer(
         request,
@@ -111,10 +111,10 @@ export function openHttpListener(options: HttpListenerOptions): Promise<HttpList
       return posts[path]?.(request, response, new URLSearchParams())
     if (request.method !== 'GET' && request.method !== 'HEAD')
       return void response.writeHead(405).end('only GET\n')
-    if (path === '/healthz') return sayWhether(response, options.unhealthy())
-    if (path === '/readyz') return sayWhether(response, options.unhealthy() ?? options.unready())
+    if (path === '/healthz') return sendCheckResult(response, options.unhealthy())
+    if (path === '/readyz') return sendCheckResult(response, options.unhealthy() ?? options.unready())
     if (path === '/syncedz')
-      return sayWhether(
+      return sendCheckResult(
         response,
         options.unhealthy() ?? (options.unsynced ?? options.unready)(new URLSearchParams(query)),
       )
@@ -131,7 +131,7 @@ export function openHttpListener(options: HttpListenerOptions): Promise<HttpList
           response,
           new StoreError('FORBIDDEN', `user ${principal.name} is not an admin of all keys`),
         )
-      keep()
+      markAuthenticated()
       if (path === '/metrics') return void sendMetrics(response, options.metrics)
       if (path === '/status') return sendStatus(response, { version: packageVersion(), ...options.status() })
       if (principal !== null) options.onAdminRequest?.(principal, request, { path, query })
@@ -156,7 +156,7 @@ async function logIn(
     return login.principal
   }
   if (!logins) return null
-  const credentials = credentialsIn(request.headers.authorization ?? '')
+  const credentials = parseBasicCredentials(request.headers.authorization ?? '')
   const remote = request.socket.remoteAddress ?? ''
   const result =
     credentials === null ? 'refused' : await logins.check({ ...credentials, remote, listener: 'http' })
@@ -172,7 +172,9 @@ function refuse(response: ServerResponse, error: StoreError): void {
 }
 
 /** Reads HTTP Basic credentials (RFC 7617); null if there are none. */
-function credentialsIn(authorization: string): { readonly name: string; readonly password: string } | null {
+function parseBasicCredentials(
+  authorization: string,
+): { readonly name: string; readonly password: string } | null {
   const [, encoded] = /^Basic +([A-Za-z0-9+/=]+)$/i.exec(authorization) ?? []
   if (encoded === undefined) return null
   const text = Buffer.from(encoded, 'base64').toString('utf8')
@@ -185,7 +187,7 @@ function sendStatus(response: ServerResponse, status: object): void {
   response.end(`${JSON.stringify(status, null, 2)}\n`)
 }
 
-function sayWhether(response: ServerResponse, reason: string | null): void {
+function sendCheckResult(response: ServerResponse, reason: string | null): void {
   response.writeHead(reason === null ? 200 : 503, PLAIN_TEXT).end(`${reason ?? 'ok'}\n`)
 }
 

@@ -72,24 +72,24 @@ const DROPPED_LINES = defineCounter<unknown>(
 export class PrometheusMetricsPage<View> {
   readonly #registry = new Registry()
   readonly #families: readonly MetricFamily<View>[]
-  readonly #look: () => View
-  readonly #numbers = new Map<string, Counter | Gauge>()
-  readonly #times = new Map<string, CollectedHistogram>()
+  readonly #readView: () => View
+  readonly #countersAndGauges = new Map<string, Counter | Gauge>()
+  readonly #histograms = new Map<string, CollectedHistogram>()
 
-  #asked = false
+  #collectsDefaultMetrics = false
 
-  /** @param look - returns the data for all families; called once for each page. */
-  constructor(families: readonly MetricFamily<View>[], look: () => View) {
+  /** @param readView - returns the data for all families; called once for each page. */
+  constructor(families: readonly MetricFamily<View>[], readView: () => View) {
     this.#families = [...families, DROPPED_LINES]
-    this.#look = look
+    this.#readView = readView
     const registers = [this.#registry]
     const about = { name: 'catenary_version', help: 'Always 1; its label identifies the running program' }
     new Gauge({ ...about, registers, labelNames: ['version'] }).set({ version: packageVersion() }, 1)
     for (const { type, name, help } of this.#families) {
-      if (type === 'histogram') this.#times.set(name, new CollectedHistogram({ name, help, registers }))
+      if (type === 'histogram') this.#histograms.set(name, new CollectedHistogram({ name, help, registers }))
       else {
         const options = { name, help, registers, labelNames: LABELS }
-        this.#numbers.set(name, type === 'counter' ? new Counter(options) : new Gauge(options))
+        this.#countersAndGauges.set(name, type === 'counter' ? new Counter(options) : new Gauge(options))
       }
     }
   }
@@ -99,19 +99,19 @@ export class PrometheusMetricsPage<View> {
   }
 
   text(): Promise<string> {
-    if (!this.#asked) {
+    if (!this.#collectsDefaultMetrics) {
       // The library's default metrics sample the event loop all the time, which costs CPU time. So start them
       // only when `/metrics` is first requested.
-      this.#asked = true
+      this.#collectsDefaultMetrics = true
       collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: LOOP_SAMPLE_MS })
     }
-    const view = this.#look()
+    const view = this.#readView()
     for (const family of this.#families) {
       if (family.type === 'histogram') {
-        const collected = this.#times.get(family.name)
+        const collected = this.#histograms.get(family.name)
         if (collected !== undefined) collected.rows = family.times(view)
       } else {
-        const metric = this.#numbers.get(family.name)
+        const metric = this.#countersAndGauges.get(family.name)
         metric?.reset()
         const rows = family.rows(view)
         if (typeof rows === 'number') metric?.inc(rows)

@@ -17,13 +17,13 @@ import {
   type ZnodeAuthAndAcl,
 } from './znode-access.ts'
 
-interface GuardSecret extends LoginTicketSecret {
+interface AccessControlSecret extends LoginTicketSecret {
   /** The password of the user `member`, with which processes read each other's http listeners. */
   readonly httpPassword: string
 }
 
-interface GuardOptions {
-  readonly secret: GuardSecret | null
+interface AccessControlOptions {
+  readonly secret: AccessControlSecret | null
   readonly former?: ZnodeAccessSecret | null
   readonly tls: ProcessTlsCertificates | null
   readonly logger: Logger
@@ -49,7 +49,12 @@ export interface AccessControl {
  * @param former - the previous secret, which may still protect the tree.
  * @throws if other processes would not accept this process's certificate as that of a cluster member.
  */
-export function createAccessControl({ secret, former = null, tls, logger }: GuardOptions): AccessControl {
+export function createAccessControl({
+  secret,
+  former = null,
+  tls,
+  logger,
+}: AccessControlOptions): AccessControl {
   const tree = deriveZnodeAuthAndAcl(secret, former)
   const users = new ClusterUserCache(logger)
   if (secret !== null) {

@@ -40,7 +40,7 @@ const CHECKS_MAX = 2
  * Maximum number of networks whose failed logins are remembered. The network with the oldest last failure is
  * forgotten first.
  */
-const WRONG_NETWORKS_MAX = 10_000
+const FAILED_NETWORKS_MAX = 10_000
 /** A user name is cut to this length in the log. */
 const QUOTED_NAME_LENGTH_MAX = 64
 const PASSWORD_LENGTH_MAX = 1024
@@ -89,18 +89,18 @@ export class LoginChecker {
    * Random key for the fingerprints, the fast hashes by which we recognise a password that was already checked.
    * It makes the hashes useless outside this process.
    */
-  readonly #key = randomBytes(32)
+  readonly #fingerprintKey = randomBytes(32)
   readonly #verified = new WeakMap<Principal, Buffer>()
-  readonly #member: Buffer
+  readonly #memberFingerprint: Buffer
   /**
    * Checks in progress, by network and password. If a client opens many connections at once, they share one
    * check.
    */
-  readonly #underWay = new Map<string, Promise<LoginResult>>()
+  readonly #checksInProgress = new Map<string, Promise<LoginResult>>()
   /** Unanswered logins by network and form of the password. */
-  readonly #pending = new Map<string, number>()
+  readonly #pendingCounts = new Map<string, number>()
   /** Failed logins since the last successful one, by network. */
-  readonly #wrong = new Map<string, number>()
+  readonly #failureCounts = new Map<string, number>()
   /**
    * Waiting logins, the newest last. Their number is bounded, because the listeners limit unauthenticated
    * connections.
@@ -108,79 +108,80 @@ export class LoginChecker {
   readonly #waitingLogins: WaitingLogin[] = []
   readonly #logRepeated: (remote: string, reason: string) => void
   readonly #logUnchecked: (remote: string, reason: string) => void
-  #checks = 0
+  #runningHashCount = 0
 
   constructor(options: LoginsOptions) {
     this.#options = options
-    this.#member = this.#fingerprint(CLUSTER_MEMBER_PRINCIPAL.name, options.memberPassword)
+    this.#memberFingerprint = this.#fingerprint(CLUSTER_MEMBER_PRINCIPAL.name, options.memberPassword)
     this.#logRepeated = createClosedConnectionLogger(options.logger, REFUSED, 1)
     this.#logUnchecked = createClosedConnectionLogger(options.logger, UNCHECKED, 1)
   }
 
   /** Checks a login. It never rejects. A refusal takes a second. */
-  async check(claim: LoginAttempt): Promise<LoginResult> {
-    const { name, password, remote } = claim
+  async check(attempt: LoginAttempt): Promise<LoginResult> {
+    const { name, password, remote } = attempt
     const { users, tickets } = this.#options
-    const holder = claim.listener === 'http' ? tickets?.holderOf({ user: name, password }) : null
+    const holder = attempt.listener === 'http' ? tickets?.holderOf({ user: name, password }) : null
     if (holder) return holder
     const fingerprint = this.#fingerprint(name, password)
     const network = connectionLimitKeyOfAddress(remote)
     const isGenerated = hasGeneratedForm(password)
-    const slots = isGenerated ? `${network} generated` : network
-    const pending = this.#pending.get(slots) ?? 0
+    const quotaKey = isGenerated ? `${network} generated` : network
+    const pending = this.#pendingCounts.get(quotaKey) ?? 0
     const isOverLimit = pending >= PENDING_PER_NETWORK_MAX
-    const isExempt = isGenerated || name === CLUSTER_MEMBER_PRINCIPAL.name
-    const known = isExempt || !isOverLimit ? this.#findByFingerprint(name, fingerprint) : null
+    const isUnguessable = isGenerated || name === CLUSTER_MEMBER_PRINCIPAL.name
+    const known = isUnguessable || !isOverLimit ? this.#findByFingerprint(name, fingerprint) : null
     if (known !== null) return known
     const key = `${network} ${fingerprint.toString('base64')}`
-    const same = this.#underWay.get(key)
-    if (same !== undefined) {
-      if ((await same) === 'refused') this.#logRepeated(remote, describeAttempt(claim))
-      return same
+    const sharedCheck = this.#checksInProgress.get(key)
+    if (sharedCheck !== undefined) {
+      if ((await sharedCheck) === 'refused') this.#logRepeated(remote, describeAttempt(attempt))
+      return sharedCheck
     }
     if (isOverLimit) {
-      this.#logUnchecked(remote, describeAttempt(claim))
+      this.#logUnchecked(remote, describeAttempt(attempt))
       return 'busy'
     }
     if (users.isComplete?.() === false && users.find(name) === null) return 'busy'
-    this.#pending.set(slots, pending + 1)
-    const verified = this.#verify(claim, fingerprint, (this.#wrong.get(network) ?? 0) + pending)
-    this.#underWay.set(key, verified)
+    this.#pendingCounts.set(quotaKey, pending + 1)
+    const verified = this.#verify(attempt, fingerprint, (this.#failureCounts.get(network) ?? 0) + pending)
+    this.#checksInProgress.set(key, verified)
     try {
       return await verified
     } finally {
-      this.#underWay.delete(key)
-      const left = (this.#pending.get(slots) ?? 1) - 1
-      if (left === 0) this.#pending.delete(slots)
-      else this.#pending.set(slots, left)
+      this.#checksInProgress.delete(key)
+      const left = (this.#pendingCounts.get(quotaKey) ?? 1) - 1
+      if (left === 0) this.#pendingCounts.delete(quotaKey)
+      else this.#pendingCounts.set(quotaKey, left)
     }
   }
 
   #findByFingerprint(name: string, fingerprint: Buffer): Principal | null {
     if (name === CLUSTER_MEMBER_PRINCIPAL.name)
-      return timingSafeEqual(fingerprint, this.#member) ? CLUSTER_MEMBER_PRINCIPAL : null
+      return timingSafeEqual(fingerprint, this.#memberFingerprint) ? CLUSTER_MEMBER_PRINCIPAL : null
     const principal = this.#options.users.find(name)?.principal
     const verified = principal === undefined ? undefined : this.#verified.get(principal)
     return verified !== undefined && timingSafeEqual(fingerprint, verified) ? (principal ?? null) : null
   }
 
-  async #verify(claim: LoginAttempt, fingerprint: Buffer, rank: number): Promise<LoginResult> {
+  async #verify(attempt: LoginAttempt, fingerprint: Buffer, rank: number): Promise<LoginResult> {
     const begunMs = performance.now()
-    const network = connectionLimitKeyOfAddress(claim.remote)
-    const found = this.#options.users.find(claim.name)
+    const network = connectionLimitKeyOfAddress(attempt.remote)
+    const found = this.#options.users.find(attempt.name)
     await this.#waitForCheck(rank)
-    const principal = await this.#derive(claim, found).finally(() => this.#endCheck())
-    const wrong = this.#wrong.get(network) ?? 0
-    this.#wrong.delete(network)
+    const principal = await this.#checkPassword(attempt, found).finally(() => this.#endCheck())
+    const failureCount = this.#failureCounts.get(network) ?? 0
+    this.#failureCounts.delete(network)
     if (principal !== null) {
       this.#verified.set(principal, fingerprint)
       return principal
     }
-    this.#wrong.set(network, wrong + 1)
-    const [oldest] = this.#wrong.keys()
-    if (this.#wrong.size > WRONG_NETWORKS_MAX && oldest !== undefined) this.#wrong.delete(oldest)
+    this.#failureCounts.set(network, failureCount + 1)
+    const [oldest] = this.#failureCounts.keys()
+    if (this.#failureCounts.size > FAILED_NETWORKS_MAX && oldest !== undefined)
+      this.#failureCounts.delete(oldest)
     const { logger, refusalMs = REFUSAL_MS } = this.#options
-    const { name, remote, listener } = claim
+    const { name, remote, listener } = attempt
     logger.warn({ user: name.slice(0, QUOTED_NAME_LENGTH_MAX), remote, listener }, REFUSED)
     await sleep(Math.max(0, refusalMs - (performance.now() - begunMs)), undefined, { ref: false })
     return 'refused'
@@ -198,7 +199,7 @@ export class LoginChecker {
   }
 
   #endCheck(): void {
-    this.#checks--
+    this.#runningHashCount--
     this.#beginNextCheck()
   }
 
@@ -208,16 +209,16 @@ export class LoginChecker {
    * does not delay it.
    */
   #beginNextCheck(): void {
-    if (this.#checks >= CHECKS_MAX || this.#waitingLogins.length === 0) return
+    if (this.#runningHashCount >= CHECKS_MAX || this.#waitingLogins.length === 0) return
     let first = this.#waitingLogins.length - 1
     for (let i = first - 1; i >= 0; i--)
       if ((this.#waitingLogins[i]?.rank ?? 0) < (this.#waitingLogins[first]?.rank ?? 0)) first = i
     const [login] = this.#waitingLogins.splice(first, 1)
-    this.#checks++
+    this.#runningHashCount++
     login?.begin()
   }
 
-  async #derive(
+  async #checkPassword(
     { name, password }: LoginAttempt,
     found: ReturnType<UserDirectory['find']>,
   ): Promise<Principal | null> {
@@ -233,7 +234,7 @@ export class LoginChecker {
   }
 
   #fingerprint(name: string, password: string): Buffer {
-    return createHmac('sha256', this.#key)
+    return createHmac('sha256', this.#fingerprintKey)
       .update(JSON.stringify([name, password]))
       .digest()
   }

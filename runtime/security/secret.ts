@@ -30,8 +30,8 @@ const TLS_LINE = '\n# This cluster uses TLS. Programs that use this file never c
 export const generateSecret = (): string => randomBytes(32).toString('base64url')
 
 /**
- * Whether a secret has the form of `generateSecret`, with or without the prefix for TLS. That excludes what
- * people choose by mistake, and cannot prove randomness.
+ * Whether a secret has the form that `generateSecret` gives it, with or without the prefix for TLS. This
+ * detects secrets that a person has made up, but cannot prove that a secret is random.
  */
 const isGeneratedSecret = (word: string): boolean =>
   hasFormOfGeneratedSecret(word.startsWith(TLS_SECRET_PREFIX) ? word.slice(TLS_SECRET_PREFIX.length) : word)
@@ -93,7 +93,7 @@ export class ClusterSecret {
   readonly caSeed: Uint8Array
   /** Null unless the secret may only be used with TLS. */
   readonly tls: RequiredTls
-  /** Whether somebody has chosen the secret. One handshake lets anybody try guesses offline. */
+  /** Whether the secret was not generated. An attacker who has one handshake can test guesses offline. */
   readonly isGuessable: boolean
 
   constructor(secret: Uint8Array, tls: RequiredTls = null) {
@@ -129,8 +129,9 @@ export function readSecretFile(path: string): ClusterSecret {
   const { mode, uid, text } = read(path)
   // Root can give a file to a service only through its group. Kubernetes mounts a secret in this way.
   const isGivenByRoot = uid === 0 && process.geteuid?.() !== 0
+  const forbiddenBits = OPEN_TO_OTHERS & ~(isGivenByRoot ? GROUP_READS : 0)
   // Windows keeps permissions in ACLs, and gives every file a mode that is open to all.
-  if (!isWindows() && (mode & OPEN_TO_OTHERS & ~(isGivenByRoot ? GROUP_READS : 0)) !== 0)
+  if (!isWindows() && (mode & forbiddenBits) !== 0)
     throw new Error(`--secret-file ${path}: other users of this machine can read it: run chmod 600 ${path}`)
   const { word, tls } = parseSecretFileText(text)
   const secret = Buffer.from(word, 'utf8')

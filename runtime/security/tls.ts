@@ -85,7 +85,7 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
   readonly #servers = new Set<TlsServer>()
   readonly #timer: NodeJS.Timeout
   #loadedAtMs = 0
-  #reliesOnUnit = false
+  #requiresMemberCertificates = false
   #pem: TlsOptions
 
   /**
@@ -101,7 +101,7 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
     this.#pem = this.#load()
     this.#warnOfExpiry()
     this.#timer = isIssued
-      ? setInterval(() => Math.abs(Date.now() - this.#loadedAtMs) > DAY_MS && this.reload(), RENEWAL_CHECK_MS)
+      ? setInterval(() => this.#renewIfDue(), RENEWAL_CHECK_MS)
       : setInterval(() => this.#warnOfExpiry(), DAY_MS)
     this.#timer.unref()
   }
@@ -132,15 +132,19 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
    * @throws if this process's own certificate lacks `OU=member`.
    */
   relyOnUnit(): void {
-    this.#reliesOnUnit = true
+    this.#requiresMemberCertificates = true
     this.#pem = this.#load()
+  }
+
+  #renewIfDue(): void {
+    if (Math.abs(Date.now() - this.#loadedAtMs) > DAY_MS) this.reload()
   }
 
   #load(): TlsOptions {
     this.#loadedAtMs = Date.now()
     if (typeof this.#source === 'function') return this.#source()
-    const pem = load(this.#source)
-    if (!this.#reliesOnUnit) return pem
+    const pem = loadPemFiles(this.#source)
+    if (!this.#requiresMemberCertificates) return pem
     if (isClusterMemberCertificate(pem.cert ?? '')) return { ...pem, unit: MEMBER_CERTIFICATE_OU }
     throw new Error(
       `--tls-cert ${this.#source.cert}: without --secret-file its subject must have OU=${MEMBER_CERTIFICATE_OU}, by which processes of the cluster know each other`,
@@ -238,7 +242,7 @@ const bufferOf = (pem: string | Uint8Array | undefined): Buffer => Buffer.from(p
 const chainOf = ({ cert, ca }: TlsOptions): string => `${bufferOf(cert)}\n${bufferOf(ca)}`
 
 /** @throws if a file is invalid. The message names the file, and never contains its content. */
-function load({ cert, key, ca, mutual }: TlsFilePaths): TlsOptions {
+function loadPemFiles({ cert, key, ca, mutual }: TlsFilePaths): TlsOptions {
   if (mutual && ca === null)
     throw new Error('--tls-mutual needs --tls-ca, the CA that signs the certificates of clients and peers')
   const pem: TlsOptions = {
@@ -246,17 +250,17 @@ function load({ cert, key, ca, mutual }: TlsFilePaths): TlsOptions {
     key: read('--tls-key', key),
     ...(ca !== null && { ca: read('--tls-ca', ca) }),
   }
-  const certificate = parsed('--tls-cert', cert, () => new X509Certificate(pem.cert ?? ''))
-  const privateKey = parsed('--tls-key', key, () => createPrivateKey(bufferOf(pem.key)))
-  if (ca !== null) parsed('--tls-ca', ca, () => new X509Certificate(pem.ca ?? ''))
+  const certificate = parseOrThrow('--tls-cert', cert, () => new X509Certificate(pem.cert ?? ''))
+  const privateKey = parseOrThrow('--tls-key', key, () => createPrivateKey(bufferOf(pem.key)))
+  if (ca !== null) parseOrThrow('--tls-ca', ca, () => new X509Certificate(pem.ca ?? ''))
   if (!certificate.checkPrivateKey(privateKey))
     throw new Error(
       `--tls-key ${key} does not belong to --tls-cert ${cert}: give the key that it was made with`,
     )
   if (Date.parse(certificate.validTo) < Date.now())
     throw new Error(`--tls-cert ${cert} has expired on ${certificate.validTo}: get a new one`)
-  parsed('--tls-cert', cert, () => cachedTlsContext(pem))
-  const { subject, validTo } = parsed('--tls-ca', ca ?? cert, () => firstToExpire(chainOf(pem)))
+  parseOrThrow('--tls-cert', cert, () => cachedTlsContext(pem))
+  const { subject, validTo } = parseOrThrow('--tls-ca', ca ?? cert, () => firstToExpire(chainOf(pem)))
   if (Date.parse(validTo) < Date.now())
     throw new Error(`the CA ${subject}, which signed --tls-cert ${cert}, has expired on ${validTo}: renew it`)
   return pem
@@ -270,7 +274,7 @@ function read(option: string, path: string): string {
   }
 }
 
-function parsed<Result>(option: string, path: string, parse: () => Result): Result {
+function parseOrThrow<Result>(option: string, path: string, parse: () => Result): Result {
   try {
     return parse()
   } catch (error) {

@@ -25,17 +25,16 @@ export type ZnodeAuthAndAcl = Pick<CoordinatorOptions, 'auth' | 'acl'>
  * @param former - the previous secret. Znodes that it protects stay accessible, so that their ACLs can be
  * changed to the new secret.
  * @example
- * const client = coordinator({ servers, ...deriveZnodeAuthAndAcl(secret) }) // only the cluster can open what it
- * creates
+ * const client = coordinator({ servers, ...deriveZnodeAuthAndAcl(secret) })
  */
 export function deriveZnodeAuthAndAcl(
   secret: ZnodeAccessSecret | null,
   former: ZnodeAccessSecret | null = null,
 ): ZnodeAuthAndAcl {
   if (secret === null) return {}
-  const shown = [secret, ...(former === null ? [] : [former])].map(userOf)
+  const logins = [secret, ...(former === null ? [] : [former])].map(digestLogin)
   return {
-    auth: shown.map((auth) => ({ scheme: 'digest', auth })),
+    auth: logins.map((auth) => ({ scheme: 'digest', auth })),
     // Name the user explicitly in the ACL. We do not use ZooKeeper's shortcut scheme `auth`, because it
     // grants access to every identity of our session, and other clients might share one of those.
     acl: clusterOnlyAcl(clusterDigestAclId(secret)),
@@ -43,7 +42,7 @@ export function deriveZnodeAuthAndAcl(
 }
 
 /** The `digest` id of the cluster. It is a hash, and not enough to log in. */
-export const clusterDigestAclId = (secret: ZnodeAccessSecret): string => aclDigestId(userOf(secret))
+export const clusterDigestAclId = (secret: ZnodeAccessSecret): string => aclDigestId(digestLogin(secret))
 
 /** The ACL that opens a znode only to the cluster with this `digest` id. */
 export const clusterOnlyAcl = (id: string): Acl[] => [
@@ -64,4 +63,4 @@ export const CERTIFICATE_AUTH_AND_ACL: ZnodeAuthAndAcl = {
   acl: [{ perms: ACL_PERMISSION_BITS.all, id: MEMBER_CERTIFICATE_ACL_ID }],
 }
 
-const userOf = ({ coordinatorPassword }: ZnodeAccessSecret): string => `catenary:${coordinatorPassword}`
+const digestLogin = ({ coordinatorPassword }: ZnodeAccessSecret): string => `catenary:${coordinatorPassword}`

@@ -30,7 +30,7 @@ export interface KeyApiOptions {
   readonly hasBareETags?: () => boolean
   /** Handlers of further paths, for GET. */
   readonly routes?: Handlers
-  /** Hears of an exception that is not a `StoreError`. Only its request fails. */
+  /** Called with an exception that is not a `StoreError`. Only its request fails. */
   readonly onFault: (error: unknown) => void
 }
 
@@ -38,7 +38,7 @@ type Handlers = Readonly<Record<string, (call: KeyCall) => Promise<void>>>
 
 /** The most unanswered requests, the most streams, and the most bytes that they hold together. */
 export const KEY_API_LIMITS = { requests: 1024, streams: 512, bytes: 128 * 1024 * 1024 }
-/** So many bytes of each call do not count, so large answers that nobody reads keep no small one out. */
+/** The first bytes of each call are free of quota. So small calls succeed while large ones use it up. */
 const UNCOUNTED_BYTES = 16 * 1024
 /** A server that stops waits this long for the requests that are under way. */
 const STOP_MS = 2_000
@@ -50,7 +50,7 @@ export class KeyApi implements KeyRoutes {
   readonly #bytes = new UserQuotas(KEY_API_LIMITS.bytes)
   /** The calls that are under way, with a way to end those that are streams. */
   readonly #running = new Map<Promise<void>, AbortController | null>()
-  /** Streams have their own client. One write makes a page for each, and no request waits behind those. */
+  /** Streams have a separate client. One write sends a page to every stream, which would delay requests. */
   readonly #clients = new Map<'requests' | 'streams', Promise<Client>>()
   #isStopping = false
 
@@ -105,7 +105,7 @@ export class KeyApi implements KeyRoutes {
         'OVERLOADED',
         `you have too many ${isStream ? 'streams' : 'requests'} at this server`,
       )
-    target.exempt()
+    target.exemptFromLimit()
     let heldBytes = 0
     const counted = (bytes: number) => Math.max(0, bytes - UNCOUNTED_BYTES)
     const ending = new AbortController()

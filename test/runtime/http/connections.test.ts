@@ -24,13 +24,13 @@ function listener() {
   const connections = new HttpConnectionLimiter(8)
   const open = (port: number, address?: string) => {
     const socket = new FakeSocket(port, address)
-    if (!connections.opened(socket as unknown as Socket)) socket.destroy()
+    if (!connections.admit(socket as unknown as Socket)) socket.destroy()
     return socket
   }
-  const ask = (socket: FakeSocket, isKnown = true) => {
+  const ask = (socket: FakeSocket, isAuthenticated = true) => {
     const response = new EventEmitter()
-    if (isKnown) connections.know(socket as never)
-    connections.asked({ socket, complete: true } as never, response as never)
+    if (isAuthenticated) connections.markAuthenticated(socket as never)
+    connections.trackRequest({ socket, complete: true } as never, response as never)
     return { answered: () => response.emit('close') }
   }
   return { open, ask }
