@@ -38,7 +38,7 @@ export class ClusterView {
   #registered: readonly string[] = []
   #map: ClusterMap | null = null
   /** The configurations that the map for clients contains. */
-  readonly #shown = new Map<ChainId, ChainConfig>()
+  readonly #configsInMap = new Map<ChainId, ChainConfig>()
   /** Callbacks that wait until the new configurations of both chains of a slot move are known. */
   #waiting: (() => void)[] = []
 
@@ -59,9 +59,9 @@ export class ClusterView {
   learnConfig(config: ChainConfig): boolean {
     const known = this.#chains.get(config.chain)
     if (known !== undefined && known.epoch >= config.epoch) return false
-    if (known !== undefined && endsOf(known) !== endsOf(config)) this.endChanges++
+    if (known !== undefined && headAndTailOf(known) !== headAndTailOf(config)) this.endChanges++
     this.#chains.set(config.chain, config)
-    this.#show()
+    this.#updateClientMap()
     this.onConfig()
     return true
   }
@@ -71,14 +71,15 @@ export class ClusterView {
    * and the two arrive here one after the other. The map keeps both old configurations until both new ones
    * have arrived. So every slot always has exactly one owner in the map.
    */
-  #show(): void {
+  #updateClientMap(): void {
     for (const config of this.#chains.values())
-      if (!this.#isHalf(config)) this.#shown.set(config.chain, config)
+      if (!this.#awaitsMovePartner(config)) this.#configsInMap.set(config.chain, config)
     this.#map = null
     if (!this.isBetweenMaps) for (const run of this.#waiting.splice(0)) run()
   }
 
-  #isHalf({ moved }: ChainConfig): boolean {
+  /** Whether this configuration ends a slot move, and the other chain's new one has not arrived yet. */
+  #awaitsMovePartner({ moved }: ChainConfig): boolean {
     const other = moved === undefined ? undefined : this.#chains.get(moved.with)
     return moved !== undefined && other !== undefined && lastSlotMoveNumber(other) < moved.number
   }
@@ -88,7 +89,7 @@ export class ClusterView {
    * only one of them.
    */
   get isBetweenMaps(): boolean {
-    return this.chains.some((config) => this.#isHalf(config))
+    return this.chains.some((config) => this.#awaitsMovePartner(config))
   }
 
   /**
@@ -214,7 +215,7 @@ export class ClusterView {
       ...(this.protocol.writers === 'any' && { writers: 'any' }),
       ...(supportsFeature(this.protocol, 'delegations') && { delegates: true }),
       ...(this.protocol.answersEarly === true && { answersEarly: true }),
-      chains: [...this.#shown.values()],
+      chains: [...this.#configsInMap.values()],
       addresses: Object.fromEntries(this.#currentAddresses),
     }
     return this.#map
@@ -245,4 +246,4 @@ export class ClusterView {
   }
 }
 
-const endsOf = ({ members }: ChainConfig): string => `${members[0]?.server} ${members.at(-1)?.server}`
+const headAndTailOf = ({ members }: ChainConfig): string => `${members[0]?.server} ${members.at(-1)?.server}`

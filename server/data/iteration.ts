@@ -52,7 +52,7 @@ export interface DataServerForIteration extends ServerContext {
 
 export class ServerIterationDriver {
   readonly #server: DataServerForIteration
-  #isOver = false
+  #isStopped = false
   #ticker: TimerHandle | null = null
   #tickMs = 0
   #idleTicks = 0
@@ -67,22 +67,22 @@ export class ServerIterationDriver {
    * writing before they run, so that replication does not wait for that backlog.
    */
   end(): void {
-    if (this.#isOver) return
+    if (this.#isStopped) return
     const { scheduler, iteration } = this.#server
-    if (scheduler.isBehind && iteration.hasTouched) this.#carryOut()
+    if (scheduler.isBehind && iteration.hasTouched) this.#performEffects()
     scheduler.runWaiting()
     this.#server.damage.tellReplicas()
     this.#server.space.measureIfDue()
     iteration.endInput()
-    this.#carryOut()
+    this.#performEffects()
     scheduler.endIteration()
     this.#server.work.endIteration()
   }
 
   /** Ends this iteration at once, and stops all further iterations and ticks. */
   endLast(): void {
-    this.#carryOut()
-    this.#isOver = true
+    this.#performEffects()
+    this.#isStopped = true
     this.#ticker?.cancel()
   }
 
@@ -91,7 +91,7 @@ export class ServerIterationDriver {
    * overlaps with ours (docs/internals/chain.md). The order is safe, because a replica answers a write
    * only after its record is durable, never in the same iteration.
    */
-  #carryOut(): void {
+  #performEffects(): void {
     const { iteration, durability, log, lifecycle, peers, work } = this.#server
     const touched = iteration.takeTouched()
     // With this policy the log is never synced, so a record counts as durable once it is written. The

@@ -115,7 +115,8 @@ function openServerWal(
   const markAllChains = ({ finding }: WalCorruptError): string => {
     for (const chain of new Set([...storedChains(), ...loggedChains])) {
       onDamage(chain, finding)
-      // The log is about to look whole. So a mark that could not be stored must stop the start.
+      // Once the log is set aside, only the mark shows the damage. `onDamage` merely logs a failure to store
+      // the mark, so try again here, where an error stops the start.
       if (!damage.marks().has(chain)) damage.mark(chain, finding)
     }
     const path = createAsideFolder(data.environment, data.path, 'log')
@@ -203,9 +204,9 @@ export class MembershipWiring {
         dataId: data.dataId,
         get bytes() {
           const replicas = server.view.chains.flatMap(({ chain }) => server.hosted(chain) ?? [])
-          // A large disk keeps changes unwritten for seconds, and a small one does not. Without those
-          // changes, a member that has just left for lack of room would seem to hold more than the chain,
-          // and return.
+          // Count the unwritten changes, because a large disk keeps them for seconds and a small one does
+          // not. Otherwise a server that has left a chain for lack of room would seem to hold more data than
+          // the remaining members, and the manager would let it join again.
           return Object.fromEntries(
             replicas.map(({ chain, store }) => [chain, store.storedBytes + store.unwrittenBytes]),
           )

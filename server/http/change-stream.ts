@@ -69,11 +69,13 @@ export async function streamChanges(call: KeyCall): Promise<void> {
   } catch (error) {
     if (!response.headersSent || !(error instanceof StoreError)) throw error
     const isLost = error.code === 'POSITION_LOST'
-    const shown = isLost
+    const reported = isLost
       ? positionLostError('the changes since this id are no longer kept, or were rolled back')
       : error
     const id = isLost ? `id: ${LOST_ID}\n` : ''
-    response.end(signal.aborted ? '' : `event: failure\n${id}data: ${JSON.stringify(errorToJson(shown))}\n\n`)
+    response.end(
+      signal.aborted ? '' : `event: failure\n${id}data: ${JSON.stringify(errorToJson(reported))}\n\n`,
+    )
   } finally {
     watch.close()
   }
@@ -97,7 +99,8 @@ function parseId(id: string, cluster: string): Positions | null {
  */
 function withPositions(page: readonly Change[], before: Positions, { positions: end }: Watch) {
   const lastOfEntry = new Map(page.map((change) => [`${change.chain} ${change.seq}`, change]))
-  // The entries that the watch has seen at the page's end vouch for all of its changes.
+  // Begin with the chains' positions from before the page. Take the fields that name the newest entries seen
+  // (`isSeenField`) from its end, because those cover every change of the page.
   let positions: Positions = Object.fromEntries([
     ...Object.entries(before).filter(([name]) => !isSeenField(name)),
     ...Object.entries(end).filter(([name]) => isSeenField(name)),
@@ -112,8 +115,8 @@ function withPositions(page: readonly Change[], before: Positions, { positions: 
 
 async function orNullAfter<Value>(promise: Promise<Value>, ms: number): Promise<Value | null> {
   let timer: NodeJS.Timeout | undefined
-  const late = new Promise<null>((resolve) => {
+  const timeout = new Promise<null>((resolve) => {
     timer = setTimeout(resolve, ms, null)
   })
-  return Promise.race([promise, late]).finally(() => clearTimeout(timer))
+  return Promise.race([promise, timeout]).finally(() => clearTimeout(timer))
 }

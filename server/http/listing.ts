@@ -45,7 +45,7 @@ export async function listKeys(call: KeyCall): Promise<void> {
   const entries: Entry[] = []
   const untilMs = performance.now() + PAGE_MS
   let bytes = 0
-  let last = ''
+  let lastName = ''
   let hasMore = false
   for await (const entry of entriesOf(client, listing, call.signal)) {
     hasMore =
@@ -55,30 +55,32 @@ export async function listKeys(call: KeyCall): Promise<void> {
     call.hold(size)
     entries.push(entry)
     bytes += size
-    last = percentEncode(entry.name)
+    lastName = percentEncode(entry.name)
   }
+  // The grant may have been revoked during the scan.
   call.demand('read', parsePrefixArgument(listing.prefix))
-  const kept = call.query.split('&').filter((pair) => !/^(after(=|$)|$)/.test(pair))
-  const next = hasMore ? `/kv?${[...kept, `after=${last}`].join('&')}` : null
+  const otherParameters = call.query.split('&').filter((pair) => !/^(after(=|$)|$)/.test(pair))
+  const next = hasMore ? `/kv?${[...kept, `after=${lastName}`].join('&')}` : null
   writeHead(call.response, 200, { 'content-type': 'application/json' })
   await sendPieces(call, pageToJson(entries, next, keysOnly, call.etags(client)))
   call.response.end()
 }
 
+/** Yields the keys in order, but a whole group as one entry. A new scan skips the rest of a large group. */
 async function* entriesOf(client: Client, listing: Listing, signal: AbortSignal): AsyncGenerator<Entry> {
   const { prefix, separators, limit } = listing
   const pageSize = separators.length === 0 ? limit + 1 : 2 * SKIPPED_KEYS_MAX
   let group = listing.after === undefined ? null : groupOf(listing.after, listing)
-  for (let isSkipping = true; isSkipping; ) {
+  for (let needsNewScan = true; needsNewScan; ) {
     const after = group === null ? listing.after : lastKeyOf(group)
     let skipped = 0
-    isSkipping = false
+    needsNewScan = false
     for await (const item of client.scan({ prefix, pageSize, signal, ...(after?.length && { after }) })) {
       const key = Buffer.from(item.keyBytes)
       const name = groupOf(key, listing)
       if (name !== null && group?.equals(name)) {
-        isSkipping = ++skipped === SKIPPED_KEYS_MAX
-        if (isSkipping) break
+        needsNewScan = ++skipped === SKIPPED_KEYS_MAX
+        if (needsNewScan) break
       } else {
         group = name
         skipped = 0
@@ -88,6 +90,7 @@ async function* entriesOf(client: Client, listing: Listing, signal: AbortSignal)
   }
 }
 
+/** Returns the key up to and including the first separator after the prefix, or null if there is none. */
 function groupOf(key: Buffer, { prefix, separators }: Listing): Buffer | null {
   if (!prefix.equals(key.subarray(0, prefix.length))) return null
   const end = key.findIndex((byte, i) => i >= prefix.length && separators.includes(byte))

@@ -10,14 +10,14 @@ import { conditionOfWrite, Parameters, readValue } from './request.ts'
 
 export async function getKey(call: KeyCall, key: Buffer): Promise<void> {
   const { request, response } = call
-  new Parameters(call.query, [])
+  refuseParameters(call)
   call.demand('read', parseKeyArgument(key))
   const client = await call.client()
   const found = await client.get(key).catch((error: unknown) => {
     if (!(error instanceof StoreError) || error.code !== 'WRONG_TYPE') throw error
     throw new StoreError('WRONG_TYPE', 'the key holds a collection, such as a hash: use a Redis client')
   })
-  call.demand('read', parseKeyArgument(key))
+  call.demand('read', parseKeyArgument(key)) // the grant may have been revoked meanwhile
   if (found === null) return sendJson(response, 404, { found: false })
   const { value, version, expiresAt } = found
   const etags = call.etags(client)
@@ -47,13 +47,13 @@ export async function putKey(call: KeyCall, key: Buffer): Promise<void> {
   const condition = conditionOfWrite(request, etags)
   const value = await readValue(request, call.hold)
   const client = await call.client()
-  call.demand('write', parseKeyArgument(key))
+  call.demand('write', parseKeyArgument(key)) // the grant may have been revoked meanwhile
   const outcome = await client.put(key, value, { ...condition, ...options })
   sendOutcome(call, etags, outcome, outcome.applied ? outcome.version : outcome.current?.version)
 }
 
 export async function deleteKey(call: KeyCall, key: Buffer): Promise<void> {
-  new Parameters(call.query, [])
+  refuseParameters(call)
   call.demand('write', parseKeyArgument(key))
   const client = await call.client()
   const etags = call.etags(client)
@@ -63,6 +63,11 @@ export async function deleteKey(call: KeyCall, key: Buffer): Promise<void> {
   const wasAbsent = outcome.applied && outcome.version === 0
   if (ifPresent && wasAbsent) return sendOutcome(call, etags, { applied: false, current: null })
   sendOutcome(call, etags, outcome, outcome.applied ? undefined : outcome.current?.version)
+}
+
+/** @throws {StoreError} `BAD_ARGUMENT` if the URL has any parameter. */
+function refuseParameters({ query }: KeyCall): void {
+  new Parameters(query, [])
 }
 
 /** @param version - the version of the key after the request, if the key is present. */

@@ -19,11 +19,17 @@ import {
   authenticateJoinRequest,
   JOIN_REQUEST_BYTES_MAX,
   type JoinApplication,
+  type JoinRefusal,
   type JoinRefusalReason,
   readHttpBody,
 } from './join-messages.ts'
 import { type NodeDirectory, readTrimmedFile } from './node-directory.ts'
+import type { TokenRecord } from './token.ts'
 import { isTokenRecorded } from './token-list.ts'
+
+type TokenCheck =
+  | { readonly type: 'valid'; readonly cluster: Pick<ClusterOptions, 'protocolVersion'> }
+  | JoinRefusal
 
 /** The number of valid requests that are worked on at a time. */
 const JOINS_MAX = 16
@@ -37,9 +43,11 @@ export function joinRequestRoute(options: {
   readonly logger: Logger
 }): RouteHandler {
   const { directory, client, logger } = options
-  const secret = readTrimmedFile(directory.secretFile) ?? ''
-  const keys = { secret: readSecretFile(directory.secretFile), cluster: directory.state.cluster }
-  // A new node gets a certificate of the cluster's own CA only with the secret, so it cannot show one yet.
+  const secretFileText = readTrimmedFile(directory.secretFile) ?? ''
+  const secret = readSecretFile(directory.secretFile)
+  const { cluster } = directory.state
+  // Dial back with TLS only if the operator provides the certificates. A certificate of the cluster's own CA
+  // is made from the secret, which the new node does not have yet.
   const tls = options.tls?.files ? options.tls : null
   const logRefusal = createClosedConnectionLogger(logger, 'a request to join was refused', 1)
   // Copies of one recorded request share an id, so they take only one of the `JOINS_MAX` slots.
@@ -51,22 +59,21 @@ export function joinRequestRoute(options: {
       logRefusal(remote, refusal)
       response.writeHead(403, { connection: 'close' }).end(refusal)
     }
-    const join = authenticateJoinRequest((await readHttpBody(request, JOIN_REQUEST_BYTES_MAX)) ?? '', keys)
+    const body = await readHttpBody(request, JOIN_REQUEST_BYTES_MAX)
+    const join = authenticateJoinRequest(body ?? '', { secret, cluster })
     if (join.type === 'refused') return refuse(join.reason)
     if (running.has(join.id) || running.size >= JOINS_MAX) return refuse('busy')
     running.add(join.id)
-    const late = sleep(COORDINATORS_TIMEOUT_MS, null, { ref: false })
     const { token, application } = join
-    const reads = Promise.all([token === null || isTokenRecorded(client, token), readClusterOptions(client)])
-    const answers = await Promise.race([reads.catch(() => null), late])
-    const [isValid, cluster] = answers ?? []
-    const problem = isValid
-      ? (versionProblem(application, cluster?.options ?? {}) ??
-        (await addressProblem(application, directory.state.host, tls)))
-      : null
+    const check = await checkTokenAtCoordinators(client, token)
+    if (check.type === 'refused') {
+      running.delete(join.id)
+      return refuse(check.reason)
+    }
+    let problem: string | null = versionProblem(application, check.cluster)
+    problem ??= await addressProblem(application, directory.state.host, tls)
     running.delete(join.id)
-    if (answers === null) return refuse('busy')
-    if (!isValid) return refuse('revoked')
+
     const host = JSON.stringify(application.host)
     const success = token === null ? 'may join' : 'gets the secret'
     const result = problem === null ? success : `is refused: ${problem}`
@@ -76,9 +83,28 @@ export function joinRequestRoute(options: {
       logger.warn({ audit: true }, `the node ${host} at ${remote} ${proof}, and ${result}`)
     const { clusterId, coordinators } = directory.state
     const decision =
-      problem === null ? { secret, cluster: keys.cluster, clusterId, coordinators } : { problem }
+      problem === null ? { secret: secretFileText, cluster, clusterId, coordinators } : { problem }
     response.end(join.reply(decision))
   }
+}
+
+/**
+ * Checks that a token is not revoked, and reads the cluster's options. If the coordinators fail or do not
+ * answer in time, the refusal is `busy`.
+ *
+ * @param token - null for a peer that has the secret already, and so needs no token.
+ */
+async function checkTokenAtCoordinators(
+  client: CoordinatorClient,
+  token: TokenRecord | null,
+): Promise<TokenCheck> {
+  const timeout = sleep(COORDINATORS_TIMEOUT_MS, null, { ref: false })
+  const reads = Promise.all([token === null || isTokenRecorded(client, token), readClusterOptions(client)])
+  const answers = await Promise.race([reads.catch(() => null), timeout])
+  if (answers === null) return { type: 'refused', reason: 'busy' }
+  const [isTokenValid, clusterZnode] = answers
+  if (!isTokenValid) return { type: 'refused', reason: 'revoked' }
+  return { type: 'valid', cluster: clusterZnode?.options ?? {} }
 }
 
 const versionProblem = (application: JoinApplication, cluster: Pick<ClusterOptions, 'protocolVersion'>) =>

@@ -119,8 +119,8 @@ export async function exchangeJoinMessages(
 ): Promise<JoinReply> {
   const { address, caPin, servername } = token
   const request = buildJoinRequest(token, application)
-  const trust =
-    caPin === null ? tls && { ...tls.dial(), ...(servername && { servername }) } : { fingerprint: caPin }
+  const operatorTls = () => tls && { ...tls.dial(), ...(servername && { servername }) }
+  const trust = caPin === null ? operatorTls() : { fingerprint: caPin }
   const socket = dialSocket(address, trust)
   const timer = setTimeout(() => socket.destroy(new Error(`no answer in ${timeoutMs / 1000} s`)), timeoutMs)
   try {

@@ -51,7 +51,7 @@ export class CoordinatorChildProcess {
   /** Whether a forced recovery has asked for the coordinator's directory. */
   #isPaused = false
   #pausePoll: NodeJS.Timeout | undefined
-  #restart: NodeJS.Timeout | undefined
+  #restartTimer: NodeJS.Timeout | undefined
   #restartMs = RESTART_MS_MIN
   #report: { readonly unsynced: string | null; readonly atMs: number } | null = null
 
@@ -89,7 +89,7 @@ export class CoordinatorChildProcess {
   start(): void {
     if (this.#isWanted) return
     this.#isWanted = true
-    if (this.#options.tls !== null) process.on('SIGHUP', this.#passHangup)
+    if (this.#options.tls !== null) process.on('SIGHUP', this.#forwardSighup)
     this.#pausePoll = setInterval(() => this.#followPauseRequest(), PAUSE_POLL_MS).unref()
     this.#spawn()
   }
@@ -99,7 +99,7 @@ export class CoordinatorChildProcess {
     this.loss = null
     this.#isPaused = false
     clearInterval(this.#pausePoll)
-    process.off('SIGHUP', this.#passHangup)
+    process.off('SIGHUP', this.#forwardSighup)
     await this.#endChild()
   }
 
@@ -123,15 +123,15 @@ export class CoordinatorChildProcess {
   }
 
   async #endChild(): Promise<void> {
-    clearTimeout(this.#restart)
+    clearTimeout(this.#restartTimer)
     const child = this.#child
     if (child === null) return
-    const insist = setTimeout(() => child.kill('SIGKILL'), STOP_MS)
+    const killTimer = setTimeout(() => child.kill('SIGKILL'), STOP_MS)
     await new Promise((resolve) => child.once('close', resolve).kill('SIGTERM'))
-    clearTimeout(insist)
+    clearTimeout(killTimer)
   }
 
-  readonly #passHangup = () => void this.#child?.kill('SIGHUP')
+  readonly #forwardSighup = () => void this.#child?.kill('SIGHUP')
 
   #spawn(): void {
     const { program, logger, log } = this.#options
@@ -140,7 +140,7 @@ export class CoordinatorChildProcess {
     if (state.coordinator === 'member' && !existsSync(coordinatorPath)) {
       const loss = `${coordinatorPath} is missing, and an empty coordinator would have forgotten its votes`
       this.#onReport({ unsynced: loss, loss })
-      this.#restart = setTimeout(() => this.#spawn(), RESTART_MS_MAX)
+      this.#restartTimer = setTimeout(() => this.#spawn(), RESTART_MS_MAX)
       return
     }
     const startedMs = performance.now()
@@ -170,7 +170,7 @@ export class CoordinatorChildProcess {
       if (!this.#isWanted || this.#isPaused) return
       if (performance.now() - startedMs > RESTART_MS_MAX) this.#restartMs = RESTART_MS_MIN
       logger.warn({ reason: signal ?? `status ${status}` }, 'the coordinator exited, and is being restarted')
-      this.#restart = setTimeout(() => this.#spawn(), this.#restartMs)
+      this.#restartTimer = setTimeout(() => this.#spawn(), this.#restartMs)
       this.#restartMs = Math.min(2 * this.#restartMs, RESTART_MS_MAX)
     })
   }
@@ -178,12 +178,14 @@ export class CoordinatorChildProcess {
   #arguments(): string[] {
     const { state, coordinatorPath, secretFile } = this.#directory
     const { tls, tlsNames, formerSecretFile, binding, logger } = this.#options
-    const own = [
+    const ownPorts = [
       state.ports['coordinator-port'],
       state.ports['peer-port'],
       state.ports['coordinator-http-port'],
     ]
-    const pairs = [...binding.ports].filter(([port]) => own.includes(port)).map((pair) => pair.join(':'))
+    const portMappings = [...binding.ports]
+      .filter(([port]) => ownPorts.includes(port))
+      .map((pair) => pair.join(':'))
     const options = {
       id: coordinatorIdForNode(state.number ?? 0),
       data: coordinatorPath,
@@ -195,7 +197,7 @@ export class CoordinatorChildProcess {
         state.coordinator === 'founding' ? null : coordinatorClientAddresses(state.coordinators).join(','),
       'http-port': state.ports['coordinator-http-port'],
       bind: binding.host,
-      'bind-ports': pairs.join(',') || null,
+      'bind-ports': portMappings.join(',') || null,
       // The first node serves at once, and does not wait for more servers.
       'gather-time': 0,
       'secret-file': secretFile,

@@ -20,11 +20,11 @@ import type { JoinApplication } from './join-messages.ts'
 import { NODE_PORT_OPTION_NAMES, type NodePorts } from './node-directory.ts'
 import { describePortHolder } from './process/port-holder.ts'
 
-const DIAL_MS = 5000
+const ANSWER_TIMEOUT_MS = 5000
 const CONNECTIONS_MAX = 64
 /** The ports that other processes of the cluster connect to. A firewall may close the rest. */
-const DIALLED = ['port', 'http-port', 'coordinator-port', 'peer-port'] as const
-/** The ports of the data server. Without them a node cannot run, while it can without its coordinator. */
+const DIALLED_PORTS = ['port', 'http-port', 'coordinator-port', 'peer-port'] as const
+/** The ports of the data server. A node can run without its coordinator, but not without these. */
 const SERVER_PORTS = ['port', 'http-port', 'redis-port'] as const
 
 /** Where a node is reached, and where it listens. */
@@ -62,7 +62,7 @@ export async function withPortsListening<Result>(
   const servers: Server[] = []
   const sockets = new Set<Socket>()
   const onSocket = (socket: Socket) =>
-    void firstText(socket, challenge.length).then(
+    void readText(socket, challenge.length).then(
       (text) => (text === challenge ? socket.end(answer) : socket.destroy()),
       () => socket.destroy(),
     )
@@ -80,7 +80,13 @@ export async function withPortsListening<Result>(
       servers.push(server)
     }
     const protocolVersion = SUPPORTED_PROTOCOL_VERSIONS.newest
-    return await work({ host, ports: DIALLED.map((name) => ports[name]), challenge, answer, protocolVersion })
+    return await work({
+      host,
+      ports: DIALLED_PORTS.map((name) => ports[name]),
+      challenge,
+      answer,
+      protocolVersion,
+    })
   } finally {
     const closed = servers.map((server) => new Promise((resolve) => server.close(resolve)))
     for (const socket of sockets) socket.destroy()
@@ -141,7 +147,7 @@ export async function whyJoiningNodeUnreachable(
     ports.map(async (port) => {
       const socket = dialSocket({ host, port }, tls?.dial ?? null)
       socket.write(challenge)
-      const problem = await firstText(socket, answer.length).then(
+      const problem = await readText(socket, answer.length).then(
         (text) => (text === answer ? null : 'another program answers there'),
         (error: Error) => outboundTlsFailureText(error),
       )
@@ -153,10 +159,13 @@ export async function whyJoiningNodeUnreachable(
 }
 
 /** Reads at least `length` characters, or all that come before the connection ends. */
-function firstText(socket: Socket, length: number): Promise<string> {
+function readText(socket: Socket, length: number): Promise<string> {
   return new Promise((resolve, reject) => {
     let text = ''
-    const timer = setTimeout(() => reject(new Error(`no answer in ${DIAL_MS / 1000} s`)), DIAL_MS)
+    const timer = setTimeout(
+      () => reject(new Error(`no answer in ${ANSWER_TIMEOUT_MS / 1000} s`)),
+      ANSWER_TIMEOUT_MS,
+    )
     socket.on('error', reject)
     socket.on('data', (chunk) => {
       if (text.length < length) text += chunk.toString()

@@ -39,7 +39,7 @@ export class EmptyPeer {
   readonly #parts: EmptyPeerParts
   /** Once a node has met a cluster, it may be about to join it. So it never says again that it is empty. */
   #state: 'empty' | 'joining' | 'founded' = 'empty'
-  #waitsFor = 'this node is starting'
+  #waitReason = 'this node is starting'
 
   constructor(parts: EmptyPeerParts) {
     this.#parts = parts
@@ -53,7 +53,7 @@ export class EmptyPeer {
       // The listener is closed, because the peer dials back at all ports.
       const hasJoined = await this.#parts.join(token).then(
         () => true,
-        (error) => this.#waitFor(asError(error).message),
+        (error) => this.#reportWaiting(asError(error).message),
       )
       if (hasJoined) return
     }
@@ -69,12 +69,12 @@ export class EmptyPeer {
       status: () => ({}),
       metrics: { contentType: 'text/plain', text: async () => '' },
       unhealthy: () => null,
-      unready: () => this.#waitsFor,
+      unready: () => this.#waitReason,
       posts: { [JOIN_HTTP_PATH]: this.#onRequest },
     })
     try {
       for (; this.#state !== 'founded'; await sleep(PAUSE_MS)) {
-        const token = await this.#prepareJoin().catch((error) => this.#waitFor(asError(error).message))
+        const token = await this.#prepareJoin().catch((error) => this.#reportWaiting(asError(error).message))
         if (token) return token
       }
       return null
@@ -83,9 +83,10 @@ export class EmptyPeer {
     }
   }
 
-  #waitFor(reason: string): false {
-    if (reason !== this.#waitsFor && this.#state !== 'founded') this.#parts.say(`Waiting to join: ${reason}.`)
-    this.#waitsFor = reason
+  #reportWaiting(reason: string): false {
+    if (reason !== this.#waitReason && this.#state !== 'founded')
+      this.#parts.say(`Waiting to join: ${reason}.`)
+    this.#waitReason = reason
     return false
   }
 
@@ -100,7 +101,7 @@ export class EmptyPeer {
     const members = answers.flatMap(({ decision, token }) =>
       'secret' in decision && token ? { ...decision, token } : [],
     )
-    // Any peer may be the one that the join cannot get through.
+    // Choose at random, so that the retries do not all go to a peer through which the join fails.
     const member = members[Math.floor(Math.random() * members.length)]
     if (member === undefined) {
       const others = answers.filter(({ decision }) => !('isEmpty' in decision)).map(describeAnswer)

@@ -36,7 +36,7 @@ import type { NodeDirectory } from './node-directory.ts'
 import { addToRoster, OutdatedCopyError, readEnsembleAndRoster } from './roster.ts'
 import { countWorkingCoordinators } from './sessions.ts'
 
-interface KeeperParts {
+interface ReconcilerParts {
   readonly number: number
   readonly client: CoordinatorClient
   readonly access: CoordinatorSecurityOptions
@@ -57,23 +57,25 @@ export class EnsembleReconciler {
   seen: EnsembleView | null = null
   /** The step that this node has yet to take, as of `seen`. */
   #step: EnsembleReconcileAction | null = null
-  readonly #parts: KeeperParts
+  readonly #parts: ReconcilerParts
   #timer: NodeJS.Timeout | undefined
   #isWorking = false
-  #isDue = false
+  #needsAnotherRound = false
   #isStopped = false
-  #complaint = ''
+  #lastLoggedError = ''
 
-  constructor(parts: KeeperParts) {
+  constructor(parts: ReconcilerParts) {
     this.#parts = parts
     parts.client.watchData(ENSEMBLE_CONFIG_PATH, (znode) => {
       const config = znode && parseEnsembleConfig(new TextDecoder().decode(znode.data))
       if (config === null || this.#isStopped) return
       // Store the addresses at once, because a round may wait long for its `reconfig`.
-      this.#remember(config.rows)
-      void this.#work()
+      this.#storeAddresses(config.rows)
+      void this.#reconcile()
     })
-    const onChange = () => void (this.#isStopped || this.#work())
+    const onChange = () => {
+      if (!this.#isStopped) void this.#reconcile()
+    }
     for (const path of [CLUSTER_ZNODE_PATHS.nodes, CLUSTER_ZNODE_PATHS.cluster])
       parts.client.watchData(path, onChange)
     parts.client.watchChildren(CLUSTER_ZNODE_PATHS.drain, onChange)
@@ -93,25 +95,25 @@ export class EnsembleReconciler {
     clearTimeout(this.#timer)
   }
 
-  #remember(rows: readonly EnsembleConfigLine[]): void {
+  #storeAddresses(rows: readonly EnsembleConfigLine[]): void {
     const { directory, number } = this.#parts
     try {
       directory.update({ coordinators: coordinatorsToRemember(rows, { ...directory.state, number }) })
     } catch (error) {
-      this.#complain(error) // the next round tries again
+      this.#logErrorOnce(error) // the next round tries again
     }
   }
 
-  async #work(): Promise<void> {
-    this.#isDue = true
+  async #reconcile(): Promise<void> {
+    this.#needsAnotherRound = true
     if (this.#isWorking) return
     clearTimeout(this.#timer)
     this.#isWorking = true
-    this.#isDue = false
-    const isDone = await this.#round().catch((error: unknown) => this.#complain(error))
+    this.#needsAnotherRound = false
+    const isDone = await this.#round().catch((error: unknown) => this.#logErrorOnce(error))
     this.#isWorking = false
-    if (this.#isStopped || (isDone && !this.#isDue)) return
-    this.#timer = setTimeout(() => void this.#work(), this.#isDue ? 0 : RETRY_MS)
+    if (this.#isStopped || (isDone && !this.#needsAnotherRound)) return
+    this.#timer = setTimeout(() => void this.#reconcile(), this.#needsAnotherRound ? 0 : RETRY_MS)
   }
 
   /** Takes one step. Returns true if there was none to take. */
@@ -150,11 +152,11 @@ export class EnsembleReconciler {
     const step = chooseEnsembleReconcileAction(view, { ...directory.state, number, hasLostCoordinator })
     this.seen = view
     this.#step = step
-    if (step !== null) await this.#take(step, view, config.version)
+    if (step !== null) await this.#takeStep(step, view, config.version)
     return step === null
   }
 
-  async #take(step: EnsembleReconcileAction, { rows }: EnsembleView, version: number): Promise<void> {
+  async #takeStep(step: EnsembleReconcileAction, { rows }: EnsembleView, version: number): Promise<void> {
     const { client, directory, child, say } = this.#parts
     switch (step.type) {
       case 'add':
@@ -216,14 +218,18 @@ export class EnsembleReconciler {
   }
 
   /** Logs an error once. Races with other nodes and lost connections are normal. */
-  #complain(error: unknown): false {
+  #logErrorOnce(error: unknown): false {
     const isNormal = isCoordinatorError(
       error,
-      ...(['BAD_VERSION', 'RECONFIG_IN_PROGRESS', 'CONNECTION_LOSS', 'SESSION_EXPIRED', 'CLOSED'] as const),
+      'BAD_VERSION',
+      'RECONFIG_IN_PROGRESS',
+      'CONNECTION_LOSS',
+      'SESSION_EXPIRED',
+      'CLOSED',
     )
     const { message: reason } = asError(error)
-    if (isNormal || reason === this.#complaint) return false
-    this.#complaint = reason
+    if (isNormal || reason === this.#lastLoggedError) return false
+    this.#lastLoggedError = reason
     this.#parts.logger.warn({ reason }, 'cannot check or update the members of the ensemble; trying again')
     return false
   }

@@ -32,7 +32,8 @@ export async function moveNode(
 ): Promise<void> {
   const { host, nodes } = options
   if (directory.state.isRemoved) throw new Error(removedNodeText(directory))
-  for (const one of [options, ...nodes]) await checkHost(one.host, one === options ? '--host' : '--nodes')
+  await checkHost(host, '--host')
+  for (const node of nodes) await checkHost(node.host, '--nodes')
   // Report a mistake before the checks that take seconds.
   const { coordinators = [] } = stateAfterMove(directory.state, options)
   const kinds = await Promise.all(coordinators.map((member) => classifyHost(member.host)))
@@ -53,11 +54,11 @@ function stateAfterMove(
   const number = state.number ?? 0
   const ports = portsAfterRestart(state, options)
   const own = coordinatorOfNode({ number, host, ports })
-  const listed = (member: EnsembleMember): EnsembleMember => {
+  const withNewAddress = (member: EnsembleMember): EnsembleMember => {
     const moved = nodes.find((node) => coordinatorIdForNode(node.number) === member.id)
     return moved === undefined ? member : { ...member, host: moved.host, ...moved.ports }
   }
-  if (!isSameCoordinator(listed(own), own))
+  if (!isSameCoordinator(withNewAddress(own), own))
     throw new Error(
       `this directory belongs to ${serverIdForNode(number)}, for which --nodes has another address than --host and the ports`,
     )
@@ -67,7 +68,7 @@ function stateAfterMove(
   const moves = state.coordinators.map((member) => ({
     // If the command is repeated, the ensemble still has the address from before the first time.
     from: state.movedCoordinators.find(({ from }) => from.id === member.id)?.from ?? member,
-    to: member.id === own.id ? own : listed(member),
+    to: member.id === own.id ? own : withNewAddress(member),
   }))
   const coordinators = moves.map(({ to }) => to)
   checkAddressesDiffer([own, ...coordinators.filter(({ id }) => id !== own.id)])

@@ -189,7 +189,7 @@ export class NodeDirectory {
   /** Writes the secret's file, which also says how this node encrypts, and the CA's file. */
   writeSecret(word: string, tls: ProcessTlsCertificates | null): void {
     const ca = tls?.files === null ? tls.ca : null
-    this.#attempt(() => createDirectoryDurably(this.path, 0o700))
+    this.#explainingFileErrors(() => createDirectoryDurably(this.path, 0o700))
     writeIfDifferent(this.secretFile, formatSecretFileText(word, tls && { ca }))
     if (ca !== null) writeIfDifferent(this.caFile, ca)
   }
@@ -200,7 +200,7 @@ export class NodeDirectory {
    */
   deleteSecret(tokenFile: string | null): void {
     const token = tokenFile === null ? '' : resolve(tokenFile)
-    this.#attempt(() => {
+    this.#explainingFileErrors(() => {
       for (const name of readdirSync(this.path)) {
         const file = join(this.path, name)
         if (file.replace(/\.[0-9a-f]{12}\.tmp$/, '') === this.secretFile) rmSync(file)
@@ -239,7 +239,7 @@ export class NodeDirectory {
 
   /** @throws if the directory has files that a new node must not be mixed with. */
   checkEmpty(): void {
-    const names = this.#attempt(() => (existsSync(this.path) ? readdirSync(this.path) : []))
+    const names = this.#explainingFileErrors(() => (existsSync(this.path) ? readdirSync(this.path) : []))
     const found = names.filter((name) => !LEFTOVER.test(name))
     if (found.length > 0)
       throw new Error(
@@ -250,7 +250,7 @@ export class NodeDirectory {
 
   /** @throws if another process uses the directory. */
   lock(): void {
-    this.#lock = this.#attempt(() => lockDirectory(this.path))
+    this.#lock = this.#explainingFileErrors(() => lockDirectory(this.path))
     this.#read()
   }
 
@@ -259,7 +259,7 @@ export class NodeDirectory {
     state: PersistedNodeState,
     { secret, tls }: { readonly secret: string; readonly tls: ProcessTlsCertificates | null },
   ): void {
-    this.#attempt(() => createDirectoryDurably(this.path, 0o700))
+    this.#explainingFileErrors(() => createDirectoryDurably(this.path, 0o700))
     this.lock()
     this.checkEmpty()
     restrictToOwner(this.path) // if this fails, the files still have mode 0600
@@ -290,13 +290,13 @@ export class NodeDirectory {
     if (!existsSync(this.#stateFile)) return
     const refuse = (problem: string) =>
       new Error(`${this.#stateFile} is damaged: ${problem}. ${KEEP_DIRECTORY_ADVICE}`)
-    const text = this.#attempt(() => readFileSync(this.#stateFile, 'utf8'))
+    const text = this.#explainingFileErrors(() => readFileSync(this.#stateFile, 'utf8'))
     checkDirectoryFormat({ path: this.path, version: packageVersion() }, text)
     if (hasWrongChecksum(text)) throw refuse('its checksum does not match')
     this.#state = parseJsonOrThrow(stateSchema, text, refuse)
   }
 
-  #attempt<Result>(work: () => Result): Result {
+  #explainingFileErrors<Result>(work: () => Result): Result {
     try {
       return work()
     } catch (cause) {

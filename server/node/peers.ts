@@ -41,7 +41,7 @@ const ANSWER_TIMEOUT_MS = 8000
  * Asks every address of every peer whether it is empty, or else for its cluster. That changes nothing there.
  */
 export async function askPeers(peers: Peers): Promise<PeerAnswer[]> {
-  const ofName = async ({ host, port }: Address): Promise<PeerAnswer[]> => {
+  const askAddressesOfName = async ({ host, port }: Address): Promise<PeerAnswer[]> => {
     const found = await lookUpName(host).catch(() => [])
     const peer = formatAddress({ host, port })
     if (found.length === 0) return [{ peer, decision: { problem: 'this name has no address' } }]
@@ -53,7 +53,7 @@ export async function askPeers(peers: Peers): Promise<PeerAnswer[]> {
       }),
     )
   }
-  return (await Promise.all(peers.addresses.map(ofName))).flat()
+  return (await Promise.all(peers.addresses.map(askAddressesOfName))).flat()
 }
 
 /**

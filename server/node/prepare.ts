@@ -113,12 +113,12 @@ export async function foundCluster(
   const prefix = options.isPlain ? '' : TLS_SECRET_PREFIX
   const secret = directory.readSecretWord() ?? prefix + generateSecret()
   const needsCa = tls === null && !options.isPlain
-  const own = needsCa
+  const nodeTls = needsCa
     ? await certificatesOfClusterCa(provided ?? new ClusterSecret(Buffer.from(secret)), host, options.logger)
     : tls
-  await checkNodeReachesItself({ ...listening, tls: own })
+  await checkNodeReachesItself({ ...listening, tls: nodeTls })
   const token = newTokenRecord()
-  createFirstNode(directory, { ...listening, tls: own }, { secret, firstTokens: [token] })
+  createFirstNode(directory, { ...listening, tls: nodeTls }, { secret, firstTokens: [token] })
   return directory.token(token)
 }
 
@@ -210,10 +210,10 @@ export async function prepareNodeDirectory(
     directory.checkEmpty()
     throw emptyDirectoryError(directory)
   }
-  tokenOf(join) // report a damaged token before any other problem
+  readJoinToken(join) // report a damaged token before any other problem
   const listening = await checkNewNode(directory, options, tls)
   for (let lastMessage = ''; ; await sleep(WAIT_MS)) {
-    const token = tokenOf(join)
+    const token = readJoinToken(join)
     let reason = `there is no file ${'file' in join ? join.file : ''} yet`
     if (token !== null) checkTokenFile(options, token.cluster)
     try {
@@ -268,9 +268,9 @@ export function adoptGivenSecret(
   if (!directory.hasNode || directory.state.isRemoved) return
   const { tls } = readSecretFile(secretFile)
   const given = readSecretWordIn(secretFile) ?? ''
-  const own = directory.readSecretWord()
-  if (given === own) return
-  if (own !== null && !isChanging)
+  const nodeTls = directory.readSecretWord()
+  if (given === nodeTls) return
+  if (nodeTls !== null && !isChanging)
     throw new Error(
       `${secretFile} is not the secret that this node has used so far. If you are changing the secret of all nodes, give --former-secret-file`,
     )
@@ -278,7 +278,7 @@ export function adoptGivenSecret(
 }
 
 /** Returns null if the token's file does not exist yet. */
-function tokenOf(join: NonNullable<NodeSetupOptions['join']>): JoinToken | null {
+function readJoinToken(join: NonNullable<NodeSetupOptions['join']>): JoinToken | null {
   if ('token' in join) return parseJoinToken(join.token, '--join')
   const text = readTrimmedFile(join.file)
   return text === null ? null : parseJoinToken(text, `--join-file ${join.file}`)
@@ -335,7 +335,7 @@ async function reopen(
     directory.deleteSecret(options.tokenFile) // the node may have crashed before it did that
     throw new Error(removedNodeText(directory))
   }
-  const token = options.join && tokenOf(options.join)
+  const token = options.join && readJoinToken(options.join)
   if (token !== null && token.cluster !== state.cluster)
     throw new Error(
       `${path} belongs to a node of another cluster than the token. Start it without the token, or name another directory`,
@@ -353,7 +353,7 @@ async function reopen(
       throw new Error(
         `${path} belongs to a node with --${name} ${before}, not ${now}. If the node has moved, run \`catenary node move\` once, with the new options. A new node needs an empty directory`,
       )
-  readSecretFile(directory.secretFile)
+  readSecretFile(directory.secretFile) // throws if the file is invalid, or others can read it
   directory.lock()
   await checkServerPortsFree({ ...options, ports, tls })
   const binding = bindingText(options.binding)

@@ -37,7 +37,7 @@ import { withLogEntries } from './with-log-entries.ts'
 type HeaderWithSlots = BackupChainHeader & { readonly slots: readonly SlotRange[] }
 
 interface ChainBackup {
-  readonly head: HeaderWithSlots
+  readonly header: HeaderWithSlots
   readonly snapshot: UncountedSnapshot
   /** Whether the store's count of keys may differ from the number of keys that the backup gets. */
   readonly mustCountKeys: boolean
@@ -87,37 +87,34 @@ export function backupRoute(options: {
     } catch (error) {
       return refuse(503, asError(error).message)
     }
-    const { head, snapshot, mustCountKeys } = backup
+    const { header, snapshot, mustCountKeys } = backup
     const begunMs = performance.now()
-    const lastFinding = () => server.hosted(asChainId(name))?.store.scrubProgress?.copiesFrom
-    const findingAtStart = lastFinding()
+    const lastScrubFinding = () => server.hosted(asChainId(name))?.store.scrubProgress?.copiesFrom
+    const findingAtStart = lastScrubFinding()
     running++
     try {
-      if (
-        server.damage.reasonFor(asChainId(name)) !== null ||
-        server.hosted(asChainId(name))?.status.lostRows
-      )
-        await readWithoutSending(response, head, snapshot)
-      const keys = mustCountKeys
-        ? sumOverSlots(
-            head.slots,
-            (await measureSlotSizes(snapshot, createHttpProcessingHeartbeat(response))).keys,
-          )
-        : head.keys
+      const isDamaged = server.damage.reasonFor(asChainId(name)) !== null
+      if (isDamaged || server.hosted(asChainId(name))?.status.lostRows)
+        await readWithoutSending(response, header, snapshot)
+      let { keys } = header
+      if (mustCountKeys) {
+        const sizes = await measureSlotSizes(snapshot, createHttpProcessingHeartbeat(response))
+        keys = sumOverSlots(header.slots, sizes.keys)
+      }
       response.writeHead(200, { 'content-type': 'application/octet-stream' }).flushHeaders()
-      const items = await stream(response, { ...head, keys }, snapshot)
-      if (lastFinding() !== findingAtStart)
+      const items = await streamItems(response, { ...header, keys }, snapshot)
+      if (lastScrubFinding() !== findingAtStart)
         throw new Error(`a scrub has found meanwhile that the members of ${name} differ; try again`)
-      response.end(encodeJsonBlock('chain-end', { chain: head.chain, items }))
+      response.end(encodeJsonBlock('chain-end', { chain: header.chain, items }))
       const ms = Math.round(performance.now() - begunMs)
-      logger.info({ event: 'backup', ...head, items, ms }, `${name} was copied at seq ${head.seq}`)
+      logger.info({ event: 'backup', ...header, items, ms }, `${name} was copied at seq ${header.seq}`)
     } catch (error) {
       if (error instanceof DamagedRowError && !response.headersSent)
         return refuse(
           503,
           `the data of ${name} on ${server.id} is damaged: ${error.message}. See "Damaged data" in docs/operating/DAMAGED-FILES.md`,
         )
-      logger.warn({ event: 'backup', ...head, err: error }, `the copy of ${name} was aborted`)
+      logger.warn({ event: 'backup', ...header, err: error }, `the copy of ${name} was aborted`)
       const why = asError(error).message
       // A reader that has stalled would never take the end of the answer.
       if (response.destroyed || response.writableNeedDrain) response.destroy()
@@ -147,8 +144,8 @@ async function catchUp(server: DataServer, chain: ChainId): Promise<void> {
     const command = { type: 'scan', prefix: asKey(''), after: GREATEST_KEY, limit: 1 } as const
     server.local.read(chain, command, (result) => resolve(result.type === 'failure' ? result.message : null))
   })
-  const late = sleep(CATCH_UP_MS, 'the chain does not answer', { ref: false })
-  const problem = await Promise.race([answered, late])
+  const timeout = sleep(CATCH_UP_MS, 'the chain does not answer', { ref: false })
+  const problem = await Promise.race([answered, timeout])
   if (problem === null) return
   if (server.damage.reasonFor(chain) !== null) throw new Error(problem)
   throw new Error(`${server.id} cannot make sure that it has all writes of ${chain}: ${problem}`)
@@ -208,7 +205,7 @@ function beginBackup(
   const { epoch, seq } = snapshot.applied
   const slots = staleSlots ?? hosted.config?.slots ?? []
   return {
-    head: {
+    header: {
       chain: name,
       clusterId,
       server: server.id,
@@ -228,16 +225,16 @@ function beginBackup(
  * Streams the items, one block in each event loop iteration. After each block it pauses for as long as that
  * block took, so that a backup uses at most half of one core.
  */
-async function stream(
+async function streamItems(
   response: ServerResponse,
-  head: HeaderWithSlots,
+  header: HeaderWithSlots,
   snapshot: UncountedSnapshot,
 ): Promise<number> {
-  const gone = new AbortController()
-  response.once('close', () => gone.abort(new Error('the reader has disconnected')))
-  response.write(encodeJsonBlock('chain', head))
+  const disconnect = new AbortController()
+  response.once('close', () => disconnect.abort(new Error('the reader has disconnected')))
+  response.write(encodeJsonBlock('chain', header))
   let items = 0
-  const source = itemsToBackUp(snapshot, head.slots)
+  const source = itemsToBackUp(snapshot, header.slots)
   for (;;) {
     const begunMs = performance.now()
     const page = nextPage(source)
@@ -246,11 +243,11 @@ async function stream(
     const block = encodeItemBlock(page)
     const tookMs = performance.now() - begunMs
     if (!response.write(block)) {
-      const signal = AbortSignal.any([gone.signal, AbortSignal.timeout(STALLED_MS)])
+      const signal = AbortSignal.any([disconnect.signal, AbortSignal.timeout(STALLED_MS)])
       await once(response, 'drain', { signal })
     }
     await sleep(tookMs)
-    gone.signal.throwIfAborted()
+    disconnect.signal.throwIfAborted()
   }
   return items
 }

@@ -137,9 +137,9 @@ export interface BackupBlock {
   readonly bytes: Buffer
 }
 
-const HEAD_BYTES = 5
+const BLOCK_HEADER_BYTES = 5
 const CHECKSUM_BYTES = 4
-const ITEM_BYTES = 22
+const ITEM_HEADER_BYTES = 22
 /** The approximate size of the keys and values in one block of the backup file. */
 export const ITEM_BLOCK_TARGET_BYTES = 64 * 1024
 /**
@@ -147,7 +147,11 @@ export const ITEM_BLOCK_TARGET_BYTES = 64 * 1024
  * size is still included.
  */
 const PAYLOAD_BYTES_MAX =
-  2 * ITEM_BLOCK_TARGET_BYTES + ITEM_BYTES + KEY_BYTES_MAX + VALUE_BYTES_MAX + 65_536 * ITEM_BYTES
+  2 * ITEM_BLOCK_TARGET_BYTES +
+  ITEM_HEADER_BYTES +
+  KEY_BYTES_MAX +
+  VALUE_BYTES_MAX +
+  65_536 * ITEM_HEADER_BYTES
 
 /** The file is not a backup, or it is damaged. */
 export class BackupDamagedError extends Error {
@@ -158,11 +162,11 @@ export class BackupDamagedError extends Error {
 }
 
 function encodeBlock(type: BlockType, payload: Uint8Array): Buffer {
-  const bytes = Buffer.allocUnsafe(HEAD_BYTES + payload.length + CHECKSUM_BYTES)
+  const bytes = Buffer.allocUnsafe(BLOCK_HEADER_BYTES + payload.length + CHECKSUM_BYTES)
   bytes.writeUInt32LE(payload.length, 0)
   bytes.writeUInt8(BLOCK_TYPES.indexOf(type), 4)
-  bytes.set(payload, HEAD_BYTES)
-  const end = HEAD_BYTES + payload.length
+  bytes.set(payload, BLOCK_HEADER_BYTES)
+  const end = BLOCK_HEADER_BYTES + payload.length
   bytes.writeUInt32LE(crc32(bytes.subarray(0, end)), end)
   return bytes
 }
@@ -174,7 +178,7 @@ export const encodeJsonBlock = (
 
 export function encodeItemBlock(items: readonly StoredItem[]): Buffer {
   let length = 0
-  for (const { key, value } of items) length += ITEM_BYTES + key.length + value.length
+  for (const { key, value } of items) length += ITEM_HEADER_BYTES + key.length + value.length
   const payload = Buffer.allocUnsafe(length)
   let at = 0
   for (const { key, value, version, expiresAtWallMs } of items) {
@@ -182,7 +186,7 @@ export function encodeItemBlock(items: readonly StoredItem[]): Buffer {
     payload.writeUInt32LE(value.length, at + 2)
     payload.writeDoubleLE(version, at + 6)
     payload.writeDoubleLE(expiresAtWallMs, at + 14)
-    at += ITEM_BYTES
+    at += ITEM_HEADER_BYTES
     at += payload.write(key, at, 'latin1')
     payload.set(value, at)
     at += value.length
@@ -193,8 +197,8 @@ export function encodeItemBlock(items: readonly StoredItem[]): Buffer {
 /** @throws {BackupDamagedError} the lengths do not fit. */
 export function* decodeItemBlock(payload: Buffer): Generator<StoredItem, void> {
   for (let at = 0; at < payload.length; ) {
-    if (at + ITEM_BYTES > payload.length) throw new BackupDamagedError('an item is cut off')
-    const keyFrom = at + ITEM_BYTES
+    if (at + ITEM_HEADER_BYTES > payload.length) throw new BackupDamagedError('an item is cut off')
+    const keyFrom = at + ITEM_HEADER_BYTES
     const valueFrom = keyFrom + payload.readUInt16LE(at)
     const end = valueFrom + payload.readUInt32LE(at + 2)
     if (end > payload.length) throw new BackupDamagedError('an item is cut off')
@@ -266,30 +270,31 @@ export async function* readBlocks(
   offset = 0,
 ): AsyncGenerator<BackupBlock, void> {
   let parts: Buffer[] = []
-  let held = 0
+  let bufferedBytes = 0
   let at = offset
-  let wanted = HEAD_BYTES
+  let neededBytes = BLOCK_HEADER_BYTES
   for await (const chunk of stream) {
     parts.push(chunk)
-    held += chunk.length
-    while (held >= wanted) {
+    bufferedBytes += chunk.length
+    while (bufferedBytes >= neededBytes) {
       const [first] = parts
       const whole: Buffer = parts.length === 1 && first !== undefined ? first : Buffer.concat(parts)
       parts = [whole]
       const length = whole.readUInt32LE(0)
       if (length > PAYLOAD_BYTES_MAX)
         throw new BackupDamagedError(`the block at byte ${at} claims to have ${length} bytes: it is damaged`)
-      wanted = HEAD_BYTES + length + CHECKSUM_BYTES
-      if (held < wanted) break
-      const block = decodeBlock(whole.subarray(0, wanted), at)
-      at += wanted
-      held -= wanted
-      parts = held > 0 ? [whole.subarray(wanted)] : []
-      wanted = HEAD_BYTES
+      neededBytes = BLOCK_HEADER_BYTES + length + CHECKSUM_BYTES
+      if (bufferedBytes < neededBytes) break
+      const block = decodeBlock(whole.subarray(0, neededBytes), at)
+      at += neededBytes
+      bufferedBytes -= neededBytes
+      parts = bufferedBytes > 0 ? [whole.subarray(neededBytes)] : []
+      neededBytes = BLOCK_HEADER_BYTES
       yield block
     }
   }
-  if (held > 0) throw new BackupDamagedError(`it ends inside the block at byte ${at}: it is incomplete`)
+  if (bufferedBytes > 0)
+    throw new BackupDamagedError(`it ends inside the block at byte ${at}: it is incomplete`)
 }
 
 function decodeBlock(bytes: Buffer, at: number): BackupBlock {
@@ -297,5 +302,5 @@ function decodeBlock(bytes: Buffer, at: number): BackupBlock {
   const type = BLOCK_TYPES[bytes.readUInt8(4)]
   if (crc32(bytes.subarray(0, end)) !== bytes.readUInt32LE(end) || type === undefined)
     throw new BackupDamagedError(`the checksum of the block at byte ${at} is wrong: it is damaged`)
-  return { type, payload: bytes.subarray(HEAD_BYTES, end), bytes }
+  return { type, payload: bytes.subarray(BLOCK_HEADER_BYTES, end), bytes }
 }

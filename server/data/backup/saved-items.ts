@@ -26,7 +26,7 @@ type Member = readonly [name: string, value: Uint8Array]
  * Yields the items of the backup in key order. It yields null for a key that it leaves out, so that the
  * caller can pause among many such keys.
  *
- * @param slots - the chain's own. A move may have copied keys of other slots here, or left them behind.
+ * @param slots - the slots that the chain owns. During and after a slot move, the store has other keys, too.
  * @throws {DamagedRowError} if a row is damaged or missing. A missing row shows only after the last item.
  */
 export function* itemsToBackUp(
@@ -54,11 +54,11 @@ function* membersOf(
   root: CollectionRoot,
 ): Generator<Member | null, void> {
   const { type, body, counts } = root
-  const parts = collectionPartKeyPrefix(key, root.born)
-  const part = (suffix: string) => snapshot.get(asKey(parts + suffix))?.value ?? null
-  if (type === 'list') for (const item of iterateListItems(root, part)) yield ['', item]
+  const partKeyPrefix = collectionPartKeyPrefix(key, root.born)
+  const readPart = (suffix: string) => snapshot.get(asKey(partKeyPrefix + suffix))?.value ?? null
+  if (type === 'list') for (const item of iterateListItems(root, readPart)) yield ['', item]
   else if (type === 'zset')
-    for (const { name, score } of iterateSortedSetMembers(root, part))
+    for (const { name, score } of iterateSortedSetMembers(root, readPart))
       yield [name, Buffer.from(String(score))]
   else if (body !== undefined) {
     const packed = new PackedCollectionMembers(type, body, counts[0] ?? 0)
@@ -67,7 +67,7 @@ function* membersOf(
       yield [name, value]
     }
   } else {
-    const prefix = asKey(parts + MEMBER_KEY_TYPE_TAGS[type])
+    const prefix = asKey(partKeyPrefix + MEMBER_KEY_TYPE_TAGS[type])
     for (const item of snapshot.items(prefix))
       yield item && [item.key.slice(prefix.length + MEMBER_NAME_HASH_BYTES), item.value]
   }

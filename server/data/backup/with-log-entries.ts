@@ -24,6 +24,7 @@ export function withLogEntries(snapshot: UncountedSnapshot, entries: Iterable<En
   const keys = [...written.keys()].sort()
   const get = (key: Key) => (written.has(key) ? (written.get(key) ?? null) : snapshot.get(key))
 
+  /** Merges the written keys into the snapshot's items, in key order. A written key replaces its item. */
   function* items(prefix = asKey('')): Generator<StoredItem | null, void> {
     let next = countKeysBefore(keys, prefix)
     for (const item of snapshot.items(prefix)) {

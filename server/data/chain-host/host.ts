@@ -28,11 +28,11 @@ export class ChainHost extends ChainOutboxHost {
   readonly fastPath: ChainFastPath | undefined
   readonly #reconfigurations: ReconfigurationLogger
   /** The last seq and the configuration at the last tick, to detect whether the replica is idle. */
-  #ticked: { readonly last: Seq; readonly config: ChainConfig | null } | null = null
+  #atLastTick: { readonly last: Seq; readonly config: ChainConfig | null } | null = null
   #wasIdle = false
   /** The time until which the last flush has held the log, or null. */
   #heldUntilMs: Millis | null = null
-  #alarm: { readonly atMs: Millis; readonly timer: TimerHandle } | null = null
+  #flushTimer: { readonly atMs: Millis; readonly timer: TimerHandle } | null = null
 
   constructor(options: ReplicaHostOptions & { readonly tailReadsOnly?: boolean }) {
     super(options)
@@ -48,9 +48,10 @@ export class ChainHost extends ChainOutboxHost {
   protected run(event: ChainHostEvent): void {
     if (event.type === 'tick') {
       this.#wasIdle = this.#isUnchanged && !isHeadWithKeyExpiringSoon(this.replica)
-      this.#ticked = { last: this.replica.log.last, config: this.replica.config }
+      this.#atLastTick = { last: this.replica.log.last, config: this.replica.config }
       this.#reconfigurations.tick(this.replica.nowMs)
-    } else if (event.type === 'config') this.#reconfigurations.heardWhy(event.config, event.reason ?? null)
+    } else if (event.type === 'config')
+      this.#reconfigurations.rememberReason(event.config, event.reason ?? null)
     this.stepCore(event)
   }
 
@@ -67,9 +68,9 @@ export class ChainHost extends ChainOutboxHost {
     // Mutant: log-stays-held
     this.server.log.release(this.chain)
     super.flush()
-    this.#setAlarm()
-    this.#noteOnWay()
-    if (this.config !== null) this.#reconfigurations.look(this.replica)
+    this.#scheduleFlush()
+    this.#reportBytesInFlight()
+    if (this.config !== null) this.#reconfigurations.observe(this.replica)
   }
 
   listen(event: ListenEvent): void {
@@ -87,26 +88,26 @@ export class ChainHost extends ChainOutboxHost {
   }
 
   /** Makes sure that the replica is flushed when the hold on its log or a pause of its snapshot ends. */
-  #setAlarm(): void {
+  #scheduleFlush(): void {
     const atMs = this.#heldUntilMs ?? endOfSnapshotPause(this.replica)
     // The time shifts a little with each flush. A timer cannot be more precise than 1 ms, so keep it then.
-    if (atMs !== null && this.#alarm !== null && Math.abs(atMs - this.#alarm.atMs) < 1) return
-    this.#alarm?.timer.cancel()
-    this.#alarm = null
+    if (atMs !== null && this.#flushTimer !== null && Math.abs(atMs - this.#flushTimer.atMs) < 1) return
+    this.#flushTimer?.timer.cancel()
+    this.#flushTimer = null
     if (atMs === null) return
     const timer = this.server.environment.timers.after(Math.round(atMs - this.replica.nowMs), () => {
-      this.#alarm = null
+      this.#flushTimer = null
       if (this.server.replicas.atPresentTime(this.chain) === this) this.touch()
     })
-    this.#alarm = { atMs, timer }
+    this.#flushTimer = { atMs, timer }
   }
 
   maySend(to: ServerId): boolean {
-    this.#noteOnWay()
+    this.#reportBytesInFlight()
     return this.server.sendQuotas.maySend(this.chain, to)
   }
 
-  #noteOnWay(): void {
+  #reportBytesInFlight(): void {
     const { downstream } = this.replica
     const bytes = downstream === null ? 0 : downstreamBytesInFlight(downstream)
     this.server.sendQuotas.note(this.chain, downstream?.server ?? null, bytes)
@@ -142,7 +143,9 @@ export class ChainHost extends ChainOutboxHost {
 
   get #isUnchanged(): boolean {
     const { log, config } = this.replica
-    return this.#ticked?.last === log.last && this.#ticked.config === config && isReplicaIdle(this.replica)
+    return (
+      this.#atLastTick?.last === log.last && this.#atLastTick.config === config && isReplicaIdle(this.replica)
+    )
   }
 
   newestSize(key: Key): number | null {

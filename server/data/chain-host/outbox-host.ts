@@ -92,12 +92,15 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
   #discardIfReplaced(): void {
     const { replica, server } = this
     const isReplaced = () => {
-      const wanted = Math.max(2, server.environment.savedState?.options?.replicationFactor ?? Infinity)
+      const wantedMemberCount = Math.max(
+        2,
+        server.environment.savedState?.options?.replicationFactor ?? Infinity,
+      )
       const { members = [], joining = null, epoch = 0 } = this.config ?? {}
       // A configuration from the disk may be older than this replica's last time as a member.
       if (epoch <= this.store.meta.memberEpoch) return false
-      const areOthers = members.every((member) => member.serving && member.server !== server.id)
-      return areOthers && joining === null && members.length >= wanted
+      const areAllServingElsewhere = members.every((member) => member.serving && member.server !== server.id)
+      return areAllServingElsewhere && joining === null && members.length >= wantedMemberCount
     }
     if (this.#isDiscarding || !isReplaced()) return
     if (replica.damage === null) return this.reportDamage('a row is damaged, and only members repair rows')
@@ -187,8 +190,9 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
   }
 
   /**
-   * A replica checks only its own rows while its chain goes on without it. It does not while the chain is
-   * down, because it would forget the rows in which the members were tied, and no other member may know them.
+   * Whether the scrub is left to the replica's protocol. If false, the chain serves without this replica,
+   * which only checks its own rows. That check must not run while the chain is down: the replica would forget
+   * the rows in which the members' votes were tied, and it may be the only one that knows them.
    */
   get scrubsItself(): boolean {
     const { config, self } = this.replica

@@ -27,12 +27,12 @@ export class ReconfigurationLogger {
   /** Since when entries have been waiting without any commit, or null if no entry waits. */
   #waitingSinceMs: number | null = null
   /** The configuration change that has not been logged yet. */
-  #open: {
+  #pendingChange: {
     readonly before: ChainConfig | null
     readonly config: ChainConfig
     readonly sinceMs: number
   } | null = null
-  #why: { readonly epoch: Epoch; readonly reason: string } | null = null
+  #lastReason: { readonly epoch: Epoch; readonly reason: string } | null = null
 
   constructor(self: ServerId, logger: Logger) {
     this.#self = self
@@ -40,17 +40,17 @@ export class ReconfigurationLogger {
   }
 
   /** Remembers why a configuration was written. The reason comes from its znode at the coordinators. */
-  heardWhy({ epoch }: ChainConfig, reason: string | null): void {
-    if (reason !== null) this.#why = { epoch, reason }
+  rememberReason({ epoch }: ChainConfig, reason: string | null): void {
+    if (reason !== null) this.#lastReason = { epoch, reason }
   }
 
   /** Updates the measurements after an iteration in which the replica handled events. */
-  look(replica: Replica): void {
+  observe(replica: Replica): void {
     const { config, log, nowMs } = replica
     if (config !== null && config.epoch > (this.#config?.epoch ?? 0)) this.#onConfigAdopted(config, nowMs)
     const { seq } = log.commit
     if (seq !== this.#commit) {
-      this.#close(nowMs)
+      this.#logPendingChange(nowMs)
       this.#commit = seq
       this.#committedMs = nowMs
       this.#waitingSinceMs = log.last > seq ? nowMs : null
@@ -58,32 +58,34 @@ export class ReconfigurationLogger {
   }
 
   #onConfigAdopted(config: ChainConfig, nowMs: number): void {
-    this.#close(null)
-    if (headOf(config)?.server === this.#self) this.#open = { before: this.#config, config, sinceMs: nowMs }
+    this.#logPendingChange(null)
+    if (headOf(config)?.server === this.#self)
+      this.#pendingChange = { before: this.#config, config, sinceMs: nowMs }
     this.#config = config
     this.count++
   }
 
   tick(nowMs: number): void {
-    if (this.#open !== null && nowMs - this.#open.sinceMs > QUIET_MS) this.#close(null)
+    if (this.#pendingChange !== null && nowMs - this.#pendingChange.sinceMs > QUIET_MS)
+      this.#logPendingChange(null)
   }
 
   /**
    * Logs the pending change.
    * @param committedMs - when the first write of the epoch committed, or null if none did.
    */
-  #close(committedMs: number | null): void {
-    if (this.#open === null) return
-    const { before, config } = this.#open
-    this.#open = null
-    const why = this.#why?.epoch === config.epoch ? this.#why.reason : null
-    const stillMs =
+  #logPendingChange(committedMs: number | null): void {
+    if (this.#pendingChange === null) return
+    const { before, config } = this.#pendingChange
+    this.#pendingChange = null
+    const why = this.#lastReason?.epoch === config.epoch ? this.#lastReason.reason : null
+    const stalledMs =
       committedMs === null || this.#committedMs === null ? null : Math.round(committedMs - this.#committedMs)
     const waitedMs =
       committedMs === null || this.#waitingSinceMs === null
         ? null
         : Math.round(committedMs - this.#waitingSinceMs)
-    const { left, joined } = difference(before, config)
+    const { left, joined } = memberChanges(before, config)
     this.#logger.info(
       {
         event: 'reconfiguration',
@@ -94,7 +96,7 @@ export class ReconfigurationLogger {
         left,
         joined,
         why,
-        writesStoodStillMs: stillMs,
+        writesStoodStillMs: stalledMs,
         oldestWriteWaitedMs: waitedMs,
       },
       describeReconfiguration({
@@ -103,7 +105,7 @@ export class ReconfigurationLogger {
         left,
         joined,
         why,
-        stillMs,
+        stalledMs,
         waitedMs,
         committed: committedMs !== null,
       }),
@@ -111,7 +113,7 @@ export class ReconfigurationLogger {
   }
 }
 
-function difference(before: ChainConfig | null, { members }: ChainConfig) {
+function memberChanges(before: ChainConfig | null, { members }: ChainConfig) {
   const names = members.map(({ server }) => server)
   const earlier = before?.members.map(({ server }) => server) ?? []
   return {
@@ -126,11 +128,11 @@ function describeReconfiguration(facts: {
   readonly left: readonly ServerId[]
   readonly joined: readonly ServerId[]
   readonly why: string | null
-  readonly stillMs: number | null
+  readonly stalledMs: number | null
   readonly waitedMs: number | null
   readonly committed: boolean
 }): string {
-  const { before, config, left, joined, why, stillMs, waitedMs, committed } = facts
+  const { before, config, left, joined, why, stalledMs, waitedMs, committed } = facts
   const parts = [
     before === null
       ? `is ${chainConfigSummary(config)}`
@@ -138,7 +140,7 @@ function describeReconfiguration(facts: {
     ...(left.length > 0 ? [`left: ${left.join(', ')}`] : []),
     ...(joined.length > 0 ? [`joined: ${joined.join(', ')}`] : []),
     ...(why === null ? [] : [`because ${why}`]),
-    ...(stillMs === null ? [] : [`no write was committed for ${stillMs} ms`]),
+    ...(stalledMs === null ? [] : [`no write was committed for ${stalledMs} ms`]),
     ...(waitedMs === null ? [] : [`the oldest that was under way waited ${waitedMs} ms`]),
     ...(committed ? [] : ['no write was committed in it so far']),
   ]

@@ -41,11 +41,11 @@ const WRITES = [
 /** A number for each write operation, and for each pair of a read operation and its consistency. */
 export type RequestLatencyCategory = number
 
-const WRITES_FROM = READS.length * CONSISTENCIES.length
-const KIND_OF_WRITE = Object.fromEntries(WRITES.map((type, i) => [type, WRITES_FROM + i])) as Readonly<
-  Record<WriteCommand['type'], RequestLatencyCategory>
->
-const KIND_OF_CONSISTENCY = Object.fromEntries(CONSISTENCIES.map((type, i) => [type, i])) as Readonly<
+const FIRST_WRITE_CATEGORY = READS.length * CONSISTENCIES.length
+const CATEGORY_OF_WRITE = Object.fromEntries(
+  WRITES.map((type, i) => [type, FIRST_WRITE_CATEGORY + i]),
+) as Readonly<Record<WriteCommand['type'], RequestLatencyCategory>>
+const INDEX_OF_CONSISTENCY = Object.fromEntries(CONSISTENCIES.map((type, i) => [type, i])) as Readonly<
   Record<Consistency['type'], number>
 >
 
@@ -53,18 +53,18 @@ export const latencyCategoryOfRead = (
   command: ReadCommand,
   consistency: Consistency,
 ): RequestLatencyCategory =>
-  READS.indexOf(command.type) * CONSISTENCIES.length + KIND_OF_CONSISTENCY[consistency.type]
+  READS.indexOf(command.type) * CONSISTENCIES.length + INDEX_OF_CONSISTENCY[consistency.type]
 
 /** The categories of the two reads that have a fast path. */
 export const [STRONG_GET, STRONG_CALL] = (['get', 'call'] as const).map(
   (type) => READS.indexOf(type) * CONSISTENCIES.length,
 ) as [RequestLatencyCategory, RequestLatencyCategory]
 
-export const isReadLatencyCategory = (kind: RequestLatencyCategory): boolean =>
-  kind >= 0 && kind < WRITES_FROM
+export const isReadLatencyCategory = (category: RequestLatencyCategory): boolean =>
+  category >= 0 && category < FIRST_WRITE_CATEGORY
 
 export const latencyCategoryOfWrite = (command: WriteCommand): RequestLatencyCategory =>
-  KIND_OF_WRITE[command.type]
+  CATEGORY_OF_WRITE[command.type]
 
 export interface OperationLatencies {
   readonly operation: string
@@ -74,16 +74,16 @@ export interface OperationLatencies {
 }
 
 export class ListenerLatenciesAndFailures {
-  readonly #byKind: (LatencyHistogram | null)[] = new Array<LatencyHistogram | null>(
-    WRITES_FROM + WRITES.length,
+  readonly #histograms: (LatencyHistogram | null)[] = new Array<LatencyHistogram | null>(
+    FIRST_WRITE_CATEGORY + WRITES.length,
   ).fill(null)
   readonly #failures = new Map<ErrorCode, number>()
-  /** Kinds of the requests answered in this iteration. */
-  readonly #kinds = new Uint8Array(ANSWERS_MAX)
+  /** The categories of the requests answered in this iteration. */
+  readonly #categories = new Uint8Array(ANSWERS_MAX)
   readonly #stamps = new Int32Array(ANSWERS_MAX)
   /** Number of successful requests since the start. */
   answerCount = 0
-  #answered = 0
+  #bufferedCount = 0
   #stamp = 0
   #nowMs = 0
 
@@ -99,11 +99,11 @@ export class ListenerLatenciesAndFailures {
   }
 
   /** @param stamp - the time that was noted when the request began. */
-  answered(kind: RequestLatencyCategory, stamp: number): void {
-    if (this.#answered === ANSWERS_MAX) this.endIteration(this.#nowMs)
-    this.#kinds[this.#answered] = kind
-    this.#stamps[this.#answered] = stamp
-    this.#answered++
+  answered(category: RequestLatencyCategory, stamp: number): void {
+    if (this.#bufferedCount === ANSWERS_MAX) this.endIteration(this.#nowMs)
+    this.#categories[this.#bufferedCount] = category
+    this.#stamps[this.#bufferedCount] = stamp
+    this.#bufferedCount++
   }
 
   failed(code: ErrorCode): void {
@@ -112,31 +112,31 @@ export class ListenerLatenciesAndFailures {
 
   /** Whether `endIteration` has anything to do. */
   get hasAnswers(): boolean {
-    return this.#answered > 0
+    return this.#bufferedCount > 0
   }
 
   /** Adds the latencies of this iteration's replies to the histograms. */
   endIteration(nowMs: number): void {
     const now = (nowMs * 1000) & MICROS_MASK
-    const answered = this.#answered
+    const answered = this.#bufferedCount
     this.answerCount += answered
     for (let i = 0; i < answered; ) {
       const from = i
-      const kind = this.#kinds[i] ?? 0
+      const category = this.#categories[i] ?? 0
       const stamp = this.#stamps[i] ?? 0
-      // Add consecutive requests with the same kind and start time in one call.
+      // Add consecutive requests with the same category and start time in one call.
       do i++
-      while (i < answered && this.#kinds[i] === kind && this.#stamps[i] === stamp)
-      this.#times(kind).add(((now - stamp) & MICROS_MASK) / 1000, i - from)
+      while (i < answered && this.#categories[i] === category && this.#stamps[i] === stamp)
+      this.#histogramFor(category).add(((now - stamp) & MICROS_MASK) / 1000, i - from)
     }
-    this.#answered = 0
+    this.#bufferedCount = 0
   }
 
-  #times(kind: RequestLatencyCategory): LatencyHistogram {
-    let times = this.#byKind[kind]
+  #histogramFor(category: RequestLatencyCategory): LatencyHistogram {
+    let times = this.#histograms[category]
     if (times === undefined || times === null) {
       times = new LatencyHistogram()
-      this.#byKind[kind] = times
+      this.#histograms[category] = times
     }
     return times
   }
@@ -147,7 +147,9 @@ export class ListenerLatenciesAndFailures {
 
   /** The histogram of each kind of request that has occurred. */
   get byKind(): readonly OperationLatencies[] {
-    return this.#byKind.flatMap((times, kind) => (times === null ? [] : [{ ...nameOf(kind), times }]))
+    return this.#histograms.flatMap((times, category) =>
+      times === null ? [] : [{ ...nameOf(category), times }],
+    )
   }
 }
 
@@ -171,10 +173,11 @@ export function collectLatenciesAndFailures(
   }
 }
 
-function nameOf(kind: RequestLatencyCategory): Omit<OperationLatencies, 'times'> {
-  if (kind >= WRITES_FROM) return { operation: WRITES[kind - WRITES_FROM] ?? '', consistency: '' }
+function nameOf(category: RequestLatencyCategory): Omit<OperationLatencies, 'times'> {
+  if (category >= FIRST_WRITE_CATEGORY)
+    return { operation: WRITES[category - FIRST_WRITE_CATEGORY] ?? '', consistency: '' }
   return {
-    operation: READS[Math.floor(kind / CONSISTENCIES.length)] ?? '',
-    consistency: CONSISTENCIES[kind % CONSISTENCIES.length] ?? '',
+    operation: READS[Math.floor(category / CONSISTENCIES.length)] ?? '',
+    consistency: CONSISTENCIES[category % CONSISTENCIES.length] ?? '',
   }
 }

@@ -41,7 +41,7 @@ type Done = (result: Result) => void
 interface WaitingCall {
   readonly chain: ChainId
   readonly done: Done
-  readonly kind: RequestLatencyCategory
+  readonly category: RequestLatencyCategory
   readonly stamp: number
   readonly beganAtMs: number
   /** The scheduler queue of the connection that made the request. */
@@ -82,11 +82,11 @@ export class LocalCalls {
    * The scheduler queue for reads that do not run in a connection's own queue. They come from asynchronous
    * tasks, such as the Redis command KEYS.
    */
-  readonly #tasks: WorkQueue
+  readonly #taskQueue: WorkQueue
   readonly times = new ListenerLatenciesAndFailures()
   readonly #waiting = new ShortLivedEntryMap<RequestId, WaitingCall>()
   /** The last request id. Local ids count down from zero, and those of native clients count up. */
-  #last = 0
+  #lastRequestId = 0
   /** The sum of all ticks. A pause of this process counts as one tick, so it ends no request. */
   #tickedMs = 0
   /** No request reaches its deadline before this value of `#tickedMs`. */
@@ -94,7 +94,7 @@ export class LocalCalls {
 
   constructor(server: DataServerForLocalRequests) {
     this.#server = server
-    this.#tasks = server.scheduler.queue()
+    this.#taskQueue = server.scheduler.queue()
   }
 
   get count(): number {
@@ -106,9 +106,10 @@ export class LocalCalls {
    * replica's step: it must not make another call. Call `DataServer.tellTime` first.
    */
   read(chain: ChainId, command: ReadCommand, done: (result: ReadResult | Failure) => void): void {
-    if (this.#server.scheduler.current === null) return this.#tasks.add(() => this.read(chain, command, done))
+    if (this.#server.scheduler.current === null)
+      return this.#taskQueue.add(() => this.read(chain, command, done))
     if (this.#server.scheduler.current.isAbandoned) return done(ABANDONED)
-    const hosted = this.#hostOf(chain, command, done)
+    const hosted = this.#hostOrRefuse(chain, command, done)
     if (hosted === null) return
     const request = this.#begin(
       chain,
@@ -153,7 +154,7 @@ export class LocalCalls {
    * @returns whether the write already has its position in the log, so that no later write can overtake it.
    */
   write(chain: ChainId, command: WriteCommand, done: (result: WriteResult | Failure) => void): boolean {
-    const hosted = this.#hostOf(chain, command, done)
+    const hosted = this.#hostOrRefuse(chain, command, done)
     if (hosted === null) return false
     const before = hosted.writesOrdered
     const request = this.#begin(chain, done as Done, latencyCategoryOfWrite(command))
@@ -170,18 +171,18 @@ export class LocalCalls {
     command: ChangefeedCommand,
     done: (result: ChangefeedPage | Failure) => void,
   ): void {
-    const hosted = this.#hostOf(chain, command, done)
+    const hosted = this.#hostOrRefuse(chain, command, done)
     if (hosted === null) return
     hosted.step({ type: 'changes', request: this.#begin(chain, done as Done, UNTIMED), command })
   }
 
-  #begin(chain: ChainId, done: Done, kind: RequestLatencyCategory): RequestId {
-    const request = asRequestId(--this.#last)
-    const queue = this.#server.scheduler.current ?? this.#tasks
+  #begin(chain: ChainId, done: Done, category: RequestLatencyCategory): RequestId {
+    const request = asRequestId(--this.#lastRequestId)
+    const queue = this.#server.scheduler.current ?? this.#taskQueue
     this.#waiting.set(request, {
       chain,
       done,
-      kind,
+      category,
       stamp: this.times.stamp,
       beganAtMs: this.#tickedMs,
       queue,
@@ -189,7 +190,7 @@ export class LocalCalls {
     return request
   }
 
-  #hostOf(
+  #hostOrRefuse(
     chain: ChainId,
     command: ReadCommand | WriteCommand | ChangefeedCommand,
     done: (result: Failure) => void,
@@ -200,7 +201,7 @@ export class LocalCalls {
     if (health.cutOff !== null) refusal = tryAgainFailure(health.cutOff)
     if (refusal === null) return hosted
     this.times.failed(refusal.code)
-    this.#end(done, refusal)
+    this.#deliver(done, refusal)
     return null
   }
 
@@ -208,7 +209,7 @@ export class LocalCalls {
    * Passes a result to the callback `done`. If the keys have moved to another chain (`WRONG_CHAIN`), it first
    * waits until this server knows their new owner, so that the caller can redirect the request.
    */
-  #end<Failed extends Result>(done: (result: Failed) => void, result: Failed): void {
+  #deliver<Delivered extends Result>(done: (result: Delivered) => void, result: Delivered): void {
     const isMoved = result.type === 'failure' && result.code === 'WRONG_CHAIN'
     // A replica may just have received a newer configuration from its neighbour. The server's cluster map
     // would normally get that configuration at the end of the event loop iteration. Copy it now, because the
@@ -220,10 +221,11 @@ export class LocalCalls {
     else done(result)
   }
 
+  /** Queues more work for a request. A read fails instead if its client has disconnected by then. */
   later(request: RequestId, piece: () => void): void {
     const waiting = this.#waiting.get(request)
     waiting?.queue.add(() => {
-      if (waiting.queue.isAbandoned && isReadLatencyCategory(waiting.kind)) this.reply(request, ABANDONED)
+      if (waiting.queue.isAbandoned && isReadLatencyCategory(waiting.category)) this.reply(request, ABANDONED)
       else piece()
     })
   }
@@ -235,7 +237,7 @@ export class LocalCalls {
 
   /** Fails every request that waits. The writes among them may still be applied. */
   failWaiting(reason: string): void {
-    this.#failEach((waiting) => giveUp(waiting, reason))
+    this.#failEach((waiting) => unansweredFailure(waiting, reason))
   }
 
   /** Fails the requests that have reached their deadline. */
@@ -247,7 +249,10 @@ export class LocalCalls {
       // Mutant: no-deadline
       const deadlineMs = waiting.beganAtMs + LOCAL_REQUEST_DEADLINE_MS
       if (deadlineMs <= this.#tickedMs)
-        return giveUp(waiting, `${waiting.chain} has not answered in ${LOCAL_REQUEST_DEADLINE_MS} ms`)
+        return unansweredFailure(
+          waiting,
+          `${waiting.chain} has not answered in ${LOCAL_REQUEST_DEADLINE_MS} ms`,
+        )
       this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, deadlineMs)
       return null
     })
@@ -271,12 +276,13 @@ export class LocalCalls {
     if (waiting === undefined) return
     this.#waiting.delete(request)
     if (result.type === 'failure') this.times.failed(result.code)
-    else if (waiting.kind !== UNTIMED) this.times.answered(waiting.kind, waiting.stamp)
-    this.#end(waiting.done, result)
+    else if (waiting.category !== UNTIMED) this.times.answered(waiting.category, waiting.stamp)
+    this.#deliver(waiting.done, result)
   }
 }
 
-const isWrite = ({ kind }: WaitingCall): boolean => kind !== UNTIMED && !isReadLatencyCategory(kind)
+const isWrite = ({ category }: WaitingCall): boolean =>
+  category !== UNTIMED && !isReadLatencyCategory(category)
 
-const giveUp = (waiting: WaitingCall, reason: string): Failure =>
+const unansweredFailure = (waiting: WaitingCall, reason: string): Failure =>
   isWrite(waiting) ? uncertainWriteFailure(reason) : tryAgainFailure(reason)

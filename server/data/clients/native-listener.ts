@@ -45,10 +45,10 @@ const USER_WAITS_MAX = CHAIN_LIMITS.waitingReadsMax / 4
 const WAITS_MAX = 16 * CHAIN_LIMITS.waitingReadsMax
 /**
  * Large requests count more against a user's limit of waiting requests: as one, plus one for each
- * `BYTES_WEIGHT` bytes.
+ * `BYTES_PER_WEIGHT` bytes.
  */
-const BYTES_WEIGHT = CHAIN_LIMITS.dirtyBytesMax / CHAIN_LIMITS.waitingReadsMax
-const TOO_MUCH_WAITS: Failure = {
+const BYTES_PER_WEIGHT = CHAIN_LIMITS.dirtyBytesMax / CHAIN_LIMITS.waitingReadsMax
+const TOO_MANY_WAITING: Failure = {
   type: 'failure',
   code: 'OVERLOADED',
   message: 'too many of your requests wait at this server; try again later',
@@ -62,12 +62,13 @@ const TOO_MUCH_UNREAD: Failure = {
 
 function waitingUser(principal: Principal, message: ClientToServerMessage): UserAwaitingReply {
   const bytes = 'command' in message ? bytesOfCommand(message.command) : 0
-  if (message.type === 'write') return { principal, weight: 1 + bytes / BYTES_WEIGHT, refusal: MAY_HEAR }
+  if (message.type === 'write')
+    return { principal, weight: 1 + bytes / BYTES_PER_WEIGHT, refusal: NEVER_REFUSE }
   // Check the user's permissions again before the reply is sent. A read, and especially a watch, may wait so
   // long that the permission is revoked meanwhile.
   return {
     principal,
-    weight: 1 + Math.floor(bytes / BYTES_WEIGHT),
+    weight: 1 + Math.floor(bytes / BYTES_PER_WEIGHT),
     refusal: () => whyAccessDenied(principal, message),
   }
 }
@@ -76,7 +77,7 @@ function waitingUser(principal: Principal, message: ClientToServerMessage): User
  * If the command runs a program, such as a Lua script, attaches the sender's permissions to it. A script can
  * use keys that its request does not list, and those can be checked only while it runs.
  */
-const sentBy = <Command extends ReadCommand | WriteCommand>(
+const withSenderGrants = <Command extends ReadCommand | WriteCommand>(
   { grants }: Principal,
   command: Command,
 ): Command => (command.type === 'call' ? { senderGrants: grants, ...command } : command)
@@ -85,13 +86,13 @@ const sentBy = <Command extends ReadCommand | WriteCommand>(
  * A permission check that never refuses. It is used for the reply to a write, so the user learns the outcome
  * even if the permission was revoked meanwhile.
  */
-const MAY_HEAR = () => null
+const NEVER_REFUSE = () => null
 
 /** Whether a request is of no use at a server that is cut off. A watch would miss the chain's changes there. */
 const needsOtherServers = (message: ClientToServerMessage): boolean =>
   message.type === 'read' ? message.options.consistency.type === 'strong' : 'command' in message
 
-const askAnother = (reason: string): Failure => ({
+const notServingFailure = (reason: string): Failure => ({
   type: 'failure',
   code: 'NOT_SERVING',
   message: `${reason}; ask another server`,
@@ -145,15 +146,16 @@ export class NativeProtocolListener {
     if (this.#server.outgoing.refuses(client)) return
     const { call } = message
     const { cutOff } = this.#server.health
-    if (cutOff !== null && needsOtherServers(message)) return this.#fail(client, call, askAnother(cutOff))
-    if (message.type === 'read' && this.#answersAtOnce(client, message)) return
+    if (cutOff !== null && needsOtherServers(message))
+      return this.#fail(client, call, notServingFailure(cutOff))
+    if (message.type === 'read' && this.#tryFastPath(client, message)) return
     const user = principal.member ? null : waitingUser(principal, message)
     const isOverShare = user !== null && this.#pending.weightOf(principal) >= USER_WAITS_MAX
-    if (isOverShare || this.#pending.count >= WAITS_MAX) return this.#fail(client, call, TOO_MUCH_WAITS)
+    if (isOverShare || this.#pending.count >= WAITS_MAX) return this.#fail(client, call, TOO_MANY_WAITING)
     switch (message.type) {
       case 'read': {
         if (this.#server.outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
-        const hosted = this.#hostOf(client, message)
+        const hosted = this.#hostOrRefuse(client, message)
         if (hosted === null) return
         const { options } = message
         // `lastMove` is the number of the last slot move that the client knows. Set it to 0 if it is absent,
@@ -162,7 +164,7 @@ export class NativeProtocolListener {
         const command =
           message.command.type === 'scan'
             ? { lastMove: 0, ...message.command }
-            : sentBy(principal, message.command)
+            : withSenderGrants(principal, message.command)
         const kind = latencyCategoryOfRead(command, options.consistency)
         const request = this.#pending.add(client, call, kind, this.times.stamp, user)
         const event = { type: 'read', request, command, options } as const
@@ -171,9 +173,10 @@ export class NativeProtocolListener {
         return
       }
       case 'write': {
-        const hosted = this.#hostOf(client, message)
+        const hosted = this.#hostOrRefuse(client, message)
         if (hosted === null) return
-        const [{ identity }, command] = [message, sentBy(principal, message.command)]
+        const { identity } = message
+        const command = withSenderGrants(principal, message.command)
         const request = this.#pending.add(
           client,
           call,
@@ -185,9 +188,10 @@ export class NativeProtocolListener {
         return
       }
       case 'changes': {
-        const hosted = this.#hostOf(client, message)
+        const hosted = this.#hostOrRefuse(client, message)
         if (hosted === null) return
-        const request = this.#pending.add(client, call, 0, 0, user)
+        // A watch counts as a read. Its latency is not measured, so it needs no start time.
+        const request = this.#pending.add(client, call, STRONG_GET, 0, user)
         const { prefix, mirror } = message.command
         const event = { type: 'changes', request, command: { lastMove: 0, ...message.command } } as const
         if (mirror === undefined || !this.#server.delegations.mayReturn(client, principal))
@@ -230,7 +234,7 @@ export class NativeProtocolListener {
    * Tries the fast path for a strong read of one key.
    * @returns whether it was answered.
    */
-  #answersAtOnce(client: string, read: ClientToServerMessage & { type: 'read' }): boolean {
+  #tryFastPath(client: string, read: ClientToServerMessage & { type: 'read' }): boolean {
     const { command, options, call } = read
     if (command.type !== 'get' || command.keys.length !== 1) return false
     if (options.consistency.type !== 'strong' || read.delegate === true) return false
@@ -272,7 +276,7 @@ export class NativeProtocolListener {
    * Returns the replica that must handle a command. If there is none, it sends the client a failure and
    * returns null.
    */
-  #hostOf(
+  #hostOrRefuse(
     client: string,
     {
       call,
@@ -332,7 +336,10 @@ export class NativeProtocolListener {
   /** Fails every request that waits in a replica. The writes among them may still be applied. */
   failWaiting(reason: string): void {
     for (const { request, kind } of this.#pending.list()) {
-      this.reply(request, isReadLatencyCategory(kind) ? askAnother(reason) : uncertainWriteFailure(reason))
+      this.reply(
+        request,
+        isReadLatencyCategory(kind) ? notServingFailure(reason) : uncertainWriteFailure(reason),
+      )
       this.#server.iteration.schedule()
     }
   }
@@ -378,8 +385,8 @@ export class NativeProtocolListener {
 const CLIENTS_MAX = 10_000
 /** Most maps that are sent in one iteration, so that many clients do not block the event loop. */
 const MAPS_AT_ONCE_MAX = 200
-/** A client that waits for a silent server asks for the map every second. */
-const WAITING_MS = 2_000
+/** A map request counts as recent for this long. A client that waits for a failover asks every second. */
+const RECENT_REQUEST_MS = 2_000
 
 /**
  * Remembers the clients that have requested the map, and sends it again when a server is added or changes its
@@ -428,7 +435,7 @@ export class ClusterMapSubscribers {
   sendNews(): boolean {
     if (this.#endChanges !== this.#view.endChanges) {
       this.#endChanges = this.#view.endChanges
-      const sinceMs = this.#nowMs() - WAITING_MS
+      const sinceMs = this.#nowMs() - RECENT_REQUEST_MS
       for (const [client, askedAtMs] of this.#clients) if (askedAtMs >= sinceMs) this.#outdated.add(client)
     }
     if (this.#outdated.size === 0) return false

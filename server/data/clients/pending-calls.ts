@@ -46,9 +46,9 @@ const RING_SIZE = 4096
 export class PendingCalls {
   readonly #ring: (PendingCall | null)[] = new Array<PendingCall | null>(RING_SIZE).fill(null)
   /** The requests that are not in the ring buffer, because an older request still occupied their position. */
-  readonly #others = new ShortLivedEntryMap<RequestId, PendingCall>()
-  readonly #users = new ShortLivedEntryMap<Principal, number>()
-  #requests = 0
+  readonly #overflow = new ShortLivedEntryMap<RequestId, PendingCall>()
+  readonly #weightByUser = new ShortLivedEntryMap<Principal, number>()
+  #lastRequestId = 0
   #count = 0
 
   get count(): number {
@@ -57,7 +57,7 @@ export class PendingCalls {
 
   /** Returns the total weight of a user's waiting requests, over all connections. */
   weightOf(principal: Principal): number {
-    return this.#users.get(principal) ?? 0
+    return this.#weightByUser.get(principal) ?? 0
   }
 
   add(
@@ -67,40 +67,40 @@ export class PendingCalls {
     stamp = 0,
     user: UserAwaitingReply | null = null,
   ): RequestId {
-    const request = asRequestId(++this.#requests)
+    const request = asRequestId(++this.#lastRequestId)
     const index = request % RING_SIZE
     this.#count++
-    if (user !== null) this.#users.set(user.principal, this.weightOf(user.principal) + user.weight)
+    if (user !== null) this.#weightByUser.set(user.principal, this.weightOf(user.principal) + user.weight)
     if (this.#ring[index] === null) this.#ring[index] = { request, client, call, kind, stamp, user }
-    else this.#others.set(request, { request, client, call, kind, stamp, user })
+    else this.#overflow.set(request, { request, client, call, kind, stamp, user })
     return request
   }
 
   /** Returns a pending request, or null if its client has disconnected. */
   get(request: RequestId): PendingCall | null {
     const pending = this.#ring[request % RING_SIZE] ?? null
-    return pending?.request === request ? pending : (this.#others.get(request) ?? null)
+    return pending?.request === request ? pending : (this.#overflow.get(request) ?? null)
   }
 
   take(request: RequestId): PendingCall | null {
     const pending = this.get(request)
     if (pending === null) return null
     this.#count--
-    if (pending.user !== null) this.#relieve(pending.user)
+    if (pending.user !== null) this.#subtractWeight(pending.user)
     if (this.#ring[request % RING_SIZE] === pending) this.#ring[request % RING_SIZE] = null
-    else this.#others.delete(request)
+    else this.#overflow.delete(request)
     return pending
   }
 
-  #relieve({ principal, weight }: UserAwaitingReply): void {
+  #subtractWeight({ principal, weight }: UserAwaitingReply): void {
     const left = this.weightOf(principal) - weight
-    if (left > 0) this.#users.set(principal, left)
-    else this.#users.delete(principal)
+    if (left > 0) this.#weightByUser.set(principal, left)
+    else this.#weightByUser.delete(principal)
   }
 
   /** Lists all pending requests, in no particular order. */
   list(): PendingCall[] {
-    return this.#count === 0 ? [] : [...this.#ring.filter((one) => one !== null), ...this.#others.values()]
+    return this.#count === 0 ? [] : [...this.#ring.filter((one) => one !== null), ...this.#overflow.values()]
   }
 
   forgetClient(client: string): void {

@@ -4,7 +4,7 @@
  * twice:
  * - A connection with too much of it gets no delegations for a while. That costs no other client anything.
  * - A user could avoid that with ever new connections. So a user whose connections are overdue for much of
- *   the time gets no delegations on new connections. Deaths of processes do not come near that limit.
+ *   the time gets no delegations on new connections. Ordinary client crashes stay far below that limit.
  */
 import type { EndedRecall } from '../../../chain/extensions/client-caches/cache-events.ts'
 import { type Principal, sessionOwnerName } from '../../../protocol/access.ts'
@@ -12,27 +12,29 @@ import type { CacheRefusal } from '../../../protocol/commands.ts'
 
 /** A return is in time within twice the connection's round trip, plus this margin. */
 const MARGIN_MS = 20
-/** No place on earth is farther away. */
+/** The longest round trip that is believed. It is enough for any distance on earth. */
 const ROUND_TRIP_MS_MAX = 300
+/** The weight of the newest sample in the smoothed round trip. */
+const ROUND_TRIP_GAIN = 1 / 8
 /**
- * The share of the time for which each may be overdue in the long run, and for how many whole delegations at
- * once. So a client that was paused once is not punished.
+ * The limits on overdue time. `share` is the fraction of all time that may be overdue in the long run.
+ * `delegations` is the allowed burst, in lengths of a delegation. So a single stall of a client is tolerated.
  */
-const CONNECTION = { share: 0.1, delegations: 1 } as const
-const USER = { share: 0.2, delegations: 5, pauseMs: 60_000 } as const
+const CONNECTION_LIMIT = { share: 0.1, delegations: 1 } as const
+const USER_LIMIT = { share: 0.2, delegations: 5, pauseMs: 60_000 } as const
 /**
  * A connection that has cached for `afterMs` counts less against its user, because it has probably just died
  * in a deployment. A user who was paused gets that allowance back after `forgivenMs`.
  */
-const OLD = { afterMs: 5_000, weight: 0.25, forgivenMs: 600_000 } as const
+const OLD_CONNECTION = { afterMs: 5_000, weight: 0.25, forgivenMs: 600_000 } as const
 /** A connection is forgotten after this time without a request for a delegation. */
-const KEPT_MS = 30_000
+const FORGET_AFTER_MS = 30_000
 
 interface User {
   readonly name: string
   readonly overdue: OverdueTime
   pausedUntilMs: number
-  /** Whether the pause covers the old connections, too, because it has not helped otherwise. */
+  /** Whether the pause covers existing connections, too. It does if the limit is reached during a pause. */
   isWhollyPaused: boolean
 }
 
@@ -70,7 +72,7 @@ export class SlowHolders {
     if (this.isOfOtherUser(principal, client)) return 'late-connection'
     const nowMs = this.#nowMs()
     for (const [name, { askedAtMs }] of this.#connections) {
-      if (nowMs - askedAtMs < KEPT_MS) break
+      if (nowMs - askedAtMs < FORGET_AFTER_MS) break
       this.#connections.delete(name)
     }
     const user = this.#userOf(principal)
@@ -80,7 +82,7 @@ export class SlowHolders {
     connection.askedAtMs = nowMs
     this.#connections.delete(client)
     this.#connections.set(client, connection)
-    return connection.overdue.at(nowMs) > CONNECTION.delegations * this.#delegationMs
+    return connection.overdue.at(nowMs) > CONNECTION_LIMIT.delegations * this.#delegationMs
       ? 'late-connection'
       : null
   }
@@ -89,14 +91,14 @@ export class SlowHolders {
     const owner = sessionOwnerName(principal)
     const known = this.#users.get(owner)
     if (known !== undefined) return known
-    const overdue = new OverdueTime(USER.share, this.#delegationMs)
+    const overdue = new OverdueTime(USER_LIMIT.share, this.#delegationMs)
     const user = { name: principal.name, overdue, pausedUntilMs: -Infinity, isWhollyPaused: false }
     this.#users.set(owner, user)
     return user
   }
 
   #newConnection(user: User, nowMs: number): Connection {
-    const overdue = new OverdueTime(CONNECTION.share, this.#delegationMs)
+    const overdue = new OverdueTime(CONNECTION_LIMIT.share, this.#delegationMs)
     return { user, overdue, beganAtMs: nowMs, askedAtMs: nowMs, roundTripMs: null }
   }
 
@@ -112,40 +114,43 @@ export class SlowHolders {
     if (connection === undefined) return
     const sampleMs = Math.min(waitedMs, ROUND_TRIP_MS_MAX)
     const usualMs = connection.roundTripMs ?? (isAnswered ? sampleMs : 0)
-    if (isAnswered) connection.roundTripMs = usualMs + (sampleMs - usualMs) / 8
+    if (isAnswered) connection.roundTripMs = usualMs + (sampleMs - usualMs) * ROUND_TRIP_GAIN
     const overdueMs = waitedMs - 2 * usualMs - MARGIN_MS
     if (overdueMs <= 0) return
-    const [{ user, beganAtMs }, nowMs] = [connection, this.#nowMs()]
+    const { user, beganAtMs } = connection
+    const nowMs = this.#nowMs()
     connection.overdue.add(overdueMs, nowMs)
-    // A client may pretend to be far away. So counting shorter waits would only punish a large fleet's
-    // pauses.
+    // A wait that a long round trip could explain does not count against the user. An attacker could fake
+    // such a round trip anyway, so counting it would only hit users with many clients that stall briefly.
     if (isAnswered && waitedMs <= 2 * ROUND_TRIP_MS_MAX + MARGIN_MS) return
-    const isOld = nowMs - waitedMs - beganAtMs >= OLD.afterMs && nowMs >= user.pausedUntilMs + OLD.forgivenMs
-    user.overdue.add(overdueMs, nowMs, isOld ? OLD.weight : 1)
-    if (user.overdue.at(nowMs) <= USER.delegations * this.#delegationMs) return
+    const isOld =
+      nowMs - waitedMs - beganAtMs >= OLD_CONNECTION.afterMs &&
+      nowMs >= user.pausedUntilMs + OLD_CONNECTION.forgivenMs
+    user.overdue.add(overdueMs, nowMs, isOld ? OLD_CONNECTION.weight : 1)
+    if (user.overdue.at(nowMs) <= USER_LIMIT.delegations * this.#delegationMs) return
     user.overdue.clear()
     user.isWhollyPaused = nowMs < user.pausedUntilMs
-    user.pausedUntilMs = nowMs + USER.pauseMs
+    user.pausedUntilMs = nowMs + USER_LIMIT.pauseMs
     this.#onPause(user.name)
   }
 }
 
 /** A leaky bucket of waiting time. Waits that overlap count once, because they delay the same writes. */
 class OverdueTime {
-  readonly #leak: number
+  readonly #leakRate: number
   readonly #waitMsMax: number
   #ms = 0
   #atMs = Number.NEGATIVE_INFINITY
   /** How much of the recent time has not been counted yet. */
   #uncountedMs = 0
 
-  constructor(leak: number, waitMsMax: number) {
-    this.#leak = leak
+  constructor(leakRate: number, waitMsMax: number) {
+    this.#leakRate = leakRate
     this.#waitMsMax = waitMsMax
   }
 
   at(nowMs: number): number {
-    return Math.max(0, this.#ms - (nowMs - this.#atMs) * this.#leak)
+    return Math.max(0, this.#ms - (nowMs - this.#atMs) * this.#leakRate)
   }
 
   /** Adds a wait that has just ended. */

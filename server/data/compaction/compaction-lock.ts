@@ -21,7 +21,7 @@ export class CompactionLock {
 
   /**
    * Takes the lock of a chain, without waiting.
-   * @returns null, or the server that has it.
+   * @returns null if the lock was taken, otherwise the server that holds it.
    */
   async take(chain: ChainId): Promise<string | null> {
     await this.release()
@@ -39,7 +39,7 @@ export class CompactionLock {
     }
   }
 
-  /** Returns the lock, if this session has one. */
+  /** Releases the lock, if this session has one. */
   async release(): Promise<void> {
     const path = this.#path
     if (path === null) return

@@ -51,7 +51,7 @@ export class Compactor {
 
   constructor(server: DataServerForCompactor) {
     this.#server = server
-    this.#timer = server.environment.timers.every(POLL_EVERY_MS, this.#look)
+    this.#timer = server.environment.timers.every(POLL_EVERY_MS, this.#poll)
   }
 
   /** Takes orders and locks through this session from now on. A compaction of an earlier one is abandoned. */
@@ -69,7 +69,7 @@ export class Compactor {
         orders.set(name, session.orders.get(name) ?? { chain, report, published: '' })
       }
       session.orders = orders
-      if (orders.size > 0) this.#look()
+      if (orders.size > 0) this.#poll()
     })
   }
 
@@ -79,7 +79,7 @@ export class Compactor {
     this.#session = null
   }
 
-  readonly #look = (): void => {
+  readonly #poll = (): void => {
     const due = this.#dueChains()
     const session = this.#session
     if (session === null || session.isPolling || session.client.state !== 'connected') return
@@ -139,45 +139,45 @@ export class Compactor {
     if (holder !== null) return `${holder} is compacting its store of ${chain}`
     if (this.#session !== session) return 'the session with the coordinators has ended'
     this.#running = chain
-    this.#carryOut(session, task).then(() => {
+    this.#compact(session, task).then(() => {
       this.#running = null
-      this.#look()
+      this.#poll()
     }, environment.onBug)
     return null
   }
 
-  async #carryOut(session: Session, task: Task): Promise<void> {
+  async #compact(session: Session, task: Task): Promise<void> {
     const { chain, order } = task
     const { id, replicas, environment, storageError } = this.#server
-    const tell = (report: CompactionReport) => {
+    const setReport = (report: CompactionReport) => {
       if (order !== null) order.report = report
     }
     const store = replicas.get(chain)?.store
     const file = store?.file
     if (store === undefined || file === undefined)
-      return tell({ state: 'failed', reason: `${id} has no store of ${chain}` })
+      return setReport({ state: 'failed', reason: `${id} has no store of ${chain}` })
     const fields = { event: 'compaction', chain, isOrdered: order !== null }
     const begunMs = environment.clock.nowMs()
-    tell({ state: 'copying', percent: 0 })
+    setReport({ state: 'copying', percent: 0 })
     try {
       if (storageError !== null) throw storageError
       await store.flush() // recent deletions may still be in memory only
       const before = file.size
       await file.compact((step) => {
         this.#checkStep(session, task, file, step)
-        tell({ state: 'copying', percent: Math.floor(100 * step.share) })
+        setReport({ state: 'copying', percent: Math.floor(100 * step.share) })
       })
       const beforeBytes = before.fileBytes
       const afterBytes = file.size.fileBytes
       const result = { beforeBytes, afterBytes, tookMs: Math.round(environment.clock.nowMs() - begunMs) }
       if (order === null) this.#policyOf(file).onCompacted(before)
-      tell({ state: 'done', ...result })
+      setReport({ state: 'done', ...result })
       const sizes = `from ${formatBinaryBytes(beforeBytes)} to ${formatBinaryBytes(afterBytes)}`
       environment.logger.info({ ...fields, ...result }, `the store of ${chain} was compacted ${sizes}`)
     } catch (error) {
       const reason = asError(error).message
       if (order === null) this.#policyOf(file).onFailed(environment.clock.nowMs())
-      tell({ state: 'failed', reason })
+      setReport({ state: 'failed', reason })
       environment.logger.warn(fields, `the store of ${chain} was not compacted: ${reason}`)
     }
   }

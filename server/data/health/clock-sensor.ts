@@ -6,7 +6,10 @@
 import { CLOCK_OFFSET_MS_MAX } from '../../../protocol/health.ts'
 import type { WallClockReading } from '../../../protocol/peer-messages.ts'
 
-/** A wall clock, in terms of this server's monotonic clock, which a jump of its wall clock does not move. */
+/**
+ * A reading of some server's wall clock. It is stored relative to this server's monotonic clock, so it stays
+ * valid if this server's wall clock jumps.
+ */
 export interface ClockSample {
   /** How far the wall clock is ahead of the monotonic one. */
   readonly leadMs: number
@@ -60,12 +63,13 @@ export class WallClockSensor {
     const trustedSinceMs = hasJumped ? NEVER : (this.#own?.trustedSinceMs ?? NEVER)
     const own = { leadMs, trustedSinceMs, atMs: nowMs }
     const others = this.#others()
-    const right = others.length === 0 && this.#isProvenWrong ? (this.#borrowed ?? own) : bestOf(own, others)
-    // An outvoted clock must come twice as near, so that one at the limit does not change sides all the time.
+    const winner =
+      others.length === 0 && this.#isProvenWrong ? (this.#borrowed ?? own) : winningClock(own, others)
+    // An outvoted clock must come within half of the limit, so that a clock at the limit does not flap.
     const limitMs = this.#borrowed === null ? CLOCK_OFFSET_MS_MAX : CLOCK_OFFSET_MS_MAX / 2
-    const isRight = Math.abs(right.leadMs - leadMs) <= limitMs
-    this.#borrowed = isRight ? null : right
-    const isProof = (clock: ClockSample) => clock.atMs > this.#jumpedAtMs && agree(clock, right)
+    const isRight = Math.abs(winner.leadMs - leadMs) <= limitMs
+    this.#borrowed = isRight ? null : winner
+    const isProof = (clock: ClockSample) => clock.atMs > this.#jumpedAtMs && agree(clock, winner)
     this.#isProvenWrong = !isRight && (this.#isProvenWrong || others.some(isProof))
     this.#own = { leadMs, trustedSinceMs: isRight ? Math.min(trustedSinceMs, nowMs) : NEVER, atMs: nowMs }
   }
@@ -96,8 +100,8 @@ export class WallClockSensor {
 
 const agree = (a: ClockSample, b: ClockSample) => Math.abs(a.leadMs - b.leadMs) <= CLOCK_OFFSET_MS_MAX
 
-/** Returns the clock that wins the vote. Of equals, this server's own wins. */
-function bestOf(own: ClockSample, others: readonly ClockSample[]): ClockSample {
+/** Returns the clock that wins the vote. In a full tie, this server's own clock wins. */
+function winningClock(own: ClockSample, others: readonly ClockSample[]): ClockSample {
   if (others.every((other) => agree(own, other)) && own.trustedSinceMs !== NEVER) return own
   const all = [own, ...others]
   const votesFor = (clock: ClockSample) => all.filter((other) => agree(clock, other)).length

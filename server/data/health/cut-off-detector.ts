@@ -19,7 +19,7 @@ export interface Reachability {
   readonly links: ReadonlyMap<ServerId, { readonly sensor: { readonly health: LinkHealth | null } }>
   /** Whether the coordinators have stored the newest health report, so that the manager knows these links. */
   readonly isReported: boolean
-  /** The cluster's time of silence. */
+  /** The cluster's timeout after which a server that sends nothing counts as silent. */
   readonly silenceMs: number
 }
 
@@ -33,26 +33,28 @@ export class CutOffDetector {
    * @param stepMs - the interval of the ticks. A pause of this process counts as one tick.
    * @returns what this server cannot reach, or null if it is not cut off.
    */
-  onTick(stepMs: number, known: Reachability): string | null {
-    const { self, links, isReported, silenceMs } = known
-    const chains = known.chains.filter(({ members }) => members.length > 0)
-    const own = chains.filter(({ members }) => members.some(({ server }) => server === self))
-    const missing = (own.length > 0 ? own : chains).map((chain) => blockingMembers(chain, known))
-    const isBlocked = missing.length > 0 && missing.every((members) => members.length > 0)
+  onTick(stepMs: number, reachability: Reachability): string | null {
+    const { self, links, isReported, silenceMs } = reachability
+    const chains = reachability.chains.filter(({ members }) => members.length > 0)
+    const ownChains = chains.filter(({ members }) => members.some(({ server }) => server === self))
+    const blockersByChain = (ownChains.length > 0 ? ownChains : chains).map((chain) =>
+      blockingMembers(chain, reachability),
+    )
+    const isBlocked = blockersByChain.length > 0 && blockersByChain.every((members) => members.length > 0)
     // A member that reaches the manager only has to wait: either it leaves the chain, or the others do.
     const isFailoverDue =
-      known.protocol.members === 'managed' &&
-      (own.length > 0 || missing.flat().some(({ leaving }) => leaving))
+      reachability.protocol.members === 'managed' &&
+      (ownChains.length > 0 || blockersByChain.flat().some(({ leaving }) => leaving))
     this.#unreportedMs = isBlocked && !isReported ? this.#unreportedMs + stepMs : 0
     if (!isBlocked || isFailoverDue) this.#overruledMs = 0
     else if (isReported) this.#overruledMs += stepMs
     if (!isBlocked) return null
 
-    const names = [...new Set(missing.flat().map(({ server }) => server))].join(', ')
+    const names = [...new Set(blockersByChain.flat().map(({ server }) => server))].join(', ')
     const graceMs = HEALTH_SENSOR_PARAMETERS.cutOffSilences * silenceMs
     if (this.#overruledMs >= graceMs) return `it does not reach ${names}`
-    // Among a majority of the servers, the coordinators are probably electing a leader, because theirs has
-    // died together with the silent member.
+    // Wait longer if this server still hears most other servers. The coordinators' leader has then probably
+    // died together with the silent member, and they are electing a new one.
     const silentCount = [...links.values()].filter(({ sensor }) => isSilent(sensor.health)).length
     const isInMinority = silentCount > 0 && 2 * silentCount > links.size
     const waitMs = isInMinority ? graceMs : Math.max(graceMs, HEALTH_SENSOR_PARAMETERS.cutOffInMajorityMs)

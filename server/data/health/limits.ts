@@ -2,21 +2,23 @@
 export const HEALTH_SENSOR_PARAMETERS = {
   /** A server probes the others in its chains this often, and a spare probes the heads. */
   probeEveryMs: 400,
-  /** It is also probed when nothing has arrived from it for this long. */
+  /** Such a server is also probed when nothing has arrived from it for this long. */
   quietMs: 200,
   /** The interval of probes to and from a server that is in no chain. */
   spareProbeEveryMs: 2000,
   /** A server that does not answer is probed this often. */
   probeRetryMs: 1000,
-  /** The time of silence grows by this many round trips, which is enough to open a new connection. */
+  /** The silence timeout grows by this many round trips, which is enough to open a new connection. */
   silenceRoundTrips: 4,
-  /** The time of silence grows by this much while the round trip is unknown. */
+  /** The silence timeout grows by this much while the round trip is unknown. */
   firstAnswerMs: 3000,
   /**
-   * A server counts as cut off if its chains stay blocked for this many times the cluster's time of silence.
+   * A server counts as cut off if its chains stay blocked for this many times the cluster's silence timeout.
    */
   cutOffSilences: 3,
-  /** It waits this long for the coordinators instead, if it still hears most other servers. */
+  /**
+   * A server that still hears most others waits this long for the coordinators before it counts as cut off.
+   */
   cutOffInMajorityMs: 10_000,
   /** A tick that is this late shows that the process was paused. */
   pauseMs: 100,
@@ -27,7 +29,7 @@ export const HEALTH_SENSOR_PARAMETERS = {
   /** A link is saturated if more bytes than this wait for it. A round trip then shows its queue. */
   saturatedBytes: 64 * 1024,
   /**
-   * The disk counts as hung if a sync has run for this long, or for four times the cluster's time of silence
+   * The disk counts as hung if a sync has run for this long, or for four times the cluster's silence timeout
    * if that is more.
    */
   hungMs: 2000,
@@ -44,7 +46,8 @@ export const HEALTH_SENSOR_PARAMETERS = {
   /** The lag of the event loop counts only while the process uses less than this share of a core. */
   idleCpuShare: 0.2,
   /**
-   * During long work, the lag counts only below this share. A node's coordinator takes a part of its quota.
+   * Replaces `idleCpuShare` during long work. It is lower, because the server shares its node's CPU quota
+   * with the coordinator.
    */
   starvedCpuShare: 0.08,
   /**

@@ -12,14 +12,14 @@ import { RecentDurationSamples } from './recent-samples.ts'
 export interface PeerLinkHealthSensorInput {
   /** The interval of the ticks. */
   readonly stepMs: number
-  /** The cluster's time of silence. */
+  /** The cluster's timeout after which a server that sends nothing counts as silent. */
   readonly silenceMs: number
   /** Whether the two servers share a chain, or this one is a spare and the other one a head. */
   readonly isNeeded: boolean
 }
 
 const SAMPLES = 5
-/** Jitter is remembered for longer, because it pauses by chance. */
+/** Jitter needs a longer window, because even an unsteady link has a few steady round trips in a row. */
 const JITTER_SAMPLES = 31
 /** The first samples may include the opening of connections, so only the shortest of them counts. */
 const FIRST_SAMPLES = 3
@@ -50,8 +50,11 @@ export class PeerLinkHealthSensor {
   #sampleCount = 0
   #shortestMs = Number.POSITIVE_INFINITY
   #roundTrips: RecentDurationSamples | null = null
-  /** The falls from each round trip to the next. Jitter causes many, and the end of a fault only one. */
-  readonly #falls = new RecentDurationSamples(JITTER_SAMPLES)
+  /**
+   * By how much each round trip was shorter than the one before. This measures jitter, which causes many
+   * decreases. The end of a fault causes only one.
+   */
+  readonly #roundTripDecreases = new RecentDurationSamples(JITTER_SAMPLES)
 
   constructor(incarnation: Incarnation, nowMs: number) {
     this.incarnation = incarnation
@@ -136,7 +139,7 @@ export class PeerLinkHealthSensor {
     if (wasQueued) return
     const ms = nowMs - sentAtMs
     this.#shortestMs = Math.min(this.#shortestMs, ms)
-    this.#falls.add(Math.max(0, (this.#roundTrips?.newest ?? 0) - ms))
+    this.#roundTripDecreases.add(Math.max(0, (this.#roundTrips?.newest ?? 0) - ms))
     this.#roundTrips?.add(ms)
     if (++this.#sampleCount === FIRST_SAMPLES)
       this.#roundTrips = new RecentDurationSamples(SAMPLES, this.#shortestMs)
@@ -166,7 +169,7 @@ export class PeerLinkHealthSensor {
     const state = this.#state === 'answers' && this.#isUnheard ? 'silent' : this.#state
     if (state === 'answers' && this.#roundTrips === null) return null
     const isMeasured = this.#sampleCount > 0
-    const jitterMs = Math.round(this.#falls.secondLongest)
+    const jitterMs = Math.round(this.#roundTripDecreases.secondLongest)
     return {
       incarnation: this.incarnation,
       state,

@@ -14,9 +14,11 @@ export interface ClockAndCpuTime {
 
 const SAMPLES = 5
 const SAMPLE_EVERY_MS = 200
+/** A tick that comes slightly early still takes its sample. */
+const SAMPLE_GAP_MS_MIN = 0.9 * SAMPLE_EVERY_MS
 /**
- * The delays of the timer, which are used in turn. The server's ticks would not do. A process that is stopped
- * in the rhythm of its ticks, as by a CPU quota with a period of 100 ms, runs each of them in time.
+ * The delays of the measuring timer, which are used in turn. The server's regular ticks could miss a periodic
+ * stall. For example, under a CPU quota with a period of 100 ms, every tick may run on time.
  */
 const DELAYS_MS = [15, 35, 55]
 const CPU_WINDOW_MS = 1000
@@ -31,7 +33,7 @@ export class EventLoopSensor {
 
   /** @returns the delay of a timer that the caller must start now, or null if no sample is due. */
   onTick(nowMs: number): number | null {
-    if (nowMs - this.#sampledAtMs < SAMPLE_EVERY_MS * 0.9) return null
+    if (nowMs - this.#sampledAtMs < SAMPLE_GAP_MS_MIN) return null
     this.#sampledAtMs = nowMs
     return DELAYS_MS[this.#sampleCount++ % DELAYS_MS.length] ?? null
   }
@@ -55,10 +57,12 @@ export class EventLoopSensor {
     this.#window = ended
   }
 
+  /** The median lateness of the timer while the process was nearly idle. */
   get lagMs(): number {
     return this.#lags.median
   }
 
+  /** The median lateness of the timer while the process was working. */
   get loadMs(): number {
     return this.#loads.median
   }

@@ -15,10 +15,11 @@ import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
 const UNITS_PER_CLOCK_READ = 500
 const SIGN_EVERY_MS = 100
 /** Work is long if it has held one iteration of the event loop for this long. */
-const LONG_MS = 50
-/** The syncs that follow long work, or this much work in one iteration, are large and compete for the CPU. */
+const LONG_WORK_MS = 50
+/** An iteration with this many units, or with long work, counts as bulk work. */
 const BULK_UNITS = 8000
-const BULK_MS = 2000
+/** For this long after bulk work, syncs are not measured, because they are large and compete for the CPU. */
+const AFTER_BULK_MS = 2000
 /** The number of ticks after long work within which the messages that waited for it are handled. */
 const DELAYED_TICKS = 2
 /** An event loop counts as held if it has not ticked for this long. */
@@ -48,14 +49,14 @@ export class WorkSigns {
     this.#server = server
   }
 
-  /** Whether long work has just delayed this server, so that durations which end now say nothing about it. */
+  /** Whether long work has just delayed this server. Durations that end now then include that delay. */
   get hasDelayed(): boolean {
     return this.#ticksSinceLongWork < DELAYED_TICKS
   }
 
-  /** Whether a sync that began at this time says too little about the disk. */
+  /** Whether bulk work may have slowed a sync that began at this time, so that it must not be measured. */
   hasBurdened(beganMs: number): boolean {
-    return this.hasDelayed || this.#bulkAtMs > beganMs - BULK_MS
+    return this.hasDelayed || this.#bulkAtMs > beganMs - AFTER_BULK_MS
   }
 
   /** Notes that work has advanced. It may be called in the middle of any step, but not while encoding. */
@@ -96,7 +97,7 @@ export class WorkSigns {
     const nowMs = this.#nowMs
     this.#unitsAtClockRead = this.#units
     this.#beganMs ??= nowMs
-    if (nowMs - this.#beganMs >= LONG_MS) this.#ticksSinceLongWork = 0
+    if (nowMs - this.#beganMs >= LONG_WORK_MS) this.#ticksSinceLongWork = 0
     if (this.hasDelayed || this.#units >= BULK_UNITS) this.#bulkAtMs = environment.clock.nowMs()
     if (nowMs - this.#sentAtMs < SIGN_EVERY_MS || options.onWorkSign === undefined) return
     this.#sentAtMs = nowMs
@@ -112,7 +113,7 @@ export class WorkSigns {
     // work.
     const isNeeded = options.workSignCarrier?.isOnlyWay || Number.isFinite(this.#bulkAtMs)
     const carrier = isNeeded ? options.workSignCarrier : undefined
-    const own = carrier?.isOnlyWay ? null : outgoing.sender
+    const ownSender = carrier?.isOnlyWay ? null : outgoing.sender
     const message: WorkSign = {
       type: 'work-sign',
       server: id,
@@ -120,9 +121,9 @@ export class WorkSigns {
       ...(this.#nowMs - this.#tickedAtMs < HELD_AFTER_MS && { isResponsive: true }),
     }
     for (const server of servers) {
-      own?.toServer(server, [{ chain: NO_CHAIN_ID, message }])
+      ownSender?.toServer(server, [{ chain: NO_CHAIN_ID, message }])
       carrier?.send(server, message)
     }
-    own?.flush()
+    ownSender?.flush()
   }
 }

@@ -2,7 +2,7 @@ import type { ChainId, ServerId } from '../../../protocol/ids.ts'
 
 interface Link {
   /** For each chain, the bytes of entries and snapshot pages that were sent and not yet confirmed. */
-  readonly onWay: Map<ChainId, number>
+  readonly bytesInFlight: Map<ChainId, number>
   bytes: number
   /** Chains that have more to send, the one that has waited longest first. */
   readonly waiting: Set<ChainId>
@@ -10,7 +10,7 @@ interface Link {
    * The chain whose turn it is to send on this link, or null. While chains are waiting, only this one may
    * send.
    */
-  entitled: ChainId | null
+  nextSender: ChainId | null
 }
 
 /**
@@ -33,27 +33,27 @@ export class ChainSendQuotas {
    * server at a time, so its count for a previous receiver is dropped.
    */
   note(chain: ChainId, to: ServerId | null, bytes: number): void {
-    const before = this.#targets.get(chain)
-    if (before !== undefined && before !== to) this.#forget(before, chain)
+    const previousTarget = this.#targets.get(chain)
+    if (previousTarget !== undefined && previousTarget !== to) this.#forget(previousTarget, chain)
     if (to === null) return
     const link = this.#link(to)
     this.#targets.set(chain, to)
-    link.bytes += bytes - (link.onWay.get(chain) ?? 0)
-    link.onWay.set(chain, bytes)
+    link.bytes += bytes - (link.bytesInFlight.get(chain) ?? 0)
+    link.bytesInFlight.set(chain, bytes)
   }
 
   #forget(to: ServerId, chain: ChainId): void {
     const link = this.#link(to)
     this.#targets.delete(chain)
-    link.bytes -= link.onWay.get(chain) ?? 0
-    link.onWay.delete(chain)
+    link.bytes -= link.bytesInFlight.get(chain) ?? 0
+    link.bytesInFlight.delete(chain)
     link.waiting.delete(chain)
   }
 
   #link(to: ServerId): Link {
     let link = this.#links.get(to)
     if (link === undefined) {
-      link = { onWay: new Map(), bytes: 0, waiting: new Set(), entitled: null }
+      link = { bytesInFlight: new Map(), bytes: 0, waiting: new Set(), nextSender: null }
       this.#links.set(to, link)
     }
     return link
@@ -65,8 +65,8 @@ export class ChainSendQuotas {
    */
   maySend(chain: ChainId, to: ServerId): boolean {
     const link = this.#link(to)
-    const isNext = link.waiting.size === 0 || link.entitled === chain
-    link.entitled = null
+    const isNext = link.waiting.size === 0 || link.nextSender === chain
+    link.nextSender = null
     if (isNext && link.bytes < this.#bytesMax) return true
     link.waiting.add(chain)
     return false
@@ -75,12 +75,12 @@ export class ChainSendQuotas {
   /** Returns a waiting chain that may send now, or null if there is none. */
   next(): ChainId | null {
     for (const link of this.#links.values()) {
-      link.entitled = null
+      link.nextSender = null
       if (link.waiting.size === 0) continue
       const [chain] = link.waiting
       if (chain === undefined || link.bytes >= this.#bytesMax) continue
       link.waiting.delete(chain)
-      link.entitled = chain
+      link.nextSender = chain
       return chain
     }
     return null

@@ -93,7 +93,7 @@ export class ChainConfigReceiver {
     return true
   }
 
-  /** Begins to write a configuration to the disk, unless that has a newer one. */
+  /** Begins to write a configuration to the disk, unless it or a newer one is already being stored. */
   store(config: ChainConfig): void {
     const { chain, epoch } = config
     const { environment, hasStorageFailed } = this.#server

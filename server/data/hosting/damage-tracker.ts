@@ -37,9 +37,9 @@ export class DamageTracker {
   /** The chains in whose present stores damage was reported. A mark may be about an earlier store. */
   readonly #reportedStores = new Set<ChainId>()
   /** The chains whose replicas have not heard of their mark yet. */
-  readonly #untold = new Set<ChainId>()
+  readonly #pendingMarks = new Set<ChainId>()
   /** The damaged rows that replicas have not heard of yet, each with its reason. */
-  readonly #untoldRows = new Map<ChainId, Map<RowId, string>>()
+  readonly #pendingRows = new Map<ChainId, Map<RowId, string>>()
   readonly #loggedKeys = new Map<ChainId, Set<string>>()
   /** Logs are set aside only at a start, so they need to be deleted only once. */
   #mayHaveLogsAside = true
@@ -78,11 +78,11 @@ export class DamageTracker {
     environment.logger.error({ event: 'damaged', chain }, `${chain} is damaged on this server: ${reason}`)
     if (!isMarked) {
       this.#marks.set(chain, reason)
-      this.#onDisk(chain, 'store the damage mark', () => environment.damage?.mark(chain, reason))
+      this.#tryOnDisk(chain, 'store the damage mark', () => environment.damage?.mark(chain, reason))
     }
     if (!replicas.has(chain)) return
     this.#reportedStores.add(chain)
-    this.#untold.add(chain)
+    this.#pendingMarks.add(chain)
     iteration.schedule()
   }
 
@@ -93,7 +93,7 @@ export class DamageTracker {
     if (row === null || (hosted !== undefined && hosted.onDamagedRow === undefined))
       this.report(chain, reason)
     else {
-      this.#untoldRows.set(chain, (this.#untoldRows.get(chain) ?? new Map()).set(row, reason))
+      this.#pendingRows.set(chain, (this.#pendingRows.get(chain) ?? new Map()).set(row, reason))
       if (hosted !== undefined) this.#server.iteration.schedule()
     }
     if (key !== null) this.#logKey(chain, key)
@@ -141,14 +141,14 @@ export class DamageTracker {
 
   /** Tells the replicas of their new marks. No replica may be in the middle of a step. */
   tellReplicas(): void {
-    if (this.#untold.size + this.#untoldRows.size === 0) return
-    for (const chain of [...this.#untoldRows.keys()]) this.#tellRows(chain)
-    for (const chain of this.#untold) this.tellReplica(chain)
+    if (this.#pendingMarks.size + this.#pendingRows.size === 0) return
+    for (const chain of [...this.#pendingRows.keys()]) this.#tellRows(chain)
+    for (const chain of this.#pendingMarks) this.tellReplica(chain)
   }
 
   #tellRows(chain: ChainId): void {
-    const rows = this.#untoldRows.get(chain) ?? []
-    this.#untoldRows.delete(chain)
+    const rows = this.#pendingRows.get(chain) ?? []
+    this.#pendingRows.delete(chain)
     const hosted = this.#server.replicas.atPresentTime(chain)
     for (const [row, reason] of rows) {
       if (hosted?.onDamagedRow !== undefined) hosted.onDamagedRow(row, reason)
@@ -157,7 +157,7 @@ export class DamageTracker {
   }
 
   tellReplica(chain: ChainId): void {
-    this.#untold.delete(chain)
+    this.#pendingMarks.delete(chain)
     const reason = this.#marks.get(chain)
     if (reason !== undefined) this.#server.tellDamaged(chain, reason)
   }
@@ -172,7 +172,7 @@ export class DamageTracker {
     const { environment, replicas } = this.#server
     replicas.get(chain)?.store.catchUp()
     this.#reportedStores.delete(chain)
-    const path = this.#onDisk(chain, 'set the store aside', () =>
+    const path = this.#tryOnDisk(chain, 'set the store aside', () =>
       environment.damage?.setAside(chain, cause, entries),
     )
     if (path === null) return false
@@ -187,7 +187,7 @@ export class DamageTracker {
   onRepaired(chain: ChainId): void {
     const reason = this.#marks.get(chain)
     // The last batch of the snapshot may have met new damage, of which the replica has not heard yet.
-    if (reason === undefined || this.#untold.has(chain)) return
+    if (reason === undefined || this.#pendingMarks.has(chain)) return
     const { logger, clock } = this.#server.environment
     this.forget(chain)
     this.#repairCount++
@@ -210,15 +210,15 @@ export class DamageTracker {
   /** Clears the mark of a chain, and deletes the files that lie aside because of its damage. */
   forget(chain: ChainId): void {
     if (!this.#marks.delete(chain)) return
-    this.#untold.delete(chain)
+    this.#pendingMarks.delete(chain)
     this.#loggedKeys.delete(chain)
-    this.#onDisk(chain, 'clear the damage mark', () => this.#server.environment.damage?.clear(chain))
+    this.#tryOnDisk(chain, 'clear the damage mark', () => this.#server.environment.damage?.clear(chain))
   }
 
   /**
-   * Deletes the logs that lie aside, once other servers are known to have every acknowledged write. No
-   * rebuild does that on a server that had no replica. Nothing shows whose records a damaged log has, so all
-   * chains count.
+   * Deletes the damaged logs that were set aside, once other servers are known to have every acknowledged
+   * write. Usually a replica's rebuild deletes them, but this server may have had no replica. A damaged log
+   * may hold records of any chain, so all chains are checked.
    */
   onTick(): void {
     if (!this.#mayHaveLogsAside || this.#marks.size > 0) return
@@ -227,7 +227,7 @@ export class DamageTracker {
     const areAllKnown = rangesContainRanges(mergeRanges(chains.flatMap(({ slots }) => slots)), ALL_SLOTS)
     if (!areAllKnown || !chains.every((config) => this.#isSafeElsewhere(config))) return
     this.#mayHaveLogsAside = false
-    this.#onDisk(null, 'delete the damaged logs', () => environment.damage?.deleteLogs())
+    this.#tryOnDisk(null, 'delete the damaged logs', () => environment.damage?.deleteLogs())
   }
 
   /** Whether other servers serve a chain, and the chain has never gone on without an acknowledged write. */
@@ -253,7 +253,9 @@ export class DamageTracker {
     }
   }
 
-  /** A status must not end the server, for example while it has no file descriptor left. */
+  /**
+   * Lists the files that were set aside. A system error such as `EMFILE` gives an empty list, and no crash.
+   */
   #listAsideForStatus(): DamageStatus['aside'] {
     try {
       return this.#server.environment.damage?.listAside() ?? []
@@ -263,8 +265,11 @@ export class DamageTracker {
     }
   }
 
-  /** A failure is only logged: this server may have the last copy, and must go on serving its other keys. */
-  #onDisk<Result>(chain: ChainId | null, what: string, work: () => Result | undefined): Result | null {
+  /**
+   * Runs a disk operation, and returns null if it fails. The failure is only logged, because this server may
+   * have the last copy, and must go on serving its other keys.
+   */
+  #tryOnDisk<Result>(chain: ChainId | null, what: string, work: () => Result | undefined): Result | null {
     try {
       return work() ?? null
     } catch (err) {

@@ -23,7 +23,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   readonly #clock: DataServerEnvironment['clock']
   readonly #memoryBudget: LogMemoryBudget
   #incarnation: Incarnation
-  #lease = asMillis(0)
+  #leaseUntilMs = asMillis(0)
   registrationState: RegistrationState = 'unregistered'
   /** The time that was left on the lease at its last renewal. It is negative if the lease had expired. */
   #leaseMarginMs = 0
@@ -31,7 +31,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   /** When the last suspension of the machine was noticed. */
   #wokeAtMs = Number.NEGATIVE_INFINITY
   /** False from the loss of the session until the next incarnation begins. */
-  #alive = true
+  #hasSession = true
 
   constructor(server: ServerContext, wallClock: WallClockSensor) {
     super()
@@ -53,7 +53,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     this.set(chain, hosted)
     this.#tellLease(chain)
     tellDamage()
-    if (!this.#alive) this.stepChain(chain, { type: 'session-lost' })
+    if (!this.#hasSession) this.stepChain(chain, { type: 'session-lost' })
   }
 
   // Time and events.
@@ -119,35 +119,35 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     // Mutant: renewal-survives-suspension
     const isVoid = sentAtMs <= this.#wokeAtMs
     const untilMs = asMillis(isVoid ? 0 : Math.max(0, grantedUntilMs - UNDETECTED_SUSPEND_MS_MAX))
-    if (this.#lease > 0) {
-      this.#leaseMarginMs = this.#lease - nowMs
+    if (this.#leaseUntilMs > 0) {
+      this.#leaseMarginMs = this.#leaseUntilMs - nowMs
       if (this.#leaseMarginMs < 0) this.#leaseExpiries++
     }
-    this.#lease = untilMs
+    this.#leaseUntilMs = untilMs
     for (const chain of this.keys()) this.#tellLease(chain)
   }
 
   dropLease(): void {
-    if (this.#lease === 0) return
-    this.#lease = asMillis(0)
+    if (this.#leaseUntilMs === 0) return
+    this.#leaseUntilMs = asMillis(0)
     for (const chain of this.keys()) this.#tellLease(chain)
   }
 
   /** Gives the lease to a replica. It reads the clock first, because that may end the lease. */
   #tellLease(chain: ChainId): void {
     const hosted = this.atPresentTime(chain)
-    hosted?.step({ type: 'lease', untilMs: this.#lease })
+    hosted?.step({ type: 'lease', untilMs: this.#leaseUntilMs })
   }
 
   loseSession(): void {
     this.dropLease()
-    this.#alive = false
+    this.#hasSession = false
     this.stepAll({ type: 'session-lost' })
   }
 
   beginIncarnation(incarnation: Incarnation): void {
     this.#incarnation = incarnation
-    this.#alive = true
+    this.#hasSession = true
     this.stepAll({ type: 'incarnation', incarnation })
   }
 
@@ -165,10 +165,10 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
 
   get leaseStatus() {
     return {
-      leaseMs: Math.max(0, Math.round(this.#lease - this.#clock.nowMs())),
+      leaseMs: Math.max(0, Math.round(this.#leaseUntilMs - this.#clock.nowMs())),
       leaseMarginMs: Math.round(this.#leaseMarginMs),
       leaseExpiries: this.#leaseExpiries,
-      admitted: this.#alive && this.registrationState !== 'unregistered',
+      admitted: this.#hasSession && this.registrationState !== 'unregistered',
       hearsCoordinators: this.registrationState === 'connected',
     }
   }
@@ -209,18 +209,18 @@ function scrubStatus({ scrubProgress, rowCount, file }: DeferredApplyStore): Scr
   const device = file?.deviceScrub.progressIn(scrubProgress)
   const share = cursor?.table === 'items' ? rows / Math.max(rowCount, 1) : 1
   // A scrub has ended here only when the file has been read from the device, too.
-  const unread = device?.isRunning ? device : null
+  const runningRead = device?.isRunning ? device : null
   return {
     order,
-    isRunning: isRunning || unread !== null,
+    isRunning: isRunning || runningRead !== null,
     ...(device && { deviceBytes: device.readBytes }),
     rows,
     beganAtWallMs,
-    endedAtWallMs: Math.min(endedAtWallMs, unread?.endedAtWallMs ?? Infinity),
+    endedAtWallMs: Math.min(endedAtWallMs, runningRead?.endedAtWallMs ?? Infinity),
     share: Math.min(
       1,
       share,
-      unread === null ? 1 : unread.readBytes / Math.max(file?.size.fileBytes ?? 0, 1),
+      runningRead === null ? 1 : runningRead.readBytes / Math.max(file?.size.fileBytes ?? 0, 1),
     ),
     differences: differences.map(({ text }) => text),
   }

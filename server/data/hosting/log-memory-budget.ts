@@ -7,6 +7,7 @@ type LoggingHost = Pick<ReplicaHost, 'loggedBytes' | 'retain'>
 interface Track {
   /** The replica's `loggedBytes` at the last tick. */
   seenBytes: number
+  /** The sum of all increases of `loggedBytes`. */
   addedBytes: number
   /** `addedBytes` at the newest mark. */
   markedBytes: number
@@ -31,8 +32,8 @@ const RESERVED_SHARE = 1 / 4
 
 /**
  * Shares the memory for committed entries among the replicas of a server. Together they keep the newest
- * `bytesMax` bytes, whichever chains have written them. So all chains reach back equally far in time, which
- * is what a restarted member or a watcher that was away needs.
+ * `bytesMax` bytes (the *window*), whichever chains have written them. So all chains reach back equally far
+ * in time, which is what a restarted member or a watcher that was away needs.
  */
 export class LogMemoryBudget {
   readonly #bytesMax: number

@@ -19,7 +19,8 @@ export const COORDINATOR_ACCESS_DENIED_MESSAGE =
 /** The session timeout that a server uses until it knows the options of its cluster. */
 export const INITIAL_SESSION_TIMEOUT_MS = 2000
 
-/** The longest pause before the next try. */
+/** The pause before the next try grows by this step, up to `PAUSE_MS_MAX`. */
+const PAUSE_STEP_MS = 100
 const PAUSE_MS_MAX = 1000
 
 /** A session with the coordinators of our own cluster. */
@@ -39,7 +40,7 @@ export class ClusterIdentityVerifier {
   /** The session that `find` has open at present, so that `stop` can close it. */
   #client: CoordinatorClient | null = null
   #stopped = false
-  #complaint = ''
+  #lastProblem = ''
 
   constructor(options: MembershipOptions) {
     this.#options = options
@@ -63,13 +64,13 @@ export class ClusterIdentityVerifier {
       // Mutant: follows-any-cluster
       const isOurs = options?.clusterId === clusterId
       if (znode !== null && options !== null && isOurs && this.#isNewest(options)) {
-        this.#complaint = ''
+        this.#lastProblem = ''
         server.meetCluster(null)
         return { client, askedMs, clusterVersion: znode.stat.version, options }
       }
       if (options !== null && options.clusterId !== clusterId) this.#onOtherCluster(options.clusterId)
       await client.close()
-      await this.#pause(Math.min(100 * tries, PAUSE_MS_MAX))
+      await this.#pause(Math.min(PAUSE_STEP_MS * tries, PAUSE_MS_MAX))
     }
     return null
   }
@@ -83,15 +84,15 @@ export class ClusterIdentityVerifier {
       try {
         const znode = await client.getData(CLUSTER_ZNODE_PATHS.cluster)
         if (clusterIdInZnodeData(znode.data) === null)
-          this.#complain(
+          this.#logProblemOnce(
             `${CLUSTER_ZNODE_PATHS.cluster} has no valid cluster options: waiting until it is corrected`,
           )
         return znode
       } catch (error) {
         if (!isCoordinatorError(error)) throw error
-        if (error.code === 'NO_AUTH') this.#complain(COORDINATOR_ACCESS_DENIED_MESSAGE)
+        if (error.code === 'NO_AUTH') this.#logProblemOnce(COORDINATOR_ACCESS_DENIED_MESSAGE)
         if (error.code === 'NO_NODE')
-          this.#complain('the coordinators have no cluster yet: waiting until it is created')
+          this.#logProblemOnce('the coordinators have no cluster yet: waiting until it is created')
         if (error.code !== 'CONNECTION_LOSS') return null
       }
     }
@@ -105,7 +106,7 @@ export class ClusterIdentityVerifier {
   #isNewest({ generation = 0 }: ClusterOptions): boolean {
     const { savedState, coordinators } = this.#options
     if (generation >= (savedState?.options?.generation ?? 0)) return true
-    this.#complain(
+    this.#logProblemOnce(
       `one of the coordinators ${coordinators.join(', ')} was replaced when an operator recovered this cluster, but is running again: stop it, and never start it again with that data directory`,
     )
     return false
@@ -114,7 +115,7 @@ export class ClusterIdentityVerifier {
   #onOtherCluster(other: string): void {
     const { clusterId, server, coordinators } = this.#options
     server.meetCluster(other)
-    this.#complain(
+    this.#logProblemOnce(
       `the coordinators at ${coordinators.join(', ')} serve cluster "${other}", and this server holds data of cluster "${clusterId}". ` +
         'It keeps its data and does not join that cluster. Correct the addresses of the coordinators. If they are the right ones and have lost their disks, ' +
         '`catenary coordinator recover --from-servers` gives them this cluster back',
@@ -122,9 +123,9 @@ export class ClusterIdentityVerifier {
   }
 
   /** Logs a problem once, not at each try. */
-  #complain(problem: string): void {
-    if (problem !== this.#complaint) this.#options.environment.logger.error(problem)
-    this.#complaint = problem
+  #logProblemOnce(problem: string): void {
+    if (problem !== this.#lastProblem) this.#options.environment.logger.error(problem)
+    this.#lastProblem = problem
   }
 
   #pause(ms: number): Promise<void> {

@@ -12,6 +12,7 @@ import type { StatusReportPublisher } from './reports.ts'
 export interface IncarnationState {
   readonly client: CoordinatorClient
   readonly number: Incarnation
+  /** The session timeout that was requested. The coordinators may have granted another one. */
   readonly askedMs: number
   /**
    * The data version of the znode `/catenary/cluster` when this server last checked that it holds our
@@ -21,11 +22,13 @@ export interface IncarnationState {
   registered: boolean
   /** The registration as it was last written, or null if that is not known. */
   published: string | null
+  /** The timer that rewrites a changed registration and unconfirmed reports. Null until connected. */
   refreshes: TimerHandle | null
   /** Null until the incarnation has registered. */
   lease: ServerLease | null
   /** The error code of the last refused write. It is kept so that each refusal is logged only once. */
   refusal: string | null
+  /** The paths that are watched or being read, so that none is requested twice. */
   readonly watched: Set<string>
   /** The chains whose newest readable configuration names this server, as a member or as the joiner. */
   readonly ownChains: Set<ChainId>

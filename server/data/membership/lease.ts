@@ -53,7 +53,7 @@ const NEVER = Number.NEGATIVE_INFINITY
 
 const decoder = new TextDecoder()
 
-/** The lease of one incarnation. It covers what earlier incarnations have stated. */
+/** The lease of one incarnation. The length that it publishes also covers the leases of earlier ones. */
 export class ServerLease {
   readonly #options: LeaseOptions
   readonly #server: DataServerForMembership
@@ -132,27 +132,28 @@ export class ServerLease {
    * the delegations have ended. It does not wait for the answer, because the coordinators may be down.
    */
   returnAtStop(): void {
-    if (!this.#isReturned && this.#mayReturn) this.#state(0, []).catch(() => {})
+    if (!this.#isReturned && this.#mayReturn) this.#publishLength(0, []).catch(() => {})
   }
 
   async #step(): Promise<void> {
     const fence = this.#fence
-    if (this.#inheritedUntilMs === null) return this.#inherit()
+    if (this.#inheritedUntilMs === null) return this.#readEarlierLease()
     if (fence === null) return this.#readFence()
     const nowMs = this.#server.clock.nowMs()
     const hasReaders = nowMs - this.#readAtMs < READERS_MS || this.#server.delegations?.mayExist === true
     const isWanted = hasReaders || this.#options.steadyMs !== undefined
     // Mutant: renewal-while-fenced
     const isFenced = fence.isRaised
-    if (isFenced || !isWanted) return this.#return(fence.version)
+    if (isFenced || !isWanted) return this.#returnLease(fence.version)
     return nowMs >= this.#renewAtMs ? this.#renew(fence.version) : this.#sleep(this.#renewAtMs - nowMs)
   }
 
   /**
-   * Reads what earlier incarnations have stated, because their clients may still cache keys. They can state
-   * nothing more: each statement checks the znode of its incarnation, and those znodes are gone.
+   * Reads the lease that earlier incarnations have published, because their clients may still cache keys.
+   * They cannot change it any more: each write checks the znode of its incarnation, and those znodes are
+   * gone.
    */
-  async #inherit(): Promise<void> {
+  async #readEarlierLease(): Promise<void> {
     const { id, clock, delegationMs, seen = {} } = this.#server
     // If the znode is missing although this server has been in a cluster, the coordinators have lost it.
     const lost: PublishedLease = { ms: Object.keys(seen).length > 0 ? this.#lengthMs + delegationMs : 0 }
@@ -220,7 +221,7 @@ export class ServerLease {
     this.#isReturned = false
     // Mutant: renewal-ignores-fence
     const checks = [this.#fenceCheck(fenceVersion)]
-    await this.#state(Math.max(wantedMs, earlierMs), checks)
+    await this.#publishLength(Math.max(wantedMs, earlierMs), checks)
     if (this.#isOver || this.#server.storageError !== null) return
     // Long work must not lengthen the lease, or a busy server that freezes would hold up its chain for
     // longer.
@@ -231,14 +232,14 @@ export class ServerLease {
     this.#server.renewLease(sentAtMs + wantedMs * usedShare, sentAtMs)
   }
 
-  /** Stops the local reads, recalls the delegations, and then states the length 0. */
-  async #return(fenceVersion: number): Promise<void> {
+  /** Stops the local reads, recalls the delegations, and then publishes the length 0. */
+  async #returnLease(fenceVersion: number): Promise<void> {
     if (this.#isReturned) return this.#sleep(null)
     // Mutant: return-keeps-lease
     this.#server.dropLease()
     this.#renewAtMs = NEVER
     if (!this.#mayReturn) return this.#sleep(DELEGATIONS_PAUSE_MS)
-    await this.#state(0, [this.#fenceCheck(fenceVersion)])
+    await this.#publishLength(0, [this.#fenceCheck(fenceVersion)])
     this.#askedUntilMs = NEVER
     this.#isReturned = true
   }
@@ -254,7 +255,7 @@ export class ServerLease {
   }
 
   /** Writes the lease's length. A write that arrives after its incarnation has ended fails. */
-  async #state(ms: number, checks: readonly MultiStep[]): Promise<void> {
+  async #publishLength(ms: number, checks: readonly MultiStep[]): Promise<void> {
     const { client, incarnation } = this.#options
     const { id } = this.#server
     const stated: PublishedLease = { ms }

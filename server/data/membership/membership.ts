@@ -46,7 +46,7 @@ export class ClusterMembershipAgent {
   readonly #server: DataServerForMembership
   readonly #environment: ControlPlaneEnvironment
   readonly #logger: ControlPlaneEnvironment['logger']
-  readonly #ownTree: ClusterIdentityVerifier
+  readonly #clusterVerifier: ClusterIdentityVerifier
   #incarnation: IncarnationState | null = null
   #formerIncarnations: Incarnation[] = []
   #closed = false
@@ -56,7 +56,7 @@ export class ClusterMembershipAgent {
     this.#server = options.server
     this.#environment = options.environment
     this.#logger = options.environment.logger
-    this.#ownTree = new ClusterIdentityVerifier(options)
+    this.#clusterVerifier = new ClusterIdentityVerifier(options)
   }
 
   /**
@@ -64,7 +64,7 @@ export class ClusterMembershipAgent {
    * session is lost later, the server registers again by itself, with a higher number.
    */
   start(incarnation: Incarnation): void {
-    this.#inBackground(this.#findTree(() => incarnation))
+    this.#inBackground(this.#connectToOwnCluster(() => incarnation))
   }
 
   /**
@@ -73,8 +73,8 @@ export class ClusterMembershipAgent {
    *
    * @param admit - returns the number of the incarnation, or null if none can begin.
    */
-  async #findTree(admit: () => Incarnation | Promise<Incarnation | null>): Promise<void> {
-    const found = await this.#ownTree.find()
+  async #connectToOwnCluster(admit: () => Incarnation | Promise<Incarnation | null>): Promise<void> {
+    const found = await this.#clusterVerifier.find()
     if (found === null) return
     this.#options.savedState?.learnOptions(found.options)
     const incarnation = await admit()
@@ -159,7 +159,7 @@ export class ClusterMembershipAgent {
     )
     if (this.#closed || this.#server.storageError !== null) return
     this.#logger.warn(`${why}: looking for the coordinators of this cluster`)
-    this.#inBackground(this.#findTree(() => this.#rejoin()))
+    this.#inBackground(this.#connectToOwnCluster(() => this.#rejoin()))
   }
 
   /** Leaves all chains, and returns the number of a new incarnation. Returns null if the disk has failed. */
@@ -190,7 +190,7 @@ export class ClusterMembershipAgent {
     if (this.#incarnation === incarnation) this.#incarnation = null
   }
 
-  get #path(): string {
+  get #registrationPath(): string {
     return serverRegistrationPath(this.#server.id)
   }
 
@@ -228,13 +228,13 @@ export class ClusterMembershipAgent {
         await incarnation.client.multi([
           { type: 'check', path: CLUSTER_ZNODE_PATHS.cluster, version: incarnation.clusterVersion },
           { type: 'create', path: this.#incarnationPath(incarnation.number), data: null, ephemeral: true },
-          { type: 'create', path: this.#path, data: json, ephemeral: true },
+          { type: 'create', path: this.#registrationPath, data: json, ephemeral: true },
         ])
         incarnation.published = json
         this.#onRegistered(incarnation)
       } catch (error) {
         if (isConnectionOrSessionLost(error)) return // the next connection, or the next incarnation, tries again
-        if (coordinatorErrorCode(error) === 'NODE_EXISTS') await this.#makeRoom(incarnation)
+        if (coordinatorErrorCode(error) === 'NODE_EXISTS') await this.#removeEarlierRegistration(incarnation)
         // BAD_VERSION means that the znode with the cluster's id has changed. It needs no handling here,
         // because the watch on that znode checks whether the coordinators still belong to our cluster.
         else if (coordinatorErrorCode(error) !== 'NO_NODE' && coordinatorErrorCode(error) !== 'BAD_VERSION')
@@ -258,9 +258,9 @@ export class ClusterMembershipAgent {
    *
    * Each write of the lease checks that znode too, so that it cannot shorten a lease of the next incarnation.
    */
-  async #makeRoom(incarnation: IncarnationState): Promise<void> {
+  async #removeEarlierRegistration(incarnation: IncarnationState): Promise<void> {
     try {
-      const { data, stat } = await incarnation.client.getData(this.#path)
+      const { data, stat } = await incarnation.client.getData(this.#registrationPath)
       if (!this.#isCurrent(incarnation)) return // the znode may belong to our next session by now
       const earlier = serverRegistrationFromJson(decoder.decode(data))
       if (
@@ -271,8 +271,8 @@ export class ClusterMembershipAgent {
       }
       if (earlier === null) {
         this.#logger.error(
-          { znode: this.#path },
-          `${this.#path} is not a valid registration: delete it, so that this server can register`,
+          { znode: this.#registrationPath },
+          `${this.#registrationPath} is not a valid registration: delete it, so that this server can register`,
         )
         return
       }
@@ -287,11 +287,11 @@ export class ClusterMembershipAgent {
       if ((earlier.copyId ?? copyId) !== copyId) return await this.#options.onOtherCopy?.(incarnation.client)
       await incarnation.client.multi([
         { type: 'delete', path: this.#incarnationPath(earlier.incarnation) },
-        { type: 'delete', path: this.#path, version: stat.version },
+        { type: 'delete', path: this.#registrationPath, version: stat.version },
       ])
     } catch (error) {
       if (!this.#isCurrent(incarnation)) return
-      if (coordinatorErrorCode(error) === 'NO_NODE') await this.#forgetIncarnationWithoutName(incarnation)
+      if (coordinatorErrorCode(error) === 'NO_NODE') await this.#deleteIncarnationZnode(incarnation)
       else if (!isConnectionOrSessionLost(error) && coordinatorErrorCode(error) !== 'BAD_VERSION')
         this.#onRefused(incarnation, error)
     }
@@ -301,7 +301,7 @@ export class ClusterMembershipAgent {
    * Deletes the ephemeral znode of this run of the server, after an operator has deleted the server's
    * registration.
    */
-  async #forgetIncarnationWithoutName(incarnation: IncarnationState): Promise<void> {
+  async #deleteIncarnationZnode(incarnation: IncarnationState): Promise<void> {
     try {
       await incarnation.client.delete(this.#incarnationPath(incarnation.number))
     } catch (error) {
@@ -337,7 +337,7 @@ export class ClusterMembershipAgent {
     try {
       await incarnation.client.multi([
         { type: 'check', path: this.#incarnationPath(incarnation.number), version: -1 },
-        { type: 'setData', path: this.#path, data: json },
+        { type: 'setData', path: this.#registrationPath, data: json },
       ])
     } catch (error) {
       incarnation.published = null
@@ -398,12 +398,13 @@ export class ClusterMembershipAgent {
    * those of our cluster.
    */
   #onCluster(incarnation: IncarnationState, znode: Znode | null): void {
-    if (znode === null) return this.#complain(CLUSTER_ZNODE_PATHS.cluster, 'is gone')
+    if (znode === null) return this.#logInvalidZnode(CLUSTER_ZNODE_PATHS.cluster, 'is gone')
     incarnation.clusterVersion = znode.stat.version
     const options = clusterOptionsFromJson(decoder.decode(znode.data))
     const owner = options?.clusterId ?? null
     if (options !== null && owner === this.#options.clusterId) return this.#learnOptions(options)
-    if (owner === null) return this.#complain(CLUSTER_ZNODE_PATHS.cluster, 'has no valid cluster options')
+    if (owner === null)
+      return this.#logInvalidZnode(CLUSTER_ZNODE_PATHS.cluster, 'has no valid cluster options')
     this.#giveUp(incarnation, 'the coordinators no longer serve this cluster')
   }
 
@@ -455,7 +456,7 @@ export class ClusterMembershipAgent {
     incarnation.watched.delete(path)
     if (registration === 'unread' || !this.#isCurrent(incarnation)) return
     // A registration under another server's name would direct messages to the wrong address.
-    if (registration?.server !== id) this.#complain(path, 'is not a registration of that server')
+    if (registration?.server !== id) this.#logInvalidZnode(path, 'is not a registration of that server')
     else this.#server.learnServer(registration)
   }
 
@@ -467,7 +468,7 @@ export class ClusterMembershipAgent {
       if (znode === null) return
       const taken = this.#takeChain(incarnation, chain, znode)
       this.#inBackground(
-        taken.then((problem) => (problem === null ? undefined : this.#complain(path, problem))),
+        taken.then((problem) => (problem === null ? undefined : this.#logInvalidZnode(path, problem))),
       )
     })
   }
@@ -529,7 +530,7 @@ export class ClusterMembershipAgent {
   }
 
   /** Logs an invalid znode, which any client may have written. The server keeps using the earlier content. */
-  #complain(path: string, problem: string): void {
+  #logInvalidZnode(path: string, problem: string): void {
     this.#logger.error({ znode: path }, `${path} ${problem}: ignored; correct or delete it`)
   }
 
@@ -573,7 +574,7 @@ export class ClusterMembershipAgent {
    */
   async stop(): Promise<void> {
     this.#closed = true
-    await this.#ownTree.stop()
+    await this.#clusterVerifier.stop()
     const incarnation = this.#incarnation
     if (incarnation === null) return
     this.#endIncarnation(incarnation)

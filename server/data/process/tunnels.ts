@@ -13,6 +13,8 @@ import type { ClusterView } from '../cluster-view.ts'
 
 /** The most tunnels of one user. Their connections count as this server's at the target. */
 const TUNNELS_MAX = { admin: 64, other: 16 }
+/** The first payload of a tunnel is its target, as `host:port`. Only this much of it is read. */
+const TARGET_BYTES_MAX = 300
 
 interface TunnelParts {
   readonly transport: () => Transport | undefined
@@ -32,7 +34,7 @@ export class ServerTunnels {
     const known = this.#open.get(from)
     if (known !== undefined) return known.tunnel.onPayload(payload)
     const tunnel = new Tunnel((bytes) => this.#parts.transport()?.send(from, bytes)).on('error', () => {})
-    const target = parseHostPort(Buffer.from(payload.subarray(0, 300)).toString())
+    const target = parseHostPort(Buffer.from(payload.subarray(0, TARGET_BYTES_MAX)).toString())
     const refusal = this.#refusal(target === null ? '' : formatAddress(target), principal)
     this.#open.set(from, { tunnel, user: principal.name })
     if (target === null || refusal !== null) return void tunnel.destroy(new Error(refusal ?? ''))

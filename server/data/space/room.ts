@@ -19,6 +19,18 @@ export interface StoreRoom {
   readonly windowBytes: number
 }
 
+// The following sizes are fractions of the disk's reserve.
+
+/** The floor: with less free space than this, the level is `exhausted`. */
+const FLOOR_SHARE = 1 / 2
+/** Deletions lower the floor by at most this much. */
+const FLOOR_CREDIT_SHARE_MAX = 1 / 4
+const LOG_SHARE_MAX = 1 / 4
+/** The stores divide at least this much among their `windowBytes`. */
+const WINDOWS_SHARE_MIN = 1 / 16
+/** Pending changes of up to this size never pause the commits. */
+const HARMLESS_PENDING_SHARE = 1 / 64
+
 export class DiskRoom {
   /** The room for a store that has no free pages. */
   readonly roomBytes: number
@@ -43,11 +55,13 @@ export class DiskRoom {
   forStore({ pendingBytes, freePageBytes, shrunkBytes }: StoreSpaceUsage): StoreRoom {
     const { freeBytes, reserveBytes } = this.#disk
     const roomBytes = this.roomBytes + Math.max(0, freePageBytes - pendingBytes)
-    // Free pages may be of no use: a backup may hold them, or a large value may need them in a row. So half
-    // of the reserve must really be free. Deletes lower that bound, or they could not end this state.
-    const aboveFloorBytes = freeBytes - reserveBytes / 2 + Math.min(shrunkBytes, reserveBytes / 4)
+    // Free pages may be unusable: a backup may hold them, or a large value may need consecutive ones. So the
+    // floor counts only free space on the disk. Deletions free none of that, so they lower the floor instead.
+    // Otherwise they could never end the level `exhausted`.
+    const aboveFloorBytes =
+      freeBytes - reserveBytes * FLOOR_SHARE + Math.min(shrunkBytes, reserveBytes * FLOOR_CREDIT_SHARE_MAX)
     const spareBytes = Math.min(roomBytes, aboveFloorBytes - this.#pendingBytes)
-    const shareBytes = Math.max(reserveBytes / 16, spareBytes / 4) / this.#storeCount
+    const shareBytes = Math.max(reserveBytes * WINDOWS_SHARE_MIN, spareBytes / 4) / this.#storeCount
     return {
       level: aboveFloorBytes < 0 ? 'exhausted' : levelOfRoom(roomBytes, reserveBytes),
       roomBytes,
@@ -63,12 +77,14 @@ export class DiskRoom {
   /** Whether nothing more should commit until the stores have written their changes. */
   get needsPause(): boolean {
     const { freeBytes, reserveBytes } = this.#disk
-    const mayRunOut = this.#pendingBytes > Math.max(reserveBytes / 64, freeBytes - reserveBytes / 2)
+    const mayRunOut =
+      this.#pendingBytes >
+      Math.max(reserveBytes * HARMLESS_PENDING_SHARE, freeBytes - reserveBytes * FLOOR_SHARE)
     return mayRunOut || this.#logBytes > this.#logBytesMax
   }
 
   get #logBytesMax(): number {
-    return this.#disk.reserveBytes / 4
+    return this.#disk.reserveBytes * LOG_SHARE_MAX
   }
 }
 

@@ -31,6 +31,8 @@ const PLENTY_RESERVES = 4
 const LOW_FLUSH_EVERY_MS = 500
 /** The least time between two log lines, because a disk at its limit changes its level often. */
 const LOG_EVERY_MS = 10_000
+/** A measurement is due when the writes since the last one exceed both of these fractions. */
+const MEASURE_AFTER = { reserveShare: 1 / 64, roomShare: 1 / 16 }
 
 export interface DataServerForSpace extends ServerContext {
   readonly replicas: Pick<HostedReplicas, 'values' | 'stepChain'>
@@ -42,7 +44,7 @@ export class SpaceMonitor {
   readonly #server: DataServerForSpace
   readonly #replicaSpaces = new WeakMap<ReplicaHost, ReplicaSpace>()
   /** The last measurement. Null if the server has no disk. */
-  #seen: {
+  #lastMeasurement: {
     readonly disk: DiskSpace
     readonly room: DiskRoom
     readonly stores: ReadonlyMap<ChainId, StoreRoom>
@@ -69,7 +71,7 @@ export class SpaceMonitor {
 
   /** Most bytes of changes that may wait in memory to be written to the stores, for all chains together. */
   get overlayBytesMax(): number {
-    return reserveShares(this.#seen?.disk.reserveBytes ?? RESERVE_BYTES_MAX).overlayBytes
+    return reserveShares(this.#lastMeasurement?.disk.reserveBytes ?? RESERVE_BYTES_MAX).overlayBytes
   }
 
   /** Whether the disk has no room for another chain. */
@@ -99,8 +101,11 @@ export class SpaceMonitor {
       stores.set(hosted.chain, storeRoom)
       this.#announceRoom(hosted, storeRoom)
     }
-    this.#seen = { disk, room, stores }
-    this.#bytesUntilMeasurement = Math.max(disk.reserveBytes / 64, room.roomBytes / 16)
+    this.#lastMeasurement = { disk, room, stores }
+    this.#bytesUntilMeasurement = Math.max(
+      disk.reserveBytes * MEASURE_AFTER.reserveShare,
+      room.roomBytes * MEASURE_AFTER.roomShare,
+    )
     this.#mustPause = room.needsPause
     const level = this.#worstLevel
     const isDue =
@@ -207,7 +212,7 @@ export class SpaceMonitor {
 
   get #worstLevel(): SpaceLevel {
     let worst: SpaceLevel = 'ample'
-    for (const { level } of this.#seen?.stores.values() ?? [])
+    for (const { level } of this.#lastMeasurement?.stores.values() ?? [])
       if (isSpaceAtOrBelow(level, worst)) worst = level
     return worst
   }
@@ -217,8 +222,8 @@ export class SpaceMonitor {
    * the coordinators.
    */
   get registered(): RegisteredSpace | undefined {
-    if (this.#seen === null) return undefined
-    const { disk, room, stores } = this.#seen
+    if (this.#lastMeasurement === null) return undefined
+    const { disk, room, stores } = this.#lastMeasurement
     const rounded = (bytes: number) => {
       const unit = Math.max(disk.reserveBytes / 16, 2 ** Math.floor(Math.log2(Math.abs(bytes) / 16)))
       return Math.round(unit * Math.floor(bytes / unit))
@@ -235,8 +240,8 @@ export class SpaceMonitor {
   }
 
   get status(): SpaceStatus | null {
-    if (this.#seen === null) return null
-    const { room, stores } = this.#seen
+    if (this.#lastMeasurement === null) return null
+    const { room, stores } = this.#lastMeasurement
     const rooms = Array.from(stores.values(), ({ roomBytes }) => roomBytes)
     const roomBytes = Math.max(0, Math.round(rooms.length === 0 ? room.roomBytes : Math.min(...rooms)))
     const level = this.#worstLevel

@@ -24,11 +24,11 @@ export interface ServerMetricsSource extends CertificateMetricsSource {
 }
 
 export const createServerMetricsPage = (
-  look: () => ServerMetricsSource,
+  readSource: () => ServerMetricsSource,
 ): PrometheusMetricsPage<ServerMetricsSource> =>
   new PrometheusMetricsPage(
     [...REQUESTS, ...SERVER, ...HEALTH, ...CERTIFICATE_METRICS, ...REPLICAS, ...DAMAGE],
-    look,
+    readSource,
   )
 
 const REQUESTS: readonly MetricFamily<ServerMetricsSource>[] = [
@@ -154,19 +154,21 @@ const HEALTH: readonly MetricFamily<ServerMetricsSource>[] = [
   ),
 ]
 
-type OfReplica = (replica: HostedReplicaStatus) => number | boolean | undefined
+type ReplicaValue = (replica: HostedReplicaStatus) => number | boolean | undefined
 
 /** Builds one row for each replica that reports the value. */
-const each =
-  (value: OfReplica) =>
+const eachReplica =
+  (value: ReplicaValue) =>
   ({ status }: ServerMetricsSource): MetricSample[] =>
     status.replicas.flatMap((replica): MetricSample[] => {
       const number = value(replica)
       return number === undefined ? [] : [[{ chain: replica.chain }, Number(number)]]
     })
 
-const gaugeOfEach = (name: string, help: string, value: OfReplica) => defineGauge(name, help, each(value))
-const counterOfEach = (name: string, help: string, value: OfReplica) => defineCounter(name, help, each(value))
+const gaugeOfEach = (name: string, help: string, value: ReplicaValue) =>
+  defineGauge(name, help, eachReplica(value))
+const counterOfEach = (name: string, help: string, value: ReplicaValue) =>
+  defineCounter(name, help, eachReplica(value))
 
 /** Builds a gauge with one row for each replica that has a successor. */
 const gaugeOfLinks = (
@@ -186,12 +188,12 @@ const REPLICAS: readonly MetricFamily<ServerMetricsSource>[] = [
     '1 for the role of the replica: head, middle, tail, head and tail, joining, none',
     ({ status }) => status.replicas.map(({ chain, role }): MetricSample => [{ chain, role }, 1]),
   ),
-  gaugeOfEach('catenary_replica_serving', '1 if it serves', (of) => of.serving),
-  gaugeOfEach('catenary_chain_epoch', 'Number of the configuration', (of) => of.epoch),
+  gaugeOfEach('catenary_replica_serving', '1 if it serves', (replica) => replica.serving),
+  gaugeOfEach('catenary_chain_epoch', 'Number of the configuration', (replica) => replica.epoch),
   gaugeOfEach(
     'catenary_chain_serving_members',
     'Serving members of that configuration',
-    (of) => of.members.filter(({ serving }) => serving).length,
+    (replica) => replica.members.filter(({ serving }) => serving).length,
   ),
   defineGauge('catenary_chain_wanted_members', 'Members that the chain should have', ({ status }) => {
     const { cluster, replicas } = status
@@ -202,82 +204,90 @@ const REPLICAS: readonly MetricFamily<ServerMetricsSource>[] = [
   counterOfEach(
     'catenary_configurations_total',
     'Configurations adopted since the start',
-    (of) => of.adoptedConfigurations,
+    (replica) => replica.adoptedConfigurations,
   ),
-  counterOfEach('catenary_commit_seq', 'Newest entry known to be committed', (of) => of.commit),
-  gaugeOfEach('catenary_dirty_entries', 'Entries that wait for their commit', (of) => of.dirty),
-  gaugeOfEach('catenary_keys', 'Keys in the store', (of) => of.keys),
-  gaugeOfEach('catenary_client_sessions', 'Clients whose results are stored', (of) => of.sessions),
-  counterOfEach('catenary_writes_total', 'Writes accepted by the head', (of) => of.counters.writes),
+  counterOfEach('catenary_commit_seq', 'Newest entry known to be committed', (replica) => replica.commit),
+  gaugeOfEach('catenary_dirty_entries', 'Entries that wait for their commit', (replica) => replica.dirty),
+  gaugeOfEach('catenary_keys', 'Keys in the store', (replica) => replica.keys),
+  gaugeOfEach('catenary_client_sessions', 'Clients whose results are stored', (replica) => replica.sessions),
+  counterOfEach('catenary_writes_total', 'Writes accepted by the head', (replica) => replica.counters.writes),
   counterOfEach(
     'catenary_local_reads_total',
     'Strong reads answered locally',
-    (of) => of.counters.localReads,
+    (replica) => replica.counters.localReads,
   ),
   counterOfEach(
     'catenary_version_queries_total',
     'Version queries sent to the tail',
-    (of) => of.counters.versionQueries,
+    (replica) => replica.counters.versionQueries,
   ),
   counterOfEach(
     'catenary_version_query_reads_total',
     'Strong reads of dirty keys, which needed the tail',
-    (of) => of.counters.versionQueryReads,
+    (replica) => replica.counters.versionQueryReads,
   ),
   counterOfEach(
     'catenary_barriers_total',
     'Barriers, for reads without a lease',
-    (of) => of.counters.barriers,
+    (replica) => replica.counters.barriers,
   ),
   counterOfEach(
     'catenary_barrier_reads_total',
     'Strong reads that travelled the chain',
-    (of) => of.counters.barrierReads,
+    (replica) => replica.counters.barrierReads,
   ),
   gaugeOfEach(
     'catenary_delegations',
     'Keys and prefixes that clients may read from their own memory',
-    (of) => of.delegations,
+    (replica) => replica.delegations,
   ),
-  counterOfEach('catenary_recalls_total', 'Delegations that a write has had to wait for', (of) => of.recalls),
+  counterOfEach(
+    'catenary_recalls_total',
+    'Delegations that a write has had to wait for',
+    (replica) => replica.recalls,
+  ),
   counterOfEach(
     'catenary_delegation_wait_seconds_total',
     'Time that writes waited for clients that cache their keys',
-    (of) => of.delegationWaitMs && of.delegationWaitMs / 1000,
+    (replica) => replica.delegationWaitMs && replica.delegationWaitMs / 1000,
   ),
-  gaugeOfEach('catenary_reads_waiting', 'Reads that wait, mostly for the tail', (of) => of.waitingReads),
+  gaugeOfEach(
+    'catenary_reads_waiting',
+    'Reads that wait, mostly for the tail',
+    (replica) => replica.waitingReads,
+  ),
   gaugeOfEach(
     'catenary_store_backlog_bytes',
     'Changes that are not in the file of the store yet',
-    (of) => of.storeBacklogBytes,
+    (replica) => replica.storeBacklogBytes,
   ),
-  gaugeOfEach('catenary_store_file_bytes', 'Size of the file of the store', (of) => of.file?.bytes),
+  gaugeOfEach('catenary_store_file_bytes', 'Size of the file of the store', (replica) => replica.file?.bytes),
   gaugeOfEach(
     'catenary_store_free_ratio',
     'Share of the file of the store that is free, from 0 to 1',
-    (of) => of.file?.freeShare,
+    (replica) => replica.file?.freeShare,
   ),
   gaugeOfEach(
     'catenary_store_compacting',
     '1 while the file of the store is compacted',
-    (of) => of.file && of.file.compactedShare !== null,
+    (replica) => replica.file && replica.file.compactedShare !== null,
   ),
   counterOfEach(
     'catenary_store_compactions_total',
     'Finished compactions of the store',
-    (of) => of.file?.compactions,
+    (replica) => replica.file?.compactions,
   ),
   gaugeOfEach(
     'catenary_receiving_snapshot',
     '1 while it receives a copy of all data',
-    (of) => of.receivingSnapshot,
+    (replica) => replica.receivingSnapshot,
   ),
   gaugeOfEach(
     'catenary_unreadable_entry',
     'Seq of an entry, from a neighbour or its own log, that the replica cannot decode; 0 for another kind of message; absent if there is none',
-    (of) => of.unreadable?.seq,
+    (replica) => replica.unreadable?.seq,
   ),
-  gaugeOfEach('catenary_suspects', '1 while it suspects a neighbour', (of) => Boolean(of.suspects)),
+  gaugeOfEach('catenary_suspects', '1 while it suspects a neighbour', (replica) => Boolean(replica.suspects)),
   gaugeOfLinks(
     'catenary_link_lag_entries',
     'Entries that the successor is not known to have',
@@ -317,17 +327,21 @@ const DAMAGE: readonly MetricFamily<ServerMetricsSource>[] = [
     'Size of the files that were set aside',
     ({ status }) => status.damage?.aside.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0,
   ),
-  gaugeOfEach('catenary_scrub_running', '1 while a scrub runs', (of) => of.scrub?.isRunning ?? false),
+  gaugeOfEach(
+    'catenary_scrub_running',
+    '1 while a scrub runs',
+    (replica) => replica.scrub?.isRunning ?? false,
+  ),
   gaugeOfEach(
     'catenary_scrub_ended_timestamp_seconds',
     'When the last scrub ended; 0 if none has',
-    (of) => (of.scrub?.endedAtWallMs ?? 0) / 1000,
+    (replica) => (replica.scrub?.endedAtWallMs ?? 0) / 1000,
   ),
   defineGauge('catenary_scrub_age_seconds', 'Time without a finished scrub', (source) => {
     const now = { uptimeMs: source.status.uptimeMs, wallMs: Date.now() }
-    return each((of) => msWithoutScrub(of, now) / 1000)(source)
+    return eachReplica((replica) => msWithoutScrub(replica, now) / 1000)(source)
   }),
-  gaugeOfEach('catenary_scrub_differences', 'Listed rows in which the members differ', (of) =>
-    of.serving ? (of.scrub?.differences.length ?? 0) : 0,
+  gaugeOfEach('catenary_scrub_differences', 'Listed rows in which the members differ', (replica) =>
+    replica.serving ? (replica.scrub?.differences.length ?? 0) : 0,
   ),
 ]

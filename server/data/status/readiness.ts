@@ -11,7 +11,7 @@ const NOT_REGISTERED = 'this server is not registered at the coordinators yet'
  * @returns null if the server is ready, otherwise the reason.
  */
 export function whyServerNotReady(status: DataServerStatus): string | null {
-  const problem = whyUseless(status)
+  const problem = whyCannotServe(status)
   if (problem !== null) return problem
   if (!status.admitted && !status.replicas.some(({ serving }) => serving))
     return whyOtherCluster(status) ?? NOT_REGISTERED
@@ -27,10 +27,11 @@ export function whyServerNotReady(status: DataServerStatus): string | null {
  * @returns null if the server is synced, otherwise the reason.
  */
 export function whyServerNotSynced(status: DataServerStatus): string | null {
-  const problem = whyUseless(status) ?? whyOtherCluster(status)
+  const problem = whyCannotServe(status) ?? whyOtherCluster(status)
   if (problem !== null) return problem
   if (!status.admitted) return NOT_REGISTERED
-  const wanted = (chain: ChainId) => (status.cluster === null ? 0 : desiredChainLength(status.cluster, chain))
+  const wantedLength = (chain: ChainId) =>
+    status.cluster === null ? 0 : desiredChainLength(status.cluster, chain)
   for (const { chain, members, serving, leaving, role, epoch, holdsData, unreadable } of status.replicas) {
     if (unreadable) return `${chain}: ${unreadable.text}`
     if (role === 'joining') return `${chain}: joining, receiving a copy of the data`
@@ -38,7 +39,7 @@ export function whyServerNotSynced(status: DataServerStatus): string | null {
       if (leaving) return `${chain}: leaving`
       if (!serving) return `${chain}: a member, not serving yet`
     } else if (holdsData && epoch === 0) return `${chain}: its configuration is not known here yet`
-    else if (holdsData && members.filter((member) => member.serving).length < wanted(chain))
+    else if (holdsData && members.filter((member) => member.serving).length < wantedLength(chain))
       return `${chain}: it lacks members, and this server has not joined it yet`
   }
   const isSpare = status.replicas.every(({ role }) => role === 'none')
@@ -46,7 +47,7 @@ export function whyServerNotSynced(status: DataServerStatus): string | null {
   return null
 }
 
-function whyUseless(status: DataServerStatus): string | null {
+function whyCannotServe(status: DataServerStatus): string | null {
   if (status.storage !== 'ok') return `the disk failed: ${status.storage}`
   if (status.health?.isDiskHung) return 'the disk hangs: a sync has not ended for seconds'
   return status.cutOff ?? null

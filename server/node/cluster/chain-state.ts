@@ -8,7 +8,7 @@ type Statuses = readonly (DataServerStatus | null)[]
 /** Returns the newest configuration of each chain that any of the servers knows. */
 export function newestChainConfigs(statuses: Statuses): Map<string, ChainConfig> {
   const all = statuses.flatMap((status) => status?.configurations ?? [])
-  return new Map(all.sort((a, b) => a.epoch - b.epoch).map((config) => [config.chain, config]))
+  return new Map(all.sort((a, b) => a.epoch - b.epoch).map((first) => [first.chain, first]))
 }
 
 /**
@@ -22,12 +22,14 @@ export function areAllChainsFullyReplicated(
   const known = newestChainConfigs(statuses)
   for (const chain of new Set([...chainIdsForCount(chainCount), ...known.keys()])) {
     if (known.get(chain)?.removed) continue
-    const replicas = statuses.flatMap((status) => status?.replicas.filter((r) => r.chain === chain) ?? [])
+    const replicas = statuses.flatMap(
+      (status) => status?.replicas.filter((replica) => replica.chain === chain) ?? [],
+    )
     const epoch = Math.max(0, ...replicas.map((replica) => replica.epoch))
-    const newest = replicas.filter((replica) => replica.epoch === epoch && replica.serving)
-    const config = newest[0]
-    if (config === undefined || config.members.length !== members || newest.length !== members) return false
-    if (!config.members.every((member) => member.serving) || config.joining) return false
+    const serving = replicas.filter((replica) => replica.epoch === epoch && replica.serving)
+    const first = serving[0]
+    if (first === undefined || first.members.length !== members || serving.length !== members) return false
+    if (!first.members.every((member) => member.serving) || first.joining) return false
   }
   return true
 }
@@ -37,6 +39,7 @@ export function areAllChainsServing(statuses: Statuses): boolean {
   const chains = [...newestChainConfigs(statuses).values()].filter(({ removed }) => !removed)
   const replicas = statuses.flatMap((status) => status?.replicas ?? [])
   return (
-    chains.length > 0 && chains.every(({ chain }) => replicas.some((r) => r.chain === chain && r.serving))
+    chains.length > 0 &&
+    chains.every(({ chain }) => replicas.some((replica) => replica.chain === chain && replica.serving))
   )
 }

@@ -12,8 +12,8 @@ export interface LocalNodeOptions extends Omit<StoreProcessOptions, 'args' | 'no
   readonly words?: readonly string[]
 }
 
-const STOP_MS = 120_000
-const ENDS_MS = 20_000
+const STOP_GRACE_MS = 120_000
+const KILL_WAIT_MS = 20_000
 
 /** The child process is the node's data server. It starts the coordinator as a process of its own. */
 export class LocalNode extends StoreProcess {
@@ -70,7 +70,7 @@ export class LocalNode extends StoreProcess {
    * Stops the node as an operator does.
    * @returns its exit status.
    */
-  override stop(graceMs = STOP_MS): Promise<number | null> {
+  override stop(graceMs = STOP_GRACE_MS): Promise<number | null> {
     return super.stop(graceMs)
   }
 
@@ -85,7 +85,7 @@ export class LocalNode extends StoreProcess {
   override async kill(): Promise<void> {
     const { pids } = this
     await super.kill()
-    for (const endMs = performance.now() + ENDS_MS; pids.some(isAlive) && performance.now() < endMs; )
+    for (const endMs = performance.now() + KILL_WAIT_MS; pids.some(isAlive) && performance.now() < endMs; )
       await sleep(10)
   }
 
@@ -105,7 +105,10 @@ export function signalIfAlive(pid: number, signal: NodeJS.Signals | 0): boolean 
   }
 }
 
-/** A killed coordinator has lost its parent. In a container without an init process, nobody reaps it. */
+/**
+ * Whether a process runs. A zombie (state `Z`) counts as dead: in a container without an init process, nobody
+ * reaps a killed coordinator whose parent is gone.
+ */
 function isAlive(pid: number): boolean {
   try {
     return !/\) Z /.test(readFileSync(`/proc/${pid}/stat`, 'utf8'))

@@ -21,7 +21,7 @@ export class CommandError extends Error {
 
 export class LocalNodes<Node extends LocalNode = LocalNode> extends LocalStore<Node, LocalStoreOptions> {
   readonly nodes: readonly Node[]
-  /** The first node has the passwords, and may lose its directory. */
+  /** A copy of the logins, because they are only in the first node's directory, which a test may delete. */
   #logins: { readonly admin: string; readonly app: string; readonly ca: string } | null = null
 
   constructor({ nodes, ...options }: LocalStoreOptions & { readonly nodes: readonly Node[] }) {

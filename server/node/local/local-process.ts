@@ -12,8 +12,8 @@ export interface LocalProcessOptions {
   /** Extra environment variables. The child inherits the rest from this process, except for credentials. */
   readonly env?: Readonly<Record<string, string>>
   /**
-   * The file to which the process appends its output. It then exits even if its parent is killed. Without
-   * one, it has only three pipes, like a command in a shell's pipeline.
+   * The file to which the process appends its output. With a log file, the child also gets an IPC channel, so
+   * that it notices when its parent is killed. Without one, its output is collected from pipes.
    */
   readonly logFile?: string
 }
@@ -120,9 +120,9 @@ export class LocalProcess<Options extends LocalProcessOptions = LocalProcessOpti
     if (!this.isRunning) return null
     const { child } = this
     child.kill('SIGTERM')
-    const insist = setTimeout(() => child.kill('SIGKILL'), graceMs)
+    const killTimer = setTimeout(() => child.kill('SIGKILL'), graceMs)
     const code = await this.#exited
-    clearTimeout(insist)
+    clearTimeout(killTimer)
     return code
   }
 

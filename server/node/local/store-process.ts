@@ -27,7 +27,7 @@ export interface StoreProcessOptions extends LocalProcessOptions {
 export type Flags = Readonly<Record<string, string | number | true | undefined>>
 
 const ANSWER_TIMEOUT_MS = 3000
-/** A handshake for each status would count as the server's CPU time. */
+/** Reuses connections, because a TLS handshake for each request would distort the server's CPU time. */
 const agent = new Agent({ keepAlive: true })
 
 /** A child process that is a part of a store: a whole node, or a separate data server or coordinator. */

@@ -10,7 +10,7 @@ import type { StoreProcess } from './store-process.ts'
 import type { TestMember, TestStoreInfo, TestStoreIpcMethods } from './test-store-messages.ts'
 
 /**
- * The session timeout and the time of silence. They are long enough for a busy machine. A killed member is
+ * The session timeout and the silence timeout. They are long enough for a busy machine. A killed member is
  * noticed much sooner, because its port refuses connections.
  */
 const TIMEOUT_MS = 4000
@@ -145,10 +145,11 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
       if (statuses.length === 0) return null
       const config = newestChainConfigs(statuses).get('c0') ?? null
       if (config !== null && statuses.every((status) => status?.admitted)) {
-        const last = lastMembersOf(config)
-        const back = last.filter((name) => cluster.process(name).isRunning).length
+        const lastMembers = lastMembersOf(config)
+        const runningCount = lastMembers.filter((name) => cluster.process(name).isRunning).length
         const isServed = statuses.some((status) => status?.replicas.some(({ serving }) => serving))
-        if (back === 0 || (back === 1 && last.length > 1 && !isServed)) return null
+        const awaitsSecondMember = runningCount === 1 && lastMembers.length > 1 && !isServed
+        if (runningCount === 0 || awaitsSecondMember) return null
         if (areAllChainsFullyReplicated(statuses, { chainCount: 1, members: statuses.length })) return config
       }
       if (performance.now() > untilMs) {

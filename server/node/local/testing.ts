@@ -88,8 +88,8 @@ export interface TestStore extends AsyncDisposable {
 export async function startStore(options: StartStoreOptions = {}): Promise<TestStore> {
   refuseStoreOnWindows()
   const replicas = replicasOf(options)
-  const child = new StoreProcess()
-  const facts = await child.call('start', replicas).catch(async (error) => {
+  const child = new TestStoreProcess()
+  const info = await child.call('start', replicas).catch(async (error) => {
     await child.end()
     throw error
   })
@@ -99,9 +99,9 @@ export async function startStore(options: StartStoreOptions = {}): Promise<TestS
     await child.end()
   }
   return {
-    ...facts,
+    ...info,
     async connect(more = {}) {
-      const client = await connect(facts.url, more)
+      const client = await connect(info.url, more)
       clients.push(client)
       return client
     },
@@ -133,10 +133,10 @@ const nameOf = (member: MemberChoice): string =>
  * Variables that the store's processes do not inherit. They are meant for the test, or for another cluster:
  * `NODE_OPTIONS` may load a debugger or a compiler, and `CATENARY_...` would set options of the servers.
  */
-const OF_THE_TEST = /^(CATENARY_.*|NODE_OPTIONS|NODE_EXTRA_CA_CERTS)$/
+const UNINHERITED_VARIABLES = /^(CATENARY_.*|NODE_OPTIONS|NODE_EXTRA_CA_CERTS)$/
 
 /** The process that runs the store. It keeps this process alive only while somebody waits for it. */
-class StoreProcess {
+class TestStoreProcess {
   readonly #child: ChildProcess
   readonly #ended: Promise<void>
   readonly #waiting = new Map<number, (reply: TestStoreIpcReply) => void>()
@@ -145,7 +145,7 @@ class StoreProcess {
   #endReason: string | null = null
 
   constructor() {
-    const inherited = Object.entries(process.env).filter(([name]) => !OF_THE_TEST.test(name))
+    const inherited = Object.entries(process.env).filter(([name]) => !UNINHERITED_VARIABLES.test(name))
     this.#child = spawn(process.execPath, [resolvePackageFilePath('dist/bundle/test-store-process.js')], {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
       // Node.js passes this variable on unless it is set.

@@ -11,17 +11,20 @@ export const NODEJS_MEMORY_FLAGS = {
   manager: ['--max-semi-space-size=8', '--heap-growing-percent=70'],
 } as const satisfies Record<string, readonly string[]>
 
+/** A server has usually started its threads after this time. */
+const THREADS_STARTED_MS = 10_000
+
 /**
  * Lets the heap grow fourfold between two full collections, which is the most that V8 chooses by itself.
  *
  * V8 derives that factor from how fast objects are allocated, but counts buffers towards the limit, too. A
- * server that moves large values allocates many buffers and few objects. It then had a full collection for
- * every few megabytes, which took half of its CPU time. The heap's own limit still holds.
+ * server that moves large values allocates many buffers and few objects. It would need a full collection for
+ * every few megabytes, which takes half of its CPU time. The heap's own limit still holds.
  */
 export function leaveRoomForBuffers(): void {
   const flag = '--heap-growing-percent'
   if (process.execArgv.some((given) => given.startsWith(flag))) return
   // Once a flag has changed, V8 refuses the code cache of Node.js, and each new thread takes twice as long to
   // start. So this waits until the server's threads run.
-  setTimeout(() => setFlagsFromString(`${flag}=300`), 10_000).unref()
+  setTimeout(() => setFlagsFromString(`${flag}=300`), THREADS_STARTED_MS).unref()
 }

@@ -231,7 +231,10 @@ async function startParts(
   const recordCleanStop = await checkStoresAfterDeaths({ dataPath: data.path, maySetAside, logger })
   const wiring = new MembershipWiring()
   let redis: NodeRedisListener | null = null
-  const programs = new SharedProgramServices(nodeJsRedisListenerEnvironment, faultLines(logger, 'redis'))
+  const programs = new SharedProgramServices(
+    nodeJsRedisListenerEnvironment,
+    createFaultLogger(logger, 'redis'),
+  )
   const syncTimes = new LatencyHistogram()
   const server = await openDataServer({
     id: asServerId(id),
@@ -290,7 +293,7 @@ async function startParts(
   redis = await openRedis(options, server, cluster.chainCount, { guard, tls, takesPlain, programs })
   const compactor = new Compactor(server)
   const copy = { server: id, copyId: directoryCopyId(data.path), host: options.host }
-  const watch = watchersOf(guard, server, compactor)
+  const installWatches = createWatchInstaller(guard, server, compactor)
   wiring.join(incarnation, {
     server,
     data,
@@ -299,7 +302,7 @@ async function startParts(
     sessionTimeoutMs: options.sessionTimeoutMs,
     registration: registrationOf(options, { server, redis, copyId: copy.copyId }),
     onSession: (session) => {
-      watch(session)
+      installWatches(session)
       answerCloneChallenges(session, copy, (host) => logger.warn(`a clone of ${id} at ${host} was refused`))
     },
     onOtherCopy: async (session) => {
@@ -370,7 +373,7 @@ function registrationOf(
  * Sets the other watches of each new session: on the users, on orders to compact and to scrub, and on the
  * manager's notes for the server's status.
  */
-const watchersOf =
+const createWatchInstaller =
   (guard: AccessControl, server: DataServer, compactor: Compactor) => (session: CoordinatorClient) => {
     compactor.follow(session)
     session.watchData(CLUSTER_ZNODE_PATHS.scrubOrder, (znode) => {
@@ -434,7 +437,7 @@ function createKeyApi(
       }),
     whyCutOff: () => server.health.cutOff,
     hasBareETags: () => server.view.mayGoBackToRelease04,
-    onFault: faultLines(logger, 'http'),
+    onFault: createFaultLogger(logger, 'http'),
   })
 }
 
@@ -493,7 +496,7 @@ async function openRedis(
  * Logs exceptions that have aborted a request. The lines are rate-limited, because a client can repeat its
  * request.
  */
-function faultLines(logger: Logger, listener: 'redis' | 'http'): (error: unknown) => void {
+function createFaultLogger(logger: Logger, listener: 'redis' | 'http'): (error: unknown) => void {
   const log = createClosedConnectionLogger(
     logger,
     `${listener}: a request has failed because of a bug; please report it`,
@@ -519,7 +522,7 @@ async function beginIncarnation(
   data: DataDirectory,
 ) {
   const savedState = openSavedClusterState(data)
-  const cluster = await clusterOptions(options, environment, savedState.options)
+  const cluster = await waitForClusterOptions(options, environment, savedState.options)
   if (savedState.options === null) checkEarlierUpgradeIsFinished(cluster)
   data.adoptCluster(cluster.clusterId)
   savedState.learnOptions(cluster)
@@ -527,7 +530,7 @@ async function beginIncarnation(
   return { cluster, savedState, incarnation: data.nextIncarnation() }
 }
 
-const sessionOf = ({ coordinators, sessionTimeoutMs }: ServerProcessOptions) => ({
+const sessionOptions = ({ coordinators, sessionTimeoutMs }: ServerProcessOptions) => ({
   servers: coordinators,
   sessionTimeoutMs: sessionTimeoutMs ?? INITIAL_SESSION_TIMEOUT_MS,
 })
@@ -536,38 +539,40 @@ const sessionOf = ({ coordinators, sessionTimeoutMs }: ServerProcessOptions) => 
  * At its start, a server waits this long for the coordinators. If it has stored its cluster's options
  * earlier, it then starts without the coordinators.
  */
-const PATIENCE_MS = 5000
+const COORDINATORS_WAIT_MS = 5000
+const REMINDER_EVERY_MS = 5000
+const OPTIONS_POLL_MS = 100
 
 /**
  * Waits until the cluster's first manager has written the options. A server that has belonged to the cluster
  * before also starts without the coordinators. It serves nothing until they admit it, but it can report which
  * data it has.
  */
-async function clusterOptions(
+async function waitForClusterOptions(
   options: ServerProcessOptions,
   { openSession }: Pick<ControlPlaneEnvironment, 'openSession'>,
   remembered: ClusterOptions | null,
 ): Promise<ClusterOptions> {
-  const client = openSession(sessionOf(options))
+  const client = openSession(sessionOptions(options))
   let isLate = false
-  const patience = setTimeout(() => {
+  const deadline = setTimeout(() => {
     isLate = remembered !== null
     if (isLate) void client.close() // this aborts the pending request
-  }, PATIENCE_MS)
-  const waiting = setInterval(() => {
+  }, COORDINATORS_WAIT_MS)
+  const reminder = setInterval(() => {
     options.logger.warn(
       { coordinators: options.coordinators },
       'waiting for the coordinators and the cluster options',
     )
-  }, 5000)
-  let complainedOf = -1
-  let shutOut = false
+  }, REMINDER_EVERY_MS)
+  let loggedInvalidVersion = -1
+  let hasLoggedDenial = false
   try {
     for (;;) {
       const found = await client.getData(CLUSTER_ZNODE_PATHS.cluster).catch((error: unknown) => {
-        if (isCoordinatorError(error, 'NO_AUTH') && !shutOut)
+        if (isCoordinatorError(error, 'NO_AUTH') && !hasLoggedDenial)
           options.logger.error(COORDINATOR_ACCESS_DENIED_MESSAGE)
-        shutOut ||= isCoordinatorError(error, 'NO_AUTH')
+        hasLoggedDenial ||= isCoordinatorError(error, 'NO_AUTH')
         return null
       })
       const cluster = found === null ? null : clusterOptionsFromJson(Buffer.from(found.data).toString('utf8'))
@@ -585,17 +590,17 @@ async function clusterOptions(
         )
         return remembered
       }
-      if (found !== null && found.stat.version !== complainedOf) {
-        complainedOf = found.stat.version
+      if (found !== null && found.stat.version !== loggedInvalidVersion) {
+        loggedInvalidVersion = found.stat.version
         options.logger.error(
           `${CLUSTER_ZNODE_PATHS.cluster} has no valid cluster options: waiting until it is corrected`,
         )
       }
-      await new Promise((resolve) => setTimeout(resolve, 100))
+      await new Promise((resolve) => setTimeout(resolve, OPTIONS_POLL_MS))
     }
   } finally {
-    clearInterval(waiting)
-    clearTimeout(patience)
+    clearInterval(reminder)
+    clearTimeout(deadline)
     await client.close()
   }
 }

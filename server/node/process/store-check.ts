@@ -21,7 +21,12 @@ import { checkFileLength } from '../../../storage/lmdb/file-length.ts'
 import { lmdbStoreFiles } from '../../../storage/lmdb/file-replacement.ts'
 import { beginNotingKeys, type LastKey, takeLastKeys } from '../../../storage/lmdb/last-keys.ts'
 
-/** `unknown` means that the store was not read, for a reason that does not blame its file. */
+/**
+ * The result of checking one store.
+ * - `damaged`: the child has found damage, and has survived it.
+ * - `fatal`: reading the store made the child crash or hang.
+ * - `unknown`: the store was not read, for a reason that has nothing to do with its file.
+ */
 type Verdict =
   | { readonly type: 'sound' }
   | { readonly type: 'damaged' | 'fatal' | 'unknown'; readonly reason: string }
@@ -45,7 +50,7 @@ interface StoreCheckOptions {
 /** Holds the number of starts since the last clean stop or long run. */
 const STARTS_FILE = 'unfinished-runs'
 const DEATHS_BEFORE_CHECK = 2
-/** After this long, a run is not part of a crash loop. A scrub goes on much sooner after a start. */
+/** After this long, a run is not part of a crash loop. An interrupted scrub resumes much sooner. */
 const LONG_RUN_MS = 15 * 60_000
 /** A child that reads nothing for this long is taken to be in an endless loop. */
 const SILENCE_MS_MAX = 120_000
@@ -97,7 +102,8 @@ async function checkStores(
   const files = new DamageFiles({ environment: nodeStorage, path: dataPath, stores, disk })
   let child: ChildProcess | null = null
   for (const [chain, path] of storesIn(dataPath)) {
-    const [length, lastKeys] = [checkFileLength(path), takeLastKeys(path)]
+    const length = checkFileLength(path)
+    const lastKeys = takeLastKeys(path)
     if (!hasDiedTwice && length === 'whole') continue
     const near = length === 'cut-short' ? null : lastKeys
     const why = length === 'whole' ? 'this server has died twice in a row' : 'a file seems to be cut short'

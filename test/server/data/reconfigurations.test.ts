@@ -28,28 +28,28 @@ function watched() {
   }
   const log = { debug: () => {}, info, warn: () => {}, error: () => {} }
   const stories = new ReconfigurationLogger(self, log)
-  const look = (nowMs: number, of: ChainConfig, last: number, commit: number) =>
-    stories.look({
+  const observe = (nowMs: number, of: ChainConfig, last: number, commit: number) =>
+    stories.observe({
       chain,
       config: of,
       nowMs: asMillis(nowMs),
       log: { last: asSeq(last), commit: { epoch: of.epoch, seq: asSeq(commit) } },
     } as unknown as Replica)
-  return { reported, texts, stories, look }
+  return { reported, texts, stories, observe }
 }
 
 test('the head reports each configuration after its first commit, with the servers, the reason and the length of the stall', () => {
-  const { reported, texts, stories, look } = watched()
+  const { reported, texts, stories, observe } = watched()
   const [before, after] = [config(3, 'n1 n2 n3'), config(4, 'n1 n3 n4')]
-  look(1000, before, 10, 9)
-  look(1010, before, 10, 10)
+  observe(1000, before, 10, 9)
+  observe(1010, before, 10, 10)
   expect(reported).toHaveLength(1) // only the initial configuration is reported
-  look(1100, before, 12, 10) // Two more writes arrive but do not commit, because n2 has died.
-  look(3000, before, 13, 10)
-  stories.heardWhy(after, 'the session of n2 has expired')
-  look(3100, after, 13, 10)
+  observe(1100, before, 12, 10) // Two more writes arrive but do not commit, because n2 has died.
+  observe(3000, before, 13, 10)
+  stories.rememberReason(after, 'the session of n2 has expired')
+  observe(3100, after, 13, 10)
   expect(reported).toHaveLength(1)
-  look(3112, after, 13, 12)
+  observe(3112, after, 13, 12)
   expect(reported[1]).toEqual({
     event: 'reconfiguration',
     chain,
@@ -66,22 +66,22 @@ test('the head reports each configuration after its first commit, with the serve
     'c0, epoch 4: was n1 -> n2 -> n3, is n1 -> n3 -> n4; left: n2; joined: n4; because the session of n2 has expired; ' +
       'no write was committed for 2102 ms; the oldest that was under way waited 2012 ms',
   )
-  look(4000, after, 14, 14)
+  observe(4000, after, 14, 14)
   expect(reported).toHaveLength(2)
   expect(stories.count).toBe(2)
 })
 
 test('without a write, only the head reports a configuration, after a while or at the next one', () => {
-  const { reported, texts, stories, look } = watched()
-  look(0, config(1, 'n1 n2'), 0, 0)
+  const { reported, texts, stories, observe } = watched()
+  observe(0, config(1, 'n1 n2'), 0, 0)
   stories.tick(4999)
   expect(reported).toHaveLength(0)
   stories.tick(5001)
   expect(texts).toEqual(['c0, epoch 1: is n1 -> n2; no write was committed in it so far'])
-  look(6000, config(2, 'n1'), 0, 0)
-  look(6001, config(3, 'n2 n1'), 0, 0)
+  observe(6000, config(2, 'n1'), 0, 0)
+  observe(6001, config(3, 'n2 n1'), 0, 0)
   expect(texts[1]).toBe('c0, epoch 2: was n1 -> n2, is n1; left: n2; no write was committed in it so far')
-  look(6002, config(3, 'n2 n1'), 1, 1)
+  observe(6002, config(3, 'n2 n1'), 1, 1)
   stories.tick(99_999)
   expect(reported).toHaveLength(2)
 })

@@ -16,7 +16,10 @@ export type ToSignThread =
       readonly type: 'sign'
       readonly server: string
       readonly address: Address | null
-      /** The sign in both its forms. The thread chooses one each time that it sends the sign. */
+      /**
+       * The sign, encoded without and with `isResponsive`. The thread sends `held` while the main thread's
+       * ticks have stopped.
+       */
       readonly payloads: { readonly held: Uint8Array; readonly responsive: Uint8Array }
     }
   /** These concern one connection to a coordinator, which has the number `socket`. */

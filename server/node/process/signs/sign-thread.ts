@@ -1,7 +1,7 @@
 /**
  * A thread that sends a server's signs of life while long work holds the main thread
  * (docs/internals/health.md#long-work). It has connections of its own to the other servers, and repeats
- * the last sign while the process uses the CPU, because a garbage collection advances no count.
+ * the last sign while the process uses the CPU, because none is made during a garbage collection.
  *
  * A plain TCP socket takes any number of writes from a busy main thread. But Node.js sends only one write of
  * a TLS socket in each iteration of the event loop, and the NATS client none. So with TLS the thread also
@@ -38,7 +38,7 @@ export class SignThread {
     this.#tlsNow = tls
   }
 
-  /** Returns the way of the signs to the other servers of this cluster. */
+  /** Returns the carrier through which a data server sends its signs over this thread. */
   carrier(clusterId: string): WorkSignCarrier {
     const encode = (message: WorkSign) =>
       new Uint8Array(encodePeerPayloads([{ chain: NO_CHAIN_ID, message }], clusterId)[0] ?? [])
