@@ -9,12 +9,10 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 
-/** A file is cut by this many bytes at a time, so that the syncs of the log get their turn in between. */
-const CUT_BYTES = 16 * 1024 * 1024
-/**
- * A file of this size is freed in one piece. So a segment of the log stays whole for whoever still reads it.
- */
-const UNCUT_BYTES = 128 * 1024 * 1024
+/** A file is truncated by this many bytes at a time, so that the log can sync between the steps. */
+const TRUNCATE_STEP_BYTES = 16 * 1024 * 1024
+/** A file up to this size is not truncated. So a deleted log segment stays intact for its open readers. */
+const FREED_AT_ONCE_BYTES = 128 * 1024 * 1024
 
 /** The files are freed one after the other, in one pool thread. This promise never rejects. */
 let queue = Promise.resolve()
@@ -33,7 +31,7 @@ function openLargeFiles(path: string): number[] {
   try {
     const stats = fs.lstatSync(path, { throwIfNoEntry: false })
     if (stats?.isDirectory()) return fs.readdirSync(path).flatMap((name) => openLargeFiles(join(path, name)))
-    return stats?.isFile() && stats.size > CUT_BYTES ? [fs.openSync(path, 'r+')] : []
+    return stats?.isFile() && stats.size > TRUNCATE_STEP_BYTES ? [fs.openSync(path, 'r+')] : []
   } catch {
     return [] // the file is then deleted in the usual way
   }
@@ -44,25 +42,25 @@ export function closeDeletedFile(fd: number): void {
   // After an error, the kernel still frees the file when it is closed.
   const ignore = () => {}
   queue = queue
-    .then(() => cutDeletedFile(fd, UNCUT_BYTES, () => sleep(0, true, { ref: false })))
+    .then(() => cutDeletedFile(fd, FREED_AT_ONCE_BYTES, () => sleep(0, true, { ref: false })))
     .catch(ignore)
     .then(() => promisify(fs.close)(fd))
     .catch(ignore)
 }
 
 /**
- * Cuts a file down to `keptBytes`, unless it still has a name, such as a hard link.
+ * Truncates a file in steps to `keptBytes`, unless it still has a name, such as a hard link.
  *
- * @param mayGoOn - is asked before each step.
+ * @param shouldContinue - is asked before each step.
  */
 export async function cutDeletedFile(
   fd: number,
   keptBytes: number,
-  mayGoOn: () => boolean | Promise<boolean>,
+  shouldContinue: () => boolean | Promise<boolean>,
 ): Promise<void> {
   const { size, nlink } = fs.fstatSync(fd)
-  for (let left = size; nlink === 0 && left > keptBytes && (await mayGoOn()); ) {
-    left = Math.max(left - CUT_BYTES, keptBytes)
+  for (let left = size; nlink === 0 && left > keptBytes && (await shouldContinue()); ) {
+    left = Math.max(left - TRUNCATE_STEP_BYTES, keptBytes)
     await promisify(fs.ftruncate)(fd, left)
   }
 }

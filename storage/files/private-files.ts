@@ -41,7 +41,8 @@ export function restrictToOwner(path: string): string | null {
 }
 
 /**
- * Goes on after an error, because the root of a volume and its `lost+found` often belong to another account.
+ * Restricts a path recursively, and returns the errors. It continues after an error, because the root of a
+ * volume and its `lost+found` often belong to another account.
  */
 function restrict(path: string, stat: (path: string) => fs.Stats): Error[] {
   const errors: Error[] = []
@@ -49,13 +50,15 @@ function restrict(path: string, stat: (path: string) => fs.Stats): Error[] {
     try {
       return work()
     } catch (error) {
-      return void errors.push(error as Error)
+      errors.push(error as Error)
+      return undefined
     }
   }
   const found = attempt(() => stat(path))
   if (found === undefined || !(found.isDirectory() || found.isFile())) return errors
   if ((found.mode & GROUP_AND_OTHERS_MODE) !== 0) attempt(() => fs.chmodSync(path, found.mode & 0o700))
-  for (const name of found.isDirectory() ? (attempt(() => fs.readdirSync(path)) ?? []) : [])
-    errors.push(...restrict(join(path, name), fs.lstatSync))
+  if (!found.isDirectory()) return errors
+  const names = attempt(() => fs.readdirSync(path)) ?? []
+  for (const name of names) errors.push(...restrict(join(path, name), fs.lstatSync))
   return errors
 }

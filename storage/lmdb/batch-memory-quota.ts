@@ -7,18 +7,18 @@
  * present batches and the largest past ones are limited.
  */
 
-/** No store gets less. Smaller batches would cost the disk too many syncs. */
+/** The smallest quota of a store. Smaller batches would cost the disk too many syncs. */
 const SIZE_MIN = 1 / 48
 /** The largest batches of all stores may together exceed their even shares by this much. */
 const EXCESS_MAX = 2
 /** A store counts as needing the size of its last batch for this long. */
-const NEED_MS = 5000
+const RECENT_BATCH_MS = 5000
 
 /**
  * Returns the size of a batch beside this many other busy stores. Many stores together get about a quarter of
  * a full batch. That costs more syncs, and saves most of their page buffers.
  */
-const sizeBeside = (busy: number): number => 1 / (1 + 4 * busy)
+const batchSizeBeside = (busyStores: number): number => 1 / (1 + 4 * busyStores)
 
 /** One store's part of the memory for batches: an even share, and more while other stores are not busy. */
 export class WriteBatchMemoryQuota {
@@ -31,7 +31,7 @@ export class WriteBatchMemoryQuota {
   #lastAtMs = 0
   #largestSize = 0
 
-  /** @param all - the shares of all open stores. This one is a member until it is closed. */
+  /** @param all - the quotas of all open stores. This one is a member until it is closed. */
   constructor(all: Set<WriteBatchMemoryQuota>) {
     this.#all = all.add(this)
   }
@@ -46,18 +46,21 @@ export class WriteBatchMemoryQuota {
     return size < this.#granted
   }
 
+  /** Returns the size that this store's batch may reach, given what the other stores need now. */
   #limit(): number {
-    const even = Math.max(SIZE_MIN, sizeBeside(this.#all.size - 1))
+    const evenShare = Math.max(SIZE_MIN, batchSizeBeside(this.#all.size - 1))
     const nowMs = performance.now()
-    let busy = 0
+    let busyStores = 0
     let excessLeft = EXCESS_MAX
     for (const other of this.#all) {
       if (other === this) continue
-      const needed = Math.max(other.#size, nowMs - other.#lastAtMs < NEED_MS ? other.#lastSize : 0)
-      busy += Math.min(1, needed / even) // a store that needs less than its share counts in part
-      excessLeft -= Math.max(0, other.#largestSize - even)
+      const needed = Math.max(other.#size, nowMs - other.#lastAtMs < RECENT_BATCH_MS ? other.#lastSize : 0)
+      busyStores += Math.min(1, needed / evenShare) // a store that needs less than its share counts in part
+      excessLeft -= Math.max(0, other.#largestSize - evenShare)
     }
-    return Math.max(even, Math.min(sizeBeside(busy), Math.max(even + excessLeft, this.#largestSize)))
+    // A size that this store has reached before needs no new page buffers.
+    const pageBufferLimit = Math.max(evenShare + excessLeft, this.#largestSize)
+    return Math.max(evenShare, Math.min(batchSizeBeside(busyStores), pageBufferLimit))
   }
 
   /** Notes that the batch is complete, and that the next one begins. */

@@ -64,7 +64,7 @@ const ROWS_AROUND = 256
 export class CheckedDatabase {
   readonly name: SubDatabaseName
   readonly #lastKeys: LastKeys | null
-  readonly #number: number
+  readonly #databaseIndex: number
   readonly #database: Database<Buffer, PhysicalKey>
   /** The last gap that was checked. New keys often arrive in order, and then all fall into one gap. */
   #gap: Gap | null = null
@@ -79,7 +79,7 @@ export class CheckedDatabase {
   constructor(root: RootDatabase, name: SubDatabaseName, create: boolean, lastKeys: LastKeys | null = null) {
     this.#lastKeys = lastKeys
     this.name = name
-    this.#number = SUB_DATABASE_NAMES.indexOf(name)
+    this.#databaseIndex = SUB_DATABASE_NAMES.indexOf(name)
     // The library documents `keyEncoder` and `create` for every database, but its types lack them.
     const options: RootDatabaseOptions & { name: string; create: boolean } = {
       name,
@@ -112,7 +112,7 @@ export class CheckedDatabase {
   }
 
   getUnchecked(key: PhysicalKey): Buffer | undefined {
-    this.#lastKeys?.note(this.#number, key)
+    this.#lastKeys?.note(this.#databaseIndex, key)
     try {
       return this.#database.getBinaryFast(key)
     } catch (error) {
@@ -122,7 +122,7 @@ export class CheckedDatabase {
 
   /** Yields all rows from `start` in byte order, as they are now or as a transaction sees them. */
   *from(start: PhysicalKey, transaction?: LmdbTransaction): Generator<StoredRow, void> {
-    this.#lastKeys?.note(this.#number, start)
+    this.#lastKeys?.note(this.#databaseIndex, start)
     let previous = this.#keyAtOrBefore(start, transaction)
     const first = previous === null ? this.#firstKey(undefined, false, transaction) : null
     let rows: Iterator<StoredRow> | undefined
@@ -131,11 +131,12 @@ export class CheckedDatabase {
       for (let next = rows.next(), isFirst = true; next.done !== true; next = rows.next(), isFirst = false) {
         const { key, value } = next.value
         this.#checkKey(key, value)
-        if (previous === null ? key !== first : key < start || (key <= previous && !isFirst))
-          throw this.#outOfOrder()
+        // The first row may equal `previous`, if `start` itself is a key.
+        const isOutOfOrder = previous === null ? key !== first : key < start || (key <= previous && !isFirst)
+        if (isOutOfOrder) throw this.#outOfOrder()
         previous = key
         yield next.value
-        this.#lastKeys?.note(this.#number, key)
+        this.#lastKeys?.note(this.#databaseIndex, key)
       }
     } catch (error) {
       throw this.#asDamage(error)
@@ -152,7 +153,8 @@ export class CheckedDatabase {
     this.get(key)
     let start = key
     try {
-      for (start of this.#database.getKeys({ start: key, reverse: true, limit: ROWS_AROUND }));
+      const earlierKeys = this.#database.getKeys({ start: key, reverse: true, limit: ROWS_AROUND })
+      for (const earlierKey of earlierKeys) start = earlierKey
     } catch (error) {
       throw this.#asDamage(error)
     }
@@ -213,7 +215,7 @@ export class CheckedDatabase {
   }
 
   #checkKey(key: PhysicalKey, value: Buffer): void {
-    if (!hasSoundKey(this.#number, key, value))
+    if (!hasSoundKey(this.#databaseIndex, key, value))
       throw new DamagedRowError(`a key in the table "${this.name}" does not match its checksum`)
   }
 

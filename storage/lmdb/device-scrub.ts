@@ -24,14 +24,14 @@ import { withExclusiveWriter } from './writer-thread.ts'
 
 const STATE_FILE = 'device-scrub.json'
 const STEP_BYTES = 1024 * 1024
-/** A large file is read in this time, which is less than its rows take. */
+/** The duration of one pass over a large file. The scrub of its rows takes longer. */
 const PASS_MS = 8 * 3_600_000
-/** The small files of a server together take a step this often. */
+/** The longest pause between two steps. It is multiplied by the number of scrubs that the server runs. */
 const PAUSE_MS_MAX = 1000
 /** A scrub that was held up makes up for at most this much time. */
 const CATCH_UP_MS = 5000
-/** After each step, an ordered scrub pauses for this many times as long as the step took. */
-const ORDERED_PAUSES = { idle: 1, busy: 4 }
+/** A scrub that an operator has ordered pauses after each step, for this multiple of the step's duration. */
+const ORDERED_PAUSE_FACTORS = { idle: 1, busy: 4 }
 const SAVE_EVERY_MS = 10_000
 
 const stateSchema = v.object({
@@ -43,7 +43,7 @@ const stateSchema = v.object({
 })
 type State = v.InferOutput<typeof stateSchema>
 
-const nameOf = ({ order, beganAtWallMs }: ScrubProgress): string => order ?? String(beganAtWallMs)
+const scrubName = ({ order, beganAtWallMs }: ScrubProgress): string => order ?? String(beganAtWallMs)
 
 export class FileDeviceScrub implements DeviceScrub {
   readonly #path: string
@@ -66,21 +66,22 @@ export class FileDeviceScrub implements DeviceScrub {
 
   progressIn(scrub: ScrubProgress): DeviceScrubProgress {
     const state = this.#state
-    return state.scrub === nameOf(scrub) ? state : { ...state, readBytes: 0, isRunning: true }
+    return state.scrub === scrubName(scrub) ? state : { ...state, readBytes: 0, isRunning: true }
   }
 
   follow(scrub: ScrubProgress, conditions: ScrubConditions, onRewritten: (reason: string) => void): void {
     const state = this.#state
-    if (state.scrub !== nameOf(scrub)) {
-      // An operator wants to know about damage up to now. Other scrubs let a pass that is late go on.
+    if (state.scrub !== scrubName(scrub)) {
+      // An ordered scrub starts at the beginning, because the operator wants to know about all damage up to
+      // now. A periodic scrub continues an unfinished pass.
       const readBytes = state.isRunning && scrub.order === null ? state.readBytes : 0
-      this.#state = { ...state, scrub: nameOf(scrub), readBytes, isRunning: true }
+      this.#state = { ...state, scrub: scrubName(scrub), readBytes, isRunning: true }
     }
     if (this.#stepping !== null || !this.#isDue(conditions)) return
     this.#stepping = this.#takeSteps(conditions, onRewritten)
       .catch((error: unknown) => {
         if (error instanceof DamagedRowError) this.#onDamage(error)
-        // Other errors, such as a lack of descriptors, may pass. The step is repeated at a later tick.
+        // Other errors, such as a lack of descriptors, may be temporary. A later tick repeats the step.
       })
       .finally(() => {
         this.#stepping = null
@@ -111,7 +112,7 @@ export class FileDeviceScrub implements DeviceScrub {
       if (!isRunning || begunMs - this.#savedAtMs >= SAVE_EVERY_MS) await this.#save()
       if (conditions.order !== state.scrub) continue
       this.#dueAtMs = 0
-      await sleep((step?.tookMs ?? 0) * ORDERED_PAUSES[conditions.isBusy ? 'busy' : 'idle'])
+      await sleep((step?.tookMs ?? 0) * ORDERED_PAUSE_FACTORS[conditions.isBusy ? 'busy' : 'idle'])
     }
   }
 
@@ -141,12 +142,13 @@ function runExclusively<Result>(step: () => Promise<Result>): Promise<Result> {
 // The types of Node.js do not declare `WebAssembly`.
 declare const WebAssembly: { Memory: new (pages: { initial: number }) => { buffer: ArrayBuffer } }
 
+const WASM_PAGE_BYTES = 65_536
 let memory: Buffer | undefined
 
 /** `O_DIRECT` needs a buffer that begins at a page. In JavaScript, only WebAssembly's memory does. */
 function alignedMemory(): Buffer | null {
   try {
-    memory ??= Buffer.from(new WebAssembly.Memory({ initial: (2 * STEP_BYTES) / 65_536 }).buffer)
+    memory ??= Buffer.from(new WebAssembly.Memory({ initial: (2 * STEP_BYTES) / WASM_PAGE_BYTES }).buffer)
     return memory
   } catch {
     return null // WebAssembly is turned off, or the address space is limited

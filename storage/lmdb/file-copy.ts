@@ -51,7 +51,7 @@ export interface IncrementalFileCopy {
    */
   step(onRow: (database: number, key: Buffer) => void): CopyProgress
   /**
-   * Repeats a batch that the source has committed. A failure is kept for `step`, because the store is well.
+   * Repeats a batch that the source has committed. A failure is kept for `step`, because the store is unharmed.
    */
   follow(changes: readonly RowChange[], clears: boolean): void
 }
@@ -66,7 +66,7 @@ export function beginFileCopy(
   stepBytes: number,
 ): IncrementalFileCopy {
   let cursor: { readonly database: number; readonly key: Buffer | null } = { database: 0, key: null }
-  /** What batches have put after the cursor since the last step. The next step must outrun it. */
+  /** The bytes that batches have written after the cursor since the last step. The next step copies more. */
   let addedBytes = 0
   let failure: unknown = null
 
@@ -75,6 +75,7 @@ export function beginFileCopy(
     return cursor.key !== null && key.compare(cursor.key) <= 0
   }
 
+  /** Applies changes to the copy, in one transaction. */
   function write(changes: readonly RowChange[], how: { clears: boolean; append: boolean }): void {
     target.root.transactionSync(() => {
       if (how.clears) for (const database of target.databases) database.clearSync()
@@ -133,13 +134,13 @@ export function beginFileCopy(
       throw new DamagedRowError(`the store cannot be copied: ${(error as Error).message}`)
     }
     addedBytes = 0
-    const all = rowCountOf(source)
+    const sourceRowCount = rowCountOf(source)
     if (rows.length > 0) write(rows, { clears: false, append: true })
     const copied = rowCountOf(target)
     const isComplete = cursor.database === source.databases.length
-    if (isComplete && copied !== all)
-      throw new DamagedRowError(`a copy of the store has ${copied} rows instead of ${all}`)
-    return { share: copied / Math.max(all, 1), isComplete, damaged }
+    if (isComplete && copied !== sourceRowCount)
+      throw new DamagedRowError(`a copy of the store has ${copied} rows instead of ${sourceRowCount}`)
+    return { share: copied / Math.max(sourceRowCount, 1), isComplete, damaged }
   }
 
   function follow(changes: readonly RowChange[], clears: boolean): void {

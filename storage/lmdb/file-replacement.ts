@@ -1,7 +1,7 @@
 /**
  * Replaces a store's file by an empty one, and keeps or deletes the old one. An open store can do that only
- * between two batches. So the order is first written to the disk. If the process dies before the store has
- * carried it out, the next start does.
+ * between two batches. So the request is first saved in a small file, called the *order*. If the process dies
+ * before the store has carried the order out, the next start does.
  */
 
 import fs from 'node:fs'
@@ -30,7 +30,7 @@ export const lmdbStoreFiles = (
 })
 
 /**
- * An earlier order that is not carried out yet stays, because it is about the same file.
+ * Saves the order durably. A pending earlier order is kept, because it is about the same file.
  *
  * @param keepIn - the folder for the old file, or null to delete it.
  */

@@ -27,12 +27,13 @@ const FOLDER_PREFIX = 'snapshot-'
 const KEPT_TABLES: readonly SubDatabaseName[] = ['items', 'tails']
 const ABSENT_VERSION = -1
 /**
- * The limits on the second file, in reserves of the disk. A small one may use the reserve, so that a full
- * disk can be backed up. A larger one is given up before the room of the stores is low.
+ * The limits on the second file, as multiples of the disk's reserve. Up to `freelyUsed`, the file may use the
+ * reserve, so that a full disk can be backed up. A larger file must leave `spare` free, or the snapshot
+ * fails.
  */
 const RESERVES = { freelyUsed: 1 / 16, spare: 3 / 2 }
 
-let count = 0
+let snapshotCount = 0
 
 /** Whether an item of a snapshot only stands for a key that was created later. */
 export const isAbsentItem = ({ version }: StoredItem): boolean => version === ABSENT_VERSION
@@ -46,6 +47,7 @@ export class FileSnapshot {
   readonly #storePath: string
   readonly #file: () => OpenFile
   readonly #options
+  /** The writer thread reports a problem in this shared number (see `SNAPSHOT_PROBLEMS`). */
   readonly #state = new Int32Array(new SharedArrayBuffer(4))
   /** Null until the second file is open. No later batch is written before that. */
   #root: RootDatabase | null = null
@@ -61,7 +63,7 @@ export class FileSnapshot {
    * @param file - returns the store's file, which a compaction may replace.
    */
   constructor(storePath: string, file: () => OpenFile) {
-    const path = join(storePath, `${FOLDER_PREFIX}${++count}`)
+    const path = join(storePath, `${FOLDER_PREFIX}${++snapshotCount}`)
     this.#storePath = storePath
     this.#file = file
     this.#options = { ...buildLmdbOpenOptions(path), noSync: true }
@@ -105,7 +107,8 @@ export class FileSnapshot {
     const { root, items } = this.#file()
     const transaction = root.useReadTransaction()
     try {
-      // The order matters. What follows is at least as new as the transaction, so it covers all its changes.
+      // Read the state and the old rows only after the transaction has begun. They then cover every change
+      // that the transaction sees.
       const { problem } = this
       if (problem !== null) throw new Error(problem)
       this.#root?.resetReadTxn()
@@ -143,15 +146,15 @@ function* withOldRows(
     return next.done === true ? null : copy(next.value)
   }
   try {
-    let head = nextOld()
+    let oldRow = nextOld()
     for (const found of present) {
-      const row = head !== null && head.key < found.key ? copy(found) : found
-      for (; head !== null && head.key < row.key; head = nextOld()) yield head
-      const isChanged = head?.key === row.key
-      yield isChanged && head !== null ? head : row
-      if (isChanged) head = nextOld()
+      const row = oldRow !== null && oldRow.key < found.key ? copy(found) : found
+      for (; oldRow !== null && oldRow.key < row.key; oldRow = nextOld()) yield oldRow
+      const isChanged = oldRow?.key === row.key
+      yield isChanged && oldRow !== null ? oldRow : row
+      if (isChanged) oldRow = nextOld()
     }
-    for (; head !== null; head = nextOld()) yield head
+    for (; oldRow !== null; oldRow = nextOld()) yield oldRow
   } finally {
     old.return()
   }

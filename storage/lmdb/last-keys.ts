@@ -18,25 +18,27 @@ export interface LastKey {
 
 const FILE_NAME = 'last-keys'
 const SLOT_BYTES = 2048
+const LENGTH_BYTES = 2
 const SLOT_TABLES = [...SUB_DATABASE_NAMES, ...SUB_DATABASE_NAMES]
 /** The longest key that LMDB accepts, without its constant first byte. */
 const KEY_BYTES_MAX = 1977
-/** The main thread looks after this many notes whether the file is still wanted. */
+/** After this many notes, the main thread checks whether the file still exists. */
 const CHECK_EVERY_NOTES = 1024
 
 /** Makes a store note its keys from when it is opened next. */
 export const beginNotingKeys = (path: string): void =>
   fs.writeFileSync(join(path, FILE_NAME), Buffer.alloc(SLOT_TABLES.length * SLOT_BYTES))
 
-/** Returns the keys that a store has noted last, and makes it note no more. */
+/** Returns the keys that a store has noted last. It deletes the file, so the store stops noting keys. */
 export function takeLastKeys(path: string): LastKey[] {
   const file = join(path, FILE_NAME)
   if (!fs.existsSync(file)) return []
   const bytes = fs.readFileSync(file)
   fs.rmSync(file)
   return SLOT_TABLES.flatMap((table, slot) => {
-    const at = slot * SLOT_BYTES + 2
-    const length = at > bytes.length ? -1 : bytes.readUInt16LE(at - 2) - 1
+    const at = slot * SLOT_BYTES + LENGTH_BYTES
+    if (at > bytes.length) return []
+    const length = bytes.readUInt16LE(at - LENGTH_BYTES) - 1 // -1 in an unused slot
     return length < 0 || length > KEY_BYTES_MAX
       ? []
       : { table, key: bytes.toString('latin1', at, at + length) }
@@ -58,7 +60,8 @@ export function createKeyWriter(path: string) {
     write(index: number, key: Buffer): void {
       slot.writeUInt16LE(key.length + 1)
       try {
-        fs.writeSync(fd, slot, 0, 2 + key.copy(slot, 2), index * SLOT_BYTES)
+        const keyBytes = key.copy(slot, LENGTH_BYTES)
+        fs.writeSync(fd, slot, 0, LENGTH_BYTES + keyBytes, index * SLOT_BYTES)
       } catch {
         // A read must not fail because the disk is full or read-only.
       }

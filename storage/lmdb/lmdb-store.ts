@@ -110,7 +110,7 @@ export interface LmdbStoreOptions {
 }
 
 const BATCH = { bytes: 32 * 1024 * 1024, keys: 16_384, delayMs: 5000 }
-const batchShares = new Set<WriteBatchMemoryQuota>()
+const memoryQuotas = new Set<WriteBatchMemoryQuota>()
 /**
  * Keys that are copied from another chain in a slot move are written in smaller batches of this many keys,
  * which delay clients less. Small batches cost little here: the keys arrive in order, so few LMDB pages are
@@ -125,7 +125,7 @@ export class LmdbStore implements DurableStore {
   readonly #options: LmdbStoreOptions
   #file: StoreFile
   /** The overlays that will be the first of a file that is not open yet (see `startOver`). */
-  readonly #beginNewFile = new Set<Overlay>()
+  readonly #firstOverlaysOfNewFile = new Set<Overlay>()
   readonly #sessions = new SessionTable()
   /**
    * The sessions whose rows were damaged when the file was opened. `#sessions` has an empty record for each,
@@ -137,9 +137,9 @@ export class LmdbStore implements DurableStore {
    * A cache of items that were read from LMDB. A write removes its key from the cache, so the cache never
    * hides a newer value that is still only in memory.
    */
-  readonly #recent = new ItemReadCache()
+  readonly #readCache = new ItemReadCache()
   readonly #batch: typeof BATCH
-  readonly #share: WriteBatchMemoryQuota
+  readonly #memoryQuota: WriteBatchMemoryQuota
   /** The metadata except `applied`, which is kept apart because it changes with every entry. */
   #meta: Omit<StoreMeta, 'applied'> = EMPTY_STORE_META
   #applied: LogPosition = EMPTY_LOG_POSITION
@@ -181,13 +181,13 @@ export class LmdbStore implements DurableStore {
     // cleared. Reads then skip LMDB. The file is created when changes are first written to the disk.
     if (this.#file.exists) this.#load(this.#file.readSessions())
     else this.#active.clear()
-    this.#share = new WriteBatchMemoryQuota(batchShares)
+    this.#memoryQuota = new WriteBatchMemoryQuota(memoryQuotas)
     for (const session of this.#damagedSessions) this.#onDamage(damagedValueError('sessions', session))
   }
 
   get(key: Key): VersionedValue | null {
     const overlaid = this.#overlaid(key)
-    if (overlaid === undefined) return this.#recent.get(key) ?? this.#readItem(key)
+    if (overlaid === undefined) return this.#readCache.get(key) ?? this.#readItem(key)
     const value = overlaid?.value ?? null
     if (overlaid === null || value === null) return null
     return { value, version: overlaid.version, expiresAtWallMs: overlaid.expiresAtWallMs }
@@ -196,30 +196,31 @@ export class LmdbStore implements DurableStore {
   #readItem(key: Key): VersionedValue | null {
     try {
       const item = this.#file.items.get(key)
-      if (item !== null) this.#recent.add(key, item)
+      if (item !== null) this.#readCache.add(key, item)
       return item
     } catch (error) {
-      const isAboutKey = error instanceof DamagedRowError && error.key === null
-      throw this.#reported(isAboutKey ? new DamagedRowError(error.message, key, { cause: error }) : error)
+      const lacksKey = error instanceof DamagedRowError && error.key === null
+      throw this.#reportIfDamage(lacksKey ? new DamagedRowError(error.message, key, { cause: error }) : error)
     }
   }
 
   readonly #onDamage = (error: DamagedRowError): void => {
     // Every read of a closed file fails. Damage in a file that is being replaced is not the new store's.
-    if (!this.#closed && this.#beginNewFile.size === 0) this.#options.onDamage?.(error.message, error)
+    if (!this.#closed && this.#firstOverlaysOfNewFile.size === 0)
+      this.#options.onDamage?.(error.message, error)
   }
 
   /** Reports an error if it is about damage, and returns it. */
-  #reported(error: unknown): unknown {
+  #reportIfDamage(error: unknown): unknown {
     if (error instanceof DamagedRowError) this.#onDamage(error)
     return error
   }
 
-  #reporting<Result>(read: () => Result): Result {
+  #withDamageReport<Result>(read: () => Result): Result {
     try {
       return read()
     } catch (error) {
-      throw this.#reported(error)
+      throw this.#reportIfDamage(error)
     }
   }
 
@@ -234,7 +235,7 @@ export class LmdbStore implements DurableStore {
   #readRange<Row>(options: ScanOptions, read: RangeReader<Row>): Row[] {
     const layers = this.#layers()
     const stored = layers.at(-1)?.cleared === true ? null : this.#file.items.from(scanStartKey(options))
-    const rows = this.#reporting(() => read(layers, stored, options))
+    const rows = this.#withDamageReport(() => read(layers, stored, options))
     this.#file.readAhead.onScanned(rows.length)
     return rows
   }
@@ -304,10 +305,10 @@ export class LmdbStore implements DurableStore {
   repairItem(item: StoredItem): void {
     const { key, version, expiresAtWallMs } = item
     // The row exists, so no count changes. Its old version is this one, so the expiry index has this time.
-    const own = this.#active.items.get(key) ?? this.#active.add(key, expiresAtWallMs)
-    own.isRepair = true
-    this.#recent.forget(key)
-    this.#active.change(own, inPlace(item), version)
+    const activeItem = this.#active.items.get(key) ?? this.#active.add(key, expiresAtWallMs)
+    activeItem.isRepair = true
+    this.#readCache.forget(key)
+    this.#active.change(activeItem, inPlace(item), version)
     this.#schedule()
   }
 
@@ -317,7 +318,7 @@ export class LmdbStore implements DurableStore {
 
   clear(): void {
     this.#active.clear()
-    this.#recent.clear()
+    this.#readCache.clear()
     this.#sessions.clear()
     this.#damagedSessions.clear()
     this.#keyCount = 0
@@ -333,7 +334,7 @@ export class LmdbStore implements DurableStore {
   startOver(): void {
     for (const end of [...this.#snapshots]) end()
     this.#seal()
-    this.#beginNewFile.add(this.#active)
+    this.#firstOverlaysOfNewFile.add(this.#active)
     this.clear()
     this.#resumeWriting?.()
   }
@@ -362,7 +363,7 @@ export class LmdbStore implements DurableStore {
       const stored = this.#file.expiries.until(wallMs, from, (key) => {
         if (this.#overlaid(key) === undefined) this.#onDamage(damagedValueError('expiries', key))
       })
-      found.push(this.#reporting(() => takeFirstMatching(stored, limit, isNewest)))
+      found.push(this.#withDamageReport(() => takeFirstMatching(stored, limit, isNewest)))
     }
     const due = found.flat().sort((a, b) => (expiresBefore(a, b) ? -1 : 1))
     return due.slice(0, limit)
@@ -385,13 +386,13 @@ export class LmdbStore implements DurableStore {
   }
 
   #checkSession(session: SessionId): void {
-    if (this.#damagedSessions.has(session)) throw this.#reported(damagedValueError('sessions', session))
+    if (this.#damagedSessions.has(session)) throw this.#reportIfDamage(damagedValueError('sessions', session))
   }
 
   checkStoredSessions(range: { after: SessionId; upTo: SessionId | null }): void {
     const layers = this.#layers()
     if (layers.at(-1)?.cleared === true) return
-    for (const session of this.#reporting(() => this.#file.checkSessions(range)))
+    for (const session of this.#withDamageReport(() => this.#file.checkSessions(range)))
       if (!layers.some(({ sessions }) => sessions.has(session)))
         this.#onDamage(damagedValueError('sessions', session))
   }
@@ -452,8 +453,8 @@ export class LmdbStore implements DurableStore {
     if (this.#closed) return
     this.#closed = true
     this.#resumeWriting?.()
-    this.#recent.close()
-    this.#share.close()
+    this.#readCache.close()
+    this.#memoryQuota.close()
     for (const end of [...this.#snapshots]) end()
     try {
       if (this.#failure === null) await this.flush()
@@ -475,10 +476,7 @@ export class LmdbStore implements DurableStore {
     return this.#active.items.get(key) ?? this.#overlaidBelow(key)
   }
 
-  /**
-   * Looks up a key only in the sealed overlays, and not in the
-   * newest changes.
-   */
+  /** Looks up a key like `#overlaid`, but only in the sealed overlays. */
   #overlaidBelow(key: Key): UnflushedItem | null | undefined {
     if (this.#active.cleared) return null
     for (const { overlay } of this.#sealed) {
@@ -496,7 +494,7 @@ export class LmdbStore implements DurableStore {
 
   #stampBelow(key: Key): Stamp | null {
     const overlaid = this.#overlaidBelow(key)
-    if (overlaid === undefined) return this.#recent.get(key) ?? this.#readStamp(key)
+    if (overlaid === undefined) return this.#readCache.get(key) ?? this.#readStamp(key)
     return overlaid?.isDeleted ? null : overlaid
   }
 
@@ -514,13 +512,14 @@ export class LmdbStore implements DurableStore {
   #write(write: WriteInPlace, version: Seq, isCopy = false): void {
     const { key } = write
     const isDeletion = write.bytes === null
-    const own = this.#active.items.get(key)
-    const stored = own === undefined ? this.#stampBelow(key) : own.isDeleted ? null : own
-    if (stored === null ? isDeletion : stored.version > version && !isCopy) return
+    const activeItem = this.#active.items.get(key)
+    const stored = activeItem === undefined ? this.#stampBelow(key) : activeItem.isDeleted ? null : activeItem
+    if (stored === null && isDeletion) return
+    if (stored !== null && stored.version > version && !isCopy) return
     const hadRow = stored !== null && stored !== HIDDEN_ROW
     if (hadRow === isDeletion) this.#count(key, hadRow ? -1 : 1)
-    if (own === undefined) this.#recent.forget(key)
-    const item = own ?? this.#active.add(key, stored === null ? NEVER : stored.expiresAtWallMs)
+    if (activeItem === undefined) this.#readCache.forget(key)
+    const item = activeItem ?? this.#active.add(key, stored === null ? NEVER : stored.expiresAtWallMs)
     this.#active.change(item, write, version)
   }
 
@@ -543,23 +542,23 @@ export class LmdbStore implements DurableStore {
     void this.#writeSealed()
     const layers = overlaysSinceLastClear(this.#sealed.map(({ overlay }) => overlay))
     const file = this.#file
-    const reading = layers.at(-1)?.cleared === true ? null : file.openSnapshot()
+    const fileSnapshot = layers.at(-1)?.cleared === true ? null : file.openSnapshot()
     let open = true
     const close = () => {
       if (!open) return
       open = false
       this.#snapshots.delete(close)
-      if (reading !== null) file.closeSnapshot(reading)
+      if (fileSnapshot !== null) file.closeSnapshot(fileSnapshot)
     }
     this.#snapshots.add(close)
     const read = <Result>(work: () => Result): Result => {
       if (!open) throw new Error(`the store in ${this.#options.path} was closed while it was copied`)
-      return this.#reporting(work)
+      return this.#withDamageReport(work)
     }
     const page = (prefix: Key, after: Key | null, bytesMax: number) => {
       const options = { prefix, after, limit: SNAPSHOT_PAGE_ITEMS_MAX, bytesMax }
       const found = read(() =>
-        scanOverlaysAndLmdb(layers, reading?.from(scanStartKey(options)) ?? null, options),
+        scanOverlaysAndLmdb(layers, fileSnapshot?.from(scanStartKey(options)) ?? null, options),
       )
       this.#file.readAhead.onScanned(found.length)
       return found
@@ -600,7 +599,7 @@ export class LmdbStore implements DurableStore {
     const keysMax = active.hasCopiedKeys ? Math.min(keys, COPIED_KEYS) : keys
     // Each key may change a page of its own, unless the store has fewer pages.
     const pageBytes = Math.min(active.items.size * PAGE_BYTES, this.storedBytes)
-    const mayGrow = this.#share.mayGrow((active.bytes + pageBytes) / (bytes + keys * PAGE_BYTES))
+    const mayGrow = this.#memoryQuota.mayGrow((active.bytes + pageBytes) / (bytes + keys * PAGE_BYTES))
     if (!mayGrow || active.bytes >= bytes || active.items.size >= keysMax) {
       this.#seal()
       this.#immediate ??= setImmediate(() => {
@@ -630,7 +629,7 @@ export class LmdbStore implements DurableStore {
     const meta = { ...this.meta, keyCount, rowCount, sessionCount }
     this.#sealed.unshift({ overlay, sessions, meta })
     this.#sealCount++
-    this.#share.onSealed()
+    this.#memoryQuota.onSealed()
     this.#active = new Overlay()
   }
 
@@ -647,9 +646,9 @@ export class LmdbStore implements DurableStore {
       for (;;) {
         const oldest = this.#sealed.at(-1)
         if (oldest === undefined || this.#failure !== null) return
-        if (this.#beginNewFile.has(oldest.overlay)) {
+        if (this.#firstOverlaysOfNewFile.has(oldest.overlay)) {
           await this.#file.close()
-          this.#beginNewFile.delete(oldest.overlay)
+          this.#firstOverlaysOfNewFile.delete(oldest.overlay)
           this.#file = new StoreFile(this.#options.path, this.#onDamage)
         }
         try {
@@ -667,18 +666,18 @@ export class LmdbStore implements DurableStore {
   }
 
   /**
-   * Handles a file that is too damaged to be written. The disk is well, and so are the server's other stores.
-   * So this is no failure: it waits for `startOver`, and drops the batches of the old file.
+   * Handles a file that is too damaged to be written. The disk and the server's other stores still work.
+   * So the store does not fail: it waits for `startOver`, and drops the batches of the old file.
    */
   async #skipToNewFile(damage: DamagedRowError): Promise<void> {
     const reason = `the store cannot be written: ${damage.message}`
-    if (this.#beginNewFile.size === 0) this.#options.onDamage?.(reason)
+    if (this.#firstOverlaysOfNewFile.size === 0) this.#options.onDamage?.(reason)
     for (;;) {
-      if (this.#beginNewFile.has(this.#active)) this.#seal()
-      const newest = this.#sealed.findIndex(({ overlay }) => this.#beginNewFile.has(overlay))
+      if (this.#firstOverlaysOfNewFile.has(this.#active)) this.#seal()
+      const newest = this.#sealed.findIndex(({ overlay }) => this.#firstOverlaysOfNewFile.has(overlay))
       if (newest !== -1) {
         const dropped = this.#sealed.splice(newest + 1)
-        for (const { overlay } of dropped) this.#beginNewFile.delete(overlay)
+        for (const { overlay } of dropped) this.#firstOverlaysOfNewFile.delete(overlay)
         this.#writtenCount += dropped.length
         return
       }

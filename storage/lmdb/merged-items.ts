@@ -42,7 +42,10 @@ export function scanOverlaysAndLmdb(
 
 export type RangeReader<Row> = (...range: Parameters<typeof scanOverlaysAndLmdb>) => Row[]
 
-/** Describes the items of a scan. A large row counts as one page, so that a range has dozens of rows. */
+/**
+ * Returns the checksums of the items in a range. A large row counts as only one page towards `bytesMax`, so
+ * that a range still has dozens of rows.
+ */
 export const checksumsOfOverlaysAndLmdb: RangeReader<RowChecksum> = (layers, stored, options) => {
   const { after, limit, bytesMax = Infinity } = options
   const found: RowChecksum[] = []
@@ -66,26 +69,27 @@ function* newestVersions(
   stored: Generator<StoredRow, void> | null,
   options: ScanOptions,
 ): Generator<readonly [Key, UnflushedItem | StoredRow], void> {
-  const heads = layers.map((overlay) => {
+  const cursors = layers.map((overlay) => {
     const source = overlay.from(scanStartKey(options))
     return { overlay, source, key: nextOf(source) }
   })
   try {
-    let below = stored === null ? null : nextOf(stored)
+    let lmdbRow = stored === null ? null : nextOf(stored)
     for (;;) {
-      let least = below === null ? null : asKey(below.key)
-      for (const { key } of heads) if (key !== null && (least === null || key < least)) least = key
-      if (least === null || !least.startsWith(options.prefix)) return
+      let smallestKey = lmdbRow === null ? null : asKey(lmdbRow.key)
+      for (const { key } of cursors)
+        if (key !== null && (smallestKey === null || key < smallestKey)) smallestKey = key
+      if (smallestKey === null || !smallestKey.startsWith(options.prefix)) return
       let overlaid: UnflushedItem | undefined
-      for (const head of heads) {
-        if (head.key !== least) continue
-        overlaid ??= head.overlay.items.get(least)
-        head.key = nextOf(head.source)
+      for (const cursor of cursors) {
+        if (cursor.key !== smallestKey) continue
+        overlaid ??= cursor.overlay.items.get(smallestKey)
+        cursor.key = nextOf(cursor.source)
       }
-      const newest = overlaid ?? below
-      if (newest !== null) yield [least, newest]
+      const newest = overlaid ?? lmdbRow
+      if (newest !== null) yield [smallestKey, newest]
       // Advance the cursor only now, because that overwrites the memory of the row's value.
-      if (stored !== null && below?.key === least) below = nextOf(stored)
+      if (stored !== null && lmdbRow?.key === smallestKey) lmdbRow = nextOf(stored)
     }
   } finally {
     stored?.return() // closes the cursor

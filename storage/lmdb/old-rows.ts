@@ -6,13 +6,16 @@ import fs from 'node:fs'
 import type { RawLmdbDatabase, RawLmdbFile, RowChange } from './file-copy.ts'
 import { sealRow } from './row-checksums.ts'
 
-/** Why a snapshot has ended. Its state is the index in this list plus one, or 0 while it is whole. */
+/** Why a snapshot has ended. Its state is the index in this list plus one, or 0 while it is intact. */
 export const SNAPSHOT_PROBLEMS = [
   'the disk has no room for the old values of the keys that are being changed. Make room',
   'the old values of the keys that are being changed cannot be written',
   'the store was emptied',
 ] as const
-const [NO_ROOM, FAILED, CLEARED] = [1, 2, 3]
+const INTACT = 0
+const NO_ROOM = 1
+const FAILED = 2
+const CLEARED = 3
 
 /** One batch may delete gigabytes, so its old rows are written in transactions of this size. */
 const PENDING_BYTES_MAX = 4 * 1024 * 1024
@@ -22,7 +25,7 @@ export interface OldRowsOptions {
   readonly path: string
   /** The sub-databases whose rows are kept, as indexes in `SUB_DATABASE_NAMES`. */
   readonly databases: readonly number[]
-  /** The row that stands for a key which did not exist, still to be sealed. */
+  /** The row that stands for a key which did not exist. Its checksums are not filled in yet. */
   readonly absentRow: Uint8Array
   /** Once the file would be larger than `freelyUsedBytes`, it must leave `spareBytes` of the disk free. */
   readonly freelyUsedBytes: number
@@ -46,10 +49,10 @@ export function createOldRowsWriter(
 ): OldRowsWriter {
   let pending: (RowChange & { readonly value: Buffer })[] = []
   let pendingBytes = 0
-  const end = (problem: number) => void Atomics.compareExchange(state, 0, 0, problem)
+  const failSnapshot = (problem: number) => void Atomics.compareExchange(state, 0, INTACT, problem)
 
   function beforeChange(source: RawLmdbFile, database: number, key: Buffer): void {
-    if (state[0] !== 0 || !databases.includes(database)) return
+    if (state[0] !== INTACT || !databases.includes(database)) return
     try {
       let value = (source.databases[database] as RawLmdbDatabase).getBinary(key)
       if (value === undefined) {
@@ -59,7 +62,7 @@ export function createOldRowsWriter(
       pending.push({ database, key, value })
       pendingBytes += key.length + value.length
     } catch {
-      end(FAILED)
+      failSnapshot(FAILED)
     }
     if (pendingBytes >= PENDING_BYTES_MAX) commit()
   }
@@ -67,13 +70,14 @@ export function createOldRowsWriter(
   function hasRoom(): boolean {
     if (fs.statSync(`${path}/data.mdb`).size + pendingBytes <= freelyUsedBytes) return true
     const { bavail, blocks, bsize } = fs.statfsSync(path)
+    // A file system without a size limit reports no blocks.
     return blocks === 0 || bavail * bsize - pendingBytes >= spareBytes
   }
 
   function commit(): void {
     try {
-      if (pending.length === 0 || state[0] !== 0) return
-      if (!hasRoom()) return end(NO_ROOM)
+      if (pending.length === 0 || state[0] !== INTACT) return
+      if (!hasRoom()) return failSnapshot(NO_ROOM)
       target.root.transactionSync(() => {
         for (const { database, key, value } of pending) {
           const kept = target.databases[database] as RawLmdbDatabase
@@ -81,12 +85,12 @@ export function createOldRowsWriter(
         }
       })
     } catch {
-      end(FAILED)
+      failSnapshot(FAILED)
     } finally {
       pending = []
       pendingBytes = 0
     }
   }
 
-  return { target, beforeChange, commit, onCleared: () => end(CLEARED) }
+  return { target, beforeChange, commit, onCleared: () => failSnapshot(CLEARED) }
 }

@@ -120,7 +120,7 @@ export class StoreFile implements CompactableFile {
     return near === null ? this.#opened.checkRows(this.#onDamage) : this.#opened.readAround(near)
   }
 
-  /** Keeps the items as they are once the batches that are sealed now have been written, or earlier. */
+  /** Opens a snapshot of the file. It may lack batches that are sealed now, but contains no later batch. */
   openSnapshot(): FileSnapshot {
     const snapshot = new FileSnapshot(this.#path, () => this.#file)
     this.#snapshots.add(snapshot)
@@ -148,8 +148,11 @@ export class StoreFile implements CompactableFile {
       this.#checkIsOwnFile()
       const writes = new EncodedWriteBatch()
       const clears = batch.overlay.cleared
-      const added = await prepare(batch, await this.#findLostExpiryTimes(batch), writes, { isUrgent, onWork })
-      meta = { ...batch.meta, expiryCount: (clears ? 0 : (meta?.expiryCount ?? 0)) + added }
+      const addedExpiryRows = await encodeBatch(batch, await this.#findLostExpiryTimes(batch), writes, {
+        isUrgent,
+        onWork,
+      })
+      meta = { ...batch.meta, expiryCount: (clears ? 0 : (meta?.expiryCount ?? 0)) + addedExpiryRows }
       putMeta(meta, writes)
       return { type: 'write', file: buildLmdbOpenOptions(this.#path), clears, chunks: writes.end() }
     })
@@ -159,7 +162,7 @@ export class StoreFile implements CompactableFile {
     this.#opened ??= new OpenFile(this.#path)
     this.#opened.onWritten()
     this.#meta = meta
-    this.#checkCounts() // a write that damage has led astray adds a second row, or removes none
+    this.#checkCounts() // in a damaged file, a write may add a duplicate row, or fail to remove one
     this.#measure(this.size.peakUsedBytes)
   }
 
@@ -177,7 +180,7 @@ export class StoreFile implements CompactableFile {
         if (++count % ENCODED_AT_ONCE.keys === 0) await nextIteration()
       }
     } catch (error) {
-      this.#report(error)
+      this.#reportDamageOrThrow(error)
     }
     return found
   }
@@ -198,7 +201,7 @@ export class StoreFile implements CompactableFile {
       if (found !== written)
         throw new DamagedRowError(`the file of the store was rolled back from seq ${written} to ${found}`)
     } catch (error) {
-      this.#report(error)
+      this.#reportDamageOrThrow(error)
     }
   }
 
@@ -206,12 +209,12 @@ export class StoreFile implements CompactableFile {
     try {
       this.#file.checkCounts(this.#meta)
     } catch (error) {
-      this.#report(error)
+      this.#reportDamageOrThrow(error)
     }
   }
 
   /** Reports damage, and throws any other error. */
-  #report(error: unknown): void {
+  #reportDamageOrThrow(error: unknown): void {
     if (!(error instanceof DamagedRowError)) throw error
     this.#onDamage(error)
   }
@@ -289,7 +292,7 @@ export class StoreFile implements CompactableFile {
  * @param lostTimes - the expiry times of the damaged rows that it replaces.
  * @returns by how many rows the expiry index grows.
  */
-async function prepare(
+async function encodeBatch(
   { overlay, sessions }: SealedOverlay,
   lostTimes: ReadonlyMap<Key, Millis>,
   writes: EncodedWriteBatch,
@@ -297,9 +300,14 @@ async function prepare(
 ): Promise<number> {
   let keys = 0
   let bytes = 0
-  let added = 0
+  let addedExpiryRows = 0
   for (const [key, item] of overlay.items) {
-    added += prepareItem(key, item, item.beneathExpiresAtWallMs ?? lostTimes.get(key) ?? NEVER, writes)
+    addedExpiryRows += encodeItem(
+      key,
+      item,
+      item.beneathExpiresAtWallMs ?? lostTimes.get(key) ?? NEVER,
+      writes,
+    )
     onWork?.(1)
     bytes += key.length + item.length
     if ((++keys < ENCODED_AT_ONCE.keys && bytes < ENCODED_AT_ONCE.bytes) || isUrgent()) continue
@@ -310,17 +318,17 @@ async function prepare(
     if (record === null) writes.remove('sessions', encodeOrderedNumber(session))
     else writes.put('sessions', encodeOrderedNumber(session), encodeClientSessionRecord(record))
   }
-  return added
+  return addedExpiryRows
 }
 
 /** @returns by how many rows the expiry index grows. */
-function prepareItem(key: Key, item: UnflushedItem, beneath: Millis, writes: EncodedWriteBatch): number {
+function encodeItem(key: Key, item: UnflushedItem, oldExpiry: Millis, writes: EncodedWriteBatch): number {
   const { value, version, expiresAtWallMs } = item
   const at = value === null ? NEVER : expiresAtWallMs
   if (value === null) LmdbItemTable.remove(key, writes)
   else LmdbItemTable.put(key, { value, version, expiresAtWallMs }, writes)
-  if (at === beneath && !item.isRepair) return 0
-  if (beneath !== NEVER) LmdbExpiryIndex.remove(key, beneath, writes)
+  if (at === oldExpiry && !item.isRepair) return 0
+  if (oldExpiry !== NEVER) LmdbExpiryIndex.remove(key, oldExpiry, writes)
   if (at !== NEVER) LmdbExpiryIndex.put(key, at, writes)
-  return Number(at !== NEVER) - Number(beneath !== NEVER)
+  return Number(at !== NEVER) - Number(oldExpiry !== NEVER)
 }

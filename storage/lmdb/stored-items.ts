@@ -18,6 +18,7 @@ import {
 
 /** The size of the version and the expiry time, which precede the value in a row. */
 const STAMP_BYTES: typeof ROW_LAYOUT.headBytes = 16
+const EXPIRY_OFFSET = 8
 
 /**
  * The clean versions in LMDB. Reads are synchronous, and copy the value, because the next read reuses LMDB's
@@ -64,7 +65,7 @@ export class LmdbItemTable {
   static put(key: Key, item: VersionedValue, writes: EncodedWriteBatch): void {
     const bytes = OrderedTable.reserve('items', key, STAMP_BYTES + item.value.length, writes)
     bytes.writeDoubleLE(item.version, 0)
-    bytes.writeDoubleLE(item.expiresAtWallMs, 8)
+    bytes.writeDoubleLE(item.expiresAtWallMs, EXPIRY_OFFSET)
     bytes.set(item.value, STAMP_BYTES)
   }
 
@@ -121,7 +122,8 @@ export function decodeItemRow({ key, value }: StoredRow, keysOnly: boolean): Sto
 }
 
 /**
- * Returns the checksum that a row has stored. A small row that fails it gets another one, so it is replaced.
+ * Returns the checksum that is stored in a row. For a damaged small row it returns the inverted checksum, so
+ * that the row differs from a sound copy and is replaced.
  */
 export function checksumOfRow({ key, value }: StoredRow): RowChecksum {
   const stored = storedRowChecksum(value)
@@ -137,13 +139,13 @@ export function checksumOfItem(
 ): RowChecksum {
   const stamp = Buffer.allocUnsafe(STAMP_BYTES)
   stamp.writeDoubleLE(version, 0)
-  stamp.writeDoubleLE(expiresAtWallMs, 8)
+  stamp.writeDoubleLE(expiresAtWallMs, EXPIRY_OFFSET)
   const head = crc32(stamp, OrderedTable.checksumOfKey('items', key) >>> 0)
   return { key, version, checksum: (value.length === 0 ? head : crc32(value, head)) | 0 }
 }
 
 const versionIn = (bytes: Buffer) => asSeq(bytes.readDoubleLE(PAYLOAD_OFFSET))
-const expiryIn = (bytes: Buffer) => asMillis(bytes.readDoubleLE(PAYLOAD_OFFSET + 8))
+const expiryIn = (bytes: Buffer) => asMillis(bytes.readDoubleLE(PAYLOAD_OFFSET + EXPIRY_OFFSET))
 const valueIn = (bytes: Buffer) => copyOf(bytes, PAYLOAD_OFFSET + STAMP_BYTES)
 
 const SHORT_BYTES = 32

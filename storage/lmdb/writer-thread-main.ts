@@ -67,17 +67,17 @@ function run(job: Job, noteKey: (database: number, key: Buffer) => void): CopyPr
     case 'write': {
       const file = storeFile(job.file)
       const { root, databases } = file
-      const kept = [...snapshots.values()].filter(({ source }) => source === path)
+      const openSnapshots = [...snapshots.values()].filter(({ source }) => source === path)
       const beforeChange = (database: number, key: Buffer) => {
         noteKey(database, key)
-        for (const snapshot of kept) snapshot.beforeChange(file, database, key)
+        for (const snapshot of openSnapshots) snapshot.beforeChange(file, database, key)
       }
-      if (job.clears) for (const snapshot of kept) snapshot.onCleared()
+      if (job.clears) for (const snapshot of openSnapshots) snapshot.onCleared()
       const changes: RowChange[] | undefined = copies.has(path) ? [] : undefined
       root.transactionSync(() => {
         if (job.clears) for (const database of databases) database.clearSync()
         writeChunks(databases, job.chunks, beforeChange, changes)
-        for (const snapshot of kept) snapshot.commit()
+        for (const snapshot of openSnapshots) snapshot.commit()
       })
       if (changes !== undefined) copyOf(job.file).follow(changes, job.clears)
       return null
@@ -143,11 +143,10 @@ function writeChunks(
       at = valueAt + Math.max(valueBytes, 0)
       let value: Buffer | null = valueBytes < 0 ? null : chunk.subarray(valueAt, at)
       if (value !== null && (kind & MARKER_FLAG) !== 0) {
+        // The value of a marker update is its branch. The marker exists only while that branch has rows.
         const [next] = tails.getKeys({ start: value, limit: 1 })
-        value =
-          next !== undefined && value.equals(next.subarray(0, valueBytes))
-            ? Buffer.alloc(PAYLOAD_OFFSET)
-            : null
+        const hasRows: boolean = next !== undefined && value.equals(next.subarray(0, valueBytes))
+        value = hasRows ? Buffer.alloc(PAYLOAD_OFFSET) : null
       }
       if (value !== null) sealRow(index, key, value)
       beforeChange(index, key)

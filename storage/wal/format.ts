@@ -21,9 +21,15 @@ const MAGIC = new TextEncoder().encode('CATENWAL')
  * payload has changed.
  */
 const FORMAT_VERSION = 5
+/** The offsets of the fields in a segment's header. */
+const HEADER_OFFSETS = { version: 8, salt: 12, firstPosition: 16, ownerBytes: 24 } as const
 const FIXED_HEADER_BYTES = 26
+const CRC_BYTES = 4
 const OWNER_BYTES_MAX = 512
 
+const LENGTH_CHECK_OFFSET = 4
+const RECORD_CRC_OFFSET = 8
+export const RECORD_TYPE_OFFSET = 12
 export const RECORD_HEADER_BYTES = 13
 /** A record that claims a longer payload is corrupt. */
 export const RECORD_PAYLOAD_BYTES_MAX = 512 * 1024 * 1024
@@ -31,7 +37,7 @@ export const RECORD_PAYLOAD_BYTES_MAX = 512 * 1024 * 1024
 export const SYNC_MARK_BYTES = RECORD_HEADER_BYTES + 8
 
 const SYNC_MARK_BIT = 0x8000_0000
-const LENGTH = 0x7fff_ffff
+const LENGTH_MASK = 0x7fff_ffff
 
 interface SegmentHeader {
   readonly owner: string
@@ -53,13 +59,13 @@ export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
   if (owner.length > OWNER_BYTES_MAX)
     throw new RangeError(`the owner of a log has at most ${OWNER_BYTES_MAX} bytes`)
   const end = FIXED_HEADER_BYTES + owner.length
-  const bytes = new Uint8Array(end + 4)
+  const bytes = new Uint8Array(end + CRC_BYTES)
   const view = viewOf(bytes)
   bytes.set(MAGIC)
-  view.setUint32(8, FORMAT_VERSION, true)
-  view.setUint32(12, header.salt, true)
-  view.setFloat64(16, header.firstPosition, true)
-  view.setUint16(24, owner.length, true)
+  view.setUint32(HEADER_OFFSETS.version, FORMAT_VERSION, true)
+  view.setUint32(HEADER_OFFSETS.salt, header.salt, true)
+  view.setFloat64(HEADER_OFFSETS.firstPosition, header.firstPosition, true)
+  view.setUint16(HEADER_OFFSETS.ownerBytes, owner.length, true)
   bytes.set(owner, FIXED_HEADER_BYTES)
   view.setUint32(end, crc32(bytes.subarray(0, end)), true)
   return bytes
@@ -74,22 +80,23 @@ export function decodeSegmentHeader(
   bytes: Uint8Array,
   owner: string,
 ): { header: SegmentHeader; headerBytes: number } {
-  if (bytes.length < FIXED_HEADER_BYTES + 4) throw new WalCorruptError(file, 0, 'the header is incomplete')
+  if (bytes.length < FIXED_HEADER_BYTES + CRC_BYTES)
+    throw new WalCorruptError(file, 0, 'the header is incomplete')
   const view = viewOf(bytes)
-  const end = FIXED_HEADER_BYTES + view.getUint16(24, true)
-  if (bytes.length < end + 4) throw new WalCorruptError(file, 0, 'the header is incomplete')
+  const end = FIXED_HEADER_BYTES + view.getUint16(HEADER_OFFSETS.ownerBytes, true)
+  if (bytes.length < end + CRC_BYTES) throw new WalCorruptError(file, 0, 'the header is incomplete')
   if (MAGIC.some((byte, i) => bytes[i] !== byte) || crc32(bytes.subarray(0, end)) !== readUint32(bytes, end))
     throw new WalCorruptError(file, 0, 'the checksum of the header does not match')
-  const version = readUint32(bytes, 8)
+  const version = readUint32(bytes, HEADER_OFFSETS.version)
   if (version !== FORMAT_VERSION) throw new FormatError(`log segment ${file}`, version, FORMAT_VERSION)
   const header = {
     owner: new TextDecoder().decode(bytes.subarray(FIXED_HEADER_BYTES, end)),
-    salt: readUint32(bytes, 12),
-    firstPosition: view.getFloat64(16, true),
+    salt: readUint32(bytes, HEADER_OFFSETS.salt),
+    firstPosition: view.getFloat64(HEADER_OFFSETS.firstPosition, true),
   }
   if (header.owner !== owner)
     throw new WalForeignError(file, `it belongs to "${header.owner}", not to "${owner}"`)
-  return { header, headerBytes: end + 4 }
+  return { header, headerBytes: end + CRC_BYTES }
 }
 
 /** Writes one record at `offset` and returns the offset after it. The caller has made room. */
@@ -103,16 +110,20 @@ export function encodeRecord(
   const length = prefix.length + payload.length
   const end = offset + RECORD_HEADER_BYTES + length
   encodeLength(target, offset, length, salt)
-  target[offset + 12] = type
+  target[offset + RECORD_TYPE_OFFSET] = type
   target.set(prefix, offset + RECORD_HEADER_BYTES)
   target.set(payload, offset + RECORD_HEADER_BYTES + prefix.length)
-  writeUint32(target, offset + 8, crc32(target.subarray(offset + 12, end), salt))
+  writeUint32(
+    target,
+    offset + RECORD_CRC_OFFSET,
+    crc32(target.subarray(offset + RECORD_TYPE_OFFSET, end), salt),
+  )
   return end
 }
 
 function encodeLength(target: Uint8Array, offset: number, length: number, salt: number): void {
   writeUint32(target, offset, length)
-  writeUint32(target, offset + 4, length ^ salt)
+  writeUint32(target, offset + LENGTH_CHECK_OFFSET, length ^ salt)
 }
 
 /** Fills `target`, which has `SYNC_MARK_BYTES`, with a mark that says how far the log is synced. */
@@ -122,9 +133,9 @@ export function encodeSyncMark(
   { salt, crc32 }: RecordChecksum,
 ): void {
   encodeLength(target, 0, SYNC_MARK_BIT + SYNC_MARK_BYTES - RECORD_HEADER_BYTES, salt)
-  target[12] = 0
+  target[RECORD_TYPE_OFFSET] = 0
   viewOf(target).setFloat64(RECORD_HEADER_BYTES, syncedPosition, true)
-  writeUint32(target, 8, crc32(target.subarray(12), salt))
+  writeUint32(target, RECORD_CRC_OFFSET, crc32(target.subarray(RECORD_TYPE_OFFSET), salt))
 }
 
 /** Whether the valid record at `offset` is a sync mark. */
@@ -141,24 +152,25 @@ export function findValidRecordEnd(
   { salt, crc32 }: RecordChecksum,
 ): number {
   if (offset + RECORD_HEADER_BYTES > bytes.length) return -1
-  const guarded = readUint32(bytes, offset)
-  if ((guarded ^ salt) >>> 0 !== readUint32(bytes, offset + 4)) return -1
-  const length = guarded & LENGTH
+  const lengthField = readUint32(bytes, offset)
+  if ((lengthField ^ salt) >>> 0 !== readUint32(bytes, offset + LENGTH_CHECK_OFFSET)) return -1
+  const length = lengthField & LENGTH_MASK
   const end = offset + RECORD_HEADER_BYTES + length
   if (length > RECORD_PAYLOAD_BYTES_MAX || end > bytes.length) return -1
-  return crc32(bytes.subarray(offset + 12, end), salt) === readUint32(bytes, offset + 8) ? end : -1
+  return crc32(bytes.subarray(offset + RECORD_TYPE_OFFSET, end), salt) ===
+    readUint32(bytes, offset + RECORD_CRC_OFFSET)
+    ? end
+    : -1
 }
 
-/**
- * Returns the size that the record at `offset` claims. If its length is cut off or invalid, that of a header.
- */
+/** Returns the size that the record at `offset` claims, or the size of a header if its length is invalid. */
 export function claimedRecordBytes(bytes: Uint8Array, offset: number, salt: number): number {
-  const guarded = readUint32(bytes, offset)
-  const isValid = (guarded ^ salt) >>> 0 === readUint32(bytes, offset + 4)
-  return RECORD_HEADER_BYTES + (isValid ? Math.min(guarded & LENGTH, RECORD_PAYLOAD_BYTES_MAX) : 0)
+  const lengthField = readUint32(bytes, offset)
+  const isValid = (lengthField ^ salt) >>> 0 === readUint32(bytes, offset + LENGTH_CHECK_OFFSET)
+  return RECORD_HEADER_BYTES + (isValid ? Math.min(lengthField & LENGTH_MASK, RECORD_PAYLOAD_BYTES_MAX) : 0)
 }
 
-// Records are too many for a `DataView` each.
+// These helpers avoid allocating a `DataView` for each record.
 
 function readUint32(bytes: Uint8Array, offset: number): number {
   let value = 0

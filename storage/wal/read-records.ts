@@ -8,6 +8,7 @@ import {
   findValidRecordEnd,
   isSyncMark,
   RECORD_HEADER_BYTES,
+  RECORD_TYPE_OFFSET,
 } from './format.ts'
 import type { WalRecord } from './replay.ts'
 import type { Segment } from './segments.ts'
@@ -33,7 +34,7 @@ export interface RecordCursor {
 }
 
 /**
- * Yields the records from a cursor or a position on, those of one read at a time. It ends at the first record
+ * Yields the records from a cursor or a position on, as one array for each read. It ends at the first record
  * that is damaged, missing or not written yet. The payloads are views of a larger buffer.
  *
  * @throws if a file cannot be read, or has a wrong header.
@@ -43,8 +44,13 @@ export async function* readRecords(
   from: RecordCursor | number,
 ): AsyncGenerator<(WalRecord & { readonly next: RecordCursor })[], void> {
   const firstWanted = typeof from === 'number' ? from : from.position
-  const begin = (position: number) => ({ position, segmentStart: position, offset: 0, salt: 0 })
-  let cursor = typeof from === 'number' ? begin(segmentAt(from)?.firstPosition ?? from) : from
+  const cursorAtSegmentStart = (position: number) => ({
+    position,
+    segmentStart: position,
+    offset: 0,
+    salt: 0,
+  })
+  let cursor = typeof from === 'number' ? cursorAtSegmentStart(segmentAt(from)?.firstPosition ?? from) : from
   for (let length = CHUNK_BYTES; ; ) {
     let { position, segmentStart, offset, salt } = cursor
     const segment = segmentAt(segmentStart)
@@ -63,16 +69,20 @@ export async function* readRecords(
       cursor = { position, segmentStart, offset: offset + at, salt }
       end = findValidRecordEnd(bytes, at, { salt, crc32 })
       if (end === -1) break
-      if (isSyncMark(bytes, at) || position++ < firstWanted) continue
+      if (isSyncMark(bytes, at)) continue
+      const recordPosition = position++
+      if (recordPosition < firstWanted) continue
       const payload = bytes.subarray(at + RECORD_HEADER_BYTES, end)
       const next = { position, segmentStart, offset: offset + end, salt }
-      records.push({ type: bytes[at + 12] ?? 0, payload, position: position - 1, next })
+      records.push({ type: bytes[at + RECORD_TYPE_OFFSET] ?? 0, payload, position: recordPosition, next })
     }
     yield records
-    const claimed = claimedRecordBytes(bytes, at, salt)
-    if (bytes.length === length && at + claimed > length) length = Math.max(CHUNK_BYTES, claimed)
+    const nextRecordBytes = claimedRecordBytes(bytes, at, salt)
+    // If the read has ended inside a record, read again from that record. Otherwise try the next segment.
+    const endsInsideRecord = bytes.length === length && at + nextRecordBytes > length
+    if (endsInsideRecord) length = Math.max(CHUNK_BYTES, nextRecordBytes)
     else if (position > segmentStart && segmentAt(position)?.firstPosition === position)
-      cursor = begin(position)
+      cursor = cursorAtSegmentStart(position)
     else return
   }
 }

@@ -6,6 +6,7 @@ import {
   findValidRecordEnd,
   isSyncMark,
   RECORD_HEADER_BYTES,
+  RECORD_TYPE_OFFSET,
   type RecordChecksum,
   syncedPositionOfMark,
 } from './format.ts'
@@ -77,7 +78,7 @@ export function* replaySegments(
         if (next === -1) break
         if (!isSyncMark(bytes, offset)) {
           const payload = new Uint8Array(bytes.subarray(offset + RECORD_HEADER_BYTES, next))
-          yield { type: bytes[offset + 12] ?? 0, payload, position: ++end.lastPosition }
+          yield { type: bytes[offset + RECORD_TYPE_OFFSET] ?? 0, payload, position: ++end.lastPosition }
         }
         offset = next
       }

@@ -123,7 +123,7 @@ export class Wal {
   #closedSegments: Segment[] = []
   #segment: WritableSegment | null = null
   #chunks: Chunk[] = []
-  #spare: Uint8Array | null = null
+  #spareBuffer: Uint8Array | null = null
   #appended = 0
   /**
    * Position of the newest record that must be written soon. Any later records came from `appendHint`, and
@@ -140,18 +140,18 @@ export class Wal {
   /** The last position reported to `onDurable`. */
   #durable = 0
   #tornTail: TornTail | null = null
-  #running = false
-  #run: Promise<void> = Promise.resolve()
+  #isWriting = false
+  #writeLoop: Promise<void> = Promise.resolve()
   #scheduled = false
   #syncAsked = false
   /** The background fdatasync of the policies `interval` and `never`. No write waits for it. */
-  #aside: Promise<void> | null = null
+  #backgroundSync: Promise<void> | null = null
   /** Whether another sync was requested while that one ran. */
-  #syncAfterAside = false
+  #needsAnotherSync = false
   /**
    * The background write that extends the log file with zeros (preallocation), or null if none is running.
    */
-  #reserving: Promise<void> | null = null
+  #preallocating: Promise<void> | null = null
   /** The background writes of the extent file and deletions of segments, one after the other. */
   #housekeeping: Promise<void> = Promise.resolve()
   #timer: TimerHandle | null = null
@@ -311,7 +311,7 @@ export class Wal {
     const bytes = RECORD_HEADER_BYTES + payloadBytes
     let chunk = this.#chunks.at(-1)
     if (chunk === undefined || chunk.bytes.length - chunk.used < bytes) {
-      chunk = { bytes: this.#buffer(bytes), used: 0, lastPosition: 0 }
+      chunk = { bytes: this.#takeBuffer(bytes), used: 0, lastPosition: 0 }
       this.#chunks.push(chunk)
     }
     chunk.used = encodeRecord(chunk.bytes, chunk.used, { type, prefix, payload }, this.#segment)
@@ -327,7 +327,7 @@ export class Wal {
    * running. The records are then part of the next write.
    */
   write(): void {
-    if (!this.#running && this.#wanted > this.#written) this.#run = this.#writePending()
+    if (!this.#isWriting && this.#wanted > this.#written) this.#writeLoop = this.#writePending()
   }
 
   /**
@@ -335,7 +335,7 @@ export class Wal {
    * process.
    */
   writeHints(): void {
-    if (!this.#running && this.#chunks.length > 0) this.#run = this.#writePending()
+    if (!this.#isWriting && this.#chunks.length > 0) this.#writeLoop = this.#writePending()
   }
 
   /** Resolves when everything appended so far is synced, whatever the policy is. Rejects if the disk fails. */
@@ -409,12 +409,12 @@ export class Wal {
       if (this.#segment !== null && this.#failure === null) await this.flush()
     } finally {
       this.#closed = true
-      await this.#run // a new segment may be on its way
+      await this.#writeLoop // a new segment may be on its way
       this.#inBackground(() => this.#writeExtent())
       await this.#housekeeping
-      await this.#run // the file must not be closed while an fdatasync is running
-      await this.#aside
-      await this.#reserving
+      await this.#writeLoop // the file must not be closed while an fdatasync is running
+      await this.#backgroundSync
+      await this.#preallocating
       this.#timer?.cancel()
       if (this.#segment !== null) {
         if (this.#failure === null) trimPreallocation(this.#segment)
@@ -425,12 +425,12 @@ export class Wal {
   }
 
   #schedule(): void {
-    if (this.#running || this.#scheduled) return
+    if (this.#isWriting || this.#scheduled) return
     this.#scheduled = true
     this.#environment.nextIteration(() => {
       this.#scheduled = false
-      if (!this.#running && (this.#wanted > this.#written || this.#syncAsked))
-        this.#run = this.#writePending()
+      if (!this.#isWriting && (this.#wanted > this.#written || this.#syncAsked))
+        this.#writeLoop = this.#writePending()
     })
   }
 
@@ -439,8 +439,8 @@ export class Wal {
    * wait. It never runs twice at once.
    */
   async #writePending(): Promise<void> {
-    if (this.#running || this.#failure !== null || this.#segment === null) return
-    this.#running = true
+    if (this.#isWriting || this.#failure !== null || this.#segment === null) return
+    this.#isWriting = true
     try {
       do {
         if (this.#nextPolicy !== this.#policy) await this.#changePolicy(this.#segment)
@@ -448,16 +448,16 @@ export class Wal {
           this.#segment = await this.#nextSegment(this.#segment)
         const asked = this.#syncAsked || this.#waiters.length > 0
         this.#syncAsked = false
-        if (this.#reserving !== null && !this.#fits(this.#segment)) await this.#reserving
+        if (this.#preallocating !== null && !this.#fits(this.#segment)) await this.#preallocating
         this.#writeChunks(this.#segment)
         if (this.#syncRequired > this.#synced) {
-          await this.#aside // of two syncs at once, only one would report an error of the disk
+          await this.#backgroundSync // of two syncs at once, only one would report an error of the disk
           if (this.#failure === null) await this.#sync(this.#segment)
         } else if (this.#policy === 'sync') {
           if (!asked && this.#wanted <= this.#synced) continue
           await this.#sync(this.#segment)
         } else {
-          if (asked) this.#syncAside(this.#segment)
+          if (asked) this.#syncInBackground(this.#segment)
           this.#reportDurable(this.#written)
           this.#answerWaiters()
         }
@@ -465,7 +465,7 @@ export class Wal {
     } catch (error) {
       this.#fail(error)
     } finally {
-      this.#running = false
+      this.#isWriting = false
     }
   }
 
@@ -500,17 +500,20 @@ export class Wal {
     segment.handle.write(buffers, position)
     const written = this.#chunks.splice(0, count)
     this.#written = written.at(-1)?.lastPosition ?? this.#written
-    this.#spare = written.find((chunk) => chunk.bytes.length === CHUNK_BYTES)?.bytes ?? null
+    this.#spareBuffer = written.find((chunk) => chunk.bytes.length === CHUNK_BYTES)?.bytes ?? null
   }
 
-  /** Syncs in a pool thread, however fast the disk is. If it hangs, the process must be able to say so. */
+  /**
+   * Syncs in a pool thread, even on a fast disk, so that the process can still report a disk that hangs. It
+   * also preallocates space, unless the segment is being closed.
+   */
   async #sync(segment: WritableSegment, when?: 'the last time'): Promise<void> {
     const written = this.#written
     this.#syncs++
     const begunMs = this.#environment.timers.nowMs()
     const onEnded = this.#options.beginSync?.()
     const done = segment.handle.syncAsync('data')
-    if (when === undefined) this.#reserveAhead(segment)
+    if (when === undefined) this.#preallocateIfLow(segment)
     try {
       await done
     } finally {
@@ -523,36 +526,36 @@ export class Wal {
   }
 
   /** Preallocates space with zeros, if the policy is `sync` and little space is left. */
-  #reserveAhead(segment: WritableSegment): void {
+  #preallocateIfLow(segment: WritableSegment): void {
     const zeros = this.#policy === 'sync' ? zerosToPreallocate(segment, this.#segmentBytesMax) : null
     if (zeros === null) return
-    this.#reserving ??= preallocate(segment, zeros).finally(() => {
-      this.#reserving = null
+    this.#preallocating ??= preallocate(segment, zeros).finally(() => {
+      this.#preallocating = null
     })
   }
 
-  #syncAside(segment: WritableSegment): void {
+  #syncInBackground(segment: WritableSegment): void {
     if (this.#synced === this.#written) return // the sync was requested during an earlier one that covered it
-    this.#syncAfterAside = this.#aside !== null
-    this.#aside ??= this.#sync(segment)
+    this.#needsAnotherSync = this.#backgroundSync !== null
+    this.#backgroundSync ??= this.#sync(segment)
       .catch((error) => this.#fail(error))
       .finally(() => {
-        this.#aside = null
-        if (this.#syncAfterAside || this.#waiters.length > 0) this.syncSoon()
+        this.#backgroundSync = null
+        if (this.#needsAnotherSync || this.#waiters.length > 0) this.syncSoon()
       })
   }
 
   /** Begins the next segment of the log. The full file is synced before the next one is created. */
   async #nextSegment(segment: WritableSegment): Promise<WritableSegment> {
-    await this.#aside
-    await this.#reserving
+    await this.#backgroundSync
+    await this.#preallocating
     trimPreallocation(segment)
     await this.#sync(segment, 'the last time')
     const onEnded = this.#options.beginSync?.()
     try {
       const directory = this.#existingDirectory()
       const next = await createSegmentAsync(this.#environment, directory, this.#headerAfter(segment))
-      return this.#replace(segment, next)
+      return this.#switchSegment(segment, next)
     } finally {
       onEnded?.()
     }
@@ -560,8 +563,8 @@ export class Wal {
 
   /** Switches to the new fsync policy. The records so far are synced, whatever the old policy was. */
   async #changePolicy(segment: WritableSegment): Promise<void> {
-    await this.#aside
-    await this.#reserving
+    await this.#backgroundSync
+    await this.#preallocating
     while (this.#chunks.length > 0) this.#writeChunks(segment)
     this.#policy = this.#nextPolicy
     this.#setTimer()
@@ -573,7 +576,7 @@ export class Wal {
   }
 
   /** Closes a full segment, and continues in the next one. */
-  #replace(segment: WritableSegment, next: WritableSegment): WritableSegment {
+  #switchSegment(segment: WritableSegment, next: WritableSegment): WritableSegment {
     this.#segment = next
     segment.handle.close()
     this.#closedSegments.push(segment)
@@ -606,10 +609,10 @@ export class Wal {
     this.#options.onFailure?.(failure)
   }
 
-  #buffer(bytes: number): Uint8Array {
+  #takeBuffer(bytes: number): Uint8Array {
     if (bytes > CHUNK_BYTES) return new Uint8Array(bytes)
-    const spare = this.#spare ?? new Uint8Array(CHUNK_BYTES)
-    this.#spare = null
+    const spare = this.#spareBuffer ?? new Uint8Array(CHUNK_BYTES)
+    this.#spareBuffer = null
     return spare
   }
 }
