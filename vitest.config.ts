@@ -71,7 +71,7 @@ const builtModules: Plugin = {
   },
 }
 
-/** Vitest begins with the largest files. That of the seeds is small and takes longest, so it would end alone. */
+/** Runs the seeds test first. It takes longest, but its file is small, and Vitest begins with large files. */
 class SeedsFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification) => (moduleId.endsWith('/seeds.full.test.ts') ? 0 : 1)

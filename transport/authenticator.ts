@@ -56,7 +56,7 @@ export class ScramAuthenticator {
   /**
    * For each client address or IPv6 network, the number of failed logins whose reply is still being delayed.
    */
-  readonly #wrong = new Map<string, number>()
+  readonly #delayedRefusals = new Map<string, number>()
 
   constructor(options: ScramAuthenticatorOptions) {
     this.#options = options
@@ -67,6 +67,7 @@ export class ScramAuthenticator {
     return new InboundConnectionLogin(this, context)
   }
 
+  /** Creates the server's side of one SCRAM exchange. */
   server({ hellos, tls }: LoginContext): ScramServer {
     const { users, unknownUsersKey } = this.#options
     return new ScramServer({
@@ -86,8 +87,9 @@ export class ScramAuthenticator {
     return this.#options.users.isComplete?.() ?? true
   }
 
+  /** Whether this address or network has reached its limit of failed logins. */
   isBusyWith(network: string): boolean {
-    return (this.#wrong.get(network) ?? 0) >= WRONG_PER_ADDRESS_MAX
+    return (this.#delayedRefusals.get(network) ?? 0) >= WRONG_PER_ADDRESS_MAX
   }
 
   /**
@@ -95,11 +97,11 @@ export class ScramAuthenticator {
    * counts against `network` for the whole delay, even if the client disconnects.
    */
   delay(network: string, answer: () => void): void {
-    this.#wrong.set(network, (this.#wrong.get(network) ?? 0) + 1)
+    this.#delayedRefusals.set(network, (this.#delayedRefusals.get(network) ?? 0) + 1)
     setTimeout(() => {
-      const left = (this.#wrong.get(network) ?? 1) - 1
-      if (left > 0) this.#wrong.set(network, left)
-      else this.#wrong.delete(network)
+      const left = (this.#delayedRefusals.get(network) ?? 1) - 1
+      if (left > 0) this.#delayedRefusals.set(network, left)
+      else this.#delayedRefusals.delete(network)
       answer()
     }, this.#options.refusalMs ?? REFUSAL_MS).unref()
   }
@@ -116,7 +118,7 @@ export class InboundConnectionLogin {
    * Whether the list of users was completely loaded when this user was looked up. If not, a refused client is
    * told that a later login may succeed.
    */
-  #wasComplete = false
+  #wereUsersLoaded = false
 
   constructor(authenticator: ScramAuthenticator, context: LoginContext) {
     this.#authenticator = authenticator
@@ -143,21 +145,21 @@ export class InboundConnectionLogin {
     if (this.#waitsFor === 'nothing') return null // the login has failed, and the refusal is being delayed
     if (this.#waitsFor === 'first') {
       this.#waitsFor = 'final'
-      this.#wasComplete = this.#authenticator.isComplete
+      this.#wereUsersLoaded = this.#authenticator.isComplete
       connection.sendProof(this.#scram.onFirst(text))
       return null
     }
     this.#waitsFor = 'nothing'
-    const isBusy = this.#authenticator.isBusyWith(this.#network)
+    const isThrottled = this.#authenticator.isBusyWith(this.#network)
     const isExempt = this.#scram.isPasswordGenerated || this.#scram.user === CLUSTER_MEMBER_PRINCIPAL.name
-    const verdict = isBusy && !isExempt ? null : this.#scram.onFinal(text)
+    const verdict = isThrottled && !isExempt ? null : this.#scram.onFinal(text)
     // A wrong proof for an exempt user gets the same answer, or it would show that the user exists.
-    if (verdict === null || (isBusy && verdict.type === 'refused')) {
+    if (verdict === null || (isThrottled && verdict.type === 'refused')) {
       connection.sendProof(loginRefusalMessage('other-error'))
       throw new FrameError('too many wrong logins have come from its address')
     }
     if (verdict.type === 'refused') {
-      const isEarly = !this.#wasComplete && verdict.code === 'invalid-proof'
+      const isEarly = !this.#wereUsersLoaded && verdict.code === 'invalid-proof'
       this.#refuse(isEarly ? 'came before this process had read its users' : verdict.reason, verdict.code)
       return null
     }
@@ -169,7 +171,7 @@ export class InboundConnectionLogin {
     const reason = `user ${JSON.stringify(this.#scram.user.slice(0, QUOTED_NAME_LENGTH_MAX))} ${why}`
     onWrong(reason)
     this.#authenticator.delay(this.#network, () => {
-      connection.sendProof(loginRefusalMessage(this.#wasComplete ? code : 'other-error'))
+      connection.sendProof(loginRefusalMessage(this.#wereUsersLoaded ? code : 'other-error'))
       connection.part(reason)
     })
   }

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs'
 import type { Socket } from 'node:net'
 
-/** The most descriptors that are kept from clients. With a low limit, half of it is. */
+/** Half of the descriptors are reserved for files and peers, but no more than this. */
 const RESERVE_MAX = 8192
 
 /** The most open files that this process may have, or null if that is not known. */
@@ -14,7 +14,7 @@ export const DESCRIPTORS_MAX = readLimit()
 const limit = DESCRIPTORS_MAX ?? Number.POSITIVE_INFINITY
 /** The most connections that all clients together may have. */
 export const CLIENT_DESCRIPTORS_MAX = limit - Math.min(Math.ceil(limit / 2), RESERVE_MAX)
-let clientsLeft = CLIENT_DESCRIPTORS_MAX
+let clientDescriptorsLeft = CLIENT_DESCRIPTORS_MAX
 
 function readLimit(): number | null {
   try {
@@ -25,21 +25,21 @@ function readLimit(): number | null {
   }
 }
 
-/**
- * Counts a client's connection until it closes. Returns false if clients have all the descriptors they may.
- */
+/** Counts a client's connection until it closes. Returns false if no descriptor is left for clients. */
 export function takeClientDescriptor(socket: Socket): boolean {
-  if (clientsLeft < 1) return false
+  if (clientDescriptorsLeft < 1) return false
   if (socket.closed) return true
-  clientsLeft -= 1
+  clientDescriptorsLeft -= 1
   socket.once('close', () => {
-    clientsLeft += 1
+    clientDescriptorsLeft += 1
   })
   return true
 }
 
 /**
- * Lowers a listener's bound on connections that may be a peer's, but have not shown it yet. These come out of
- * the reserve, and a process has several such bounds.
+ * Returns a listener's limit on connections that have not yet identified themselves as a peer or a client.
+ * They use reserved descriptors, and a process has several such limits. So each gets at most a sixteenth of
+ * all descriptors.
  */
-export const unidentifiedConnectionsMax = (usual: number): number => Math.min(usual, Math.ceil(limit / 16))
+export const unidentifiedConnectionsMax = (defaultMax: number): number =>
+  Math.min(defaultMax, Math.ceil(limit / 16))

@@ -39,7 +39,7 @@ export function cachedTlsContext(options: TlsOptions): SecureContext {
 }
 
 /**
- * A command may set `open` to give the TLS connections of its process another way to their addresses.
+ * A command may set `open` to route the TLS connections of its process through streams of its own.
  * @internal
  */
 export const dialRoute: { open?: (address: Address) => Duplex | undefined } = {}
@@ -63,14 +63,16 @@ export function dialSocket(
   const servername = options.servername ?? (isIP(host) === 0 ? host : undefined)
   const secureContext = cachedTlsContext(options)
   const { fingerprint, ca } = options
+  // With a fingerprint and no `ca`, Node.js cannot verify the server. The listener below does that instead.
+  const rejectUnauthorized = fingerprint === undefined ? !acceptsUnverified : ca !== undefined
   const socket = tlsConnect({
     host,
     port,
     lookup,
     socket: dialRoute.open?.({ host, port }),
     secureContext,
-    // This also overrides NODE_TLS_REJECT_UNAUTHORIZED, which would give a login to anybody.
-    rejectUnauthorized: fingerprint === undefined ? !acceptsUnverified : ca !== undefined,
+    // Always set this, or NODE_TLS_REJECT_UNAUTHORIZED could make us send credentials to any server.
+    rejectUnauthorized,
     checkServerIdentity: createServerIdentityChecker(options),
     ...(servername !== undefined && { servername }),
   })

@@ -8,7 +8,7 @@ import type { EventLoop, TimerHandle } from '../protocol/timers.ts'
 
 type Loop = Pick<EventLoop, 'timers' | 'nextIteration'>
 
-/** One end's part in this. Its connection calls these methods once the handshake is over. */
+/** Observes the traffic at one end of a connection. The connection calls it once the handshake is over. */
 export interface LinkActivityObserver {
   onSent(): void
   onReceived(): void
@@ -19,13 +19,13 @@ export interface LinkActivityObserver {
 const SIGN_OF_LIFE_MS = 250
 /** This allows for a peer whose process pauses, and for several retransmissions by TCP. */
 const SILENCE_MS_MIN = 3000
-/** A peer that says in another way that it is busy may be silent for this much longer. */
+/** A peer that is known to be busy (see `excuse`) may be silent for at most this much longer. */
 const EXCUSED_MS_MAX = 30_000
 
 /** Returns how long a connection may stay silent. Its handshake has taken at least two round trips. */
 export const silenceLimitMs = (handshakeMs: number): number => Math.round(SILENCE_MS_MIN + 2 * handshakeMs)
 
-/** The dialler's part. Any byte counts as an answer, so a slow or full link is not taken for a silent one. */
+/** Detects silence at the dialler. Any byte counts as an answer, so a slow link is not taken for silent. */
 export class SilenceDetector implements LinkActivityObserver {
   readonly #loop: Loop
   readonly #limitMs: number
@@ -77,7 +77,7 @@ export class SilenceDetector implements LinkActivityObserver {
   }
 }
 
-/** The listener's part. */
+/** Sends a sign of life from the listener, if it has received bytes and has sent nothing since. */
 export class SignOfLifeSender implements LinkActivityObserver {
   readonly #timers: Loop['timers']
   readonly #connection: { readonly isPaused: boolean; sendSignOfLife(): void }

@@ -42,35 +42,39 @@ const ROUND_TRIPS = 4
  * answers there, or none accepts our credentials.
  */
 export async function connectNats(options: NatsConnectOptions): Promise<NatsConnection> {
-  const found = parseNatsUrl(options.url)
-  const wantsTls = found.tls === true || ['ca', 'cert', 'key'].some((name) => name in (found.files ?? {}))
+  const parsedUrl = parseNatsUrl(options.url)
+  const wantsTls =
+    parsedUrl.tls === true || ['ca', 'cert', 'key'].some((name) => name in (parsedUrl.files ?? {}))
   const settings: ConnectionOptions = {
-    servers: [...found.servers],
+    servers: [...parsedUrl.servers],
     name: options.name,
     maxReconnectAttempts: -1,
     ignoreAuthErrorAbort: true,
     // The delay before reconnecting is short, so that a broker's restart causes only a short pause. It is
     // random, so that the nodes do not all reconnect at the same moment.
     reconnectDelayHandler: () => 50 + Math.random() * 200,
-    ...authenticatorOf(found),
-    ...(wantsTls ? { tls: tlsOf(found) } : {}),
+    ...authenticatorOf(parsedUrl),
+    ...(wantsTls ? { tls: tlsOf(parsedUrl) } : {}),
   }
   try {
-    return await connectNearOrFar(settings, options.timeoutMs ?? TIMEOUT_MS)
+    return await connectWithLongerRetry(settings, options.timeoutMs ?? TIMEOUT_MS)
   } catch (cause) {
     const causeText = cause instanceof Error ? cause.message : String(cause)
     const why = causeText === 'tls' ? 'TLS is required, but the broker does not offer it' : causeText
-    const message = `transport nats://${found.servers}: no broker (${why}); is it running, and does it accept our credentials?`
+    const message = `transport nats://${parsedUrl.servers}: no broker (${why}); is it running, and does it accept our credentials?`
     throw new StoreError('CONNECTION_LOST', message, { cause })
   }
 }
 
 /**
- * Tries the brokers as near ones, and after a timeout as far ones. The NATS library has one timeout for all
- * round trips together, and keeps it for reconnections. So a long one from the start would make a node wait
- * longer for a near broker that has vanished.
+ * Connects with a short timeout. If that expires, it tries again with a longer one, for distant brokers. The
+ * NATS library has one timeout for all round trips together, and keeps it for reconnections. So a long one
+ * from the start would make a node wait longer for a nearby broker that has vanished.
  */
-async function connectNearOrFar(settings: ConnectionOptions, timeoutMs: number): Promise<NatsConnection> {
+async function connectWithLongerRetry(
+  settings: ConnectionOptions,
+  timeoutMs: number,
+): Promise<NatsConnection> {
   const attempt = async (timeout: number) => {
     const beganMs = nodeTimers.nowMs()
     const connection = await connect({ ...settings, timeout })
@@ -95,13 +99,17 @@ function authenticatorOf({ user, password, token, files = {} }: ParsedNatsUrl): 
       'BAD_ARGUMENT',
       'a NATS broker takes one kind of login: give creds, nkey, a token or a user, not several',
     )
-  if (creds !== undefined) return reading(creds, (bytes) => credsAuthenticator(bytes))
-  if (nkey !== undefined) return reading(nkey, (bytes) => nkeyAuthenticator(Buffer.from(lineOf(bytes))))
-  if (files.token !== undefined) return reading(files.token, (bytes) => tokenAuthenticator(lineOf(bytes)))
+  if (creds !== undefined) return authenticatorFromFile(creds, (bytes) => credsAuthenticator(bytes))
+  if (nkey !== undefined)
+    return authenticatorFromFile(nkey, (bytes) => nkeyAuthenticator(Buffer.from(trimmedText(bytes))))
+  if (files.token !== undefined)
+    return authenticatorFromFile(files.token, (bytes) => tokenAuthenticator(trimmedText(bytes)))
   if (token !== undefined) return { authenticator: tokenAuthenticator(token) }
   if (user === undefined) return {}
   if (files.password !== undefined)
-    return reading(files.password, (bytes) => usernamePasswordAuthenticator(user, lineOf(bytes)))
+    return authenticatorFromFile(files.password, (bytes) =>
+      usernamePasswordAuthenticator(user, trimmedText(bytes)),
+    )
   return { authenticator: usernamePasswordAuthenticator(user, password) }
 }
 
@@ -109,7 +117,10 @@ function authenticatorOf({ user, password, token, files = {} }: ParsedNatsUrl): 
  * Reads a credentials file now, so that a wrong path is reported immediately. The file is read again for
  * every connection attempt.
  */
-function reading(path: string, make: (bytes: Uint8Array) => Authenticator): { authenticator: Authenticator } {
+function authenticatorFromFile(
+  path: string,
+  make: (bytes: Uint8Array) => Authenticator,
+): { authenticator: Authenticator } {
   let latest = readSecret(path)
   return {
     authenticator: (nonce) => {
@@ -132,7 +143,7 @@ function readSecret(path: string): Uint8Array {
   }
 }
 
-const lineOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8').trim()
+const trimmedText = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8').trim()
 
 /** Reads the TLS files now, so that an unreadable file is reported before any connection attempt. */
 function tlsOf({ servers, files: { ca, cert, key } = {} }: ParsedNatsUrl) {

@@ -35,6 +35,17 @@ export interface Envelope {
 /** The fields that all fragments of a message have in common. */
 type Head = Pick<Envelope, 'from' | 'versions' | 'incarnation' | 'id'>
 
+/** The offsets of the fixed fields, which are big-endian. The sender's name and the fragment follow them. */
+const OFFSETS = {
+  newestVersion: 0,
+  bye: 1,
+  fromLength: 2,
+  incarnation: 3,
+  id: 11,
+  index: 19,
+  count: 23,
+  oldestVersion: 27,
+} as const
 const FIXED_BYTES = 28
 /**
  * A message with more fragments is invalid. Only a broker with a message limit below 1 KiB would need more.
@@ -62,14 +73,14 @@ function encodeEnvelope(envelope: Envelope): Uint8Array {
   const start = FIXED_BYTES + from.length
   const bytes = new Uint8Array(start + fragment.length)
   const view = new DataView(bytes.buffer)
-  bytes[0] = envelope.versions.newest
-  bytes[1] = envelope.bye ? 1 : 0
-  bytes[2] = from.length
-  view.setFloat64(3, envelope.incarnation)
-  view.setFloat64(11, envelope.id)
-  view.setUint32(19, envelope.index)
-  view.setUint32(23, envelope.count)
-  bytes[27] = envelope.versions.oldest
+  bytes[OFFSETS.newestVersion] = envelope.versions.newest
+  bytes[OFFSETS.bye] = envelope.bye ? 1 : 0
+  bytes[OFFSETS.fromLength] = from.length
+  view.setFloat64(OFFSETS.incarnation, envelope.incarnation)
+  view.setFloat64(OFFSETS.id, envelope.id)
+  view.setUint32(OFFSETS.index, envelope.index)
+  view.setUint32(OFFSETS.count, envelope.count)
+  bytes[OFFSETS.oldestVersion] = envelope.versions.oldest
   for (let at = 0; at < from.length; at++) bytes[FIXED_BYTES + at] = from.charCodeAt(at)
   bytes.set(fragment, start)
   return bytes
@@ -77,15 +88,15 @@ function encodeEnvelope(envelope: Envelope): Uint8Array {
 
 /** @throws {FrameError} the bytes are not an envelope. */
 export function decodeEnvelope(bytes: Uint8Array): Envelope {
-  const start = FIXED_BYTES + (bytes[2] ?? 0)
-  const versions = { oldest: bytes[27] ?? 0, newest: bytes[0] ?? 0 }
+  const start = FIXED_BYTES + (bytes[OFFSETS.fromLength] ?? 0)
+  const versions = { oldest: bytes[OFFSETS.oldestVersion] ?? 0, newest: bytes[OFFSETS.newestVersion] ?? 0 }
   if (bytes.length < start || versions.oldest > versions.newest)
     throw new FrameError('not a Catenary message, or one from a release before 0.3.0')
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const incarnation = view.getFloat64(3)
-  const id = view.getFloat64(11)
-  const index = view.getUint32(19)
-  const count = view.getUint32(23)
+  const incarnation = view.getFloat64(OFFSETS.incarnation)
+  const id = view.getFloat64(OFFSETS.id)
+  const index = view.getUint32(OFFSETS.index)
+  const count = view.getUint32(OFFSETS.count)
   if (!Number.isSafeInteger(incarnation) || !Number.isSafeInteger(id) || id < 0)
     throw new FrameError('bad message number')
   if (index >= count || count > FRAGMENTS_MAX) throw new FrameError(`bad fragment ${index} of ${count}`)
@@ -97,7 +108,7 @@ export function decodeEnvelope(bytes: Uint8Array): Envelope {
     id,
     index,
     count,
-    bye: bytes[1] === 1,
+    bye: bytes[OFFSETS.bye] === 1,
     fragment: bytes.subarray(start),
   }
 }

@@ -12,6 +12,8 @@ const RETIRED_MAX = 8
 const FORGET_MS = 10 * 60_000
 /** An incomplete message is dropped if its next fragment has not arrived within this time. */
 const PARTIAL_MS = 30_000
+/** All incomplete messages together may use as much memory as this many frames of the largest size. */
+const PARTIAL_FRAMES_MAX = 4
 
 interface InboxEvents {
   onPayload(from: string, payload: Uint8Array): void
@@ -23,7 +25,7 @@ interface InboxEvents {
   onIncompatible(envelope: Envelope): void
 }
 
-interface Partial {
+interface PartialMessage {
   readonly id: number
   readonly count: number
   readonly fragments: Uint8Array[]
@@ -42,7 +44,7 @@ interface Sender {
    * message is accepted whatever its sequence number.
    */
   interrupted: boolean
-  partial: Partial | null
+  partial: PartialMessage | null
   heardMs: number
 }
 
@@ -69,10 +71,10 @@ export class NatsInbox {
       const envelope = decodeEnvelope(bytes)
       const version = newestCommonProtocolVersion(this.#versions, envelope.versions)
       if (version === null) return this.#onIncompatible(envelope)
-      const sender = this.#senders.get(envelope.from) ?? this.#meet(envelope, version)
+      const sender = this.#senders.get(envelope.from) ?? this.#addSender(envelope, version)
       sender.heardMs = nowMs
-      if (envelope.index > 0) this.#onFollower(sender, envelope)
-      else this.#onFirst(sender, envelope, version)
+      if (envelope.index > 0) this.#onLaterFragment(sender, envelope)
+      else this.#onFirstFragment(sender, envelope, version)
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
       this.#events.onProtocolError(error.message)
@@ -89,7 +91,7 @@ export class NatsInbox {
     if (envelope.index === 0) this.#events.onIncompatible(envelope)
   }
 
-  #meet({ from, incarnation }: Envelope, version: number): Sender {
+  #addSender({ from, incarnation }: Envelope, version: number): Sender {
     checkSender(from)
     // This is the first message that we get from this sender. It may have sent others before we subscribed,
     // but we do not report those as lost (`onDown`).
@@ -107,7 +109,7 @@ export class NatsInbox {
     return sender
   }
 
-  #onFirst(sender: Sender, envelope: Envelope, version: number): void {
+  #onFirstFragment(sender: Sender, envelope: Envelope, version: number): void {
     const { from, incarnation, id } = envelope
     // Drop a late message from an earlier stream of this sender, which has since started a new one.
     if (incarnation !== sender.incarnation && sender.retired.includes(incarnation)) return
@@ -121,7 +123,7 @@ export class NatsInbox {
     this.#noteLoss(sender, envelope)
     sender.next = id + 1
     if (envelope.count === 1) this.#deliver(from, envelope.fragment)
-    else this.#start(sender, envelope)
+    else this.#startMessage(sender, envelope)
   }
 
   /**
@@ -142,12 +144,12 @@ export class NatsInbox {
     sender.interrupted = false
   }
 
-  #start(sender: Sender, { from, id, count, fragment }: Envelope): void {
+  #startMessage(sender: Sender, { from, id, count, fragment }: Envelope): void {
     sender.partial = { id, count, fragments: [], bytes: 0 }
-    this.#add(sender, sender.partial, from, fragment)
+    this.#addFragment(sender, sender.partial, from, fragment)
   }
 
-  #onFollower(sender: Sender, { from, incarnation, id, index, count, fragment }: Envelope): void {
+  #onLaterFragment(sender: Sender, { from, incarnation, id, index, count, fragment }: Envelope): void {
     const partial = sender.partial
     if (
       partial === null ||
@@ -156,9 +158,9 @@ export class NatsInbox {
       index !== partial.fragments.length
     )
       return
-    if (!this.#add(sender, partial, from, fragment) || index + 1 < count) return
+    if (!this.#addFragment(sender, partial, from, fragment) || index + 1 < count) return
     this.#dropPartial(sender)
-    this.#deliver(from, join(partial))
+    this.#deliver(from, joinFragments(partial))
   }
 
   /**
@@ -166,11 +168,15 @@ export class NatsInbox {
    * @returns false if a size limit is exceeded. The message is then dropped, and its other fragments are
    * ignored.
    */
-  #add(sender: Sender, partial: Partial, from: string, fragment: Uint8Array): boolean {
+  #addFragment(sender: Sender, partial: PartialMessage, from: string, fragment: Uint8Array): boolean {
     partial.fragments.push(fragment)
     partial.bytes += fragment.length
     this.#partialBytes += fragment.length
-    if (partial.bytes <= this.#frameBytesMax && this.#partialBytes <= 4 * this.#frameBytesMax) return true
+    if (
+      partial.bytes <= this.#frameBytesMax &&
+      this.#partialBytes <= PARTIAL_FRAMES_MAX * this.#frameBytesMax
+    )
+      return true
     this.#loseMessage(from, sender, 'a message was too large')
     return false
   }
@@ -238,7 +244,7 @@ function checkSender(from: string): void {
   if (!isValidNodeId(from)) throw new FrameError(`bad sender ${JSON.stringify(from)}`)
 }
 
-function join(partial: Partial): Uint8Array {
+function joinFragments(partial: PartialMessage): Uint8Array {
   const payload = new Uint8Array(partial.bytes)
   let at = 0
   for (const fragment of partial.fragments) {

@@ -7,9 +7,9 @@ import type { NatsConnection } from 'nats'
 import { nodeTimers } from './node-timers.ts'
 
 const PING_EVERY_MS = 1000
-/** A ping waits behind the bytes that were sent before it. Even a narrow link carries this many of them. */
+/** A ping waits behind the bytes that were sent before it. We assume that they leave at least at this rate. */
 const BYTES_PER_MS_MIN = 16
-/** A ping gets at most this much more time for them. */
+/** The most extra time that a ping gets for the bytes that are queued before it. */
 const QUEUE_MS_MAX = 20_000
 
 /**
@@ -21,7 +21,7 @@ const socketOf = (connection: NatsConnection): Socket | undefined =>
 
 /**
  * Watches a connection until it is closed.
- * @param limitMs - how long a ping that waits for nothing may take.
+ * @param limitMs - how long a ping may take if no bytes are queued before it.
  */
 export function redialWhenSilent(connection: NatsConnection, limitMs: number): void {
   let socket: Socket | undefined
@@ -49,6 +49,7 @@ export function redialWhenSilent(connection: NatsConnection, limitMs: number): v
     ping.ageMs += PING_EVERY_MS
     ping.silentMs = wasHeard ? 0 : ping.silentMs + PING_EVERY_MS
     const queueMs = Math.min(QUEUE_MS_MAX, (ping.sentBytes - confirmedBytes) / bytesPerMs)
+    // Adding half an interval rounds the deadline to the nearest tick.
     if (ping.silentMs + PING_EVERY_MS / 2 >= limitMs + queueMs) socket.destroy()
   }
   const sendPing = (sentBytes: number) => {

@@ -6,7 +6,7 @@ import { formatRemoteAddress } from '../protocol/address.ts'
 import { unidentifiedConnectionsMax } from './descriptor-limits.ts'
 import type { ListenerTlsCertificates } from './tls-options.ts'
 
-/** The options of a port with TLS for clients that do not speak it. */
+/** Says how a TLS port treats clients that connect without TLS. */
 interface PlainClientOptions {
   /** Whether such a client is served now. Default: never. */
   readonly takesPlain?: () => boolean
@@ -71,7 +71,7 @@ class SocketServer extends Server {
  * server needs TLS.
  */
 const HANDSHAKE = 0x16
-const ALERT = Uint8Array.of(0x15, 3, 1, 0, 2, 2, 70)
+const ALERT = Uint8Array.of(0x15, 3, 1, 0, 2, 2, 70) // alert, TLS 1.0, length 2, fatal, protocol_version
 /** A connection that sends nothing is closed after this long. The handshake has its own timeout. */
 const SILENCE_MS = 5000
 /** Most TLS handshakes in progress. When another one begins, the oldest is aborted. */
@@ -97,15 +97,16 @@ export class Handshakes {
       this.#sockets.delete(formatRemoteAddress(socket))
       onSocket(socket)
     })
-    tls.tend(this.#server)
+    tls.registerServer(this.#server)
   }
 
   begin(socket: Socket): void {
     const remote = formatRemoteAddress(socket)
     const [oldest] = this.#sockets.entries()
     if (this.#sockets.size >= unidentifiedConnectionsMax(HANDSHAKES_MAX) && oldest !== undefined) {
-      this.#sockets.delete(oldest[0])
-      oldest[1].destroy()
+      const [oldestRemote, oldestSocket] = oldest
+      this.#sockets.delete(oldestRemote)
+      oldestSocket.destroy()
     }
     this.#sockets.set(remote, socket)
     socket.on('error', () => {}) // the TLS server reports the error
@@ -130,6 +131,6 @@ export class Handshakes {
 
   stop(): void {
     for (const socket of this.#sockets.values()) socket.destroy()
-    this.#tls.leave(this.#server)
+    this.#tls.unregisterServer(this.#server)
   }
 }

@@ -60,9 +60,10 @@ const SERVER_ITERATION_MS = 20
  * next write can reuse the buffer.
  */
 let staging = Buffer.allocUnsafeSlow(2 * STAGING_BYTES_MAX)
+/** The number of bytes at the start of `staging` that sockets may still need. */
 let stagingKept = 0
 
-function stagingOf(bytes: number): Buffer {
+function takeStaging(bytes: number): Buffer {
   if (staging.length - stagingKept < bytes) {
     staging = Buffer.allocUnsafeSlow(2 * STAGING_BYTES_MAX)
     stagingKept = 0
@@ -102,7 +103,7 @@ export class TcpConnection {
   readonly #receiver: Pick<TransportEvents, 'onPayload'>
   readonly #flusher: PerIterationOutputFlusher
   readonly #splitter = new FrameSplitter(HANDSHAKE_FRAME_BYTES_MAX)
-  readonly #helloTimer: NodeJS.Timeout
+  readonly #handshakeTimer: NodeJS.Timeout
   readonly #frameTimeoutMs: number
   /** The timeout for the frame that is being received. */
   #frameTimer: NodeJS.Timeout | null = null
@@ -118,7 +119,7 @@ export class TcpConnection {
   #principal = UNRESTRICTED_PRINCIPAL
   /** Null until the connection is accepted. */
   #activity: LinkActivityObserver | null = null
-  #over = false
+  #isClosed = false
   /**
    * Why this side has destroyed the socket, or null if it has not. It is reported when the socket emits
    * `close`.
@@ -133,7 +134,7 @@ export class TcpConnection {
    * @param options.frameTimeoutMs - each later frame must end within this time after its first byte. Default:
    * 60,000.
    * @param options.receiver - the user of the transport, which gets the payloads directly.
-   * @param options.held - the memory limit that this connection shares with others. Default: none.
+   * @param options.memoryLimit - the memory limit that this connection shares with others. Default: none.
    */
   constructor(
     socket: Socket,
@@ -154,13 +155,13 @@ export class TcpConnection {
     this.#flusher = options.flusher
     this.#frameTimeoutMs = options.frameTimeoutMs ?? FRAME_TIMEOUT_MS
     this.#memoryLimit = options.memoryLimit ?? null
-    this.#helloTimer = setTimeout(
+    this.#handshakeTimer = setTimeout(
       () => this.#fail(`no ${this.#hello === null ? 'hello' : 'proof'} within ${options.helloTimeoutMs} ms`),
       options.helloTimeoutMs,
     )
     // Each step of dialling takes a round trip, so each has the whole time. Otherwise a far peer is never
     // reached.
-    for (const step of ['connect', 'secureConnect']) socket.once(step, () => this.#helloTimer.refresh())
+    for (const step of ['connect', 'secureConnect']) socket.once(step, () => this.#handshakeTimer.refresh())
     socket.setNoDelay(true)
     socket.setKeepAlive(true, KEEP_ALIVE_MS)
     socket.on('data', (chunk: Uint8Array) => this.#onData(chunk))
@@ -184,7 +185,7 @@ export class TcpConnection {
 
   /** Sends a login (SCRAM) message immediately, without queueing it. */
   sendProof(text: string): void {
-    if (!this.#over) this.#socket.write(encodeFrame(new TextEncoder().encode(text)))
+    if (!this.#isClosed) this.#socket.write(encodeFrame(new TextEncoder().encode(text)))
   }
 
   /** Sends a sign of life, unless other bytes still wait for the peer. */
@@ -198,7 +199,7 @@ export class TcpConnection {
 
   /** Gives the next step of the handshake the whole of `helloTimeoutMs`. */
   restartHandshakeTimer(): void {
-    if (!this.#over) this.#helloTimer.refresh()
+    if (!this.#isClosed) this.#handshakeTimer.refresh()
   }
 
   /**
@@ -208,14 +209,14 @@ export class TcpConnection {
    *   long.
    */
   accept(peer: string, principal: Principal, silenceMs?: number): void {
-    if (this.#over) return
+    if (this.#isClosed) return
     this.#activity =
       silenceMs === undefined
         ? new SignOfLifeSender(nodeEventLoop, this)
         : new SilenceDetector(nodeEventLoop, silenceMs, () => this.#fail(`silent for ${silenceMs} ms`))
     this.#peer = peer
     this.#principal = principal
-    clearTimeout(this.#helloTimer)
+    clearTimeout(this.#handshakeTimer)
     this.#splitter.frameBytesMax = this.#limits.frameBytesMax
   }
 
@@ -225,7 +226,7 @@ export class TcpConnection {
    * @returns false if the payload was dropped.
    */
   send(payload: Uint8Array): boolean {
-    if (this.#over || this.#failure !== null) return false
+    if (this.#isClosed || this.#failure !== null) return false
     const waiting = this.waitingBytes
     // An empty queue accepts a payload of any size. Otherwise a large payload could never be sent.
     if (waiting > 0 && waiting + payload.length > this.#limits.queueBytesMax) {
@@ -256,10 +257,10 @@ export class TcpConnection {
    * call.
    */
   giveUp(reason: string): void {
-    if (this.#over || this.#failure !== null) return
+    if (this.#isClosed || this.#failure !== null) return
     this.#failLater(reason)
     runInMicrotask(() => {
-      if (!this.#over) this.#events.onProtocolError(reason)
+      if (!this.#isClosed) this.#events.onProtocolError(reason)
     })
   }
 
@@ -295,7 +296,7 @@ export class TcpConnection {
       if (payload.length > COPY_BYTES_MAX) large = payload
       else bytes += payload.length
     }
-    const staging = stagingOf(bytes)
+    const staging = takeStaging(bytes)
     let at = 0
     for (let index = start; index < end; index++) {
       const payload = queue[index] as Uint8Array
@@ -345,7 +346,7 @@ export class TcpConnection {
   }
 
   #onData(chunk: Uint8Array): void {
-    if (this.#over || this.#failure !== null) return
+    if (this.#isClosed || this.#failure !== null) return
     const beganMs = performance.now()
     const { partialBytes } = this.#splitter
     this.#activity?.onReceived()
@@ -357,10 +358,10 @@ export class TcpConnection {
         if (this.#peer !== null) this.#receiver.onPayload(this.#peer, payload, this.#principal)
         else if (this.#hello !== null) this.#events.onProof(payload)
         else this.#onHello(decodeHello(payload))
-        if (this.#over) return // the handler may have closed this connection
+        if (this.#isClosed) return // the handler may have closed this connection
       }
-      this.#takeBreak(chunk.length, performance.now() - beganMs)
-      this.#timeFrame(payloads > 0)
+      this.#yieldIfReadEnough(chunk.length, performance.now() - beganMs)
+      this.#updateFrameTimer(payloads > 0)
       if (this.#splitter.partialBytes !== partialBytes) this.#memoryLimit?.measure(this)
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
@@ -368,7 +369,7 @@ export class TcpConnection {
     }
   }
 
-  #takeBreak(bytes: number, tookMs: number): void {
+  #yieldIfReadEnough(bytes: number, tookMs: number): void {
     this.#readBytes += bytes
     this.#readMs += tookMs
     if (this.#readBytes < READ_ITERATION_BYTES) return
@@ -385,20 +386,20 @@ export class TcpConnection {
 
   /** Stops or resumes reading. Payloads that have arrived are still delivered. */
   setPaused(isPaused: boolean): void {
-    if (this.#over) return
+    if (this.#isClosed) return
     this.#isPaused = isPaused
     if (isPaused) {
       this.#socket.pause()
       this.#activity?.onReceived()
     } else this.#socket.resume()
-    this.#timeFrame(false)
+    this.#updateFrameTimer(false)
   }
 
   /**
    * Starts, restarts or stops the frame timeout. Without it, a peer that sends a byte now and then could keep
    * an incomplete frame in our memory forever.
    */
-  #timeFrame(ended: boolean): void {
+  #updateFrameTimer(hasFrameEnded: boolean): void {
     if (this.#peer === null) return // hello and authentication have their own timeout
     if (!this.#splitter.hasPartialFrame || this.#isPaused) {
       if (this.#frameTimer !== null) clearTimeout(this.#frameTimer)
@@ -406,14 +407,14 @@ export class TcpConnection {
     } else if (this.#frameTimer === null) {
       const ms = this.#frameTimeoutMs
       this.#frameTimer = setTimeout(() => this.refuse(`a frame did not end within ${ms} ms`), ms)
-    } else if (ended) {
+    } else if (hasFrameEnded) {
       this.#frameTimer.refresh()
     }
   }
 
   #onHello(hello: Hello): void {
     this.#hello = hello
-    this.#helloTimer.refresh()
+    this.#handshakeTimer.refresh()
     this.#events.onHello(hello)
   }
 
@@ -422,7 +423,7 @@ export class TcpConnection {
    * sent.
    */
   refuse(text: string): void {
-    if (this.#over) return
+    if (this.#isClosed) return
     const reason = escapeLine(text) // it may quote the peer
     this.#events.onProtocolError(reason)
     this.part(reason)
@@ -433,13 +434,13 @@ export class TcpConnection {
    * only in that it reports no protocol error. The caller has already reported one.
    */
   part(reason: string): void {
-    if (this.#over) return
+    if (this.#isClosed) return
     void this.close(REFUSE_GRACE_MS)
     this.#events.onClosed(reason)
   }
 
   #fail(reason: string): void {
-    if (this.#over) return
+    if (this.#isClosed) return
     this.#finish()
     this.#socket.destroy()
     this.#events.onClosed(this.#failure ?? reason)
@@ -457,10 +458,10 @@ export class TcpConnection {
   }
 
   #finish(): void {
-    this.#over = true
+    this.#isClosed = true
     this.#queue = []
     this.#queueBytes = 0
-    clearTimeout(this.#helloTimer)
+    clearTimeout(this.#handshakeTimer)
     if (this.#frameTimer !== null) clearTimeout(this.#frameTimer)
     this.#activity?.stop()
     this.#memoryLimit?.forget(this)

@@ -212,7 +212,7 @@ class TcpLink {
   readonly #peer: string
   readonly #dialler: Dialler
   #connection: TcpConnection | null = null
-  #proof: OutboundConnectionLogin | null = null
+  #login: OutboundConnectionLogin | null = null
   /** Whether the peer's hello has arrived and, if required, authentication has succeeded. */
   #up = false
   #dialledMs = 0
@@ -301,7 +301,7 @@ class TcpLink {
     const remote = formatAddress(this.address)
     this.#dialledMs = performance.now()
     const tlsOptions = typeof tls === 'function' ? tls() : tls
-    // A client that has a password and names no CA knows the server by its proof instead.
+    // A client that has a password and names no CA authenticates the server by its SCRAM proof instead.
     const acceptsUnverified =
       scramCredentials !== null &&
       !listens &&
@@ -327,7 +327,7 @@ class TcpLink {
       receiver: events,
       events: {
         onHello: (hello) => this.#onHello({ connection, socket, tlsOptions }, own, hello),
-        onProof: (payload) => this.#proof?.onFrame(payload),
+        onProof: (payload) => this.#login?.onFrame(payload),
         onProtocolError: (reason) => events.onProtocolError?.(remote, reason),
         onClosed: (reason) => this.#fail(`${remote}: ${reason}`, isRefused),
       },
@@ -360,7 +360,7 @@ class TcpLink {
         'the server has no TLS 1.3, so its CA must be given: ?ca=FILE',
         'UNAUTHENTICATED',
       )
-    this.#proof = new OutboundConnectionLogin({
+    this.#login = new OutboundConnectionLogin({
       tls,
       scramCredentials,
       connection,
@@ -385,7 +385,7 @@ class TcpLink {
       this.#dialler.scramCredentials === null ? UNRESTRICTED_PRINCIPAL : CLUSTER_MEMBER_PRINCIPAL,
       silenceLimitMs(performance.now() - this.#dialledMs),
     )
-    this.#proof = null
+    this.#login = null
     this.#up = true
     this.#upSinceMs = performance.now()
     const waiting = this.#waiting
@@ -412,7 +412,7 @@ class TcpLink {
   #reset(): void {
     this.#connection?.drop()
     this.#connection = null
-    this.#proof = null
+    this.#login = null
     this.#up = false
     this.#waiting = []
     this.#waitingBytes = 0

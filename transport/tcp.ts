@@ -63,7 +63,7 @@ const HELLO_TIMEOUT_MS = 5000
 const CONNECTIONS_MAX = 10_000
 const UNAUTHENTICATED_MAX = 1000
 const HELD_BYTES_MAX = 256 * 1024 * 1024
-const TOO_MANY = 'its address has too many connections'
+const ADDRESS_LIMIT_REASON = 'its address has too many connections'
 
 /**
  * The tcp transport of a server. A server sends to another server only on the connection that it opened
@@ -74,7 +74,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
   readonly #options: TcpServerTransportOptions
   readonly #server: Server
   readonly #authenticator: ScramAuthenticator | null
-  readonly #forgetChanges: () => void
+  readonly #stopWatchingUsers: () => void
   /** The newest accepted connection of each peer. */
   readonly #inbound = new Map<string, InboundConnection>()
   readonly #unauthenticated = new Set<InboundConnection>()
@@ -102,9 +102,9 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     this.#users = new UserQuotas(connectionsMax, MAIN_CONNECTION_SHARE)
     this.#memoryLimit = new BufferMemoryLimit(options.heldBytesMax ?? HELD_BYTES_MAX)
     this.#authenticator = authenticator === undefined ? null : new ScramAuthenticator(authenticator)
-    this.#forgetChanges =
+    this.#stopWatchingUsers =
       (authenticator?.users ?? certificates?.users)?.onChange?.((principal, change) => {
-        if (change === 'gone') this.#sendAway(principal)
+        if (change === 'gone') this.#disconnectUser(principal)
       }) ?? (() => {})
   }
 
@@ -152,7 +152,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
 
   #admits(socket: Socket): boolean {
     const admits = this.#addresses.admits(socket)
-    if (!admits) this.#options.events.onProtocolError?.(formatRemoteAddress(socket), TOO_MANY)
+    if (!admits) this.#options.events.onProtocolError?.(formatRemoteAddress(socket), ADDRESS_LIMIT_REASON)
     return admits
   }
 
@@ -183,11 +183,8 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     })
     this.#unauthenticated.add(accepted)
     const [oldest] = this.#unauthenticated
-    if (
-      this.#unauthenticated.size >
-        (this.#options.unauthenticatedMax ?? unidentifiedConnectionsMax(UNAUTHENTICATED_MAX)) &&
-      oldest !== undefined
-    )
+    const limit = this.#options.unauthenticatedMax ?? unidentifiedConnectionsMax(UNAUTHENTICATED_MAX)
+    if (this.#unauthenticated.size > limit && oldest !== undefined)
       oldest.connection.refuse('too many connections have not identified themselves')
   }
 
@@ -204,11 +201,12 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
   /**
    * Returns why an authenticated user's connection must be refused, or null to accept it. It is refused if it
    * announces the name of a server or of another user's client, or if the user has too many connections.
+   * An accepted client is counted against the limits until its socket closes.
    */
   #refusalOfPrincipal({ peer, listens, principal, socket }: InboundConnection): string | null {
     // Without authentication, everybody has the rights of a member. A server then differs only by listening.
-    const isOfCluster = principal.member && (this.#requiresLogin || listens)
-    if (!isOfCluster && !takeClientDescriptor(socket))
+    const isClusterProcess = principal.member && (this.#requiresLogin || listens)
+    if (!isClusterProcess && !takeClientDescriptor(socket))
       return 'no file descriptors are left for clients: raise the limit of open files (ulimit -n)'
     if (principal.member) return null
     if (listens || this.links.has(peer))
@@ -217,7 +215,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     if (older !== undefined && older.principal.name !== principal.name)
       return `user "${principal.name}" uses the client id of another user's connection`
     if (!this.#requiresLogin) return null
-    if (!this.#addresses.admits(socket)) return TOO_MANY
+    if (!this.#addresses.admits(socket)) return ADDRESS_LIMIT_REASON
     const owner = sessionOwnerName(principal)
     if (!this.#users.take(owner)) return `user "${principal.name}" has too many connections`
     socket.once('close', () => this.#users.leave(owner))
@@ -239,7 +237,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
   }
 
   /** Closes the connections of a user who was removed or has a new password. */
-  #sendAway(principal: Principal): void {
+  #disconnectUser(principal: Principal): void {
     for (const inbound of [...this.#inbound.values()])
       if (inbound.principal === principal)
         inbound.connection.refuse(`user "${principal.name}" was removed, or has a new password`)
@@ -256,7 +254,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
   override async close(): Promise<void> {
     this.closed = true
     const stopped = new Promise<void>((resolve) => this.#server.close(() => resolve()))
-    this.#forgetChanges()
+    this.#stopWatchingUsers()
     for (const { connection } of this.#unauthenticated) connection.drop()
     const inbound = [...this.#inbound.values()]
     this.#inbound.clear()

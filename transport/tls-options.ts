@@ -23,8 +23,10 @@ export interface TlsOptions {
    */
   readonly unit?: string
   /**
-   * True if a profile has chosen whom to trust. The certificate must then be verified, also without `ca`.
-   * Only a password has vouched for such a `ca`, so a proof is still bound to its connection.
+   * True if these options come from a saved login profile. This has two effects:
+   * 1. The server's certificate is always verified. Without `ca`, the CAs that Node.js trusts are used.
+   * 2. With `ca`, the SCRAM login is still bound to the TLS connection (RFC 9266). The profile has learnt
+   * that CA from a server during a password login, so it is trusted less than a CA that the user has named.
    * @internal
    */
   readonly isPinned?: boolean
@@ -42,7 +44,7 @@ export interface ListenerTlsCertificates {
   readonly dial: () => TlsOptions
   serverOptions(): TlsServerOptions
   /** Keeps the certificates of a TLS server up to date, and logs its failed handshakes. */
-  tend(server: TlsServer): void
-  /** Stops updating the certificates of a server that was passed to `tend`, once it no longer listens. */
-  leave(server: TlsServer): void
+  registerServer(server: TlsServer): void
+  /** Undoes `registerServer`. Call it when the server no longer listens. */
+  unregisterServer(server: TlsServer): void
 }

@@ -18,25 +18,26 @@ const UNACKED_PIECES_MAX = 16
 
 export class Tunnel extends Duplex {
   readonly #send: (payload: Uint8Array) => void
-  #unacked = 0
+  /** The number of pieces that we have sent, and that the other end has not acknowledged. */
+  #piecesInFlight = 0
   /** The number of pieces that have arrived, and that we have not acknowledged. */
-  #held = 0
+  #acksOwed = 0
   #hasEnded = false
-  #write: { rest: Buffer; readonly done: () => void } | null = null
+  #pendingWrite: { rest: Buffer; readonly done: () => void } | null = null
 
   constructor(send: (payload: Uint8Array) => void) {
     super()
     this.#send = send
   }
 
-  /** @throws {FrameError} */
+  /** @throws {FrameError} the payload has an unknown type, is too large, or violates the flow control. */
   onPayload(payload: Uint8Array): void {
     const type = payload[0]
     const body = Buffer.from(payload.subarray(1))
     if (this.#hasEnded && type !== TYPES.ack) return
-    if (type === TYPES.data && body.length <= PIECE_BYTES && this.#held++ < UNACKED_PIECES_MAX) {
+    if (type === TYPES.data && body.length <= PIECE_BYTES && this.#acksOwed++ < UNACKED_PIECES_MAX) {
       if (this.push(body)) this._read()
-    } else if (type === TYPES.ack && this.#unacked-- > 0) this.#sendPieces()
+    } else if (type === TYPES.ack && this.#piecesInFlight-- > 0) this.#sendPieces()
     else if (type === TYPES.end) {
       this.#hasEnded = true
       if (body.length === 0) this.push(null)
@@ -44,24 +45,25 @@ export class Tunnel extends Duplex {
     } else throw new FrameError('this is no valid payload of a tunnel')
   }
 
+  /** Acknowledges the received pieces once the reader has room, which lets the other end send more. */
   override _read(): void {
-    for (; this.#held > 0; this.#held--) this.#send(Uint8Array.of(TYPES.ack))
+    for (; this.#acksOwed > 0; this.#acksOwed--) this.#send(Uint8Array.of(TYPES.ack))
   }
 
   override _write(rest: Buffer, _: string, done: () => void): void {
-    this.#write = { rest, done }
+    this.#pendingWrite = { rest, done }
     this.#sendPieces()
   }
 
   #sendPieces(): void {
-    const write = this.#write
+    const write = this.#pendingWrite
     if (write === null) return
-    for (; write.rest.length > 0 && this.#unacked < UNACKED_PIECES_MAX; this.#unacked++) {
+    for (; write.rest.length > 0 && this.#piecesInFlight < UNACKED_PIECES_MAX; this.#piecesInFlight++) {
       this.#send(Buffer.concat([Uint8Array.of(TYPES.data), write.rest.subarray(0, PIECE_BYTES)]))
       write.rest = write.rest.subarray(PIECE_BYTES)
     }
     if (write.rest.length > 0) return
-    this.#write = null
+    this.#pendingWrite = null
     write.done()
   }
 

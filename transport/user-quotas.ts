@@ -1,6 +1,6 @@
 import { NON_USER_SESSION_OWNER } from '../protocol/access.ts'
 
-/** The share of a port's connections that its main user may have, and also one address. */
+/** The share of a port's connections that one address, or a user with most of the connections, may have. */
 export const MAIN_CONNECTION_SHARE = 9 / 10
 
 /**
@@ -13,7 +13,7 @@ export class UserQuotas {
   readonly #max: number
   readonly #taken = new Map<string, number>()
   readonly #mainShare: number
-  #all = 0
+  #total = 0
 
   /**
    * @param mainShare - the share for a user who has at least as much as all other users together, such as the
@@ -31,21 +31,24 @@ export class UserQuotas {
    */
   take(owner: string, amount = 1): boolean {
     const own = this.#taken.get(owner) ?? 0
-    const left = this.#max - (this.#all - own)
-    const ofOtherUsers = this.#all - own - (this.#taken.get(NON_USER_SESSION_OWNER) ?? 0)
-    const share = owner === NON_USER_SESSION_OWNER ? 1 : own >= ofOtherUsers ? this.#mainShare : 1 / 2
-    if (own + amount > Math.max(Math.ceil(left / 2), Math.floor(share * left))) return false
-    this.#count(owner, own + amount)
-    this.#all += amount
+    const available = this.#max - (this.#total - own)
+    const ofOtherUsers = this.#total - own - (this.#taken.get(NON_USER_SESSION_OWNER) ?? 0)
+    const userShare = own >= ofOtherUsers ? this.#mainShare : 1 / 2
+    const share = owner === NON_USER_SESSION_OWNER ? 1 : userShare
+    const quota = Math.max(Math.ceil(available / 2), Math.floor(share * available))
+    if (own + amount > quota) return false
+    this.#setTaken(owner, own + amount)
+    this.#total += amount
     return true
   }
 
+  /** Releases an amount that `take` has reserved. */
   leave(owner: string, amount = 1): void {
-    this.#count(owner, (this.#taken.get(owner) ?? 0) - amount)
-    this.#all -= amount
+    this.#setTaken(owner, (this.#taken.get(owner) ?? 0) - amount)
+    this.#total -= amount
   }
 
-  #count(owner: string, amount: number): void {
+  #setTaken(owner: string, amount: number): void {
     if (amount > 0) this.#taken.set(owner, amount)
     else this.#taken.delete(owner)
   }

@@ -157,7 +157,7 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
    */
   readonly dial = (): TlsOptions => this.#pem
 
-  /** Returns the options for a TLS server. Pass that server to `tend` afterwards. */
+  /** Returns the options for a TLS server. Pass that server to `registerServer` afterwards. */
   serverOptions(): TlsServerOptions {
     return {
       ...this.#contextOptions(),
@@ -168,7 +168,7 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
   }
 
   /** Registers a TLS server, so that it gets reloaded certificates and its failed handshakes are logged. */
-  tend(server: TlsServer): void {
+  registerServer(server: TlsServer): void {
     this.#servers.add(server)
     const refused = createClosedConnectionLogger(this.#logger, 'connection closed: no TLS')
     server.on('tlsClientError', (error: Error & { code?: string }, socket: TLSSocket) => {
@@ -180,7 +180,7 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
   }
 
   /** Forgets a listener that was closed. */
-  leave(server: TlsServer): void {
+  unregisterServer(server: TlsServer): void {
     this.#servers.delete(server)
   }
 
