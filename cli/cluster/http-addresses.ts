@@ -27,7 +27,7 @@ export async function findReachableHttpAddresses(target: DiscoveredClusterTarget
       // A coordinator's http listener is on loopback unless `--http-host` says otherwise.
       const address = formatAddress({ host: client.host, port })
       const request = { address, path: '/healthz', timeoutMs: target.timeoutMs, ...toHttpCredentials(target) }
-      return (await fetchStatusText(request)).error === null ? [address] : []
+      return (await fetchStatusText(request)).type === 'answered' ? [address] : []
     }),
   )
   return [...ofServers, ...ofCoordinators.flat()]

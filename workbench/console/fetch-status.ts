@@ -2,16 +2,15 @@
 import { httpFailureText, httpGet } from '../../transport/http-get.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 
-export interface StatusFetchResult {
-  readonly text: string | null
-  readonly error: string | null
-  /** Whether there was no answer in time. The process may only be busy. */
-  readonly isLate?: boolean
-}
+export type StatusFetchResult =
+  | { readonly type: 'answered'; readonly text: string }
+  | { readonly type: 'failed'; readonly error: string }
+  /** There was no answer in time. The process may only be busy. */
+  | { readonly type: 'timed-out'; readonly error: string }
 
-const WHO = 'it requires a login: give --secret-file, or --user and --password-file'
+const LOGIN_REQUIRED_MESSAGE = 'it requires a login: give --secret-file, or --user and --password-file'
 /** Maximum size of a response. No process of a cluster sends this much. */
-const BYTES_MAX = 4 * 1024 * 1024
+const RESPONSE_LENGTH_MAX = 4 * 1024 * 1024
 
 export interface StatusFetchOptions {
   /** `host:port`. */
@@ -24,7 +23,10 @@ export interface StatusFetchOptions {
   readonly tls: TlsOptions | null
 }
 
-/** Sends a GET request. It never throws and never hangs: any failure is returned in the answer's `error`. */
+/**
+ * Sends a GET request, and waits at most `timeoutMs`. Failures of the network or the process are results. It
+ * rejects only if the options are invalid, such as a malformed address or TLS key.
+ */
 export function fetchStatusText({
   address,
   path,
@@ -34,28 +36,28 @@ export function fetchStatusText({
 }: StatusFetchOptions): Promise<StatusFetchResult> {
   return new Promise((resolve) => {
     let text = ''
-    const failed = (error: string, isLate = false) => {
+    const fail = (error: string, type: 'failed' | 'timed-out' = 'failed') => {
       clearTimeout(timer)
       request.destroy()
-      resolve({ text: null, error, isLate })
+      resolve({ type, error })
     }
     const { hostname, port } = new URL(`http://${address}`)
     const host = hostname.replace(/^\[|\]$/g, '')
     const request = httpGet({ host, port: Number(port), path, authorization, tls }, (response) => {
-      if (response.statusCode === 401) return failed(WHO)
-      if (response.statusCode !== 200) return failed(`it answers ${response.statusCode}`)
+      if (response.statusCode === 401) return fail(LOGIN_REQUIRED_MESSAGE)
+      if (response.statusCode !== 200) return fail(`it answers ${response.statusCode}`)
       response.setEncoding('utf8')
       response.on('data', (part: string) => {
         text += part
-        if (text.length > BYTES_MAX) failed('it says too much for a process of a cluster')
+        if (text.length > RESPONSE_LENGTH_MAX) fail('it says too much for a process of a cluster')
       })
-      response.on('error', (error) => failed(error.message))
+      response.on('error', (error) => fail(error.message))
       response.on('end', () => {
         clearTimeout(timer)
-        resolve({ text, error: null })
+        resolve({ type: 'answered', text })
       })
     })
-    const timer = setTimeout(() => failed(`no answer in ${timeoutMs} ms`, true), timeoutMs)
-    request.on('error', (error) => failed(httpFailureText(error, tls)))
+    const timer = setTimeout(() => fail(`no answer in ${timeoutMs} ms`, 'timed-out'), timeoutMs)
+    request.on('error', (error) => fail(httpFailureText(error, tls)))
   })
 }

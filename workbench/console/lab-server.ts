@@ -73,9 +73,10 @@ export async function startLabServer(options: LabServerOptions): Promise<Running
 
 class LabServer implements RunningLabServer {
   readonly #options: LabServerOptions
-  readonly #token = randomBytes(16).toString('hex')
-  /** It is only in `url`, after the `#`, so only those who have seen that address have it. */
-  readonly #secret: string | null
+  /** A request to kill or restart a process must carry this token. The page gets it in the event stream. */
+  readonly #controlToken = randomBytes(16).toString('hex')
+  /** The secret that gives access to the keys, or null if none is needed. Only the fragment of `url` has it. */
+  readonly #keysSecret: string | null
   readonly #poller: ClusterStatusPoller | null
   readonly #keys: KeyApi | null
   #server: HttpListener | null = null
@@ -90,7 +91,7 @@ class LabServer implements RunningLabServer {
     const { keys } = options
     const watch = options.watch === undefined ? null : new ClusterStatusPoller(options.watch)
     this.#poller = watch
-    this.#secret = keys === undefined || keys.areOpen ? null : randomBytes(16).toString('hex')
+    this.#keysSecret = keys === undefined || keys.areOpen ? null : randomBytes(16).toString('hex')
     this.#keys =
       keys === undefined || watch === null
         ? null
@@ -119,9 +120,10 @@ class LabServer implements RunningLabServer {
   }
 
   get url(): string {
-    const parts = [this.#options.controls && 'cluster', this.#secret && `secret=${this.#secret}`].filter(
-      Boolean,
-    )
+    const parts = [
+      this.#options.controls && 'cluster',
+      this.#keysSecret && `secret=${this.#keysSecret}`,
+    ].filter(Boolean)
     return `http://${HOST}:${this.port}/${parts.length === 0 ? '' : `#${parts.join('&')}`}`
   }
 
@@ -136,7 +138,10 @@ class LabServer implements RunningLabServer {
 
   /** The servers check the grants, because the client has logged in as the user of the command. */
   async #logIn({ headers }: IncomingMessage): Promise<Principal> {
-    if (this.#secret === null || isSame(headers.authorization ?? '', `Bearer ${this.#secret}`))
+    if (
+      this.#keysSecret === null ||
+      equalsInConstantTime(headers.authorization ?? '', `Bearer ${this.#keysSecret}`)
+    )
       return UNRESTRICTED_PRINCIPAL
     throw new StoreError('FORBIDDEN', 'to see keys, open the whole address that the command has printed')
   }
@@ -167,13 +172,13 @@ class LabServer implements RunningLabServer {
       controls:
         controls === undefined
           ? null
-          : { token: this.#token, processes: controls.processes(), busy: controls.busy() },
+          : { token: this.#controlToken, processes: controls.processes(), busy: controls.busy() },
     }
     viewer.write(`data: ${JSON.stringify(event)}\n\n`)
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse, path: string): Promise<void> {
-    if (path === '/live/act') return this.#act(request, response)
+    if (path === '/live/act') return this.#killOrRestart(request, response)
     if (path === '/student') return this.#askStudent(request, response)
     if (request.method !== 'GET' && request.method !== 'HEAD')
       return void response.writeHead(405, PLAIN_TEXT).end('only GET\n')
@@ -187,7 +192,7 @@ class LabServer implements RunningLabServer {
     )
     response.writeHead(status, {
       ...headers,
-      // Another site could lay this page under its own, and have its buttons pressed.
+      // Forbid framing, so that another site cannot trick the user into pressing buttons (clickjacking).
       ...(isLivePage && { 'content-security-policy': "frame-ancestors 'none'" }),
       'x-content-type-options': 'nosniff',
       'cache-control': 'no-cache',
@@ -228,7 +233,7 @@ class LabServer implements RunningLabServer {
     this.#sendEvent(response, this.#poller?.story ?? [])
   }
 
-  async #act(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #killOrRestart(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { controls } = this.#options
     const refuse = (status: number, why: string) =>
       void response.writeHead(status, PLAIN_TEXT).end(`${why}\n`)
@@ -238,7 +243,8 @@ class LabServer implements RunningLabServer {
     const controlRequest = await readControlRequest(request)
     if (controlRequest === null)
       return refuse(400, 'wants JSON: {"token", "process", "do": "kill" or "restart"}')
-    if (!isSame(controlRequest.token, this.#token)) return refuse(403, 'wrong token: reload the page')
+    if (!equalsInConstantTime(controlRequest.token, this.#controlToken))
+      return refuse(403, 'wrong token: reload the page')
     if (!controls.processes().some(({ name }) => name === controlRequest.process))
       return refuse(404, 'no such process was started here')
     const busy = controls.busy()
@@ -290,7 +296,7 @@ async function sendJson(response: ServerResponse, answer: Promise<unknown>): Pro
   }
 }
 
-function isSame(a: string, b: string): boolean {
+function equalsInConstantTime(a: string, b: string): boolean {
   const left = Buffer.from(a)
   const right = Buffer.from(b)
   return left.length === right.length && timingSafeEqual(left, right)

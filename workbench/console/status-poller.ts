@@ -56,7 +56,7 @@ export interface ClusterPollResult {
   readonly story: readonly ClusterChangeLogLine[]
 }
 
-const ASK_MS = 900
+const STATUS_TIMEOUT_MS = 900
 const CONNECT_MS = 2_000
 const SEARCH_PAUSE_MS = 1_000
 const STORY_MAX = 500
@@ -110,7 +110,7 @@ export class ClusterStatusPoller {
   async attach(): Promise<void> {
     const { addresses } = this.#options
     const answers = await Promise.all(addresses.map((address) => this.#ask(address)))
-    const seeds = addresses.filter((_, i) => answers[i]?.error !== null)
+    const seeds = addresses.filter((_, i) => answers[i]?.type !== 'answered')
     this.#client = await this.#connect(seeds)
     if (this.#client !== null) this.#httpAddresses = addresses.filter((address) => !seeds.includes(address))
   }
@@ -123,7 +123,7 @@ export class ClusterStatusPoller {
       servers,
       transport,
       connectTimeoutMs: CONNECT_MS,
-      timeoutMs: ASK_MS,
+      timeoutMs: STATUS_TIMEOUT_MS,
       ...(cluster !== undefined && { cluster }),
       ...credentials,
       ...(tls && transport === 'tcp' && { tls }),
@@ -151,16 +151,16 @@ export class ClusterStatusPoller {
 
   /** Polls all processes once. It never throws: a process that does not answer is reported as such. */
   async poll(): Promise<ClusterPollResult> {
-    const [named, found] = await Promise.all([
+    const [viaHttp, viaClient] = await Promise.all([
       Promise.all(this.#httpAddresses.map((address) => this.#askHttp(address))),
       this.#askClient(),
     ])
-    const names = named.map(({ known, address }) =>
+    const names = viaHttp.map(({ known, address }) =>
       known?.type === 'server' ? known.server.name : this.#nameOf(address),
     )
-    const rows = [...named, ...found.filter(({ address }) => !names.includes(address))]
-    const rated = this.#rates(rows)
-    const servers = rows
+    const processes = [...viaHttp, ...viaClient.filter(({ address }) => !names.includes(address))]
+    const rated = this.#rates(processes)
+    const servers = processes
       .flatMap(({ known, answers, isLate, error }): LiveServerStatus[] => {
         if (known?.type !== 'server') return []
         const rates = rated.by.get(known.server.address) ?? null
@@ -171,7 +171,7 @@ export class ClusterStatusPoller {
         ]
       })
       .sort(byName)
-    const coordinators = rows
+    const coordinators = processes
       .flatMap(({ known, answers, isLate, error }): LiveCoordinatorStatus[] => {
         if (known?.type !== 'coordinator') return []
         const { coordinator } = known
@@ -182,10 +182,10 @@ export class ClusterStatusPoller {
       atMs: Date.now(),
       servers,
       coordinators,
-      unidentified: rows
+      unidentified: processes
         .filter(({ known }) => known === null)
         .map(({ address, error }) => ({ name: this.#nameOf(address), address, answers: false, error })),
-      chains: newestChains(rows),
+      chains: newestChains(processes),
       rates: rated.all,
     }
     const story = describeClusterChanges(this.#last, snapshot)
@@ -200,22 +200,27 @@ export class ClusterStatusPoller {
 
   #ask(address: string): Promise<StatusFetchResult> {
     const { authorization = null, tls = null } = this.#options
-    return fetchStatusText({ address, path: '/status', timeoutMs: ASK_MS, authorization, tls })
+    return fetchStatusText({ address, path: '/status', timeoutMs: STATUS_TIMEOUT_MS, authorization, tls })
   }
 
-  async #askHttp(address: string): Promise<Row> {
+  async #askHttp(address: string): Promise<PolledProcess> {
     const status = await this.#ask(address)
-    const read = status.text === null ? null : parseProcessStatus(status.text, address)
-    return this.#rowOf(address, read, status)
+    if (status.type === 'answered')
+      return this.#recordAnswer(address, parseProcessStatus(status.text, address), { error: null })
+    return this.#recordAnswer(address, null, { error: status.error, isLate: status.type === 'timed-out' })
   }
 
   /** Stores the status of a process, or counts a missed answer. */
-  #rowOf(address: string, read: ParsedStatus | null, answer: Omit<StatusFetchResult, 'text'>): Row {
-    if (read !== null) this.#known.set(address, read)
+  #recordAnswer(
+    address: string,
+    parsed: ParsedStatus | null,
+    answer: { readonly error: string | null; readonly isLate?: boolean },
+  ): PolledProcess {
+    if (parsed !== null) this.#known.set(address, parsed)
     const known = this.#known.get(address) ?? null
-    const error = answer.error ?? (read === null ? 'what answers there is no process of a cluster' : null)
-    const misses =
-      answer.isLate === true ? (this.#timeoutCounts.get(address) ?? 0) + 1 : read === null ? MISSES_MAX : 0
+    const error = answer.error ?? (parsed === null ? 'what answers there is no process of a cluster' : null)
+    let misses = parsed === null ? MISSES_MAX : 0
+    if (answer.isLate === true) misses = (this.#timeoutCounts.get(address) ?? 0) + 1
     this.#timeoutCounts.set(address, misses)
     // Up to `MISSES_MAX - 1` timeouts in a row do not count as a failure, because the process may only be
     // busy.
@@ -223,15 +228,15 @@ export class ClusterStatusPoller {
     return {
       address,
       known,
-      answers: read !== null || isLate,
+      answers: parsed !== null || isLate,
       isLate,
       error,
-      times: read?.type === 'server' ? read.times : null,
+      times: parsed?.type === 'server' ? parsed.times : null,
     }
   }
 
   /** Returns the servers that the store client knows, by name, including servers that are down. */
-  async #askClient(): Promise<Row[]> {
+  async #askClient(): Promise<PolledProcess[]> {
     if (this.#nextClient !== null) {
       await this.#client?.close()
       this.#client = this.#nextClient
@@ -239,10 +244,10 @@ export class ClusterStatusPoller {
     }
     if (this.#client === null) return []
     const names = [...this.#known.keys()].filter((address) => !this.#httpAddresses.includes(address))
-    const all = await this.#client.status({ timeoutMs: ASK_MS }).catch(() => [])
-    const answered = all.map(({ server, status, error }): Row => {
+    const all = await this.#client.status({ timeoutMs: STATUS_TIMEOUT_MS }).catch(() => [])
+    const answered = all.map(({ server, status, error }): PolledProcess => {
       const isLate = error instanceof StoreError && error.code === 'TIMEOUT'
-      return this.#rowOf(server, status && toParsedServerStatus(status, server), {
+      return this.#recordAnswer(server, status && toParsedServerStatus(status, server), {
         error: error?.message ?? null,
         isLate,
       })
@@ -250,7 +255,7 @@ export class ClusterStatusPoller {
     const absent = names.filter((name) => !all.some(({ server }) => server === name))
     return [
       ...answered,
-      ...absent.map((name) => this.#rowOf(name, null, { error: 'its address is unknown' })),
+      ...absent.map((name) => this.#recordAnswer(name, null, { error: 'its address is unknown' })),
     ]
   }
 
@@ -258,12 +263,14 @@ export class ClusterStatusPoller {
    * Computes the request rates since the previous poll: for each server by its address, and for all servers
    * together.
    */
-  #rates(rows: readonly Row[]): {
+  #rates(processes: readonly PolledProcess[]): {
     by: ReadonlyMap<string, LiveRatesAndLatencies>
     all: LiveRatesAndLatencies | null
   } {
     const before = this.#previousHistograms
-    const times = new Map(rows.flatMap(({ address, times }) => (times === null ? [] : [[address, times]])))
+    const times = new Map(
+      processes.flatMap(({ address, times }) => (times === null ? [] : [[address, times]])),
+    )
     this.#previousHistograms = { atMs: performance.now(), times }
     const seconds = (this.#previousHistograms.atMs - before.atMs) / 1000
     const grown = new Map<string, RequestLatencyHistograms>()
@@ -281,7 +288,7 @@ export class ClusterStatusPoller {
   }
 }
 
-interface Row {
+interface PolledProcess {
   readonly address: string
   readonly known: ParsedStatus | null
   readonly answers: boolean
@@ -307,10 +314,10 @@ const silentServer = (
  * Returns each existing chain as reported by the server with the newest epoch, even if that server is now
  * down.
  */
-function newestChains(rows: readonly Row[]): LiveChainConfig[] {
-  const chainsOf = ({ known }: Row) => (known?.type === 'server' ? known.chains : [])
+function newestChains(processes: readonly PolledProcess[]): LiveChainConfig[] {
+  const chainsOf = ({ known }: PolledProcess) => (known?.type === 'server' ? known.chains : [])
   const newest = new Map<string, LiveChainConfig>()
-  for (const chain of rows.flatMap(chainsOf))
+  for (const chain of processes.flatMap(chainsOf))
     if (chain.epoch > (newest.get(chain.chain)?.epoch ?? -1)) newest.set(chain.chain, chain)
   return [...newest.values()].filter(({ removed }) => !removed).sort((a, b) => byText(a.chain, b.chain))
 }

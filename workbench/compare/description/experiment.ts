@@ -102,6 +102,7 @@ const DEFAULT_DATA_BYTES = 10e6
 /** An open loop sends no more while this many requests are in flight. They still count as late. */
 const OUTSTANDING_MAX = 1000
 const SLICE_MS = 400
+/** By default, all points and contenders of one start share `slicesInStart` slices. */
 const USUAL_SAMPLE = { slicesInStart: 40, roundsMax: 5 }
 /**
  * The speed of a shared CPU changes from second to second. On ours, two slices of the same system differed by
@@ -118,15 +119,15 @@ export function buildExperiment(description: ExperimentDescription): Experiment 
   const isSimulated = description.simulate === true
   if (description.costs !== undefined && !isSimulated)
     throw new ExperimentError('costs: only simulated machines have costs; add --simulate')
-  const cases = casesOf(description)
+  const cases = buildCases(description)
   const { vary } = description
   if (vary !== undefined && !cases.some(({ varies }) => varies === vary))
     throw new ExperimentError(`vary: ${vary} has only one value; give it a list or a range`)
   const points = cases.flatMap((one) => one.points)
   if (points.length > POINTS_MAX)
     throw new ExperimentError(`the experiment has ${points.length} points, and may have ${POINTS_MAX}`)
-  const contenders = contendersOf(description.protocols ?? DEFAULT_PROTOCOLS)
-  for (const contender of contenders) refuseUnable(contender, points, isSimulated)
+  const contenders = findContenders(description.protocols ?? DEFAULT_PROTOCOLS)
+  for (const contender of contenders) checkContenderCanRun(contender, points, isSimulated)
   return {
     description,
     contenders,
@@ -135,7 +136,7 @@ export function buildExperiment(description: ExperimentDescription): Experiment 
     starts: description.starts ?? (isSimulated ? 2 : 3),
     roundsAt: (point) => {
       if (point.faults.length > 0) return 1
-      return description.rounds ?? (isSimulated ? 1 : usualRounds(point, points, contenders.length + 1))
+      return description.rounds ?? (isSimulated ? 1 : defaultRounds(point, points, contenders.length + 1))
     },
     warmUpMs: (description.warmUp ?? 10) * 1000,
     seed: description.seed ?? 1,
@@ -144,17 +145,15 @@ export function buildExperiment(description: ExperimentDescription): Experiment 
 }
 
 /** A small experiment gets more rounds, and a large one still ends within minutes. */
-function usualRounds(point: MeasurementPoint, points: readonly MeasurementPoint[], sides: number) {
-  const [fitting, max] = isCpuBound(point)
-    ? [
-        CPU_BOUND_SAMPLE.slicesInStart / points.filter(isCpuBound).length,
-        CPU_BOUND_SAMPLE.msOfSystem / point.sliceMs,
-      ]
-    : [USUAL_SAMPLE.slicesInStart / points.length, USUAL_SAMPLE.roundsMax]
-  return Math.max(1, Math.min(Math.ceil(max), Math.floor(fitting / sides)))
+function defaultRounds(point: MeasurementPoint, points: readonly MeasurementPoint[], sides: number) {
+  const slicesPerPoint = isCpuBound(point)
+    ? CPU_BOUND_SAMPLE.slicesInStart / points.filter(isCpuBound).length
+    : USUAL_SAMPLE.slicesInStart / points.length
+  const roundsMax = isCpuBound(point) ? CPU_BOUND_SAMPLE.msOfSystem / point.sliceMs : USUAL_SAMPLE.roundsMax
+  return Math.max(1, Math.min(Math.ceil(roundsMax), Math.floor(slicesPerPoint / sides)))
 }
 
-function contendersOf(names: readonly string[]): Contender[] {
+function findContenders(names: readonly string[]): Contender[] {
   if (names.length === 0) throw new ExperimentError('protocols: the list is empty')
   return names.map((name, i) => {
     if (names.indexOf(name) < i)
@@ -166,7 +165,11 @@ function contendersOf(names: readonly string[]): Contender[] {
   })
 }
 
-function refuseUnable(contender: Contender, points: readonly MeasurementPoint[], isSimulated: boolean): void {
+function checkContenderCanRun(
+  contender: Contender,
+  points: readonly MeasurementPoint[],
+  isSimulated: boolean,
+): void {
   const { name } = contender
   if (isSimulated && (contender.kind === 'peer' || contender.deployed !== undefined))
     throw new ExperimentError(`protocols: ${name} runs only on real processes, so it cannot be simulated`)
@@ -180,16 +183,16 @@ function refuseUnable(contender: Contender, points: readonly MeasurementPoint[],
 }
 
 /** Returns the named cases. If two parameters vary, each value of the second one makes a further case. */
-function casesOf(description: ExperimentDescription): ExperimentCase[] {
-  refuseAlternatives(description)
+function buildCases(description: ExperimentDescription): ExperimentCase[] {
+  checkExclusiveSettings(description)
   const cases = (description.cases ?? [{ name: '' }]).flatMap(({ name, ...changes }) => {
-    refuseAlternatives(changes)
+    checkExclusiveSettings(changes)
     const settings = overrideExperimentSettings<ExperimentCaseSettings>(description, changes)
     const { varies, second } = findVaryingParameters(settings, description.vary)
-    if (second === null) return [caseOf(name, settings, varies)]
+    if (second === null) return [buildCase(name, settings, varies)]
     return parseSweepParameterValues(second, settings[second] ?? []).map((value) => {
       const phrase = SWEEP_PARAMETERS[second].phrase(value)
-      return caseOf(name === '' ? phrase : `${name}, ${phrase}`, { ...settings, [second]: value }, varies)
+      return buildCase(name === '' ? phrase : `${name}, ${phrase}`, { ...settings, [second]: value }, varies)
     })
   })
   const repeated = cases.find(({ name }, i) => cases.findIndex((other) => other.name === name) < i)
@@ -197,7 +200,7 @@ function casesOf(description: ExperimentDescription): ExperimentCase[] {
   return cases
 }
 
-function refuseAlternatives(settings: ExperimentCaseSettings): void {
+function checkExclusiveSettings(settings: ExperimentCaseSettings): void {
   for (const [one, other] of MUTUALLY_EXCLUSIVE_SETTINGS)
     if (settings[one] !== undefined && settings[other] !== undefined)
       throw new ExperimentError(`${one} and ${other} exclude each other; give only one`)
@@ -217,18 +220,18 @@ function findVaryingParameters(settings: ExperimentCaseSettings, chosen: SweepPa
   return { varies, second: lists.find((name) => name !== varies) ?? null }
 }
 
-function caseOf(
+function buildCase(
   name: string,
   settings: ExperimentCaseSettings,
   varies: SweepParameterName | null,
 ): ExperimentCase {
   const points =
     varies === null
-      ? [pointOf(settings, null)]
+      ? [buildPoint(settings, null)]
       : parseSweepParameterValues(varies, settings[varies] ?? []).map((x) =>
-          pointOf({ ...settings, [varies]: x }, x),
+          buildPoint({ ...settings, [varies]: x }, x),
         )
-  const show = settings.show ?? usualMetricsAt(points)
+  const show = settings.show ?? defaultMetrics(points)
   if (
     show.includes('relative-throughput') &&
     points.some((point) => valuesPerSecondOfReplica(point) === null)
@@ -238,7 +241,7 @@ function caseOf(
 }
 
 /** Reads and writes are shown apart, because a median of both would hide the rarer kind. */
-function usualMetricsAt(points: readonly MeasurementPoint[]): MetricName[] {
+function defaultMetrics(points: readonly MeasurementPoint[]): MetricName[] {
   const hasFaults = points.some(({ faults }) => faults.length > 0)
   if (!hasFaults && points.every(({ loop }) => loop.type === 'closed')) return ['throughput']
   const shares = points.map(({ workload }) => workloadReadFraction(workload))
@@ -248,18 +251,18 @@ function usualMetricsAt(points: readonly MeasurementPoint[]): MetricName[] {
   return hasFaults ? metrics.filter((metric) => metric.endsWith('p99')) : metrics
 }
 
-function pointOf(settings: ExperimentCaseSettings, x: number | null): MeasurementPoint {
-  const number = (name: SweepParameterName) => {
+function buildPoint(settings: ExperimentCaseSettings, x: number | null): MeasurementPoint {
+  const parameter = (name: SweepParameterName) => {
     const given = settings[name]
     return given === undefined ? null : (parseSweepParameterValues(name, given)[0] ?? null)
   }
-  const replicas = number('replicas') ?? 3
-  const clients = number('clients') ?? (settings.route === 'own' ? replicas : 1)
+  const replicas = parameter('replicas') ?? 3
+  const clients = parameter('clients') ?? (settings.route === 'own' ? replicas : 1)
   const network = parseNetworkConditions({
     replicas,
     clients,
-    delayMs: number('delay') ?? 0,
-    megabits: number('bandwidth'),
+    delayMs: parameter('delay') ?? 0,
+    megabits: parameter('bandwidth'),
     sites: settings.site ?? [],
     links: settings.link ?? [],
   })
@@ -271,18 +274,18 @@ function pointOf(settings: ExperimentCaseSettings, x: number | null): Measuremen
   const syncDelaysMs = parseSlowDisks(settings.disk ?? [], replicas)
   if (hasSlowDisk({ syncDelaysMs }) && (settings.durability ?? 'durable') !== 'durable')
     throw new ExperimentError('disk: only durable writes wait for the disk; leave durability out')
-  const perSecond = number('rate')
-  const outstanding = number('outstanding') ?? 64
+  const perSecond = parameter('rate')
+  const outstanding = parameter('outstanding') ?? 64
   if (perSecond === null && outstanding < clients)
     throw new ExperimentError(`outstanding: each of the ${clients} clients needs at least one request`)
   const hasFarHosts = (settings.link ?? []).length > 0 && network.links.some(({ delayMs }) => delayMs > 0)
   return {
     x,
     replicas,
-    chains: number('chains') ?? 1,
+    chains: parameter('chains') ?? 1,
     durability: settings.durability ?? 'durable',
-    cpuPercent: number('cpu'),
-    workload: workloadOf(settings, number),
+    cpuPercent: parameter('cpu'),
+    workload: buildWorkload(settings, parameter),
     loop:
       perSecond === null
         ? { type: 'closed', outstanding }
@@ -296,18 +299,18 @@ function pointOf(settings: ExperimentCaseSettings, x: number | null): Measuremen
   }
 }
 
-function workloadOf(
+function buildWorkload(
   settings: ExperimentCaseSettings,
-  number: (name: SweepParameterName) => number | null,
+  parameter: (name: SweepParameterName) => number | null,
 ): WorkloadSpec {
-  const valueBytes = number('values') ?? (settings.ycsb === undefined ? 100 : 1000)
+  const valueBytes = parameter('values') ?? (settings.ycsb === undefined ? 100 : 1000)
   const recordCount =
-    number('records') ?? Math.min(RECORD_COUNT_DEFAULT, Math.ceil(DEFAULT_DATA_BYTES / valueBytes))
+    parameter('records') ?? Math.min(RECORD_COUNT_DEFAULT, Math.ceil(DEFAULT_DATA_BYTES / valueBytes))
   if (recordCount * valueBytes > DATA_BYTES_MAX)
     throw new ExperimentError(`records and values make more than ${DATA_BYTES_MAX / 1e9} GB for each replica`)
   const workload =
     settings.ycsb === undefined
-      ? readWriteWorkload(number('reads') ?? 95, { valueBytes, recordCount })
+      ? readWriteWorkload(parameter('reads') ?? 95, { valueBytes, recordCount })
       : ycsbWorkload(settings.ycsb, { valueBytes, recordCount })
   const { keys: type } = settings
   if (type === undefined) return workload

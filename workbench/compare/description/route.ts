@@ -10,25 +10,27 @@ import {
 
 /**
  * Returns the positions of the replicas that a client asks, if any replica can take the request. A client
- * whose site has replicas asks only those.
+ * whose site has replicas asks only those. `seeksFastest` lets the client choose by measured latency.
  */
 export function replicaIndexesServingClient(contender: Contender, point: MeasurementPoint, client: number) {
   const { route, replicas, network } = point
-  const all = Array.from({ length: replicas }, (_, position) => position).slice(
-    sparesLeader(contender, point) ? 1 : 0,
-  )
+  const firstPosition = sparesLeader(contender, point) ? 1 : 0
+  const eligible = Array.from({ length: replicas }, (_, position) => position).slice(firstPosition)
   if (route === 'own')
-    return { positions: all.includes(client % replicas) ? [client % replicas] : all, seeksFastest: false }
+    return {
+      positions: eligible.includes(client % replicas) ? [client % replicas] : eligible,
+      seeksFastest: false,
+    }
   const site = network.sites[clientNameAtIndex(client)]
-  const inSite = all.filter(
+  const inSite = eligible.filter(
     (position) => site !== undefined && network.sites[replicaNameAtIndex(position)] === site,
   )
-  const candidates = inSite.length > 0 ? inSite : all
+  const candidates = inSite.length > 0 ? inSite : eligible
   if (route === 'spread') return { positions: candidates, seeksFastest: false }
   const delayTo = (position: number) =>
     findLinkConditions(network, { from: clientNameAtIndex(client), to: replicaNameAtIndex(position) }).delayMs
-  const lowest = Math.min(...candidates.map(delayTo))
-  const positions = candidates.filter((position) => delayTo(position) === lowest)
+  const lowestDelayMs = Math.min(...candidates.map(delayTo))
+  const positions = candidates.filter((position) => delayTo(position) === lowestDelayMs)
   // A client that seeks the fastest replica sends one request in 64 to any replica. If some replica is far,
   // those requests would decide the p99.
   return { positions, seeksFastest: positions.length === replicas }

@@ -4,8 +4,8 @@
  */
 import { Worker } from 'node:worker_threads'
 
-/** The shared cell holds the time to ring, in nanoseconds of `process.hrtime`, or 0 for never. */
-const SLEEPER = `
+/** The shared cell holds the time to fire, in nanoseconds of `process.hrtime`, or 0 for never. */
+const TIMER_THREAD_SOURCE = `
   const { parentPort, workerData: cell } = require('node:worker_threads')
   for (;;) {
     const atNs = Atomics.load(cell, 0)
@@ -14,29 +14,29 @@ const SLEEPER = `
     else if (Atomics.compareExchange(cell, 0, atNs, 0n) === atNs) parentPort.postMessage(null)
   }`
 
-/** A core wakes slowly from a long sleep. So the alarm then rings early, and the caller sets it again. */
+/** A core wakes slowly from a long sleep. So the timer then fires early, and the caller sets it again. */
 const LONG_SLEEP_MS = 1.5
 const WAKING_MS = 0.6
 
-/** The clock of an alarm. */
+/** Returns the time on the clock that a `PreciseTimer` uses. */
 export const preciseNowMs = (): number => Number(process.hrtime.bigint()) / 1e6
 
 export class PreciseTimer {
   readonly #cell = new BigInt64Array(new SharedArrayBuffer(8))
   #atMs = Number.POSITIVE_INFINITY
 
-  /** The alarm does not keep the process alive. */
-  constructor(ring: () => void) {
-    new Worker(SLEEPER, { eval: true, workerData: this.#cell })
+  /** The timer does not keep the process alive. */
+  constructor(onFire: () => void) {
+    new Worker(TIMER_THREAD_SOURCE, { eval: true, workerData: this.#cell })
       .on('message', () => {
         this.#atMs = Number.POSITIVE_INFINITY
-        ring()
+        onFire()
       })
       .unref()
   }
 
-  /** Makes the alarm ring once, at this time or earlier. */
-  ringBy(dueMs: number): void {
+  /** Makes the timer fire once, at this time or earlier. */
+  fireBy(dueMs: number): void {
     const atMs = dueMs - preciseNowMs() > LONG_SLEEP_MS ? dueMs - WAKING_MS : dueMs
     if (atMs >= this.#atMs) return
     this.#atMs = atMs

@@ -1,6 +1,7 @@
 /**
- * Leads the connections of a caller through the relay. A caller's `via` is the beginning of the paths of its
- * Unix sockets there. Servers announce their real addresses, so the address is replaced when it is dialled.
+ * Routes outgoing connections through the relay. The relay has one Unix socket for each caller (a server or a
+ * client) and target port. `via` is the path prefix of one caller's sockets. Servers announce their real
+ * addresses, so this file patches `Socket.prototype.connect` to replace the address when it is dialled.
  */
 import { existsSync } from 'node:fs'
 import { Socket } from 'node:net'
@@ -12,21 +13,21 @@ let isRedirecting = false
 /**
  * Makes this process dial the relay for every port that the relay carries.
  *
- * @param via - the caller that this process is. With null, the process has several callers, and each of them
+ * @param via - this process's path prefix. With null, the process has several callers, and each of them
  * gives its `via` in place of the host.
  */
 export function redirectDialsToRelay(via: string | null): void {
   if (isRedirecting) return
   isRedirecting = true
-  const direct = Socket.prototype.connect
-  Socket.prototype.connect = function connect(this: Socket, ...given: unknown[]) {
+  const originalConnect = Socket.prototype.connect
+  Socket.prototype.connect = function connect(this: Socket, ...args: unknown[]) {
     // `net.connect` passes its arguments as one array.
-    const [target] = given.flat() as [{ host?: string; port?: number } | undefined]
+    const [target] = args.flat() as [{ host?: string; port?: number } | undefined]
     const caller = target?.host?.startsWith('/') ? target.host : via
     if (caller !== null && target?.port !== undefined) {
       const path = relaySocketPath(caller, target.port)
       if (existsSync(path)) Object.assign(target, { path })
     }
-    return Reflect.apply(direct, this, given)
+    return Reflect.apply(originalConnect, this, args)
   }
 }

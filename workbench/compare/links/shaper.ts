@@ -16,8 +16,8 @@ interface Stream {
   /** The bytes that wait for bandwidth. */
   unsentBytes: number
   /** The pieces that wait for their delay to end, and their size. */
-  readonly flying: { readonly bytes: Buffer | null; readonly arrivalMs: number }[]
-  flyingBytes: number
+  readonly inFlight: { readonly bytes: Buffer | null; readonly arrivalMs: number }[]
+  inFlightBytes: number
 }
 
 /** Some bytes of a stream, or null for its end. */
@@ -27,7 +27,7 @@ interface Piece {
 }
 
 /**
- * The alarm is set this much too early, because it takes about so long to wake two threads. What is due
+ * The timer is set this much too early, because it takes about so long to wake two threads. What is due
  * within this time is delivered at once.
  */
 const EARLY_MS = 0.1
@@ -45,7 +45,7 @@ export class TrafficShaper {
   /** The streams that have bytes on their way. */
   readonly #busy = new Set<Stream>()
   readonly #bandwidth = new BandwidthLimiter<Piece>((piece, atMs) => this.#onSent(piece, atMs))
-  readonly #alarm = new PreciseTimer(() => this.#deliver())
+  readonly #timer = new PreciseTimer(() => this.#deliver())
 
   /** The new network also applies to open connections. Their bytes stay in order. */
   setNetwork(network: NetworkConditions): void {
@@ -73,14 +73,14 @@ export class TrafficShaper {
       delayMs: 0,
       bytesPerMsMax: 0,
       unsentBytes: 0,
-      flying: [],
-      flyingBytes: 0,
+      inFlight: [],
+      inFlightBytes: 0,
     }
     this.#configure(stream)
     this.#streams.add(stream)
     source.on('data', (chunk: Buffer) => this.#onData(stream, chunk))
-    sink.on('drain', () => holdBack(stream))
-    sink.on('close', () => holdBack(stream))
+    sink.on('drain', () => applyBackpressure(stream))
+    sink.on('close', () => applyBackpressure(stream))
     return () => {
       this.#bandwidth.send(flow, { item: { stream, bytes: null }, bytes: 0 }, preciseNowMs())
       this.#deliver()
@@ -101,38 +101,38 @@ export class TrafficShaper {
       this.#bandwidth.send(stream.flow, { item: { stream, bytes }, bytes: bytes.length }, atMs)
     }
     this.#deliver()
-    holdBack(stream)
+    applyBackpressure(stream)
   }
 
   #onSent({ stream, bytes }: Piece, atMs: number): void {
     stream.unsentBytes -= bytes?.length ?? 0
-    stream.flyingBytes += bytes?.length ?? 0
-    stream.flying.push({ bytes, arrivalMs: atMs + stream.delayMs })
+    stream.inFlightBytes += bytes?.length ?? 0
+    stream.inFlight.push({ bytes, arrivalMs: atMs + stream.delayMs })
     this.#busy.add(stream)
   }
 
-  /** Writes what has arrived, and sets the alarm for the rest. */
+  /** Writes what has arrived, and sets the timer for the rest. */
   #deliver(): void {
     const atMs = preciseNowMs()
     this.#bandwidth.advance(atMs)
     let nextMs = this.#bandwidth.nextMs
     for (const stream of this.#busy) {
       this.#deliverUntil(stream, atMs + EARLY_MS)
-      const [next] = stream.flying
+      const [next] = stream.inFlight
       if (next === undefined) this.#busy.delete(stream)
       else nextMs = Math.min(nextMs, next.arrivalMs - EARLY_MS)
-      holdBack(stream)
+      applyBackpressure(stream)
     }
-    this.#alarm.ringBy(nextMs)
+    this.#timer.fireBy(nextMs)
   }
 
   #deliverUntil(stream: Stream, untilMs: number): void {
-    const { flying, sink } = stream
-    const waiting = flying.findIndex(({ arrivalMs }) => arrivalMs > untilMs)
+    const { inFlight, sink } = stream
+    const waiting = inFlight.findIndex(({ arrivalMs }) => arrivalMs > untilMs)
     if (waiting === 0) return
     sink.cork()
-    for (const { bytes } of flying.splice(0, waiting === -1 ? flying.length : waiting)) {
-      stream.flyingBytes -= bytes?.length ?? 0
+    for (const { bytes } of inFlight.splice(0, waiting === -1 ? inFlight.length : waiting)) {
+      stream.inFlightBytes -= bytes?.length ?? 0
       if (bytes === null) {
         this.#streams.delete(stream)
         sink.end()
@@ -145,10 +145,10 @@ export class TrafficShaper {
 /**
  * Stops reading from a sender that is faster than its link or its receiver, and goes on when there is room.
  */
-function holdBack({ source, sink, unsentBytes, flyingBytes, bytesPerMsMax }: Stream): void {
+function applyBackpressure({ source, sink, unsentBytes, inFlightBytes, bytesPerMsMax }: Stream): void {
   const isFull =
     unsentBytes > bytesPerMsMax * UNSENT_MS_MAX ||
-    unsentBytes + flyingBytes > WINDOW_BYTES ||
+    unsentBytes + inFlightBytes > WINDOW_BYTES ||
     sink.writableNeedDrain
   if (isFull) source.pause()
   else source.resume()

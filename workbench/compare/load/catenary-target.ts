@@ -35,8 +35,8 @@ export async function openCatenaryLoadTarget(
     newId: () => engine.newId(),
     chains: () => engine.chains,
     submit: (operation, done) => {
-      const callbacks = waiterOf(done)
-      if (!beginsFastRead(engine, operation, callbacks)) engine.submit(operation, callbacks)
+      const callbacks = toEngineCallbacks(done)
+      if (!tryFastRead(engine, operation, callbacks)) engine.submit(operation, callbacks)
     },
   }
   return {
@@ -45,8 +45,8 @@ export async function openCatenaryLoadTarget(
   }
 }
 
-/** Sends a strong read of one key on the fast path, as `client.get` does. */
-function beginsFastRead(
+/** Sends a strong read of one key on the fast path, as `client.get` does. Returns whether it was sent. */
+function tryFastRead(
   engine: ClientEngine,
   operation: SubmittedOperation,
   callbacks: FastReadCallbacks,
@@ -60,7 +60,7 @@ function beginsFastRead(
  * An overloaded client rejects an operation synchronously, but `done` must not be called from inside
  * `submit`.
  */
-const waiterOf = (done: LoadOperationCallback): FastReadCallbacks => ({
+const toEngineCallbacks = (done: LoadOperationCallback): FastReadCallbacks => ({
   done: () => done(null),
   found: () => done(null),
   failed: ({ message }) => queueMicrotask(() => done(message)),

@@ -13,7 +13,7 @@ type SliceCallbacks = Pick<LoadRunnerOptions, 'onBegin' | 'onEnd'>
 export interface LoadGenerator {
   /** Writes the records of a workload through the first client. */
   fill(clients: readonly LoadTargetSpec[], workload: WorkloadSpec): Promise<void>
-  run(clients: readonly LoadTargetSpec[], load: LoadSpec, moments?: SliceCallbacks): Promise<LoadResult>
+  run(clients: readonly LoadTargetSpec[], load: LoadSpec, callbacks?: SliceCallbacks): Promise<LoadResult>
   /** Never throws. */
   end(): Promise<void>
 }
@@ -31,20 +31,21 @@ export function startLoadGenerator(): LoadGenerator {
     child.once('exit', (code, signal) => resolve(signal ?? `status ${code}`))
     child.on('error', ({ message }) => resolve(message))
   })
-  const ask = (request: LoadProcessRequest, { onBegin, onEnd }: SliceCallbacks = {}) =>
+  const sendRequest = (request: LoadProcessRequest, { onBegin, onEnd }: SliceCallbacks = {}) =>
     new Promise<LoadResult | null>((resolve, reject) => {
       onMessage = (message) => {
         if (message.type === 'done') resolve(message.result)
         else if (message.type === 'failed') reject(new Error(message.message))
-        else (message.type === 'began' ? onBegin : onEnd)?.()
+        else if (message.type === 'began') onBegin?.()
+        else onEnd?.()
       }
       void exited.then((how) => reject(new Error(`the load generator has ended (${how})`)))
       child.send(request, () => {}) // if this fails, the process has exited
     })
   return {
-    fill: async (clients, workload) => void (await ask({ type: 'fill', clients, workload })),
-    async run(clients, load, moments) {
-      const result = await ask({ type: 'run', clients, load }, moments)
+    fill: async (clients, workload) => void (await sendRequest({ type: 'fill', clients, workload })),
+    async run(clients, load, callbacks) {
+      const result = await sendRequest({ type: 'run', clients, load }, callbacks)
       if (result === null) throw new Error('the load generator sent no result')
       return result
     },

@@ -1,6 +1,6 @@
 /**
  * The process of a load generator. Its parent sends it one request at a time. It keeps its connections and
- * its stream of operations for as long as the requests name the same ones.
+ * its operation generator for as long as the requests name the same ones.
  */
 import { Rng } from '../../sim/kernel/rng.ts'
 import { WorkloadOperationGenerator } from '../workload/operation-generator.ts'
@@ -26,14 +26,14 @@ const sendToParent = (message: LoadProcessReply) =>
   void process.send?.(message, undefined, undefined, () => {})
 
 let connected = { key: '', targets: [] as readonly LoadTarget[] }
-let streaming: { key: string; generator: WorkloadOperationGenerator } | null = null
+let cachedGenerator: { key: string; generator: WorkloadOperationGenerator } | null = null
 
 async function disconnect(): Promise<void> {
   await Promise.all(connected.targets.map((target) => target.close()))
   connected = { key: '', targets: [] }
 }
 
-async function targetsOf(clients: readonly LoadTargetSpec[]): Promise<readonly LoadTarget[]> {
+async function connectTo(clients: readonly LoadTargetSpec[]): Promise<readonly LoadTarget[]> {
   const key = JSON.stringify(clients)
   if (connected.key !== key) {
     await disconnect()
@@ -42,21 +42,21 @@ async function targetsOf(clients: readonly LoadTargetSpec[]): Promise<readonly L
   return connected.targets
 }
 
-function streamOf({ workload, seed }: LoadSpec): WorkloadOperationGenerator {
+function generatorFor({ workload, seed }: LoadSpec): WorkloadOperationGenerator {
   const key = JSON.stringify(workload)
-  if (streaming?.key !== key)
-    streaming = { key, generator: new WorkloadOperationGenerator(workload, new Rng(seed)) }
-  return streaming.generator
+  if (cachedGenerator?.key !== key)
+    cachedGenerator = { key, generator: new WorkloadOperationGenerator(workload, new Rng(seed)) }
+  return cachedGenerator.generator
 }
 
-async function work(request: LoadProcessRequest): Promise<LoadResult | null> {
-  const targets = await targetsOf(request.clients)
+async function handleRequest(request: LoadProcessRequest): Promise<LoadResult | null> {
+  const targets = await connectTo(request.clients)
   if (request.type === 'fill') {
     for (const target of targets.slice(0, 1)) await insertInitialRecords(target, request.workload)
     return null
   }
   const result = await runLoad(request.load, targets, {
-    generator: streamOf(request.load),
+    generator: generatorFor(request.load),
     onBegin: () => sendToParent({ type: 'began' }),
     onEnd: () => sendToParent({ type: 'ended' }),
   })
@@ -68,7 +68,7 @@ async function work(request: LoadProcessRequest): Promise<LoadResult | null> {
 process.once('disconnect', () => process.exit(0))
 process.on('SIGINT', () => {}) // Ctrl-C reaches all processes; this one is ended by its parent
 process.on('message', (request: LoadProcessRequest) => {
-  work(request).then(
+  handleRequest(request).then(
     (result) => sendToParent({ type: 'done', result }),
     (error: unknown) =>
       sendToParent({ type: 'failed', message: error instanceof Error ? error.message : String(error) }),

@@ -4,8 +4,8 @@ import { replicaNameAtIndex } from '../description/network.ts'
  * Describes how the members of a system differ from the positions that they had. Returns null if they do not.
  *
  * @example
- * describeReplicaOrderChange(['b', 'a', 'c'], ['c', 'a']) // 'the members were n3, n2, with the head or leader
- * first'
+ * describeReplicaOrderChange(['b', 'a', 'c'], ['c', 'a'])
+ * // 'the members were n3, n2, with the head or leader first'
  */
 export function describeReplicaOrderChange(
   positions: readonly string[],

@@ -20,6 +20,7 @@ import type {
 const AFTER_ERROR_MS = 10
 /** After the end, an open loop still sends its late requests for this long. */
 const CATCH_UP_MS = 100
+const FULL_WINDOW_POLL_MS = 0.1
 /** The wait for the last answers ends when none has come for this long, plus the lead-in. */
 const SILENCE_MS = 2000
 /** A closed loop begins its measurement after this time even if some first requests have no answer. */
@@ -135,7 +136,8 @@ export class TimeSliceLoadRunner {
     let dueMs = Number.POSITIVE_INFINITY
     for (const { arrivals, free } of this.#lanes) {
       // A full window may have room again at any time, so its caller looks again soon.
-      const atMs = free.length > 0 ? arrivals.dueMs : Math.max(arrivals.dueMs, this.#clock.now() + 0.1)
+      const atMs =
+        free.length > 0 ? arrivals.dueMs : Math.max(arrivals.dueMs, this.#clock.now() + FULL_WINDOW_POLL_MS)
       if (arrivals.dueMs < this.#tally.endMs) dueMs = Math.min(dueMs, atMs)
     }
     return dueMs
@@ -159,7 +161,7 @@ export class TimeSliceLoadRunner {
 
   /** Ends the load, if it has not ended by itself, and returns its figures. */
   finish(): TimeSliceLoadStatistics {
-    this.#giveUp()
+    this.#becomeDrained()
     return this.#tally.figures()
   }
 
@@ -173,7 +175,7 @@ export class TimeSliceLoadRunner {
     const { startGapMs = 0 } = this.#load
     for (const [i, slot] of this.#slots.entries())
       if (i * startGapMs < 1) this.#issue(slot, this.#generator.next(), nowMs)
-      else this.#clock.after(i * startGapMs, () => this.#goOn(slot, this.#clock.now()))
+      else this.#clock.after(i * startGapMs, () => this.#issueNext(slot, this.#clock.now()))
   }
 
   #addLanes(loop: OpenOrClosedLoop & { type: 'open' }): void {
@@ -238,17 +240,17 @@ export class TimeSliceLoadRunner {
     slot.update = null
     if (update !== null && error === null) return slot.target.submit(update, slot.done)
     const nowMs = this.#clock.now()
-    this.#count(slot, error, nowMs)
+    this.#recordOutcome(slot, error, nowMs)
     if (lane !== null) {
       lane.free.push(slot)
       this.#issueDueIn(lane, nowMs)
-    } else if (error === null) this.#goOn(slot, nowMs)
-    else this.#clock.after(AFTER_ERROR_MS, () => this.#goOn(slot, this.#clock.now()))
+    } else if (error === null) this.#issueNext(slot, nowMs)
+    else this.#clock.after(AFTER_ERROR_MS, () => this.#issueNext(slot, this.#clock.now()))
     if (this.#phase === 'extended') this.#endIfEnough()
-    else if (this.#phase === 'draining') this.#endIfAnswered()
+    else if (this.#phase === 'draining') this.#finishIfAllAnswered()
   }
 
-  #count(slot: Slot, error: string | null, nowMs: number): void {
+  #recordOutcome(slot: Slot, error: string | null, nowMs: number): void {
     slot.isBusy = false
     this.#inFlight--
     this.#answeredMs = nowMs
@@ -270,7 +272,7 @@ export class TimeSliceLoadRunner {
     return this.#firstInFlight === 0 && this.#endedWrites >= (this.#load.leadInWrites ?? 0)
   }
 
-  #goOn(slot: Slot, nowMs: number): void {
+  #issueNext(slot: Slot, nowMs: number): void {
     if (nowMs < this.#tally.endMs && this.#phase !== 'drained')
       this.#issue(slot, this.#generator.next(), nowMs)
   }
@@ -308,20 +310,20 @@ export class TimeSliceLoadRunner {
     this.issueDue()
     this.#clock.after(CATCH_UP_MS, () => {
       this.#countUnsent()
-      this.#endIfAnswered()
+      this.#finishIfAllAnswered()
     })
     this.#watchSilence()
-    this.#endIfAnswered()
+    this.#finishIfAllAnswered()
   }
 
   #watchSilence(): void {
     const leftMs = this.#answeredMs + SILENCE_MS + this.#load.leadInMs - this.#clock.now()
-    if (leftMs < 1) this.#giveUp()
+    if (leftMs < 1) this.#becomeDrained()
     else if (this.#phase === 'draining') this.#clock.after(leftMs, () => this.#watchSilence())
   }
 
-  #endIfAnswered(): void {
-    if (this.#inFlight === 0 && this.nextDueMs === Number.POSITIVE_INFINITY) this.#giveUp()
+  #finishIfAllAnswered(): void {
+    if (this.#inFlight === 0 && this.nextDueMs === Number.POSITIVE_INFINITY) this.#becomeDrained()
   }
 
   #countUnsent(): void {
@@ -333,7 +335,7 @@ export class TimeSliceLoadRunner {
       }
   }
 
-  #giveUp(): void {
+  #becomeDrained(): void {
     if (this.#phase === 'drained') return
     this.#phase = 'drained'
     this.#countUnsent()

@@ -46,7 +46,7 @@ class Outcomes {
 export class RequestTally {
   #measureMs: number
   readonly #enough: LoadSpec['enough']
-  readonly #isOpen: boolean
+  readonly #isOpenLoop: boolean
   readonly #intervalMs: number
   readonly #total = new Outcomes()
   readonly #timeline: readonly Outcomes[] | null
@@ -59,7 +59,7 @@ export class RequestTally {
     const intervals = Math.min(INTERVALS_MAX, Math.max(1, Math.round(measureMs / INTERVAL_MS)))
     this.#measureMs = enough?.msMax ?? measureMs
     this.#enough = enough
-    this.#isOpen = loop.type === 'open'
+    this.#isOpenLoop = loop.type === 'open'
     this.#intervalMs = measureMs / intervals
     this.#timeline = hasTimeline ? Array.from({ length: intervals }, () => new Outcomes()) : null
   }
@@ -91,7 +91,7 @@ export class RequestTally {
   }
 
   failed(request: RequestTimingSample, nowMs: number): void {
-    this.#add(request, this.#isOpen ? nowMs - request.startedMs : null, true)
+    this.#add(request, this.#isOpenLoop ? nowMs - request.startedMs : null, true)
   }
 
   /**
@@ -104,7 +104,7 @@ export class RequestTally {
   figures(): TimeSliceLoadStatistics {
     const atMs = (i: number) => Math.round(i * this.#intervalMs)
     return {
-      perSecond: Math.round((this.#succeeded / this.#measureMs) * 1e5) / 100,
+      perSecond: Math.round((this.#succeeded / this.#measureMs) * 1e5) / 100, // with two decimal places
       ...this.#total.summary(),
       ...(!this.hasEnough && { isCapped: true }),
       timeline: this.#timeline?.map((interval, i) => ({ atMs: atMs(i), ...interval.summary() })) ?? null,
@@ -118,7 +118,7 @@ export class RequestTally {
    */
   #shareInSlice(startedMs: number, endedMs: number): number {
     const { endMs } = this
-    if (this.#isOpen || endedMs === startedMs) return endedMs >= this.#beginMs && endedMs < endMs ? 1 : 0
+    if (this.#isOpenLoop || endedMs === startedMs) return endedMs >= this.#beginMs && endedMs < endMs ? 1 : 0
     const insideMs = Math.min(endedMs, endMs) - Math.max(startedMs, this.#beginMs)
     return insideMs > 0 ? insideMs / (endedMs - startedMs) : 0
   }

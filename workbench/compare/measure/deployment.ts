@@ -12,12 +12,13 @@ import type { LoadTargetSpec } from '../load/target.ts'
 import { readLiveThreadsTotalCpuUs } from '../process-cpu.ts'
 import type { RunningSystemUnderTest } from '../systems/system.ts'
 
-const PLAIN: NetworkConditions = { links: [], bandwidths: {}, sites: {} }
+const UNSHAPED_NETWORK: NetworkConditions = { links: [], bandwidths: {}, sites: {} }
 /** A system that has lost a member without a fault gets this long to become whole again. */
 const RECOVERY_TIMEOUT_MS = 15_000
 const POLL_MS = 100
 /**
- * A system has settled when its servers together use less than this share of a core, beside their heartbeats.
+ * A system has settled when its servers together use less than this share of a core, plus `HEARTBEAT_SHARE`
+ * for each member.
  */
 const SETTLED_SHARE = 0.25
 const HEARTBEAT_SHARE = 0.04
@@ -32,11 +33,11 @@ export class BenchmarkDeployment {
   readonly #signal: AbortSignal
   /** The servers that are `n1`, `n2`, ... now. */
   #members: readonly string[] = []
-  #network = PLAIN
+  #network = UNSHAPED_NETWORK
   #syncDelaysMs: readonly number[] = []
   #quota: CpuQuotaGroups | null = null
   #cpuPercent: number | null = null
-  readonly #slowed = new Map<number, () => void>()
+  readonly #stopThrottleByPid = new Map<number, () => void>()
   /** The last known CPU time of each server. A server that was killed keeps it. */
   readonly #cpuUs = new Map<string, number>()
   /** The records that the system holds. */
@@ -83,7 +84,7 @@ export class BenchmarkDeployment {
       for (const { name, pid } of this.system.servers) this.#quota.limit(name, pid, cpuPercent)
     }
     this.#cpuPercent = cpuPercent
-    this.#network = point?.network ?? PLAIN
+    this.#network = point?.network ?? UNSHAPED_NETWORK
     this.#syncDelaysMs = point?.syncDelaysMs ?? []
     await this.#applyToPositions()
   }
@@ -139,10 +140,10 @@ export class BenchmarkDeployment {
     const server = this.system.servers.find(({ name }) => name === this.#members[fault.replica])
     const { name = '', pid = 0 } = server ?? {}
     if (pid <= 0) throw new Error(`${replicaNameAtIndex(fault.replica)} has no process`)
-    this.#slowed.get(pid)?.()
-    this.#slowed.delete(pid)
-    if (fault.type === 'slow') return void this.#slowed.set(pid, throttleProcess(pid, fault))
-    this.cpuUs()
+    this.#stopThrottleByPid.get(pid)?.()
+    this.#stopThrottleByPid.delete(pid)
+    if (fault.type === 'slow') return void this.#stopThrottleByPid.set(pid, throttleProcess(pid, fault))
+    this.cpuUs() // remembers the CPU time, which cannot be read after the kill
     process.kill(pid, 'SIGKILL')
     this.#quota?.raise(name)
   }
@@ -151,8 +152,8 @@ export class BenchmarkDeployment {
    * Lets the processes run freely again. It is synchronous, so that it can be called when the program exits.
    */
   release(): void {
-    for (const resume of this.#slowed.values()) resume()
-    this.#slowed.clear()
+    for (const resume of this.#stopThrottleByPid.values()) resume()
+    this.#stopThrottleByPid.clear()
     this.#liftQuota()
   }
 

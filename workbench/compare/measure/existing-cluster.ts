@@ -29,7 +29,16 @@ import { ycsbKeyName } from '../workload/fnv-hash.ts'
 export type ExistingClusterOptions = SerializableConnectOptions
 
 /** The settings that need processes of our own. */
-const OF_OWN_PROCESSES = ['cpu', 'delay', 'bandwidth', 'site', 'link', 'disk', 'slow', 'kill'] as const
+const SETTINGS_NEEDING_OWN_PROCESSES = [
+  'cpu',
+  'delay',
+  'bandwidth',
+  'site',
+  'link',
+  'disk',
+  'slow',
+  'kill',
+] as const
 const DELETES_AT_ONCE = 1000
 /**
  * The writes of a load generator that was interrupted get this long to arrive before the keys are deleted.
@@ -46,10 +55,10 @@ export async function adaptExperimentToExistingCluster(
   cluster: ExistingClusterOptions,
   description: ExperimentDescription,
 ): Promise<ExperimentDescription> {
-  refuseOwnProcesses(description)
-  const client = await reach(cluster)
+  checkNeedsNoOwnProcesses(description)
+  const client = await connectToCluster(cluster)
   try {
-    return fitted(description, await fetchClusterFacts(client))
+    return fitToCluster(description, await fetchClusterFacts(client))
   } finally {
     await client.close()
   }
@@ -65,18 +74,18 @@ export async function withExistingCluster(
   { experiment, recorder }: { readonly experiment: Experiment; readonly recorder: ResultsRecorder },
   work: (system: SystemUnderTest) => Promise<void>,
 ): Promise<void> {
-  refuseOwnProcesses(experiment.description)
-  const client = await reach(cluster)
+  checkNeedsNoOwnProcesses(experiment.description)
+  const client = await connectToCluster(cluster)
   try {
     const facts = await fetchClusterFacts(client)
     const protocols = experiment.contenders.map(({ name }) => name)
-    fitted({ ...experiment.description, protocols }, facts)
+    fitToCluster({ ...experiment.description, protocols }, facts) // only checks that it fits
     const prefix = `catenary-compare/${randomBytes(4).toString('hex')}/`
     // The key does not exist, so this only finds out whether the user may write there.
     await client.delete(prefix).catch(({ message }: Error) => {
       throw new ExperimentError(`servers: the load needs keys that begin with catenary-compare/: ${message}`)
     })
-    const start = async () => running(client, facts, { connect: cluster, prefix })
+    const start = async () => asRunningSystem(client, facts, { connect: cluster, prefix })
     try {
       await work({ refusal: () => null, missing: async () => null, start })
     } finally {
@@ -90,19 +99,19 @@ export async function withExistingCluster(
   }
 }
 
-function reach(cluster: ExistingClusterOptions): Promise<Client> {
+function connectToCluster(cluster: ExistingClusterOptions): Promise<Client> {
   return connect(cluster).catch(({ message }: Error) => {
     throw new ExperimentError(`servers: ${message}`)
   })
 }
 
-function refuseOwnProcesses(description: ExperimentDescription): void {
+function checkNeedsNoOwnProcesses(description: ExperimentDescription): void {
   const refuse = (what: string, why: string) => {
     throw new ExperimentError(`${what}: with --servers the cluster runs already, so ${why}`)
   }
   if (description.simulate) refuse('simulate', 'it cannot be simulated')
   for (const settings of [description, ...(description.cases ?? [])]) {
-    const name = OF_OWN_PROCESSES.find((one) => settings[one] !== undefined)
+    const name = SETTINGS_NEEDING_OWN_PROCESSES.find((one) => settings[one] !== undefined)
     if (name !== undefined) refuse(name, 'its machines and links cannot be changed; leave this out')
     if (settings.route === 'own')
       refuse('route', 'clients cannot have a replica of their own; use spread or nearest')
@@ -133,7 +142,8 @@ async function fetchClusterFacts(client: Client) {
   }
 }
 
-function fitted(description: ExperimentDescription, facts: ClusterFacts): ExperimentDescription {
+/** Fills in the cluster's settings. Throws an `ExperimentError` if the description contradicts them. */
+function fitToCluster(description: ExperimentDescription, facts: ClusterFacts): ExperimentDescription {
   const { replication, replicas, chains, durability } = facts
   const fitting = CONTENDERS.filter(
     (one) => one.kind === 'catenary' && one.replication === replication && one.deployed === undefined,
@@ -153,10 +163,10 @@ function fitted(description: ExperimentDescription, facts: ClusterFacts): Experi
   return { ...description, protocols, replicas, chains, durability }
 }
 
-function running(
+function asRunningSystem(
   client: Client,
   facts: ClusterFacts,
-  way: Parameters<typeof catenaryLoadTargetSpec>[0],
+  connection: Parameters<typeof catenaryLoadTargetSpec>[0],
 ): RunningSystemUnderTest {
   const { version, replicas, replication, durability } = facts
   const { says, store } = CATENARY_DURABILITY_BY_LEVEL[durability]
@@ -177,7 +187,7 @@ function running(
     servers: [],
     members: async () =>
       servingMembersInOrder((await client.status({ timeoutMs: STATUS_MS })).map(({ status }) => status)),
-    target: (place) => catenaryLoadTargetSpec(way, { ...place, near: place.members }),
+    target: (place) => catenaryLoadTargetSpec(connection, { ...place, near: place.members }),
     stop: async () => {},
   }
 }

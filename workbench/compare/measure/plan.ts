@@ -3,7 +3,7 @@ import type { Contender } from '../description/contenders.ts'
 import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
 import { hasNoDelaysOrLimits } from '../description/network.ts'
 
-/** One line of the results. Each side has a load generator of its own. */
+/** A side is one contender, or the control. It has its own load generator and its own line in the results. */
 export interface PlannedSide {
   readonly contender: Contender
   readonly isControl: boolean
@@ -32,22 +32,26 @@ export function planMeasurementStages(
   const groups = groupsOf(experiment)
   const stages = Array.from({ length: experiment.starts }, (_, start) =>
     groups.flatMap((group) => {
-      const calm = group.filter(({ faults }) => faults.length === 0)
-      const [first, ...further] = group.filter(({ faults }) => faults.length > 0)
+      const faultFree = group.filter(({ faults }) => faults.length === 0)
+      const [firstFaulty, ...otherFaulty] = group.filter(({ faults }) => faults.length > 0)
       // A system changes while it runs, so every second start takes the points backwards.
-      const ordered = start % 2 === 0 ? calm : calm.reverse()
-      return [first === undefined ? ordered : [...ordered, first], ...further.map((point) => [point])].map(
-        (points) => ({ start, points, clusters: clustersOf(experiment.contenders, points, canDo) }),
-      )
+      const ordered = start % 2 === 0 ? faultFree : faultFree.reverse()
+      // A fault damages the cluster, so each point with faults ends its stage.
+      const firstStage = firstFaulty === undefined ? ordered : [...ordered, firstFaulty]
+      const laterStages = otherFaulty.map((point) => [point])
+      return [firstStage, ...laterStages].map((points) => ({
+        start,
+        points,
+        clusters: clustersOf(experiment.contenders, points, canDo),
+      }))
     }),
   )
   return stages.flat().filter(({ clusters }) => clusters.length > 0)
 }
 
 /**
- * Groups the points that need the same cluster. The relay of shaped links costs time, so a case that says
- * nothing about links does not share a cluster that has one. A delay of 0 passes the relay as its larger
- * neighbours do.
+ * Groups the points that need the same cluster. The relay of shaped links costs time, so cases with and
+ * without it never share a cluster. A point with a delay of 0 is grouped with the other delays of its case.
  */
 function groupsOf({ cases }: Experiment): MeasurementPoint[][] {
   return groupedBy(

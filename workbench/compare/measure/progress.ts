@@ -16,7 +16,9 @@ const KINDS = ['start', 'warm-up', 'slice'] as const
 
 const REPORT_EVERY_MS = 1000
 /** The first guesses have the same weight as measured steps of this total duration. */
-const TRUST_MS = 1000
+const PRIOR_WEIGHT_MS = 1000
+/** Rough guesses, which affect only the progress that is shown. */
+const GUESSES = { stageMs: 1000, processMs: 450, extraProcesses: 2, warmUpFactor: 1.1, sliceOverheadMs: 60 }
 
 /** The start of a stage includes the writing of its first records. */
 export const estimateStageStartupDuration = ({
@@ -24,18 +26,20 @@ export const estimateStageStartupDuration = ({
   points,
 }: MeasurementStage): StepDurationEstimate => ({
   kind: 'start',
-  guessedMs: 1000 + clusters.length * 450 * (2 + (points[0]?.replicas ?? 0)),
+  guessedMs:
+    GUESSES.stageMs +
+    clusters.length * GUESSES.processMs * (GUESSES.extraProcesses + (points[0]?.replicas ?? 0)),
 })
 
 export const estimateWarmUpDuration = (ms: number): StepDurationEstimate => ({
   kind: 'warm-up',
-  guessedMs: 1.1 * ms,
+  guessedMs: GUESSES.warmUpFactor * ms,
 })
 
 export function estimateTimeSliceDuration(point: MeasurementPoint): StepDurationEstimate {
   const { leadInMs, measureMs } = loadSpecForPoint(point, 0)
   // A slice may go on until it has enough requests. The steps that have been taken correct this guess.
-  return { kind: 'slice', guessedMs: 2 * leadInMs + measureMs + 60 }
+  return { kind: 'slice', guessedMs: 2 * leadInMs + measureMs + GUESSES.sliceOverheadMs }
 }
 
 function stepsOf(experiment: Experiment, stage: MeasurementStage): StepDurationEstimate[] {
@@ -43,8 +47,8 @@ function stepsOf(experiment: Experiment, stage: MeasurementStage): StepDurationE
     estimateWarmUpDuration(experiment.warmUpMs),
     ...points.map((point) => {
       const step = estimateTimeSliceDuration(point)
-      const warming = 2 * (levellingTurnsAt(point, experiment.warmUpMs)?.turnsMin ?? 0)
-      return { ...step, guessedMs: step.guessedMs * (warming + experiment.roundsAt(point)) }
+      const levellingSlices = 2 * (levellingTurnsAt(point, experiment.warmUpMs)?.turnsMin ?? 0)
+      return { ...step, guessedMs: step.guessedMs * (levellingSlices + experiment.roundsAt(point)) }
     }),
   ])
   return [estimateStageStartupDuration(stage), ...ofSides]
@@ -55,13 +59,20 @@ export class ProgressEstimator {
   readonly #beganMs = performance.now()
   /** The steps of each stage that has not ended. */
   readonly #stages: StepDurationEstimate[][]
-  readonly #past = KINDS.map((kind) => ({ kind, guessedMs: TRUST_MS, tookMs: TRUST_MS, inStageMs: 0 }))
+  /** Sums over the finished steps of each kind. `inStageMs` is the present stage's part of `guessedMs`. */
+  readonly #past = KINDS.map((kind) => ({
+    kind,
+    guessedMs: PRIOR_WEIGHT_MS,
+    tookMs: PRIOR_WEIGHT_MS,
+    inStageMs: 0,
+  }))
 
   constructor(experiment: Experiment, stages: readonly MeasurementStage[], recorder: ResultsRecorder) {
     this.#recorder = recorder
     this.#stages = stages.map((stage) => stepsOf(experiment, stage))
   }
 
+  /** Runs one step, and reports the progress while it runs. */
   async during<Result>(
     step: StepDurationEstimate,
     doing: string,

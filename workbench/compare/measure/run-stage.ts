@@ -52,7 +52,7 @@ export function runMeasurementStage(
 }
 
 class StageRun {
-  readonly #run: MeasurementContext
+  readonly #context: MeasurementContext
   readonly #stage: MeasurementStage
   readonly #progress: ProgressEstimator
   readonly #directory: string
@@ -61,7 +61,7 @@ class StageRun {
   readonly #reportedContenders = new Set<Contender>()
 
   constructor(run: MeasurementContext, stage: MeasurementStage, progress: ProgressEstimator) {
-    this.#run = run
+    this.#context = run
     this.#stage = stage
     this.#progress = progress
     mkdirSync(run.directory, { recursive: true })
@@ -69,29 +69,31 @@ class StageRun {
   }
 
   async run(): Promise<void> {
-    const { signal } = this.#run
+    const { signal } = this.#context
     const interrupt = () => {
       for (const { generator } of this.#clusters.flat()) void generator.end()
     }
     // The processes end by themselves when this one exits, but their groups and files would stay.
-    const leaveNothing = () => {
+    const cleanUp = () => {
       for (const { deployment } of this.#clusters.flat()) deployment.release()
       rmSync(this.#directory, { recursive: true, force: true, maxRetries: 3 })
     }
     signal.addEventListener('abort', interrupt)
-    process.on('exit', leaveNothing)
+    process.on('exit', cleanUp)
     try {
-      await this.#progress.during(estimateStageStartupDuration(this.#stage), this.#doing('starting'), () =>
-        this.#startAll(),
+      await this.#progress.during(
+        estimateStageStartupDuration(this.#stage),
+        this.#progressText('starting'),
+        () => this.#startAll(),
       )
-      this.#run.signal.throwIfAborted()
+      this.#context.signal.throwIfAborted()
       await this.#warmUp()
       for (const point of this.#stage.points) await this.#measureAt(point)
     } finally {
       await Promise.all(this.#clusters.flat().map((side) => this.#stop(side)))
       signal.removeEventListener('abort', interrupt)
-      process.off('exit', leaveNothing)
-      leaveNothing()
+      process.off('exit', cleanUp)
+      cleanUp()
     }
   }
 
@@ -100,8 +102,8 @@ class StageRun {
     return this.#clusters.flat().filter(({ deployment }) => !deployment.isStopped)
   }
 
-  #doing(what: string): string {
-    return `start ${this.#stage.start + 1} of ${this.#run.experiment.starts}: ${what}`
+  #progressText(what: string): string {
+    return `start ${this.#stage.start + 1} of ${this.#context.experiment.starts}: ${what}`
   }
 
   async #startAll(): Promise<void> {
@@ -109,7 +111,7 @@ class StageRun {
     const starter = async () => {
       for (
         let next = waiting.shift();
-        next !== undefined && !this.#run.signal.aborted;
+        next !== undefined && !this.#context.signal.aborted;
         next = waiting.shift()
       )
         await this.#start(...next)
@@ -125,7 +127,7 @@ class StageRun {
   }
 
   async #start(index: number, sides: readonly PlannedSide[]): Promise<void> {
-    const { recorder, signal, systemOf, startGenerator } = this.#run
+    const { recorder, signal, systemOf, startGenerator } = this.#context
     const [{ contender, points = [] } = {}] = sides
     const [point] = points
     if (contender === undefined || point === undefined) return
@@ -154,7 +156,7 @@ class StageRun {
       for (const { contender: named } of sides)
         recorder.system({ ...system.record, id: named.name, title: named.title })
     } catch (error) {
-      this.#report(sides, 'did not start', error)
+      this.#reportProblem(sides, 'did not start', error)
     }
   }
 
@@ -173,7 +175,7 @@ class StageRun {
   }
 
   async #warmUp(): Promise<void> {
-    const { warmUpMs } = this.#run.experiment
+    const { warmUpMs } = this.#context.experiment
     // A system that serves two sides must not get twice the warm-up.
     const sharing = (side: LiveSide) => this.#sides.filter((one) => one.deployment === side.deployment).length
     const turns = this.#sides.flatMap((side) =>
@@ -183,7 +185,7 @@ class StageRun {
       const [point] = side.points
       if (point === undefined) continue
       await this.#attempt(side, () =>
-        this.#progress.during(estimateWarmUpDuration(load.measureMs), this.#doing('warming up'), () =>
+        this.#progress.during(estimateWarmUpDuration(load.measureMs), this.#progressText('warming up'), () =>
           side.generator.run(side.deployment.clients(side.contender, point), load),
         ),
       )
@@ -194,14 +196,14 @@ class StageRun {
 
   /** Warms the sides up under the load of a point. Returns those whose rate has not become level. */
   async #levelAt(point: MeasurementPoint, sides: readonly LiveSide[]): Promise<LiveSide[]> {
-    const turns = levellingTurnsAt(point, this.#run.experiment.warmUpMs)
+    const turns = levellingTurnsAt(point, this.#context.experiment.warmUpMs)
     if (turns === null) return []
     const load = loadSpecForPoint(point, 0)
     return warmUpUntilLevel(sides, turns, async (side) => {
       let perSecond = 0
       await this.#attempt(side, async () => {
         const slice = () => measureTimeSlice(side, point, load)
-        const doing = this.#doing(`warming ${side.contender.name} up until its rate is level`)
+        const doing = this.#progressText(`warming ${side.contender.name} up until its rate is level`)
         perSecond = (await this.#progress.during(estimateTimeSliceDuration(point), doing, slice)).perSecond
       })
       return perSecond
@@ -209,7 +211,7 @@ class StageRun {
   }
 
   async #measureAt(point: MeasurementPoint): Promise<void> {
-    const { experiment, recorder } = this.#run
+    const { experiment, recorder } = this.#context
     const { start } = this.#stage
     const index = experiment.points.indexOf(point)
     const sides = this.#sides.filter(({ points }) => points.includes(point))
@@ -222,20 +224,22 @@ class StageRun {
       const load = round > 0 ? usual : { ...usual, leadInMs: usual.leadInMs + FIRST_LEAD_IN_MS }
       for (const side of systemOrderForRound(sides, (start + index) * rounds + round)) {
         const { contender, isControl } = side
-        const doing = this.#doing(`point ${index + 1} of ${experiment.points.length}, ${contender.name}`)
+        const doing = this.#progressText(
+          `point ${index + 1} of ${experiment.points.length}, ${contender.name}`,
+        )
         await this.#attempt(side, async () => {
           const { firstError, ...measured } = await this.#progress.during(
             estimateTimeSliceDuration(point),
             doing,
             () => measureTimeSlice(side, point, load),
           )
-          this.#run.signal.throwIfAborted()
+          this.#context.signal.throwIfAborted()
           const slice = { contender: contender.name, isControl, point: index, start, round, ...measured }
           recorder.slice(cold.includes(side) ? { ...slice, isCold: true } : slice)
           if (measured.errors === 0 || point.faults.length > 0 || this.#reportedContenders.has(contender))
             return
           this.#reportedContenders.add(contender)
-          this.#report([side], 'had requests that failed', firstError)
+          this.#reportProblem([side], 'had requests that failed', firstError)
         })
         // The repair of a damaged system would take CPU time from the other sides.
         if (point.faults.length > 0) await this.#stop(side)
@@ -245,7 +249,7 @@ class StageRun {
 
   /** Does something with a side. If that fails, its system is stopped, and the other sides go on. */
   async #attempt(side: LiveSide, work: () => Promise<unknown>): Promise<void> {
-    const { signal } = this.#run
+    const { signal } = this.#context
     signal.throwIfAborted()
     if (side.deployment.isStopped) return
     try {
@@ -253,18 +257,18 @@ class StageRun {
     } catch (error) {
       signal.throwIfAborted()
       const sharing = this.#sides.filter(({ deployment }) => deployment === side.deployment)
-      this.#report(sharing, 'failed', error)
+      this.#reportProblem(sharing, 'failed', error)
       await Promise.all(sharing.map((one) => this.#stop(one)))
     }
   }
 
-  #report(sides: readonly PlannedSide[], how: string, error: unknown): void {
-    if (this.#run.signal.aborted) return
+  #reportProblem(sides: readonly PlannedSide[], how: string, error: unknown): void {
+    if (this.#context.signal.aborted) return
     const { start, points } = this.#stage
     const when = `in start ${start + 1} with ${SWEEP_PARAMETERS.replicas.phrase(points[0]?.replicas ?? 0)}`
     const why = error instanceof Error ? error.message : String(error)
     for (const { contender, isControl } of sides)
-      this.#run.recorder.problem({
+      this.#context.recorder.problem({
         contender: contender.name,
         what: `${isControl ? 'its control ' : ''}${how} ${when}: ${why}`,
       })

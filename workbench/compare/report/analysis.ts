@@ -22,10 +22,10 @@ export const CONTROL_TOLERANCE = 0.1
 /** A smaller difference never names a winner, even if the control shows none. */
 const NOISE_MIN = 1.03
 /** A system is overloaded if it answers less than this share of the offered requests. */
-const KEEPS_UP = 0.93
+const ANSWERED_SHARE_MIN = 0.93
 
-/** The figures in which a winner may pay for its lead. */
-const PRICES = ['throughput', 'read-median', 'read-p99', 'write-median', 'write-p99'] as const
+/** The metrics that are searched for a winner's *price*: the metric in which a rival beats it most. */
+const PRICE_METRICS = ['throughput', 'read-median', 'read-p99', 'write-median', 'write-p99'] as const
 
 /** The requests on which the figures of one contender at one point rest, in all starts together. */
 export interface SampleSize {
@@ -116,7 +116,8 @@ export class ResultsAnalysis {
     return this.contenders.some((contender) => {
       const slices = this.slicesOf(point, contender)
       const starts = [...new Set(slices.map(({ start }) => start))]
-      const ratesIn = (start: number) => slices.flatMap((one) => (one.start === start ? one.perSecond : []))
+      const ratesIn = (start: number) =>
+        slices.flatMap((slice) => (slice.start === start ? slice.perSecond : []))
       return (
         slices.some(({ isCold }) => isCold) || (starts.length > 2 && starts.map(ratesIn).every(isClimbing))
       )
@@ -128,13 +129,15 @@ export class ResultsAnalysis {
    * samples to tell. It is the control's largest deviation at this point. A point can be quiet by luck, so
    * the factor is at least that of the typical point of its case.
    */
-  noise(one: ExperimentCase, point: MeasurementPoint, metric: MetricName): number | null {
+  noise(experimentCase: ExperimentCase, point: MeasurementPoint, metric: MetricName): number | null {
     const deviationAt = (at: MeasurementPoint) => {
       const ratios = this.#controlRatios(at, metric)
       return ratios.length < 2 ? [] : [Math.max(...ratios.map((ratio) => Math.max(ratio, 1 / ratio)))]
     }
     const [own] = deviationAt(point)
-    return own === undefined ? null : Math.max(own, medianOrZero(one.points.flatMap(deviationAt)), NOISE_MIN)
+    return own === undefined
+      ? null
+      : Math.max(own, medianOrZero(experimentCase.points.flatMap(deviationAt)), NOISE_MIN)
   }
 
   /**
@@ -142,8 +145,12 @@ export class ResultsAnalysis {
    *
    * @returns null if there is nobody to compare, the noise is unknown, the control fails, or a rate climbs.
    */
-  verdict(one: ExperimentCase, point: MeasurementPoint, metric: MetricName): BestSystemsAtDataPoint | null {
-    if (this.noise(one, point, metric) === null || !this.controlHolds(point, metric)) return null
+  verdict(
+    experimentCase: ExperimentCase,
+    point: MeasurementPoint,
+    metric: MetricName,
+  ): BestSystemsAtDataPoint | null {
+    if (this.noise(experimentCase, point, metric) === null || !this.controlHolds(point, metric)) return null
     if (this.isClimbing(point)) return null
     const sign = signOf(metric)
     const isBehind = (contender: Contender) => isLatency(metric) && this.isOverloaded(point, contender)
@@ -157,9 +164,9 @@ export class ResultsAnalysis {
     if (best === undefined || others.length === 0) return null
     const leads = others.map((other) => {
       if (isBehind(other)) return isBehind(best) ? null : Number.POSITIVE_INFINITY
-      return this.#lead(one, point, { metric, better: best, worse: other })
+      return this.#lead(experimentCase, point, { metric, better: best, worse: other })
     })
-    // A contender is not left out if a worse one is named.
+    // The leaders reach down to the last contender that ties with the best, and include all above it.
     const tied = leads.lastIndexOf(null) + 1
     const clear = leads.slice(tied).filter((lead) => lead !== null)
     return {
@@ -173,11 +180,11 @@ export class ResultsAnalysis {
    * beats it in any. The control need not hold there, because a price that is left out would flatter the
    * winner. The factor must still exceed the control's deviation.
    */
-  price(one: ExperimentCase, point: MeasurementPoint, winner: Contender): PriceOfWinner | null {
+  price(experimentCase: ExperimentCase, point: MeasurementPoint, winner: Contender): PriceOfWinner | null {
     const rivals = this.contenders.filter((rival) => rival !== winner && !this.isOverloaded(point, rival))
-    const prices = PRICES.flatMap((metric) =>
+    const prices = PRICE_METRICS.flatMap((metric) =>
       rivals.flatMap((rival) => {
-        const factor = this.#lead(one, point, { metric, better: rival, worse: winner })
+        const factor = this.#lead(experimentCase, point, { metric, better: rival, worse: winner })
         return factor === null ? [] : [{ metric, rival, factor }]
       }),
     )
@@ -190,14 +197,14 @@ export class ResultsAnalysis {
    * @returns how many times better it is, or null if it does not beat the other.
    */
   #lead(
-    one: ExperimentCase,
+    experimentCase: ExperimentCase,
     point: MeasurementPoint,
     pair: { metric: MetricName; better: Contender; worse: Contender },
   ): number | null {
     const { metric, better, worse } = pair
     const ratios = this.#ratios(point, metric, [worse, better])
     const lead = medianAndRange(ratios.map((ratio) => ratio ** signOf(metric)))
-    const noise = this.noise(one, point, metric) ?? Number.POSITIVE_INFINITY
+    const noise = this.noise(experimentCase, point, metric) ?? Number.POSITIVE_INFINITY
     return lead !== null && lead.min > 1 && lead.median > noise ? lead.median : null
   }
 
@@ -205,7 +212,7 @@ export class ResultsAnalysis {
   isOverloaded(point: MeasurementPoint, contender: Contender): boolean {
     const { loop, faults } = point
     const answered = this.figure(point, contender, 'throughput')?.median ?? Number.POSITIVE_INFINITY
-    return loop.type === 'open' && faults.length === 0 && answered < KEEPS_UP * loop.perSecond
+    return loop.type === 'open' && faults.length === 0 && answered < ANSWERED_SHARE_MIN * loop.perSecond
   }
 
   #controlRatios(point: MeasurementPoint, metric: MetricName): number[] {
@@ -235,7 +242,7 @@ const isLatency = (metric: MetricName) => metric.endsWith('median') || metric.en
 const signOf = (metric: MetricName) => (METRIC_DEFINITIONS[metric].better === 'higher' ? -1 : 1)
 
 /**
- * Returns the median of each start, because the slices of one start share its luck. If there is only one
+ * Returns the median of each start, because the slices of one start are not independent. If there is only one
  * start, its slices are the samples.
  */
 function samplesOf(

@@ -19,37 +19,46 @@ import { verdictText } from './tables.ts'
 
 const WIDTH = { bars: 380, lines: 560 }
 const MARGIN = 14
-const LINE = 16
+const LINE_HEIGHT = 16
 /** A chart has at most as many lines as there are line styles, so that no two lines look alike. */
 const LINES_MAX = SERIES_STYLES.length
-const USUAL = ['craq', 'raft-lease', 'raft-followers', 'abd', 'hermes', 'primary-backup-local']
+const FIXED_STYLE_CONTENDERS = [
+  'craq',
+  'raft-lease',
+  'raft-followers',
+  'abd',
+  'hermes',
+  'primary-backup-local',
+]
 
 /** Returns the pictures of an experiment as SVG, in the order of its cases. */
 export function renderSvgCharts(analysis: ResultsAnalysis): string[] {
   const [first, ...others] = analysis.contenders
   if (first === undefined) return []
-  return analysis.experiment.cases.flatMap((one) =>
-    one.show.flatMap((metric) => {
+  return analysis.experiment.cases.flatMap((experimentCase) =>
+    experimentCase.show.flatMap((metric) => {
       // The first contender is in every picture, as the common measure.
-      const each = isBarChart({ one, metric }) ? Math.max(1, others.length) : LINES_MAX - 1
-      return Array.from({ length: Math.max(1, Math.ceil(others.length / each)) }, (_, i) => {
-        const lines = linesOf([first, ...others.slice(i * each, (i + 1) * each)])
-        return chartOf({ analysis, one, metric, lines })
+      const othersPerChart = isBarChart({ experimentCase, metric })
+        ? Math.max(1, others.length)
+        : LINES_MAX - 1
+      return Array.from({ length: Math.max(1, Math.ceil(others.length / othersPerChart)) }, (_, i) => {
+        const lines = linesOf([first, ...others.slice(i * othersPerChart, (i + 1) * othersPerChart)])
+        return renderChart({ analysis, experimentCase, metric, lines })
       })
     }),
   )
 }
 
-function chartOf(panel: ChartPanel): string {
-  const { analysis, one, metric, lines } = panel
+function renderChart(panel: ChartPanel): string {
+  const { analysis, experimentCase, metric, lines } = panel
   const { description, costs } = analysis.experiment
   const { title: figure, better } = METRIC_DEFINITIONS[metric]
-  const title = one.name || (description.title ?? '')
+  const title = experimentCase.name || (description.title ?? '')
   const subtitle = [
     costs === null ? figure : `SIMULATED ${figure}`,
     ...(better === 'neither' ? [] : [`${better} is better`]),
   ].join(', ')
-  const [point] = one.points
+  const [point] = experimentCase.points
   const sheet = new Sheet(isBarChart(panel) ? WIDTH.bars : WIDTH.lines)
   const drawing = renderChartPanel(panel, sheet.width)
 
@@ -57,9 +66,9 @@ function chartOf(panel: ChartPanel): string {
   sheet.write(subtitle, { fill: TEXT_COLOUR })
   if (!isBarChart(panel)) sheet.add(legend(lines, sheet.width))
   sheet.add(drawing)
-  if (one.varies === null && point !== undefined && better !== 'neither' && lines.length > 1)
-    sheet.write(`Winner: ${verdictText(analysis, one, point, metric)}`)
-  sheet.write(drawing.keys.join(' '))
+  if (experimentCase.varies === null && point !== undefined && better !== 'neither' && lines.length > 1)
+    sheet.write(`Winner: ${verdictText(analysis, experimentCase, point, metric)}`)
+  sheet.write(drawing.footnotes.join(' '))
   return svgDocument(
     `${title}: ${subtitle}`,
     [sheet.width + 2 * MARGIN, sheet.height + 2 * MARGIN],
@@ -69,11 +78,13 @@ function chartOf(panel: ChartPanel): string {
 
 /** Gives the usual protocols the same style in every chart, and the others those that are left. */
 function linesOf(contenders: readonly Contender[]): ChartPanel['lines'] {
-  const usualOf = ({ name }: Contender) => SERIES_STYLES[USUAL.indexOf(name)]
-  const free = SERIES_STYLES.filter((style) => !contenders.some((contender) => usualOf(contender) === style))
-  // Only bars can have more contenders than there are looks, and they use none.
+  const fixedStyleOf = ({ name }: Contender) => SERIES_STYLES[FIXED_STYLE_CONTENDERS.indexOf(name)]
+  const free = SERIES_STYLES.filter(
+    (style) => !contenders.some((contender) => fixedStyleOf(contender) === style),
+  )
+  // Only bars can have more contenders than there are styles, and they use none.
   return contenders.flatMap((contender, i) => {
-    const style = usualOf(contender) ?? free.shift() ?? SERIES_STYLES[i % SERIES_STYLES.length]
+    const style = fixedStyleOf(contender) ?? free.shift() ?? SERIES_STYLES[i % SERIES_STYLES.length]
     return style === undefined ? [] : [{ contender, style }]
   })
 }
@@ -98,12 +109,12 @@ class Sheet implements Block {
     this.height += height
   }
 
-  /** @param fill - is below 1 for a larger font. */
-  write(words: string, attributes = {}, fill = 1): void {
+  /** Adds wrapped text. A larger font needs a `widthShare` below 1, because wrapping assumes the normal one. */
+  write(words: string, attributes = {}, widthShare = 1): void {
     if (words === '') return
-    const lines = wrapTextToPixelWidth(words, this.width * fill)
-    const parts = lines.map((one, i) => svgText([0, 12 + i * LINE], one, attributes))
-    this.add({ parts, height: lines.length * LINE + 3 })
+    const lines = wrapTextToPixelWidth(words, this.width * widthShare)
+    const parts = lines.map((line, i) => svgText([0, 12 + i * LINE_HEIGHT], line, attributes))
+    this.add({ parts, height: lines.length * LINE_HEIGHT + 3 })
   }
 }
 
@@ -113,7 +124,7 @@ function legend(lines: ChartPanel['lines'], widthMax: number): Block {
   const parts = lines.flatMap(({ contender, style }) => {
     const label = comparedSystemLabel(contender)
     const width = 56 + label.length * SVG_CHARACTER_WIDTH_PX
-    if (x + width > widthMax) [x, y] = [0, y + LINE + 2]
+    if (x + width > widthMax) [x, y] = [0, y + LINE_HEIGHT + 2]
     const left = x
     x += width
     return [

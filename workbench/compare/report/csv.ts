@@ -3,7 +3,7 @@ import type { ResultsAnalysis } from './analysis.ts'
 import { predictMetricByFormula } from './formulas.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
 
-const HEAD =
+const HEADER_LINE =
   'origin,case,parameter,x,protocol,figure,unit,median,min,max,reads,writes,starts,is_capped,formula,control,noise,is_best,is_overloaded'
 
 /**
@@ -14,36 +14,43 @@ const HEAD =
  */
 export function formatResultsCsv(analysis: ResultsAnalysis): string {
   const origin = analysis.experiment.costs === null ? 'measured' : 'simulated'
-  const rows = analysis.experiment.cases.flatMap((one) =>
-    one.points.flatMap((point) =>
+  const rows = analysis.experiment.cases.flatMap((experimentCase) =>
+    experimentCase.points.flatMap((point) =>
       METRIC_NAMES.flatMap((metric) => {
         const control = analysis.control(point, metric)?.median ?? null
-        const noise = analysis.noise(one, point, metric)
-        const verdict = analysis.verdict(one, point, metric)
+        const noise = analysis.noise(experimentCase, point, metric)
+        const verdict = analysis.verdict(experimentCase, point, metric)
         return analysis.contenders.flatMap((contender) => {
           const figure = analysis.figure(point, contender, metric)
           if (figure === null) return []
           const { reads, writes, starts, isCapped } = analysis.sampleSize(point, contender)
           const cells = [
-            ...[
-              origin,
-              one.name,
-              one.varies,
-              point.x,
-              contender.name,
-              metric,
-              METRIC_DEFINITIONS[metric].unit,
-            ],
-            ...[figure.median, figure.min, figure.max, reads, writes, starts, isCapped],
-            ...[predictMetricByFormula(contender, point, metric), control, noise],
-            ...[verdict?.leaders.includes(contender) ?? null, analysis.isOverloaded(point, contender)],
+            origin,
+            experimentCase.name,
+            experimentCase.varies,
+            point.x,
+            contender.name,
+            metric,
+            METRIC_DEFINITIONS[metric].unit,
+            figure.median,
+            figure.min,
+            figure.max,
+            reads,
+            writes,
+            starts,
+            isCapped,
+            predictMetricByFormula(contender, point, metric),
+            control,
+            noise,
+            verdict?.leaders.includes(contender) ?? null,
+            analysis.isOverloaded(point, contender),
           ]
           return [cells.map(cellOf).join(',')]
         })
       }),
     ),
   )
-  return `${[HEAD, ...rows].join('\n')}\n`
+  return `${[HEADER_LINE, ...rows].join('\n')}\n`
 }
 
 function cellOf(value: string | number | boolean | null): string {

@@ -36,7 +36,7 @@ const WRITE_PATHS: Readonly<Record<string, WritePath>> = {
 
 type ModelledContender = CatenaryContender & { readonly writePath: WritePath }
 
-function known(contender: Contender): ModelledContender | null {
+function withWritePath(contender: Contender): ModelledContender | null {
   const writePath = contender.kind === 'catenary' ? WRITE_PATHS[contender.replication] : undefined
   return contender.kind === 'catenary' && writePath !== undefined ? { ...contender, writePath } : null
 }
@@ -47,7 +47,7 @@ export function predictMetricByFormula(
   point: MeasurementPoint,
   metric: MetricName,
 ): number | null {
-  const protocol = known(contender)
+  const protocol = withWritePath(contender)
   // A replica has another position in each of several chains, so its delay has no single effect.
   const hasDelays = point.network.links.length > 0 || hasSlowDisk(point)
   if (protocol === null || point.faults.length > 0 || (point.chains > 1 && hasDelays)) return null
@@ -64,7 +64,7 @@ export function predictMetricByFormula(
 
 /** Whether writes must wait for a replica that fails. Null if the protocol has no formulas. */
 export function writesWaitForFaultyReplica(contender: Contender, { replica }: ReplicaFault): boolean | null {
-  const writePath = known(contender)?.writePath
+  const writePath = withWritePath(contender)?.writePath
   if (writePath === undefined) return null
   return writePath === 'leader and majority' ? replica === 0 : writePath !== 'anyone and majority'
 }
@@ -173,9 +173,9 @@ function throughputOf(protocol: ModelledContender, point: MeasurementPoint): num
     reads * Math.min(...readTimesMs(protocol, point)) +
     (1 - reads) * Math.min(...writeTimesMs(protocol, point))
   // Little's law: a closed loop completes its outstanding requests once in the mean time of a request.
-  const ofLoad = loop.type === 'open' ? loop.perSecond : (1000 * loop.outstanding) / meanMs
-  const ofLinks = (valuesPerSecondOfReplica(point) ?? Infinity) / valuesAtBusiestLink(protocol, point)
-  const limit = Math.min(ofLoad, ofLinks)
+  const loadLimit = loop.type === 'open' ? loop.perSecond : (1000 * loop.outstanding) / meanMs
+  const linkLimit = (valuesPerSecondOfReplica(point) ?? Infinity) / valuesAtBusiestLink(protocol, point)
+  const limit = Math.min(loadLimit, linkLimit)
   return Number.isFinite(limit) && workload.shares.scan === undefined ? limit : null
 }
 
@@ -193,19 +193,19 @@ function valuesAtBusiestLink(protocol: ModelledContender, point: MeasurementPoin
   const isLeaderless = writePath.startsWith('anyone')
 
   // A replica must send the copies of writes, and the reads that only its position may answer.
-  const bound = positions(point).map((replica) => {
+  const fixedValues = positions(point).map((replica) => {
     const copies = writePath === 'chain' ? 1 - tailShare(replica) : (replicas - 1) * headShare(replica)
     const answered = { any: 0, head: headShare(replica), tail: tailShare(replica) }[readsAt]
     return (isLeaderless ? 0 : writes * copies) + reads * answered
   })
   // All other values can be sent by any replica that a client asks. A client of an idle replica sends more
   // requests than one of a busy replica, so at best they even out the load.
-  const free = (readsAt === 'any' ? reads : 0) + (isLeaderless ? writes * (replicas - 1) : 0)
+  const movableValues = (readsAt === 'any' ? reads : 0) + (isLeaderless ? writes * (replicas - 1) : 0)
   const routes = Array.from({ length: clients }, (_, client) =>
     replicaIndexesServingClient(protocol, point, client),
   )
-  const asked = bound.filter((_, replica) => routes.some((route) => route.positions.includes(replica)))
-  const even = asked.reduce((sum, values) => sum + values, free) / asked.length
+  const asked = fixedValues.filter((_, replica) => routes.some((route) => route.positions.includes(replica)))
+  const evenShare = asked.reduce((sum, values) => sum + values, movableValues) / asked.length
   // Every replica also receives each written value once.
-  return Math.max(...bound, even, writes)
+  return Math.max(...fixedValues, evenShare, writes)
 }

@@ -29,7 +29,7 @@ import {
 
 export interface ChartPanel {
   readonly analysis: ResultsAnalysis
-  readonly one: ExperimentCase
+  readonly experimentCase: ExperimentCase
   readonly metric: MetricName
   readonly lines: readonly { readonly contender: Contender; readonly style: SeriesStyle }[]
 }
@@ -38,14 +38,14 @@ export interface RenderedChartPanel {
   readonly parts: readonly string[]
   readonly height: number
   /** Sentences that explain the special marks that were drawn. */
-  readonly keys: readonly string[]
+  readonly footnotes: readonly string[]
 }
 
 const PLOT = { left: 54, top: 8, bottom: 228, marginRight: 16 }
 const HEIGHT = PLOT.bottom + 44
 const BAR = { height: 34, valueWidth: 70, winner: '#0063a6', other: '#aab3bd' }
 
-const KEYS = {
+const FOOTNOTES = {
   formula: '×: the formula.',
   noWinner: '!: the control fails.',
   logarithmic: 'The vertical axis is logarithmic.',
@@ -54,42 +54,49 @@ const KEYS = {
   overloaded: 'Hollow mark: overloaded.',
 }
 
-export const isBarChart = ({ one, metric }: Pick<ChartPanel, 'one' | 'metric'>): boolean =>
-  one.varies === null &&
-  (one.points[0]?.faults.length === 0 || METRIC_DEFINITIONS[metric].during === undefined)
+export const isBarChart = ({
+  experimentCase,
+  metric,
+}: Pick<ChartPanel, 'experimentCase' | 'metric'>): boolean =>
+  experimentCase.varies === null &&
+  (experimentCase.points[0]?.faults.length === 0 || METRIC_DEFINITIONS[metric].during === undefined)
 
 export function renderChartPanel(panel: ChartPanel, width: number): RenderedChartPanel {
-  const [point] = panel.one.points
-  if (point === undefined) return { parts: [], height: 0, keys: [] }
-  if (isBarChart(panel)) return bars(panel, point, width)
-  return panel.one.varies === null ? timeline(panel, point, width) : sweep(panel, width)
+  const [point] = panel.experimentCase.points
+  if (point === undefined) return { parts: [], height: 0, footnotes: [] }
+  if (isBarChart(panel)) return renderBars(panel, point, width)
+  return panel.experimentCase.varies === null
+    ? renderTimeline(panel, point, width)
+    : renderSweep(panel, width)
 }
 
 // Lines over a parameter
 
-const samplesOf = ({ analysis, one, metric }: ChartPanel, contender: Contender) =>
-  one.points.flatMap((point) => {
+const samplesOf = ({ analysis, experimentCase, metric }: ChartPanel, contender: Contender) =>
+  experimentCase.points.flatMap((point) => {
     const figure = analysis.figure(point, contender, metric)
     return figure === null ? [] : [{ point, x: point.x ?? 0, figure }]
   })
 
 /** Returns the numbers of the paper if the experiment has any, and otherwise those of the formulas. */
-function expectationsOf({ analysis, one, metric }: ChartPanel, contender: Contender): SvgPoint[] {
+function expectationsOf({ analysis, experimentCase, metric }: ChartPanel, contender: Contender): SvgPoint[] {
   const { description, cases } = analysis.experiment
   if (description.published !== undefined) {
-    const isFirst = one === cases[0] && metric === one.show[0]
+    const isFirst = experimentCase === cases[0] && metric === experimentCase.show[0]
     const published = isFirst ? (description.published[contender.name] ?? []) : []
-    return published.flatMap(([x = 0, y = 0]) => (one.points.some((point) => point.x === x) ? [[x, y]] : []))
+    return published.flatMap(([x = 0, y = 0]) =>
+      experimentCase.points.some((point) => point.x === x) ? [[x, y]] : [],
+    )
   }
-  return one.points.flatMap((point): SvgPoint[] => {
+  return experimentCase.points.flatMap((point): SvgPoint[] => {
     const predicted = predictMetricByFormula(contender, point, metric)
     return predicted === null ? [] : [[point.x ?? 0, predicted]]
   })
 }
 
-function sweep(panel: ChartPanel, width: number): RenderedChartPanel {
-  const { analysis, one, metric, lines } = panel
-  const parameter = axisOf(one)
+function renderSweep(panel: ChartPanel, width: number): RenderedChartPanel {
+  const { analysis, experimentCase, metric, lines } = panel
+  const parameter = axisOf(experimentCase)
   const values = lines.flatMap(({ contender }) => [
     ...samplesOf(panel, contender).flatMap(({ figure }) => [figure.min, figure.max]),
     ...expectationsOf(panel, contender).map(([, value]) => value),
@@ -100,10 +107,10 @@ function sweep(panel: ChartPanel, width: number): RenderedChartPanel {
     METRIC_DEFINITIONS[metric].unit === 'ratio' ? Infinity : undefined,
   )
   const x = parameterAxisScale(
-    one.points.map((point) => point.x ?? 0),
+    experimentCase.points.map((point) => point.x ?? 0),
     [PLOT.left + 28, width - PLOT.marginRight - 28],
   )
-  const keys = new Set<string>(y.isLogarithmic ? [KEYS.logarithmic] : [])
+  const footnotes = new Set<string>(y.isLogarithmic ? [FOOTNOTES.logarithmic] : [])
   const at = (value: number, height: number): SvgPoint => [x.at(value), y.at(height)]
   const drawn = lines.flatMap(({ contender, style }, i) => {
     // Later marks are smaller, so that equal figures do not hide each other.
@@ -113,10 +120,10 @@ function sweep(panel: ChartPanel, width: number): RenderedChartPanel {
       svgCross(at(...position), style.colour),
     )
     if (expected.length > 0)
-      keys.add(analysis.experiment.description.published ? KEYS.published : KEYS.formula)
+      footnotes.add(analysis.experiment.description.published ? FOOTNOTES.published : FOOTNOTES.formula)
     const marks = samples.flatMap(({ point, x: value, figure }) => {
       const isOverloaded = analysis.isOverloaded(point, contender)
-      if (isOverloaded) keys.add(KEYS.overloaded)
+      if (isOverloaded) footnotes.add(FOOTNOTES.overloaded)
       return [
         svgLine([at(value, figure.min), at(value, figure.max)], style.colour),
         svgMarker(at(value, figure.median), style, { isHollow: isOverloaded, scale }),
@@ -125,12 +132,12 @@ function sweep(panel: ChartPanel, width: number): RenderedChartPanel {
     const path = samples.map(({ x: value, figure }) => at(value, figure.median))
     return [path.length > 1 ? svgLine(path, style.colour, { 'stroke-width': 2 }) : '', ...marks, ...expected]
   })
-  const warnings = one.points
+  const warnings = experimentCase.points
     .filter((point) => analysis.controlHolds(point, metric) === false)
     .map((point) => controlWarning([x.at(point.x ?? 0) + 10, PLOT.bottom - 4]))
-  if (warnings.length > 0) keys.add(KEYS.noWinner)
-  const frame = axes({ x, y, width, metric, title: parameter.title, xText: parameter.text })
-  return { parts: [...frame, ...drawn, ...warnings], height: HEIGHT, keys: [...keys] }
+  if (warnings.length > 0) footnotes.add(FOOTNOTES.noWinner)
+  const frame = renderAxes({ x, y, width, metric, title: parameter.title, xText: parameter.text })
+  return { parts: [...frame, ...drawn, ...warnings], height: HEIGHT, footnotes: [...footnotes] }
 }
 
 const controlWarning = (position: SvgPoint) =>
@@ -144,8 +151,8 @@ interface Sample {
   readonly hasErrors: boolean
 }
 
-function timelineOf({ analysis, one, metric }: ChartPanel, contender: Contender): Sample[] {
-  const intervals = one.points
+function timelineOf({ analysis, experimentCase, metric }: ChartPanel, contender: Contender): Sample[] {
+  const intervals = experimentCase.points
     .flatMap((point) => analysis.slicesOf(point, contender))
     .flatMap((slice) => slice.timeline ?? [])
   return [...new Set(intervals.map(({ atMs }) => atMs))].flatMap((atMs) => {
@@ -159,7 +166,7 @@ function timelineOf({ analysis, one, metric }: ChartPanel, contender: Contender)
   })
 }
 
-function timeline(panel: ChartPanel, point: MeasurementPoint, width: number): RenderedChartPanel {
+function renderTimeline(panel: ChartPanel, point: MeasurementPoint, width: number): RenderedChartPanel {
   const { metric, lines } = panel
   const values = lines.flatMap(({ contender }) => timelineOf(panel, contender)).map(({ median }) => median)
   const y = valueAxisScale(values, [PLOT.bottom, PLOT.top + 14])
@@ -167,7 +174,7 @@ function timeline(panel: ChartPanel, point: MeasurementPoint, width: number): Re
   const drawn = lines.flatMap(({ contender, style }, i) => {
     const samples = timelineOf(panel, contender)
     if (samples.length === 0) return []
-    const path = samples.map((one): SvgPoint => [x.at(one.x), y.at(one.median)])
+    const path = samples.map((sample): SvgPoint => [x.at(sample.x), y.at(sample.median)])
     return [
       svgLine(path, style.colour, { 'stroke-width': 1.6, 'stroke-linejoin': 'round' }),
       ...path.flatMap((position, k) => {
@@ -195,13 +202,18 @@ function timeline(panel: ChartPanel, point: MeasurementPoint, width: number): Re
     ]
   })
   const title = 'time at which a request was due'
-  const frame = axes({ x, y, width, metric, title, xText: (seconds) => `${seconds} s` })
-  const hasErrors = lines.some(({ contender }) => timelineOf(panel, contender).some((one) => one.hasErrors))
-  const keys = [...(y.isLogarithmic ? [KEYS.logarithmic] : []), ...(hasErrors ? [KEYS.failed] : [])]
-  return { parts: [...frame, ...faults, ...drawn], height: HEIGHT, keys }
+  const frame = renderAxes({ x, y, width, metric, title, xText: (seconds) => `${seconds} s` })
+  const hasErrors = lines.some(({ contender }) =>
+    timelineOf(panel, contender).some((sample) => sample.hasErrors),
+  )
+  const footnotes = [
+    ...(y.isLogarithmic ? [FOOTNOTES.logarithmic] : []),
+    ...(hasErrors ? [FOOTNOTES.failed] : []),
+  ]
+  return { parts: [...frame, ...faults, ...drawn], height: HEIGHT, footnotes }
 }
 
-function axes(options: {
+function renderAxes(options: {
   readonly x: AxisScale
   readonly y: AxisScale
   readonly width: number
@@ -245,13 +257,13 @@ const tickText = (metric: MetricName, tick: number) =>
 // Bars
 
 /** Draws a bar for each contender below its name. Only the winners have a colour. */
-function bars(panel: ChartPanel, point: MeasurementPoint, width: number): RenderedChartPanel {
-  const { analysis, one, metric, lines } = panel
+function renderBars(panel: ChartPanel, point: MeasurementPoint, width: number): RenderedChartPanel {
+  const { analysis, experimentCase, metric, lines } = panel
   const rows = lines.flatMap(({ contender }) => {
     const figure = analysis.figure(point, contender, metric)
     return figure === null ? [] : [{ contender, figure }]
   })
-  const verdict = analysis.verdict(one, point, metric)
+  const verdict = analysis.verdict(experimentCase, point, metric)
   const winners = verdict === null || verdict.lead === null ? [] : verdict.leaders
   const highest = Math.max(0, ...rows.map(({ figure }) => figure.max)) || 1
   const at = (value: number) => (value / highest) * (width - BAR.valueWidth)
@@ -272,5 +284,5 @@ function bars(panel: ChartPanel, point: MeasurementPoint, width: number): Render
       svgText([at(figure.max) + 6, middle + 4], METRIC_DEFINITIONS[metric].text(figure.median), font),
     ]
   })
-  return { parts, height: rows.length * BAR.height + 8, keys: [] }
+  return { parts, height: rows.length * BAR.height + 8, footnotes: [] }
 }

@@ -11,7 +11,7 @@ type Span = readonly [from: number, to: number]
 
 const TICKS_MAX = 6
 
-const between = ([from, to]: Span, share: number) => from + share * (to - from)
+const interpolate = ([from, to]: Span, share: number) => from + share * (to - from)
 
 /**
  * Returns a scale that begins at zero, or a logarithmic one if the values differ by more than `logFrom`
@@ -30,7 +30,7 @@ function linear(high: number, span: Span): AxisScale {
   const step = power * ([1, 2, 2.5, 5].find((factor) => factor * power >= rough) ?? 10)
   const steps = Math.ceil(high / step - 1e-9)
   const ticks = Array.from({ length: steps + 1 }, (_, i) => Number((i * step).toPrecision(6)))
-  return { at: (value) => between(span, value / (steps * step)), ticks }
+  return { at: (value) => interpolate(span, value / (steps * step)), ticks }
 }
 
 function logarithmic([low, high]: readonly [number, number], span: Span): AxisScale {
@@ -39,7 +39,7 @@ function logarithmic([low, high]: readonly [number, number], span: Span): AxisSc
     decades.flatMap((decade) => factors.map((factor) => factor * decade)).filter((v) => v >= low && v <= high)
   const ticks = [ticksOf([1, 2, 5]), ticksOf([1, 3])].find(({ length }) => length <= TICKS_MAX + 1)
   return {
-    at: (value) => between(span, Math.log(Math.max(value, low) / low) / Math.log(high / low)),
+    at: (value) => interpolate(span, Math.log(Math.max(value, low) / low) / Math.log(high / low)),
     ticks: ticks ?? ticksOf([1]),
     isLogarithmic: true,
   }
@@ -52,9 +52,12 @@ function logarithmic([low, high]: readonly [number, number], span: Span): AxisSc
 export function parameterAxisScale(values: readonly number[], span: Span): AxisScale {
   const [low = 0, high = 1] = [values[0], values.at(-1)]
   const isWide = high >= 10 * (values.find((value) => value > 0) ?? high)
-  const project = (value: number) => (!isWide ? value : low > 0 ? Math.log(value) : values.indexOf(value))
+  const project = (value: number) => {
+    if (!isWide) return value
+    return low > 0 ? Math.log(value) : values.indexOf(value)
+  }
   return {
-    at: (value) => between(span, (project(value) - project(low)) / (project(high) - project(low))),
+    at: (value) => interpolate(span, (project(value) - project(low)) / (project(high) - project(low))),
     ticks: values,
   }
 }

@@ -29,40 +29,44 @@ const BUSY_SHARE = 0.9
 export function buildResultTables(analysis: ResultsAnalysis): ReportTable[] {
   const cases = analysis.experiment.cases.filter(({ points }) => points.some(isMeasured(analysis)))
   const single = cases.filter(({ varies }) => varies === null)
-  const tables = cases.map((one) => caseTable(analysis, one))
+  const tables = cases.map((experimentCase) => caseTable(analysis, experimentCase))
   return single.length > 1 ? [...tables, winnersTable(analysis, single)] : tables
 }
 
 const isMeasured = (analysis: ResultsAnalysis) => (point: MeasurementPoint) =>
   analysis.contenders.some((contender) => analysis.slicesOf(point, contender).length > 0)
 
-function caseTable(analysis: ResultsAnalysis, one: ExperimentCase): ReportTable {
-  const { name, varies, show } = one
+function caseTable(analysis: ResultsAnalysis, experimentCase: ExperimentCase): ReportTable {
+  const { name, varies, show } = experimentCase
   const head = [
-    varies === null ? '' : axisOf(one).title,
+    varies === null ? '' : axisOf(experimentCase).title,
     'protocol',
     ...show.flatMap((metric) => [`${METRIC_DEFINITIONS[metric].title} (range)`, 'formula']),
     'reads',
     'writes',
     'remarks',
   ]
-  const rows = one.points.filter(isMeasured(analysis)).flatMap((point) => {
-    const x = point.x === null ? '' : axisOf(one).text(point.x)
-    return pointRows(analysis, one, point).map((row, i) => [i === 0 ? x : '', ...row])
+  const rows = experimentCase.points.filter(isMeasured(analysis)).flatMap((point) => {
+    const x = point.x === null ? '' : axisOf(experimentCase).text(point.x)
+    return pointRows(analysis, experimentCase, point).map((row, i) => [i === 0 ? x : '', ...row])
   })
   const isFilled = (_: string, column: number) => rows.some((row) => (row[column] ?? '') !== '')
   return {
-    title: `${name === '' ? '' : `${name}: `}${describeSharedConditions(one).join(', ')}`,
+    title: `${name === '' ? '' : `${name}: `}${describeSharedConditions(experimentCase).join(', ')}`,
     head: head.filter(isFilled),
     rows: rows.map((row) => row.filter(isFilled)),
   }
 }
 
 /** Returns a row for each contender, one for the control, one for the winner, and one for each price. */
-function pointRows(analysis: ResultsAnalysis, one: ExperimentCase, point: MeasurementPoint): string[][] {
+function pointRows(
+  analysis: ResultsAnalysis,
+  experimentCase: ExperimentCase,
+  point: MeasurementPoint,
+): string[][] {
   const figures = analysis.contenders.map((contender) => [
     comparedSystemLabel(contender),
-    ...one.show.flatMap((metric) => {
+    ...experimentCase.show.flatMap((metric) => {
       const { text } = METRIC_DEFINITIONS[metric]
       const figure = analysis.figure(point, contender, metric)
       const predicted = predictMetricByFormula(contender, point, metric)
@@ -76,7 +80,7 @@ function pointRows(analysis: ResultsAnalysis, one: ExperimentCase, point: Measur
   ])
   const row = (title: string, cellOf: (metric: MetricName) => string, rest = ['', '', '']) => [
     title,
-    ...one.show.flatMap((metric) => [hasWinner(metric) ? cellOf(metric) : '', '']),
+    ...experimentCase.show.flatMap((metric) => [hasWinner(metric) ? cellOf(metric) : '', '']),
     ...rest,
   ]
   const controlText = (metric: MetricName) => {
@@ -89,8 +93,10 @@ function pointRows(analysis: ResultsAnalysis, one: ExperimentCase, point: Measur
     '',
   ])
   if (analysis.contenders.length === 1) return [...figures, control]
-  const winner = row('→ winner', (metric) => verdictText(analysis, one, point, metric))
-  const prices = pricesOf(analysis, one, point).map((price) => row('→ price', () => '', ['', '', price]))
+  const winner = row('→ winner', (metric) => verdictText(analysis, experimentCase, point, metric))
+  const prices = pricesOf(analysis, experimentCase, point).map((price) =>
+    row('→ price', () => '', ['', '', price]),
+  )
   return [...figures, control, winner, ...prices]
 }
 
@@ -99,14 +105,18 @@ const hasWinner = (metric: MetricName) => METRIC_DEFINITIONS[metric].better !== 
 const countsOf = ({ reads, writes }: SampleSize) =>
   [reads, writes].map((count) => (count === 0 ? '' : formatCount(count)))
 
-/** Says what each contender pays that wins in some shown figure. */
-function pricesOf(analysis: ResultsAnalysis, one: ExperimentCase, point: MeasurementPoint): string[] {
-  const winners = one.show.flatMap((metric) => {
-    const verdict = analysis.verdict(one, point, metric)
+/** Describes the price of each winner: the metric in which a rival beats it most. */
+function pricesOf(
+  analysis: ResultsAnalysis,
+  experimentCase: ExperimentCase,
+  point: MeasurementPoint,
+): string[] {
+  const winners = experimentCase.show.flatMap((metric) => {
+    const verdict = analysis.verdict(experimentCase, point, metric)
     return verdict === null || verdict.lead === null ? [] : verdict.leaders
   })
   return [...new Set(winners)].map((winner) => {
-    const price = analysis.price(one, point, winner)
+    const price = analysis.price(experimentCase, point, winner)
     if (price === null) return `${winner.title}: no rival is clearly better in throughput or latency`
     const { rival, factor, metric } = price
     return `${winner.title}: ${comparedSystemLabel(rival)} is ${formatFactor(factor)} better in ${METRIC_DEFINITIONS[metric].title}`
@@ -116,13 +126,13 @@ function pricesOf(analysis: ResultsAnalysis, one: ExperimentCase, point: Measure
 /** Names the winners of a figure and their lead, or says why there are none. */
 export function verdictText(
   analysis: ResultsAnalysis,
-  one: ExperimentCase,
+  experimentCase: ExperimentCase,
   point: MeasurementPoint,
   metric: MetricName,
 ): string {
   if (analysis.controlHolds(point, metric) === false) return 'none: the control fails'
   if (analysis.isClimbing(point)) return 'none: a rate still climbs'
-  const verdict = analysis.verdict(one, point, metric)
+  const verdict = analysis.verdict(experimentCase, point, metric)
   if (verdict === null) return 'too few samples'
   const { leaders, lead } = verdict
   const areOverloaded = leaders.every((contender) => analysis.isOverloaded(point, contender))
@@ -161,15 +171,15 @@ function remarksOn(analysis: ResultsAnalysis, point: MeasurementPoint, contender
 }
 
 function winnersTable(analysis: ResultsAnalysis, cases: readonly ExperimentCase[]): ReportTable {
-  const rows = cases.flatMap((one) =>
-    one.points.flatMap((point) =>
-      one.show
+  const rows = cases.flatMap((experimentCase) =>
+    experimentCase.points.flatMap((point) =>
+      experimentCase.show
         .filter(hasWinner)
         .map((metric, i) => [
-          one.name,
+          experimentCase.name,
           METRIC_DEFINITIONS[metric].title,
-          verdictText(analysis, one, point, metric),
-          i === 0 ? pricesOf(analysis, one, point).join('; ') : '',
+          verdictText(analysis, experimentCase, point, metric),
+          i === 0 ? pricesOf(analysis, experimentCase, point).join('; ') : '',
         ]),
     ),
   )

@@ -1,4 +1,4 @@
-/** Runs the model of bandwidth that real processes get, too, in virtual time. */
+/** Runs a `BandwidthLimiter` in virtual time. The relay of real processes uses the same model. */
 import type { TimerHandle } from '../../../protocol/timers.ts'
 import type { VirtualTimeScheduler } from '../../sim/kernel/scheduler.ts'
 import type { NetworkConditions } from '../description/network.ts'

@@ -37,7 +37,7 @@ export class SimulatedBenchmarkRun {
   readonly #rng: Rng
   readonly #onStep: (share: number) => Promise<void>
   readonly #clock: LoadClock
-  readonly #streams = new Map<string, WorkloadOperationGenerator>()
+  readonly #generators = new Map<string, WorkloadOperationGenerator>()
 
   /**
    * @param onStep - is told how much of the present slice is done, from 0 to 1. It may throw to end the run.
@@ -63,7 +63,8 @@ export class SimulatedBenchmarkRun {
   }
 
   /**
-   * Takes one slice. Unless `isWhole`, or the point has faults, it may be shorter than the point says.
+   * Measures one slice. It has the point's full length if `isWhole` is set or the point has faults. Otherwise
+   * it may be shorter.
    *
    * @throws {Error} the cluster has failed, or does not answer even a few requests.
    */
@@ -76,7 +77,7 @@ export class SimulatedBenchmarkRun {
       ...loadSpecForPoint(point, this.#rng.below(2 ** 31)),
       leadInMs: LEAD_IN_MS + latencyMs,
     }
-    return this.#take(
+    return this.#runSlice(
       isWhole || load.hasTimeline ? load : { ...load, measureMs: leastSimulatedSliceMs(point) },
     )
   }
@@ -130,13 +131,13 @@ export class SimulatedBenchmarkRun {
     return wave.endedMs - beganMs
   }
 
-  async #take(load: LoadSpec): Promise<SimulatedTimeSliceResult> {
+  async #runSlice(load: LoadSpec): Promise<SimulatedTimeSliceResult> {
     const testbed = this.#testbed
     for (const replica of testbed.replicas) replica.cpuUs = 0
     const before = this.#statuses()
     let beganMs = testbed.nowMs + load.leadInMs
     const slice = new TimeSliceLoadRunner(load, this.#targets(), this.#clock, {
-      generator: this.#streamOf(load),
+      generator: this.#generatorFor(load),
       onBegin: () => {
         beganMs = testbed.nowMs
         testbed.startFaults()
@@ -176,12 +177,12 @@ export class SimulatedBenchmarkRun {
     return hosts.map(({ status }) => status)
   }
 
-  /** Slices of the same workload share their stream, so that no insert is repeated. */
-  #streamOf({ workload }: LoadSpec): WorkloadOperationGenerator {
+  /** Slices of the same workload share their generator, so that no insert is repeated. */
+  #generatorFor({ workload }: LoadSpec): WorkloadOperationGenerator {
     const generator =
-      this.#streams.get(workload.name) ??
+      this.#generators.get(workload.name) ??
       new WorkloadOperationGenerator(workload, this.#rng.fork(workload.name))
-    this.#streams.set(workload.name, generator)
+    this.#generators.set(workload.name, generator)
     return generator
   }
 
@@ -193,12 +194,15 @@ export class SimulatedBenchmarkRun {
   #targets(): LoadTarget[] {
     const { consistency } = this.#options.contender
     return this.#testbed.clients.map((client) => ({
-      submit: createCatenaryOperationSender(this.#adapted(client), { policy: client.policy, consistency }),
+      submit: createCatenaryOperationSender(this.#asLoadClient(client), {
+        policy: client.policy,
+        consistency,
+      }),
       close: () => Promise.resolve(),
     }))
   }
 
-  #adapted(client: TestbedClient): CatenaryLoadClient {
+  #asLoadClient(client: TestbedClient): CatenaryLoadClient {
     const { chains, scheduler } = this.#testbed.cluster
     return {
       newId: () => asRequestId(0), // the simulated client numbers its operations by itself

@@ -64,7 +64,9 @@ export function createCatenarySystemUnderTest(
     start(options) {
       // Nodes have no options for other machines, relayed links or slow disks.
       const isPlain = hosts === null && options.relayedClients === undefined && !options.hasSlowDisk
-      return deployed === 'tcp' && isPlain ? startNodes(options) : start(variant, options, hosts)
+      return deployed === 'tcp' && isPlain
+        ? startNodes(options)
+        : startSeparateProcesses(variant, options, hosts)
     },
   }
 }
@@ -106,25 +108,27 @@ async function startNodes(options: SystemUnderTestOptions): Promise<RunningSyste
     servers: cluster.nodes.map(({ name, pid }) => ({ name, pid: pid ?? 0 })),
     members: async () => servingMembersInOrder(await statuses()),
     replicaStatuses: async () => (await statuses()).flatMap((status) => status?.replicas ?? []),
-    target: (place) => catenaryLoadTargetSpec({ connect: cluster.connectOptions }, place),
+    target: (routing) => catenaryLoadTargetSpec({ connect: cluster.connectOptions }, routing),
     stop: () => cluster.kill(),
   }
 }
 
-async function start(
+/** Starts a coordinator and data servers as separate processes, without TLS and logins. */
+async function startSeparateProcesses(
   { replication, deployed }: ProtocolVariant,
   options: SystemUnderTestOptions,
   hosts: RemoteHosts | null,
 ): Promise<RunningSystemUnderTest> {
   const { directory, replicas, chains = 1, relayedClients } = options
   const durability = CATENARY_DURABILITY_BY_LEVEL[options.durability]
-  const isBare = deployed === undefined
+  // A comparison of protocols turns off the optimizations that only some of them have.
+  const isProtocolOnly = deployed === undefined
   const broker = deployed === 'nats' ? await startNatsBroker(directory) : null
   const links = relayedClients === undefined ? null : new NetworkEmulator()
   const env = {
     // Node.js would read these certificates at every start, and nothing here uses TLS.
     NODE_EXTRA_CA_CERTS: '',
-    ...(isBare && {
+    ...(isProtocolOnly && {
       CATENARY_GROUP_COMMIT_MS: '0',
       CATENARY_FAST_PATH: 'false',
       CATENARY_STORE_DELAY_MS: `${STORE_DELAY_MS}`,
@@ -162,11 +166,11 @@ async function start(
     const ports = cluster.servers.map(({ name }) => [name, [cluster.port(name), cluster.redisPort(name)]])
     await links?.open({ servers: Object.fromEntries(ports), clients: relayedClients ?? [] })
     await cluster.start()
-    if (isBare) await setDemoteSlow(cluster, false)
+    if (isProtocolOnly) await setDemoteSlow(cluster, false)
     const flags = [
       `--replication ${replication}`,
       `--durability ${durability.store}`,
-      ...(isBare
+      ...(isProtocolOnly
         ? [
             '--group-commit-ms 0',
             '--no-fast-path',
@@ -188,14 +192,14 @@ async function start(
       members: async () => membersWithSpreadLeaders(await statuses()),
       replicaStatuses: async () => (await statuses()).flatMap((status) => status?.replicas ?? []),
       ...(options.hasSlowDisk && { setSyncDelay: (server) => setSyncDelay(directory, server) }),
-      target(place) {
-        const via = links === null ? {} : { via: links.viaOf(place.name) }
-        if (deployed === 'redis') return { ...redisTarget(cluster, place), ...via }
+      target(routing) {
+        const via = links === null ? {} : { via: links.viaOf(routing.name) }
+        if (deployed === 'redis') return { ...redisTarget(cluster, routing), ...via }
         const connect = { servers: cluster.clientServers, transport: broker?.url ?? 'tcp' }
-        return catenaryLoadTargetSpec({ connect, ...via }, place)
+        return catenaryLoadTargetSpec({ connect, ...via }, routing)
       },
       ...(links !== null && { links }),
-      ...(isBare && { demoteSlowMembers: () => setDemoteSlow(cluster, true) }),
+      ...(isProtocolOnly && { demoteSlowMembers: () => setDemoteSlow(cluster, true) }),
       stop,
     }
   } catch (error) {
@@ -249,17 +253,17 @@ type NativeSpec = Extract<LoadTargetSpec, { kind: 'catenary' }>
 
 /** A client keeps to one server by naming its zone, because each server has a zone of its own name. */
 export function catenaryLoadTargetSpec(
-  way: Pick<NativeSpec, 'connect' | 'via' | 'prefix'>,
+  connection: Pick<NativeSpec, 'connect' | 'via' | 'prefix'>,
   { members, near, seeksFastest, reading }: LoadClientRouting,
 ): LoadTargetSpec {
   const { readsAt = 'any', consistency = 'strong' } = reading ?? {}
-  const spec = { kind: 'catenary', ...way, consistency } as const
+  const spec = { kind: 'catenary', ...connection, consistency } as const
   if (readsAt !== 'any') return { ...spec, reads: readsAt }
   if (seeksFastest) return { ...spec, reads: 'nearest' }
   if (near.length === members.length) return { ...spec, reads: 'spread' }
   const clients = near.map((zone) => ({
     ...spec,
-    connect: { ...way.connect, zone },
+    connect: { ...connection.connect, zone },
     reads: 'nearest' as const,
   }))
   return clients.length === 1 && clients[0] !== undefined ? clients[0] : { kind: 'clients', clients }

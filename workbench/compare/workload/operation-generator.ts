@@ -13,7 +13,7 @@ const DISTINCT_VALUE_COUNT = 8
  * Operation objects are cached for reuse for at most this many records. A cache for ten million records would
  * take gigabytes.
  */
-const KEPT_MAX = 1_000_000
+const CACHED_RECORDS_MAX = 1_000_000
 const TYPES = ['read', 'update', 'insert', 'scan', 'read-modify-write'] as const satisfies LoadOperationType[]
 const ROUNDING_TOLERANCE = 1e-9
 /**
@@ -22,27 +22,27 @@ const ROUNDING_TOLERANCE = 1e-9
  */
 const OPERATIONS_PER_BLOCK = 100
 
-type KeptType = 'read' | 'update' | 'read-modify-write'
+type CachedType = 'read' | 'update' | 'read-modify-write'
 
 /**
  * Generates the operations of a workload. The same workload and rng give the same operations. A repeated
  * operation reuses the same object, so that the load generator creates no garbage.
  *
  * @example
- * const stream = new WorkloadOperationGenerator(ycsb('A', { recordCount: 1000 }), new Rng(1))
- * target.submit(stream.next(), done)
+ * const generator = new WorkloadOperationGenerator(ycsbWorkload('A', { recordCount: 1000 }), new Rng(1))
+ * target.submit(generator.next(), done)
  */
 export class WorkloadOperationGenerator {
   readonly #workload: WorkloadSpec
   readonly #rng: UniformRng
-  readonly #draw: RecordIndexPicker
+  readonly #pickRecord: RecordIndexPicker
   readonly #values: readonly Uint8Array[]
   readonly #types: readonly LoadOperationType[]
   readonly #readTypes: readonly LoadOperationType[]
   readonly #writeTypes: readonly LoadOperationType[]
   /** The cumulative shares of the operation types, from 0 to 1. */
   readonly #bounds: readonly number[]
-  readonly #kept: Readonly<Record<KeptType, (LoadOperation | null)[]>>
+  readonly #cache: Readonly<Record<CachedType, (LoadOperation | null)[]>>
   /** The parts of the range from 0 to 1 from which the present block has not drawn yet. */
   #strata: number[] = []
   #nextInsert: number
@@ -68,14 +68,15 @@ export class WorkloadOperationGenerator {
     // Estimate the number of inserts as YCSB does: twice the insert share, times the number of operations. We
     // use `recordCount` as the number of operations, because the two are equal in YCSB's workload files.
     const insertsExpected = Math.ceil(2 * (shares.insert ?? 0) * recordCount)
-    this.#draw = createRecordIndexPicker(workload.keys, { recordCount, insertsExpected })
+    this.#pickRecord = createRecordIndexPicker(workload.keys, { recordCount, insertsExpected })
     this.#values = Array.from({ length: DISTINCT_VALUE_COUNT }, () => randomValue(workload.valueBytes, rng))
-    const room = () => new Array<LoadOperation | null>(Math.min(recordCount, KEPT_MAX)).fill(null)
-    const kept = (type: KeptType) => ((shares[type] ?? 0) > 0 ? room() : [])
-    this.#kept = {
-      read: kept('read'),
-      update: kept('update'),
-      'read-modify-write': kept('read-modify-write'),
+    const emptyCache = () =>
+      new Array<LoadOperation | null>(Math.min(recordCount, CACHED_RECORDS_MAX)).fill(null)
+    const cacheFor = (type: CachedType) => ((shares[type] ?? 0) > 0 ? emptyCache() : [])
+    this.#cache = {
+      read: cacheFor('read'),
+      update: cacheFor('update'),
+      'read-modify-write': cacheFor('read-modify-write'),
     }
   }
 
@@ -98,11 +99,11 @@ export class WorkloadOperationGenerator {
       case 'read':
       case 'update':
       case 'read-modify-write':
-        return this.#onRecord(type, this.#draw(this.#rng, this.#recordCount))
+        return this.#operationForRecord(type, this.#pickRecord(this.#rng, this.#recordCount))
       case 'insert':
         return this.insertOf(this.#nextInsert++)
       case 'scan': {
-        const key = ycsbKeyName(this.#draw(this.#rng, this.#recordCount))
+        const key = ycsbKeyName(this.#pickRecord(this.#rng, this.#recordCount))
         const limit = 1 + Math.floor(this.#rng.fraction() * this.#workload.scanLengthMax)
         return { type, key, limit }
       }
@@ -116,7 +117,7 @@ export class WorkloadOperationGenerator {
     return { type: 'insert', key: ycsbKeyName(record), value: this.#value(record) }
   }
 
-  /** Call when an insert of this stream was acknowledged. From now on, one more record can be drawn. */
+  /** Call when an insert of this generator was acknowledged. From now on, one more record can be drawn. */
   inserted(): void {
     this.#recordCount++
   }
@@ -138,14 +139,14 @@ export class WorkloadOperationGenerator {
     return this.#types[found < 0 ? this.#types.length - 1 : found]
   }
 
-  #onRecord(type: KeptType, record: number): LoadOperation {
-    const kept = this.#kept[type]
-    const before = kept[record]
-    if (before !== undefined && before !== null) return before
+  #operationForRecord(type: CachedType, record: number): LoadOperation {
+    const cache = this.#cache[type]
+    const cached = cache[record]
+    if (cached !== undefined && cached !== null) return cached
     const key = ycsbKeyName(record)
     const operation: LoadOperation =
       type === 'read' ? { type, key } : { type, key, value: this.#value(record) }
-    if (record < kept.length) kept[record] = operation
+    if (record < cache.length) cache[record] = operation
     return operation
   }
 

@@ -60,16 +60,17 @@ export function replicaCounterRatePerSecond(
   before: LiveClusterSnapshot | null,
   now: LiveClusterSnapshot,
   { server, chain }: { readonly server: string; readonly chain: LiveChainConfig },
-  numberOf: (replica: LiveReplicaStatus) => number,
+  readCounter: (replica: LiveReplicaStatus) => number,
 ): number | null {
   if (before === null || now.atMs <= before.atMs) return null
-  const old = serverOf(before, server)
-  const young = serverOf(now, server)
-  const was = findLiveReplica(before, server, chain)
-  const is = findLiveReplica(now, server, chain)
-  if (was === null || is === null || old?.incarnation !== young?.incarnation) return null
-  const grown = numberOf(is) - numberOf(was)
-  return grown < 0 ? null : (grown * 1000) / (now.atMs - before.atMs)
+  const serverBefore = serverOf(before, server)
+  const serverNow = serverOf(now, server)
+  const replicaBefore = findLiveReplica(before, server, chain)
+  const replicaNow = findLiveReplica(now, server, chain)
+  if (replicaBefore === null || replicaNow === null || serverBefore?.incarnation !== serverNow?.incarnation)
+    return null
+  const increase = readCounter(replicaNow) - readCounter(replicaBefore)
+  return increase < 0 ? null : (increase * 1000) / (now.atMs - before.atMs)
 }
 
 const serverOf = ({ servers }: LiveClusterSnapshot, name: string): LiveServerStatus | null =>

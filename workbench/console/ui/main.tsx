@@ -48,7 +48,7 @@ function openAddress(): void {
     history.replaceState(null, '', `#${tab}`)
   }
   const root = document.getElementById('app') ?? document.body
-  if (secret !== undefined) render(null, root)
+  if (secret !== undefined) render(null, root) // unmount, so that everything is read with the new secret
   render(<LivePage tab={tab as Tab} />, root)
 }
 

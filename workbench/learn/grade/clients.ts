@@ -4,19 +4,23 @@ import type { HistoryOperation, KvInput, KvOutput } from '../../sim/checker/oper
 export interface GraderClientRequest {
   readonly id: number
   readonly client: string
+  /** The replica that gets the request. */
   readonly at: string
   readonly key: string
   /** The value of a put; null for a get. */
   readonly put: string | null
+  /** The logical time at which the request began. Each request and each answer advances that time by one. */
   readonly call: number
   state: 'open' | 'answered' | 'refused' | 'lost'
+  /** The value in the answer, or null if there is none. */
   value: string | null
+  /** The logical time of the answer or refusal, or infinity until then. */
   returned: number
 }
 
 export class GraderClients {
   readonly requests: GraderClientRequest[] = []
-  #events = 0
+  #logicalTime = 0
 
   /** Starts a request from the first client that is not waiting for an answer. */
   ask(at: string, key: string, isPut: boolean): GraderClientRequest {
@@ -31,7 +35,7 @@ export class GraderClients {
       at,
       key,
       put: isPut ? `v${id}` : null,
-      call: ++this.#events,
+      call: ++this.#logicalTime,
       state: 'open',
       value: null,
       returned: Number.POSITIVE_INFINITY,
@@ -44,7 +48,7 @@ export class GraderClients {
   conclude(id: number, state: 'answered' | 'refused', value: string | null): GraderClientRequest | null {
     const request = this.requests[id - 1]
     if (request === undefined || !isWaiting(request)) return null
-    return Object.assign(request, { state, value, returned: ++this.#events })
+    return Object.assign(request, { state, value, returned: ++this.#logicalTime })
   }
 
   /** Marks the open requests at a crashed replica as lost. They may still have been executed. */

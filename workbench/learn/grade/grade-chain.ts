@@ -8,23 +8,27 @@ import type { RunnableSubmission } from './protocol.ts'
 import type { GraderMove, PropertyViolation, TestRunRecord } from './run-record.ts'
 import { StudentCluster } from './student-cluster.ts'
 
-const OPERATIONS = [1, 2, 3, 4, 6, 8, 12]
+const OPERATION_COUNTS = [1, 2, 3, 4, 6, 8, 12]
 const CLIENTS = 3
+/** The chance that a link is slow during one epoch, by what it carries. */
+const SLOW_LINK_PERCENT = { config: 65, message: 15 }
+/** A slow link may deliver in one of this many steps. */
+const SLOW_LINK_STEPS = 20
 /**
  * The grader shrinks a failed run by removing needless steps, but only if the run has at most this many. The
  * time to shrink a run grows with the square of its length.
  */
-const SHORTENED_STEPS_MAX = 100
+const SHRINKABLE_STEPS_MAX = 100
 
 export const createChainTestRunners = (
   submission: RunnableSubmission,
   seeds: number,
 ): (() => Promise<TestRunRecord>)[] =>
-  OPERATIONS.flatMap((operations, i) =>
+  OPERATION_COUNTS.flatMap((operations, i) =>
     Array.from(
       { length: seeds },
       (_, seed) => () =>
-        runRandomChainTest(submission, { seed: seed * OPERATIONS.length + i + 1, operations }),
+        runRandomChainTest(submission, { seed: seed * OPERATION_COUNTS.length + i + 1, operations }),
     ),
   )
 
@@ -36,9 +40,9 @@ export async function runRandomChainTest(
   const cluster = new StudentCluster(submission)
   const { record, clients } = cluster
   const oneOf = <Item>(items: readonly Item[]) => (items.length === 0 ? undefined : rng.pick(items))
-  const isOnTime = delays(rng)
+  const isOnTime = createRandomDelays(rng)
   const hasOneKey = rng.below(4) > 0
-  const request = () => {
+  const pickRequest = () => {
     const type = oneOf(['put', 'get'])
     const isAnywhere = rng.below(4) === 0
     const fitting = cluster.requests.filter(
@@ -46,23 +50,23 @@ export async function runRandomChainTest(
     )
     return oneOf(fitting.filter((move) => !hasOneKey || ('key' in move && move.key === 'x')))
   }
-  const next = (): GraderMove | undefined => {
+  const pickMove = (): GraderMove | undefined => {
     const { arrivals, changes, config } = cluster
     // In lab 3, each new epoch of the chain allows some more client requests. Otherwise all requests could
     // finish before the chain is reconfigured.
     const allowed = submission.lab === 3 ? (operations * (config.epoch - 0.5)) / 2 : operations
     const choices = [
       ...arrivals.filter((move) => isOnTime(move, config.epoch)),
-      ...(clients.requests.length < allowed && clients.open.length < CLIENTS ? [request()] : []),
+      ...(clients.requests.length < allowed && clients.open.length < CLIENTS ? [pickRequest()] : []),
       ...['crash', 'join'].flatMap((type) => oneOf(changes.filter((move) => move.type === type)) ?? []),
     ]
     return oneOf(choices) ?? oneOf(arrivals)
   }
   const runFrom = async (first: GraderMove | undefined) => {
-    for (let move = first; move !== undefined && !record.isBroken; move = next()) await cluster.make(move)
+    for (let move = first; move !== undefined && !record.isBroken; move = pickMove()) await cluster.make(move)
   }
   await cluster.start()
-  await runFrom(next())
+  await runFrom(pickMove())
   // At the end, check that the chain still works: read every key, then write one key and read it again. These
   // requests are sent one at a time.
   const served = (type: GraderMove['type']) =>
@@ -83,12 +87,13 @@ export async function runRandomChainTest(
  *
  * @returns a function that tells whether a message or configuration may arrive now.
  */
-function delays(rng: Rng): (move: GraderMove, epoch: number) => boolean {
+function createRandomDelays(rng: Rng): (move: GraderMove, epoch: number) => boolean {
   const isSlow = new Map<string, boolean>()
   return (move, epoch) => {
     const link = `${epoch} ${move.at} ${move.type === 'deliver' ? move.from : 'manager'}`
-    if (!isSlow.has(link)) isSlow.set(link, rng.below(100) < (move.type === 'config' ? 65 : 15))
-    return !isSlow.get(link) || rng.below(20) === 0
+    const slowPercent = move.type === 'config' ? SLOW_LINK_PERCENT.config : SLOW_LINK_PERCENT.message
+    if (!isSlow.has(link)) isSlow.set(link, rng.below(100) < slowPercent)
+    return !isSlow.get(link) || rng.below(SLOW_LINK_STEPS) === 0
   }
 }
 
@@ -98,12 +103,12 @@ export async function shrinkFailedRun(
   property: GradedPropertyId,
   found: PropertyViolation,
 ): Promise<PropertyViolation> {
-  if (found.steps.length > SHORTENED_STEPS_MAX) return found
+  if (found.steps.length > SHRINKABLE_STEPS_MAX) return found
   let shortest = found
-  for (let without = found.steps.length - 2; without > 0; without--) {
+  for (let omittedStep = found.steps.length - 2; omittedStep > 0; omittedStep--) {
     const cluster = new StudentCluster(submission)
     await cluster.start()
-    for (const { move } of shortest.steps.toSpliced(without, 1)) await cluster.repeat(move)
+    for (const { move } of shortest.steps.toSpliced(omittedStep, 1)) await cluster.repeat(move)
     if (cluster.record.endsGrading) break
     shortest = cluster.record.violations.get(property) ?? shortest
   }

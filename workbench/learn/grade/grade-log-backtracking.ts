@@ -39,7 +39,7 @@ export const LOG_BACKTRACKING_TEST_CASES = [
   { leader: [4, 4, 6], follower: [4, 4, 6] },
 ] as const
 
-class BackupRecord extends TestRunRecord {
+class BacktrackingRecord extends TestRunRecord {
   /** The state before each delivery. */
   readonly moments: LogBacktrackingStepState[] = []
   now: LogBacktrackingStepState
@@ -59,13 +59,13 @@ class BackupRecord extends TestRunRecord {
 /** Returns the runs to grade: first the fixed cases, then random logs of growing length. */
 export function createLogBacktrackingTestRunners(
   submission: RunnableSubmission,
-): (() => Promise<BackupRecord>)[] {
+): (() => Promise<BacktrackingRecord>)[] {
   const pairs = [
     ...LOG_BACKTRACKING_TEST_CASES.map(({ leader, follower }) => pairOf(leader, follower)),
     ...Array.from({ length: SEEDS }, (_, i) => randomPair(new Rng(i + 1), 2 + Math.floor(i / 40))),
   ]
   return pairs.map((pair, i) => async () => {
-    const record = new BackupRecord(pair)
+    const record = new BacktrackingRecord(pair)
     const text = `The leader has ${logText(pair.leader)}, and the follower has ${logText(pair.follower)}`
     record.begin('A new leader is elected')
     record.begin(text, { type: 'logs', at: 'leader', pair: i })
@@ -75,7 +75,7 @@ export function createLogBacktrackingTestRunners(
 }
 
 /** @returns whether the follower has the leader's log in the end. */
-async function converge(submission: RunnableSubmission, record: BackupRecord): Promise<boolean> {
+async function converge(submission: RunnableSubmission, record: BacktrackingRecord): Promise<boolean> {
   const { leader, follower } = record.now
   const roundsMax = roundsAllowed({ leader, follower })
   for (let round = 1; ; round++) {
@@ -109,7 +109,7 @@ async function converge(submission: RunnableSubmission, record: BackupRecord): P
 }
 
 /** Delivers an old message again. The message matches the follower's log, so it must not remove any entry. */
-async function repeatOldMessage(submission: RunnableSubmission, record: BackupRecord): Promise<void> {
+async function repeatOldMessage(submission: RunnableSubmission, record: BacktrackingRecord): Promise<void> {
   const log = record.now.follower
   record.note('The logs agree, but an old message is still on its way')
   const answer = await append(submission, messageAt(log.slice(0, -1), 1), record)
@@ -119,7 +119,7 @@ async function repeatOldMessage(submission: RunnableSubmission, record: BackupRe
   record.isComplete = true
 }
 
-async function append(submission: RunnableSubmission, message: AppendEntries, record: BackupRecord) {
+async function append(submission: RunnableSubmission, message: AppendEntries, record: BacktrackingRecord) {
   const log = record.now.follower
   const { prevIndex, prevTerm, entries } = message
   record.deliver('follower', `prevIndex ${prevIndex}, prevTerm ${prevTerm}, ${logText(entries)}`)
@@ -192,10 +192,10 @@ function randomPair(rng: Rng, length: number): LogPair {
   }
   const leader = [...shared]
   const follower = [...shared]
-  // One of the logs may have more entries of the last shared term.
-  const goesOn = rng.below(3)
-  for (let i = rng.below(3); i > 0 && goesOn < 2 && shared.length > 0; i--)
-    (goesOn === 0 ? leader : follower).push(term)
+  // One log may have more entries of the last shared term: the leader's (0), the follower's (1) or neither.
+  const longerLog = rng.below(3)
+  for (let i = rng.below(3); i > 0 && longerLog < 2 && shared.length > 0; i--)
+    (longerLog === 0 ? leader : follower).push(term)
   for (let runs = rng.below(length + 1); runs > 0; runs--) {
     term++
     const log = rng.below(2) === 0 ? leader : follower

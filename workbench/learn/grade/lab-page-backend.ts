@@ -69,8 +69,8 @@ export class LabPageBackend {
   }
 
   /**
-   * Starts the current version of the student's file. @throws {NotGradableError} the board cannot show the
-   * file.
+   * Starts the current version of the student's file.
+   * @throws {NotGradableError} the board cannot show the file.
    */
   async open(): Promise<LoadedSubmission> {
     this.close()
@@ -101,7 +101,7 @@ export class LabPageBackend {
           .steps
       if (type === 'replay' && Array.isArray(moves))
         return submission.lab === 4
-          ? replayBackup(submission, moves)
+          ? replayLogBacktracking(submission, moves)
           : replay(new StudentCluster(submission), moves)
       throw new Error('the type of a request is load, random, or replay with a list of moves')
     })
@@ -128,7 +128,7 @@ async function replay(cluster: StudentCluster, moves: readonly unknown[]): Promi
  * Replays a run of lab 4. It has only one message in flight at a time, so the first move, which chooses the
  * two logs, determines the whole run.
  */
-async function replayBackup(
+async function replayLogBacktracking(
   submission: LoadedSubmission,
   moves: readonly unknown[],
 ): Promise<LogBacktrackingLabState> {
@@ -142,6 +142,7 @@ async function replayBackup(
     (_, pair) => ({ type: 'logs', at: 'leader', pair }) as const,
   )
   if (steps.length === 1) return { steps, violations, moment: null, possible: choices }
+  // The first two steps are the election and the choice of the logs. Each later one is a delivery.
   const moment = record.moments[steps.length - 2] ?? record.now
   return { steps, violations, moment, possible: moment.waiting === null ? [] : [moment.waiting.move] }
 }

@@ -50,7 +50,7 @@ export class StudentCluster {
   async start(): Promise<void> {
     this.record.begin(`The replicas start in ${configText(this.config)}`)
     for (const name of this.config.members) await this.#add(name)
-    for (const node of this.nodes) await this.#adopt(node, this.config)
+    for (const node of this.nodes) await this.#deliverConfig(node, this.config)
   }
 
   /** The configurations and messages that can arrive next. */
@@ -133,24 +133,22 @@ export class StudentCluster {
         return this.#ask(move, move.key)
       case 'deliver': {
         const node = this.node(move.at)
-        const message = node.inbox.splice(
-          node.inbox.findIndex(({ from }) => from === move.from),
-          1,
-        )[0]?.message
+        const oldestIndex = node.inbox.findIndex(({ from }) => from === move.from)
+        const message = node.inbox.splice(oldestIndex, 1)[0]?.message
         this.record.begin(`${move.from} -> ${move.at}: ${messageText(message)}`, move)
         return this.#turn(node, { type: 'message', from: move.from, message })
       }
       case 'config': {
         const config = this.node(move.at).configs.shift() ?? this.config
         this.record.begin(`${move.at} learns of ${configText(config)}`, move)
-        return this.#adopt(this.node(move.at), config)
+        return this.#deliverConfig(this.node(move.at), config)
       }
       case 'crash':
         return this.#crash(move)
       case 'join':
         this.record.begin(`${move.at} starts, and the manager lets it join`, move)
         await this.#add(move.at)
-        return this.#decide({ members: this.config.members, joining: move.at })
+        return this.#reconfigure({ members: this.config.members, joining: move.at })
       default:
         return unreachable(move)
     }
@@ -185,11 +183,11 @@ export class StudentCluster {
     Object.assign(this.node(at), { alive: false, inbox: [], configs: [] })
     if (losesSent) for (const node of this.nodes) node.inbox = node.inbox.filter(({ from }) => from !== at)
     this.clients.lose(at)
-    this.#decide({ members: this.config.members.filter((name) => name !== at), joining: null })
+    this.#reconfigure({ members: this.config.members.filter((name) => name !== at), joining: null })
   }
 
   /** The manager decides on a new configuration. Each replica receives it at a different time. */
-  #decide(next: Omit<Config, 'epoch'>): void {
+  #reconfigure(next: Omit<Config, 'epoch'>): void {
     this.config = { epoch: this.config.epoch + 1, ...next }
     for (const node of this.nodes) if (node.alive) node.configs.push(this.config)
   }
@@ -208,7 +206,7 @@ export class StudentCluster {
     return this.#turn(this.node(name), { type: 'start', self: name })
   }
 
-  #adopt(node: StudentNodeState, config: Config): Promise<void> {
+  #deliverConfig(node: StudentNodeState, config: Config): Promise<void> {
     const { epoch, members, joining } = config
     node.epoch = epoch
     if (node.name !== joining)
@@ -234,7 +232,7 @@ export class StudentCluster {
       const { members, joining, epoch } = this.config
       this.record.note(`${name} reports that it has caught up in epoch ${effect.epoch}`)
       if (joining === name && effect.epoch === epoch)
-        this.#decide({ members: [...members, name], joining: null })
+        this.#reconfigure({ members: [...members, name], joining: null })
     }
   }
 
@@ -288,11 +286,11 @@ export class StudentCluster {
       .map((name) => this.node(name))
       .filter(({ epoch }) => epoch === this.config.epoch)
     for (const [i, { name, log }] of members.entries()) {
-      const above = members[i - 1]
-      if (above !== undefined && log.some((request, at) => above.log[at] !== request))
+      const predecessor = members[i - 1]
+      if (predecessor !== undefined && log.some((request, at) => predecessor.log[at] !== request))
         this.record.violate(
           'propagation',
-          `${name} holds [${log}], but ${above.name} before it holds [${above.log}]`,
+          `${name} holds [${log}], but ${predecessor.name} before it holds [${predecessor.log}]`,
         )
     }
   }

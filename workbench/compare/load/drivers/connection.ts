@@ -13,10 +13,10 @@ import { ByteQueue } from './byte-queue.ts'
 const RECONNECT_MS = 100
 const TICK_MS = 1000
 /**
- * Timeouts in seconds for an operation or a handshake. `patient` applies if any error would abort the
- * measurement. `impatient` applies in experiments that measure failures.
+ * Timeouts for an operation or a handshake. The long one applies if any error would abort the measurement.
+ * The short one applies in experiments that measure failures.
  */
-const PATIENCE = { patient: 15, impatient: 2 } as const
+const TIMEOUT_TICKS = { withoutRetries: 15, withRetries: 2 } as const
 
 /** Speaks the protocol of one store on one new connection. */
 export interface StoreProtocolDriver {
@@ -76,24 +76,24 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   lastError: string | null = null
   readonly #driverOf: (connection: DriverConnection) => StoreProtocolDriver
   readonly #via: string | undefined
-  readonly #patienceTicks: number
+  readonly #timeoutTicks: number
   readonly #ticker = setInterval(() => this.#onTick(), TICK_MS).unref()
   readonly #waiting = new Map<number, PendingRequest>()
   #socket: Socket | null = null
   #driver: StoreProtocolDriver | null = null
   /** The beginning of a message whose end has not arrived yet. */
-  readonly #rest = new ByteQueue()
+  readonly #partialMessage = new ByteQueue()
   #isReady = false
   #isClosed = false
-  #calls = 0
-  #oldest = 0
+  #nextCall = 0
+  #oldestCall = 0
   #tick = 0
   #connectedTick = 0
   #flushIsDue = false
 
   /**
    * @param endpoint - the server's address, as `host:port`.
-   * @param options.via - the way through the relay of delayed links. Default: none.
+   * @param options.via - the path prefix of this client's sockets at the relay. Default: none.
    */
   constructor(
     endpoint: string,
@@ -102,7 +102,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   ) {
     this.endpoint = endpoint
     this.#via = via
-    this.#patienceTicks = retries ? PATIENCE.impatient : PATIENCE.patient
+    this.#timeoutTicks = retries ? TIMEOUT_TICKS.withRetries : TIMEOUT_TICKS.withoutRetries
     this.#driverOf = driverOf
     this.#connect()
   }
@@ -122,7 +122,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
 
   /** Submits an operation. Call it only while the connection is open. */
   submit(operation: SingleRequestLoadOperation, done: LoadOperationCallback): void {
-    const call = this.#calls++
+    const call = this.#nextCall++
     this.#waiting.set(call, { operation, done, beganTick: this.#tick })
     this.#driver?.request(call, operation)
     this.flushSoon()
@@ -131,7 +131,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   close(): void {
     this.#isClosed = true
     clearInterval(this.#ticker)
-    this.#lose(this.#socket, 'the client is closing')
+    this.#dropConnection(this.#socket, 'the client is closing')
   }
 
   ready(): void {
@@ -146,8 +146,8 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   }
 
   answerOldest(error: string | null): void {
-    if (this.#oldest === this.#calls) throw new StoreProtocolError('a reply without a request')
-    this.answer(this.#oldest++, error)
+    if (this.#oldestCall === this.#nextCall) throw new StoreProtocolError('a reply without a request')
+    this.answer(this.#oldestCall++, error)
   }
 
   operationOf(call: number): SingleRequestLoadOperation | undefined {
@@ -179,37 +179,38 @@ export class ThirdPartyStoreConnection implements DriverConnection {
     const driver = this.#driverOf(this)
     this.#socket = socket
     this.#driver = driver
-    this.#rest.drop()
+    this.#partialMessage.drop()
     this.#connectedTick = this.#tick
     driver.begin() // the socket buffers the handshake until it is connected
     this.flushSoon()
     socket.on('data', (chunk: Buffer) => this.#onData(socket, driver, chunk))
-    socket.on('error', (error) => this.#lose(socket, error.message))
-    socket.on('close', () => this.#lose(socket, 'the server closed the connection'))
+    socket.on('error', (error) => this.#dropConnection(socket, error.message))
+    socket.on('close', () => this.#dropConnection(socket, 'the server closed the connection'))
   }
 
   #onData(socket: Socket, driver: StoreProtocolDriver, chunk: Buffer): void {
-    const isWhole = this.#rest.length === 0
-    if (!isWhole) this.#rest.put(chunk)
-    const bytes = isWhole ? chunk : this.#rest.peek()
+    const startsAtMessage = this.#partialMessage.length === 0
+    if (!startsAtMessage) this.#partialMessage.put(chunk)
+    const bytes = startsAtMessage ? chunk : this.#partialMessage.peek()
     let at = 0
     try {
       for (let next = at; next !== -1; next = driver.take(bytes, at)) at = next
     } catch (error) {
       if (!(error instanceof StoreProtocolError)) throw error
-      return this.#lose(socket, error.message)
+      return this.#dropConnection(socket, error.message)
     }
-    if (!isWhole) this.#rest.drop(at)
-    else if (at < chunk.length) this.#rest.put(chunk.subarray(at))
+    if (!startsAtMessage) this.#partialMessage.drop(at)
+    else if (at < chunk.length) this.#partialMessage.put(chunk.subarray(at))
   }
 
   #onTick(): void {
     this.#tick++
-    const overdueTick = this.#tick - this.#patienceTicks
-    if (!this.#isReady && this.#connectedTick < overdueTick) this.#lose(this.#socket, 'no greeting in time')
+    const overdueTick = this.#tick - this.#timeoutTicks
+    if (!this.#isReady && this.#connectedTick < overdueTick)
+      this.#dropConnection(this.#socket, 'no greeting in time')
     for (const [call, { beganTick }] of this.#waiting) {
       if (beganTick > overdueTick) break
-      if (this.#driver?.cancel === undefined) return this.#lose(this.#socket, 'no answer in time')
+      if (this.#driver?.cancel === undefined) return this.#dropConnection(this.#socket, 'no answer in time')
       this.#driver.cancel(call)
       this.answer(call, `${this.endpoint}: no answer in time`)
     }
@@ -217,13 +218,13 @@ export class ThirdPartyStoreConnection implements DriverConnection {
     this.flushSoon()
   }
 
-  #lose(socket: Socket | null, why: string): void {
+  #dropConnection(socket: Socket | null, why: string): void {
     if (socket === null || this.#socket !== socket) return
     this.#isReady = false
     this.#driver = null
     this.#socket = null
     this.lastError = why
-    this.#oldest = this.#calls
+    this.#oldestCall = this.#nextCall
     this.out.drop()
     socket.destroy()
     if (!this.#isClosed) setTimeout(() => this.#connect(), RECONNECT_MS).unref()

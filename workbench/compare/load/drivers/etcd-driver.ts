@@ -24,6 +24,9 @@ import {
 const REPLENISH_BYTES = 0x2000_0000
 /** An error code of RFC 9113 §7. */
 const CANCEL = 8
+const GRPC_PREFIX_BYTES = 5
+/** One entry of a SETTINGS frame has an id (2 bytes) and a value (4). */
+const SETTING_BYTES = 6
 
 /** Fields of `RangeRequest` and `PutRequest`, as tags of protobuf: (number << 3) | wire type. */
 const FIELD = { key: 0x0a, valueOrRangeEnd: 0x12, limit: 0x18, serializable: 0x38 } as const
@@ -95,6 +98,7 @@ export class EtcdDriver implements StoreProtocolDriver {
 
   take(bytes: Buffer, at: number): number {
     if (bytes.length - at < HTTP2_FRAME_HEADER_BYTES) return -1
+    // A frame's header has the length (3 bytes), the type (1), the flags (1) and the stream id (4).
     const from = at + HTTP2_FRAME_HEADER_BYTES
     const end = from + bytes.readUIntBE(at, 3)
     if (end > bytes.length) return -1
@@ -126,7 +130,7 @@ export class EtcdDriver implements StoreProtocolDriver {
       if (this.#serializable) for (const byte of [FIELD.serializable, 1]) out.byte(byte)
     }
     const message = out.take()
-    message.writeUInt32BE(message.length - 5, 1)
+    message.writeUInt32BE(message.length - GRPC_PREFIX_BYTES, 1)
     return message
   }
 
@@ -206,7 +210,7 @@ export class EtcdDriver implements StoreProtocolDriver {
   }
 
   #onSettings(settings: Buffer): void {
-    for (let at = 0; at + 6 <= settings.length; at += 6) {
+    for (let at = 0; at + SETTING_BYTES <= settings.length; at += SETTING_BYTES) {
       const name = settings.readUInt16BE(at)
       const value = settings.readUInt32BE(at + 2)
       if (name === HTTP2_SETTING_IDS.maxFrame) this.#frameBytes = value

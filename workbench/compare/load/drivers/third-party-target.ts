@@ -91,9 +91,10 @@ function connectionsTo(
     case 'zookeeper': {
       const driverOf = (connection: DriverConnection) =>
         new ZooKeeperDriver(connection, spec.reads === 'sync')
-      const [readers, writers] = [1, 2].map(() => spec.endpoints.map((one) => dial(one, driverOf)))
-      const all = [...(readers ?? []), ...(writers ?? [])]
-      return { all, reader: roundRobin(readers ?? []), writer: roundRobin(writers ?? []) }
+      const readers = spec.endpoints.map((endpoint) => dial(endpoint, driverOf))
+      const writers = spec.endpoints.map((endpoint) => dial(endpoint, driverOf))
+      const all = [...readers, ...writers]
+      return { all, reader: roundRobin(readers), writer: roundRobin(writers) }
     }
     // Without WAITAOF, all writes are pipelined on one connection. WAITAOF blocks its connection until the
     // replicas have synced, so then the writes of each event-loop iteration take an idle connection.

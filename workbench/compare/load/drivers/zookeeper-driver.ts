@@ -12,11 +12,17 @@ const PARENT = '/bench'
  * The request id (xid) for helper requests, whose replies do not complete a measured operation: the creation
  * of the parent znode, and each `sync`.
  */
-const XID_ASIDE = 0
+const HELPER_XID = 0
 const ERR = { noNode: -101, nodeExists: -110 } as const
 
 const SESSION_TIMEOUT_MS = 30_000
+/** Every packet begins with its length. The offsets below count from the start of that field. */
+const LENGTH_BYTES = 4
+/** The header of a reply has the xid (4 bytes), the zxid (8) and the error code (4). */
 const HEADER_BYTES = 16
+const ERROR_OFFSET = 16
+/** The reply to a connect request has the granted session timeout here. */
+const TIMEOUT_FIELD = { offset: 8, end: 12 }
 
 export class ZooKeeperDriver implements StoreProtocolDriver {
   readonly #connection: DriverConnection
@@ -31,14 +37,14 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
 
   begin(): void {
     this.#connection.out.put(encodeNewSessionRequest(SESSION_TIMEOUT_MS))
-    this.#send(XID_ASIDE, { type: 'create', path: PARENT, data: new Uint8Array(0), acl: OPEN_ACL, flags: 0 })
+    this.#send(HELPER_XID, { type: 'create', path: PARENT, data: new Uint8Array(0), acl: OPEN_ACL, flags: 0 })
   }
 
   request(call: number, operation: SingleRequestLoadOperation): void {
     const path = keyToZnodePath(operation.key)
     const xid = call + 1
     if (!('value' in operation)) {
-      if (this.#syncs) this.#send(XID_ASIDE, { type: 'sync', path })
+      if (this.#syncs) this.#send(HELPER_XID, { type: 'sync', path })
       this.#send(xid, { type: 'getData', path, watch: false })
     } else if (operation.type === 'update')
       this.#send(xid, { type: 'setData', path, data: operation.value, version: -1 })
@@ -46,16 +52,16 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
   }
 
   take(bytes: Buffer, at: number): number {
-    if (bytes.length - at < 4) return -1
-    const end = at + 4 + bytes.readUInt32BE(at)
+    if (bytes.length - at < LENGTH_BYTES) return -1
+    const end = at + LENGTH_BYTES + bytes.readUInt32BE(at)
     if (end > bytes.length) return -1
     if (this.#state === 'connecting') {
-      if (end - at < 12 || bytes.readInt32BE(at + 8) <= 0)
+      if (end - at < TIMEOUT_FIELD.end || bytes.readInt32BE(at + TIMEOUT_FIELD.offset) <= 0)
         throw new StoreProtocolError('no session was granted')
       this.#state = 'creating the parent znode'
     } else {
-      if (end - at < 4 + HEADER_BYTES) throw new StoreProtocolError('a reply without a header')
-      this.#onReply(bytes.readInt32BE(at + 4), bytes.readInt32BE(at + 16))
+      if (end - at < LENGTH_BYTES + HEADER_BYTES) throw new StoreProtocolError('a reply without a header')
+      this.#onReply(bytes.readInt32BE(at + LENGTH_BYTES), bytes.readInt32BE(at + ERROR_OFFSET))
     }
     return end
   }
@@ -67,7 +73,7 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
 
   #onReply(xid: number, err: number): void {
     if (xid < 0) return // the reply to a ping
-    if (xid !== XID_ASIDE) return this.#onAnswer(xid - 1, err)
+    if (xid !== HELPER_XID) return this.#onAnswer(xid - 1, err)
     if (err !== 0 && !(err === ERR.nodeExists && this.#state !== 'ready'))
       throw new StoreProtocolError(`${this.#state === 'ready' ? 'sync' : `create ${PARENT}`}: error ${err}`)
     if (this.#state === 'ready') return

@@ -33,30 +33,35 @@ export interface KeyChange {
 }
 
 export const SEPARATORS = ':/'
+const PRECONDITION_FAILED = 412
 
-/** The storage of a tab belongs to one port, so no other server of this machine gets the secret. */
+/** Keeps the secret in `sessionStorage`. Unlike a cookie, that is not shared with servers on other ports. */
 export const rememberSecret = (secret: string): void => sessionStorage.setItem('secret', secret)
 
-const inUrl = (bytes: string): string => percentEncode(toBytes(bytes))
+const encodeForUrl = (bytes: string): string => percentEncode(toBytes(bytes))
 
 /** @throws {Error} with a sentence for the user. A condition that does not hold is not an error. */
 async function requestOrThrow(url: string, init: RequestInit & { headers?: Record<string, string> } = {}) {
   const headers = { ...init.headers, authorization: `Bearer ${sessionStorage.getItem('secret')}` }
-  const doubt = ' The write may have happened.'
+  const indefiniteNote = ' The write may have happened.'
   const response = await fetch(url, { ...init, headers }).catch(() => {
-    throw new Error(`The server of this page does not answer.${init.method === undefined ? '' : doubt}`)
+    throw new Error(
+      `The server of this page does not answer.${init.method === undefined ? '' : indefiniteNote}`,
+    )
   })
-  if (response.ok || response.status === 412) return response
+  if (response.ok || response.status === PRECONDITION_FAILED) return response
   const { message = response.statusText, outcome = '' } =
     (await response.json().catch(() => ({}))).error ?? {}
-  throw new Error(`${message[0]?.toUpperCase()}${message.slice(1)}.${outcome === 'indefinite' ? doubt : ''}`)
+  throw new Error(
+    `${message[0]?.toUpperCase()}${message.slice(1)}.${outcome === 'indefinite' ? indefiniteNote : ''}`,
+  )
 }
 
 const toStoredKey = (item: Json) => ({ ...item, name: fromJsonField(item, 'key') }) as unknown as StoredKey
 
 export async function listKeys(prefix: string, after: string | null) {
-  const from = after === null ? '' : `&after=${inUrl(after)}`
-  const url = `/kv?keysOnly&separators=${inUrl(SEPARATORS)}&prefix=${inUrl(prefix)}${from}`
+  const from = after === null ? '' : `&after=${encodeForUrl(after)}`
+  const url = `/kv?keysOnly&separators=${encodeForUrl(SEPARATORS)}&prefix=${encodeForUrl(prefix)}${from}`
   const { items, next }: { items: Json[]; next: string | null } = await (await requestOrThrow(url)).json()
   const entries = items.map((item): ListEntry => {
     const name = fromJsonField(item, 'prefix')
@@ -67,12 +72,13 @@ export async function listKeys(prefix: string, after: string | null) {
 
 /** Reads a key with all that is known about it, in one step. Returns null if it is absent. */
 export async function readKey(name: string): Promise<KeyContent | null> {
-  const [item]: Json[] = (await (await requestOrThrow(`/kv?limit=1&prefix=${inUrl(name)}`)).json()).items
+  const [item]: Json[] = (await (await requestOrThrow(`/kv?limit=1&prefix=${encodeForUrl(name)}`)).json())
+    .items
   if (item === undefined || fromJsonField(item, 'key') !== name) return null
   const key = toStoredKey(item)
   if (key.type === 'string') return { ...key, value: fromJsonField(item, 'value'), members: [] }
   const found: Json[] = await (
-    await requestOrThrow(`/live/members?type=${key.type}&key=${inUrl(name)}`)
+    await requestOrThrow(`/live/members?type=${key.type}&key=${encodeForUrl(name)}`)
   ).json()
   const members = found.map((member) => ({
     field: fromJsonField(member, 'field') ?? '',
@@ -86,14 +92,18 @@ export async function readKey(name: string): Promise<KeyContent | null> {
  * Stores a value, or deletes the key if the value is null. The key keeps its expiry.
  *
  * @param etag - the ETag that the key must still have, or null if it must be absent.
- * @returns false if it has not.
+ * @returns false if that condition does not hold. Nothing is written then.
  */
 export async function writeKey(name: string, value: string | null, etag: string | null): Promise<boolean> {
   if (name === '.' || name === '..') throw new Error('A browser cannot put this key into an address.')
   const headers = etag === null ? { 'if-none-match': '*' } : { 'if-match': `"${etag}"` }
   const response = await (value === null
-    ? requestOrThrow(`/kv/${inUrl(name)}`, { method: 'DELETE', headers })
-    : requestOrThrow(`/kv/${inUrl(name)}?keepExpiry`, { method: 'PUT', headers, body: toBytes(value) }))
+    ? requestOrThrow(`/kv/${encodeForUrl(name)}`, { method: 'DELETE', headers })
+    : requestOrThrow(`/kv/${encodeForUrl(name)}?keepExpiry`, {
+        method: 'PUT',
+        headers,
+        body: toBytes(value),
+      }))
   return response.ok
 }
 
@@ -102,7 +112,7 @@ export async function writeKey(name: string, value: string | null, etag: string 
  * change can be missed. An `EventSource` could not send the secret.
  */
 export async function* followChanges(prefix: string, signal: AbortSignal): AsyncGenerator<KeyChange[]> {
-  const { body } = await requestOrThrow(`/changes?keysOnly&prefix=${inUrl(prefix)}`, { signal })
+  const { body } = await requestOrThrow(`/changes?keysOnly&prefix=${encodeForUrl(prefix)}`, { signal })
   const reader = body?.pipeThrough(new TextDecoderStream()).getReader()
   let rest = ''
   for (let part = await reader?.read(); part?.done === false; part = await reader?.read()) {

@@ -1,4 +1,4 @@
-/** Shows any bytes without surprises. Keys and values are strings here, with one character for each byte. */
+/** Converts keys and values for display and editing. They are strings with one character for each byte. */
 
 export const toBytes = (bytes: string): Uint8Array<ArrayBuffer> =>
   Uint8Array.from(bytes, (char) => char.charCodeAt(0))
@@ -6,7 +6,10 @@ export const toBytes = (bytes: string): Uint8Array<ArrayBuffer> =>
 export const fromText = (text: string): string =>
   Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join('')
 
-/** The page shows only this much of a value, and cannot edit a longer one. It is a multiple of three. */
+/**
+ * The page shows only this much of a value, and cannot edit a longer one. It is a multiple of three, so that
+ * base64 can be cut at this length.
+ */
 export const SHOWN_BYTES_MAX = 120_000
 
 /**
@@ -33,7 +36,7 @@ export function toText(bytes: string): string | null {
 const hexOf = (char: string): string => char.charCodeAt(0).toString(16).padStart(2, '0')
 const escaped = (bytes: string): string => Array.from(bytes, (char) => `\\x${hexOf(char)}`).join('')
 
-/** Writes bytes for one line. Invisible characters, and those that turn the text around, become `\x00`. */
+/** Formats bytes as one line. Control characters and invisible formatting characters are escaped as `\xNN`. */
 export const toLine = (bytes: string): string =>
   toText(bytes)?.replace(/[\p{Cc}\p{Cf}]/gu, (char) => escaped(fromText(char))) ??
   bytes.replace(/[^ -~]/g, escaped)

@@ -22,15 +22,18 @@ export function KeysView() {
   const name = chosen?.type === 'key' ? chosen.name : null
   const [page, relist] = useFresh(JSON.stringify([prefix, after]), () => listKeys(prefix, after))
   const [content, reread] = useFresh(name ?? '', async () => (name === null ? null : readKey(name)))
+  // Here `useFresh` only limits how often the list of changes is redrawn.
   const [{ value: changes = [] }, showChanges] = useFresh(prefix, async () => recent.current)
   const { entries = [], hasMore = false } = page.value ?? {}
-  const isOnPage = ({ key, deleted }: KeyChange) => {
+  const affectsPage = ({ key, deleted }: KeyChange) => {
+    // Inside a listed group, only a deletion can change the page: it may remove the group.
     if (entries.some((entry) => isGroup(entry) && key.startsWith(entry.name))) return deleted
     return key > (after ?? '') && (!hasMore || key <= (entries.at(-1)?.name ?? ''))
   }
   const isLive = useChanges(prefix, (arrived) => {
-    if (arrived?.some(isOnPage) ?? true) relist()
-    if (arrived?.some(({ key }) => key === name) ?? true) reread()
+    // Null means that changes may have been missed.
+    if (arrived === null || arrived.some(affectsPage)) relist()
+    if (arrived === null || arrived.some(({ key }) => key === name)) reread()
     recent.current = [...recent.current, ...(arrived ?? [])].slice(-CHANGES_SHOWN)
     showChanges()
   })

@@ -60,7 +60,7 @@ export class Board {
    * True if the time slider still needs a snapshot of the view after the visitor's last action. The snapshot
    * is taken only when time advances, because several actions may happen at the same moment.
    */
-  #recordDue = false
+  #isFrameDue = false
   #isGuided = false
 
   private constructor(options: BoardOptions, yieldToBrowser: YieldToBrowser | null) {
@@ -82,7 +82,7 @@ export class Board {
    * `fromLink` report this without throwing.
    */
   static async open(
-    said: Partial<BoardOptions>,
+    givenOptions: Partial<BoardOptions>,
     actions: readonly TimedVisitorAction[] = [],
     {
       untilMs = 0,
@@ -94,7 +94,7 @@ export class Board {
       readonly yieldToBrowser?: YieldToBrowser | null
     } = {},
   ): Promise<Board> {
-    const options = parseBoardOptions(said)
+    const options = parseBoardOptions(givenOptions)
     if (isValidationFailure(options)) throw new RangeError(options.error)
     const checked = parseTimedVisitorActions(actions)
     if (isValidationFailure(checked)) throw new RangeError(checked.error)
@@ -182,7 +182,7 @@ export class Board {
       this.act(due.action)
       happened = true
     }
-    this.#record()
+    this.#recordFrame()
     return happened
   }
 
@@ -193,16 +193,16 @@ export class Board {
    * @param options.atMostMs - stops after this much virtual time, even without an event.
    */
   step({ everything = false, atMostMs = STEP_AT_MOST_MS } = {}): Promise<void> {
-    return this.#alone(async () => {
-      if (this.#recordDue) this.#record()
+    return this.#runExclusively(async () => {
+      if (this.#isFrameDue) this.#recordFrame()
       await this.#run.step(everything, Math.round(1000 * Math.min(atMostMs, STEP_AT_MOST_MS)))
-      if (this.#frames.isDue(this.#run.atMs)) this.#record()
+      if (this.#frames.isDue(this.#run.atMs)) this.#recordFrame()
     })
   }
 
   /** Lets virtual time pass. */
   runFor(virtualMs: number): Promise<void> {
-    return this.#alone(async () => {
+    return this.#runExclusively(async () => {
       const { nowUs } = this.#run.cluster.scheduler
       const ms = Math.min(virtualMs, RUN_DURATION_MS_MAX - this.#run.atMs)
       if (ms > 0) await this.#advance(Math.round(nowUs + ms * 1000), () => false)
@@ -214,7 +214,7 @@ export class Board {
    */
   async runUntil(what: JumpTargetEventKind, atMostMs: number): Promise<boolean> {
     let found = false
-    await this.#alone(async () => {
+    await this.#runExclusively(async () => {
       const run = this.#run
       const { answers } = run
       const seen = run.marks.at(-1) ?? null
@@ -243,7 +243,7 @@ export class Board {
     const refusal = validateVisitorAction(action) ?? run.act(action)
     if (refusal !== null) return refusal
     this.#actions.push({ atMs: run.atMs, after: run.events, action })
-    this.#recordDue = true
+    this.#isFrameDue = true
     return null
   }
 
@@ -252,7 +252,7 @@ export class Board {
    * present.
    */
   seek(atMs: number): void {
-    this.#record()
+    this.#recordFrame()
     this.#shown = atMs >= this.#run.atMs ? null : this.#frames.at(Number.isFinite(atMs) ? atMs : 0)
   }
 
@@ -263,7 +263,7 @@ export class Board {
   resume(): Promise<void> {
     const shown = this.#shown
     if (shown === null) return Promise.resolve()
-    return this.#alone(
+    return this.#runExclusively(
       async () => {
         const { atMs, events } = shown.view
         const actions = this.#actions.slice(0, shown.actions)
@@ -280,7 +280,7 @@ export class Board {
         frames.cutAfter(shown)
         this.#frames = frames
         this.#shown = null
-        this.#record()
+        this.#recordFrame()
       },
       { evenPast: true },
     )
@@ -308,18 +308,18 @@ export class Board {
 
   async #replay(actions: readonly TimedVisitorAction[], untilMs: number): Promise<void> {
     await this.#run.boot()
-    this.#record()
+    this.#recordFrame()
     for (const timed of actions) {
       await this.#reach(timed.atMs, timed.after ?? null)
       // Skip an action that is impossible now. A link that was saved by another version of the code may name
       // a message that does not exist in this run.
       if (this.#run.act(timed.action) !== null) continue
       this.#actions.push({ atMs: this.#run.atMs, after: this.#run.events, action: timed.action })
-      this.#recordDue = true
+      this.#isFrameDue = true
     }
     const untilUs = this.#run.startUs + Math.round(untilMs * 1000)
     if (untilUs > this.#run.cluster.scheduler.nowUs) await this.#advance(untilUs, () => false)
-    this.#record()
+    this.#recordFrame()
   }
 
   /** Runs until the event count is exactly `events`, and then advances the time to `atMs`. */
@@ -336,21 +336,22 @@ export class Board {
 
   #advance(untilUs: number, stop: () => boolean): Promise<boolean> {
     const run = this.#run
-    if (this.#recordDue) this.#record()
+    if (this.#isFrameDue) this.#recordFrame()
     return run.advance(untilUs, () => {
-      if (this.#frames.isDue(run.atMs)) this.#record()
+      if (this.#frames.isDue(run.atMs)) this.#recordFrame()
       return stop()
     })
   }
 
-  #record(): void {
-    this.#recordDue = false
+  #recordFrame(): void {
+    this.#isFrameDue = false
     if (!this.#frames.records) return
     const verdict = this.#isGuided ? this.#run.verdict : null
     this.#frames.add({ view: this.#viewBuilder.build(), actions: this.#actions.length, verdict })
   }
 
-  #alone(work: () => Promise<unknown>, { evenPast = false } = {}): Promise<void> {
+  /** Runs `work` after all earlier calls. While the past is displayed, it is skipped unless `evenPast`. */
+  #runExclusively(work: () => Promise<unknown>, { evenPast = false } = {}): Promise<void> {
     const done = this.#busy.then(async () => {
       if (this.isLive || evenPast) await work()
     })
