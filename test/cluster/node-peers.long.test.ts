@@ -189,8 +189,8 @@ test('pods stay ready while two coordinators hang, but a restarted pod waits for
 test('after two lost volumes, the last pod is recovered while it runs, and only once', async () => {
   const { start, runs } = await foundPeers()
   await (await clientOf(NODE_NAMES)).put('key', 'value')
-  const identity = () => readCoordinatorFile('c', 'identity.json')
-  const before = identity()
+  const ensembleId = () => readCoordinatorFile('c', 'identity.json').clusterId
+  const before = ensembleId()
   await refused(recoverAt('c'), 'the coordinators have a majority')
 
   // The last pod restarts, too, so its chain waits for a reset.
@@ -209,11 +209,11 @@ test('after two lost volumes, the last pod is recovered while it runs, and only 
   await refused(recoverAt('c'), 'is in use by process')
   lock.release()
   await expect.poll(() => isCoordinatorRunning('c')).toBe(true)
-  expect(identity()).toEqual(before)
+  expect(ensembleId()).toEqual(before)
 
   const recovery = recoverAt('c')
   expect(await recovery.status, recovery.output).toBe(0)
-  const recovered = identity()
+  const recovered = ensembleId()
   expect(recovered).not.toEqual(before)
   await refused(recoverAt('c'), 'the coordinators have a majority')
   await expect
@@ -223,7 +223,7 @@ test('after two lost volumes, the last pod is recovered while it runs, and only 
 
   await last.end('SIGTERM')
   await start('c').says(REDUNDANT)
-  expect(identity()).toEqual(recovered)
+  expect(ensembleId()).toEqual(recovered)
   expect((await command('get key', ['a'])).output).toBe('value\n')
 })
 
