@@ -60,7 +60,7 @@ export async function listKeys(call: KeyCall): Promise<void> {
   // The grant may have been revoked during the scan.
   call.demand('read', parsePrefixArgument(listing.prefix))
   const otherParameters = call.query.split('&').filter((pair) => !/^(after(=|$)|$)/.test(pair))
-  const next = hasMore ? `/kv?${[...kept, `after=${lastName}`].join('&')}` : null
+  const next = hasMore ? `/kv?${[...otherParameters, `after=${lastName}`].join('&')}` : null
   writeHead(call.response, 200, { 'content-type': 'application/json' })
   await sendPieces(call, pageToJson(entries, next, keysOnly, call.etags(client)))
   call.response.end()
