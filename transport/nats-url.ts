@@ -57,6 +57,8 @@ function parseQuery(query: string): Pick<ParsedNatsUrl, 'user' | 'tls' | 'files'
   for (const [name, value] of new URLSearchParams(query)) {
     const file = NATS_FILES.find((known) => known === name)
     if (value === '') throw bad(`${name} of a nats transport is empty`)
+    if (name === 'tls' && value !== 'true' && value !== 'false')
+      throw bad('tls of a nats transport: use true or false')
     if (file !== undefined) files[file] = value
     else if (name === 'user') user = value
     else if (name === 'tls') tls = value === 'true'

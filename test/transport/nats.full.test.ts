@@ -128,6 +128,7 @@ test('a NATS URL gives servers and credentials, and a malformed one is refused w
     files: { password: '/p', ca: '/c' },
   })
   expect(() => parseNatsUrl('nats://h?pass=x')).toThrow(/has no option "pass"/)
+  expect(() => parseNatsUrl('nats://h?tls=1')).toThrow(/use true or false/)
   expect(() => parseNatsUrl('nats://h?cert=/c')).toThrow(/needs its key/)
   expect(() => parseNatsUrl('nats://u:secret@a b')).not.toThrow(/secret/)
   for (const bad of ['nats://', 'nats://h:99999', 'http://h', 'nats://h:1,,h:2', 'nats://a b']) {
