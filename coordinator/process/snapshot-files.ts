@@ -109,12 +109,12 @@ export class SnapshotFiles {
     try {
       const header = headerOf(meta, bytesIn(parts))
       const hash = beginChecksum(header)
-      let position = HEADER_BYTES
+      // A disk that fills can cut a `write` short without an error. `writeFile` appends all bytes, or throws.
+      await file.writeFile(header)
       // Hash the parts one by one, so that hashing does not block the event loop for long.
       for (const part of parts) {
         hash.update(part)
-        await file.write(part, 0, part.length, position)
-        position += part.length
+        await file.writeFile(part)
       }
       hash.digest().copy(header, CHECKSUM_OFFSET)
       await file.write(header, 0, header.length, 0)
@@ -165,7 +165,7 @@ export class SnapshotFiles {
     const staged = this.#staged
     if (staged === null || staged.bytes !== offset)
       throw new RangeError(`part of a snapshot at ${offset}, staged ${staged?.bytes ?? 'nothing'}`)
-    fs.writeSync(staged.fd, bytes)
+    fs.writeFileSync(staged.fd, bytes)
     fs.fdatasyncSync(staged.fd)
     staged.bytes += bytes.length
   }

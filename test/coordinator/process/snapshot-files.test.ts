@@ -1,0 +1,22 @@
+import { spawnSync } from 'node:child_process'
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+
+const BUILT_MODULE = new URL('../../../dist/coordinator/process/snapshot-files.js', import.meta.url)
+const WRITE_SNAPSHOT = `
+  import { SnapshotFiles } from '${BUILT_MODULE}'
+  await new SnapshotFiles(process.argv[1]).write({ lastIndex: 1, lastTerm: 1 }, [new Uint8Array(100_000)])`
+
+test('a snapshot whose last part is written only in part does not get its final name', () => {
+  const directory = mkdtempSync(join(tmpdir(), 'catenary-snapshots-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  // A limit on the size of files cuts a write short without an error, as a disk that fills does.
+  const program = [process.execPath, '--input-type=module', '-e', WRITE_SNAPSHOT, directory]
+  const { stderr } = spawnSync('sh', ['-c', 'ulimit -f 16; exec "$@"', 'sh', ...program], {
+    encoding: 'utf8',
+  })
+  expect(readdirSync(directory).filter((name) => name.endsWith('.snapshot'))).toEqual([])
+  expect(stderr).toContain('EFBIG')
+})
