@@ -27,9 +27,11 @@ export interface SimulationFailure {
 }
 
 export interface OperationCounts {
-  /** Numbers of operations: with a known result, definitely refused, and with an unknown outcome. */
+  /** Operations with a known result. */
   readonly ok: number
+  /** Operations that were definitely refused. */
   readonly failed: number
+  /** Operations with an unknown outcome. */
   readonly unknown: number
 }
 
@@ -45,7 +47,7 @@ export interface RedisWorkloadResult {
 export interface SimulationResult {
   readonly seed: number
   readonly failure: SimulationFailure | null
-  /** Why the store's promise was suspended, so that the run has ended early. Null if it was not. */
+  /** Why the run has ended early, because its faults went beyond what the guarantees assume. Otherwise null. */
   readonly suspension: string | null
   /** Two runs are the same if and only if their hashes are. */
   readonly traceHash: string

@@ -1,6 +1,6 @@
 /**
- * Keeps a demoted server out of its chain until it has proved to be well (docs/internals/health.md). The
- * records are stored at the coordinators. The clocks are not: a new manager starts them again, so a change of
+ * Keeps a demoted server out of its chain until it has proved to be healthy (docs/internals/health.md). The
+ * records are stored at the coordinators. The timers are not: a new manager starts them again, so a change of
  * the manager can only make a probation longer.
  */
 
@@ -30,7 +30,8 @@ export function beginRejoinProbation(
 ): void {
   const key = keyOf(demotion.chain, demotion.server)
   const known = probations.get(key)?.record
-  // A probation for a full disk holds even while the chain lacks a member, so only a full disk doubles it.
+  // A probation for a full disk is not shortened while the chain lacks a member. So it must not inherit the
+  // length of a probation with another cause.
   const last = demotion.cause === 'full' && known?.cause !== 'full' ? undefined : known
   // If the last probation still runs, this is the same demotion again, because its write has failed.
   const doubledMs = (last?.lengthMs ?? 0) * (last?.isOver ? 2 : 1)
@@ -134,7 +135,10 @@ function preventsRecovery(condition: Condition | null, probationCause: DemotionC
 export const hasRunningProbation = ({ state, config }: ChainContext): boolean =>
   [...state.probations.values()].some(({ record }) => record.chain === config.chain && !record.isOver)
 
-/** A probation does not hold while the chain commits nothing, or while its cause is no reason to leave. */
+/**
+ * Whether a probation is ignored for now: all members have hung disks, the demotion of slow members is turned
+ * off, or the members are short of room, too.
+ */
 const isSuspended = (chain: ChainContext, cause: DemotionCause): boolean =>
   registeredMembersNotLeaving(chain.view, chain.config).every((member) => hasHungDisk(chain.view, member)) ||
   (cause === 'slow' && chain.view.options.demoteSlow === false) ||
@@ -142,7 +146,7 @@ const isSuspended = (chain: ChainContext, cause: DemotionCause): boolean =>
 
 /**
  * Returns how long a probation lasts in the chain as it is now. Redundancy comes first: if no spare has taken
- * the server's place, even a probation that has doubled many times lasts only as long as a first one.
+ * the server's place, even a probation that has doubled many times lasts at most `slowProbationMs`.
  */
 function presentLengthMs(
   view: ManagerClusterView,
@@ -166,6 +170,9 @@ export const describeRejoinProbations = (
     const config = view.chains.get(chain)?.config
     if (isOver || !view.servers.has(server) || config?.removed) return []
     const lengthMs = config ? presentLengthMs(view, limits, config, record) : record.lengthMs
-    const reason = `${server} was demoted from ${chain}, because it ${why}. It may return after ${lengthMs / 1000} s, once ${cause === 'full' ? 'it has room' : 'its probes are good'}. \`catenary chain add ${server}\` lifts this probation`
+    const condition = cause === 'full' ? 'it has room' : 'its probes are good'
+    const reason =
+      `${server} was demoted from ${chain}, because it ${why}. It may return after ${lengthMs / 1000} s, ` +
+      `once ${condition}. \`catenary chain add ${server}\` lifts this probation`
     return [{ chain, reason }]
   })
